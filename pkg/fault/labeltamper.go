@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,17 +46,20 @@ func (f *LabelTamper) Target() string { return f.Pod }
 func (f *LabelTamper) Inject(ctx context.Context) (Injected, error) {
 	env := f.Env
 	pods := env.Client.CoreV1().Pods(env.Namespace)
-	pod, err := pods.Get(ctx, f.Pod, metav1.GetOptions{})
+	// A list tells the resource version of now. That of the pod is as old as its last change, and the API
+	// server refuses a watch that begins before the short history that it keeps.
+	named := "metadata.name=" + f.Pod
+	list, err := pods.List(ctx, metav1.ListOptions{FieldSelector: named})
 	if err != nil {
 		return nil, fmt.Errorf("reading pod %s/%s before changing its label: %w", env.Namespace, f.Pod, err)
 	}
-	if pod.Labels[f.Label] == "true" {
+	if slices.ContainsFunc(list.Items, func(pod corev1.Pod) bool { return pod.Name == f.Pod && pod.Labels[f.Label] == "true" }) {
 		return nil, fmt.Errorf("%w: pod %s bears %s=true already", ErrUnavailable, f.Pod, f.Label)
 	}
 	// An API server ends watches as it likes, which must not cost the witness.
-	seen, err := watchtools.NewRetryWatcherWithContext(ctx, pod.ResourceVersion, &cache.ListWatch{
+	seen, err := watchtools.NewRetryWatcherWithContext(ctx, list.ResourceVersion, &cache.ListWatch{
 		WatchFuncWithContext: func(ctx context.Context, opts metav1.ListOptions) (watch.Interface, error) {
-			opts.FieldSelector = "metadata.name=" + f.Pod
+			opts.FieldSelector = named
 			return pods.Watch(ctx, opts)
 		},
 	})
@@ -99,6 +103,10 @@ func (t *tampered) Witness(ctx context.Context) (Witness, error) {
 		case event, open := <-t.seen.ResultChan():
 			if !open {
 				return Witness{}, fmt.Errorf("%w: the watch on pod %s ended; %s", ErrNoWitness, f.Pod, last)
+			}
+			if event.Type == watch.Error {
+				last = "the API server said: " + apierrors.FromObject(event.Object).Error()
+				continue
 			}
 			pod, ok := event.Object.(*corev1.Pod)
 			if !ok || pod.Name != f.Pod {

@@ -3,9 +3,11 @@ package fault
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
@@ -67,6 +69,48 @@ func TestLabelTamperIsSeenAndTakenBack(t *testing.T) {
 	}
 	if err := injected.Recover(t.Context()); err != nil || labelOf(t, client, "vault-1") != "false" || labelOf(t, client, "vault-0") != "true" {
 		t.Errorf("after the recovery vault-0 has %q, vault-1 %q (%v)", labelOf(t, client, "vault-0"), labelOf(t, client, "vault-1"), err)
+	}
+}
+
+// The API server keeps a short history, and refuses a watch that begins before it. The last change of a
+// standby may be weeks old.
+func TestLabelTamperIsSeenOnAPodThatHasLongBeenUnchanged(t *testing.T) {
+	const now = "5000"
+	client := labelledPods("true", "false")
+	standby, err := client.CoreV1().Pods("vault").Get(t.Context(), "vault-1", metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	client.PrependReactor("list", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
+		return true, &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: now}, Items: []corev1.Pod{*standby}}, nil
+	})
+	client.PrependWatchReactor("pods", func(action k8stesting.Action) (bool, watch.Interface, error) {
+		w := watch.NewFakeWithOptions(watch.FakeOptions{ChannelSize: 1})
+		if action.(k8stesting.WatchAction).GetWatchRestrictions().ResourceVersion != now {
+			w.Error(&apierrors.NewResourceExpired("too old resource version").ErrStatus)
+			return true, w, nil
+		}
+		changed := standby.DeepCopy()
+		changed.ResourceVersion, changed.Labels[active] = "5001", "true"
+		w.Modify(changed)
+		return true, w, nil
+	})
+	injected, err := (&LabelTamper{Env: &Env{Client: client, Namespace: "vault"}, Pod: "vault-1", Label: active}).Inject(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w, err := injected.Witness(t.Context()); err != nil || !strings.Contains(w.Evidence, "5001") {
+		t.Errorf("witness %q (%v), want the change at resource version 5001", w.Evidence, err)
+	}
+}
+
+func TestLabelTamperSaysWhyItsWatchEnded(t *testing.T) {
+	seen := watch.NewFakeWithOptions(watch.FakeOptions{ChannelSize: 1})
+	seen.Error(&apierrors.NewUnauthorized("the token has ended").ErrStatus)
+	seen.Stop()
+	refused := &tampered{fault: &LabelTamper{Pod: "vault-1", Label: active}, seen: seen}
+	if _, err := refused.Witness(t.Context()); !errors.Is(err, ErrNoWitness) || !strings.Contains(err.Error(), "the token has ended") {
+		t.Errorf("%v, want ErrNoWitness with what the API server said", err)
 	}
 }
 
