@@ -159,7 +159,7 @@ func asUsual(results []Result, usual time.Duration) error {
 		return nil
 	}
 	return fmt.Errorf("%s of %d outages lasted %s (%s of %s, %s) or longer, want %s at most%s%s",
-		part, len(results), Round(one.Outage.Length()), one.Kind, one.Target, one.ID, usual, where(one.Phases), one.because())
+		part, len(results), one.lasted(), one.Kind, one.Target, one.ID, usual, where(one.Phases), one.because())
 }
 
 // WithinBudget judges the 95th percentile of the outages; of fewer than twenty
@@ -181,7 +181,7 @@ func WithinBudget(results []Result, budget time.Duration) error {
 		return nil
 	}
 	return fmt.Errorf("after %s (%s of %s) no operation succeeded for good from %s on for %s, budget %s; %d failed, the first with: %s%s%s",
-		worst.ID, worst.Kind, worst.Target, Clock(worst.Outage.Start), Round(worst.Outage.Length()), budget,
+		worst.ID, worst.Kind, worst.Target, Clock(worst.Outage.Start), worst.lasted(), budget,
 		worst.Outage.Failed, worst.Outage.FirstError, where(worst.Phases), worst.because())
 }
 

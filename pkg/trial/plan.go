@@ -88,6 +88,9 @@ type Result struct {
 	Vault target.Traits
 	// Events are the states of the whole run up to End, and the operations of the trial.
 	Events []timeline.Event
+
+	// deducted is what atBest has taken off the outage because the machine was busy.
+	deducted time.Duration
 }
 
 // judged is what is kept of a result that was judged: the events of many trials together

@@ -92,8 +92,19 @@ func atBest(results []Result) []Result {
 	best := slices.Clone(results)
 	for i, res := range best {
 		best[i].Outage = res.atBest()
+		best[i].deducted = res.Outage.Length() - best[i].Outage.Length()
 	}
 	return best
+}
+
+// lasted is the length of the outage for a message: what clients saw, as in the report's table of faults,
+// and what was judged if that is less.
+func (r Result) lasted() string {
+	judged := r.Outage.Length()
+	if r.deducted == 0 {
+		return Round(judged).String()
+	}
+	return fmt.Sprintf("%s (%s without what the busy machine may have cost)", Round(judged+r.deducted), Round(judged))
 }
 
 // excused turns a time beyond its budget into no judgement, if the machine was busy with

@@ -118,6 +118,24 @@ func TestACrowdedMachineExcusesNoMoreThanItCosts(t *testing.T) {
 	}
 }
 
+// The owner has to read how long clients were without Vault, also where less than that was judged.
+func TestAFindingOnACrowdedMachineTellsTheWholeOutage(t *testing.T) {
+	for want, c := range map[string]struct {
+		contention    float64
+		budget, usual time.Duration
+	}{
+		"for 52s, budget 20s": {1, 20 * time.Second, 0},
+		"for 52s (26s without what the busy machine may have cost), budget 20s": {3, 20 * time.Second, 0},
+		"lasted 52s (26s without what the busy machine may have cost)":          {3, time.Minute, 2 * time.Second},
+	} {
+		res := Result{ID: "RES-08#1", Contention: c.contention, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(52, 0)}}
+		err := HeldToBudget(&conformance.Case{Usual: c.usual}, []Result{res, res, res}, c.budget)
+		if !conformance.Broken(err) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want a failure that says %q", err, want)
+		}
+	}
+}
+
 func TestUnjudged(t *testing.T) {
 	for want, got := range map[string]string{
 		"":                                unjudged(nil, Result{Late: starving}, time.Second, 0) + unjudged(nil, Result{Late: time.Minute, Outage: probe.Window{Open: true}}, time.Second, time.Second),
