@@ -170,7 +170,7 @@ gateway-test: up suites ## The way in by a TLSRoute of the Gateway API: passes, 
 	go test -count=1 -timeout 20m -tags e2e ./fixtures/gateway/e2e -v -args -kubeconfig "$$($(VP) kubeconfig)" -suites "$(abspath $(BIN)/suites.test)"
 
 .PHONY: sabotage
-sabotage: up suites ## The suites are killed at random moments and robbed of their means: nothing may be left, nothing certified
+sabotage: up suites ## The suites are killed at random moments and robbed of their means, and Vault is slowed: nothing may be left, nothing certified
 	go test -count=1 -timeout 90m -tags e2e ./fixtures/sabotage/e2e -v -args -kubeconfig "$$($(VP) kubeconfig)" -cluster $(CLUSTER) \
 	  -suites "$(abspath $(BIN)/suites.test)" -vaultproof "$(abspath $(TOOL))"
 
