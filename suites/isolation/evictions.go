@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
@@ -21,6 +22,9 @@ const (
 	sealedWithin = 60 * time.Second
 	// budgetWithin is how long Kubernetes may take to count a pod that is not ready.
 	budgetWithin = 20 * time.Second
+	// readyWithin is how long an unsealed pod may take to be Ready again: raft waits up to ten seconds
+	// until it speaks to a pod that was away.
+	readyWithin = 30 * time.Second
 	// lookEvery is how often its successor is looked for: often enough to set a hold before the container starts.
 	lookEvery = 50 * time.Millisecond
 )
@@ -58,16 +62,13 @@ func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most 
 	if err := ev.awaitCounted(ctx, budget, most); err != nil {
 		return nil, err
 	}
-	seen := []eviction{healthy}
-	for _, c := range []struct {
-		pod  *corev1.Pod
-		when string
-	}{{closed, sealed}, {&other, beside}} {
-		said, err := ev.dryRun(ctx, c.pod, c.when)
-		if err != nil {
-			return nil, err
-		}
-		seen = append(seen, said)
+	unhealthy, err := ev.dryRun(ctx, closed, sealed)
+	if err != nil {
+		return nil, err
+	}
+	second, err := ev.dryRunWhileReady(ctx, &other, beside)
+	if err != nil {
+		return nil, err
 	}
 	// What was said counts if the pod was not ready all the while.
 	if err := ev.stillClosed(ctx, closed); err != nil {
@@ -79,7 +80,7 @@ func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most 
 	if _, err := calm(ctx, r.Target); err != nil {
 		return nil, fmt.Errorf("the Vault is not whole again after pod %s was released: %w", victim.Name, err)
 	}
-	return seen, nil
+	return []eviction{healthy, unhealthy, second}, nil
 }
 
 // calm waits until the Vault is whole and returns its standbys.
@@ -139,6 +140,28 @@ func (e evictor) dryRunInTime(ctx context.Context, pod *corev1.Pod, when string)
 		return said, err
 	}
 	return said, nil // refused all the time is an answer
+}
+
+// dryRunWhileReady asks for the eviction of a pod that Kubernetes counts as healthy at that moment: any
+// other may be evicted whatever the budget says. A pod that was Ready a while ago need not be so now. Its
+// probes may fail on a busy node, or ten seconds after its Vault was restarted.
+func (e evictor) dryRunWhileReady(ctx context.Context, pod *corev1.Pod, when string) (said eviction, err error) {
+	pods := e.client.CoreV1().Pods(e.namespace)
+	err = wait.PollUntilContextTimeout(ctx, time.Second, readyWithin, true, func(ctx context.Context) (bool, error) {
+		before, err := pods.Get(ctx, pod.Name, metav1.GetOptions{})
+		if err != nil || !target.PodReady(before) {
+			return false, err
+		}
+		if said, err = e.dryRun(ctx, before, when); err != nil {
+			return false, err
+		}
+		after, err := pods.Get(ctx, pod.Name, metav1.GetOptions{})
+		return err == nil && after.ResourceVersion == before.ResourceVersion, err
+	})
+	if err != nil {
+		return eviction{}, fmt.Errorf("waiting until pod %s is Ready, to try its eviction %s: %w", pod.Name, when, err)
+	}
+	return said, nil
 }
 
 func (e evictor) hold(pod string) fault.Ref {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -74,6 +76,49 @@ func TestDryRunEvictsNobody(t *testing.T) {
 	defer cancel()
 	if said, err := e.dryRunInTime(ctx, standby("u1", true), whole); err != nil || !strings.Contains(said.refusal, "for ever") {
 		t.Errorf("refused for ever: %+v (%v)", said, err)
+	}
+}
+
+// The API server admits the eviction of a pod that is not Ready, which says nothing of the budget.
+func TestAnEvictionBesideASealedPodCountsOnlyOfAReadyOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		ready   []bool // at each look at the pod; the last one stays
+		guarded bool   // whether the budget refuses the eviction of a Ready pod
+		want    string
+	}{
+		"Ready all the time":             {[]bool{true}, true, "refused"},
+		"not Ready for a while":          {[]bool{false, false, true}, true, "refused"},
+		"not Ready just as it was tried": {[]bool{true, false, true}, true, "refused"},
+		"a budget that lets it go":       {[]bool{false, true}, false, "admitted"},
+		"never Ready":                    {[]bool{false}, true, "waiting until pod vault-1 is Ready"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			e, client := evictorOf()
+			look := 0
+			now := func() int { return min(look, len(c.ready)-1) }
+			client.PrependReactor("get", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
+				p := standby("u1", c.ready[now()])
+				p.ResourceVersion = strconv.Itoa(now())
+				look++
+				return true, p, nil
+			})
+			client.PrependReactor("create", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
+				if c.guarded && c.ready[now()] {
+					return true, nil, apierrors.NewTooManyRequests("Cannot evict pod", 0)
+				}
+				return true, nil, nil
+			})
+			got := "admitted"
+			switch said, err := e.dryRunWhileReady(t.Context(), standby("u1", true), beside); {
+			case err != nil:
+				got = err.Error()
+			case said.refusal != "":
+				got = "refused"
+			}
+			if !strings.Contains(got, c.want) {
+				t.Errorf("%s: %s, want %s", name, got, c.want)
+			}
+		})
 	}
 }
 
