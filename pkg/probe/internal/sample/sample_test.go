@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,7 +25,11 @@ type bench struct {
 	samples []wire.Sample
 }
 
-func newBench(t *testing.T) *bench {
+// patience is how long anything may take that a test does not want to time out. A machine that
+// compiles other tests meanwhile stands still for some hundred milliseconds.
+const patience = 30 * time.Second
+
+func newBench(t *testing.T, changes ...func(*wire.Config)) *bench {
 	t.Helper()
 	server := fakevault.New("vault-0")
 	t.Cleanup(server.Close)
@@ -36,11 +41,15 @@ func newBench(t *testing.T) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{t: t, server: server}
-	b.sampler, err = New(wire.Config{
+	cfg := wire.Config{
 		Address: server.URL, CAPEM: server.CA(), ServerName: fakevault.ServerName, Token: fakevault.Token, SamplePort: port,
-		SampleEvery: 10 * time.Millisecond, SampleTimeout: 200 * time.Millisecond, Pods: wire.Pods{"vault-0": u.Hostname()},
-	}, wire.NewTicker(), func(s wire.Sample) {
+		SampleEvery: 10 * time.Millisecond, SampleTimeout: patience, Pods: wire.Pods{"vault-0": u.Hostname()},
+	}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	b := &bench{t: t, server: server}
+	b.sampler, err = New(cfg, wire.NewTicker(), func(s wire.Sample) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.samples = append(b.samples, s)
@@ -55,23 +64,24 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-// await waits until the last sample of a kind has a value, and returns it.
-func (b *bench) await(kind, value string) wire.Sample {
+// until waits for a condition to hold.
+func (b *bench) until(what string, holds func() bool) {
 	b.t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	patience := time.After(3 * time.Second)
-	for {
-		last := b.last(kind)
-		if last.Value == value {
-			return last
-		}
-		select {
-		case <-tick.C:
-		case <-patience:
-			b.t.Fatalf("%s stayed %q (%s), want %q", kind, last.Value, last.Detail, value)
+	for end := time.Now().Add(patience); !holds(); <-time.After(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			b.t.Fatalf("waited in vain for %s; the last samples are %+v and %+v", what, b.last(wire.Leader), b.last(wire.Seal))
 		}
 	}
+}
+
+// await waits until the last sample of a kind has a value, and returns it.
+func (b *bench) await(kind, value string) (last wire.Sample) {
+	b.t.Helper()
+	b.until(kind+" "+value, func() bool {
+		last = b.last(kind)
+		return last.Value == value
+	})
+	return last
 }
 
 func (b *bench) last(kind string) wire.Sample {
@@ -85,17 +95,11 @@ func (b *bench) last(kind string) wire.Sample {
 	return wire.Sample{}
 }
 
-// gap counts the gaps reported so far, and reports whether one is at least as long.
-func (b *bench) gap(atLeast time.Duration) (n int, found bool) {
+// gap reports whether a gap at least so long was reported.
+func (b *bench) gap(atLeast time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, s := range b.samples {
-		if s.Kind == wire.Gap {
-			n++
-			found = found || s.For >= int64(atLeast)
-		}
-	}
-	return n, found
+	return slices.ContainsFunc(b.samples, func(s wire.Sample) bool { return s.Kind == wire.Gap && s.For >= int64(atLeast) })
 }
 
 // count leaves gaps out, which a busy machine may make.
@@ -115,28 +119,23 @@ func TestChangesAreReportedOnce(t *testing.T) {
 	b.await(wire.Leader, Active)
 	b.await(wire.Seal, Unsealed)
 	before, asked := b.count(), b.server.Requests()
-	<-time.After(200 * time.Millisecond)
-	if b.count() != before || b.server.Requests() < asked+10 {
-		t.Errorf("in a steady state %d samples were reported for %d questions, want none for dozens",
-			b.count()-before, b.server.Requests()-asked)
+	b.until("two dozen questions", func() bool { return b.server.Requests() >= asked+24 })
+	if n := b.count() - before; n > 0 {
+		t.Errorf("in a steady state %d samples were reported, want none", n)
 	}
 	b.server.Become(false, false, "https://vault-1.vault-internal.vault.svc:8200")
 	if s := b.await(wire.Leader, Standby); s.Detail != "knows vault-1" || s.Pod != "vault-0" {
 		t.Errorf("a standby is reported as %+v", s)
 	}
 	b.server.Become(false, false, "")
-	for b.last(wire.Leader).Detail != "knows no active" {
-		if t.Context().Err() != nil {
-			t.Fatal("a standby that lost its active was not reported")
-		}
-	}
+	b.until("a standby that lost its active", func() bool { return b.last(wire.Leader).Detail == "knows no active" })
 	b.server.Become(false, true, "")
 	b.await(wire.Leader, Sealed)
 	b.await(wire.Seal, Sealed)
 }
 
 func TestSilenceIsDatedWhenItBegan(t *testing.T) {
-	b := newBench(t)
+	b := newBench(t, func(c *wire.Config) { c.SampleTimeout = 200 * time.Millisecond })
 	b.await(wire.Leader, Active)
 	resume := b.server.Stall()
 	s := b.await(wire.Leader, Unreachable)
@@ -189,19 +188,8 @@ func TestLiesAreNotBelieved(t *testing.T) {
 }
 
 func TestOnlyTheRightCertificateCounts(t *testing.T) {
-	b := newBench(t)
-	b.await(wire.Leader, Active)
-	b.sampler.SetPods(wire.Pods{})
-	b.await(wire.Leader, Unreachable)
-	b.sampler.tls = b.sampler.tls.Clone() // the old one may be in use by a last question
-	b.sampler.tls.ServerName = "vault.test"
-	b.sampler.SetPods(wire.Pods{"vault-1": "127.0.0.1"})
-	for b.last(wire.Leader).Pod != "vault-1" {
-		if t.Context().Err() != nil {
-			return
-		}
-	}
-	if s := b.last(wire.Leader); s.Value != Unreachable || !strings.Contains(s.Detail, "certificate") {
+	b := newBench(t, func(c *wire.Config) { c.ServerName = "vault.test" })
+	if s := b.await(wire.Leader, Unreachable); !strings.Contains(s.Detail, "certificate") {
 		t.Errorf("a server with another name is reported as %+v", s)
 	}
 }
@@ -226,19 +214,12 @@ func TestAddressesNamePods(t *testing.T) {
 func TestALateAnswerLeavesAGap(t *testing.T) {
 	b := newBench(t)
 	b.await(wire.Leader, Active)
-	resume := b.server.Stall()
-	time.AfterFunc(150*time.Millisecond, resume) // within the timeout
-	patience := time.After(3 * time.Second)
-	for {
-		if _, found := b.gap(100 * time.Millisecond); found {
-			break
+	b.server.Intercept(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/sys/leader" {
+			<-time.After(150 * time.Millisecond)
 		}
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-patience:
-			t.Fatal("an answer 150 ms late left no gap")
-		}
-	}
+	})
+	b.until("the gap before a late answer", func() bool { return b.gap(150 * time.Millisecond) })
 	if s := b.last(wire.Leader); s.Value != Active {
 		t.Errorf("the pod counts as %s after an answer that it is active", s.Value)
 	}
@@ -287,7 +268,7 @@ func TestWhoIsActiveByItsOwnWord(t *testing.T) {
 func BenchmarkSample(b *testing.B) {
 	server := fakevault.New("vault-0")
 	defer server.Close()
-	s, err := New(wire.Config{CAPEM: server.CA(), ServerName: fakevault.ServerName, SampleEvery: time.Hour, SampleTimeout: time.Second},
+	s, err := New(wire.Config{CAPEM: server.CA(), ServerName: fakevault.ServerName, SampleEvery: time.Hour, SampleTimeout: patience},
 		wire.NewTicker(), func(wire.Sample) {})
 	if err != nil {
 		b.Fatal(err)
