@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
@@ -51,6 +52,21 @@ func (v *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		w.WriteHeader(http.StatusNotFound)
 	}
+}
+
+// Leader and StepDown make the stand-in a Vault that needs no network.
+func (v *standIn) Leader(context.Context) (vault.Leader, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return vault.Leader{Self: v.active, Address: v.leader}, nil
+}
+
+func (v *standIn) StepDown(context.Context, []byte) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.steps++
+	v.onStep(v, v.steps)
+	return nil
 }
 
 func (v *standIn) set(active bool, leader string) { v.active, v.leader = active, leader }
@@ -136,15 +152,17 @@ func TestHandsOver(t *testing.T) {
 		}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			v := &standIn{active: true, leader: own, onStep: tt.onStep}
-			said, _, err := attempt(t, v, true, good)
-			if err != nil || !strings.Contains(said, other) {
-				t.Errorf("said %q, error %v", said, err)
-			}
-			if v.steps != tt.steps {
-				t.Errorf("%d step-downs, want %d", v.steps, tt.steps)
-			}
+			// On a clock of its own: a machine that stands still for stuckAfter ends a real handover.
+			synctest.Test(t, func(t *testing.T) {
+				v := &standIn{active: true, leader: own, onStep: tt.onStep}
+				said, err := (&Handover{Vault: v, Token: good, Stopping: func(context.Context) bool { return true }}).Run(t.Context())
+				if err != nil || !strings.Contains(said, other) {
+					t.Errorf("said %q, error %v", said, err)
+				}
+				if v.steps != tt.steps {
+					t.Errorf("%d step-downs, want %d", v.steps, tt.steps)
+				}
+			})
 		})
 	}
 }
@@ -203,10 +221,12 @@ func (hung) Leader(ctx context.Context) (vault.Leader, error) {
 }
 func (hung) StepDown(ctx context.Context, _ []byte) error { <-ctx.Done(); return ctx.Err() }
 
-func TestVaultHangs(t *testing.T) {
+func TestVaultHangs(t *testing.T) { synctest.Test(t, testVaultHangs) }
+
+func testVaultHangs(t *testing.T) {
 	begin := time.Now()
 	said, err := (&Handover{Vault: hung{}, Token: good}).Run(t.Context())
-	if err != nil || said == "" || time.Since(begin) > leaderTimeout+time.Second {
+	if err != nil || said == "" || time.Since(begin) > leaderTimeout {
 		t.Errorf("said %q, error %v after %s", said, err, time.Since(begin))
 	}
 }
@@ -238,6 +258,10 @@ func TestFiles(t *testing.T) {
 // After the handover Vault stays up for as long as traffic may still come, and
 // no longer than the hook may take; where nothing moved there is no wait.
 func TestStaysUntilClientsHaveFollowed(t *testing.T) {
+	synctest.Test(t, testStaysUntilClientsHaveFollowed)
+}
+
+func testStaysUntilClientsHaveFollowed(t *testing.T) {
 	run := func(ctx context.Context, leads bool) time.Duration {
 		begin := time.Now()
 		h := &Handover{Vault: &yielding{leads: leads}, Token: good, Stopping: func(context.Context) bool { return true }, Settle: 300 * time.Millisecond}
