@@ -40,6 +40,10 @@ func TestSignalled(t *testing.T) {
 }
 
 func TestAClosedTerminalInterruptsOnce(t *testing.T) {
+	// Under nohup the processes would inherit that SIGHUP is ignored. They inherit no handler.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 	for name, c := range map[string]struct{ shell, want string }{
 		"closed": {`exec "$0" "$@"`, "interrupted 1 times, context canceled, write /dev/stdout: broken pipe"},
 		"nohup":  {`trap "" HUP; exec "$0" "$@"`, "interrupted 0 times, <nil>, write /dev/stdout: broken pipe"},
