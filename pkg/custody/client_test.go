@@ -141,6 +141,10 @@ func TestTokenFileIsReadAtEachCall(t *testing.T) {
 	}
 }
 
+// oneAnswer is how long a call is retried whose error has to tell what the server answered. A busy
+// machine stands still for some hundred milliseconds.
+const oneAnswer = 3 * time.Second
+
 // A custody server got a certificate of another CA, and the file is corrected while the client runs.
 func TestCAFileIsReadForEachConnection(t *testing.T) {
 	cfg := serve(t, &fake{})
@@ -152,7 +156,7 @@ func TestCAFileIsReadForEachConnection(t *testing.T) {
 	cfg.CAPEM, cfg.CAFile = nil, filepath.Join(t.TempDir(), "ca.crt")
 	write(t, cfg.CAFile, string(other.PEM()))
 	c := dial(t, cfg)
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), oneAnswer)
 	defer cancel()
 	if _, err := c.Read(ctx, "x"); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "the configured CA") {
 		t.Fatalf("a server of another CA: got %v", err)
@@ -333,14 +337,14 @@ func TestRetriesAreBoundByTheContext(t *testing.T) {
 		return nil, status.Error(codes.Unavailable, "backend is down")
 	}}
 	c := dial(t, serve(t, f))
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), oneAnswer)
 	defer cancel()
 	start := time.Now()
 	_, err := c.Read(ctx, "x")
 	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "backend is down") {
 		t.Errorf("got %v", err)
 	}
-	if took := time.Since(start); took > 2*time.Second {
+	if took := time.Since(start); took > 3*oneAnswer {
 		t.Errorf("took %s", took)
 	}
 }

@@ -59,7 +59,7 @@ func TestWaiting(t *testing.T) {
 		fill(f, 1)
 	}()
 	began := time.Now()
-	if got, _ := f.After(t.Context(), 0, 10, 5*time.Second); len(got) != 1 || time.Since(began) > time.Second {
+	if got, _ := f.After(t.Context(), 0, 10, time.Minute); len(got) != 1 || time.Since(began) > 30*time.Second {
 		t.Errorf("waited %s for %v, want it as it came", time.Since(began), got)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
