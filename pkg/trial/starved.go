@@ -19,9 +19,13 @@ const (
 	// crowded is from what contention on times are no measure by themselves. A node that has
 	// work for half of its processors stays below.
 	crowded = 1.25
-	// excusable is how much of a delay a crowded machine can be blamed for at most. The
+	// excusable is how much of a delay a crowded machine can be blamed for, unless it is overloaded. The
 	// prober asks for little of a processor, so that it is held back longer than Vault is.
 	excusable = 2.0
+	// overloaded is from what contention on Vault is held back in step with the prober. On two cores a
+	// trial makes 3 to 10 by itself, and a handover takes under 1 s. On a host that others took the
+	// processors of, it took 1.9 s at 12, and 4.8 and 22 s at about 30.
+	overloaded = 10.0
 	// leaderLease is for how long raft's leader may hear of nobody until it gives its place up, and
 	// oneElection how long another election then takes at most, as the budgets have it. Both are for the
 	// performance_multiplier 1.
@@ -37,10 +41,14 @@ func (r *Result) machine(t *conformance.Traffic, events []timeline.Event, from, 
 // slowdown is how many times too long the times of a trial may be, because everything had to
 // wait for a processor; 1 if nothing did. Timers do not wait, so the truth is in between.
 func (r Result) slowdown() float64 {
-	if r.Contention < crowded {
+	switch {
+	case r.Contention < crowded:
 		return 1
+	case r.Contention > overloaded:
+		return excusable * r.Contention / overloaded
+	default:
+		return min(r.Contention, excusable)
 	}
-	return min(r.Contention, excusable)
 }
 
 // pause is how much longer a time may be because the machine stood still: by as long as it did, and by

@@ -77,7 +77,7 @@ func TestAMachineThatStoodStillExcusesNoMoreThanThat(t *testing.T) {
 }
 
 // On a machine where work takes twice as long, an outage of up to twice the budget tells
-// nothing, and a longer one does.
+// nothing, and a longer one does. An overloaded machine explains more.
 func TestACrowdedMachineExcusesNoMoreThanItCosts(t *testing.T) {
 	r := &conformance.Case{}
 	const budget = 4 * time.Second
@@ -91,7 +91,10 @@ func TestACrowdedMachineExcusesNoMoreThanItCosts(t *testing.T) {
 		"late, on a machine of its own":   {5 * time.Second, 1.1, false, "failed"},
 		"late, on a crowded one":          {7 * time.Second, 2, false, "unsure"},
 		"too late for that":               {9 * time.Second, 2, false, "failed"},
-		"too late for any machine":        {9 * time.Second, 7, false, "failed"},
+		"too late for two busy cores":     {9 * time.Second, 10, false, "failed"},
+		"late, on an overloaded machine":  {11 * time.Second, 27, false, "unsure"},
+		"too late even for that":          {22 * time.Second, 27, false, "failed"},
+		"not over, on an overloaded one":  {5 * time.Second, 27, true, "failed"},
 		"not over, on a crowded machine":  {5 * time.Second, 2, true, "failed"},
 		"late, and nobody measured it so": {5 * time.Second, 0, false, "failed"},
 	} {
