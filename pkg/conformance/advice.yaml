@@ -27,9 +27,9 @@ ACT-03:
     publishNotReadyAddresses: false
 ACT-04:
   rank: 1
-  problem: A pod that was not active answered clients during a failover
-  cost: Clients read old data, or believe that a write was kept.
-  mend: Let clients in by a Service that follows the active pod, and see which pod answered in the timeline of the run.
+  problem: Clients waited too long for an active pod, or another pod answered them
+  cost: While they wait their requests fail. From another pod they read old data, or believe that a write was kept.
+  mend: See in the timeline of the run which pod was active and which answered; let clients in by a Service that follows the active pod.
 ACT-05:
   rank: 2
   problem: A crash-looping pod stays the target of the Service
