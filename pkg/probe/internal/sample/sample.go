@@ -39,6 +39,8 @@ type Sampler struct {
 	emit  func(wire.Sample)
 	tls   *tls.Config
 
+	sealEvery time.Duration
+
 	mu     sync.Mutex
 	ctx    context.Context // of Run, nil before
 	pods   wire.Pods
@@ -64,7 +66,7 @@ func New(cfg wire.Config, clock wire.Ticker, emit func(wire.Sample)) (*Sampler, 
 		return nil, errors.New("reading the CA of Vault: it holds no PEM certificate")
 	}
 	return &Sampler{
-		cfg: cfg, clock: clock, emit: emit, pods: cfg.Pods,
+		cfg: cfg, clock: clock, emit: emit, pods: cfg.Pods, sealEvery: max(cfg.SampleEvery, sealEvery),
 		tls:    &tls.Config{RootCAs: roots, ServerName: cfg.ServerName, MinVersion: tls.VersionTLS12},
 		loops:  map[string]loop{},
 		states: map[string]map[string]state{},
@@ -121,8 +123,8 @@ func (s *Sampler) reconcile() {
 	}
 }
 
-// set records a state and reports it if it is new. The caller holds s.mu.
-func (s *Sampler) set(at int64, pod, kind string, now state) {
+// set records a state, and emits it if it is new. The caller holds s.mu.
+func (s *Sampler) set(at int64, pod, kind string, now state) (isNew bool) {
 	if s.states[pod] == nil {
 		s.states[pod] = map[string]state{}
 	}
@@ -130,10 +132,11 @@ func (s *Sampler) set(at int64, pod, kind string, now state) {
 	// Why a pod does not answer may change by the sample; that it does not is
 	// one state.
 	if known && (old == now || (old.value == now.value && now.value == Unreachable)) {
-		return
+		return false
 	}
 	s.states[pod][kind] = now
 	s.emit(wire.Sample{At: at, Pod: pod, Kind: kind, Value: now.value, Detail: now.detail})
+	return true
 }
 
 // watch asks one pod at one IP, one question of a kind at a time.
@@ -145,11 +148,12 @@ func (s *Sampler) watch(ctx context.Context, pod, ip string) {
 		return http.ErrUseLastResponse
 	}}
 	base := "https://" + net.JoinHostPort(ip, strconv.Itoa(s.cfg.SamplePort)) + "/v1/sys/"
+	changed := make(chan struct{}, 1)
 	var both sync.WaitGroup
 	for _, q := range []question{
-		{wire.Leader, base + "leader", s.cfg.SampleEvery},
-		{wire.Seal, base + "seal-status", max(s.cfg.SampleEvery, sealEvery)},
-		{wire.Term, base + "storage/raft/autopilot/state", max(s.cfg.SampleEvery, termEvery)},
+		{kind: wire.Leader, url: base + "leader", every: s.cfg.SampleEvery, changed: changed},
+		{kind: wire.Seal, url: base + "seal-status", every: s.sealEvery, atOnce: changed},
+		{kind: wire.Term, url: base + "storage/raft/autopilot/state", every: max(s.cfg.SampleEvery, termEvery)},
 	} {
 		both.Go(func() {
 			timer := time.NewTimer(0)
@@ -157,6 +161,7 @@ func (s *Sampler) watch(ctx context.Context, pod, ip string) {
 			for {
 				select {
 				case <-timer.C:
+				case <-q.atOnce:
 				case <-ctx.Done():
 					return
 				}
@@ -170,9 +175,9 @@ func (s *Sampler) watch(ctx context.Context, pod, ip string) {
 	both.Wait()
 }
 
-// sealEvery is how often a pod is asked whether it is sealed: nothing is routed by
-// it, so that it may be known later than who is active.
-const sealEvery = 50 * time.Millisecond
+// sealEvery is how often a pod is asked whether it is sealed, as long as it says the same of who is
+// active. With high availability that answer changes with the seal, and the pod is asked at once then.
+const sealEvery = 250 * time.Millisecond
 
 // termEvery is how often an active pod is asked for its raft term, which may grow
 // with an election only.
@@ -182,6 +187,9 @@ const termEvery = time.Second
 type question struct {
 	kind, url string
 	every     time.Duration
+	// changed is told of a new answer, and atOnce has the question asked before its time.
+	changed chan<- struct{}
+	atOnce  <-chan struct{}
 }
 
 const (
@@ -224,7 +232,12 @@ func (s *Sampler) ask(ctx context.Context, client *http.Client, pod string, q qu
 	if q.kind == wire.Leader {
 		s.follow(pod, at, answered)
 	}
-	s.set(at, pod, q.kind, got.state)
+	if s.set(at, pod, q.kind, got.state) {
+		select {
+		case q.changed <- struct{}{}:
+		default: // told already, or nobody wants to know
+		}
+	}
 	if got.cluster != "" {
 		s.set(at, pod, wire.Cluster, state{value: got.cluster})
 	}

@@ -134,6 +134,19 @@ func TestChangesAreReportedOnce(t *testing.T) {
 	b.await(wire.Seal, Sealed)
 }
 
+// A pod of the hardened stack is sealed for a fifth of a second when it starts.
+func TestTheSealIsAskedForWhenTheLeadersAnswerChanges(t *testing.T) {
+	b := newBench(t, func(c *wire.Config) { c.Pods = nil })
+	b.sampler.sealEvery = time.Hour
+	b.sampler.SetPods(wire.Pods{"vault-0": "127.0.0.1"})
+	b.await(wire.Seal, Unsealed)
+	b.await(wire.Leader, Active)
+	b.server.Become(false, true, "")
+	b.await(wire.Seal, Sealed)
+	b.server.Become(false, false, "")
+	b.await(wire.Seal, Unsealed)
+}
+
 func TestSilenceIsDatedWhenItBegan(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.SampleTimeout = 200 * time.Millisecond })
 	b.await(wire.Leader, Active)
