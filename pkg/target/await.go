@@ -3,18 +3,25 @@ package target
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// awaitEvery is how often AwaitWhole looks: each look asks every pod.
-const awaitEvery = 500 * time.Millisecond
+const (
+	// awaitEvery is how often AwaitWhole looks.
+	awaitEvery = 500 * time.Millisecond
+	// askUnreadyEvery is how often it asks the Vaults while Kubernetes knows that a pod is missing or not
+	// Ready. Each question takes a port-forward, and so processor time from the pod that is starting.
+	askUnreadyEvery = 5 * time.Second
+)
 
 // AwaitWhole waits until Whole holds and returns the states then. Its error says
 // what was still missing when the context ended, in the states that it returns.
 func (t *Target) AwaitWhole(ctx context.Context) ([]PodState, error) {
-	return awaitWhole(ctx, func(ctx context.Context) ([]PodState, error) {
+	return awaitWhole(ctx, t.unready, func(ctx context.Context) ([]PodState, error) {
 		states, err := t.State(ctx)
 		if err == nil {
 			err = t.Whole(states)
@@ -23,10 +30,21 @@ func (t *Target) AwaitWhole(ctx context.Context) ([]PodState, error) {
 	})
 }
 
-func awaitWhole(ctx context.Context, look func(context.Context) ([]PodState, error)) ([]PodState, error) {
+// unready reports whether the API server says that a Vault pod is missing or not Ready.
+func (t *Target) unready(ctx context.Context) bool {
+	pods, err := t.Pods(ctx)
+	return err == nil && (len(pods) != t.Replicas || slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !PodReady(&p) }))
+}
+
+func awaitWhole(ctx context.Context, unready func(context.Context) bool, look func(context.Context) ([]PodState, error)) ([]PodState, error) {
 	var states []PodState
+	var asked time.Time
 	missing := fmt.Errorf("the pods were not looked at yet")
 	err := wait.PollUntilContextCancel(ctx, awaitEvery, true, func(ctx context.Context) (bool, error) {
+		if time.Since(asked) < askUnreadyEvery && unready(ctx) {
+			return false, nil
+		}
+		asked = time.Now()
 		seen, err := look(ctx)
 		// A look that the end of the context cut short takes every pod for silent, also a sealed one.
 		if err == nil || ctx.Err() == nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // Whoever judges what was left must not take a sealed pod for a silent one.
@@ -11,7 +13,7 @@ func TestALookThatIsCutShortHidesNothing(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	sealed := errors.New("pod vault-0 is sealed")
 	looks := 0
-	states, err := awaitWhole(ctx, func(ctx context.Context) ([]PodState, error) {
+	states, err := awaitWhole(ctx, func(context.Context) bool { return false }, func(ctx context.Context) ([]PodState, error) {
 		if looks++; looks == 1 {
 			return []PodState{{Initialized: true, Sealed: true}}, sealed
 		}
@@ -21,4 +23,22 @@ func TestALookThatIsCutShortHidesNothing(t *testing.T) {
 	if !errors.Is(err, sealed) || len(states) != 1 || !states[0].Sealed {
 		t.Errorf("%+v (%v), want the sealed pod", states, err)
 	}
+}
+
+func TestVaultsAreAskedSeldomWhileAPodIsNotReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const away = 12 * time.Second
+		began := time.Now()
+		unready := func(context.Context) bool { return time.Since(began) < away }
+		looks := 0
+		_, err := awaitWhole(t.Context(), unready, func(ctx context.Context) ([]PodState, error) {
+			if looks++; unready(ctx) {
+				return nil, errors.New("pod vault-0 is sealed")
+			}
+			return nil, nil
+		})
+		if took := time.Since(began); err != nil || took != away || looks != 4 {
+			t.Errorf("whole after %s and %d looks (%v), want as soon as the pod is Ready, after %s, and 4", took, looks, err, away)
+		}
+	})
 }

@@ -11,11 +11,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
+// successorEvery is how often the pods are asked who is active. Each question takes a port-forward, and so
+// processor time from the election. When that ended is known from the prober.
+const successorEvery = 500 * time.Millisecond
+
 // AwaitSuccessor waits until a pod other than the old active says that it is
 // active, and returns its name; empty if none did before the context ended.
 func AwaitSuccessor(ctx context.Context, t *target.Target, old string) string {
 	var successor string
-	_ = wait.PollUntilContextCancel(ctx, 200*time.Millisecond, true, func(ctx context.Context) (bool, error) {
+	_ = wait.PollUntilContextCancel(ctx, successorEvery, true, func(ctx context.Context) (bool, error) {
 		states, err := t.State(ctx)
 		if err != nil {
 			return false, nil // the deadline decides
