@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/vaultproof/vaultproof/fixtures/command"
+	"github.com/vaultproof/vaultproof/fixtures/tenant"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/stack"
@@ -102,6 +103,12 @@ func plan(c *command.Call) (opts conformance.Options, n needs, err error) {
 	return opts, n, nil
 }
 
+// unusedTenants is the cluster of tenants beside a run that does not need it. Whether it answers
+// afterwards has no bearing on that run.
+type unusedTenants struct{ *tenant.Cluster }
+
+func (u unusedTenants) Wake(ctx context.Context) error { return u.Resume(ctx) }
+
 // setUp brings the kind cluster up with all that the suites need there. What proves the build of the
 // sidecar comes first, while nothing is to be measured.
 func setUp(ctx context.Context, c *command.Call, opts *conformance.Options, n needs) (err error) {
@@ -113,7 +120,15 @@ func setUp(ctx context.Context, c *command.Call, opts *conformance.Options, n ne
 	if err := c.Env.Up(ctx); err != nil {
 		return err
 	}
-	if opts.Kubeconfig, err = c.Env.Kubeconfig(); err != nil || !n.tenants {
+	if opts.Kubeconfig, err = c.Env.Kubeconfig(); err != nil {
+		return err
+	}
+	if !n.tenants {
+		// The cluster that an earlier run left would take processor time from the faults.
+		awake, err := c.Env.Tenants().Awake(ctx)
+		if awake {
+			opts.Tenants.Sleeper = unusedTenants{c.Env.Tenants()}
+		}
 		return err
 	}
 	if err := c.Env.Tenants().Up(ctx); err != nil {
