@@ -2,11 +2,12 @@ package tenancy
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 )
 
-// flow is logins that begin at a steady rate, whatever becomes of each.
+// flow is logins that begin at a steady rate, without waiting for each other.
 type flow struct {
 	stop  context.CancelFunc
 	ended sync.WaitGroup
@@ -18,14 +19,22 @@ type flow struct {
 // flowing starts one login every so often. Each is on its own, and is not ended with ctx, but
 // only with its own patience.
 func flowing(ctx context.Context, every time.Duration, login func(context.Context) outcome) *flow {
+	return flowingUpTo(ctx, every, math.MaxInt, login)
+}
+
+// flowingUpTo is flowing, except that a login is left out while so many are under way.
+func flowingUpTo(ctx context.Context, every time.Duration, most int, login func(context.Context) outcome) *flow {
 	each := context.WithoutCancel(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	f := &flow{stop: cancel}
 	f.ended.Go(func() {
 		ticker := time.NewTicker(every)
 		defer ticker.Stop()
-		for {
-			f.ended.Go(func() { f.take(login(each)) })
+		for begun := 0; ; {
+			if begun-f.answered() < most {
+				begun++
+				f.ended.Go(func() { f.take(login(each)) })
+			}
 			select {
 			case <-ticker.C:
 			case <-ctx.Done():
@@ -34,6 +43,13 @@ func flowing(ctx context.Context, every time.Duration, login func(context.Contex
 		}
 	})
 	return f
+}
+
+// answered counts the logins that have ended.
+func (f *flow) answered() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.outcomes)
 }
 
 func (f *flow) take(o outcome) {

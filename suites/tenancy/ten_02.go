@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,11 @@ import (
 const (
 	// loginRate is how many logins begin in a second.
 	loginRate = 20
+	// loginsAtOnce is how many may be under way. On a machine that cannot keep the rate they would pile up
+	// until neither Vault nor the API server answers anybody.
+	loginsAtOnce = 10
+	// leastLoginRate is how many have to begin in a second for the check to tell.
+	leastLoginRate = 5
 	// between is how long logins go on between two steps of a rotation.
 	between = 2 * time.Second
 	// reviewer is the account that reviews for all where a mount has one.
@@ -35,9 +41,9 @@ const (
 // nothing.
 var ten02 = conformance.Check{
 	ID: "TEN-02", Area: area, Level: conformance.Must,
-	Assertion: "replacing what tokens are reviewed with (the client's own token, the CA of the API server, a reviewer's token) costs no login at 20 a second",
+	Assertion: "replacing what tokens are reviewed with (the client's own token, the CA of the API server, a reviewer's token) costs no login at up to 20 a second",
 	Source:    "hashicorp/vault#12855, #14072; bank-vaults#1647",
-	Observe:   "20 logins a second through the ingress while a client's token is made anew, the CA in the mount's configuration gets a second one and loses it, and a reviewer comes, is replaced and revoked, and goes",
+	Observe:   "20 logins a second through the ingress (fewer while 10 are under way, 5 a second at least) while a client's token is made anew, the CA in the mount's configuration gets a second one and loses it, and a reviewer comes, is replaced and revoked, and goes",
 	Timeout:   10 * time.Minute,
 }
 
@@ -57,7 +63,7 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(fmt.Errorf("before anything was rotated: %w", err))
 	}
 	began := time.Now()
-	logins := flowing(ctx, time.Second/loginRate, turn.login)
+	logins := flowingUpTo(ctx, time.Second/loginRate, loginsAtOnce, turn.login)
 	defer logins.end()
 	for _, step := range turn.steps() {
 		if err := pause(ctx, between); err != nil {
@@ -74,11 +80,12 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	lasted := time.Since(began)
 	outcomes := logins.end()
 	r.Measure("logins_total", float64(len(outcomes)))
+	r.Measure("logins_per_second", math.Round(float64(len(outcomes))/lasted.Seconds()))
 	r.Measure("slowest_login_ms", float64(slowest(outcomes).Milliseconds()))
 	if err := turn.restored(ctx); err != nil {
 		return r.CannotTell(err)
 	}
-	if want := int(lasted.Seconds() * loginRate * 9 / 10); len(outcomes) < want {
+	if want := int(lasted.Seconds() * leastLoginRate); len(outcomes) < want {
 		return r.Spoiled("%d logins began in %s, want %d at least: the machine is too busy to tell", len(outcomes), lasted.Round(time.Second), want)
 	}
 	return costless(outcomes)

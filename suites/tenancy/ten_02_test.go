@@ -6,11 +6,16 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // Whoever revokes the old reviewer before Vault has the new one costs logins.
 func TestARotationThatCostsLoginsIsSeen(t *testing.T) {
+	synctest.Test(t, testARotationThatCostsLoginsIsSeen)
+}
+
+func testARotationThatCostsLoginsIsSeen(t *testing.T) {
 	for name, c := range map[string]struct {
 		order []string
 		good  bool
@@ -86,5 +91,24 @@ func TestAFlowDoesNotWaitForWhoHangs(t *testing.T) {
 	close(release)
 	if n := len(logins.end()); n < 5 || len(logins.end()) != n {
 		t.Errorf("%d logins, want five at least, and no more later", n)
+	}
+}
+
+func TestLoginsDoNotPileUpOnASlowMachine(t *testing.T) {
+	for took, want := range map[time.Duration]int{
+		10 * time.Millisecond:   loginRate,
+		990 * time.Millisecond:  loginsAtOnce,
+		1990 * time.Millisecond: leastLoginRate,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			logins := flowingUpTo(t.Context(), time.Second/loginRate, loginsAtOnce, func(context.Context) outcome {
+				time.Sleep(took)
+				return letIn("p")
+			})
+			time.Sleep(10*time.Second - time.Millisecond)
+			if got := len(logins.end()); got != 10*want {
+				t.Errorf("of logins that take %s %d began in 10 s, want %d a second", took, got, want)
+			}
+		})
 	}
 }
