@@ -23,8 +23,8 @@ const (
 	// prober asks for little of a processor, so that it is held back longer than Vault is.
 	excusable = 2.0
 	// overloaded is from what contention on Vault is held back in step with the prober. On two cores a
-	// trial makes 3 to 10 by itself, and a handover takes under 1 s. On a host that others took the
-	// processors of, it took 1.9 s at 12, and 4.8 and 22 s at about 30.
+	// trial makes 3 to 10 by itself, and a handover takes under 1 s. With more work beside it,
+	// it took 1.9 s at 12, and 4.8 and 22 s at about 30.
 	overloaded = 10.0
 	// leaderLease is for how long raft's leader may hear of nobody until it gives its place up, and
 	// oneElection how long another election then takes at most, as the budgets have it. Both are for the
