@@ -82,12 +82,21 @@ func (b boundRole) bound(tenant tenancy.Tenant) error {
 // likeTheTenants makes a role on the tenant's mount that is like its own but for whom it is
 // bound to: one service account of a namespace. It goes with the check.
 func (e *Env) likeTheTenants(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, namespace, account string) (string, error) {
+	return roleLike(ctx, r, tenant, map[string]any{"bound_service_account_names": []string{account}, "bound_service_account_namespaces": []string{namespace}})
+}
+
+// batchTokens changes a role so that Vault stores nothing for a login. Service tokens of hundreds of logins
+// would expire together during a later check, and to revoke them takes two cores minutes.
+var batchTokens = map[string]any{"token_type": "batch"}
+
+// roleLike makes a role on the tenant's mount that is its own with changes. It goes with the check.
+func roleLike(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, changes map[string]any) (string, error) {
 	data, err := readMap(ctx, r, rolePath(tenant, tenant.Role))
 	if err != nil {
 		return "", err
 	}
 	data = maps.Clone(data)
-	data["bound_service_account_names"], data["bound_service_account_namespaces"] = []string{account}, []string{namespace}
+	maps.Copy(data, changes)
 	name := "vaultproof-" + strings.ToLower(r.Check.ID)
 	path := rolePath(tenant, name)
 	r.Defer(func(ctx context.Context) error {

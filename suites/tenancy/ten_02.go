@@ -43,7 +43,7 @@ var ten02 = conformance.Check{
 	ID: "TEN-02", Area: area, Level: conformance.Must,
 	Assertion: "replacing what tokens are reviewed with (the client's own token, the CA of the API server, a reviewer's token) costs no login at up to 20 a second",
 	Source:    "hashicorp/vault#12855, #14072; bank-vaults#1647",
-	Observe:   "20 logins a second through the ingress (fewer while 10 are under way, 5 a second at least) while a client's token is made anew, the CA in the mount's configuration gets a second one and loses it, and a reviewer comes, is replaced and revoked, and goes",
+	Observe:   "20 logins a second through the ingress (fewer while 10 are under way, 5 a second at least), for batch tokens of a role like the tenant's, while a client's token is made anew, the CA in the mount's configuration gets a second one and loses it, and a reviewer comes, is replaced and revoked, and goes",
 	Timeout:   10 * time.Minute,
 }
 
@@ -95,6 +95,7 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 type rotation struct {
 	env    *Env
 	r      *conformance.Case
+	role   string                 // that the client logs in with
 	token  atomic.Pointer[string] // that the client has now
 	before map[string]any         // the configuration as it was found
 	ca     []byte                 // another one, for a time in which two are trusted
@@ -121,6 +122,9 @@ func (e *Env) rotation(ctx context.Context, r *conformance.Case) (*rotation, err
 	}
 	t := &rotation{env: e, r: r, before: before, ca: ca.PEM(), guests: e.guests(r)}
 	t.put = func(ctx context.Context, path string, data map[string]any) error { return write(ctx, r, path, data) }
+	if t.role, err = roleLike(ctx, r, e.A, batchTokens); err != nil {
+		return nil, r.CannotTell(err)
+	}
 	if t.space, err = t.guests.namespace(ctx); err != nil {
 		return nil, r.CannotTell(err)
 	}
@@ -157,7 +161,7 @@ func (t *rotation) bothCAs() string {
 
 // login logs in with the token that the client has at that moment.
 func (t *rotation) login(ctx context.Context) outcome {
-	return t.env.try(ctx, attempt{what: "the tenant's service account", mount: t.env.A.Mount, role: t.env.A.Role, jwt: *t.token.Load()})
+	return t.env.try(ctx, attempt{what: "the tenant's service account", mount: t.env.A.Mount, role: t.role, jwt: *t.token.Load()})
 }
 
 // renew gives the client a new token, as the kubelet does before the old one ends.

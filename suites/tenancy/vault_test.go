@@ -247,7 +247,7 @@ func TestARotationOnARealVault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	turn := &rotation{env: e, before: config.Data, ca: ca.PEM(), put: func(ctx context.Context, path string, data map[string]any) error {
+	turn := &rotation{env: e, role: e.A.Role, before: config.Data, ca: ca.PEM(), put: func(ctx context.Context, path string, data map[string]any) error {
 		_, err := v.Root().Logical().WriteWithContext(ctx, path, data)
 		return err
 	}}
