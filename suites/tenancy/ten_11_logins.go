@@ -3,6 +3,7 @@ package tenancy
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -56,9 +57,7 @@ func (f *fire) startLogins(ctx context.Context, entrance workload.Entrance) erro
 // batchRole makes a role like the tenant's own, whose tokens Vault does not store. It goes
 // with the check.
 func (f *fire) batchRole(ctx context.Context, t tenancy.Tenant) (string, error) {
-	name, err := f.env.likeTheTenants(ctx, f.r, t, t.Namespace, t.ServiceAccount)
-	if err != nil {
-		return "", err
-	}
-	return name, write(ctx, f.r, rolePath(t, name), map[string]any{"token_type": "batch", "token_ttl": fireTokens, "token_max_ttl": fireTokens})
+	changes := map[string]any{"token_ttl": fireTokens, "token_max_ttl": fireTokens}
+	maps.Copy(changes, batchTokens)
+	return roleLike(ctx, f.r, t, changes)
 }
