@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// darkFor is how long the node stays off: longer than the budgets of its endpoint and of
-	// its clients, and shorter than the time after which Kubernetes itself notices (50 s, and 40 s
-	// in older versions), so that what helps is the stack's own doing. A node needs as long again to boot.
+	// darkFor is how long the node stays off unless its pod is bypassed sooner: longer than the budgets of its
+	// endpoint and of its clients, and shorter than the time after which Kubernetes itself notices (50 s, and
+	// 40 s in older versions), so that what helps is the stack's own doing. A node needs as long again to boot.
 	darkFor = 12 * time.Second
 	// powerOffCheck is the check that the faults are reported under, whoever asks first.
 	powerOffCheck = "RES-04"
@@ -45,7 +45,7 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 				return PowerOff(ctx, r, active)
 			},
 			Hold: func(ctx context.Context, hit Struck) error {
-				return FlowUntil(ctx, r, hit.At.Add(darkFor))
+				return FlowUntilBypassed(ctx, r, hit, hit.At.Add(darkFor))
 			},
 			Outage: r.BudgetOf(powerOffCheck),
 		}, func(res Result) error {

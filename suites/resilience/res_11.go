@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// stoppedFor is how long the active stays stopped: shorter than the minute or more
-	// after which its liveness probe has it restarted, so that what helps is not that.
+	// stoppedFor is how long the active stays stopped unless it is bypassed sooner: shorter than the
+	// minute or more after which its liveness probe has it restarted, so that what helps is not that.
 	stoppedFor = 15 * time.Second
 	// longestStop is how long it may stay so where elections take longer.
 	longestStop = 45 * time.Second
@@ -43,7 +43,7 @@ var _ = conformance.It(res11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: stopOf(trial.TraitsOf(ctx, r)) + stopMargin}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.Struck) error {
-			return trial.FlowUntil(ctx, r, hit.At.Add(stopOf(trial.TraitsOf(ctx, r))))
+			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(stopOf(trial.TraitsOf(ctx, r))))
 		},
 		Outage: r.Budget,
 	}, func(res trial.Result) error {

@@ -1,0 +1,42 @@
+package trial
+
+import (
+	"context"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// bypassEvery is how often the timeline is searched for a failover.
+const bypassEvery = 500 * time.Millisecond
+
+// FlowUntilBypassed lets the load flow until the active Service leads to another pod than the one that was
+// hit and clients have been served there for a while, or else until limit. A fault that only has to outlast
+// the failover can end then.
+func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit Struck, limit time.Time) error {
+	for time.Now().Before(limit) {
+		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-sampled), Active: hit.Active, Service: r.Target.ActiveService}
+		if bypassed(r.Log.Since(hit.At), seen, r.Traffic.Rate()) {
+			return nil
+		}
+		if err := r.Traffic.Flow(ctx, min(bypassEvery, time.Until(limit))); err != nil {
+			return r.CannotTell(err)
+		}
+	}
+	return nil
+}
+
+// bypassed reports whether the Service had a new active pod alone, and no operation failed, for share
+// before hit.Until.
+func bypassed(events []timeline.Event, hit probe.Hit, rate float64) bool {
+	since := hit.Until.Add(-share)
+	routed := Result{At: hit.At, Phases: probe.Phases(events, hit)}.Routed()
+	if routed.IsZero() || routed.After(since) {
+		return false
+	}
+	// An operation that hangs on a connection to the old pod is in the timeline only once it has timed out.
+	answered := probe.Measure(events, hit.At, hit.Until).Total
+	return answered >= due(rate, hit.Until.Sub(hit.At)) && len(probe.Outages(events, since, hit.Until)) == 0
+}
