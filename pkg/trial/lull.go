@@ -29,6 +29,13 @@ func calmSince(events []timeline.Event, now time.Time) time.Time {
 // that it has for its answer, and the poll of the prober.
 const sampled = 600 * time.Millisecond
 
+// CaughtUp waits until the timeline has what pods said and what the operations on registers through the
+// Service saw up to now. Unless one of those hangs, that is sooner than Traffic.Caught returns.
+func CaughtUp(ctx context.Context, r *conformance.Case) error {
+	now := time.Now()
+	return caughtUp(ctx, r, probe.Span{Fault: now.Add(-probe.Lag), End: now})
+}
+
 // caughtUp waits until the timeline has all that clients and pods saw from a fault until
 // the end of its trial. That is so when as many operations are there as were due; else it
 // takes as long as an operation may take.

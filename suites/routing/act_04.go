@@ -35,7 +35,7 @@ var act04 = conformance.Check{
 // X-Vault-Hostname among them. So the name in an answer is that of the pod which
 // carried the request out, and forwarding does not look like a stale answer.
 var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if err := r.Traffic.Caught(ctx); err != nil {
+	if err := trial.CaughtUp(ctx, r); err != nil {
 		return r.CannotTell(err)
 	}
 	var faults []report.Fault

@@ -27,7 +27,7 @@ var _ = conformance.It(act11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if r.Budget <= 0 {
 		return errors.New("no budget is set for the early label")
 	}
-	if err := r.Traffic.Caught(ctx); err != nil {
+	if err := trial.CaughtUp(ctx, r); err != nil {
 		return r.CannotTell(err)
 	}
 	events := r.Log.Events()

@@ -31,7 +31,7 @@ var _ = conformance.It(act12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if r.Budget <= 0 {
 		return errors.New("no budget is set for kept-alive connections")
 	}
-	if err := r.Traffic.Caught(ctx); err != nil {
+	if err := trial.CaughtUp(ctx, r); err != nil {
 		return r.CannotTell(err)
 	}
 	ops := r.Traffic.Ops()
