@@ -292,3 +292,35 @@ func TestARotationOnARealVault(t *testing.T) {
 		t.Error("a reviewer that is revoked already costs no login")
 	}
 }
+
+// A lease that a login leaves has to be revoked when it expires, which is during a later check.
+func TestBatchTokensLeaveNoLeaseOnARealVault(t *testing.T) {
+	v := vaulttest.Start(t)
+	a := newReviewing(t)
+	e := tenantOn(t, v, a)
+	right := attempt{what: "the right one", mount: e.A.Mount, role: e.A.Role, jwt: a.token(e.A.Namespace, e.A.ServiceAccount, e.A.Audience, time.Hour)}
+	leasesAfterLogin := func() int {
+		t.Helper()
+		if err := admitted(e.try(t.Context(), right), e.A.Policy); err != nil {
+			t.Fatal(err)
+		}
+		list, err := v.Root().Logical().List("sys/leases/lookup/auth/" + e.A.Mount + "/login")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if list == nil {
+			return 0
+		}
+		leases, _ := list.Data["keys"].([]any)
+		return len(leases)
+	}
+	if n := leasesAfterLogin(); n != 1 {
+		t.Fatalf("a login with the tenant's own role left %d leases, want 1", n)
+	}
+	if _, err := v.Root().Logical().Write(rolePath(e.A, e.A.Role), batchTokens); err != nil {
+		t.Fatal(err)
+	}
+	if n := leasesAfterLogin(); n != 1 {
+		t.Errorf("%d leases after a login for a batch token, want the 1 from before", n)
+	}
+}
