@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,8 @@ const atOnce = 8
 type crew struct {
 	// run judges one check, and records what came out of it before it returns.
 	run func(context.Context, registered)
-	// roster has the checks of this run, by manner.
+	// roster has the checks of this run, by manner, the longest first: one that began last would be
+	// waited for alone.
 	roster map[Manner][]registered
 
 	ctx context.Context // of all of them
@@ -35,7 +37,9 @@ type crew struct {
 func newCrew(ctx context.Context, checks []registered, run func(context.Context, registered)) *crew {
 	c := &crew{run: run, roster: map[Manner][]registered{}, ended: map[string]chan struct{}{}}
 	c.ctx, c.end = context.WithCancelCause(ctx)
-	for _, one := range checks {
+	takes := usualDurations()
+	longestFirst := func(a, b registered) int { return cmp.Compare(takes[b.check.ID], takes[a.check.ID]) }
+	for _, one := range slices.SortedStableFunc(slices.Values(checks), longestFirst) {
 		if one.check.Manner != Disturbs {
 			c.roster[one.check.Manner] = append(c.roster[one.check.Manner], one)
 		}
@@ -47,23 +51,25 @@ func newCrew(ctx context.Context, checks []registered, run func(context.Context,
 func (c *crew) start(m Manner) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	slots := make(chan struct{}, atOnce)
+	queue := make(chan func(), len(c.roster[m]))
+	defer close(queue)
 	for _, one := range c.roster[m] {
 		if c.ended[one.check.ID] != nil {
 			return
 		}
 		ended := make(chan struct{})
 		c.ended[one.check.ID] = ended
-		go func() {
+		queue <- func() {
 			defer close(ended)
-			select {
-			case slots <- struct{}{}:
-			case <-c.ctx.Done():
-				return // cut short before it began: it has no result
-			}
-			defer func() { <-slots }()
-			if c.ctx.Err() == nil {
+			if c.ctx.Err() == nil { // else it was cut short before it began, and has no result
 				c.run(c.ctx, one)
+			}
+		}
+	}
+	for range atOnce {
+		go func() {
+			for run := range queue {
+				run()
 			}
 		}()
 	}

@@ -82,6 +82,28 @@ func TestChecksThatOnlyReadOverlap(t *testing.T) {
 	})
 }
 
+func TestTheLongestCheckBeginsFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lasts := func(d time.Duration) Body {
+			return func(ginkgo.SpecContext, *Case) error { time.Sleep(d); return nil }
+		}
+		var checks []registered
+		for i := range 2 * atOnce {
+			checks = append(checks, checkOf(fmt.Sprintf("NEW-%02d", i), Beside, lasts(time.Second)))
+		}
+		longest := usualDurations()["BOOT-02"]
+		checks = append(checks, checkOf("BOOT-02", Beside, lasts(longest)))
+		s := crewed(t, checks...)
+		began := time.Now()
+		for _, c := range checks {
+			s.crew.await(t.Context(), c)
+		}
+		if took := time.Since(began); took != longest {
+			t.Errorf("the checks took %s, want the %s of the longest one", took, longest)
+		}
+	})
+}
+
 func TestOneThatBreaksLeavesTheOthersAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := checkOf("ACT-03", Reads, hangs)

@@ -16,14 +16,20 @@ const remembered = 3
 //go:embed durations.yaml
 var usualSeconds []byte
 
-// durations tells how long checks took in the latest runs of a directory, or usually take.
-func durations(artifacts string) map[string]time.Duration {
+// usualDurations tells how long checks usually take.
+func usualDurations() map[string]time.Duration {
 	takes := map[string]time.Duration{}
 	usual := map[string]float64{}
 	_ = yaml.Unmarshal(usualSeconds, &usual) // a test reads it
 	for id, seconds := range usual {
 		takes[id] = time.Duration(seconds * float64(time.Second))
 	}
+	return takes
+}
+
+// durations tells how long checks took in the latest runs of a directory, or usually take.
+func durations(artifacts string) map[string]time.Duration {
+	takes := usualDurations()
 	runs, _ := runsIn(artifacts) // without them the usual times have to do
 	for _, id := range runs[max(0, len(runs)-remembered):] {
 		r, err := report.Load(filepath.Join(artifacts, id))
