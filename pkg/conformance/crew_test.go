@@ -319,6 +319,13 @@ func TestMannersAreInOrder(t *testing.T) {
 	last.check.Last = true
 	strikes := checkOf("OPS-04", Disturbs, nil)
 	strikes.check.Last, strikes.check.Strikes = true, true
+	ofTenants := checkOf("TEN-01", Disturbs, nil)
+	ofTenants.check.Last, ofTenants.check.Area = true, tenancyArea
+	judgesLoad := ofTenants
+	judgesLoad.kind = Chaos
+	if ofTenants.priority() >= min(last.priority(), judgesLoad.priority()) || !ofTenants.afterLoad() || judgesLoad.afterLoad() {
+		t.Error("the last check of tenants does not come after all that need the load")
+	}
 	order := []registered{
 		checkOf("ACT-01", Reads, nil), checkOf("TLS-08", Beside, nil), checkOf("BOOT-04", Disturbs, nil),
 		checkOf("BOOT-03", Apart, nil), {check: good(), kind: Chaos}, strikes, last,

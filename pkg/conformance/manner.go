@@ -33,6 +33,8 @@ func (c registered) priority() int {
 		return 299 - c.check.number()
 	case c.check.Last && c.check.Strikes:
 		return -50
+	case c.afterLoad():
+		return -150
 	case c.check.Last:
 		return -100
 	case c.kind == Chaos && c.check.Area == tenancyArea:
@@ -41,6 +43,12 @@ func (c registered) priority() int {
 		return 0
 	}
 	return map[Manner]int{Reads: 400, Beside: 300, Disturbs: 200, Apart: 100}[c.check.Manner]
+}
+
+// afterLoad reports whether a check runs when all that need the load have ended. The last check of tenants
+// does: their cluster is woken for that check and for the clean-up, and so only once.
+func (c registered) afterLoad() bool {
+	return c.check.Last && !c.check.Strikes && c.kind != Chaos && c.check.Area == tenancyArea
 }
 
 // yields reports whether checks of a manner must have ended before this one begins.

@@ -30,6 +30,9 @@ func (s *session) perform(ctx ginkgo.SpecContext, c registered) {
 		ginkgo.Skip("no target is set up: start the specs with conformance.Run")
 	}
 	s.crew.makeWay(ctx, c)
+	if c.afterLoad() {
+		s.beginToStopTraffic(ctx)
+	}
 	s.tenantsFor(ctx, c)
 	if !s.crew.await(ctx, c) {
 		s.record(s.judge(ctx, c, s.newCase(c.check, afterSpec)))

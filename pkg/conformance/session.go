@@ -68,7 +68,10 @@ type session struct {
 	tenantsRest bool // the cluster of tenants is stopped
 
 	traffic *Traffic // nil until a check asks for the load
-	shared  shelf
+	// trafficStopped waits until the load is taken down; nil unless that began before the end of the run.
+	trafficStopped func() error
+
+	shared shelf
 
 	mu          sync.Mutex
 	results     map[string]report.Check

@@ -257,12 +257,40 @@ func (t *Traffic) save(ops []history.Op) error {
 	return nil
 }
 
-// stopTraffic ends the load and removes what it had in Vault.
-func (s *session) stopTraffic(ctx context.Context) error {
-	if s.traffic == nil {
-		return nil
+// beginToStopTraffic is stopTraffic without the wait. Vault takes half a minute to delete the keys of a
+// run, one by one.
+func (s *session) beginToStopTraffic(ctx context.Context) {
+	if s.traffic == nil || s.trafficStopped != nil {
+		return
 	}
-	return s.traffic.close(ctx)
+	s.trafficStopped = inBackground(ctx, finishTimeout, s.traffic.close)
+}
+
+// stopTraffic ends the load and removes what it had in Vault, or waits for that if it has begun.
+func (s *session) stopTraffic(ctx context.Context) error {
+	switch {
+	case s.trafficStopped != nil:
+		return s.trafficStopped()
+	case s.traffic != nil:
+		return s.traffic.close(ctx)
+	}
+	return nil
+}
+
+// inBackground starts work that outlasts ctx, for limit at most, and returns the function that waits for it.
+func inBackground(ctx context.Context, limit time.Duration, work func(context.Context) error) (wait func() error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	var err error
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer cancel()
+		err = work(ctx)
+	}()
+	return func() error {
+		<-ended
+		return err
+	}
 }
 
 func (t *Traffic) close(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"encoding/pem"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/internal/provision"
@@ -57,4 +60,25 @@ func TestTheReportSaysWhatOfTheLoadIsNotJudged(t *testing.T) {
 			t.Errorf("the report does not say %q: %q", want, r.Reasons)
 		}
 	}
+}
+
+func TestCleaningUpInTheBackground(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		left := errors.New("the mount is left")
+		spec, end := context.WithCancel(t.Context())
+		began := time.Now()
+		wait := inBackground(spec, time.Hour, func(ctx context.Context) error {
+			time.Sleep(time.Minute)
+			return cmp.Or(ctx.Err(), left)
+		})
+		end()
+		time.Sleep(40 * time.Second)
+		if err := wait(); !errors.Is(err, left) || time.Since(began) != time.Minute {
+			t.Errorf("%v after %s, want %v after a minute, although the check that began it is over", err, time.Since(began), left)
+		}
+		wait = inBackground(t.Context(), time.Hour, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+		if err := wait(); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("work that hangs ended with %v, want its limit", err)
+		}
+	})
 }
