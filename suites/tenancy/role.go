@@ -80,9 +80,9 @@ func (b boundRole) bound(tenant tenancy.Tenant) error {
 }
 
 // likeTheTenants makes a role on the tenant's mount that is like its own but for whom it is
-// bound to: one service account of a namespace. It goes with the check.
-func (e *Env) likeTheTenants(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, namespace, account string) (string, error) {
-	return roleLike(ctx, r, tenant, map[string]any{"bound_service_account_names": []string{account}, "bound_service_account_namespaces": []string{namespace}})
+// bound to: some service accounts of a namespace. It goes with the check.
+func (e *Env) likeTheTenants(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, namespace string, accounts ...string) (string, error) {
+	return roleLike(ctx, r, tenant, map[string]any{"bound_service_account_names": accounts, "bound_service_account_namespaces": []string{namespace}})
 }
 
 // batchTokens changes a role so that Vault stores nothing for a login. Service tokens of hundreds of logins

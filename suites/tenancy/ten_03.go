@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
 const (
@@ -44,15 +46,16 @@ var _ = conformance.It(ten03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	const account = "vaultproof-short-lived"
-	if err := g.account(ctx, namespace, account); err != nil {
+	// The pod has an account of its own, which stays: with that account its token would go too.
+	const account, podsAccount = "vaultproof-short-lived", "vaultproof-short-lived-pod"
+	if err := errors.Join(g.account(ctx, namespace, account), g.account(ctx, namespace, podsAccount)); err != nil {
 		return r.CannotTell(err)
 	}
-	role, err := env.likeTheTenants(ctx, r, env.A, namespace, account)
+	role, err := env.likeTheTenants(ctx, r, env.A, namespace, account, podsAccount)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	pod, err := g.gated(ctx, namespace, account)
+	pod, err := g.gated(ctx, namespace, podsAccount)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -64,17 +67,19 @@ var _ = conformance.It(ten03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	for _, owner := range []owner{
+	owners := []owner{
 		{"pod", ofPod, func(ctx context.Context) error {
 			return g.client.CoreV1().Pods(namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64)})
 		}},
 		{"account", ofAccount, func(ctx context.Context) error { return g.deleteAccount(ctx, namespace, account) }},
-	} {
-		if err := env.outlives(ctx, r, role, owner); err != nil {
-			return err
-		}
 	}
-	return nil
+	verdicts := make([]error, len(owners))
+	var wg sync.WaitGroup
+	for i, owner := range owners { // each waits for ten seconds
+		wg.Go(func() { verdicts[i] = env.outlives(ctx, r, role, owner) })
+	}
+	wg.Wait()
+	return trial.Weigh(verdicts)
 })
 
 // owner is whose token it is, and how it is deleted.
