@@ -150,7 +150,7 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 	if _, err := trial.AwaitWhole(ctx, r.Target); err != nil {
 		return cut, false, fmt.Errorf("%s after the active was killed %w", trial.WholeTimeout, err)
 	}
-	if err := r.Traffic.Caught(ctx); err != nil {
+	if err := trial.CaughtUp(ctx, r); err != nil {
 		return cut, false, r.CannotTell(err)
 	}
 	return cut, cut.met(probe.Outage(r.Log.Events(), blow.At(), time.Now())), nil
