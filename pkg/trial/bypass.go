@@ -36,7 +36,8 @@ func bypassed(events []timeline.Event, hit probe.Hit, rate float64) bool {
 	if routed.IsZero() || routed.After(since) {
 		return false
 	}
-	// An operation that hangs on a connection to the old pod is in the timeline only once it has timed out.
+	// Operations that hang on a connection to the old pod are in the timeline only once they have timed out.
+	// A single one goes unnoticed here: see due.
 	answered := probe.Measure(events, hit.At, hit.Until).Total
 	return answered >= due(rate, hit.Until.Sub(hit.At)) && len(probe.Outages(events, since, hit.Until)) == 0
 }

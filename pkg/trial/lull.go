@@ -30,7 +30,8 @@ func calmSince(events []timeline.Event, now time.Time) time.Time {
 const sampled = 600 * time.Millisecond
 
 // CaughtUp waits until the timeline has what pods said and what the operations on registers through the
-// Service saw up to now. Unless one of those hangs, that is sooner than Traffic.Caught returns.
+// Service saw up to now, but for one operation at most. Unless more of them hang, that is sooner than
+// Traffic.Caught returns.
 func CaughtUp(ctx context.Context, r *conformance.Case) error {
 	now := time.Now()
 	return caughtUp(ctx, r, probe.Span{Fault: now.Add(-probe.Lag), End: now})
