@@ -117,6 +117,7 @@ func (c *config) labels(p *parts, client *kube.Client, o fence.Options) (err err
 	if c.registrar != "" {
 		o.Registration = registrar.NewMemory()
 		p.registrar = &registrar.Server{Namespace: client.Namespace(), Pod: c.pod, Memory: o.Registration, Log: o.Log}
+		p.sidecar.Teardown = &sidecar.Teardown{InactiveSince: o.Registration.InactiveSince, End: (handover.Files{Done: c.handoverDone}).Hung}
 	}
 	switch {
 	case !c.fence && p.registrar == nil:

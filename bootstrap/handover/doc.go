@@ -32,4 +32,7 @@
 //
 // Without stopping only the sidecar is being restarted, and leadership stays;
 // without begun only Vault is, and nobody waits.
+//
+// One more file in that folder is no part of a stop: the sidecar writes hung when Vault
+// hangs as it seals itself, and the script of Vault's container then ends Vault.
 package handover

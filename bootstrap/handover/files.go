@@ -22,6 +22,7 @@ type Files struct {
 }
 
 func (f Files) begun() string    { return filepath.Join(filepath.Dir(f.Done), "begun") }
+func (f Files) hung() string     { return filepath.Join(filepath.Dir(f.Done), "hung") }
 func (f Files) stuck() string    { return filepath.Join(filepath.Dir(f.Done), "stuck") }
 func (f Files) stopping() string { return filepath.Join(filepath.Dir(f.Done), "stopping") }
 
@@ -49,12 +50,15 @@ func (f Files) Killed() bool {
 	return err == nil
 }
 
+// Hung tells Vault's container that Vault hangs, and is to be ended.
+func (f Files) Hung() error { return f.touch(f.hung()) }
+
 // End tells Vault's hook that Vault may be stopped.
 func (f Files) End() error { return f.touch(f.Done) }
 
 func (f Files) touch(path string) error {
 	if err := os.WriteFile(path, nil, 0o644); err != nil {
-		return fmt.Errorf("telling Vault's preStop hook (mount a volume that both containers share at %s, or set -handover-done): %w", filepath.Dir(f.Done), err)
+		return fmt.Errorf("telling Vault's container (mount a volume that both containers share at %s, or set -handover-done): %w", filepath.Dir(f.Done), err)
 	}
 	return nil
 }

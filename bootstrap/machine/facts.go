@@ -45,6 +45,7 @@ const (
 	Unseal    Step = "unseal"
 	Provision Step = "provision"
 	Renew     Step = "renew"
+	EndVault  Step = "end Vault's process"
 )
 
 // Trouble is a failure as the table sees it. The zero value is none.
@@ -83,6 +84,8 @@ type Facts struct {
 	// What Vault says.
 	Answers     bool
 	Silence     Trouble // why it does not answer
+	SealHangs   bool    // Vault began to seal itself, and has been silent since
+	Ending      Trouble // of the last request to end such a Vault
 	Initialised bool
 	Sealed      bool
 	Removed     bool // from its raft cluster

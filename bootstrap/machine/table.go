@@ -32,6 +32,8 @@ var firstRows = []Row{
 			return "Vault is initialised; storing its keys in custody and reading each back"
 		}},
 
+	{Name: "seal-hangs", State: Connecting, Step: EndVault, Pace: Fast, When: func(f Facts) bool { return !f.Answers && f.SealHangs },
+		Trouble: ending, Why: with("Vault hangs as it seals itself (hashicorp/raft#612), with its keys in memory; having its container end it", ending)},
 	{Name: "silent-cold", State: Connecting, Step: Prefetch, Pace: Fast, When: func(f Facts) bool { return !f.Answers && !f.Warm },
 		Trouble: silence, Why: silent},
 	{Name: "silent", State: Connecting, Pace: Fast, When: func(f Facts) bool { return !f.Answers }, Trouble: silence, Why: silent},
@@ -52,6 +54,7 @@ func sealed(f Facts) Trouble {
 	return f.Unsealing
 }
 func marking(f Facts) Trouble { return f.Marking }
+func ending(f Facts) Trouble  { return f.Ending }
 func silence(f Facts) Trouble { return f.Silence }
 
 func silent(f Facts) string {

@@ -64,6 +64,15 @@ func (m *Memory) Said() Said {
 	return s
 }
 
+// InactiveSince returns when Vault announced that it is not active, or the zero time if that is not
+// its last announcement.
+func (m *Memory) InactiveSince() time.Time {
+	if s := m.Said(); s.Off() {
+		return s.At
+	}
+	return time.Time{}
+}
+
 // News is sent to after Vault said something. It is nil for a nil Memory.
 func (m *Memory) News() <-chan struct{} {
 	if m == nil {

@@ -29,6 +29,19 @@ func TestLastValueCounts(t *testing.T) {
 	}
 }
 
+func TestInactiveSince(t *testing.T) {
+	m := NewMemory()
+	before := time.Now()
+	m.Announce(map[string]string{Active: "false"})
+	if since := m.InactiveSince(); since.Before(before) {
+		t.Errorf("inactive since %s, announced after %s", since, before)
+	}
+	m.Announce(map[string]string{Active: "true"})
+	if since := m.InactiveSince(); !since.IsZero() {
+		t.Errorf("an active Vault is inactive since %s", since)
+	}
+}
+
 // What Vault said while it was being asked is newer than its answer.
 func TestLearn(t *testing.T) {
 	m := NewMemory()

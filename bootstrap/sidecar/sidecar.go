@@ -46,6 +46,7 @@ type Options struct {
 	Markers           *storage.Dir // nil: what was never opened is not rebuilt
 	Self              Self         // nil: no hold, and no restart of its own pod
 	HoldFile          string       // keeps a hold while the container restarts, and no longer than the pod; empty: nothing does
+	Teardown          *Teardown    // nil: a Vault that hangs as it seals itself is left to its liveness probe
 	// CustodyFailed, if set, is called with the kind of failure (see keys.Kind) after each step
 	// that failed because of custody.
 	CustodyFailed func(kind string)
@@ -68,6 +69,7 @@ type Resume struct {
 	LastUnseal  time.Duration        `json:"lastUnseal"`
 	Held        bool                 `json:"held"` // a hold was on the pod
 	Hold        string               `json:"hold,omitempty"`
+	Answers     bool                 `json:"answers,omitempty"` // Vault did
 }
 
 // Sidecar is the machine's actor. It is not safe for concurrent use: the
@@ -96,6 +98,7 @@ type Sidecar struct {
 	created       bool      // every secret exists
 	closedAt      time.Time // when it was first seen sealed or silent
 	answeredAt    time.Time // when a sealed Vault first answered
+	heardAt       time.Time // when Vault's present process last answered
 	lastUnseal    time.Duration
 	tokens        map[string]time.Time // what TokensLast has heard
 	wanting       bool                 // provisioning was found incomplete
@@ -131,6 +134,9 @@ func (s *Sidecar) resume(r Resume) {
 	now := s.now()
 	s.renewAt = now.Add(min(r.RenewIn, r.RenewAt.Sub(now)))
 	s.facts.Provision = reservation(r.Reservation)
+	if r.Answers {
+		s.heardAt = now
+	}
 	if s.holder != nil && r.Held {
 		s.holder.held, s.holder.reason = r.Held, r.Hold
 	}
@@ -142,7 +148,7 @@ func (s *Sidecar) resume(r Resume) {
 // Resume is what the next life of this process needs to know.
 func (s *Sidecar) Resume() Resume {
 	return Resume{Provisioned: s.facts.Provisioned, RenewAt: s.renewAt, RenewIn: s.renewAt.Sub(s.now()), Tokens: s.tokens,
-		Reservation: s.facts.Provision.Text, LastUnseal: s.lastUnseal, Held: s.facts.Held, Hold: s.facts.Hold}
+		Reservation: s.facts.Provision.Text, LastUnseal: s.lastUnseal, Held: s.facts.Held, Hold: s.facts.Hold, Answers: s.facts.Answers}
 }
 
 // Holding implements machine.Actor.
@@ -172,6 +178,7 @@ func (s *Sidecar) LastUnseal() time.Duration { return s.lastUnseal }
 func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	now := s.now()
 	st, err := s.sealStatus(ctx)
+	s.watchTeardown(err)
 	if err != nil {
 		s.silent(err, now)
 	} else {

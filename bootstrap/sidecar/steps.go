@@ -51,6 +51,8 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 			s.prefetched = true
 		}
 		return nil
+	case machine.EndVault:
+		return s.endVault()
 	case machine.Inspect:
 		return s.custody(s.waits(ctx))
 	case machine.Prove:

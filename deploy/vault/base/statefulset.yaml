@@ -131,12 +131,30 @@ spec:
               #   goes to the container's log is rotated by the kubelet.
               # A signal that comes before Vault listens for it is ignored, and nothing is
               # lost: Vault has read and opened nothing yet.
+              # It also ends a Vault that hangs in the shutdown of raft, as a leader may that
+              # was once cut off for some seconds (hashicorp/raft#612). After sys/seal the
+              # sidecar notices that, and writes "hung". After SIGTERM Vault has closed port
+              # 8200 (2008 in hexadecimal), and gets ten more seconds. SIGQUIT leaves Vault's
+              # goroutines in the log.
               # Not with two dollar signs: Kubernetes would make one of them.
               vault=${$}
               trap '' HUP
               served=$(cat /vault/tls/tls.crt) || exit 1
               audit=/vault/audit/audit.log
+              rm -f /run/handover/hung
+              closed=
               while sleep 2 && kill -0 $vault; do
+                if [ -e /run/handover/hung ]; then
+                  echo "Vault hangs as it seals itself, and is ended"; kill -QUIT $vault; break
+                fi
+                grep -qs ':2008 00000000:0000 0A' /proc/net/tcp
+                case $? in
+                  0) closed=0 ;;
+                  1) [ -z "$closed" ] || closed=$((closed+1)) ;;
+                esac
+                if [ "$closed" = 6 ]; then
+                  echo "Vault hangs as it stops, and is ended"; kill -QUIT $vault; break
+                fi
                 if now=$(cat /vault/tls/tls.crt) && [ "$now" != "$served" ]; then
                   kill -HUP $vault && served=$now && echo "the certificate is a new one, Vault reads it again"
                 fi

@@ -1,0 +1,72 @@
+package sidecar
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/machine"
+)
+
+func TestOnlyAVaultThatHangsAsItSealsIsEnded(t *testing.T) {
+	timeout := fmt.Errorf("asking Vault: %w", context.DeadlineExceeded)
+	// Each letter is a second, in which Vault answers (a), is silent (.) or does not listen (x), or is silent
+	// and announces that it is inactive (I) or active (A).
+	for name, c := range map[string]struct {
+		resume Resume
+		vault  string
+		hangs  bool
+	}{
+		"hangs as it seals":                      {vault: "aI..........", hangs: true},
+		"hangs while the sidecar executes anew":  {resume: Resume{Answers: true}, vault: "I..........", hangs: true},
+		"may still finish":                       {vault: "aI........."},
+		"waits for its requests before it seals": {vault: "Aa...................."},
+		"is a standby that is frozen":            {vault: "aIa...................."},
+		"becomes active again at once":           {vault: "aIA...................."},
+		"starts slowly":                          {vault: "I...................."},
+		"starts slowly after a restart":          {vault: "axI...................."},
+		"has been ended":                         {vault: "aI..........x."},
+		"has sealed itself after all":            {vault: "aI..........a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var inactive time.Time
+			s := New(Options{Ring: &keys.Ring{}, Resume: c.resume, Teardown: &Teardown{InactiveSince: func() time.Time { return inactive }}})
+			now := time.Now()
+			s.now = func() time.Time { return now }
+			for _, second := range c.vault {
+				now = now.Add(time.Second)
+				err := timeout
+				switch second {
+				case 'a':
+					err = nil
+				case 'x':
+					err = syscall.ECONNREFUSED
+				case 'I':
+					inactive = now
+				case 'A':
+					inactive = time.Time{}
+				}
+				s.watchTeardown(err)
+			}
+			if s.facts.SealHangs != c.hangs {
+				t.Errorf("after %q Vault counts as hung: %t, want %t", c.vault, s.facts.SealHangs, c.hangs)
+			}
+		})
+	}
+}
+
+func TestAVaultThatCannotBeEndedIsReported(t *testing.T) {
+	s := New(Options{Ring: &keys.Ring{}, Teardown: &Teardown{End: func() error { return errors.New("read-only file system") }}})
+	s.facts.SealHangs = true
+	if err := s.Do(t.Context(), machine.Decide(s.facts).Step); err == nil {
+		t.Fatal("no error")
+	}
+	if why := machine.Decide(s.facts).Text; !strings.Contains(why, "read-only file system") {
+		t.Errorf("%q does not say why Vault was not ended", why)
+	}
+}
