@@ -69,7 +69,7 @@ func refs(entries []Entry) (all []Ref) {
 // A line that is longer than any of Vault's hides none that comes after it.
 func TestALongLineHidesNoWitness(t *testing.T) {
 	log := strings.Repeat("x", 3<<20) + "\n" + `{"@message":"` + sealedMessage + `"}` + "\nwrite vault.db: " + tooLarge + "\n"
-	if _, found := sealLine(strings.NewReader(log)); !found {
+	if lineWith(strings.NewReader(log), sealedMessage) == "" {
 		t.Error("Vault's word on its sealing is not found")
 	}
 	if _, found := refusal(strings.NewReader(log)); !found {

@@ -29,8 +29,16 @@ var _ = undoneBy(KindHold, func(ctx context.Context, r *recovery, ref Ref) (bool
 	return releaseHold(ctx, r.client, ref, r.deadMark)
 })
 
-// sealedMessage is what Vault logs at the end of every seal.
-const sealedMessage = "vault is sealed"
+// What the log of Vault's container says of a seal.
+const (
+	// sealingMessage and sealedMessage are Vault's, at the beginning and at the end of every seal.
+	sealingMessage = "marked as sealed"
+	sealedMessage  = "vault is sealed"
+	// endedMessage is the stack's, when it ends a Vault that does not get from one to the other.
+	endedMessage = "Vault hangs as it seals itself, and is ended"
+	// startedMessage is Vault's, once it listens.
+	startedMessage = "Vault server started! Log data will stream in below:"
+)
 
 // HeldSeal seals the Vault of a pod as an operator does who wants it to stay
 // closed: the hold comes first.
@@ -71,7 +79,7 @@ func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	if err = annotate(ctx, f.Env.Client, s.ref, reason(f.Env.RunID)); err == nil {
-		err = f.Seal(ctx)
+		err = s.seal(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("sealing pod %s with a hold: %w", f.Pod, err), s.Recover(context.WithoutCancel(ctx)))
@@ -83,26 +91,60 @@ type sealed struct {
 	fault *HeldSeal
 	ref   Ref
 	last  time.Time // of a line in the log before, by the node's clock
+	ended string    // the line which says that the container ended Vault, if it did
+}
+
+// seal asks Vault to seal itself. A Vault that hangs in doing so never answers; if its container ends it,
+// the keys are out of memory all the same.
+func (s *sealed) seal(ctx context.Context) error {
+	err := s.fault.Seal(ctx)
+	if err == nil {
+		return nil
+	}
+	// The container may be replaced between the two looks, so the present one comes first.
+	for _, previous := range []bool{false, true} {
+		if s.ended, _ = s.logged(ctx, previous, endedMessage); s.ended != "" {
+			return nil
+		}
+	}
+	began, _ := s.logged(ctx, false, sealingMessage)
+	if finished, unread := s.logged(ctx, false, sealedMessage); began != "" && finished == "" && unread == nil {
+		return fmt.Errorf("Vault began to seal itself and hangs, as a leader may that was once cut off (hashicorp/raft#612): restart the pod: %w", err)
+	}
+	return err
+}
+
+// logged returns the line with a message since the fault began, or "" if the log has none.
+func (s *sealed) logged(ctx context.Context, previous bool, message string) (string, error) {
+	log, err := s.fault.Env.loggedAfter(ctx, s.fault.Pod, previous, s.last)
+	if err != nil {
+		return "", err
+	}
+	return lineWith(log, message), nil
 }
 
 // Witness waits until the log of the pod's Vault says that it has sealed itself.
-// The log keeps that even if it was unsealed at once.
+// The log keeps that even if it was unsealed at once. After a Vault that was ended
+// it waits for the next one, which starts sealed.
 func (s *sealed) Witness(ctx context.Context) (Witness, error) {
 	env := s.fault.Env
 	seen := "the log was not read in time"
+	awaited, before := sealedMessage, ""
+	if s.ended != "" {
+		awaited, before = startedMessage, s.ended+"; then: "
+	}
 	var witness Witness
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		log, err := env.loggedAfter(ctx, s.fault.Pod, false, s.last)
+		line, err := s.logged(ctx, false, awaited)
 		if err != nil {
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
 			return false, nil // the deadline decides
 		}
-		line, found := sealLine(log)
-		seen = "its log since then does not say " + sealedMessage
-		witness = Witness{Evidence: fmt.Sprintf("the log of container %s in pod %s: %s", env.Container, s.fault.Pod, line), At: time.Now()}
-		return found, nil
+		seen = "its log since then does not say " + awaited
+		witness = Witness{Evidence: fmt.Sprintf("the log of container %s in pod %s: %s", env.Container, s.fault.Pod, before+line), At: time.Now()}
+		return line != "", nil
 	})
 	if err != nil {
 		return Witness{}, fmt.Errorf("%w: pod %s was asked to seal itself, but %s", ErrNoWitness, s.fault.Pod, seen)
@@ -110,8 +152,8 @@ func (s *sealed) Witness(ctx context.Context) (Witness, error) {
 	return witness, nil
 }
 
-// sealLine finds Vault's word on its own sealing in a log, as JSON or as text.
-func sealLine(log io.Reader) (line string, found bool) {
+// lineWith returns the first line of a log with that message, as JSON or as text, or "".
+func lineWith(log io.Reader, want string) string {
 	for line, err := range bounded.Lines(log, bounded.LongestLine) {
 		if err != nil {
 			break
@@ -123,11 +165,11 @@ func sealLine(log io.Reader) (line string, found bool) {
 		if json.Unmarshal(line.Text, &entry) == nil {
 			message = entry.Message
 		}
-		if strings.HasSuffix(strings.TrimSpace(message), sealedMessage) {
-			return strings.TrimSpace(string(line.Text)), true
+		if strings.HasSuffix(strings.TrimSpace(message), want) {
+			return strings.TrimSpace(string(line.Text))
 		}
 	}
-	return "", false
+	return ""
 }
 
 // Recover takes the hold away: unsealing is then the sidecar's business.

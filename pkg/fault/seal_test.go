@@ -3,6 +3,8 @@ package fault
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -111,6 +113,55 @@ func TestTheSealIsSeenByTheClockOfTheNode(t *testing.T) {
 	}
 }
 
+// TestAVaultThatHangsAsItSeals: sys/seal is never answered. The seal counts only if the container has
+// ended Vault, and the next one has started.
+func TestAVaultThatHangsAsItSeals(t *testing.T) {
+	const (
+		began   = "2001-01-01T00:00:02.000000000Z core: marked as sealed\n"
+		ended   = "2001-01-01T00:00:13.000000000Z " + endedMessage + "\n"
+		started = "2001-01-01T00:00:15.000000000Z ==> " + startedMessage + "\n"
+	)
+	for name, c := range map[string]struct {
+		logs    string
+		witness bool
+		says    string
+	}{
+		"is ended and starts again":    {logs: began + ended + started, witness: true, says: endedMessage},
+		"is ended and does not return": {logs: began + ended, says: "does not say " + startedMessage},
+		"is not ended":                 {logs: began, says: "began to seal itself and hangs"},
+		"never began":                  {says: "with a hold: no answer"},
+	} {
+		env, _, _ := heldEnv(t, nil)
+		// The same was logged before, and proves nothing.
+		log := "2001-01-01T00:00:00.000000000Z " + endedMessage + "\n2001-01-01T00:00:01.000000000Z ==> " + startedMessage + "\n"
+		nodeLogs(env.Client.(*fake.Clientset), func() string { return log })
+		injected, err := (&HeldSeal{Env: env, Pod: "vault-0", Seal: func(context.Context) error {
+			log += c.logs
+			return errors.New("no answer")
+		}}).Inject(t.Context())
+		var witness Witness
+		if err == nil {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*pollEvery)
+			witness, err = injected.Witness(ctx)
+			cancel()
+		}
+		if said := fmt.Sprint(witness.Evidence, err); (err == nil) != c.witness || !strings.Contains(said, c.says) {
+			t.Errorf("a Vault that %s: %q; want a witness: %t, and %q", name, said, c.witness, c.says)
+		}
+	}
+}
+
+// TestTheStackSaysThatItEndsVault: the witness of a seal that hangs is a line of the manifests' script.
+func TestTheStackSaysThatItEndsVault(t *testing.T) {
+	manifest, err := os.ReadFile("../../deploy/vault/base/statefulset.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(string(manifest), `echo "`+endedMessage+`"`) {
+		t.Errorf("Vault's container does not say %q", endedMessage)
+	}
+}
+
 func TestHeldSealThatFailsLeavesNoHold(t *testing.T) {
 	env, hold, _ := heldEnv(t, nil)
 	_, err := (&HeldSeal{Env: env, Pod: "vault-0", Seal: func(context.Context) error { return errors.New("denied") }}).Inject(t.Context())
@@ -149,8 +200,8 @@ func TestSealLine(t *testing.T) {
 		"": false,
 		strings.Repeat("{}\n", 10) + `{"@message":"vault is sealed"}`: true,
 	} {
-		if line, got := sealLine(strings.NewReader(log)); got != want {
-			t.Errorf("%q: %t (%q), want %t", log, got, line, want)
+		if line := lineWith(strings.NewReader(log), sealedMessage); (line != "") != want {
+			t.Errorf("%q: found %q, want a line: %t", log, line, want)
 		}
 	}
 }
