@@ -54,7 +54,7 @@ func TestTheContainerEndsAVaultThatHangs(t *testing.T) {
 			} {
 				write(t, filepath.Join(dir, file), content)
 			}
-			script := strings.NewReplacer("/vault/", dir+"/", "/bin/vault", dir+"/bin/vault", "/run/handover", dir, "/proc/net", dir).Replace(command[2])
+			script := movedTo(dir, dir+"/bin/vault").Replace(command[2])
 			cmd := exec.Command(command[0], command[1], c.before+"\n"+script)
 			cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH")}
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}

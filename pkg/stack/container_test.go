@@ -98,7 +98,7 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 		t.Fatal(err)
 	}
 	command := vaultCommand(t, typed(t, objects, "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec)
-	script := strings.NewReplacer("/vault/", dir+"/", "/bin/vault", binary).Replace(command[2])
+	script := movedTo(dir, binary).Replace(command[2])
 	p.cmd = exec.Command(command[0], command[1], script)
 	p.cmd.Env = append(os.Environ(), "VAULT_RAFT_NODE_ID=vault-0", "VAULT_API_ADDR=https://"+p.address, "VAULT_CLUSTER_ADDR=https://127.0.0.1:"+port(t))
 	// A group of its own, which ends as a container does: all at once.
@@ -164,6 +164,13 @@ func vaultCommand(t *testing.T, pod corev1.PodSpec) []string {
 	}
 	t.Fatal("Vault's container does not start with a script")
 	return nil
+}
+
+// movedTo replaces the paths of Vault's container with paths in dir, and its program with binary, so that
+// its script touches nothing else on this machine.
+func movedTo(dir, binary string) *strings.Replacer {
+	return strings.NewReplacer("/vault/", dir+"/", "/bin/vault", binary,
+		"/run/handover", dir, "/proc/net", dir, "/var/run/secrets/kubernetes.io/serviceaccount", dir)
 }
 
 func port(t *testing.T) string {

@@ -22,7 +22,7 @@ func TestASnapshotIsUnpackedBesideTheData(t *testing.T) {
 		t.Fatalf("Vault's temporary files are not on the volume of its data: %+v", vault.Env)
 	}
 	dir := t.TempDir()
-	here := strings.NewReplacer("/vault/", dir+"/", "/bin/vault", filepath.Join(dir, "vault"))
+	here := movedTo(dir, filepath.Join(dir, "vault"))
 	unpacked := here.Replace(vault.Env[at].Value)
 	for name, content := range map[string]string{
 		"vault":          "#!/bin/sh\nls -A \"$TMPDIR\" > " + filepath.Join(dir, "seen") + "\n", // in place of Vault

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -30,8 +29,7 @@ func TestVaultWaitsForTheRegistrar(t *testing.T) {
 			}
 		}
 		command := vaultCommand(t, pod)
-		script := strings.NewReplacer("/vault/", dir+"/", "/bin/vault", dir+"/bin/vault",
-			"/var/run/secrets/kubernetes.io/serviceaccount", dir).Replace(command[2])
+		script := movedTo(dir, dir+"/bin/vault").Replace(command[2])
 		c := exec.Command(command[0], command[1], script)
 		c.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT=8211"}
 		c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
