@@ -170,7 +170,7 @@ func vaultCommand(t *testing.T, pod corev1.PodSpec) []string {
 // its script touches nothing else on this machine.
 func movedTo(dir, binary string) *strings.Replacer {
 	return strings.NewReplacer("/vault/", dir+"/", "/bin/vault", binary,
-		"/run/handover", dir, "/proc/net", dir, "/var/run/secrets/kubernetes.io/serviceaccount", dir)
+		handoverDir, dir, "/proc/net", dir, "/var/run/secrets/kubernetes.io/serviceaccount", dir)
 }
 
 func port(t *testing.T) string {
