@@ -88,6 +88,12 @@ type Report struct {
 	// target; such a run never certifies. Remarks are others, on how it was judged.
 	Gaps    []string `json:"gaps,omitempty"`
 	Remarks []string `json:"remarks,omitempty"`
+	// Conditions are sentences that limit the verdict, such as that the run unsealed the pods itself.
+	// They are shown with the verdict and do not change it.
+	Conditions []string `json:"conditions,omitempty"`
+	// LeftOut lists the checks of the profile that did not run because the cluster lacks the means.
+	// Each of them is also in Checks, as skipped and Inapplicable.
+	LeftOut []LeftOut `json:"leftOut,omitempty"`
 	// Accepted are the findings that were accepted before the run.
 	Accepted []Acceptance `json:"accepted,omitempty"`
 	// LongerBudgets are the budgets given with -budgets that let outages last longer than vaultproof does, such
@@ -97,6 +103,14 @@ type Report struct {
 	Baseline *Baseline `json:"baseline,omitempty"`
 
 	dir string // where it was written to or loaded from, for Summary
+}
+
+// LeftOut is a group of checks that did not run for the same reason.
+type LeftOut struct {
+	// Checks are their ids.
+	Checks []string `json:"checks"`
+	// Reason says what the cluster lacks, such as "Chaos Mesh is not installed".
+	Reason string `json:"reason"`
 }
 
 // Capacity says what the machine could spare before the first fault.
@@ -112,6 +126,8 @@ type Target struct {
 	Cluster           string `json:"cluster"`
 	KubernetesVersion string `json:"kubernetesVersion"`
 	VaultVersion      string `json:"vaultVersion"`
+	// VaultBuild names the build of Vault that was tested, such as "conda-forge's build"; empty if unknown.
+	VaultBuild string `json:"vaultBuild,omitempty"`
 	// Images maps an image's name to its digest.
 	Images    map[string]string `json:"images"`
 	Namespace string            `json:"namespace"`
