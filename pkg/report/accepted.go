@@ -26,10 +26,17 @@ func (r *Report) acceptance(id string) (a Acceptance, over, found bool) {
 	return Acceptance{}, false, false
 }
 
-// accepted reports whether a check failed, and may.
+// accepted reports whether a check failed, and may. For a blocked check only the acceptance of its cause
+// counts: its own was given for another problem, or together with that of the cause.
 func (r *Report) accepted(c Check) (Acceptance, bool) {
-	a, over, found := r.acceptance(c.ID)
+	a, over, found := r.acceptance(c.findingID())
 	return a, found && !over && c.Status == Failed
+}
+
+// denies reports whether a check failed and that keeps the run from passing.
+func (r *Report) denies(c Check) bool {
+	_, accepted := r.accepted(c)
+	return c.Status == Failed && !accepted && blocks(r, c)
 }
 
 // String tells who accepted a finding, for how long and why.

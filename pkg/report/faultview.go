@@ -22,6 +22,7 @@ type trialsView struct {
 type outageView struct {
 	Median, P95, Max string
 	Budget           string
+	Measured         bool    // there was an outage, and no budget applies to it
 	Limit            float64 // where the budget stands on the scale, in percent
 	Dots             []dot
 }
@@ -88,6 +89,7 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 	}
 	outages := SpreadOf(times["outage"])
 	v.Outage.Median, v.Outage.P95, v.Outage.Max = outageText(outages.Median), outageText(outages.P95), outageText(outages.Max)
+	v.Outage.Measured = budget == 0 && outages.Max > 0
 	if budget > 0 {
 		v.Outage.Budget, v.Outage.Limit = span(budget), round(budget/scale*100)
 		if kept := outages.P95 <= budget; kept || !slices.ContainsFunc(t.Faults, Fault.unjudged) {

@@ -10,6 +10,9 @@ import (
 // one line, and the rest below.
 type finding struct {
 	Checks                      []string // ids
+	Blocks                      []string // ids of the checks that it blocks
+	Cause                       string   // set if Checks are blocked by a check that did not fail in this run
+	Category                    Category
 	Level                       string
 	Problem, Cost, Mend, Change string
 	Accepted                    string   // by whom it is accepted, until when and why
@@ -21,10 +24,11 @@ type finding struct {
 // findingsOf are the failed checks of a report, the worst first: what denies the certificate before
 // the rest, and accepted ones last.
 func findingsOf(r *Report) []finding {
+	r = r.judged()
 	var all []finding
 	byReason := map[string]int{}
 	for _, c := range inOrder(r.Checks) {
-		if c.Status != Failed {
+		if c.Status != Failed || c.blocked() {
 			continue
 		}
 		f := findingOf(r, c)
@@ -35,8 +39,56 @@ func findingsOf(r *Report) []finding {
 		byReason[saw(c)] = len(all)
 		all = append(all, f)
 	}
+	for _, g := range blockedGroups(r) {
+		all = withBlocked(r, all, g)
+	}
 	slices.SortStableFunc(all, func(a, b finding) int { return cmp.Compare(a.rank, b.rank) })
 	return all
+}
+
+// withBlocked adds blocked checks to the finding of their cause, or as one finding if the cause has none.
+func withBlocked(r *Report, all []finding, g blockedGroup) []finding {
+	worst := findingOf(r, g.checks[max(0, slices.IndexFunc(g.checks, r.denies))])
+	at := slices.IndexFunc(all, func(f finding) bool { return slices.Contains(f.Checks, g.cause) })
+	if at < 0 {
+		worst.Checks, worst.Cause, worst.Seen = g.ids(), g.cause, []string{g.sentence(r)}
+		return append(all, worst)
+	}
+	f := &all[at]
+	f.Blocks, f.Seen = append(f.Blocks, g.ids()...), append(f.Seen, g.sentence(r))
+	if worst.denies() && !f.denies() { // an optional cause of a required check
+		f.Tone, f.rank = worst.Tone, worst.rank
+	}
+	return all
+}
+
+// denies reports whether the finding keeps the run from passing.
+func (f finding) denies() bool { return f.Tone == "bad" }
+
+// headline is the finding in one line.
+func (f finding) headline() string {
+	line := list(f.Checks) + " failed: " + f.Problem
+	if f.Cause != "" {
+		line = blockedBy(f.Checks, f.Cause) + ": " + f.Problem
+	}
+	if len(f.Blocks) > 0 {
+		line += " (blocks " + list(f.Blocks) + ")"
+	}
+	switch {
+	case f.Accepted != "":
+		line += " (accepted)"
+	case !f.denies():
+		line += " (warning)"
+	}
+	return line
+}
+
+// problemOf is the headline of a failed check.
+func problemOf(c Check) string {
+	if c.Advice != nil {
+		return c.Advice.Problem
+	}
+	return first(saw(c))
 }
 
 // accepted and optional findings come after those that deny the certificate.
@@ -47,14 +99,14 @@ const (
 )
 
 func findingOf(r *Report, c Check) finding {
-	f := finding{Checks: []string{c.ID}, Level: c.Level, Problem: first(saw(c)), Tone: "bad", rank: rankUnknown}
+	f := finding{Checks: []string{c.ID}, Category: c.Category(), Level: c.Level, Problem: problemOf(c), Tone: "bad", rank: rankUnknown}
 	for _, reason := range r.Reasons {
 		if strings.HasPrefix(reason, c.ID+" failed") {
 			f.Seen = append(f.Seen, reason)
 		}
 	}
 	if a := c.Advice; a != nil {
-		f.Problem, f.Cost, f.Mend, f.Change, f.rank = a.Problem, a.Cost, a.Mend, a.Change, a.Rank
+		f.Cost, f.Mend, f.Change, f.rank = a.Cost, a.Mend, a.Change, a.Rank
 	}
 	if a, ok := r.accepted(c); ok {
 		f.Accepted, f.Tone = a.String(), ""
@@ -83,7 +135,7 @@ func besides(findings []finding, reasons []string) []said {
 	var rest []said
 	for _, reason := range reasons {
 		told := slices.ContainsFunc(findings, func(f finding) bool {
-			return slices.ContainsFunc(f.Checks, func(id string) bool { return strings.HasPrefix(reason, id+" failed") })
+			return slices.Contains(f.Seen, reason) || slices.ContainsFunc(f.Checks, func(id string) bool { return strings.HasPrefix(reason, id+" failed") })
 		})
 		switch {
 		case told:
@@ -94,24 +146,4 @@ func besides(findings []finding, reasons []string) []said {
 		}
 	}
 	return rest
-}
-
-// lines are the reasons for a terminal, one line each: findings by their headlines.
-func lines(r *Report) []string {
-	findings := findingsOf(r)
-	var failed, rest []string
-	for _, f := range findings {
-		line := list(f.Checks) + " failed: " + f.Problem
-		if f.Accepted != "" {
-			line += " (accepted)"
-		}
-		failed = append(failed, line)
-	}
-	for _, s := range besides(findings, r.Reasons) {
-		rest = append(rest, s.Head)
-	}
-	if r.Verdict == Infrastructure { // then nothing weighs more than what broke
-		return append(rest, failed...)
-	}
-	return append(failed, rest...)
 }

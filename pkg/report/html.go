@@ -25,15 +25,12 @@ type page struct {
 	Report *Report
 	Title  string
 	Lead   string
-	Why    []said // what stands in the way of a certificate, but for checks that failed
-	Notes  []said // worth knowing, but not in the way
-	// Findings are the checks that failed, the worst first.
-	Findings []finding
-	Tally    tally
-	Tiles    []tile
-	Facts    []fact
-	Nodes    string
-	Images   []fact
+	explanation
+	Tally  tally
+	Tiles  []tile
+	Facts  []fact
+	Nodes  string
+	Images []fact
 	// Found and Unseen are about a Vault that others installed.
 	Found, Unseen []fact
 	Traits        []Trait
@@ -74,6 +71,7 @@ type areaView struct {
 type checkView struct {
 	Check
 	Mark         string // the status as a sign, so that colour is not all
+	Class        string // its style
 	Accepted     string // by whom a failure is, until when and why
 	Took         string
 	Measurements []fact
@@ -122,11 +120,7 @@ func pageOf(r *Report, events []timeline.Event) page {
 	if len(r.Faults) > maxJumps {
 		p.Jumps = TrialsOf(r.Faults)
 	}
-	p.Findings = findingsOf(r)
-	p.Why = besides(p.Findings, r.Reasons)
-	if r.Verdict == Certified {
-		p.Why, p.Notes = nil, p.Why
-	}
+	p.explanation = explain(r)
 	p.Lead = leadOf(r, p.Tally)
 	p.Tiles = tilesOf(r, p.Tally, p.Chart)
 	p.Images, p.Found, p.Unseen, p.Traits = facts(r.Target.Images), facts(r.Target.Found), facts(r.Target.Unseen), r.Target.Traits
@@ -171,6 +165,8 @@ func leadOf(r *Report, t tally) string {
 		switch {
 		case t.Passed == t.All:
 			s = "Every check passed"
+		case t.Passed == t.Asked() && len(r.LeftOut) > 0:
+			s = "Every check that ran passed"
 		case t.Passed == t.Asked():
 			s = "Every check passed that is applicable to this Vault"
 		}
@@ -179,7 +175,7 @@ func leadOf(r *Report, t tally) string {
 		}
 		return s + "."
 	case NotCertified:
-		if own, _ := failed(r); len(own) == 0 {
+		if own, _ := failed(r.judged()); len(own) == 0 {
 			return "Every promise was kept, but not as well as in the run that this one was compared with."
 		}
 		return "Vault broke a promise that it must keep."
@@ -200,7 +196,7 @@ func factsOf(r *Report) []fact {
 		}
 	}
 	add("Cluster", r.Target.Cluster)
-	add("Vault", r.Target.VaultVersion)
+	add("Vault", r.Target.vault())
 	add("Kubernetes", r.Target.KubernetesVersion)
 	add("Namespace", r.Target.Namespace)
 	add("Profile", r.Profile)
@@ -238,7 +234,10 @@ func checkViewOf(c Check) checkView {
 	if marks[c.Status] == "" {
 		c.Status = Inconclusive
 	}
-	v := checkView{Check: c, Mark: markOf(c)}
+	v := checkView{Check: c, Mark: markOf(c), Class: string(c.Status)}
+	if c.blocked() {
+		v.Class = string(Skipped)
+	}
 	if c.Seconds > 0 {
 		v.Took = span(c.Seconds * 1000)
 	}
@@ -262,6 +261,9 @@ var marks = map[Status]string{Passed: "✓", Failed: "✕", Skipped: "–", Inco
 func markOf(c Check) string {
 	if !c.asked() {
 		return "·"
+	}
+	if c.blocked() {
+		return marks[Skipped]
 	}
 	return cmp.Or(marks[c.Status], marks[Inconclusive])
 }

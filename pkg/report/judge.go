@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Judge sets the verdict of r and the reasons for it. required are the ids
+// Judge sets the verdict of r, the reasons for it and its categories. required are the ids
 // of the checks that the profile demands: each must be there and pass, even
 // one of level SHOULD.
 //
@@ -18,11 +18,11 @@ func Judge(r *Report, required []string) {
 	r.Schema = Schema
 	r.Required = sortedIDs(required)
 
-	judged := r
-	if len(r.Chosen) > 0 {
-		judged = narrowed(r)
-	}
-	broken, notes := failures(judged)
+	r.unblock()
+	r.Categories = r.CategoryResults()
+
+	judged := r.judged()
+	broken, _ := failures(judged)
 	open := unproven(judged)
 
 	var why []string
@@ -40,18 +40,27 @@ func Judge(r *Report, required []string) {
 	default:
 		r.Verdict = Certified
 	}
-	if len(r.LongerBudgets) > 0 {
-		notes = append(notes, sentence("Outages were held to longer budgets than vaultproof's, given with -budgets: "+strings.Join(r.LongerBudgets, ", ")))
-	}
-	r.Reasons = slices.Concat(why, broken, open, notes, inapplicable(judged), sentences(r.Remarks))
+	r.Reasons = slices.Concat(why, broken, open, notesOf(judged))
 	if r.Reasons == nil {
 		r.Reasons = []string{} // an empty list in JSON rather than null
 	}
 }
 
-// narrowed is the report of a run that was to make some checks only, and has to show no more than
-// these.
-func narrowed(r *Report) *Report {
+// notesOf returns the sentences of Reasons that do not affect the verdict.
+func notesOf(judged *Report) []string {
+	_, notes := failures(judged)
+	if len(judged.LongerBudgets) > 0 {
+		notes = append(notes, sentence("Outages were held to longer budgets than vaultproof's, given with -budgets: "+strings.Join(judged.LongerBudgets, ", ")))
+	}
+	return slices.Concat(notes, inapplicable(judged), sentences(judged.Remarks))
+}
+
+// judged returns the part of the report that the verdict is based on. A run of chosen checks has to
+// show no more than those.
+func (r *Report) judged() *Report {
+	if len(r.Chosen) == 0 {
+		return r
+	}
 	some := *r
 	some.Checks, some.Required, some.Gaps = nil, nil, nil
 	for _, c := range r.Checks {
@@ -97,7 +106,9 @@ func failures(r *Report) (blocking, notes []string) {
 	blocking, notes = failed(r)
 	var accepted []string
 	for _, c := range r.Checks {
-		if _, may := r.accepted(c); may {
+		// A regression requires the check's own acceptance: that of a cause which failed in the baseline
+		// too was given for a smaller problem.
+		if _, over, found := r.acceptance(c.ID); found && !over && c.Status == Failed {
 			accepted = append(accepted, c.ID)
 		}
 	}
@@ -109,7 +120,7 @@ func failures(r *Report) (blocking, notes []string) {
 // failed checks that do not block.
 func failed(r *Report) (blocking, notes []string) {
 	for _, c := range inOrder(r.Checks) {
-		if c.Status != Failed {
+		if c.Status != Failed || c.blocked() {
 			continue
 		}
 		a, over, found := r.acceptance(c.ID)
@@ -124,6 +135,13 @@ func failed(r *Report) (blocking, notes []string) {
 			notes = append(notes, sentence(fmt.Sprintf("%s failed, which does not block because it is a SHOULD: %s", c.ID, saw(c))))
 		}
 	}
+	for _, g := range blockedGroups(r) {
+		if g.denies(r) {
+			blocking = append(blocking, g.sentence(r))
+		} else {
+			notes = append(notes, g.sentence(r))
+		}
+	}
 	notes = append(notes, r.ended()...)
 	for _, f := range inTime(r.Faults) {
 		if f.AckedWritesLost > 0 {
@@ -136,6 +154,15 @@ func failed(r *Report) (blocking, notes []string) {
 
 // unproven returns what a certificate would need and the run did not prove.
 func unproven(r *Report) []string {
+	open := missingProof(r)
+	if len(open) == 0 && !slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Status == Passed && blocks(r, c) }) {
+		return []string{"No MUST check passed, so nothing was proved."}
+	}
+	return open
+}
+
+// missingProof lists what the run was to prove and did not.
+func missingProof(r *Report) []string {
 	var open []string
 	if r.Interrupted != "" {
 		open = append(open, sentence("The run was interrupted: "+r.Interrupted))
@@ -144,11 +171,9 @@ func unproven(r *Report) []string {
 		open = append(open, "No check was run.")
 	}
 	there := map[string]bool{}
-	proved := false
 	var gaps gaps
 	for _, c := range inOrder(r.Checks) {
 		there[c.ID] = true
-		proved = proved || (c.Status == Passed && blocks(r, c))
 		if c.Status == Passed || c.Status == Failed || !blocks(r, c) {
 			continue
 		}
@@ -170,18 +195,15 @@ func unproven(r *Report) []string {
 			open = append(open, fmt.Sprintf("%s (%s of %s) has no witness: nothing proves that the fault hit.", f.ID, f.Kind, f.Target))
 		}
 	}
-	open = append(open, r.Baseline.open()...)
-	if len(open) == 0 && !proved {
-		open = append(open, "No MUST check passed, so nothing was proved.")
-	}
-	return open
+	return append(open, r.Baseline.open()...)
 }
 
-// inapplicable lists the checks that were not asked of the target.
+// inapplicable lists the checks that were not asked of the target, except those that LeftOut explains.
 func inapplicable(r *Report) []string {
 	var unasked gaps
 	for _, c := range inOrder(r.Checks) {
-		if !c.asked() && !blocks(r, c) {
+		explained := slices.ContainsFunc(r.LeftOut, func(l LeftOut) bool { return slices.Contains(l.Checks, c.ID) })
+		if !c.asked() && !blocks(r, c) && !explained {
 			unasked.group("not applicable to this Vault: "+saw(c), c.ID)
 		}
 	}

@@ -139,6 +139,12 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 				s.Skipped++
 				break
 			}
+			if c.blocked() && r.has(c.BlockedBy, Failed) { // the cause is the one failure
+				message.Type, message.Message = Blocked, "blocked by "+c.BlockedBy+": "+message.Message
+				kase.Skipped = message
+				s.Skipped++
+				break
+			}
 			message.Type = c.Level
 			message.Text += "\nwanted by: " + c.Source
 			kase.Failure = message

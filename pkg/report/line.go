@@ -15,7 +15,11 @@ func Line(c Check) string {
 	if c.Status == Passed {
 		return line
 	}
-	return fmt.Sprintf("%s  %s: %s", line, c.Outcome(), first(saw(c)))
+	outcome := c.Outcome()
+	if c.blocked() {
+		outcome += " by " + c.BlockedBy
+	}
+	return fmt.Sprintf("%s  %s: %s", line, outcome, first(saw(c)))
 }
 
 // first returns the first sentence or line of a text, shortened to longestLine, without tokens: half of one

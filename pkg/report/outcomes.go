@@ -28,7 +28,10 @@ func (r *Report) Outcomes() Outcomes {
 		case c.Status == Passed:
 			o.Passed = append(o.Passed, c.ID)
 		case accepted:
-			o.Warned, o.Accepted = append(o.Warned, c.ID), append(o.Accepted, a)
+			o.Warned = append(o.Warned, c.ID)
+			if !slices.Contains(o.Accepted, a) { // blocked checks share the acceptance of their cause
+				o.Accepted = append(o.Accepted, a)
+			}
 		case blocks(r, c):
 			o.Denied = append(o.Denied, c.ID)
 		case c.Status == Failed:

@@ -68,6 +68,9 @@ type Report struct {
 	// Capacity is what the machine had to spare for that; nil if no fault was injected.
 	Capacity *Capacity `json:"capacity,omitempty"`
 	Verdict  Verdict   `json:"verdict"`
+	// Categories are the separate results of resilience, hardening and operations. Older reports lack
+	// them; see [Report.CategoryResults].
+	Categories []CategoryResult `json:"categories,omitempty"`
 	// Reasons are plain sentences, the weightiest first: why the verdict is
 	// not certified, then what is worth knowing anyway.
 	Reasons []string `json:"reasons"`
@@ -173,6 +176,9 @@ type Check struct {
 	Status Status `json:"status"`
 	// Reason is what was seen, or why the check could not tell.
 	Reason string `json:"reason,omitempty"`
+	// BlockedBy is the id of the check whose finding decided this result; see [BlockedError]. A blocked
+	// check that failed is part of that finding, and is accepted with it. One that was skipped is not.
+	BlockedBy string `json:"blockedBy,omitempty"`
 	// Advice is for the owner of a Vault that failed the check; nil if there is none.
 	Advice *Advice `json:"advice,omitempty"`
 	// Repeated says of each earlier try of the check why it was no judgement: the machine had no
@@ -262,10 +268,13 @@ func (c Check) asked() bool { return !c.Inapplicable || c.Status != Skipped }
 // NotApplicable is the Outcome of a check that was not asked of the target.
 const NotApplicable = "not applicable"
 
-// Outcome is how the check ended, in words: its status, or NotApplicable.
+// Outcome is how the check ended, in words: its status, NotApplicable or Blocked.
 func (c Check) Outcome() string {
 	if !c.asked() {
 		return NotApplicable
+	}
+	if c.blocked() {
+		return Blocked
 	}
 	return string(c.Status)
 }

@@ -13,6 +13,8 @@ type tally struct {
 	Passed, Failed, Skipped, Inconclusive, All int
 	// Inapplicable are those that were not asked of the target. They are none of the skipped.
 	Inapplicable int
+	// Blocked are those whose result follows from that of another check. They are in no other count.
+	Blocked int
 }
 
 func tallyOf(checks []Check) tally {
@@ -22,6 +24,8 @@ func tallyOf(checks []Check) tally {
 		switch {
 		case c.Status == Passed:
 			t.Passed++
+		case c.blocked():
+			t.Blocked++
 		case c.Status == Failed:
 			t.Failed++
 		case !c.asked():
@@ -43,11 +47,20 @@ func (t tally) String() string {
 	if t.All == 0 {
 		return "no check was run"
 	}
+	return countsOf([]counted{
+		{t.Passed, "passed"}, {t.Failed, "failed"}, {t.Blocked, Blocked}, {t.Inconclusive, "inconclusive"}, {t.Skipped, "skipped"}, {t.Inapplicable, NotApplicable},
+	})
+}
+
+type counted struct {
+	n    int
+	word string
+}
+
+// countsOf lists the counts that are not zero.
+func countsOf(all []counted) string {
 	var parts []string
-	for _, part := range []struct {
-		n    int
-		word string
-	}{{t.Passed, "passed"}, {t.Failed, "failed"}, {t.Inconclusive, "inconclusive"}, {t.Skipped, "skipped"}, {t.Inapplicable, NotApplicable}} {
+	for _, part := range all {
 		if part.n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", part.n, part.word))
 		}
@@ -71,7 +84,7 @@ func (v Verdict) title() string {
 	}
 }
 
-// Summary writes what a terminal needs to know: the verdict, why, the counts,
+// Summary writes what a terminal needs to know: the verdict, why, the categories, the counts,
 // each kind of fault in a line, and where the page is if r was written or loaded.
 func Summary(w io.Writer, r *Report) error {
 	var failed []error
@@ -79,19 +92,43 @@ func Summary(w io.Writer, r *Report) error {
 		_, err := w.Write(redact(fmt.Appendf(nil, format+"\n", args...)))
 		failed = append(failed, err)
 	}
+	// section writes rows under one label.
+	section := func(label string, rows ...string) {
+		for _, row := range rows {
+			line("  %-8s %s", label, row)
+			label = ""
+		}
+	}
+	e := explain(r)
 	line("")
 	line("  %s", strings.ToUpper(r.Verdict.title()))
-	for _, reason := range lines(r) {
-		line("    - %s", reason)
+	for _, reason := range e.Why {
+		line("    - %s", reason.Head)
+	}
+	for _, condition := range e.Conditions {
+		line("    Condition: %s", condition)
+	}
+	for _, group := range e.LeftOut {
+		line("    Left out: %s", group)
 	}
 	line("")
-	line("  checks   %s", tallyOf(r.Checks))
-	for i, t := range TrialsOf(r.Faults) {
-		head := "        "
-		if i == 0 {
-			head = "faults  "
-		}
-		line("  %s %s", head, t.line())
+	for _, c := range e.Categories {
+		line("%s", strings.TrimRight(fmt.Sprintf("  %-11s %-13s %s", c.Name, c.Result, c.Counts), " "))
+	}
+	line("")
+	notes := e.Tolerated
+	for _, note := range e.Notes {
+		notes = append(notes, note.Head)
+	}
+	section("notes", notes...)
+	section("checks", tallyOf(r.Checks).String())
+	var faults []string
+	for _, t := range TrialsOf(r.Faults) {
+		faults = append(faults, t.line())
+	}
+	section("faults", faults...)
+	if vault := r.Target.vault(); vault != "" {
+		section("vault", vault)
 	}
 	line("  run      %s, profile %s, seed %d, %s", r.RunID, r.Profile, r.Seed, span(r.Ended.Sub(r.Started).Seconds()*1000))
 	if r.dir != "" {
@@ -99,6 +136,22 @@ func Summary(w io.Writer, r *Report) error {
 	}
 	line("")
 	return errors.Join(failed...)
+}
+
+// vault names the version and the build that were tested, as far as they are known.
+func (t Target) vault() string {
+	if t.VaultVersion == "" || t.VaultBuild == "" {
+		return t.VaultVersion + t.VaultBuild
+	}
+	return t.VaultVersion + ", " + t.VaultBuild
+}
+
+// budgetNote follows an outage in the terminal.
+func budgetNote(ms float64) string {
+	if ms <= 0 {
+		return " (no budget)"
+	}
+	return fmt.Sprintf(" (budget %s)", span(ms))
 }
 
 // line is what the terminal says of some trials.
@@ -116,10 +169,8 @@ func (t Trials) line() string {
 		}
 	}
 	spread := SpreadOf(outages)
-	s := fmt.Sprintf("%-10s %s, %s: outage median %s, p95 %s", t.Check, t.Kind, count(len(t.Faults), "trial"), span(spread.Median), span(spread.P95))
-	if budget > 0 {
-		s += fmt.Sprintf(" (budget %s)", span(budget))
-	}
+	s := fmt.Sprintf("%-10s %s, %s: outage median %s, p95 %s%s, longest %s", t.Check, t.Kind, count(len(t.Faults), "trial"),
+		span(spread.Median), span(spread.P95), budgetNote(budget), span(spread.Max))
 	if unwitnessed > 0 {
 		s += fmt.Sprintf(", %d without a witness", unwitnessed)
 	}
@@ -130,10 +181,7 @@ func (t Trials) line() string {
 }
 
 func faultLine(f Fault) string {
-	s := fmt.Sprintf("%-10s %s of %s: outage %s", f.ID, f.Kind, f.Target, span(f.OutageMS))
-	if f.BudgetMS > 0 {
-		s += fmt.Sprintf(" (budget %s)", span(f.BudgetMS))
-	}
+	s := fmt.Sprintf("%-10s %s of %s: outage %s", f.ID, f.Kind, f.Target, span(f.OutageMS)) + budgetNote(f.BudgetMS)
 	if !f.Witnessed() {
 		s += ", no witness"
 	}

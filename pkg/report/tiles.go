@@ -10,7 +10,7 @@ func tilesOf(r *Report, t tally, c *chart) []tile {
 	switch {
 	case t.All == 0:
 		tiles[0].Value, tiles[0].Tone = "none", "bad"
-	case t.Failed > 0:
+	case t.Failed+t.Blocked > 0:
 		tiles[0].Tone = "bad"
 	case t.Passed == t.Asked():
 		tiles[0].Tone = "good"
@@ -58,8 +58,11 @@ func outageTile(faults []Fault) tile {
 	if budgets == 0 {
 		return tile{"Longest outage", span(worst.OutageMS), worst.ID + ", no budget", ""}
 	}
-	return tile{"Outages within budget", fmt.Sprintf("%d of %d", kept, budgets),
-		fmt.Sprintf("p95 of each kind of fault; longest %s, %s", span(worst.OutageMS), worst.ID), toneOf(kept == budgets)}
+	note := fmt.Sprintf("p95 of each kind of fault; longest %s, %s", span(worst.OutageMS), worst.ID)
+	if worst.BudgetMS == 0 {
+		note += ", which has no budget"
+	}
+	return tile{"Outages within budget", fmt.Sprintf("%d of %d", kept, budgets), note, toneOf(kept == budgets)}
 }
 
 func toneOf(good bool) string {

@@ -109,6 +109,7 @@ func tidy(r *Report) *Report {
 	t.Schema = Schema
 	t.Required = sortedIDs(r.Required)
 	t.Reasons = append([]string{}, r.Reasons...)
+	t.Categories = r.CategoryResults()
 	t.Checks = append([]Check{}, inOrder(r.Checks)...)
 	t.Faults = append([]Fault{}, inTime(r.Faults)...)
 	t.Target.Nodes = append([]Node{}, r.Target.Nodes...)

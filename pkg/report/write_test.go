@@ -333,7 +333,7 @@ func TestSummaryOfManyTrials(t *testing.T) {
 	if n := strings.Count(b.String(), "20 trials: outage median"); n != len(longKinds) {
 		t.Errorf("%d lines of trials, want %d:\n%s", n, len(longKinds), b.String())
 	}
-	for _, want := range []string{"RES-01     pod-delete, 20 trials: outage median 918 ms, p95 1.32 s (budget 1.26 s), 1 without a witness, 2 acknowledged writes lost"} {
+	for _, want := range []string{"RES-01     pod-delete, 20 trials: outage median 918 ms, p95 1.32 s (budget 1.26 s), longest 1.57 s, 1 without a witness, 2 acknowledged writes lost"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, b.String())
 		}

@@ -1,0 +1,103 @@
+package report
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// acceptedDays is how long a recorded finding stays accepted.
+	acceptedDays = 90
+	// placeholderOwner is the owner of a recorded finding until somebody takes it over.
+	placeholderOwner = "unassigned"
+)
+
+const acceptedHeader = `# Findings recorded by vaultproof --write-accepted. Pass this file with --accepted to fail only on new ones.
+# Review each entry and set its owner and reason. A finding counts again after its "until" date.
+# Lost writes and checks that did not run cannot be accepted.
+`
+
+// CheckAcceptedPath returns an error if [WriteAccepted] could not create a file at path. Call it before the run.
+func CheckAcceptedPath(path string) error {
+	f, err := createAccepted(path)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Close(), os.Remove(path)); err != nil {
+		return fmt.Errorf("--write-accepted: %w", err)
+	}
+	return nil
+}
+
+// WriteAccepted records the findings of a judged run in a new file that [LoadAccepted] reads, and returns the
+// number of entries. New findings are accepted for 90 days from now. The run's own acceptances are carried
+// over unless they have expired or are no longer needed. It never overwrites a file, and writes none for
+// a run that was interrupted or whose infrastructure failed, because its findings are incomplete.
+func WriteAccepted(path string, r *Report, now time.Time) (n int, err error) {
+	if r.Broken != "" || r.Interrupted != "" {
+		return 0, fmt.Errorf("--write-accepted: %s was not written because the run did not complete: repeat the run", path)
+	}
+	entries := acceptancesFor(r, now)
+	text := bytes.NewBufferString(acceptedHeader)
+	for _, a := range entries {
+		// Every escape that %q writes is also one of YAML's double-quoted style.
+		fmt.Fprintf(text, "- check: %q\n  reason: %q\n  owner: %q\n  until: %q\n", a.Check, redact([]byte(a.Reason)), redact([]byte(a.Owner)), a.Until)
+	}
+	f, err := createAccepted(path)
+	if err != nil {
+		return 0, err
+	}
+	_, err = text.WriteTo(f)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return 0, fmt.Errorf("--write-accepted: %w", errors.Join(err, os.Remove(path)))
+	}
+	return len(entries), nil
+}
+
+func createAccepted(path string) (*os.File, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return nil, fmt.Errorf("--write-accepted: %s already exists and is not overwritten: choose another path, or remove it first", path)
+	case err != nil:
+		return nil, fmt.Errorf("--write-accepted: %w: choose a file in a directory that exists and is writable", err)
+	}
+	return f, nil
+}
+
+// acceptancesFor returns one entry for each finding, sorted by check. A blocked check is recorded under its
+// cause, which need not be part of the run.
+func acceptancesFor(r *Report, now time.Time) []Acceptance {
+	var entries []Acceptance
+	add := func(a Acceptance) {
+		if !slices.ContainsFunc(entries, func(e Acceptance) bool { return e.Check == a.Check }) {
+			entries = append(entries, a)
+		}
+	}
+	for _, a := range r.Accepted {
+		// An acceptance of a check that had no result in this run may still be needed.
+		obsolete := slices.ContainsFunc(r.Checks, func(c Check) bool {
+			return c.ID == a.Check && (c.Status == Passed || c.Status == Failed && c.blocked())
+		})
+		if !obsolete && a.Until >= now.Format(time.DateOnly) {
+			add(a)
+		}
+	}
+	for _, c := range inOrder(r.Checks) {
+		if c.Status != Failed || c.blocked() && r.has(c.BlockedBy, Failed) {
+			continue
+		}
+		add(Acceptance{
+			Check: c.findingID(), Reason: "existing finding: " + strings.Join(strings.Fields(problemOf(c)), " "),
+			Owner: placeholderOwner, Until: now.AddDate(0, 0, acceptedDays).Format(time.DateOnly),
+		})
+	}
+	slices.SortFunc(entries, func(a, b Acceptance) int { return strings.Compare(a.Check, b.Check) })
+	return entries
+}

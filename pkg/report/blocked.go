@@ -1,0 +1,116 @@
+package report
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Blocked is the Outcome of a check whose result follows from that of another check.
+const Blocked = "blocked"
+
+// BlockedError is what a check returns if the finding of another check decides its result, so that one
+// cause is reported as one finding.
+type BlockedError struct {
+	// By is the id of the check that reports the cause.
+	By string
+	// Reason is what the blocked check saw, or why it did not run.
+	Reason string
+	// NotRun means that the check tested nothing, such as a fault that was not injected after a failed
+	// rehearsal. The check is then skipped, and accepting the cause does not excuse it. Without NotRun
+	// the check fails as part of the cause's finding, and is accepted when the cause is.
+	NotRun bool
+}
+
+// Error returns the reason.
+func (e BlockedError) Error() string { return e.Reason }
+
+// WithCause returns c marked as blocked if err, the error that the check returned, is a [BlockedError].
+// Otherwise it returns c unchanged.
+func (c Check) WithCause(err error) Check {
+	var blocked BlockedError
+	if !errors.As(err, &blocked) || blocked.By == c.ID || c.Status != Failed && c.Status != Skipped {
+		return c
+	}
+	c.BlockedBy = blocked.By
+	if blocked.NotRun {
+		c.Status = Skipped
+	}
+	return c
+}
+
+func (c Check) blocked() bool { return c.BlockedBy != "" && c.Status != Passed && c.asked() }
+
+// findingID is the id under which a failure of the check is reported and accepted.
+func (c Check) findingID() string {
+	if c.blocked() {
+		return c.BlockedBy
+	}
+	return c.ID
+}
+
+// has reports whether the check with this id ended with status.
+func (r *Report) has(id string, status Status) bool {
+	return slices.ContainsFunc(r.Checks, func(c Check) bool { return c.ID == id && c.Status == status })
+}
+
+// unblock makes a check a finding of its own if its cause passed: that cause explains nothing.
+func (r *Report) unblock() {
+	for i, c := range r.Checks {
+		if c.blocked() && r.has(c.BlockedBy, Passed) {
+			r.Checks[i].BlockedBy = ""
+		}
+	}
+}
+
+// blockedGroup is the checks that failed because of one cause.
+type blockedGroup struct {
+	cause  string
+	checks []Check
+}
+
+func blockedGroups(r *Report) []blockedGroup {
+	var groups []blockedGroup
+	for _, c := range inOrder(r.Checks) {
+		if c.Status != Failed || !c.blocked() {
+			continue
+		}
+		i := slices.IndexFunc(groups, func(g blockedGroup) bool { return g.cause == c.BlockedBy })
+		if i < 0 {
+			i, groups = len(groups), append(groups, blockedGroup{cause: c.BlockedBy})
+		}
+		groups[i].checks = append(groups[i].checks, c)
+	}
+	return groups
+}
+
+func (g blockedGroup) ids() []string {
+	var ids []string
+	for _, c := range g.checks {
+		ids = append(ids, c.ID)
+	}
+	return ids
+}
+
+// denies reports whether the group keeps the run from passing. That does not depend on the result of
+// the cause, which may not be part of the run.
+func (g blockedGroup) denies(r *Report) bool {
+	return slices.ContainsFunc(g.checks, r.denies)
+}
+
+// blockedBy returns "TLS-06 and TLS-07 are blocked by TLS-05".
+func blockedBy(ids []string, cause string) string {
+	return fmt.Sprintf("%s %s blocked by %s", list(ids), plural(len(ids), "is", "are"), cause)
+}
+
+// sentence is what the verdict says about the group. It describes the cause unless the cause's own check does.
+func (g blockedGroup) sentence(r *Report) string {
+	head := blockedBy(g.ids(), g.cause)
+	if r.has(g.cause, Failed) {
+		return sentence(head)
+	}
+	if a, ok := r.accepted(g.checks[0]); ok {
+		return sentence(fmt.Sprintf("%s, which is %s. It saw: %s", head, a, saw(g.checks[0])))
+	}
+	return sentence(head + ": " + saw(g.checks[0]))
+}

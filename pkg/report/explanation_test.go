@@ -1,0 +1,61 @@
+package report
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// failoverRun has everything that is shown with a verdict.
+func failoverRun(accept ...string) *Report {
+	r := plaintextRun(accept...)
+	r.RunID, r.Profile, r.Started = "20270331-225500-7f3a", "any", lastDay.Add(-5*time.Minute)
+	r.Target = Target{VaultVersion: "2.0.1", VaultBuild: "conda-forge's build"}
+	r.Checks = append(r.Checks, notAsked(Skipped), check("OPS-07", Should, Failed), check("RES-04", Must, Passed),
+		Check{ID: "RES-05", Area: "resilience", Level: Must, Status: Skipped, Inapplicable: true, Reason: "no Chaos Mesh"})
+	r.Faults = []Fault{
+		{ID: "RES-04#1", Check: "RES-04", Kind: "node-off", Target: "worker", Witness: "NotReady", OutageMS: 41000},
+		{ID: "RES-04#2", Check: "RES-04", Kind: "node-off", Target: "worker2", Witness: "NotReady", OutageMS: 52000},
+	}
+	r.Conditions = []string{"This run unsealed the pods <itself>"}
+	r.LeftOut = []LeftOut{{Checks: []string{"RES-05"}, Reason: "Chaos Mesh is not installed"}}
+	r.Remarks = []string{"Use a token with fewer permissions"}
+	r.LongerBudgets = []string{"RES-01 1m0s instead of 8s"}
+	Judge(r, nil)
+	return r
+}
+
+func TestOnlyReasonsStandWithTheVerdict(t *testing.T) {
+	r := failoverRun()
+	doc := parsed(t, r, nil)
+	summary := summaryOf(t, r)
+	head, _, _ := strings.Cut(summary, "\n\n")
+	for where, shown := range map[string]struct{ verdict, all string }{
+		"the terminal": {head, summary},
+		"the page":     {text(elements(doc, "section")[0]), text(doc)},
+	} {
+		for _, want := range []string{"TLS-05 failed: Vault speaks plain HTTP", "This run unsealed the pods <itself>.", "RES-05: Chaos Mesh is not installed."} {
+			if !strings.Contains(shown.verdict, want) {
+				t.Errorf("the verdict on %s lacks %q:\n%s", where, want, shown.verdict)
+			}
+		}
+		for _, note := range []string{"BOOT-09 is not applicable", "fewer permissions", "longer budgets", "OPS-07 failed", "2.0.1, conda-forge's build"} {
+			if strings.Contains(shown.verdict, note) || !strings.Contains(shown.all, note) {
+				t.Errorf("%s must show %q, and not with the verdict:\n%s", where, note, shown.verdict)
+			}
+		}
+		if strings.Contains(shown.all, "RES-05 is not applicable") {
+			t.Errorf("%s calls a check that was left out not applicable to this Vault", where)
+		}
+	}
+}
+
+func TestOutagesWithoutABudget(t *testing.T) {
+	r := failoverRun("TLS-05")
+	if want := "node-off, 2 trials: outage median 41 s, p95 52 s (no budget), longest 52 s"; r.Verdict != Certified || !strings.Contains(summaryOf(t, r), want) {
+		t.Errorf("want a certificate and %q:\n%s", want, summaryOf(t, r))
+	}
+	if !strings.Contains(text(parsed(t, r, nil)), "measured, not held to a budget") {
+		t.Error("the page does not say that the outage has no budget")
+	}
+}
