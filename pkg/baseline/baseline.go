@@ -55,10 +55,18 @@ func Compare(now, then *report.Report) *report.Baseline {
 			b.Unproved = append(b.Unproved, before.ID)
 		}
 	}
+	b.Failed = causes(b.Failed, now.Checks)
 	for _, ids := range [][]string{b.Failed, b.Unproved, b.Unasked} {
 		slices.Sort(ids)
 	}
 	return b
+}
+
+// causes leaves out of the regressions those that another one of them blocks: one cause is one regression.
+func causes(failed []string, checks []report.Check) []string {
+	return slices.DeleteFunc(slices.Clone(failed), func(id string) bool {
+		return slices.ContainsFunc(checks, func(c report.Check) bool { return c.ID == id && slices.Contains(failed, c.BlockedBy) })
+	})
 }
 
 // notes say why times of the two runs may differ though Vault does not.

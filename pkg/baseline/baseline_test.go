@@ -261,3 +261,16 @@ func TestLoad(t *testing.T) {
 		}
 	}
 }
+
+func TestOneCauseIsOneRegression(t *testing.T) {
+	run := func(status report.Status, blockedBy string) *report.Report {
+		return &report.Report{Checks: []report.Check{{ID: "TLS-05", Status: status}, {ID: "TLS-06", Status: status, BlockedBy: blockedBy}}}
+	}
+	now := run(report.Failed, "TLS-05")
+	if b := Compare(now, run(report.Passed, "")); !slices.Equal(b.Failed, []string{"TLS-05"}) {
+		t.Errorf("after TLS was turned off the regressions are %v, want TLS-05 only", b.Failed)
+	}
+	if b := Compare(now, run(report.Failed, "")); len(b.Failed)+len(b.Unproved)+len(b.Unasked) > 0 {
+		t.Errorf("compared with a report that has both as findings: %+v, want no change", b)
+	}
+}

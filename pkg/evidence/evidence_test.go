@@ -387,3 +387,27 @@ func FuzzClaimOf(f *testing.F) {
 		}
 	})
 }
+
+func TestConditionsAreAWarning(t *testing.T) {
+	r := run()
+	r.Checks, r.Conditions, r.Target.VaultBuild = r.Checks[:1], []string{"This run unsealed the pods"}, "the official image"
+	r.LeftOut = []report.LeftOut{{Checks: []string{"RES-05"}, Reason: "Chaos Mesh is not installed"}}
+	report.Judge(r, nil)
+	text, err := Statement(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	claim, err := claimOf(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := claim.Print(&out); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{string(Warned), r.Conditions[0], r.Target.VaultBuild, "RES-05: Chaos Mesh is not installed"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the evidence lacks %q:\n%s", want, &out)
+		}
+	}
+}

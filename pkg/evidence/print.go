@@ -28,6 +28,7 @@ func (c *Claim) Print(w io.Writer) error {
 		where += " of cluster " + c.Run.Cluster
 	}
 	row("Vault", strings.TrimSpace(c.Run.VaultVersion+" in "+cmp.Or(where, "a place that is not named")))
+	row("build", c.Run.VaultBuild)
 	for _, s := range c.Subjects {
 		row("image", strings.TrimSpace(s.Name+"  "+s.Digest))
 	}
@@ -36,6 +37,12 @@ func (c *Claim) Print(w io.Writer) error {
 	row("failed", strings.Join(c.Denied, ", "))
 	row("not proved", strings.Join(c.Run.Open, ", "))
 	row("longer budgets", strings.Join(c.Run.LongerBudgets, ", "))
+	for _, condition := range c.Run.Conditions {
+		row("condition", condition)
+	}
+	for _, group := range c.Run.LeftOut {
+		row("left out", strings.Join(group.Checks, ", ")+": "+group.Reason)
+	}
 	for _, a := range c.Run.Accepted {
 		row("accepted", a.Check+", "+a.String())
 	}

@@ -26,7 +26,7 @@ type Result string
 // The results. What could not be proved is Failed too: a gate must not open for it.
 const (
 	Passed Result = "PASSED"
-	Warned Result = "WARNED" // passed, with findings that are accepted or no more than a SHOULD, or by longer budgets
+	Warned Result = "WARNED" // passed, with findings that are accepted or no more than a SHOULD, by longer budgets, or under conditions
 	Failed Result = "FAILED"
 )
 
@@ -53,6 +53,11 @@ type Run struct {
 	Cluster      string         `json:"cluster,omitempty"`
 	Namespace    string         `json:"namespace"`
 	VaultVersion string         `json:"vaultVersion"`
+	// VaultBuild names the build of Vault that was tested.
+	VaultBuild string `json:"vaultBuild,omitempty"`
+	// Conditions and LeftOut are those of the report: they limit what the verdict covers.
+	Conditions []string         `json:"conditions,omitempty"`
+	LeftOut    []report.LeftOut `json:"leftOut,omitempty"`
 	// Accepted says who answers for findings that would have denied the certificate.
 	Accepted []report.Acceptance `json:"accepted"`
 	// LongerBudgets are those of the report: how much longer outages were allowed to last.
@@ -75,7 +80,7 @@ func Statement(r *report.Report) ([]byte, error) {
 		return nil, fmt.Errorf("writing down the results: %w", err)
 	}
 	results := &structpb.Struct{}
-	if err := protojson.Unmarshal(said, results); err != nil {
+	if err := protojson.Unmarshal(report.Redact(said), results); err != nil {
 		return nil, fmt.Errorf("writing down the results: %w", err)
 	}
 	statement := &intoto.Statement{Type: intoto.StatementTypeUri, Subject: subjects, PredicateType: PredicateType, Predicate: results}
@@ -100,11 +105,12 @@ func predicateOf(r *report.Report) predicate {
 		Run: Run{
 			ID: r.RunID, Verdict: r.Verdict, Started: r.Started.UTC(), Ended: r.Ended.UTC(), Cluster: r.Target.Cluster, Namespace: r.Target.Namespace,
 			VaultVersion: r.Target.VaultVersion, Accepted: append([]report.Acceptance{}, o.Accepted...), Open: list(o.Open), LongerBudgets: r.LongerBudgets,
+			VaultBuild: r.Target.VaultBuild, Conditions: r.Conditions, LeftOut: r.LeftOut,
 		},
 	}
 	if r.Verdict == report.Certified {
 		p.Result = Passed
-		if len(o.Warned)+len(r.LongerBudgets) > 0 {
+		if len(o.Warned)+len(r.LongerBudgets)+len(r.Conditions) > 0 {
 			p.Result = Warned
 		}
 	}

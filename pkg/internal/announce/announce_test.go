@@ -25,8 +25,9 @@ var ended = time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC)
 func aReport() *report.Report {
 	return &report.Report{
 		RunID: "r1", Profile: "cluster", Verdict: report.NotCertified, Started: ended.Add(-time.Hour), Ended: ended,
-		Reasons: []string{"RES-01 failed: hvs.0123456789abcdefghij was read."},
-		Target:  report.Target{Cluster: `pro"d`, Namespace: "vault", VaultVersion: "1.21.1"},
+		Reasons:    []string{"RES-01 failed: hvs.0123456789abcdefghij was read."},
+		Conditions: []string{"This run unsealed the pods"},
+		Target:     report.Target{Cluster: `pro"d`, Namespace: "vault", VaultVersion: "1.21.1"},
 		Checks: []report.Check{
 			{ID: "ACT-01", Level: report.Must, Status: report.Passed},
 			{ID: "RES-01", Level: report.Must, Status: report.Failed, Assertion: "it comes back", Reason: "12 s"},
@@ -61,6 +62,9 @@ func TestMetricsFile(t *testing.T) {
 		`vaultproof_check_failed{check="RES-01",` + strings.Replace(of, ",namespace", `,level="MUST",namespace`, 1) + "} 1",
 		"vaultproof_checks{" + of + `,status="passed"} 1`,
 		"vaultproof_checks{" + of + `,status="inconclusive"} 0`,
+		`vaultproof_category_result{category="resilience",` + of + `,result="failed"} 1`,
+		`vaultproof_category_result{category="resilience",` + of + `,result="passed"} 0`,
+		`vaultproof_category_result{category="hardening",` + of + `,result="not-checked"} 1`,
 		"vaultproof_run_duration_seconds{" + of + "} 3600",
 		"vaultproof_acknowledged_writes_lost{" + of + "} 2",
 		`fault="pod-delete",namespace="vault",profile="cluster",quantile="1"} 1.5`,
@@ -116,6 +120,9 @@ func TestWebhook(t *testing.T) {
 	}
 	if got.Verdict != report.NotCertified || got.ExitCode != 1 || got.Report != "/a/report.html" || len(got.Failed) != 1 || got.Failed[0].ID != "RES-01" || got.Cluster != `pro"d` {
 		t.Errorf("it got %+v", got)
+	}
+	if len(got.Conditions) != 1 || len(got.Categories) != 3 || got.Categories[0].Result != report.CategoryFailed {
+		t.Errorf("conditions %q, categories %+v", got.Conditions, got.Categories)
 	}
 	if strings.Contains((*bodies)[0], "hvs.") {
 		t.Errorf("a token was sent: %s", (*bodies)[0])

@@ -21,6 +21,9 @@ func target(r *report.Report) prometheus.Labels {
 // verdicts are all that a run can end with.
 var verdicts = []report.Verdict{report.Certified, report.VerdictPassed, report.NotCertified, report.VerdictInconclusive, report.Infrastructure}
 
+// categoryResults are all that a category can end with.
+var categoryResults = []report.CategoryStatus{report.CategoryPassed, report.CategoryFailed, report.CategoryInconclusive, report.CategoryNotChecked}
+
 // metrics are those of a report, with labels on each.
 func metrics(r *report.Report, common prometheus.Labels) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
@@ -34,6 +37,13 @@ func metrics(r *report.Report, common prometheus.Labels) *prometheus.Registry {
 		verdict.WithLabelValues(string(v)).Set(0)
 	}
 	verdict.WithLabelValues(string(r.Verdict)).Set(1)
+	category := gauge("category_result", "1 for the result of each category in the last run, 0 for the others.", "category", "result")
+	for _, c := range r.CategoryResults() {
+		for _, result := range categoryResults {
+			category.WithLabelValues(string(c.Category), string(result)).Set(0)
+		}
+		category.WithLabelValues(string(c.Category), string(c.Result)).Set(1)
+	}
 	gauge("run_end_timestamp_seconds", "When the last run ended.").WithLabelValues().Set(float64(r.Ended.UnixMilli()) / 1000)
 	gauge("run_duration_seconds", "How long the last run took.").WithLabelValues().Set(r.Ended.Sub(r.Started).Seconds())
 	gauge("info", "What the last run tested.", "run", "vault_version", "kubernetes_version").

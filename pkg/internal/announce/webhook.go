@@ -25,6 +25,12 @@ type Message struct {
 	Cluster      string `json:"cluster"`
 	Namespace    string `json:"namespace"`
 	VaultVersion string `json:"vaultVersion"`
+	VaultBuild   string `json:"vaultBuild,omitempty"`
+	// Categories are the separate results of resilience, hardening and operations.
+	Categories []report.CategoryResult `json:"categories"`
+	// Conditions and LeftOut limit what the verdict covers.
+	Conditions []string         `json:"conditions,omitempty"`
+	LeftOut    []report.LeftOut `json:"leftOut,omitempty"`
 	// Reasons are plain sentences, the weightiest first.
 	Reasons []string `json:"reasons"`
 	Failed  []Failed `json:"failed"`
@@ -38,6 +44,8 @@ type Failed struct {
 	Level     string `json:"level"`
 	Assertion string `json:"assertion"`
 	Reason    string `json:"reason"`
+	// BlockedBy is the id of the check that reports the cause, if this is no finding of its own.
+	BlockedBy string `json:"blockedBy,omitempty"`
 }
 
 // schema is the version of Message.
@@ -48,10 +56,11 @@ func message(r *report.Report, page string) Message {
 		Schema: schema, Verdict: r.Verdict, ExitCode: report.ExitCode(r.Verdict), RunID: r.RunID, Profile: r.Profile,
 		Started: r.Started, Ended: r.Ended, Cluster: r.Target.Cluster, Namespace: r.Target.Namespace, VaultVersion: r.Target.VaultVersion,
 		Reasons: append([]string{}, r.Reasons...), Failed: []Failed{}, Report: page,
+		VaultBuild: r.Target.VaultBuild, Categories: r.CategoryResults(), Conditions: r.Conditions, LeftOut: r.LeftOut,
 	}
 	for _, c := range r.Checks {
 		if c.Status == report.Failed {
-			m.Failed = append(m.Failed, Failed{ID: c.ID, Level: c.Level, Assertion: c.Assertion, Reason: c.Reason})
+			m.Failed = append(m.Failed, Failed{ID: c.ID, Level: c.Level, Assertion: c.Assertion, Reason: c.Reason, BlockedBy: c.BlockedBy})
 		}
 	}
 	return m
