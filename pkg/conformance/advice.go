@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 
@@ -21,14 +22,15 @@ func advice() (map[string]report.Advice, error) {
 	return known, nil
 }
 
-// advise adds to the failed checks what their owner should know first.
+// advise adds to the failed checks what their owner should know first. A blocked check gets the advice on
+// its cause: its own headline would describe a problem that nobody observed.
 func advise(checks []report.Check) error {
 	known, err := advice()
 	if err != nil {
 		return err
 	}
 	for i := range checks {
-		if said, ok := known[checks[i].ID]; ok && checks[i].Status == report.Failed {
+		if said, ok := known[cmp.Or(checks[i].BlockedBy, checks[i].ID)]; ok && checks[i].Status == report.Failed {
 			checks[i].Advice = &said
 		}
 	}

@@ -38,3 +38,13 @@ func TestOnlyFailedChecksAreAdvised(t *testing.T) {
 		t.Error("a check that passed, or one that nobody knows, has advice")
 	}
 }
+
+func TestABlockedCheckGetsTheAdviceOnItsCause(t *testing.T) {
+	checks := []report.Check{{ID: "TLS-05", Status: report.Failed}, {ID: "TLS-07", Status: report.Failed, BlockedBy: "TLS-05"}}
+	if err := advise(checks); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := checks[1].Advice.Problem, checks[0].Advice.Problem; got != want {
+		t.Errorf("the headline is %q, want %q", got, want)
+	}
+}

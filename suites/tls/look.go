@@ -17,6 +17,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -31,12 +32,16 @@ func toPod(t *target.Target, pod string, port int) dial {
 	return func(ctx context.Context) (net.Conn, error) { return t.DialPod(ctx, pod, port) }
 }
 
-// offHere is the weakness of a Vault without TLS, in the words of the check that finds it.
-func offHere(t *target.Target, so string) error {
+// blockedByPlaintext is the result of a check that requires TLS on a Vault without it, and nil on any other
+// Vault. TLS-05 reports the finding; consequence says what it means for the calling check.
+func blockedByPlaintext(t *target.Target, consequence string) error {
 	if !t.Plaintext {
 		return nil
 	}
-	return fmt.Errorf("Vault in namespace %s speaks plain HTTP on port %d (tls_disable), want TLS: %s", t.Namespace, t.Port(), so)
+	return report.BlockedError{
+		By:     tls05.ID,
+		Reason: fmt.Sprintf("Vault in namespace %s speaks plain HTTP on port %d (tls_disable), want TLS: %s", t.Namespace, t.Port(), consequence),
+	}
 }
 
 // unverified is for a handshake in which what is shown is looked at, and nothing of value

@@ -3,6 +3,7 @@ package tls
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 
 	"github.com/onsi/ginkgo/v2"
@@ -23,7 +24,10 @@ var _ = conformance.It(tls01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return err
 	}
-	if err := offHere(r.Target, "TLS through the ingress ends before Vault"); err != nil {
+	if err := blockedByPlaintext(r.Target, "TLS through the ingress ends before Vault"); err != nil {
+		if r.Traits.Mesh != "" { // TLS-05 then judges the mesh, so this is a separate finding
+			return errors.New(err.Error())
+		}
 		return err
 	}
 	active, err := r.Target.Active(ctx)

@@ -19,7 +19,7 @@ var tls06 = conformance.Check{
 }
 
 var _ = conformance.It(tls06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if err := offHere(r.Target, "there is no version of it to judge"); err != nil {
+	if err := blockedByPlaintext(r.Target, "there is no version of it to judge"); err != nil {
 		return err
 	}
 	pods, err := r.Pods(ctx)

@@ -25,7 +25,7 @@ var tls07 = conformance.Check{
 }
 
 var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if err := offHere(r.Target, "no client and no peer can know whom it talks to"); err != nil {
+	if err := blockedByPlaintext(r.Target, "no client and no peer can know whom it talks to"); err != nil {
 		return err
 	}
 	pods, err := r.Pods(ctx)

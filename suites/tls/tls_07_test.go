@@ -13,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -206,7 +207,10 @@ func namesIn(text string) (map[string][]string, error) {
 
 func TestAVaultWithoutTLSIsNamed(t *testing.T) {
 	vault := &target.Target{Namespace: "vault"}
-	says(t, "TLS is on", offHere(vault, "this"), "")
+	says(t, "TLS is on", blockedByPlaintext(vault, "this"), "")
 	vault.Plaintext = true
-	says(t, "TLS is off", offHere(vault, "this"), "namespace vault speaks plain HTTP on port 8200")
+	says(t, "TLS is off", blockedByPlaintext(vault, "this"), "namespace vault speaks plain HTTP on port 8200")
+	if c := (report.Check{ID: tls07.ID, Status: report.Failed}).WithCause(blockedByPlaintext(vault, "this")); c.BlockedBy != "TLS-05" || c.Status != report.Failed {
+		t.Errorf("TLS-07 is %s and blocked by %q, want it to fail as part of TLS-05", c.Status, c.BlockedBy)
+	}
 }

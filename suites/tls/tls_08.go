@@ -37,7 +37,7 @@ var tls08 = conformance.Check{
 const mendReadiness = "want one that verifies it: where the chart sets the probe, add a container whose readiness probe is \"vault status\" with VAULT_CACERT (server.extraContainers in HashiCorp's chart)"
 
 var _ = conformance.It(tls08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if err := offHere(r.Target, "neither probe nor sidecar has a certificate to verify"); err != nil {
+	if err := blockedByPlaintext(r.Target, "neither probe nor sidecar has a certificate to verify"); err != nil {
 		return err
 	}
 	template, err := r.Target.Template(ctx)

@@ -29,7 +29,7 @@ var tls12 = conformance.Check{
 }
 
 var _ = conformance.It(tls12, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if err := offHere(r.Target, "a browser heeds Strict-Transport-Security over TLS alone"); err != nil {
+	if err := blockedByPlaintext(r.Target, "a browser heeds Strict-Transport-Security over TLS alone"); err != nil {
 		return err
 	}
 	pods, err := r.Pods(ctx)
