@@ -141,3 +141,24 @@ func TestDataOfANewerVaultGetsItsImage(t *testing.T) {
 		}
 	}
 }
+
+// Only Vault's image is kept: the sidecar of an earlier release is replaced, also next to a newer Vault.
+func TestSidecarOfEarlierReleaseIsReplaced(t *testing.T) {
+	const earlier = sidecarImage + ":v0.1.0"
+	for _, running := range []string{"1.21.1", "99.0.1"} {
+		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
+		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:" + running}, {Name: "bootstrap", Image: earlier}}
+		pod := vaultPod("vault-0", true)
+		pod.Labels[labelVersion], pod.Spec = running, set.Spec.Template.Spec
+		objects := rendered(t)
+		if err := keepNewer(t.Context(), client("", set, pod), objects); err != nil {
+			t.Fatal(err)
+		}
+		for kind, name := range map[string]string{"StatefulSet": statefulSetName, "CronJob": drillName} {
+			object, err := objects.Find(kind, name).MarshalJSON()
+			if text := string(object); err != nil || strings.Contains(text, earlier) || !strings.Contains(text, sidecarImage+":") {
+				t.Errorf("Vault %s: %s %s does not get the current sidecar image (%v)", running, kind, name, err)
+			}
+		}
+	}
+}
