@@ -31,7 +31,10 @@ func (p Permission) String() string {
 
 // ReadPermissions are what observing the target takes.
 func (t *Target) ReadPermissions() []Permission {
-	ns := t.Namespace
+	ns, workloads := t.Namespace, "statefulsets"
+	if t.Deployment != "" {
+		workloads = "deployments"
+	}
 	return []Permission{
 		{Verb: "list", Resource: "nodes"},
 		{Verb: "list", Resource: "pods"},
@@ -41,7 +44,7 @@ func (t *Target) ReadPermissions() []Permission {
 		{Verb: "list", Resource: "services", Namespace: ns},
 		{Verb: "list", Resource: "configmaps", Namespace: ns},
 		{Verb: "list", Resource: "events", Namespace: ns},
-		{Verb: "get", Group: "apps", Resource: "statefulsets", Namespace: ns},
+		{Verb: "get", Group: "apps", Resource: workloads, Namespace: ns},
 		{Verb: "list", Group: "discovery.k8s.io", Resource: "endpointslices", Namespace: ns},
 	}
 }

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -13,10 +14,10 @@ import (
 func (t *Target) File() (File, error) {
 	plaintext := t.Plaintext
 	f := File{
-		Namespace: t.Namespace, StatefulSet: t.StatefulSet, Container: t.Container, Port: t.Port(), ActiveLabel: t.ActiveLabel,
+		Namespace: t.Namespace, StatefulSet: t.StatefulSet, Deployment: t.Deployment, Container: t.Container, Port: t.Port(), ActiveLabel: t.ActiveLabel,
 		Services: FileServices{Headless: t.HeadlessService, Clients: slices.Clone(t.ClientServices)},
 		TLS:      FileTLS{Plaintext: &plaintext},
-		Ingress:  slices.Clone(t.Ingress), Unsealer: t.unsealer, Outside: t.Outside,
+		Ingress:  slices.Clone(t.Ingress), Unsealer: cmp.Or(t.unsealer, t.told.Unsealer), Outside: t.Outside,
 		Fence: t.told.Fence, Storage: t.told.Storage, PerformanceMultiplier: t.told.PerformanceMultiplier, StandbyReads: t.told.StandbyReads,
 	}
 	if t.activeRoute {

@@ -11,8 +11,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Template is the pod template of the Vault StatefulSet.
+// Template is the pod template of Vault's StatefulSet or Deployment.
 func (t *Target) Template(ctx context.Context) (corev1.PodTemplateSpec, error) {
+	if t.Deployment != "" {
+		deployment, err := t.Client.AppsV1().Deployments(t.Namespace).Get(ctx, t.Deployment, metav1.GetOptions{})
+		if err != nil {
+			return corev1.PodTemplateSpec{}, fmt.Errorf("reading Deployment %s/%s: %w", t.Namespace, t.Deployment, err)
+		}
+		return deployment.Spec.Template, nil
+	}
 	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
 	if err != nil {
 		return corev1.PodTemplateSpec{}, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)

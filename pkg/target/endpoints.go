@@ -24,11 +24,16 @@ func (t *Target) ActiveEndpoints(ctx context.Context) ([]Endpoint, error) {
 	if t.ActiveService == "" {
 		return nil, fmt.Errorf("no Service of namespace %s selects the Vault pods: make one, or name it in a file with -target", t.Namespace)
 	}
+	return t.Endpoints(ctx, t.ActiveService)
+}
+
+// Endpoints is ActiveEndpoints for any Service in Vault's namespace.
+func (t *Target) Endpoints(ctx context.Context, service string) ([]Endpoint, error) {
 	list, err := t.Client.DiscoveryV1().EndpointSlices(t.Namespace).List(ctx, metav1.ListOptions{
-		LabelSelector: discoveryv1.LabelServiceName + "=" + t.ActiveService,
+		LabelSelector: discoveryv1.LabelServiceName + "=" + service,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("listing the EndpointSlices of Service %s: %w", t.ActiveService, err)
+		return nil, fmt.Errorf("listing the EndpointSlices of Service %s: %w", service, err)
 	}
 	pods, err := t.Pods(ctx)
 	if err != nil {
@@ -45,7 +50,7 @@ func (t *Target) ActiveEndpoints(ctx context.Context) ([]Endpoint, error) {
 	}
 	var endpoints []Endpoint
 	for _, address := range readyIn(list.Items) {
-		endpoints = append(endpoints, Endpoint{Service: t.ActiveService, Address: address, Pod: owners[address]})
+		endpoints = append(endpoints, Endpoint{Service: service, Address: address, Pod: owners[address]})
 	}
 	return endpoints, nil
 }

@@ -25,6 +25,7 @@ type evidence struct {
 	settings  settings
 	running   running
 	servers   []RaftServer
+	unsealers unsealerSearch
 	// noServers and noNodes say why these are not known.
 	noServers, noNodes error
 }
@@ -46,6 +47,9 @@ func (t *Target) learn(ctx context.Context) (_ Traits, answered bool, err error)
 	e.answers, e.silent = t.askAll(ctx, e.pods)
 	all.Go(func() { e.servers, e.noServers = t.serversBy(ctx, e.answers) })
 	all.Go(func() { e.running = t.runningBy(ctx, e.answers) })
+	if len(e.answers) > 0 && !e.answers[0].seal.RecoverySeal && t.unsealerIn(e.template.Spec) == "" && !t.told.manualUnseal() {
+		e.unsealers = t.searchUnsealers(ctx, e.template.Spec)
+	}
 	all.Wait()
 	return t.traitsOf(e), len(e.answers) > 0, nil
 }

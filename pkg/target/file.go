@@ -26,6 +26,8 @@ type File struct {
 	Namespace   string `json:"namespace"`
 	StatefulSet string `json:"statefulSet"`
 	Container   string `json:"container"`
+	// Deployment replaces StatefulSet for a Vault that runs as a Deployment.
+	Deployment string `json:"deployment"`
 
 	Services FileServices  `json:"services"`
 	TLS      FileTLS       `json:"tls"`
@@ -40,8 +42,8 @@ type File struct {
 	TokenFile string `json:"tokenFile"`
 	// SharesFile holds shares of the seal, one on each line, if they are not in custody.
 	SharesFile string `json:"sharesFile"`
-	// Unsealer is who unseals pods that restart, if that is neither Vault's own seal nor a
-	// container of the common charts. Without anybody there are no faults.
+	// Unsealer describes what unseals restarted pods, if it is not found in the cluster. "none", "nobody" and
+	// "manual" mean that nothing does, whatever is found.
 	Unsealer string `json:"unsealer"`
 	// Fence is who corrects the label of a pod that can no longer do so itself, if that is not our
 	// sidecar.
@@ -144,6 +146,8 @@ func (f File) check() error {
 		}
 	}
 	switch {
+	case f.StatefulSet != "" && f.Deployment != "":
+		return errors.New("statefulSet and deployment are both set: keep the one that runs Vault")
 	case places > 1:
 		return errors.New("tls names more than one CA: keep one of caFile, caConfigMap and caSecret")
 	case places > 0 && f.TLS.Plaintext != nil && *f.TLS.Plaintext:

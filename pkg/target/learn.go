@@ -2,6 +2,7 @@ package target
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -144,6 +145,7 @@ func (t *Target) learnSeal(to *Traits, e evidence) {
 		to.from(TraitSeal, "sys/seal-status of %s", e.answers[0].pod)
 	}
 	if to.Unsealer = t.unsealerIn(e.template.Spec); to.Unsealer != "" {
+		to.Unsealing = UnsealDeclared
 		return
 	}
 	if len(e.answers) == 0 {
@@ -151,8 +153,21 @@ func (t *Target) learnSeal(to *Traits, e evidence) {
 		return
 	}
 	who, err := opensItself(&e.answers[0].seal, t.othersIn(e.template.Spec))
-	if to.Unsealer = who; err != nil {
-		to.notKnown(TraitUnsealer, err.Error())
+	switch found := e.unsealers; {
+	case err == nil:
+		to.Unsealer, to.Unsealing = who, UnsealDeclared
+	case t.told.manualUnseal():
+		to.Unsealing = UnsealManual
+		to.notKnown(TraitUnsealer, fmt.Sprintf("the target file sets unsealer to %q", t.told.Unsealer))
+	case found.name != "":
+		to.Unsealer, to.Unsealing, to.UnsealEvery = found.name, UnsealInferred, found.every
+		to.from(TraitUnsealer, "%s; only a restart confirms it", found.evidence)
+	case len(found.unread) > 0:
+		to.Unsealing = UnsealUnverified
+		to.notKnown(TraitUnsealer, err.Error()+"; not searched: "+strings.Join(found.unread, "; "))
+	default:
+		to.Unsealing = UnsealManual
+		to.notKnown(TraitUnsealer, strings.Join(append([]string{err.Error()}, found.inactive...), "; "))
 	}
 }
 

@@ -22,8 +22,8 @@ var meshes = map[string]string{"istio-proxy": "istio", "linkerd-proxy": "linkerd
 
 // learnPlace learns where the pods run and what surrounds them.
 func (t *Target) learnPlace(to *Traits, e evidence) {
-	to.Replicas = t.Replicas
-	to.from(TraitReplicas, "StatefulSet %s", t.StatefulSet)
+	to.Replicas, to.Deployment = t.Replicas, t.Deployment != ""
+	to.from(TraitReplicas, "%s", t.Workload())
 	if e.noNodes != nil {
 		to.notKnown(TraitZones, e.noNodes.Error())
 	} else {

@@ -64,7 +64,11 @@ func (t *Target) Pods(ctx context.Context) ([]corev1.Pod, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing the Vault pods in namespace %s: %w", t.Namespace, err)
 	}
-	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return p.Labels[RunLabel] != "" })
+	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool {
+		// A Deployment keeps pods that were evicted, next to their replacements.
+		ended := p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
+		return p.Labels[RunLabel] != "" || t.Deployment != "" && ended && p.DeletionTimestamp == nil
+	})
 	slices.SortFunc(pods, func(a, b corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
 	return pods, nil
 }

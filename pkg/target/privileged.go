@@ -16,7 +16,7 @@ import (
 var ErrNoPrivilege = errors.New("no token at hand may read this")
 
 // givenToken is the name in messages of the token that somebody gave.
-const givenToken = "in the target file's tokenFile"
+const givenToken = "in -token-file or tokenFile"
 
 // token is the one that was given, or one from custody.
 func (t *Target) token(ctx context.Context, name string) ([]byte, error) {
@@ -29,7 +29,7 @@ func (t *Target) token(ctx context.Context, name string) ([]byte, error) {
 // orGive adds to the error of a target without custody how to do without it.
 func orGive(err error) error {
 	if errors.Is(err, ErrNoCustody) {
-		return fmt.Errorf("%w; or give an admin's token as tokenFile in a file with -target", err)
+		return fmt.Errorf("%w; or give an admin's token with -token-file, or as tokenFile in a file with -target", err)
 	}
 	return err
 }

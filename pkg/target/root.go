@@ -198,11 +198,11 @@ func (t *Target) reachActive(ctx context.Context) (*api.Client, func(), error) {
 }
 
 // starter is the token that the sidecar keeps for beginning a ceremony, which
-// Vault asks for from 2.0 on; nil if custody has none that this run may read.
+// Vault asks for from 2.0 on. If custody has none that this run may read, it is the admin token, or nil.
 func (t *Target) starter(ctx context.Context) ([]byte, error) {
 	token, err := t.Secret(ctx, HandoverTokenSecret)
 	if errors.Is(err, custody.ErrNotFound) || errors.Is(err, custody.ErrDenied) || errors.Is(err, ErrNoCustody) {
-		return nil, nil
+		return slices.Clone(t.admin), nil
 	}
 	return token, err
 }

@@ -165,11 +165,11 @@ func (t *Target) serverNames() []string {
 			add(service)
 		}
 	}
-	if t.HeadlessService != "" {
+	if t.HeadlessService != "" && t.StatefulSet != "" {
 		add(t.StatefulSet + "-0." + t.HeadlessService)
 	}
 	if len(names) == 0 {
-		add(t.StatefulSet)
+		add(cmp.Or(t.StatefulSet, t.Deployment))
 	}
 	names = append(names, t.hosts...) // a certificate may be for the public name alone
 	return append(names, "localhost", "127.0.0.1")

@@ -27,7 +27,7 @@ func (t *Target) unseen(what, reason string) {
 // Found tells what was found of this Vault, for the report: what it is, and where.
 func (t *Target) Found() map[string]string {
 	facts := map[string]string{
-		"namespace": t.Namespace, "statefulSet": t.StatefulSet, "pods": t.Selector.String(),
+		"namespace": t.Namespace, "statefulSet": t.StatefulSet, "deployment": t.Deployment, "pods": t.Selector.String(),
 		"service of the active pod": t.ActiveService, "services for clients": strings.Join(t.ClientServices, ", "),
 		"headless service": t.HeadlessService, "address": t.Address(),
 	}

@@ -37,6 +37,7 @@ type stanza struct {
 type settings struct {
 	files                         []string // those that were read
 	listeners, storage, haStorage []stanza
+	seals                         []stanza
 	// headers says whether answers are to bear the host name, standbyReads whether standbys of
 	// OpenBao are to read by themselves; nil if no file says so.
 	headers, standbyReads *bool
@@ -90,6 +91,7 @@ func (s *settings) read(file, text string) (err error) {
 	var found settings
 	for into, names := range map[*[]stanza][]string{
 		&found.listeners: {"listener"}, &found.storage: {"storage", "backend"}, &found.haStorage: {"ha_storage", "ha_backend"},
+		&found.seals: {"seal"},
 	} {
 		for _, name := range names {
 			if *into, err = stanzas(*into, list.Filter(name), file); err != nil {
@@ -118,6 +120,7 @@ func (s *settings) add(file string, more settings) {
 	s.listeners = append(s.listeners, more.listeners...)
 	s.storage = append(s.storage, more.storage...)
 	s.haStorage = append(s.haStorage, more.haStorage...)
+	s.seals = append(s.seals, more.seals...)
 	if more.headers != nil {
 		s.headers = more.headers
 	}

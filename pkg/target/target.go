@@ -25,12 +25,8 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/kubernetes"
@@ -89,6 +85,8 @@ type Options struct {
 	File string
 	// Told is the same without a file.
 	Told File
+	// TokenFile is the path of a file with an admin token. It replaces tokenFile of the target file.
+	TokenFile string
 	// ReadOnly makes nothing in the cluster to find out more, such as the account that reads custody.
 	ReadOnly bool
 }
@@ -103,8 +101,10 @@ type Target struct {
 	ClusterName string
 	Kubernetes  version.Info
 
-	Namespace   string
+	Namespace string
+	// StatefulSet or Deployment is the name of the object that runs Vault. The other one is empty.
 	StatefulSet string
+	Deployment  string
 	// Replicas is how many Vault pods there should be.
 	Replicas int
 	// Selector picks the Vault pods.
@@ -151,6 +151,7 @@ type Target struct {
 	admin     custody.Payload // a token that somebody gave; may be nil
 	given     [][]byte        // shares of the seal that somebody gave
 	unsealer  string          // whom somebody told
+	relied    string          // the unsealer given to RelyOn
 	listens   declaredPort    // where Vault's API does
 	usualPort bool            // a listener of Vault has VaultPort
 	seen      seen
@@ -174,6 +175,12 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 		}
 		if opts.Namespace != "" && file.Namespace != "" && opts.Namespace != file.Namespace {
 			return nil, fmt.Errorf("-namespace is %s and the target file %s says %s: leave one of them out", opts.Namespace, opts.File, file.Namespace)
+		}
+	}
+	if opts.TokenFile != "" {
+		var err error
+		if file.TokenFile, err = CheckTokenFile(opts.TokenFile); err != nil {
+			return nil, err
 		}
 	}
 	client, err := kubernetes.NewForConfig(config)
@@ -270,135 +277,4 @@ func (t *Target) Reach(ctx context.Context) error {
 	}
 	t.Kubernetes = info
 	return nil
-}
-
-// findStatefulSet takes the one that is told, else the only one that the common charts
-// label as Vault, or as OpenBao, else the only one that has a container named so.
-func (t *Target) findStatefulSet(ctx context.Context, namespace string, file File) (*appsv1.StatefulSet, error) {
-	list, err := t.Client.AppsV1().StatefulSets(namespace).List(ctx, metav1.ListOptions{})
-	if apierrors.IsForbidden(err) && namespace == "" {
-		return nil, fmt.Errorf("looking for Vault in all namespaces: %w; name the one that it is in with -namespace", err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("listing StatefulSets: %w", err)
-	}
-	set, err := chooseStatefulSet(candidates(list.Items, file), namespace)
-	if err != nil {
-		return nil, err
-	}
-	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
-	if err != nil {
-		return nil, fmt.Errorf("StatefulSet %s/%s has a selector that cannot be parsed: %w", set.Namespace, set.Name, err)
-	}
-	t.Namespace, t.StatefulSet, t.Selector = set.Namespace, set.Name, selector
-	t.HeadlessService = set.Spec.ServiceName
-	t.Replicas = 1
-	if set.Spec.Replicas != nil {
-		t.Replicas = int(*set.Spec.Replicas)
-	}
-	t.unsealer = file.Unsealer
-	if others := othersThan(set, list.Items); len(others) > 0 && file.StatefulSet == "" {
-		t.found("other Vaults", strings.Join(others, ", ")+": not looked at; -namespace, or statefulSet in a target file, chooses one")
-	}
-	t.Container, t.SidecarContainer, err = chooseContainers(set, file.Container)
-	return set, err
-}
-
-// othersThan are the other StatefulSets that have a container of Vault, by namespace and name.
-func othersThan(chosen *appsv1.StatefulSet, all []appsv1.StatefulSet) []string {
-	var names []string
-	for i := range all {
-		s := &all[i]
-		_, _, err := chooseContainers(s, "")
-		if component := componentOf(s); err != nil || component != "" && component != "server" {
-			continue
-		}
-		if s.Namespace != chosen.Namespace || s.Name != chosen.Name {
-			names = append(names, s.Namespace+"/"+s.Name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// candidates are the StatefulSets that may be meant.
-func candidates(all []appsv1.StatefulSet, file File) []appsv1.StatefulSet {
-	like := func(fits func(*appsv1.StatefulSet) bool) []appsv1.StatefulSet {
-		var some []appsv1.StatefulSet
-		for i := range all {
-			if fits(&all[i]) {
-				some = append(some, all[i])
-			}
-		}
-		return some
-	}
-	if file.StatefulSet != "" {
-		return like(func(s *appsv1.StatefulSet) bool { return s.Name == file.StatefulSet })
-	}
-	for _, product := range []string{NameValue, ProductOpenBao} {
-		labelled := like(func(s *appsv1.StatefulSet) bool {
-			c := componentOf(s)
-			return s.Labels[NameLabel] == product && (c == "" || c == "server")
-		})
-		if len(labelled) > 0 {
-			return labelled
-		}
-	}
-	return like(func(s *appsv1.StatefulSet) bool {
-		_, _, err := chooseContainers(s, "")
-		return err == nil
-	})
-}
-
-// chooseStatefulSet takes the only Vault, or says what there is instead.
-func chooseStatefulSet(found []appsv1.StatefulSet, namespace string) (*appsv1.StatefulSet, error) {
-	where := "in any namespace"
-	if namespace != "" {
-		where = "in namespace " + namespace
-	}
-	switch len(found) {
-	case 1:
-		return &found[0], nil
-	case 0:
-		return nil, fmt.Errorf("no StatefulSet labelled %s=%s, and none with a container named vault, is %s: install Vault first, give its namespace with -namespace, or tell where it is in a file with -target", NameLabel, NameValue, where)
-	}
-	var names []string
-	for _, s := range found {
-		names = append(names, s.Namespace+"/"+s.Name)
-	}
-	slices.Sort(names)
-	return nil, fmt.Errorf("there are %d Vaults %s (%s): choose one with -namespace, or name its statefulSet in a file with -target", len(found), where, strings.Join(names, ", "))
-}
-
-func componentOf(set *appsv1.StatefulSet) string {
-	if c := set.Labels["component"]; c != "" {
-		return c
-	}
-	return set.Spec.Template.Labels["component"]
-}
-
-// chooseContainers names Vault's own container and the sidecar that unseals. told is the
-// name of the first, if somebody said it.
-func chooseContainers(set *appsv1.StatefulSet, told string) (vault, sidecar string, err error) {
-	names := []string{ProductVault, ProductOpenBao}
-	if told != "" {
-		names = []string{told}
-	}
-	for _, c := range set.Spec.Template.Spec.Containers {
-		switch {
-		case vault == "" && slices.Contains(names, c.Name):
-			vault = c.Name
-		case c.Name == sidecarName:
-			sidecar = c.Name
-		}
-	}
-	for _, c := range set.Spec.Template.Spec.InitContainers {
-		if c.Name == sidecarName {
-			sidecar = c.Name
-		}
-	}
-	if vault == "" {
-		return "", "", fmt.Errorf("StatefulSet %s/%s has no container named %s: this does not look like a Vault server; give the container's name in a file with -target", set.Namespace, set.Name, strings.Join(names, " or "))
-	}
-	return vault, sidecar, nil
 }

@@ -29,6 +29,11 @@ type Traits struct {
 	Seal string
 	// Unsealer opens a pod that restarts; empty if nobody is known to.
 	Unsealer string
+	// Unsealing is how certain that is, and UnsealEvery the longest interval of an unsealer that runs on a schedule.
+	Unsealing   Unsealing
+	UnsealEvery time.Duration
+	// Deployment reports whether a Deployment runs Vault, and not a StatefulSet.
+	Deployment bool
 	// Bootstrap reports whether vaultproof's own bootstrap looks after this Vault: its sidecar is in the
 	// pods, or there is custody for it.
 	Bootstrap bool

@@ -173,7 +173,7 @@ func TestTraits(t *testing.T) {
 					t.Errorf("%+v says nothing, or too much", trait)
 				}
 			}
-			got.How, got.Unknown = nil, nil
+			got.How, got.Unknown, got.Unsealing = nil, nil, 0 // TestFindingTheUnsealer covers the last
 			if !reflect.DeepEqual(got, c.want) {
 				t.Errorf("traits\n%+v, want\n%+v", got, c.want)
 			}

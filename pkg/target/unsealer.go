@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
@@ -20,11 +21,46 @@ const operatorsUnsealer = "bank-vaults"
 // comes, as far as one can see.
 var ErrNoUnsealer = errors.New("nobody is known to unseal its pods after a restart")
 
+// Unsealing is what is known about how restarted pods are unsealed. The zero value means that no pod responded.
+type Unsealing int
+
+const (
+	// UnsealDeclared means auto-unseal, a well-known sidecar, or the unsealer that the target file names.
+	UnsealDeclared Unsealing = iota + 1
+	// UnsealInferred means that an object in the cluster looks like an unsealer. Only a restart confirms it.
+	UnsealInferred
+	// UnsealManual means that there is no unsealer: an operator has to enter the unseal keys.
+	UnsealManual
+	// UnsealUnverified means that none was found, but that some objects could not be read.
+	UnsealUnverified
+)
+
+// manualUnseal reports whether the target file states that there is no unsealer.
+func (f File) manualUnseal() bool {
+	words := strings.FieldsFunc(strings.ToLower(f.Unsealer), func(r rune) bool { return !unicode.IsLetter(r) })
+	return f.Unsealer != "" && slices.Contains([]string{
+		"", "none", "nobody", "no one", "nothing", "no", "false", "off", "null", "n a",
+		"manual", "manually", "manual unseal", "by hand", "hand", "human", "humans", "people",
+	}, strings.Join(words, " "))
+}
+
+// unsealer is the one that the target file names; empty if it names none.
+func (f File) unsealer() string {
+	if f.manualUnseal() {
+		return ""
+	}
+	return f.Unsealer
+}
+
+// RelyOn makes Unsealer return this unsealer. It is for a caller that confirms an inferred unsealer with a restart, or
+// that unseals pods itself. Call it before the Target is shared between goroutines.
+func (t *Target) RelyOn(unsealer string) { t.relied = unsealer }
+
 // Unsealer says who unseals a pod of this Vault that restarts: a container in it, Vault itself
 // with the key of a KMS, an HSM or another Vault, or whom the target file names. It is
-// ErrNoUnsealer if there is nobody.
+// ErrNoUnsealer if there is nobody. One that is only inferred (see Traits) counts after RelyOn.
 func (t *Target) Unsealer(ctx context.Context) (string, error) {
-	if known := cmp.Or(t.SidecarContainer, t.unsealer); known != "" {
+	if known := cmp.Or(t.relied, t.SidecarContainer, t.unsealer); known != "" {
 		return known, nil
 	}
 	template, err := t.Template(ctx)
@@ -39,7 +75,7 @@ func (t *Target) Unsealer(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if len(pods) == 0 {
-		return "", fmt.Errorf("StatefulSet %s/%s has no pods to ask for their seal", t.Namespace, t.StatefulSet)
+		return "", fmt.Errorf("%s in namespace %s has no pods to query for their seal", t.Workload(), t.Namespace)
 	}
 	client, closeClient, err := t.Pod(ctx, pods[0].Name)
 	if err != nil {

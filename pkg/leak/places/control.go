@@ -119,15 +119,15 @@ exit 1`
 
 // pod says the control in two lives. It runs the image of Vault, which is on the nodes.
 func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
-	set, err := c.client.AppsV1().StatefulSets(c.target.Namespace).Get(ctx, c.target.StatefulSet, metav1.GetOptions{})
+	vault, err := c.target.Template(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("reading StatefulSet %s/%s for an image to run the positive control with: %w", c.target.Namespace, c.target.StatefulSet, err)
+		return nil, fmt.Errorf("looking for an image to run the positive control with: %w", err)
 	}
-	i := slices.IndexFunc(set.Spec.Template.Spec.Containers, func(container corev1.Container) bool { return container.Name == c.target.Container })
+	i := slices.IndexFunc(vault.Spec.Containers, func(container corev1.Container) bool { return container.Name == c.target.Container })
 	if i < 0 {
-		return nil, fmt.Errorf("StatefulSet %s/%s has no container %s whose image could run the positive control", set.Namespace, set.Name, c.target.Container)
+		return nil, fmt.Errorf("%s has no container %s whose image could run the positive control", c.target.Workload(), c.target.Container)
 	}
-	template := set.Spec.Template.Spec
+	template := vault.Spec
 	no, yes, user, grace, life := false, true, int64(controlUser), int64(0), int64(controlLife/time.Second)
 	meta := c.meta()
 	meta.Annotations = kube.NeededFor(controlLife)

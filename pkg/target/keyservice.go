@@ -1,0 +1,79 @@
+package target
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// ErrKeyServiceUnknown means that the addresses of the service behind Vault's auto-unseal are not known.
+var ErrKeyServiceUnknown = errors.New("the key service of Vault's seal is not a Service or an IP address that the configuration names")
+
+// AutoUnseal reports whether a key service unseals Vault: a KMS, an HSM or another Vault.
+func (t Traits) AutoUnseal() bool { return t.Seal != "" && t.Seal != "shamir" }
+
+// KeyService returns the host name and the IP addresses at which Vault reaches the key service of its seal.
+func (t *Target) KeyService(ctx context.Context, seal string) (host string, addresses []string, err error) {
+	template, err := t.Template(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	host = keyServiceHost(seal, t.settingsOf(ctx, template.Spec), template.Spec, t.Container)
+	if ip, err := netip.ParseAddr(host); err == nil && !ip.IsLoopback() {
+		return host, []string{host}, nil
+	}
+	parts := append(strings.Split(host, "."), t.Namespace)
+	if host == "" || len(parts) > 3 && parts[2] != "svc" {
+		return host, nil, ErrKeyServiceUnknown
+	}
+	service, err := t.Client.CoreV1().Services(parts[1]).Get(ctx, parts[0], metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return host, nil, ErrKeyServiceUnknown
+	}
+	if err != nil {
+		return host, nil, fmt.Errorf("reading the Service of the key service %s: %w", host, err)
+	}
+	behind, err := t.Client.DiscoveryV1().EndpointSlices(service.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + service.Name})
+	if err != nil {
+		return host, nil, fmt.Errorf("listing the endpoints of the key service %s: %w", host, err)
+	}
+	addresses = slices.DeleteFunc(slices.Concat(service.Spec.ClusterIPs, readyIn(behind.Items)), func(a string) bool { return a == corev1.ClusterIPNone })
+	if len(addresses) == 0 {
+		return host, nil, ErrKeyServiceUnknown
+	}
+	return host, addresses, nil
+}
+
+// keyServiceHost reads the host from the seal stanza or from the container's environment; empty if neither has it.
+func keyServiceHost(seal string, s settings, spec corev1.PodSpec, container string) string {
+	configured := func(key string) (value string) {
+		for _, one := range s.seals {
+			if one.kind == seal {
+				value, _ = one.values[key].(string)
+			}
+		}
+		return value
+	}
+	var address string
+	switch seal {
+	case "transit":
+		address = cmp.Or(configured("address"), variable(spec, container, "VAULT_ADDR"))
+	case "awskms":
+		address = cmp.Or(variable(spec, container, "AWS_KMS_ENDPOINT"), configured("endpoint"))
+	}
+	u, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}

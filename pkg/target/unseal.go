@@ -1,0 +1,167 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+)
+
+// unsealEvery is how often a KeyHolder looks for restarted pods.
+const unsealEvery = 500 * time.Millisecond
+
+// ErrKeysRejected means that a pod stayed sealed after it was given the unseal keys.
+var ErrKeysRejected = errors.New("the unseal keys in sharesFile do not unseal it")
+
+// KeyHolder unseals restarted pods with the keys in sharesFile, as an operator would. It unseals each container once,
+// so it never undoes a `vault operator seal`. It is not safe for concurrent use.
+type KeyHolder struct {
+	target *Target
+	// done has the containers that need no key any more: nil if unsealed, otherwise why they stay sealed.
+	done map[string]error
+}
+
+// KeyHolder returns a KeyHolder for the pods as they are now, sealed ones included.
+func (t *Target) KeyHolder() (*KeyHolder, error) {
+	if len(t.given) == 0 {
+		return nil, errors.New("unsealing pods requires the unseal keys: set sharesFile in the file given with -target")
+	}
+	return &KeyHolder{target: t, done: map[string]error{}}, nil
+}
+
+// Prepare verifies that there are enough keys, and makes the KeyHolder leave the containers that run now as they are.
+func (k *KeyHolder) Prepare(ctx context.Context) error {
+	pods, err := k.target.Pods(ctx)
+	if err != nil {
+		return err
+	}
+	threshold := 0
+	for i := range pods {
+		if id := k.container(&pods[i]); id != "" {
+			k.done[id] = nil
+		}
+		if a, err := k.target.ask(ctx, pods[i].Name); err == nil {
+			threshold = max(threshold, a.seal.T)
+		}
+	}
+	if len(k.target.given) < threshold {
+		return fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line", len(k.target.given), threshold)
+	}
+	return nil
+}
+
+// Run unseals pods until ctx ends.
+func (k *KeyHolder) Run(ctx context.Context) {
+	wait.UntilWithContext(ctx, func(ctx context.Context) { _ = k.round(ctx) }, unsealEvery) // the next round tries again
+}
+
+// Finish unseals pods until all replicas run and none waits for keys. It fails at once with ErrKeysRejected.
+func (k *KeyHolder) Finish(ctx context.Context) error {
+	var last error
+	err := wait.PollUntilContextCancel(ctx, unsealEvery, true, func(ctx context.Context) (bool, error) {
+		if err := k.round(ctx); ctx.Err() == nil || last == nil {
+			last = err
+		}
+		return last == nil || errors.Is(last, ErrKeysRejected), nil
+	})
+	if last != nil {
+		return last
+	}
+	return err
+}
+
+// round visits every pod once. Its error says what is left to do.
+func (k *KeyHolder) round(ctx context.Context) error {
+	pods, err := k.target.Pods(ctx)
+	if err != nil {
+		return err
+	}
+	var left []error
+	if len(pods) < k.target.Replicas {
+		left = append(left, fmt.Errorf("%d of %d Vault pods exist", len(pods), k.target.Replicas))
+	}
+	for i := range pods {
+		pod := &pods[i]
+		if !k.target.owns(pod) { // any pod can have Vault's labels, and must not get its keys
+			continue
+		}
+		id := k.container(pod)
+		err, done := k.done[id]
+		switch {
+		case id == "" || pod.DeletionTimestamp != nil:
+			err = errors.New("it is not running")
+		case !done:
+			if err = k.unseal(ctx, pod.Name); err == nil || errors.Is(err, ErrKeysRejected) {
+				k.done[id] = err
+			}
+		}
+		if err != nil {
+			left = append(left, fmt.Errorf("pod %s: %w", pod.Name, err))
+		}
+	}
+	return errors.Join(left...)
+}
+
+// container is the ID of Vault's container in a pod; empty if it is not running.
+func (k *KeyHolder) container(pod *corev1.Pod) string {
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.Name == k.target.Container && c.State.Running != nil {
+			return c.ContainerID
+		}
+	}
+	return ""
+}
+
+// unseal returns nil once the pod is unsealed.
+func (k *KeyHolder) unseal(ctx context.Context, pod string) error {
+	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
+	defer cancel()
+	client, done, err := k.target.Pod(ctx, pod)
+	if err != nil {
+		return err
+	}
+	defer done()
+	unsealed, err := submitKeys(ctx, client, k.target.given)
+	switch {
+	case unsealed:
+		slog.Info("unsealed a restarted pod with the keys in sharesFile", "pod", pod)
+	case errors.Is(err, ErrKeysRejected):
+		slog.Error("a restarted pod stays sealed: unseal it manually", "pod", pod, "reason", err.Error())
+	}
+	return err
+}
+
+// submitKeys submits keys until Vault is unsealed, and reports whether it needed any.
+func submitKeys(ctx context.Context, client *api.Client, keys [][]byte) (needed bool, err error) {
+	status, err := client.Sys().SealStatusWithContext(ctx)
+	switch {
+	case err != nil:
+		return false, fmt.Errorf("reading sys/seal-status: %w", err)
+	case !status.Initialized:
+		return false, errors.New("it is not initialized")
+	case !status.Sealed:
+		return false, nil
+	}
+	for _, key := range keys {
+		status, err = client.Sys().UnsealWithContext(ctx, string(key))
+		if answer := (*api.ResponseError)(nil); errors.As(err, &answer) && answer.StatusCode == http.StatusBadRequest {
+			return false, fmt.Errorf("%w (HTTP 400 from sys/unseal)", ErrKeysRejected)
+		}
+		if err != nil {
+			return false, fmt.Errorf("submitting an unseal key: %w", err)
+		}
+		if !status.Sealed {
+			return true, nil
+		}
+	}
+	if status.Progress > 0 {
+		return false, fmt.Errorf("%w (%d of %d distinct keys)", ErrKeysRejected, status.Progress, status.T)
+	}
+	return false, errors.New("it is still sealed")
+}

@@ -1,0 +1,235 @@
+package target
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/robfig/cron/v3"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+)
+
+// unsealerSearch is the result of searching the cluster's objects for an unsealer.
+type unsealerSearch struct {
+	name, evidence string        // empty if none was found
+	every          time.Duration // of a CronJob
+	inactive       []string      // unsealers that do not run
+	unread         []string      // what could not be searched
+}
+
+// workload is an object that runs pods.
+type workload struct {
+	kind, namespace, name string
+	spec                  corev1.PodSpec
+	schedule              string // of a CronJob
+	inactive              string // why it runs no pod; empty if it does
+}
+
+var (
+	// unsealCall matches the unseal operation in the CLI, the HTTP API and common client libraries.
+	unsealCall = regexp.MustCompile(`operator\s+unseal|sys/unseal|[.\s][uU]nseal\(|submit_unseal_key|bank-vaults\s+unseal`)
+	// unsealerName matches the names of images and programs that exist to unseal Vault.
+	unsealerName = regexp.MustCompile(`(?i)unseal|^vault-init$`)
+	// notAnUnsealer matches names that only handle the keys, such as unseal-keys-backup.
+	notAnUnsealer = regexp.MustCompile(`(?i)unseal[-_]?(key|secret|share)`)
+	// printed matches comment lines and lines that only print text, such as instructions for an operator.
+	printed = regexp.MustCompile(`(?m)^\s*(#.*|(echo|printf)\s[^|;&\n]*)$`)
+)
+
+// searchUnsealers looks in Vault's own pods, then in its namespace, then in other namespaces. It reads no Secret.
+func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s unsealerSearch) {
+	if container, evidence := t.unsealsIn(ctx, &s, workload{namespace: t.Namespace, spec: vault}); evidence != "" {
+		s.name, s.evidence = "container "+container, evidence
+		if strings.HasPrefix(evidence, postStart) {
+			s.name = "the postStart hook of container " + container
+		}
+		return s
+	}
+	for _, w := range t.workloads(ctx, &s) {
+		if w.namespace == t.Namespace && w.kind+" "+w.name == t.Workload() || w.namespace != t.Namespace && !t.mayServe(w) {
+			continue
+		}
+		name := fmt.Sprintf("%s %s/%s", w.kind, w.namespace, w.name)
+		switch _, evidence := t.unsealsIn(ctx, &s, w); {
+		case evidence == "":
+		case w.inactive != "":
+			s.inactive = append(s.inactive, name+" would unseal them, but "+w.inactive)
+		default:
+			s.name, s.evidence, s.every = name, evidence, longestInterval(w.schedule)
+			return s
+		}
+	}
+	return s
+}
+
+// postStart begins the evidence of a hook.
+const postStart = "its postStart hook "
+
+// unsealsIn finds a container of a workload that unseals Vault. The evidence is empty if there is none.
+func (t *Target) unsealsIn(ctx context.Context, s *unsealerSearch, w workload) (container, evidence string) {
+	containers := slices.Clone(w.spec.Containers)
+	for _, c := range w.spec.InitContainers {
+		// Other init containers end before Vault starts.
+		if w.schedule != "" || c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways {
+			containers = append(containers, c)
+		}
+	}
+	for _, c := range containers {
+		files := t.filesOf(ctx, s, w, c)
+		if c.Lifecycle != nil && c.Lifecycle.PostStart != nil && c.Lifecycle.PostStart.Exec != nil {
+			if how := runsUnseal(c.Lifecycle.PostStart.Exec.Command, files); how != "" {
+				return c.Name, postStart + how
+			}
+		}
+		if how := runsUnseal(slices.Concat(c.Command, c.Args), files); how != "" {
+			return c.Name, "its command " + how
+		}
+		if image, _ := imageVersion(c.Image); namesUnsealer(image) {
+			return c.Name, "its image is " + c.Image
+		}
+		if namesUnsealer(c.Name) {
+			return c.Name, "its container is named " + c.Name
+		}
+	}
+	return "", ""
+}
+
+func namesUnsealer(name string) bool {
+	return unsealerName.MatchString(name) && !notAnUnsealer.MatchString(name)
+}
+
+// runsUnseal describes how a command unseals Vault, directly or in a script among the files; empty if it does not.
+func runsUnseal(command []string, files func() map[string]string) string {
+	text := printed.ReplaceAllString(strings.Join(command, "\n"), "")
+	if unsealCall.MatchString(text) || slices.Contains(command, "unseal") {
+		return "calls the unseal operation"
+	}
+	if len(command) == 0 {
+		return ""
+	}
+	scripts := files()
+	for _, name := range slices.Sorted(maps.Keys(scripts)) {
+		if strings.Contains(text, name) && unsealCall.MatchString(printed.ReplaceAllString(scripts[name], "")) {
+			return "runs the script " + name + ", which calls the unseal operation"
+		}
+	}
+	for _, word := range strings.Fields(text) {
+		name := path.Base(strings.Trim(word, `"';&`))
+		if _, read := scripts[name]; !read && namesUnsealer(name) && (word == command[0] || slices.Contains([]string{".sh", ".py"}, path.Ext(name))) {
+			return "runs " + name
+		}
+	}
+	return ""
+}
+
+// filesOf returns a function that reads the ConfigMaps which a container mounts, by file name.
+func (t *Target) filesOf(ctx context.Context, s *unsealerSearch, w workload, c corev1.Container) func() map[string]string {
+	return func() map[string]string {
+		files := map[string]string{}
+		for _, name := range configMapsIn(Mounted(corev1.PodSpec{Containers: []corev1.Container{c}, Volumes: w.spec.Volumes}, c.Name)) {
+			cm, err := t.Client.CoreV1().ConfigMaps(w.namespace).Get(ctx, name, metav1.GetOptions{})
+			switch {
+			case err == nil:
+				maps.Copy(files, cm.Data)
+			case !apierrors.IsNotFound(err):
+				s.unread = append(s.unread, bounded.Sentence(err))
+			}
+		}
+		return files
+	}
+}
+
+// mayServe reports whether a workload of another namespace may unseal this Vault: it names Vault's namespace, or it is
+// an unsealing operator, which finds its Vaults by itself.
+func (t *Target) mayServe(w workload) bool {
+	namespace := regexp.MustCompile(`(^|[.=\s,])` + regexp.QuoteMeta(t.Namespace) + `(\.svc|:\d)|(-n|namespace)[=\s]+` + regexp.QuoteMeta(t.Namespace) + `($|\s)`)
+	return slices.ContainsFunc(w.spec.Containers, func(c corev1.Container) bool {
+		words := slices.Concat(c.Command, c.Args)
+		for _, e := range c.Env {
+			words = append(words, strings.ToLower(e.Name)+"="+e.Value)
+		}
+		image, _ := imageVersion(c.Image)
+		operator := namesUnsealer(image) && (strings.Contains(image, "operator") || strings.Contains(image, "controller"))
+		return operator || namespace.MatchString(strings.Join(words, " "))
+	})
+}
+
+// workloads lists those of all namespaces, or of Vault's namespace if the user may list no more. CronJobs come
+// last, because an unsealer that always runs acts before them.
+func (t *Target) workloads(ctx context.Context, s *unsealerSearch) (all []workload) {
+	apps, everything := t.Client.AppsV1(), metav1.ListOptions{}
+	scaled := func(kind string, meta metav1.ObjectMeta, spec corev1.PodSpec, replicas *int32) {
+		w := workload{kind: kind, namespace: meta.Namespace, name: meta.Name, spec: spec}
+		if replicas != nil && *replicas == 0 {
+			w.inactive = "it is scaled to 0"
+		}
+		all = append(all, w)
+	}
+	for _, list := range []func(namespace string) error{
+		func(namespace string) error {
+			list, err := apps.Deployments(namespace).List(ctx, everything)
+			for i := 0; err == nil && i < len(list.Items); i++ {
+				d := &list.Items[i]
+				scaled(deploymentKind, d.ObjectMeta, d.Spec.Template.Spec, d.Spec.Replicas)
+			}
+			return err
+		},
+		func(string) error { // a StatefulSet elsewhere that unseals is another Vault with its own sidecar
+			list, err := apps.StatefulSets(t.Namespace).List(ctx, everything)
+			for i := 0; err == nil && i < len(list.Items); i++ {
+				if set := &list.Items[i]; !runsServer(set, "") {
+					scaled("StatefulSet", set.ObjectMeta, set.Spec.Template.Spec, set.Spec.Replicas)
+				}
+			}
+			return err
+		},
+		func(namespace string) error {
+			list, err := t.Client.BatchV1().CronJobs(namespace).List(ctx, everything)
+			for i := 0; err == nil && i < len(list.Items); i++ {
+				c := &list.Items[i]
+				w := workload{kind: "CronJob", namespace: c.Namespace, name: c.Name, spec: c.Spec.JobTemplate.Spec.Template.Spec, schedule: c.Spec.Schedule}
+				if c.Spec.Suspend != nil && *c.Spec.Suspend {
+					w.inactive = "it is suspended"
+				}
+				all = append(all, w)
+			}
+			return err
+		},
+	} {
+		err := list(metav1.NamespaceAll)
+		if apierrors.IsForbidden(err) {
+			err = list(t.Namespace)
+		}
+		if err != nil {
+			s.unread = append(s.unread, bounded.Sentence(err))
+		}
+	}
+	return all
+}
+
+// longestInterval is the longest time between two runs of a schedule; 0 if there is no valid schedule.
+func longestInterval(schedule string) (longest time.Duration) {
+	parsed, err := cron.ParseStandard(schedule)
+	if err != nil {
+		return 0
+	}
+	const runs = 2 * 24 * 60 // two days of the most frequent schedule
+	at := parsed.Next(time.Date(2024, time.January, 1, 0, 0, 0, 0, time.UTC))
+	for range runs {
+		next := parsed.Next(at)
+		if next.IsZero() {
+			break
+		}
+		longest, at = max(longest, next.Sub(at)), next
+	}
+	return longest
+}

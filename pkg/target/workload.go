@@ -1,0 +1,215 @@
+package target
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// deploymentKind marks a StatefulSet in memory that stands for a Deployment.
+const deploymentKind = "Deployment"
+
+// Workload names the object that runs Vault, such as "StatefulSet vault".
+func (t *Target) Workload() string {
+	if t.Deployment != "" {
+		return deploymentKind + " " + t.Deployment
+	}
+	return "StatefulSet " + t.StatefulSet
+}
+
+// owns reports whether Vault's workload created a pod. Labels alone do not show that.
+func (t *Target) owns(pod *corev1.Pod) bool {
+	owner := metav1.GetControllerOf(pod)
+	switch {
+	case owner == nil:
+		return false
+	case t.Deployment != "":
+		return owner.Kind == "ReplicaSet" && owner.Name == t.Deployment+"-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey]
+	default:
+		return owner.Kind == "StatefulSet" && owner.Name == t.StatefulSet
+	}
+}
+
+// deployments lists the Deployments that may be meant, in the form of StatefulSets: discovery only needs
+// what both kinds have.
+func (t *Target) deployments(ctx context.Context, namespace string, file File) ([]appsv1.StatefulSet, error) {
+	list, err := t.Client.AppsV1().Deployments(namespace).List(ctx, metav1.ListOptions{})
+	if apierrors.IsForbidden(err) && file.Deployment == "" {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("listing Deployments: %w", err)
+	}
+	var found []appsv1.StatefulSet
+	for _, d := range list.Items {
+		set := appsv1.StatefulSet{
+			TypeMeta: metav1.TypeMeta{Kind: deploymentKind}, ObjectMeta: d.ObjectMeta,
+			Spec: appsv1.StatefulSetSpec{Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template},
+		}
+		if d.Name == file.Deployment || file.Deployment == "" && runsServer(&set, file.Container) {
+			found = append(found, set)
+		}
+	}
+	return found, nil
+}
+
+// runsServer reports whether a workload runs a Vault server. Many Deployments run Vault Agent or Vault Proxy in
+// a container of the same name.
+func runsServer(set *appsv1.StatefulSet, container string) bool {
+	name, _, err := chooseContainers(set, container)
+	return err == nil && slices.ContainsFunc(set.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
+		words := strings.Fields(strings.Join(slices.Concat(c.Command, c.Args), " "))
+		return c.Name == name && (len(words) == 0 || slices.ContainsFunc(words, func(w string) bool { return path.Base(w) == "server" }))
+	})
+}
+
+// findStatefulSet takes the one that is told, else the only one that the common charts
+// label as Vault, or as OpenBao, else the only one that has a container named so, else the only
+// Deployment that runs a Vault server.
+func (t *Target) findStatefulSet(ctx context.Context, namespace string, file File) (*appsv1.StatefulSet, error) {
+	list, err := t.Client.AppsV1().StatefulSets(namespace).List(ctx, metav1.ListOptions{})
+	if apierrors.IsForbidden(err) && namespace == "" {
+		return nil, fmt.Errorf("looking for Vault in all namespaces: %w; name the one that it is in with -namespace", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("listing StatefulSets: %w", err)
+	}
+	found := candidates(list.Items, file)
+	if file.Deployment != "" || len(found) == 0 && file.StatefulSet == "" {
+		if found, err = t.deployments(ctx, namespace, file); err != nil {
+			return nil, err
+		}
+		if len(found) == 0 && file.Deployment != "" {
+			return nil, fmt.Errorf("the target file names Deployment %s, which does not exist: check its name and namespace", file.Deployment)
+		}
+	}
+	set, err := chooseStatefulSet(found, namespace)
+	if err != nil {
+		return nil, err
+	}
+	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
+	if err != nil {
+		return nil, fmt.Errorf("StatefulSet %s/%s has a selector that cannot be parsed: %w", set.Namespace, set.Name, err)
+	}
+	t.Namespace, t.StatefulSet, t.Selector = set.Namespace, set.Name, selector
+	if set.Kind == deploymentKind {
+		t.StatefulSet, t.Deployment = "", set.Name
+	}
+	t.HeadlessService = set.Spec.ServiceName
+	t.Replicas = 1
+	if set.Spec.Replicas != nil {
+		t.Replicas = int(*set.Spec.Replicas)
+	}
+	t.unsealer = file.unsealer()
+	if others := othersThan(set, list.Items); len(others) > 0 && file.StatefulSet == "" {
+		t.found("other Vaults", strings.Join(others, ", ")+": not looked at; -namespace, or statefulSet in a target file, chooses one")
+	}
+	t.Container, t.SidecarContainer, err = chooseContainers(set, file.Container)
+	return set, err
+}
+
+// othersThan are the other StatefulSets that have a container of Vault, by namespace and name.
+func othersThan(chosen *appsv1.StatefulSet, all []appsv1.StatefulSet) []string {
+	var names []string
+	for i := range all {
+		s := &all[i]
+		_, _, err := chooseContainers(s, "")
+		if component := componentOf(s); err != nil || component != "" && component != "server" {
+			continue
+		}
+		if s.Namespace != chosen.Namespace || s.Name != chosen.Name {
+			names = append(names, s.Namespace+"/"+s.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// candidates are the StatefulSets that may be meant.
+func candidates(all []appsv1.StatefulSet, file File) []appsv1.StatefulSet {
+	like := func(fits func(*appsv1.StatefulSet) bool) []appsv1.StatefulSet {
+		var some []appsv1.StatefulSet
+		for i := range all {
+			if fits(&all[i]) {
+				some = append(some, all[i])
+			}
+		}
+		return some
+	}
+	if file.StatefulSet != "" {
+		return like(func(s *appsv1.StatefulSet) bool { return s.Name == file.StatefulSet })
+	}
+	for _, product := range []string{NameValue, ProductOpenBao} {
+		labelled := like(func(s *appsv1.StatefulSet) bool {
+			c := componentOf(s)
+			return s.Labels[NameLabel] == product && (c == "" || c == "server")
+		})
+		if len(labelled) > 0 {
+			return labelled
+		}
+	}
+	return like(func(s *appsv1.StatefulSet) bool {
+		_, _, err := chooseContainers(s, "")
+		return err == nil
+	})
+}
+
+// chooseStatefulSet takes the only Vault, or says what there is instead.
+func chooseStatefulSet(found []appsv1.StatefulSet, namespace string) (*appsv1.StatefulSet, error) {
+	where := "in any namespace"
+	if namespace != "" {
+		where = "in namespace " + namespace
+	}
+	switch len(found) {
+	case 1:
+		return &found[0], nil
+	case 0:
+		return nil, fmt.Errorf("no StatefulSet labelled %s=%s, and no StatefulSet or Deployment with a container named vault, is %s: install Vault first, give its namespace with -namespace, or tell where it is in a file with -target", NameLabel, NameValue, where)
+	}
+	var names []string
+	for _, s := range found {
+		names = append(names, s.Namespace+"/"+s.Name)
+	}
+	slices.Sort(names)
+	return nil, fmt.Errorf("there are %d Vaults %s (%s): choose one with -namespace, or name its statefulSet or deployment in a file with -target", len(found), where, strings.Join(names, ", "))
+}
+
+func componentOf(set *appsv1.StatefulSet) string {
+	if c := set.Labels["component"]; c != "" {
+		return c
+	}
+	return set.Spec.Template.Labels["component"]
+}
+
+// chooseContainers names Vault's own container and the sidecar that unseals. told is the
+// name of the first, if somebody said it.
+func chooseContainers(set *appsv1.StatefulSet, told string) (vault, sidecar string, err error) {
+	names := []string{ProductVault, ProductOpenBao}
+	if told != "" {
+		names = []string{told}
+	}
+	for _, c := range set.Spec.Template.Spec.Containers {
+		switch {
+		case vault == "" && slices.Contains(names, c.Name):
+			vault = c.Name
+		case c.Name == sidecarName:
+			sidecar = c.Name
+		}
+	}
+	for _, c := range set.Spec.Template.Spec.InitContainers {
+		if c.Name == sidecarName {
+			sidecar = c.Name
+		}
+	}
+	if vault == "" {
+		return "", "", fmt.Errorf("StatefulSet %s/%s has no container named %s: this does not look like a Vault server; give the container's name in a file with -target", set.Namespace, set.Name, strings.Join(names, " or "))
+	}
+	return vault, sidecar, nil
+}
