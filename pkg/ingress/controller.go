@@ -119,6 +119,7 @@ type way struct {
 // addEntries finds the door's entries: each pod of its controller or, if those may not be listed,
 // its public addresses.
 func (f *finder) addEntries(d *Door, w way) {
+	d.Addresses, d.Port = w.addresses, w.port
 	for _, pod := range f.serving(w.controller) {
 		secure, plain := ports(&pod, w.port)
 		if secure == 0 {
@@ -153,7 +154,10 @@ func Told(host, address string) Door {
 			address, port = name, n
 		}
 	}
-	return Door{Object: "ingress of the target file", Host: host, Passthrough: true, Foreign: true, Entries: []Entry{publicEntry(address, port)}}
+	return Door{
+		Object: "ingress of the target file", Host: host, Passthrough: true, Foreign: true, Entries: []Entry{publicEntry(address, port)},
+		Addresses: []string{address}, Port: port,
+	}
 }
 
 // publicEntry is an address that is dialled from here; a port of 0 means the usual one.

@@ -36,6 +36,10 @@ type Door struct {
 	// Pods are the controller's, and Entries how each of them is reached.
 	Pods    []corev1.Pod
 	Entries []Entry
+	// Addresses are where clients connect, as the object's status reports them, and Port is the port that
+	// the object names; 0 if it names none.
+	Addresses []string
+	Port      int
 	// Foreign means that the controller is none whose pods are known here. Often the platform runs it, and the
 	// owner of Vault has no say in it.
 	Foreign bool

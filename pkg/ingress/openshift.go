@@ -55,6 +55,7 @@ func doorOf(route *unstructured.Unstructured) Door {
 		Object: "Route " + route.GetNamespace() + "/" + route.GetName(), Namespace: route.GetNamespace(),
 		Host: host, Passthrough: tls["termination"] == "passthrough", Foreign: true,
 	}
+	d.Addresses = []string{host}
 	if !secure {
 		return d
 	}

@@ -29,6 +29,9 @@ const (
 	retryEvery = 200 * time.Millisecond
 )
 
+// errRejected means that the prober did not accept the content of a request.
+var errRejected = errors.New("the prober answered 400 Bad Request")
+
 // link is the way to a prober's control API.
 type link struct {
 	http  *http.Client
@@ -96,6 +99,9 @@ func (l *link) do(ctx context.Context, method, path string, body io.Reader) (*ht
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // what came says enough
+		if resp.StatusCode == http.StatusBadRequest {
+			return nil, fmt.Errorf("%w: %s", errRejected, strings.TrimSpace(string(text)))
+		}
 		return nil, fmt.Errorf("the prober answered %s: %s", resp.Status, strings.TrimSpace(string(text)))
 	}
 	return resp, nil

@@ -57,7 +57,7 @@ func TestLoadFromOutside(t *testing.T) {
 	}
 	for name, change := range map[string]func(*OutsideOptions){
 		"no name of its own": func(o *OutsideOptions) { o.Route = RouteService },
-		"no https URL":       func(o *OutsideOptions) { o.Address = "http://vault" },
+		"or https URL":       func(o *OutsideOptions) { o.Address = "tcp://vault" },
 		"out of range":       func(o *OutsideOptions) { o.Rate = 0 },
 		"needs a token":      func(o *OutsideOptions) { o.Token = "" },
 	} {

@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
@@ -21,6 +22,9 @@ import (
 )
 
 const (
+	// container is the name of the prober's container. A service mesh adds others.
+	container = "prober"
+
 	labelName = "app.kubernetes.io/name"
 	labelRun  = "vaultproof.dev/run"
 	// labelClient is what the NetworkPolicies of the stack let through to
@@ -72,10 +76,10 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			GenerateName: "prober-", Namespace: opts.Namespace,
-			Labels: map[string]string{
-				kube.ManagedByLabel: kube.ManagedBy, labelName: "prober", labelRun: opts.RunID, labelClient: "vault",
-			},
-			Annotations: kube.MustStay(),
+			Labels: labels.Merge(opts.Labels, labels.Set{
+				kube.ManagedByLabel: kube.ManagedBy, labelName: container, labelRun: opts.RunID, labelClient: "vault",
+			}),
+			Annotations: labels.Merge(opts.Annotations, kube.MustStay()),
 		},
 		Spec: corev1.PodSpec{
 			// What a prober saw is in its memory: one that restarts has lost it.
@@ -92,7 +96,7 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
 			Containers: []corev1.Container{{
-				Name: "prober", Image: opts.Image, ImagePullPolicy: corev1.PullIfNotPresent,
+				Name: container, Image: opts.Image, ImagePullPolicy: corev1.PullIfNotPresent,
 				// The whole command, so that it does not matter what the image
 				// calls its entry point.
 				Args: []string{"run"},
@@ -175,8 +179,13 @@ func awaitRunning(ctx context.Context, client kubernetes.Interface, namespace, n
 // podState reads whether the prober runs and, if it does not, why; the error
 // is set when it never will.
 func podState(pod *corev1.Pod) (running bool, state string, err error) {
+	// The proxy of a service mesh has to be ready before the first request.
+	proxy := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name != container && !c.Ready })
 	for _, c := range pod.Status.ContainerStatuses {
 		switch {
+		case len(pod.Status.ContainerStatuses) > 1 && c.Name != container:
+		case c.State.Running != nil && len(pod.Status.ContainerStatuses) > 1 && proxy >= 0:
+			state = "its container " + pod.Status.ContainerStatuses[proxy].Name + " is not ready"
 		case c.State.Running != nil:
 			return true, "", nil
 		case c.State.Terminated != nil:

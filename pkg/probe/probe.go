@@ -38,6 +38,14 @@ const (
 	DefaultMount     = "secret"
 )
 
+// Ingress is a proxy in front of Vault: an Ingress, a Gateway or a Route.
+type Ingress struct {
+	// Address is the base URL that clients use, and Via the host:port to connect to.
+	Address, Via string
+	// CA is trusted in addition to the prober's root certificates. It is in PEM format.
+	CA []byte
+}
+
 // Options say what to probe.
 type Options struct {
 	// Namespace is where the prober runs; it is made if it does not exist.
@@ -51,15 +59,19 @@ type Options struct {
 	NodeSelector map[string]string
 	// Avoid are names of nodes that are to be broken: the prober prefers every other one.
 	Avoid []string
+	// Labels and Annotations are added to the pod, for example to make it part of a service mesh.
+	Labels, Annotations map[string]string
 
 	// Address is the base URL of Vault for the load, such as
 	// https://vault-active.vault.svc:8200. ServerName is the name that its
 	// certificate must bear; empty takes the host of Address. The same name is
-	// demanded of every pod that is sampled.
+	// demanded of every pod that is sampled. With an http URL the pods are sampled without TLS too.
 	Address    string
 	ServerName string
 	// CA are the PEM certificates that Vault's certificate is verified with.
 	CA []byte
+	// Ingress, if set, carries the load that outages are measured by, in place of Address.
+	Ingress *Ingress
 	// Token may read and write below Mount/data/Prefix. It goes to the prober
 	// through a port-forward and is kept in its memory alone.
 	Token string
@@ -97,6 +109,8 @@ type Options struct {
 	Pods map[string]string
 	// PodPort is where Vault listens in them; 0 means 8200.
 	PodPort int
+	// PodDomain, if set, makes requests to a pod name the host POD.PodDomain, as a service mesh requires.
+	PodDomain string
 	// SampleEvery is how seldom at the most a pod is asked whether it is active; 0 means
 	// 50 ms. It is every 10 ms where answers come within 0.4 ms: the resolution of Route for
 	// what pods say. That of who answered is the load's, 10 ms at 100 operations a second.
@@ -158,7 +172,11 @@ func (o Options) toWire() (wire.Config, error) {
 		Name: o.name, FirstClient: o.firstClient,
 		Rate: registers, Streams: slices.Concat(streams, o.ways(), o.logins()), WriteShare: o.WriteShare, Keys: o.Keys, Timeout: o.Timeout, DialTimeout: o.DialTimeout,
 		FreshConnections: o.FreshConnections, Seed: o.Seed, Pods: o.Pods, SamplePort: o.PodPort, SampleEvery: o.SampleEvery,
+		PodDomain: o.PodDomain,
 	}.WithDefaults()
+	if o.Ingress != nil {
+		cfg.Ingress = &wire.Ingress{Address: o.Ingress.Address, Via: o.Ingress.Via, CAPEM: o.Ingress.CA}
+	}
 	if o.RunID == "" {
 		return cfg, errors.New("the run id is missing")
 	}
@@ -224,6 +242,10 @@ func (p *Prober) begin(ctx context.Context, cfg wire.Config) error {
 		return fmt.Errorf("reading the clock of the prober %s: %w", p.pod, err)
 	}
 	if err := p.link.send(ctx, "POST", wire.PathStart, cfg, nil); err != nil {
+		if errors.Is(err, errRejected) { // this program has validated the same configuration
+			err = fmt.Errorf("%w; image %s is probably older than this program and does not support this load: use %s (-prober-image, or copy it to your registry with `vaultproof images push`)",
+				err, p.opts.Image, DefaultImage)
+		}
 		return fmt.Errorf("starting the prober %s: %w", p.pod, err)
 	}
 	p.opts.Logger.Info("prober started", "pod", p.pod, "rate", cfg.Rate, "clockError", clock.uncertainty)

@@ -214,7 +214,7 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 	for want, change := range map[string]func(*Options){
 		"run id":      func(o *Options) { o.RunID = "" },
 		"timeline":    func(o *Options) { o.Log = nil },
-		"https":       func(o *Options) { o.Address = "http://vault:8200" },
+		"https":       func(o *Options) { o.Address = "tcp://vault:8200" },
 		"CA":          func(o *Options) { o.CA = nil },
 		"token":       func(o *Options) { o.Token = "" },
 		"writes":      func(o *Options) { o.WriteShare = 2 },

@@ -314,3 +314,22 @@ func answered(err error, status int) bool {
 	var answer *api.ResponseError
 	return errors.As(err, &answer) && answer.StatusCode == status
 }
+
+// CheckToken verifies, without changing anything, that a token is at hand with which Load can prepare Vault. A Vault that does
+// not respond is no error here: the checks report that.
+func CheckToken(ctx context.Context, t *target.Target) error {
+	const fix = "pass -token-file with a token that may create mounts, policies and token roles"
+	token, err := t.ProvisionerToken(ctx)
+	if err != nil {
+		return errors.New("the load needs a Vault token: " + fix)
+	}
+	clear(token)
+	err = t.WithProvisioner(ctx, func(c *api.Client) error { return target.Grants(ctx, c, "sys/mounts/"+Name, "update", "delete") })
+	if answered(err, http.StatusForbidden) {
+		return errors.New("the token is invalid or expired, or lacks the default policy (HTTP 403 from sys/capabilities-self): " + fix)
+	}
+	if errors.Is(err, target.ErrNoPrivilege) {
+		return fmt.Errorf("%w: %s", err, fix)
+	}
+	return nil
+}

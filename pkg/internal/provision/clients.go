@@ -12,14 +12,11 @@ import (
 
 // clientsOf tells clients where the target is.
 func clientsOf(ctx context.Context, t *target.Target) (probe.Options, error) {
-	if t.Plaintext {
-		return probe.Options{}, errors.New("TLS is off (see TLS-05), and the load speaks nothing else")
-	}
 	ca := t.CA
 	if len(ca) == 0 {
 		ca = t.PublicCA
 	}
-	if len(ca) == 0 {
+	if len(ca) == 0 && !t.Plaintext {
 		return probe.Options{}, errors.New("it is not known which CA signed Vault's certificate, so that the load cannot verify Vault: name a file with that CA as tls.caFile in a target file")
 	}
 	pods, err := t.Pods(ctx)
@@ -30,6 +27,13 @@ func clientsOf(ctx context.Context, t *target.Target) (probe.Options, error) {
 	for _, p := range pods {
 		clients.Pods[p.Name] = p.Status.PodIP
 		clients.Avoid = append(clients.Avoid, p.Spec.NodeName)
+	}
+	if t.Plaintext {
+		traits, err := t.Traits(ctx)
+		if err != nil {
+			return probe.Options{}, err
+		}
+		joinMesh(&clients, t, traits.Mesh, pods)
 	}
 	return clients, nil
 }

@@ -39,7 +39,7 @@ func TestAPI(t *testing.T) {
 		{"POST", wire.PathStart, `{"token":"` + fakevault.Token + `"`, 400, "not the JSON"},
 		{"POST", wire.PathStart, `{"tokn":"` + fakevault.Token + `"}`, 400, "not the JSON"},
 		{"POST", wire.PathStart, string(good) + "{}", 400, "not the JSON"},
-		{"POST", wire.PathStart, `{"address":"http://vault"}`, 400, "no https URL"},
+		{"POST", wire.PathStart, `{"address":"tcp://vault"}`, 400, "not an http or https URL"},
 		{"POST", wire.PathStart, `{"address":"https://vault","caPem":"bm9uZQ=="}`, 400, "no PEM"},
 		{"POST", wire.PathStart, string(good), 204, ""},
 		{"POST", wire.PathStart, string(good), 409, "already"},

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -43,6 +41,8 @@ type client struct {
 	token string
 	http  *http.Client
 	pool  *transport.Transport
+	// proxied is set if requests pass through an ingress.
+	proxied bool
 
 	root           string // path of the API
 	mount          string // path of the secrets engine
@@ -54,13 +54,20 @@ type client struct {
 }
 
 func newClient(cfg wire.Config, s wire.Stream) (*client, error) {
+	roots, err := cfg.Roots()
+	if err != nil {
+		return nil, err
+	}
+	proxied := cfg.Ingress != nil && s.Route == ""
+	switch {
+	case proxied:
+		s.Address, s.ServerName, s.Via, roots = cfg.Ingress.Address, "", cfg.Ingress.Via, cfg.Ingress.Roots()
+	case s.Pod != "" && cfg.PodDomain != "":
+		s.Address = cfg.PodURL(s.Pod, "")
+	}
 	base, err := url.Parse(s.Address)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the address of Vault: %w", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(cfg.CAPEM) {
-		return nil, errors.New("reading the CA of Vault: it holds no PEM certificate")
 	}
 	dialer := &net.Dialer{Timeout: cfg.DialTimeout, KeepAlive: -1}
 	pool := &transport.Transport{
@@ -77,18 +84,17 @@ func newClient(cfg wire.Config, s wire.Stream) (*client, error) {
 	}
 	root := path.Join("/", base.Path, "v1") + "/"
 	c := &client{
-		patience: patience, base: base, token: cfg.Token, pool: pool,
+		patience: patience, base: base, token: cfg.Token, pool: pool, proxied: proxied,
 		http: &http.Client{Transport: pool, CheckRedirect: followOne},
 		root: root, mount: path.Join(root, s.Mount),
 		data:     path.Join(root, s.Mount, "data", cfg.Prefix) + "/",
 		metadata: path.Join(root, s.Mount, "metadata", cfg.Prefix) + "/",
 	}
-	switch {
-	case s.Via != "":
-		pool.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return dialer.DialContext(ctx, network, s.Via)
-		}
-	case s.Pod != "":
+	if dial := pool.Dial; s.Via != "" {
+		pool.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) { return dial(ctx, network, s.Via) }
+	}
+	// A client outside the cluster cannot follow a redirect to a pod either.
+	if proxied || s.Pod != "" {
 		c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	return c, nil
@@ -150,6 +156,9 @@ func (c *client) do(ctx context.Context, r request) answer {
 func (c *client) prepare(ctx context.Context, r request) *http.Request {
 	u := *c.base
 	u.Path = r.path
+	if c.proxied && r.method == methodList { // some load balancers reject methods that are not standard
+		r.method, u.RawQuery = http.MethodGet, "list=true"
+	}
 	token := r.token
 	if token == "" {
 		token = c.token
@@ -170,10 +179,10 @@ func (c *client) prepare(ctx context.Context, r request) *http.Request {
 	return req.WithContext(ctx)
 }
 
-// followOne follows the first redirect if it stays encrypted: the token goes
+// followOne follows the first redirect, unless it leads from TLS to plain HTTP: the token goes
 // with it.
 func followOne(next *http.Request, via []*http.Request) error {
-	if len(via) > 1 || next.URL.Scheme != "https" {
+	if len(via) > 1 || next.URL.Scheme != "https" && via[0].URL.Scheme == "https" {
 		return http.ErrUseLastResponse
 	}
 	return nil

@@ -92,7 +92,10 @@ func TestOneRedirectIsFollowed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := followOne(next, make([]*http.Request, 1)); err == nil {
-		t.Error("a redirect to plaintext would be followed")
+	if err := followOne(next, []*http.Request{{URL: c.base}}); err == nil {
+		t.Error("a redirect from TLS to plain HTTP would be followed")
+	}
+	if err := followOne(next, []*http.Request{next}); err != nil {
+		t.Errorf("a redirect between pods without TLS is not followed: %v", err)
 	}
 }

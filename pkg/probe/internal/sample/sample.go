@@ -6,7 +6,6 @@ package sample
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -61,9 +60,9 @@ type state struct{ value, detail string }
 
 // New prepares a sampler; emit may be called from many goroutines.
 func New(cfg wire.Config, clock wire.Ticker, emit func(wire.Sample)) (*Sampler, error) {
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(cfg.CAPEM) {
-		return nil, errors.New("reading the CA of Vault: it holds no PEM certificate")
+	roots, err := cfg.Roots()
+	if err != nil {
+		return nil, err
 	}
 	return &Sampler{
 		cfg: cfg, clock: clock, emit: emit, pods: cfg.Pods, sealEvery: max(cfg.SampleEvery, sealEvery),
@@ -142,12 +141,15 @@ func (s *Sampler) set(at int64, pod, kind string, now state) (isNew bool) {
 // watch asks one pod at one IP, one question of a kind at a time.
 func (s *Sampler) watch(ctx context.Context, pod, ip string) {
 	dialer := &net.Dialer{Timeout: s.cfg.SampleTimeout, KeepAlive: -1}
-	way := &transport.Transport{Dial: dialer.DialContext, TLS: s.tls, HandshakeTimeout: s.cfg.SampleTimeout}
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return dialer.DialContext(ctx, network, net.JoinHostPort(ip, strconv.Itoa(s.cfg.SamplePort)))
+	}
+	way := &transport.Transport{Dial: dial, TLS: s.tls, HandshakeTimeout: s.cfg.SampleTimeout}
 	defer way.CloseIdleConnections()
 	client := &http.Client{Transport: way, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}
-	base := "https://" + net.JoinHostPort(ip, strconv.Itoa(s.cfg.SamplePort)) + "/v1/sys/"
+	base := s.cfg.PodURL(pod, ip) + "/v1/sys/"
 	changed := make(chan struct{}, 1)
 	var both sync.WaitGroup
 	for _, q := range []question{

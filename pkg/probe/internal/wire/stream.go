@@ -3,7 +3,6 @@ package wire
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"time"
 )
 
@@ -69,15 +68,15 @@ func (s Stream) withDefaults(c Config) Stream {
 }
 
 func (s Stream) validate() error {
-	u, err := url.Parse(s.Address)
 	switch s.Kind {
 	case Register, Journal, Transit, Token, Lease, Login:
 	default:
 		return errors.New("there is no such kind")
 	}
+	if err := checkAddress(s.Address); err != nil {
+		return err
+	}
 	switch {
-	case err != nil || u.Scheme != "https" || u.Host == "":
-		return fmt.Errorf("the address %q is no https URL", s.Address)
 	case s.Rate <= 0 || s.Rate > maxRate:
 		return fmt.Errorf("a rate of %g operations a second is out of range", s.Rate)
 	case s.Mount == "" && s.Kind != Token:

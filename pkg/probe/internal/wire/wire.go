@@ -5,7 +5,6 @@ package wire
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"time"
 
@@ -50,13 +49,20 @@ type Clock struct {
 }
 
 // Config says what the prober does. Durations are nanoseconds.
+//
+// A prober refuses a field that it does not know. New fields are omitted when empty, so that an older
+// prober image still serves every load that does not need them.
 type Config struct {
-	// Address is the base URL of Vault for the load.
+	// Address is the base URL of Vault for the load. Its scheme also applies to the pods.
 	Address string `json:"address"`
 	// CAPEM are the certificates that Vault's certificate is verified with.
 	CAPEM []byte `json:"caPem"`
 	// ServerName is the name Vault's certificate must bear.
 	ServerName string `json:"serverName"`
+	// Ingress, if set, carries every stream that has no route of its own, in place of Address.
+	Ingress *Ingress `json:"ingress,omitempty"`
+	// PodDomain, if set, completes the name of a pod in the Host header of requests to its IP.
+	PodDomain string `json:"podDomain,omitempty"`
 	// Token may read and write below Mount/data/Prefix.
 	Token string `json:"token"`
 	// Mount is a kv version 2 engine; Prefix is a folder in it that is new.
@@ -128,11 +134,16 @@ func (c Config) WithDefaults() Config {
 
 // Validate tells what is wrong with a configuration that has its defaults.
 func (c Config) Validate() error {
-	u, err := url.Parse(c.Address)
+	if err := checkAddress(c.Address); err != nil {
+		return err
+	}
+	if c.Ingress != nil {
+		if err := checkAddress(c.Ingress.Address); err != nil {
+			return fmt.Errorf("the ingress: %w", err)
+		}
+	}
 	switch {
-	case err != nil || u.Scheme != "https" || u.Host == "":
-		return fmt.Errorf("the address %q is no https URL", c.Address)
-	case len(c.CAPEM) == 0:
+	case len(c.CAPEM) == 0 && !c.Plaintext():
 		return errors.New("the CA certificate is missing")
 	case c.Rate < 0 || c.Rate > maxRate:
 		return fmt.Errorf("a rate of %g operations a second is out of range", c.Rate)
