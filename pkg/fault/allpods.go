@@ -29,13 +29,16 @@ func (f *AllPodsDelete) Target() string { return strings.Join(f.Pods, ", ") }
 // Inject deletes the pods that bear the names now.
 func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 	pods := f.Env.Client.CoreV1().Pods(f.Env.Namespace)
-	d := &allDeleted{fault: f, uids: map[string]types.UID{}}
+	d := &allDeleted{fault: f, uids: map[string]types.UID{}, owners: map[string]types.UID{}}
 	for _, name := range f.Pods {
 		pod, err := pods.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, name, err)
 		}
 		d.uids[name] = pod.UID
+		if owner := metav1.GetControllerOf(pod); owner != nil && owner.Kind == "ReplicaSet" {
+			d.owners[name] = owner.UID
+		}
 	}
 	if len(d.uids) == 0 {
 		return nil, fmt.Errorf("%w: there is no pod to delete", ErrUnavailable)
@@ -52,6 +55,29 @@ func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
 type allDeleted struct {
 	fault *AllPodsDelete
 	uids  map[string]types.UID
+	// owners has the ReplicaSet of each pod that has one. Its replacement gets another name.
+	owners map[string]types.UID
+}
+
+// successor returns the pod that replaces the one with this name, other than those that are taken.
+func (d *allDeleted) successor(ctx context.Context, name string, taken map[types.UID]bool) (*corev1.Pod, error) {
+	pods := d.fault.Env.Client.CoreV1().Pods(d.fault.Env.Namespace)
+	owner, renamed := d.owners[name]
+	if !renamed {
+		return pods.Get(ctx, name, metav1.GetOptions{})
+	}
+	list, err := pods.List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Items {
+		pod := &list.Items[i]
+		_, old := d.uids[pod.Name]
+		if by := metav1.GetControllerOf(pod); by != nil && by.UID == owner && !old && !taken[pod.UID] && pod.Status.Phase == corev1.PodRunning {
+			return pod, nil
+		}
+	}
+	return nil, fmt.Errorf("no replacement of pod %s is running yet", name)
 }
 
 // Patience is what the successors may take to be placed and started.
@@ -65,8 +91,9 @@ func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
 	var started []string
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
 		started = started[:0]
+		taken := map[types.UID]bool{}
 		for _, name := range d.fault.Pods {
-			pod, err := d.fault.Env.Client.CoreV1().Pods(d.fault.Env.Namespace).Get(ctx, name, metav1.GetOptions{})
+			pod, err := d.successor(ctx, name, taken)
 			if err != nil {
 				if ctx.Err() == nil {
 					seen = err.Error()
@@ -78,7 +105,7 @@ func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
 				seen = evidence
 				return false, nil
 			}
-			started = append(started, evidence)
+			started, taken[pod.UID] = append(started, evidence), true
 		}
 		return true, nil
 	})

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 )
 
@@ -73,6 +74,34 @@ func TestForcedDeletionsWaitForADiskThatMoves(t *testing.T) {
 	for name, hit := range map[string]Patient{"one pod": &podDeleted{fault: &PodDelete{Force: true}}, "all pods": &allDeleted{}} {
 		if got := hit.Patience(); got < 5*time.Minute {
 			t.Errorf("%s: the next one has %s to start, want some minutes", name, got)
+		}
+	}
+}
+
+func TestAllPodsDeleteFindsTheReplacementOfADeploymentsPod(t *testing.T) {
+	yes := true
+	pod := func(name string) *corev1.Pod {
+		return &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault", UID: types.UID(name), OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", UID: "set", Controller: &yes}}},
+			Status: corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{
+				{Name: "vault", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+			}},
+		}
+	}
+	client := fake.NewClientset(pod("vault-a"), pod("vault-b"))
+	injected, err := (&AllPodsDelete{Env: &Env{Client: client, Namespace: "vault", Container: "vault"}, Pods: []string{"vault-a", "vault-b"}}).Inject(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, name := range []string{"vault-c", "vault-d"} {
+		if _, err := client.CoreV1().Pods("vault").Create(t.Context(), pod(name), metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*pollEvery)
+		_, err := injected.Witness(ctx)
+		cancel()
+		if (err == nil) != (i == 1) {
+			t.Errorf("with %d of 2 replacements: %v", i+1, err)
 		}
 	}
 }

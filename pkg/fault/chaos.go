@@ -137,6 +137,19 @@ func (e *Env) free(ctx context.Context, object ctrl.Object, ref Ref) error {
 // errNoDaemon means that Chaos Mesh has no daemon on a node.
 var errNoDaemon = errors.New("no ready pod")
 
+// NeedsChaosMesh reports whether a fault was not injected because Chaos Mesh is not available.
+func NeedsChaosMesh(err error) bool { return errors.Is(err, errNoDaemon) }
+
+// ChaosMeshOn returns an error unless Chaos Mesh can inject faults on all of these nodes.
+func (e *Env) ChaosMeshOn(ctx context.Context, nodes ...string) error {
+	for _, node := range nodes {
+		if err := e.daemonOn(ctx, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // daemonOn makes sure that Chaos Mesh can act on a node.
 func (e *Env) daemonOn(ctx context.Context, node string) error {
 	_, err := e.daemonPod(ctx, node)
@@ -144,6 +157,9 @@ func (e *Env) daemonOn(ctx context.Context, node string) error {
 }
 
 func (e *Env) daemonPod(ctx context.Context, node string) (*corev1.Pod, error) {
+	if e.WithoutChaosMesh {
+		return nil, fmt.Errorf("%w: %w of Chaos Mesh can be used", ErrUnavailable, errNoDaemon)
+	}
 	list, err := e.Client.CoreV1().Pods("").List(ctx, metav1.ListOptions{
 		LabelSelector: daemonLabel, FieldSelector: "spec.nodeName=" + node,
 	})

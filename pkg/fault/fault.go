@@ -143,6 +143,8 @@ type Env struct {
 	// DataElsewhere says that Vault keeps its data in no pod, so that a pod without a volume of its own may be
 	// replaced where a fault cannot be undone otherwise.
 	DataElsewhere bool
+	// WithoutChaosMesh makes faults behave as if Chaos Mesh were not installed.
+	WithoutChaosMesh bool
 
 	// commands runs what is to run in containers; nil means through the API server.
 	commands func(context.Context, kube.Command) (string, error)

@@ -75,7 +75,7 @@ func (e *Env) RecoverOwn(ctx context.Context, means Means) (Recovered, error) {
 		return Recovered{}, nil
 	}
 	path, cluster := e.Journal.place()
-	r := &recovery{config: e.Config, client: e.Client, chaos: e.Chaos, cluster: cluster, means: means, dataElsewhere: e.DataElsewhere}
+	r := &recovery{config: e.Config, client: e.Client, chaos: e.Chaos, cluster: cluster, means: means, dataElsewhere: e.DataElsewhere, own: true}
 	_, err := r.journal(ctx, path)
 	r.fail(err)
 	return r.done, errors.Join(r.errs...)
@@ -94,6 +94,9 @@ func (r *recovery) all(ctx context.Context, journalDir string) (Recovered, error
 	}
 	r.fail(r.sweepPods(ctx))
 	r.fail(r.sweepNamespaces(ctx, ""))
+	for _, unseal := range r.last {
+		unseal()
+	}
 	r.fail(r.sweepClaims(ctx))
 	return r.done, errors.Join(r.errs...)
 }
@@ -107,8 +110,10 @@ type recovery struct {
 	runs    *runs // those alive are spared; nil spares none
 	done    Recovered
 	errs    []error
+	last    []func() // need the pods back that faults took away
 
 	dataElsewhere bool // as in Env
+	own           bool // the journal is that of this run
 }
 
 func (r *recovery) fail(err error) {
@@ -166,9 +171,22 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	if len(entries) == 0 || r.spares(ctx, entries[0].Run) {
 		return elsewhere, nil
 	}
+	faults := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind == KindUnseal })
+	// A run that is alive closes its own entry, when it stops unsealing.
+	if unseal := slices.DeleteFunc(entries, func(e Entry) bool { return e.Ref.Kind != KindUnseal }); len(unseal) > 0 && !r.own {
+		r.last = append(r.last, func() { r.fail(r.undoEntries(ctx, path, unseal)) })
+	}
+	return elsewhere, r.undoEntries(ctx, path, faults)
+}
+
+// undoEntries undoes entries of the journal at path, and marks them as done.
+func (r *recovery) undoEntries(ctx context.Context, path string, entries []Entry) error {
+	if len(entries) == 0 {
+		return nil
+	}
 	journal, err := OpenJournal(path, entries[0].Run)
 	if err != nil {
-		return elsewhere, err
+		return err
 	}
 	defer journal.Close()
 	journal.SetCluster(r.cluster)
@@ -179,7 +197,7 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 		}
 		r.fail(journal.Done(e.Ref))
 	}
-	return elsewhere, nil
+	return nil
 }
 
 // removeChaos deletes the object, if it is there and bears our label: a name in a
@@ -214,6 +232,9 @@ func (r *recovery) sweepChaos(ctx context.Context, kind string) error {
 	err = r.chaos.List(ctx, list, ctrl.MatchingLabelsSelector{Selector: labels})
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
 		return nil // no Chaos Mesh, nothing of it left
+	}
+	if apierrors.IsForbidden(err) {
+		return unlisted(kind+" objects", err)
 	}
 	if err != nil {
 		return fmt.Errorf("listing objects of kind %s: %w", kind, err)

@@ -69,6 +69,8 @@ func ending(f fault.Fault) func(corev1.Pod) bool {
 		return named(f.Pod)
 	case *fault.ProcessEnd:
 		return named(f.Pod)
+	case *fault.KeyServiceOutage:
+		return named(f.Pod)
 	case *fault.CrashLoop:
 		return named(f.Pod)
 	case *fault.ContainerKill:

@@ -1,0 +1,66 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// KeyServiceOutage restarts Vault in a pod that is cut off from the key service of its seal. The key service itself
+// keeps running, because it may have other clients.
+type KeyServiceOutage struct {
+	Env *Env
+	Pod string
+	// Host names the key service, and Addresses are its IP addresses.
+	Host      string
+	Addresses []string
+	// Duration after which the outage ends by itself, in whole seconds.
+	Duration time.Duration
+}
+
+// Kind is key-service-outage.
+func (f *KeyServiceOutage) Kind() string { return "key-service-outage" }
+
+// Target names the pod and the key service.
+func (f *KeyServiceOutage) Target() string { return f.Pod + " from " + f.Host }
+
+// Inject cuts the pod off, then restarts Vault's container. A new pod would have a new network, and reach the key service.
+func (f *KeyServiceOutage) Inject(ctx context.Context) (Injected, error) {
+	if len(f.Addresses) == 0 { // which would cut the pod off from everything
+		return nil, fmt.Errorf("%w: the key service %s has no address", ErrUnavailable, f.Host)
+	}
+	pods := []string{f.Pod}
+	cut, err := f.Env.isolate(ctx, f.Env.cutOff("key-service", pods, f.Addresses, f.Duration), pods)
+	if err != nil {
+		return nil, err
+	}
+	restart, err := (&ProcessEnd{Env: f.Env, Pod: f.Pod}).Inject(ctx)
+	if err != nil {
+		return nil, errors.Join(err, cut.Recover(context.WithoutCancel(ctx)))
+	}
+	return &keyServiceOut{cut: cut, restart: restart}, nil
+}
+
+type keyServiceOut struct{ cut, restart Injected }
+
+// Patience covers the kubelet's back-off, and Vault's first attempts to connect.
+func (*keyServiceOut) Patience() time.Duration { return restartPatience + witnessTimeout }
+
+// Witness waits for a new container, and then for dropped packets: the new Vault tries to reach the key service.
+func (k *keyServiceOut) Witness(ctx context.Context) (Witness, error) {
+	restarted, err := k.restart.Witness(ctx)
+	if err != nil {
+		return Witness{}, err
+	}
+	dropped, err := k.cut.Witness(ctx)
+	if err != nil {
+		return Witness{}, err
+	}
+	return Witness{Evidence: restarted.Evidence + "; " + dropped.Evidence, At: dropped.At}, nil
+}
+
+// Recover reconnects the pod.
+func (k *keyServiceOut) Recover(ctx context.Context) error {
+	return errors.Join(k.cut.Recover(ctx), k.restart.Recover(ctx))
+}
