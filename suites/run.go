@@ -63,7 +63,7 @@ func Run(t *testing.T) {
 
 // notChosen tells whoever named no profile what the default does to a Vault that has clients.
 func notChosen(set *flag.FlagSet, opts conformance.Options) string {
-	chosen := opts.Power != nil || len(opts.RunChecks) > 0 // on the kind cluster nobody is hurt
+	chosen := opts.Power != nil || opts.DryRun || len(opts.RunChecks) > 0 // on the kind cluster nobody is hurt
 	set.Visit(func(f *flag.Flag) { chosen = chosen || f.Name == "profile" })
 	if chosen {
 		return ""

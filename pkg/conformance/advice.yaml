@@ -228,7 +228,7 @@ ISO-07:
     rules:
       - {apiGroups: [""], resources: [pods], resourceNames: [vault-0, vault-1, vault-2], verbs: [get, patch]}
 ISO-08:
-  rank: 1
+  rank: 3
   problem: Vault's memory can end up on a disk
   cost: Keys and secrets lie there in clear.
   mend: Limit core dumps to nothing, where Vault starts or on its nodes (kernel.core_pattern=|/bin/false), keep swap off the node or the container, and choose disable_mlock for raft.
@@ -376,6 +376,21 @@ RES-13:
   problem: Vault did not recover from a fault of the random walk
   cost: Faults that follow each other leave it down.
   mend: Replay the run with its seed, and look at the first fault after which Vault was not whole.
+RES-14:
+  rank: 2
+  problem: The only pod does not recover from a restart
+  cost: Every node upgrade or eviction is an outage that lasts until an operator acts.
+  mend: Keep the data on a PersistentVolumeClaim, and use auto-unseal or an unsealer that watches the pod.
+RES-15:
+  rank: 2
+  problem: A node drain hangs, or interrupts clients for too long
+  cost: Node upgrades stall, or each of them is an outage.
+  mend: Allow one unavailable pod in the PodDisruptionBudget, and give Vault enough of a grace period to release its lock.
+RES-16:
+  rank: 2
+  problem: A pod does not recover from an outage of its key service
+  cost: A short outage of the KMS or of the transit Vault leaves pods sealed after it has ended.
+  mend: Let the container restart when the seal cannot be set up, and give the seal credentials that are valid for more than one start.
 
 TEN-01:
   rank: 1
@@ -591,9 +606,9 @@ OPS-18:
   mend: Mend the line that stands below before any pod restarts.
 OPS-19:
   rank: 2
-  problem: What opens a restarted pod is not at hand
-  cost: Pods that restart stay sealed.
-  mend: Bring back the keys, the access to them, or the object that a pod mounts.
+  problem: A restarted pod is not unsealed automatically
+  cost: Pods that restart stay sealed until an operator acts.
+  mend: Use auto-unseal or run an unsealer. If there is one, restore its keys, its access to them, or the object that a pod mounts.
 OPS-20:
   rank: 2
   problem: A standby has lost the active pod

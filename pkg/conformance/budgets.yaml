@@ -25,6 +25,8 @@
 RES-01: 8s, median 2s, election 6s
 # An eviction is a graceful delete, of a pod whose node is being emptied of others too.
 RES-03: 8s, median 2s, election 6s
+# The same eviction where the storage is not raft. With one pod the outage is only measured.
+RES-15: 8s, median 2s, election 6s
 # With raft's performance multiplier 1 a follower notices after 1 to 3 s that the
 # active is gone (its timer looks every 1 to 2 s whether the last contact is older
 # than 1 s). Then a round of 1 to 2 s is lost if the first to notice asks before the

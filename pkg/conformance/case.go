@@ -112,7 +112,7 @@ func (r *Case) Measure(name string, value float64) {
 	r.measurements[name] = value
 }
 
-// Image is the name by which the cluster takes an official image, such as vaultproof/lab:v0.1.0.
+// Image is the name by which the cluster takes an official image, such as vaultproof/lab:v0.2.0.
 func (r *Case) Image(official string) string { return kube.InRegistry(r.Registry, official) }
 
 // Fault records a fault for the report.
@@ -191,9 +191,12 @@ func Broken(err error) bool {
 func outcome(err error) (report.Status, string) {
 	var skip skipped
 	var unsure inconclusive
+	var blocked report.BlockedError
 	switch {
 	case err == nil:
 		return report.Passed, ""
+	case errors.As(err, &blocked) && blocked.NotRun:
+		return report.Skipped, err.Error()
 	case errors.As(err, &skip), errors.As(err, new(unasked)), errors.Is(err, fault.ErrUnavailable), errors.Is(err, target.ErrNoCustody):
 		return report.Skipped, err.Error()
 	case errors.As(err, &unsure), errors.Is(err, fault.ErrNoWitness):

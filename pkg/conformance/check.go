@@ -80,6 +80,19 @@ type Check struct {
 	// that only look, in the order of the ids. Unless it passes or is skipped, nothing else restarts
 	// or breaks anything in this run.
 	Rehearsal bool
+	// Restarts and Breaks describe, for the plan of a run, how the check disrupts Vault, such as "deletes the active
+	// pod". Restarts is for what only affects a standby, Breaks for a fault.
+	Restarts, Breaks string
+	// DisruptsWith are traits without which the check only looks.
+	DisruptsWith Need
+	// Uses is what the fault requires of the cluster. The profile failover leaves the check out where that is missing.
+	Uses Means
+	// MeasuredWithout are those of Needs that only the check's budget depends on. In the profile failover and on the kind
+	// cluster, a Vault that lacks them still gets the fault, and its times are reported: see Case.MeasuresOnly.
+	MeasuredWithout Need
+	// FailoverOnly keeps a fault out of every other profile, except on the kind cluster, so that an update of vaultproof
+	// adds no fault to a scheduled run.
+	FailoverOnly bool
 }
 
 // DefaultTimeout of a check: long enough for one pod to restart and unseal on a
@@ -168,6 +181,8 @@ func (c Check) validate(kind string) error {
 		return fmt.Errorf("check %s of kind %s is to inject its fault %d times", c.ID, kind, c.Trials)
 	case !c.Needs.known():
 		return fmt.Errorf("check %s has the needs %b, one of which is none", c.ID, c.Needs)
+	case c.MeasuredWithout&^c.Needs != 0:
+		return fmt.Errorf("check %s: MeasuredWithout must be a subset of Needs", c.ID)
 	case c.Manner < Disturbs || c.Manner > Apart:
 		return fmt.Errorf("check %s is of manner %d, which is none", c.ID, c.Manner)
 	case c.Manner != Disturbs && (kind == Chaos || c.Last):

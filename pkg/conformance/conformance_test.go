@@ -74,7 +74,7 @@ func TestProfiles(t *testing.T) {
 			t.Errorf("%s demands %v (%v), want %s", profile, got, err, want)
 		}
 	}
-	if _, err := demanded("smok", checks); err == nil || !strings.Contains(err.Error(), "any, certify, cluster, cluster-unprivileged, resilience, smoke") {
+	if _, err := demanded("smok", checks); err == nil || !strings.Contains(err.Error(), "any, certify, cluster, cluster-unprivileged, failover, resilience, smoke") {
 		t.Errorf("an unknown profile: %v, want the ones there are", err)
 	}
 	if _, err := demanded("smoke", nil); err == nil {
@@ -157,8 +157,8 @@ func TestFlags(t *testing.T) {
 
 func TestImagesOfARegistry(t *testing.T) {
 	for args, want := range map[string]string{
-		"-list":                          "vaultproof/prober:v0.1.0",
-		"-registry registry.test/vaults": "registry.test/vaults/vaultproof/prober:v0.1.0",
+		"-list":                          "vaultproof/prober:v0.2.0",
+		"-registry registry.test/vaults": "registry.test/vaults/vaultproof/prober:v0.2.0",
 		"-registry registry.test -prober-image other.test/prober:v2": "other.test/prober:v2",
 	} {
 		o, err := flags(t, strings.Fields(args)...)

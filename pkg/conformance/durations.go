@@ -1,8 +1,10 @@
 package conformance
 
 import (
+	"cmp"
 	_ "embed"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -19,9 +21,9 @@ var usualSeconds []byte
 // usualDurations tells how long checks usually take.
 func usualDurations() map[string]time.Duration {
 	takes := map[string]time.Duration{}
-	usual := map[string]float64{}
-	_ = yaml.Unmarshal(usualSeconds, &usual) // a test reads it
-	for id, seconds := range usual {
+	table := map[string]float64{}
+	_ = yaml.Unmarshal(usualSeconds, &table) // a test reads it
+	for id, seconds := range table {
 		takes[id] = time.Duration(seconds * float64(time.Second))
 	}
 	return takes
@@ -43,4 +45,53 @@ func durations(artifacts string) map[string]time.Duration {
 		}
 	}
 	return takes
+}
+
+// usual is usualDurations, parsed once. Callers must not change it.
+var usual = sync.OnceValue(usualDurations)
+
+// trials is how often a check disrupts Vault.
+func (s *session) trials(c registered) int {
+	if c.kind != Chaos {
+		return 1
+	}
+	return cmp.Or(s.opts.Trials, c.check.Trials, 1)
+}
+
+const (
+	// perMultiplier is how much longer a failover usually takes with each step of raft's performance_multiplier.
+	perMultiplier = 2 * time.Second
+	// unbypassed is how much longer a fault is usually held where no label fence routes around it.
+	unbypassed = 30 * time.Second
+)
+
+// estimate is how long a check will take on the target, from the time that it takes on the hardened stack.
+func (s *session) estimate(c registered) time.Duration {
+	takes := cmp.Or(usual()[c.check.ID], usually)
+	if c.disruption(s.traits) == "" {
+		return takes
+	}
+	if c.check.ID == walkCheck {
+		return s.opts.Walk
+	}
+	trial := takes/time.Duration(max(c.check.Trials, 1)) + s.traits.UnsealEvery
+	if c.kind == Chaos && withoutStandby(s.traits) == "" {
+		trial += perMultiplier*time.Duration(max(s.traits.Multiplier(), 1)-1) + s.traits.Lock().Life
+		if s.measuresOnly(c.check) {
+			trial += unbypassed
+		}
+	}
+	return trial * time.Duration(s.trials(c))
+}
+
+// walkCheck goes on for as long as -walk says.
+const walkCheck = "RES-13"
+
+// loadLife is how long the load may go on. A token that crosses the network without TLS should not outlive the run by
+// much, so a Vault without TLS gets a generous multiple of the estimate instead of the longest run.
+func (s *session) loadLife() time.Duration {
+	if !s.traits.Plaintext {
+		return longestRun
+	}
+	return min(4*s.plan().Duration, longestRun).Round(time.Minute)
 }

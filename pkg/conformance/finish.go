@@ -29,6 +29,9 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	}
 	s.restTenants(ctx, false) // what checks made there goes
 	s.undoFaults(ctx)
+	if s.stopUnsealing != nil {
+		s.stopUnsealing(ctx)
+	}
 	if err := s.shared.clear(ctx); err != nil {
 		s.breakDown("cleaning up after all checks: " + err.Error())
 	}
@@ -62,7 +65,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 			_ = save() // what can be written has to say so too; why the rest cannot is told already
 		}
 	}
-	errs = append(errs, report.Summary(s.opts.Out, r))
+	errs = append(errs, report.Summary(s.opts.Out, r), s.writeAccepted(r))
 	s.opts.places().Tell(ctx, r, filepath.Join(s.dir, report.HTMLFile))
 	if err := errors.Join(errs...); err != nil {
 		return r.Verdict, fmt.Errorf("writing down the run in %s: %w", s.dir, err)
@@ -131,7 +134,7 @@ func (s *session) report(ended time.Time) *report.Report {
 		Schema: report.Schema, RunID: s.runID, Seed: s.seed, Started: s.started, Ended: ended,
 		Target: s.about, Profile: s.opts.Profile, Load: s.opts.Load, Capacity: s.capacity, Faults: slices.Clone(s.injected),
 		Accepted: s.accepted, LongerBudgets: s.longer, Gaps: slices.Clone(s.gaps), Remarks: slices.Clone(s.remarks),
-		Broken: strings.Join(s.broken, "; "), Interrupted: s.interrupted,
+		Broken: strings.Join(s.broken, "; "), Interrupted: s.interrupted, Conditions: s.conditions, LeftOut: s.leftOut(),
 	}
 	for _, c := range Checks() {
 		result, ran := s.results[c.ID]

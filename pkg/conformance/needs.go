@@ -36,11 +36,17 @@ const (
 	NeedOwnTLS
 	// NeedData: the pods keep the data themselves, in raft, in a folder or in memory.
 	NeedData
+	// NeedOnePod: there is no standby.
+	NeedOnePod
+	// NeedNoQuorum: the pods do not form a raft quorum, because there is only one or the storage is not raft.
+	NeedNoQuorum
+	// NeedAutoUnseal: a key service unseals Vault.
+	NeedAutoUnseal
 )
 
 // Needs are all of them.
 func Needs() []Need {
-	return []Need{NeedRaft, NeedStandby, NeedActiveRoute, NeedFence, NeedEntrance, NeedZones, NeedPartition, NeedBootstrap, NeedOwnTLS, NeedData}
+	return []Need{NeedRaft, NeedStandby, NeedActiveRoute, NeedFence, NeedEntrance, NeedZones, NeedPartition, NeedBootstrap, NeedOwnTLS, NeedData, NeedOnePod, NeedNoQuorum, NeedAutoUnseal}
 }
 
 // Include reports whether a need is among these.
@@ -71,6 +77,18 @@ func (n Need) lacking(t target.Traits) string {
 		}
 	case NeedStandby:
 		return withoutStandby(t)
+	case NeedOnePod:
+		if withoutStandby(t) == "" {
+			return "it has standbys, so RES-01 covers the restart of its active pod"
+		}
+	case NeedNoQuorum:
+		if t.Raft() && withoutStandby(t) == "" {
+			return "its pods form a raft quorum, so RES-03 covers node drains"
+		}
+	case NeedAutoUnseal:
+		if !t.AutoUnseal() {
+			return "it does not use auto-unseal, so it has no key service"
+		}
 	case NeedActiveRoute:
 		if t.ActiveRoute || t.Unknown[target.TraitActiveRoute] != "" {
 			return ""

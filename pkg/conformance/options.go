@@ -12,13 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/internal/announce"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // Options are what a run can be told. DefaultOptions fills in all of them.
@@ -98,8 +97,21 @@ type Options struct {
 	// MetricsFile is a file for node-exporter's textfile collector, and Pushgateway and Webhook are URLs:
 	// they are told the outcome when the report is written. Empty ones are not.
 	MetricsFile, Pushgateway, Webhook string
+	// TokenFile is the path of a file with an admin token. It replaces tokenFile of the target file.
+	TokenFile string
+	// Unseal lets the run unseal restarted pods with the keys in sharesFile of the target file.
+	Unseal bool
+	// ViaIngress sends the load through the Ingress, Gateway or Route in front of Vault, instead of its Service.
+	ViaIngress bool
+	// WriteAccepted is the path of a new file for the findings of this run, in the format of Accepted.
+	WriteAccepted string
+	// DryRun prints the Plan instead of running it. Yes skips the prompt that a terminal gets before a run disrupts a
+	// cluster other than vaultproof's own.
+	DryRun, Yes bool
 	// List prints the checks instead of running them.
 	List bool
+	// listProfile narrows the list to the profile, because one was given.
+	listProfile bool
 	// Out gets the summary and the list. It never gets a secret.
 	Out io.Writer
 }
@@ -157,7 +169,7 @@ func registerFlags(set *flag.FlagSet, d Options) {
 	text("namespace", d.Namespace, "namespace of the Vault; default: find the only one")
 	text("target", d.TargetFile, "YAML file that says what cannot be found of the Vault by labels; default: find all")
 	text("cluster-name", d.ClusterName, "name of the cluster in the report; default the server's address")
-	text("profile", d.Profile, "what the verdict demands: smoke (no fault), any, unprivileged, cluster, cluster-unprivileged, certify, vault, resilience or tenancy")
+	text("profile", d.Profile, "what the verdict demands: smoke (no fault), failover (faults, no hardening), any, unprivileged, cluster, cluster-unprivileged, certify, vault, resilience or tenancy")
 	text("profiles", d.Profiles, "YAML file of profiles of your own for -profile, such as mine: [ACT-*, \"!ACT-05\"]")
 	text("run-checks", "", "run only the checks whose ids match these comma-separated globs, e.g. ACT-*,RES-01")
 	text("seed", "0", "seed of order, targets and timing; 0 takes one from the clock")
@@ -183,12 +195,19 @@ func registerFlags(set *flag.FlagSet, d Options) {
 	text("pushgateway", d.Pushgateway, "URL of a Pushgateway that gets the outcome as metrics")
 	text("webhook", d.Webhook, "URL that gets the outcome as JSON: verdict, failed checks, path of the report")
 	text("proofs", "", "folder with crash matrices of this build of the sidecar, so that BOOT-03 need not make one; default: those of earlier runs in -artifacts, and for vaultproof certify on kind the one that it makes")
-	if set.Lookup("replace-volume") == nil {
-		set.Bool("replace-volume", false, "let REH-02 delete the data volume of one standby, which has to take its data from the others then; the stack that vaultproof deployed is asked for that anyway, unless its volumes are retained")
+	text("token-file", "", "file that contains an admin token for Vault; replaces tokenFile of the target file")
+	text("write-accepted", "", "new YAML file that records the findings of this run, for use with -accepted")
+	toggle := func(name, usage string) {
+		if set.Lookup(name) == nil {
+			set.Bool(name, false, usage)
+		}
 	}
-	if set.Lookup("list") == nil {
-		set.Bool("list", false, "list the checks, those that -run-checks names if given, and exit (go test hides it without -v)")
-	}
+	toggle("replace-volume", "let REH-02 delete the data volume of one standby, which has to take its data from the others then; the stack that vaultproof deployed is asked for that anyway, unless its volumes are retained")
+	toggle("unseal", "unseal restarted pods with the keys in sharesFile of the target file, for a Vault that is unsealed manually")
+	toggle("via-ingress", "measure outages through the Ingress, Gateway or Route in front of Vault, instead of its Service")
+	toggle("dry-run", "print the context, the Vault, each disruption and the expected duration, and change nothing")
+	toggle("yes", "do not prompt before disrupting a cluster other than the kind cluster; only a terminal is prompted")
+	toggle("list", "list the checks, those of -profile or -run-checks if given, and exit (go test hides it without -v)")
 }
 
 // OptionsFromFlags reads the options from the command line. It returns
@@ -228,6 +247,17 @@ func OptionsFrom(set *flag.FlagSet) (Options, error) {
 	o.ProberImage, o.Proofs, o.Registry = text("prober-image"), text("proofs"), text("registry")
 	o.Evidence, o.Key = text("evidence"), text("key")
 	o.List, o.ReplaceVolume = text("list") == "true", text("replace-volume") == "true"
+	// A test program may have had flags of these names for its own purposes before they were added here.
+	ours := func(name string) string {
+		if f := set.Lookup(name); f.Usage == runFlags().Lookup(name).Usage {
+			return f.Value.String()
+		}
+		return ""
+	}
+	o.TokenFile, o.WriteAccepted = ours("token-file"), ours("write-accepted")
+	o.Unseal, o.ViaIngress, o.Yes = ours("unseal") == "true", ours("via-ingress") == "true", ours("yes") == "true"
+	o.DryRun = text("dry-run") == "true"
+	set.Visit(func(f *flag.Flag) { o.listProfile = o.listProfile || o.List && f.Name == "profile" })
 	for glob := range strings.SplitSeq(text("run-checks"), ",") {
 		if glob = strings.TrimSpace(glob); glob != "" {
 			o.RunChecks = append(o.RunChecks, glob)
@@ -287,44 +317,30 @@ func (o Options) proberImage() string {
 	return cmp.Or(o.ProberImage, kube.InRegistry(o.Registry, probe.DefaultImage))
 }
 
-// restConfig loads the kubeconfig that the options name, or, in a pod that was given
-// none, the credentials of its service account.
-func (o Options) restConfig() (*rest.Config, error) {
-	path := o.Kubeconfig
-	if path == "" {
-		path = os.Getenv(clientcmd.RecommendedConfigPathEnvVar)
-	}
-	config, err := o.load(path)
-	if err != nil {
-		return nil, err
-	}
-	// The default of 5 requests a second would stretch every observation.
-	config.QPS, config.Burst = 50, 100
-	config.UserAgent = "vaultproof"
-	return config, nil
-}
-
-func (o Options) load(path string) (*rest.Config, error) {
-	if path == "" {
-		config, err := rest.InClusterConfig()
-		if errors.Is(err, rest.ErrNotInCluster) {
-			return nil, errors.New("no kubeconfig was given: pass -kubeconfig FILE or set $KUBECONFIG")
+// checkFiles verifies the files of the flags that are only used later in a run.
+func (o Options) checkFiles() error {
+	if o.TokenFile != "" {
+		if _, err := target.CheckTokenFile(o.TokenFile); err != nil {
+			return err
 		}
-		if err != nil {
-			return nil, fmt.Errorf("the service account of this pod cannot be used (%w): mount its token (automountServiceAccountToken), or pass -kubeconfig FILE", err)
+	}
+	if o.WriteAccepted != "" {
+		if err := report.CheckAcceptedPath(o.WriteAccepted); err != nil {
+			return err
 		}
-		return config, nil
 	}
-	rules := &clientcmd.ClientConfigLoadingRules{Precedence: strings.Split(path, string(os.PathListSeparator)), WarnIfAllMissing: false}
-	if o.Kubeconfig != "" {
-		rules = &clientcmd.ClientConfigLoadingRules{ExplicitPath: path}
+	if !o.Unseal {
+		return nil
 	}
-	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
-		&clientcmd.ConfigOverrides{CurrentContext: o.Context}).ClientConfig()
-	if err != nil {
-		return nil, fmt.Errorf("the kubeconfig %s cannot be used (%w): check the path given with -kubeconfig and the -context", path, err)
+	var file target.File
+	var err error
+	if o.TargetFile != "" {
+		file, err = target.LoadFile(o.TargetFile)
 	}
-	return config, nil
+	if err == nil && file.SharesFile == "" {
+		err = errors.New("-unseal requires the unseal keys: set sharesFile in the file given with -target")
+	}
+	return err
 }
 
 // seed returns the seed of the run, taken from the clock if none was given.

@@ -28,25 +28,38 @@ type entrance struct {
 
 // entranceTo finds the way: the tenants' door or, where there is none, port-forwards to
 // Vault's pods.
-func entranceTo(ctx context.Context, t *target.Target, pods []string) (entrance, error) {
-	door, err := tenancy.OpenDoor(ctx, t)
-	switch {
-	case err == nil:
-		return entrance{route: routeIngress, address: door.Address, serverName: door.Host, dial: door.Dial}, nil
-	case !errors.Is(err, tenancy.ErrNoDoor):
-		return entrance{}, err
+func entranceTo(ctx context.Context, t *target.Target) (entrance, error) {
+	if !t.Plaintext { // that door passes TLS through to Vault
+		door, err := tenancy.OpenDoor(ctx, t)
+		switch {
+		case err == nil:
+			return entrance{route: routeIngress, address: door.Address, serverName: door.Host, dial: door.Dial}, nil
+		case !errors.Is(err, tenancy.ErrNoDoor):
+			return entrance{}, err
+		}
 	}
-	var dials []func(context.Context) (net.Conn, error)
-	for _, pod := range pods {
-		dials = append(dials, func(ctx context.Context) (net.Conn, error) { return t.DialPod(ctx, pod, target.VaultPort) })
+	dial := func(ctx context.Context) (net.Conn, error) {
+		pods, err := t.Pods(ctx) // each time: a Deployment's pods change their names
+		errs := []error{err, errors.New("no Vault pod is reachable")}
+		for i := range pods {
+			if !target.PodReady(&pods[i]) {
+				continue
+			}
+			conn, err := t.DialPod(ctx, pods[i].Name, t.Port())
+			if err == nil {
+				return conn, nil
+			}
+			errs = append(errs, err)
+		}
+		return nil, errors.Join(errs...)
 	}
-	return entrance{route: routeForward, address: t.Address(), serverName: t.ServerName, dial: tenancy.NewWay(dials...).Dial}, nil
+	return entrance{route: routeForward, address: t.Address(), serverName: t.ServerName, dial: dial}, nil
 }
 
 // startOutside starts the load from outside the cluster. Its error leaves the load
 // out and nothing else.
-func (t *Traffic) startOutside(ctx context.Context, pods []string, runID string, seed uint64) error {
-	e, err := entranceTo(ctx, t.target, pods)
+func (t *Traffic) startOutside(ctx context.Context, runID string, seed uint64) error {
+	e, err := entranceTo(ctx, t.target)
 	if err != nil {
 		return err
 	}

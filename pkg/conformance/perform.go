@@ -121,7 +121,7 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 			r.Traffic = traffic
 			ctx, end = endingAfter(ctx, c.check.life())
 		}
-		return r.repeated(ctx, func() error { return c.body(ctx, r) })
+		return s.forWantOfMeans(c.check.ID, r.repeated(ctx, func() error { return c.body(ctx, r) }))
 	})
 	if err != nil && ctx.Err() != nil {
 		err = inconclusive{fmt.Errorf("the check was ended after %s (%w): %w", time.Since(started).Round(time.Second), context.Cause(ctx), err)}
@@ -151,7 +151,7 @@ func (r *Case) sum(err error, took time.Duration) report.Check {
 	return report.Check{
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
 		Status: status, Reason: reason, Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
-	}
+	}.WithCause(err)
 }
 
 // afterSpec has Ginkgo call f when the spec is over, even if its body never ends.

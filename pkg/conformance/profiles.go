@@ -29,11 +29,16 @@ func Profiles() (map[string][]string, error) {
 // largestProfiles is the limit of a file of profiles, in bytes: hundreds that name every check.
 const largestProfiles = 1 << 20
 
-// loadProfiles adds those of the file at path to the built-in ones; an empty path adds none.
+// loadProfiles adds those of the file at path to the built-in ones; an empty path adds none. The built-in profile failover,
+// and each of the user's that includes it, has that name among its globs.
 func loadProfiles(path string, checks []Check) (map[string][]string, error) {
 	profiles, err := Profiles()
-	if err != nil || path == "" {
-		return profiles, err
+	if err != nil {
+		return nil, err
+	}
+	failover := profiles[failoverProfile]
+	if profiles[failoverProfile] = append(slices.Clone(failover), failoverProfile); path == "" {
+		return profiles, nil
 	}
 	data, err := bounded.ReadFile(path, largestProfiles)
 	if err != nil {
@@ -44,11 +49,14 @@ func loadProfiles(path string, checks []Check) (map[string][]string, error) {
 		return nil, fmt.Errorf("reading the profiles given with -profiles: %s: not names with lists of checks, such as mine: [ACT-*, \"!ACT-05\"]: %s", path, bounded.Sentence(err))
 	}
 	for _, name := range slices.Sorted(maps.Keys(own)) {
-		if _, taken := profiles[name]; taken {
+		// A file may have used the name failover before it was built in.
+		if _, taken := profiles[name]; taken && name != failoverProfile {
 			return nil, fmt.Errorf("reading the profiles given with -profiles: %s: %s is a built-in profile: choose another name", path, name)
 		}
 		for _, glob := range own[name] {
-			if err := namesOne(glob, checks); err != nil {
+			if glob == failoverProfile {
+				own[name] = slices.Concat(own[name], failover)
+			} else if err := namesOne(glob, checks); err != nil {
 				return nil, fmt.Errorf("reading the profiles given with -profiles: %s: %q of %s: %w", path, glob, name, err)
 			}
 		}
@@ -132,4 +140,19 @@ func idsOf(checks []Check) []string {
 		ids = append(ids, c.ID)
 	}
 	return ids
+}
+
+// refuseFaults keeps the promise of the profile smoke, that it injects no fault, whatever -run-checks selects.
+func refuseFaults(profile string, selected []string) error {
+	var faults []string
+	for _, c := range catalogue {
+		if profile == "smoke" && slices.Contains(selected, c.check.ID) && (c.kind == Chaos || c.injectsFault()) {
+			faults = append(faults, c.check.ID)
+		}
+	}
+	if len(faults) == 0 {
+		return nil
+	}
+	slices.Sort(faults)
+	return fmt.Errorf("profile smoke injects no fault, but -run-checks selects %s: leave that out, or use a profile with faults, such as -profile failover", strings.Join(faults, ", "))
 }

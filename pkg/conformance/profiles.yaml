@@ -22,7 +22,7 @@ resilience: [ACT-*, REH-*, RES-*]
 # check that is skipped denies the certificate.
 cluster: [ACT-*, REH-01, RES-*, "!RES-04", "!RES-09", "!ACT-06", "!ACT-12"]
 # cluster, with the faults that the Kubernetes API alone can inject: for clusters without Chaos Mesh.
-cluster-unprivileged: [ACT-*, REH-01, RES-*, "!ACT-05", "!ACT-06", "!ACT-07", "!ACT-08", "!ACT-09", "!ACT-10", "!ACT-12", "!RES-02", "!RES-04", "!RES-05", "!RES-06", "!RES-07", "!RES-09", "!RES-11", "!RES-12", "!RES-13"]
+cluster-unprivileged: [ACT-*, REH-01, RES-*, "!ACT-05", "!ACT-06", "!ACT-07", "!ACT-08", "!ACT-09", "!ACT-10", "!ACT-12", "!RES-02", "!RES-04", "!RES-05", "!RES-06", "!RES-07", "!RES-09", "!RES-11", "!RES-12", "!RES-13", "!RES-16"]
 # certify, for a Vault that our sidecar does not look after: without what is asked of the sidecar,
 # of its custody and metrics, or of the nodes of our kind cluster, and without tenants. No volume of a
 # stranger is replaced (REH-02), nor need there be a token for a step-down (REH-03), and how long other
@@ -35,4 +35,11 @@ tenancy: [TEN-*]
 vault: ["*", "!RES-13", "!TEN-*"]
 # any, with the faults that the Kubernetes API alone can inject (pods deleted, nodes drained): for
 # clusters that take no privileged pod, and so no Chaos Mesh.
-unprivileged: ["*", "!BOOT-0[2-7]", "!BOOT-1?", "!TEN-*", "!REH-02", "!REH-03", "!OPS-01", "!OPS-03", "!OPS-04", "!OPS-14", "!TLS-10", "!TLS-11", "!ISO-10", "!ACT-05", "!ACT-06", "!ACT-07", "!ACT-08", "!ACT-09", "!ACT-10", "!ACT-12", "!RES-02", "!RES-04", "!RES-05", "!RES-06", "!RES-07", "!RES-09", "!RES-11", "!RES-12", "!RES-13"]
+unprivileged: ["*", "!BOOT-0[2-7]", "!BOOT-1?", "!TEN-*", "!REH-02", "!REH-03", "!OPS-01", "!OPS-03", "!OPS-04", "!OPS-14", "!TLS-10", "!TLS-11", "!ISO-10", "!ACT-05", "!ACT-06", "!ACT-07", "!ACT-08", "!ACT-09", "!ACT-10", "!ACT-12", "!RES-02", "!RES-04", "!RES-05", "!RES-06", "!RES-07", "!RES-09", "!RES-11", "!RES-12", "!RES-13", "!RES-16"]
+# Does this Vault survive? For any Vault, hardened or not: restarts of standbys, faults, routing and
+# acknowledged writes. Faults that the cluster lacks the means for are left out, and the verdict lists them.
+failover: [
+  OPS-19, OPS-21, REH-01, REH-04, REH-05, REH-06,
+  ACT-01, ACT-02, ACT-03, ACT-04, ACT-05, ACT-06, ACT-07, ACT-08,
+  RES-01, RES-02, RES-03, RES-04, RES-05, RES-06, RES-07, RES-08, RES-10, RES-11, RES-14, RES-15, RES-16,
+]

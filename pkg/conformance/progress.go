@@ -162,7 +162,7 @@ func tally(checks []report.Check) string {
 		}
 	}
 	text := fmt.Sprintf("%d of %d checks passed so far", passed, len(checks))
-	for _, outcome := range []string{string(report.Failed), string(report.Inconclusive), string(report.Skipped), report.NotApplicable} {
+	for _, outcome := range []string{string(report.Failed), string(report.Inconclusive), string(report.Skipped), report.Blocked, report.NotApplicable} {
 		if ids := others[outcome]; len(ids) > 0 {
 			slices.Sort(ids)
 			text += fmt.Sprintf(", %s: %s", outcome, strings.Join(ids, " "))

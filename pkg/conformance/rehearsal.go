@@ -1,11 +1,11 @@
 package conformance
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // number is that of a check within its area.
@@ -20,9 +20,12 @@ func (s *session) heldBack(next registered) error {
 	if next.kind == Conformance && (next.check.Manner != Disturbs || next.check.Last) {
 		return nil
 	}
-	// A Vault that has faults, and was tried with none, is not certified by a profile that demands them.
-	if s.traits.Plaintext && s.traits.Mesh != "" && (next.kind == Chaos || next.check.Rehearsal && slices.ContainsFunc(s.selected, isChaos)) {
-		return skipped{fmt.Sprintf("what a fault does to clients is seen by a load that speaks TLS to Vault itself, and this one leaves TLS to the service mesh %s: take -profile smoke, which demands no faults", s.traits.Mesh)}
+	if s.unattended(next) {
+		return report.BlockedError{By: unsealCheck, NotRun: true, Reason: "nothing was restarted, because the pod would stay sealed: " +
+			"name the unsealer in a target file, or set sharesFile there and pass -unseal"}
+	}
+	if why := s.withheld(next); why != "" {
+		return skipped{why}
 	}
 	for _, c := range Checks() {
 		if !c.Rehearsal {
@@ -30,12 +33,27 @@ func (s *session) heldBack(next registered) error {
 		}
 		switch result, _ := s.result(c.ID); result.Status {
 		case report.Failed:
-			return skipped{"the rehearsal " + c.ID + " failed, and after that nothing is restarted or broken in this run"}
+			return report.BlockedError{By: c.ID, NotRun: true, Reason: "the rehearsal " + c.ID + " failed, and after that nothing is restarted or broken in this run"}
 		case report.Inconclusive:
 			return skipped{"the rehearsal " + c.ID + " could not be judged, and after that nothing is restarted or broken in this run"}
 		}
 	}
+	if result, _ := s.result(restartCheck); next.injectsFault() && s.unsealerUnproven() && withoutStandby(s.traits) == "" && result.Status != report.Passed {
+		return skipped{"no fault is injected until " + restartCheck + " has shown on a standby that restarted pods are unsealed, and it did not run: add it to the selected checks"}
+	}
 	return nil
+}
+
+const (
+	// unsealCheck reports a Vault that needs manual unseal.
+	unsealCheck = "OPS-19"
+	// restartCheck restarts a standby while the quorum has a spare.
+	restartCheck = "REH-01"
+)
+
+// unsealerUnproven reports whether the run depends on an unsealer that no one has vouched for, or on keys that it has not tried.
+func (s *session) unsealerUnproven() bool {
+	return s.traits.Unsealing == target.UnsealInferred || s.unsealsItself()
 }
 
 // MayReplaceVolume reports whether somebody allowed to delete the data volume of a standby, whoever

@@ -114,7 +114,7 @@ func TestNoFaultWhereAMeshDoesTLS(t *testing.T) {
 		if got.Status != c.want || got.Inapplicable || (began != "") != (c.want == report.Passed) {
 			t.Errorf("%s: %s (%s), not applicable: %t, began: %q; want %s", name, got.Status, got.Reason, got.Inapplicable, began, c.want)
 		}
-		if c.want == report.Skipped && !strings.Contains(got.Reason, "take -profile smoke") {
+		if c.want == report.Skipped && !strings.Contains(got.Reason, "use -profile failover") {
 			t.Errorf("%s: %q, want what helps", name, got.Reason)
 		}
 	}

@@ -13,10 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-logr/logr"
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
-	"k8s.io/klog/v2"
-	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/baseline"
@@ -57,6 +54,14 @@ type session struct {
 	traits  target.Traits
 	metrics *alert.Recorder // nil where there is nothing to record
 
+	failover bool         // the profile is, or includes, failoverProfile
+	onKind   bool         // the cluster is vaultproof's own
+	lacking  missingMeans // known for the profile failover only
+
+	ingress       *probe.Ingress // nil unless the load uses it
+	ingressName   string
+	stopUnsealing func(context.Context) // nil unless the run unseals pods
+
 	bundleOnce sync.Once
 	bundleErr  error
 
@@ -79,6 +84,8 @@ type session struct {
 	capacity    *report.Capacity // nil until the load has been measured
 	gaps        []string         // what no check of the run can show of this target
 	remarks     []string         // on how it is judged
+	conditions  []string         // of the verdict
+	gaveUp      []string         // checks that turned out to need Chaos Mesh
 	broken      []string
 	interrupted string
 	secrets     []leak.Needle // what no file of the run may hold
@@ -128,8 +135,15 @@ func (s *session) readOptions() (err error) {
 	if s.required, err = demandedOf(profiles, s.opts.Profile, Checks()); err != nil {
 		return err
 	}
+	s.failover = slices.Contains(profiles[s.opts.Profile], failoverProfile)
 	// What is asked for by name runs, though the profile does not demand it.
 	if s.selected, err = chosen(s.required, s.opts.RunChecks, Checks()); err != nil {
+		return err
+	}
+	if err := refuseFaults(s.opts.Profile, s.selected); err != nil {
+		return err
+	}
+	if err := s.opts.checkFiles(); err != nil {
 		return err
 	}
 	if s.budgets, s.ownBudgets, err = loadBudgets(s.opts.Budgets); err != nil {
@@ -168,88 +182,6 @@ func runID(now time.Time) string {
 	var tail [2]byte
 	_, _ = rand.Read(tail[:]) // never fails
 	return now.UTC().Format("20060102t150405") + "-" + hex.EncodeToString(tail[:])
-}
-
-// setUp finds the target, undoes what earlier runs left and makes sure that the
-// user may do what is needed. Its error means that nothing can be tested.
-func (s *session) setUp(ctx context.Context) error {
-	// Without this controller-runtime prints a stack trace to say that it has
-	// no logger.
-	ctrllog.SetLogger(logr.FromSlogHandler(slog.Default().Handler()))
-	// client-go returns its errors as well as it logs them, and some, such as that of a question that was
-	// no longer needed, are none.
-	klog.SetLogger(logr.Discard())
-	config, err := s.opts.restConfig()
-	s.about = s.opts.sought(config)
-	if err != nil {
-		return err
-	}
-	s.target, err = target.Find(ctx, config, target.Options{
-		Namespace: s.opts.Namespace, ClusterName: s.opts.ClusterName, CustodyEndpoint: s.opts.CustodyEndpoint,
-		Outside: s.opts.Outside, File: s.opts.TargetFile,
-	})
-	if err != nil {
-		return err
-	}
-	s.about.Cluster, s.about.Namespace = s.target.ClusterName, s.target.Namespace
-	needed := slices.Concat(s.target.ReadPermissions(), s.target.ChangePermissions())
-	if s.opts.Load > 0 {
-		needed = append(needed, target.Permission{Verb: "create", Group: "batch", Resource: "jobs", Namespace: probe.DefaultNamespace})
-	}
-	if err := s.target.MustAllow(ctx, needed); err != nil {
-		return err
-	}
-	cluster, err := fault.ClusterID(ctx, s.target.Client)
-	if err != nil {
-		return err
-	}
-	s.journal.SetCluster(cluster)
-	s.means.Power = s.opts.Power
-	s.means.Versions, _ = s.target.Custody.(fault.Versions)
-	recovered, err := fault.Recover(ctx, config, s.opts.Artifacts, s.means)
-	if err != nil {
-		return fmt.Errorf("undoing what an earlier run left behind: %w", err)
-	}
-	s.faults, err = fault.NewEnv(config, s.target.Namespace, s.target.Container, s.runID, s.journal)
-	if err != nil {
-		return err
-	}
-	if s.claim, err = s.faults.Claim(ctx); err != nil {
-		return err
-	}
-	if s.opts.CustodySwitch != nil {
-		if err := s.opts.CustodySwitch.Heal(ctx); err != nil {
-			return fmt.Errorf("ending the faults of custody that an earlier run left: %w", err)
-		}
-	}
-	awaitBack(ctx, recovered, s.target)
-	s.learnSecrets(ctx)
-	s.recordMetrics(ctx)
-	s.about, err = describe(ctx, s.target)
-	if err != nil {
-		return fmt.Errorf("describing the target: %w", err)
-	}
-	return s.learnTraits(ctx)
-}
-
-// learnTraits learns what kind of Vault the target is, and fits to that what is asked of it.
-func (s *session) learnTraits(ctx context.Context) (err error) {
-	if s.traits, err = TraitsOf(ctx, s.target); err != nil {
-		return fmt.Errorf("learning what kind of Vault the target is: %w", err)
-	}
-	s.faults.DataElsewhere = !s.traits.DataInPods()
-	for _, one := range s.traits.List() {
-		s.about.Traits = append(s.about.Traits, report.Trait(one))
-	}
-	if err := s.narrow(Checks()); err != nil {
-		return err
-	}
-	var remark string
-	s.promised = s.budgets.with(s.ownBudgets)
-	if s.budgets, s.longer, remark = s.budgets.held(s.ownBudgets, s.traits, s.asked(Checks())); remark != "" {
-		s.remarks = append(s.remarks, remark)
-	}
-	return nil
 }
 
 // learnSecrets reads what no file of the run may hold. Without custody there is

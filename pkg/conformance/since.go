@@ -38,7 +38,7 @@ func (s *session) inapplicable(c Check) (string, error) {
 	if !applies {
 		return fmt.Sprintf("demanded from Vault %s on, and this is %s", c.Since, s.about.VaultVersion), nil
 	}
-	return c.Lacks(s.traits), nil
+	return s.outOfScope(c), nil
 }
 
 // narrow takes the checks that are not applicable to the target out of what the verdict demands.

@@ -2,14 +2,12 @@ package conformance
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log/slog"
-	"slices"
 	"strings"
 	"testing"
-	"text/tabwriter"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -47,7 +45,7 @@ func Run(t *testing.T, opts Options) {
 }
 
 // RunContext is Run for a program that is no test: it returns the verdict, which is empty if
-// opts only ask for the list of checks. The end of ctx ends the set-up. Checks that run are
+// opts only request the list of checks or the plan. The end of ctx ends the set-up. Checks that run are
 // ended by an interrupt, SIGTERM or the end of the terminal, or in time for the deadline of ctx.
 func RunContext(ctx context.Context, opts Options) (report.Verdict, error) {
 	return run(ctx, ctx, opts)
@@ -60,7 +58,19 @@ type limit interface {
 
 func run(ctx context.Context, limit limit, opts Options) (report.Verdict, error) {
 	if opts.List {
-		return "", list(opts.Out, opts.RunChecks)
+		return "", opts.list()
+	}
+	if opts.DryRun {
+		p, _, err := inspect(ctx, opts)
+		if err != nil {
+			return report.Infrastructure, err
+		}
+		return "", p.Print(opts.Out)
+	}
+	if err := consent(ctx, opts); errors.Is(err, ErrDeclined) {
+		return report.VerdictInconclusive, err
+	} else if err != nil {
+		return report.Infrastructure, err
 	}
 	s, err := newSession(opts)
 	if err != nil {
@@ -81,7 +91,7 @@ func Main(m *testing.M) int {
 // exitCode makes that of the process of the one of its tests.
 func exitCode(code int, verdict report.Verdict, set *flag.FlagSet) int {
 	switch {
-	case verdict == "" && code == 0 && asked(set) && set.Lookup("list").Value.String() != "true":
+	case verdict == "" && code == 0 && asked(set) && set.Lookup("list").Value.String() != "true" && set.Lookup("dry-run").Value.String() != "true":
 		slog.Error("nothing was judged, though flags of a run were given: leave out -run and -skip of go test, which choose tests; -run-checks chooses checks")
 		return report.ExitCode(report.Infrastructure)
 	case verdict == "", report.ExitCode(verdict) == 0 && code != 0:
@@ -136,8 +146,10 @@ func (s *session) run(ctx context.Context, limit limit) (verdict report.Verdict,
 func (s *session) forecast(checks []registered) map[string]time.Duration {
 	takes := durations(s.opts.Artifacts)
 	for _, c := range checks {
-		if why, err := s.inapplicable(c.check); err == nil && why != "" {
+		if why, err := s.inapplicable(c.check); err == nil && why != "" || s.unattended(c) || s.withheld(c) != "" {
 			takes[c.check.ID] = time.Millisecond
+		} else if takes[c.check.ID] == usual()[c.check.ID] && c.disruption(s.traits) != "" { // no earlier run has timed it
+			takes[c.check.ID] = s.estimate(c)
 		}
 	}
 	return takes
@@ -199,28 +211,3 @@ func timeFor(deadline time.Time, limited bool) time.Duration {
 type quiet struct{}
 
 func (quiet) Fail() {}
-
-// list prints the catalogue that is compiled in, or the part of it that the globs
-// of -run-checks name.
-func list(w io.Writer, globs []string) error {
-	ids, err := chosen(idsOf(Checks()), globs, Checks())
-	if err != nil {
-		return err
-	}
-	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
-	if _, err := fmt.Fprintln(out, "ID\tLEVEL\tAREA\tASSERTION"); err != nil {
-		return fmt.Errorf("listing the checks: %w", err)
-	}
-	for _, c := range Checks() {
-		if !slices.Contains(ids, c.ID) {
-			continue
-		}
-		if _, err := fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", c.ID, c.Level, c.Area, c.Assertion); err != nil {
-			return fmt.Errorf("listing the checks: %w", err)
-		}
-	}
-	if err := out.Flush(); err != nil {
-		return fmt.Errorf("listing the checks: %w", err)
-	}
-	return nil
-}

@@ -63,7 +63,7 @@ func (s *session) startTraffic(ctx context.Context, r *Case) (*Traffic, error) {
 }
 
 func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
-	access, err := provision.Load(ctx, s.target, longestRun)
+	access, err := provision.Load(ctx, s.target, s.loadLife())
 	if err != nil {
 		return nil, err
 	}
@@ -81,9 +81,12 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	load := access.Options
 	load.RunID, load.Image, load.Seed, load.Log = s.runID, s.opts.proberImage(), uint64(s.seed), s.log
 	load.Rate, load.Mix, load.WriteShare = mix.Total(), mix, writeShare
+	load.Ingress = s.ingress
 	names := slices.Sorted(maps.Keys(load.Pods))
-	for _, pod := range names {
-		load.Ways = append(load.Ways, probe.Way{Route: pod, Pod: pod, Rate: podRate})
+	if !s.traits.Deployment { // whose pods do not come back under their names
+		for _, pod := range names {
+			load.Ways = append(load.Ways, probe.Way{Route: pod, Pod: pod, Rate: podRate})
+		}
 	}
 	if t.prober, err = probe.Start(ctx, s.target.Config, load); err != nil {
 		return nil, fmt.Errorf("starting the load: %w", err)
@@ -94,7 +97,7 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	if err := t.startFleet(ctx, load, s.opts.Load); err != nil {
 		return nil, fmt.Errorf("starting the load of %d more operations a second: %w", s.opts.Load, err)
 	}
-	if err := t.startOutside(ctx, names, s.runID, uint64(s.seed)); err != nil {
+	if err := t.startOutside(ctx, s.runID, uint64(s.seed)); err != nil {
 		s.leaveOut("operations from outside the cluster: " + err.Error())
 	}
 	if t.watch, err = access.Watch(ctx, t.prober, s.log); err != nil {
@@ -102,6 +105,9 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	}
 	capacity, err := t.fit(ctx, s.log)
 	if err != nil {
+		return nil, err
+	}
+	if err := t.awaitReach(ctx, s.log); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()

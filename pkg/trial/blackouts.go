@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -20,6 +21,9 @@ const (
 	// endpoint and of its clients, and shorter than the time after which Kubernetes itself notices (50 s, and
 	// 40 s in older versions), so that what helps is the stack's own doing. A node needs as long again to boot.
 	darkFor = 12 * time.Second
+	// darkUnfenced is how long it stays off at most for a Vault without a label fence: longer than Kubernetes takes to
+	// notice, because nothing else takes the pod out of its Service.
+	darkUnfenced = 75 * time.Second
 	// powerOffCheck is the check that the faults are reported under, whoever asks first.
 	powerOffCheck = "RES-04"
 )
@@ -45,11 +49,17 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 				return PowerOff(ctx, r, active)
 			},
 			Hold: func(ctx context.Context, hit Struck) error {
+				if Learnt(r.Traits) && (!r.Traits.Fence || !r.Traits.ActiveRoute) {
+					return FlowUntilBypassed(ctx, r, hit, hit.At.Add(darkUnfenced))
+				}
 				return FlowUntilBypassed(ctx, r, hit, hit.At.Add(darkFor))
 			},
 			Outage: r.BudgetOf(powerOffCheck),
 		}, func(res Result) error {
 			after, err := r.Target.Client.CoreV1().Pods(before.Namespace).Get(ctx, before.Name, metav1.GetOptions{})
+			if apierrors.IsNotFound(err) && r.Traits.Deployment { // which may replace it
+				after, err = &before, nil
+			}
 			if err != nil {
 				return r.CannotTell(fmt.Errorf("reading pod %s after its node is back: %w", before.Name, err))
 			}

@@ -18,7 +18,8 @@ const bypassEvery = 500 * time.Millisecond
 func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit Struck, limit time.Time) error {
 	for time.Now().Before(limit) {
 		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-sampled), Active: hit.Active, Service: r.Target.ActiveService}
-		if bypassed(r.Log.Since(hit.At), seen, r.Traffic.Rate()) {
+		events := r.Log.Since(hit.At)
+		if LeadsToActive(r.Traits) && bypassed(events, seen, r.Traffic.Rate()) || !LeadsToActive(r.Traits) && succeeded(events, seen, r.Traffic.Rate()) {
 			return nil
 		}
 		if err := r.Traffic.Flow(ctx, min(bypassEvery, time.Until(limit))); err != nil {
@@ -31,9 +32,17 @@ func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit Struck, lim
 // bypassed reports whether the Service had a new active pod alone, and no operation failed, for share
 // before hit.Until.
 func bypassed(events []timeline.Event, hit probe.Hit, rate float64) bool {
+	return servedSince(Result{At: hit.At, Phases: probe.Phases(events, hit)}.Routed(), events, hit, rate)
+}
+
+// succeeded is bypassed for a Service that selects all pods, where any other pod that is active serves clients.
+func succeeded(events []timeline.Event, hit probe.Hit, rate float64) bool {
+	return servedSince(Result{At: hit.At, Phases: probe.Phases(events, hit)}.Elected(), events, hit, rate)
+}
+
+func servedSince(takeover time.Time, events []timeline.Event, hit probe.Hit, rate float64) bool {
 	since := hit.Until.Add(-share)
-	routed := Result{At: hit.At, Phases: probe.Phases(events, hit)}.Routed()
-	if routed.IsZero() || routed.After(since) {
+	if takeover.IsZero() || takeover.After(since) {
 		return false
 	}
 	// Operations that hang on a connection to the old pod are in the timeline only once they have timed out.

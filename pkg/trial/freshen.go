@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -31,6 +32,9 @@ func Freshen(ctx context.Context, r *conformance.Case, last Result) error {
 		return nil // the kubelet went down too, and what it remembers is in its memory
 	}
 	pod, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).Get(ctx, last.Active, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) && r.Traits.Deployment {
+		return nil // its replacement has another name, and is new
+	}
 	if err != nil {
 		return fmt.Errorf("reading pod %s/%s between two trials: %w", r.Target.Namespace, last.Active, err)
 	}

@@ -217,3 +217,23 @@ func Round(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond
 
 // Clock makes an instant fit for a message.
 func Clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
+
+// Measured is HeldToBudget for a check that may have no budget for this Vault. Without one, clients only have to be served
+// again in the end.
+func Measured(r *conformance.Case, results []Result) error {
+	if !r.MeasuresOnly() {
+		return HeldToBudget(r, results, r.Budget)
+	}
+	return Each(results, func(_ int, res Result) error { return Ended(res) })
+}
+
+// RemarkIfNotBypassed reports an outage that only ended because the run undid its fault. Such a time is a lower bound.
+func RemarkIfNotBypassed(r *conformance.Case, results []Result) {
+	for _, res := range slices.Backward(byOutage(results)) {
+		if res.Outage.Failed > 0 && res.Outage.Start.Before(res.Ending) && !res.Outage.End.Before(res.Ending) {
+			r.Remark("clients were still failing when the run ended the %s after %s, so the outage of %s is a lower bound: in a real failure it lasts until the pod leaves the Service",
+				res.Kind, res.Ending.Sub(res.At).Round(time.Second), Round(res.Outage.Length()))
+			return
+		}
+	}
+}

@@ -16,10 +16,12 @@ import (
 
 var boot04 = conformance.Check{
 	ID: "BOOT-04", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
-	Assertion: "idempotent: bootstrap on an initialised Vault adds no version to custody and writes nothing",
-	Source:    "bank-vaults#235",
-	Observe:   "count the versions of every secret in custody before and after the bootstrap of a restarted standby",
-	Timeout:   standby.BackWithin + 3*time.Minute,
+	Assertion:    "idempotent: bootstrap on an initialised Vault adds no version to custody and writes nothing",
+	Source:       "bank-vaults#235",
+	Observe:      "count the versions of every secret in custody before and after the bootstrap of a restarted standby",
+	Timeout:      standby.BackWithin + 3*time.Minute,
+	Restarts:     "deletes a standby, unless another check has done so",
+	DisruptsWith: conformance.NeedBootstrap,
 }
 
 var _ = conformance.It(boot04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

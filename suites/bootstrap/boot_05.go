@@ -30,6 +30,7 @@ var boot05 = conformance.Check{
 	Source:    "bank-vaults#352; hashicorp/vault#5795",
 	Observe:   "versions of too many shares disabled, then a standby restarted: its seal, its readiness and its sidecar's log; cluster_id and versions in custody before and after",
 	Timeout:   answerTimeout + lostFor + wholeAgain + trial.WholeTimeout + 2*time.Minute,
+	Breaks:    "disables unseal keys in Secret Manager, and restarts a standby",
 }
 
 var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

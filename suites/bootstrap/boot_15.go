@@ -38,6 +38,7 @@ var boot15 = conformance.Check{
 	Source:    `Vault API, system/unseal, parameter "reset"`,
 	Observe:   "a bogus share every 200 ms to a standby whose Vault process is killed, or, if it is unsealed before one arrives, to a pod sealed with a hold that is then taken away; sys/seal-status of that pod; shares that reached a sealed Vault",
 	Timeout:   3*(answerTimeout+trial.WholeTimeout) + trial.WholeTimeout,
+	Breaks:    "kills a standby, and submits invalid unseal keys to it",
 }
 
 var _ = conformance.It(boot15, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

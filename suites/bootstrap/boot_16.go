@@ -30,6 +30,7 @@ var boot16 = conformance.Check{
 	Source:    "kelseyhightower/vault-init PR#7",
 	Observe:   "sys/seal of the active pod, which alone takes it, with the annotation " + fault.HoldAnnotation + "; its sys/seal-status and its sidecar's log; then without the annotation",
 	Timeout:   heldFor + 3*trial.WholeTimeout,
+	Breaks:    "seals the active pod",
 }
 
 var _ = conformance.It(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -30,7 +30,9 @@ var iso09 = conformance.Check{
 	Source:    "vault-helm PR#1210, vault.pdb.maxUnavailable; Kubernetes documentation, unhealthy pod eviction policy",
 	Observe: "the budget's spec, and what the readiness probes say of a sealed pod; dry-run evictions of a healthy standby, of a restarted standby that is held sealed (which must be admitted), " +
 		"and of another pod beside that one (which must be refused, if the budget lets go of one alone)",
-	Timeout: 2*wholeAgain + conformance.DefaultTimeout,
+	Timeout:      2*wholeAgain + conformance.DefaultTimeout,
+	Restarts:     "deletes a standby, and keeps it sealed for a moment",
+	DisruptsWith: conformance.NeedBootstrap,
 }
 
 var _ = conformance.It(iso09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -28,6 +28,7 @@ var ops01 = conformance.Check{
 	Observe: "sys/audit with the admin token that was given, else with a root token that is revoked; a request of a name of its own, looked for in every device; then, on the active pod, a folder in the place of the file device's file and a SIGHUP, while the load flows; " +
 		"then the other devices disabled for a moment; the alerts on the metrics of that time",
 	Timeout: trial.WholeTimeout + 3*time.Minute,
+	Breaks:  "makes an audit device of the active pod fail",
 }
 
 const (

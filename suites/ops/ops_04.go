@@ -30,6 +30,7 @@ var ops04 = conformance.Check{
 	Timeout: 15 * time.Minute,
 	Last:    true,
 	Strikes: true,
+	Breaks:  "seals a pod, unless another fault has made an alert fire",
 }
 
 const (

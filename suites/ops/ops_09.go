@@ -21,6 +21,9 @@ var ops09 = conformance.Check{
 }
 
 var _ = conformance.It(ops09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	if r.Traits.Deployment {
+		return r.NotApplicable("%s replaces its pods by itself, so no rollout stays half way unnoticed", r.Target.Workload())
+	}
 	set, err := r.Target.Client.AppsV1().StatefulSets(r.Target.Namespace).Get(ctx, r.Target.StatefulSet, metav1.GetOptions{})
 	if err != nil {
 		return r.CannotTell(fmt.Errorf("reading StatefulSet %s/%s: %w", r.Target.Namespace, r.Target.StatefulSet, err))

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,9 +17,9 @@ import (
 
 var ops19 = conformance.Check{
 	ID: "OPS-19", Area: area, Level: conformance.Must, Manner: conformance.Reads,
-	Assertion: "what starts and opens a pod again is at hand: the shares in custody, or the key of the seal, and all that the pods are given",
+	Assertion: "a restarted pod can start and is unsealed without an operator: there is an unsealer or auto-unseal, its keys are available, and so is everything that the pods mount",
 	Source:    "bank-vaults#852 and #1760: the Secret with the keys was gone, or of another Vault, and nobody missed it until a restart; hashicorp/vault#14833",
-	Observe:   "sys/seal-status; each share read from custody; sys/seal-backend-status for a seal with a key elsewhere; the Secrets and ConfigMaps that the pod template names, and those of pods beside Vault that unseal it, without what is in them",
+	Observe:   "sys/seal-status; sidecars, postStart hooks, CronJobs and Deployments that unseal; each share read from custody; sys/seal-backend-status for a seal with a key elsewhere; the Secrets and ConfigMaps that the pod template names, and those of pods beside Vault that unseal it, without what is in them",
 }
 
 var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -42,13 +43,27 @@ var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	_, err = r.Target.Unsealer(ctx)
 	if errors.Is(err, target.ErrNoUnsealer) {
-		return r.Skip("whether the shares are at hand is known to those who keep them: %v", err)
+		return withoutUnsealer(r, err)
 	}
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	return onlyARestartShows(r, r.Runs(restarts), "the shares are kept where this run cannot look: "+r.Target.CustodyReason)
+	return onlyARestartShows(r, runRestarts(r), "the shares are kept where this run cannot look: "+r.Target.CustodyReason)
 })
+
+// withoutUnsealer is the verdict on a Vault with a Shamir seal for which the run relies on no unsealer.
+func withoutUnsealer(r *conformance.Case, why error) error {
+	switch r.Traits.Unsealing {
+	case target.UnsealInferred:
+		return r.NotApplicable("%s appears to unseal restarted pods. Only a restart confirms that, and this run makes none: -profile failover does", r.Traits.Unsealer)
+	case target.UnsealManual:
+		return fmt.Errorf("this Vault needs manual unseal after every restart, so a crash, a drain or an upgrade takes pods out until an operator enters the unseal keys (%s)", r.Traits.Unknown[target.TraitUnsealer])
+	}
+	return r.Skip("whether the shares are at hand is known to those who keep them: %s", cmp.Or(r.Traits.Unknown[target.TraitUnsealer], why.Error()))
+}
+
+// runRestarts reports whether the run restarts a standby, or the only pod.
+func runRestarts(r *conformance.Case) bool { return r.Runs(restarts) || r.Runs("RES-14") }
 
 // restarts is the check that shows whether a pod is opened again.
 const restarts = "REH-01"
@@ -59,7 +74,7 @@ func onlyARestartShows(r *conformance.Case, restarted bool, why string) error {
 	if !restarted {
 		return r.NotApplicable("%s. Only a restart shows whether a pod is opened again, and this run makes none: -run-checks %s does, if Vault has a standby", why, restarts)
 	}
-	r.Note("%s; %s shows whether a pod is opened again", why, restarts)
+	r.Note("%s; a restart in this run shows whether a pod is unsealed again", why)
 	return nil
 }
 
@@ -141,7 +156,7 @@ func keyAnswers(ctx context.Context, r *conformance.Case, pod string) error {
 		return r.CannotTell(err)
 	}
 	if state == nil {
-		return onlyARestartShows(r, r.Runs(restarts), "this version does not tell whether it reaches the key of its seal")
+		return onlyARestartShows(r, runRestarts(r), "this version does not tell whether it reaches the key of its seal")
 	}
 	return state.judge()
 }

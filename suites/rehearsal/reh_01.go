@@ -18,6 +18,7 @@ var reh01 = conformance.Check{
 	Source:    "hashicorp/vault#14833, #28626 and #31634: credentials, data and settings that only the next start needs",
 	Observe:   "one standby after the other deleted with its grace period; sys/health of every pod (ha_connection_healthy); of one that does not come back its containers and Vault's log. It is the last one that is restarted. A standby whose volume REH-02 replaces is left to that",
 	Timeout:   time.Hour, // for many pods; each has its own
+	Restarts:  "deletes each standby in turn",
 }
 
 var _ = conformance.It(reh01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -28,6 +28,7 @@ var reh02 = conformance.Check{
 	Source:    "hashicorp/vault#28626: a damaged store is replaced so; devantler-tech/platform#1985: new followers never joined",
 	Observe:   "one standby deleted with its grace period, and the claim of its data with it; the new claim, sys/health of every pod, raft's configuration before and after. Only in a stack that vaultproof deployed and whose volumes are not retained, or with -replace-volume",
 	Timeout:   copiedWithin + 5*time.Minute,
+	Breaks:    "deletes one standby and its data volume",
 }
 
 var _ = conformance.It(reh02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

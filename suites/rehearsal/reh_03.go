@@ -35,6 +35,7 @@ var reh03 = conformance.Check{
 	Source:    "Vault documentation, sys/step-down; hashicorp/vault#31125: no pod could take over",
 	Observe:   "sys/step-down once for each standby; sys/leader and sys/health of every pod after each. Raft chooses who is next, so that it may be one that had it before",
 	Timeout:   10 * time.Minute,
+	Breaks:    "makes the active pod step down, once for each standby",
 }
 
 var _ = conformance.It(reh03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -19,6 +19,7 @@ var reh04 = conformance.Check{
 	Source:    "hashicorp/vault#24995, #14153 and #23599: a rolling update took as many elections as there were pods",
 	Observe:   "who is active, and since when, before and after each restart of REH-01, or after one of its own. One election alone may be a coincidence, so that another standby is restarted then",
 	Timeout:   2*standby.BackWithin + 3*time.Minute,
+	Restarts:  "deletes a standby, unless REH-01 has done so",
 }
 
 var _ = conformance.It(reh04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

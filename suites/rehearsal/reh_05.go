@@ -20,6 +20,7 @@ var reh05 = conformance.Check{
 	Source:    "bank-vaults#259: Vault's container crashed, and what unseals took the pod for one that it had opened",
 	Observe:   "SIGTERM to the Vault of one standby from within its container; sys/health of every pod. A pod that stays sealed is replaced by a new one",
 	Timeout:   3*standby.BackWithin + 3*conformance.DefaultTimeout,
+	Restarts:  "sends SIGTERM to Vault in one standby",
 }
 
 var _ = conformance.It(reh05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -23,6 +23,7 @@ var reh06 = conformance.Check{
 	Source:    "NVIDIA/nvcf#1625: a sidecar tried before Vault listened, took that for a success and slept for a minute",
 	Observe:   "how long each pod that REH-01, REH-04 and REH-05 restarted answered that it is sealed, or one that is restarted for this",
 	Timeout:   standby.BackWithin + conformance.DefaultTimeout,
+	Restarts:  "deletes a standby, unless REH-01 has done so",
 }
 
 var _ = conformance.It(reh06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -17,7 +17,7 @@ func once(ctx context.Context, r *conformance.Case, p trial.Plan, judge func(tri
 	if err := judge(res); err != nil {
 		return err
 	}
-	if err := trial.HeldToBudget(r, []trial.Result{res}, p.Outage); err != nil {
+	if err := trial.Measured(r, []trial.Result{res}); err != nil {
 		return err
 	}
 	return r.CannotTell(trial.Freshen(ctx, r, res))

@@ -20,6 +20,7 @@ var res01 = conformance.Check{
 	Trials:    5,
 	Timeout:   60 * time.Minute, // for many trials; each has its own
 	Needs:     conformance.NeedStandby,
+	Breaks:    "deletes the active pod",
 }
 
 var _ = conformance.It(res01, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

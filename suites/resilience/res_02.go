@@ -20,6 +20,7 @@ var res02 = conformance.Check{
 	Trials:    5,
 	Timeout:   60 * time.Minute,
 	Needs:     conformance.NeedStandby,
+	Breaks:    "sends SIGKILL to the active Vault",
 }
 
 var _ = conformance.It(res02, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -29,6 +29,7 @@ var res03 = conformance.Check{
 	Trials:    5,
 	Timeout:   3 * time.Hour, // for many rounds; each drain has its own
 	Needs:     conformance.NeedRaft | conformance.NeedStandby,
+	Breaks:    "cordons the node of each Vault pod in turn, at least once each, and evicts the Vault pod",
 }
 
 var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

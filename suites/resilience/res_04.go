@@ -18,12 +18,15 @@ import (
 // quorum; the third comes back with its node, its volume and its name.
 var res04 = conformance.Check{
 	ID: "RES-04", Area: area, Level: conformance.Must,
-	Assertion: "after the power-off of the active's node the service is back within its budget, and the pod comes back with its node and nowhere else",
-	Source:    "kubernetes/kubernetes#96090",
-	Observe:   "power-off of the active's node; load through the active Service; the pod's UID and node before and after",
-	Trials:    5,
-	Timeout:   60 * time.Minute, // for many trials; each has its own
-	Needs:     conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Assertion:       "after the power-off of the active's node the service is back within its budget, and the pod comes back with its node and nowhere else",
+	Source:          "kubernetes/kubernetes#96090",
+	Observe:         "power-off of the active's node; load through the active Service; the pod's UID and node before and after",
+	Trials:          5,
+	Timeout:         60 * time.Minute, // for many trials; each has its own
+	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Breaks:          "powers off the node of the active pod",
+	Uses:            conformance.KindCluster,
+	MeasuredWithout: conformance.NeedFence | conformance.NeedActiveRoute,
 }
 
 var _ = conformance.It(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -39,7 +42,8 @@ var _ = conformance.It(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return err
 	}
-	return trial.HeldToBudget(r, results, r.Budget)
+	trial.RemarkIfNotBypassed(r, results)
+	return trial.Measured(r, results)
 })
 
 // cameBack judges what became of the pod of a dead node.

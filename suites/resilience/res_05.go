@@ -39,6 +39,8 @@ var res05 = conformance.Check{
 	Trials:    5,
 	Timeout:   60 * time.Minute,
 	Needs:     conformance.NeedRaft | conformance.NeedStandby | conformance.NeedPartition,
+	Breaks:    "cuts the active pod off from the other Vault pods",
+	Uses:      conformance.ChaosMesh,
 }
 
 var _ = conformance.It(res05, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

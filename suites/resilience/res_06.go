@@ -31,17 +31,20 @@ const (
 // the zone is gone. What else runs in it is not touched, for it may be a stranger's.
 var res06 = conformance.Check{
 	ID: "RES-06", Area: area, Level: conformance.Must,
-	Assertion: "when the active's zone is lost the service is back within its budget, the other zones keep the quorum without it, and the zone joins in again",
-	Source:    "one voter in each zone (ISO-03); hashicorp/vault#22063",
-	Observe:   "the Vault pods of the active's zone cut off from everything; load through the active Service; sys/health and sys/leader of every pod meanwhile",
-	Timeout:   60 * time.Minute,
-	Needs:     conformance.NeedStandby | conformance.NeedZones | conformance.NeedActiveRoute | conformance.NeedFence | conformance.NeedPartition,
+	Assertion:       "when the active's zone is lost the service is back within its budget, the other zones keep the quorum without it, and the zone joins in again",
+	Source:          "one voter in each zone (ISO-03); hashicorp/vault#22063",
+	Observe:         "the Vault pods of the active's zone cut off from everything; load through the active Service; sys/health and sys/leader of every pod meanwhile",
+	Timeout:         60 * time.Minute,
+	Needs:           conformance.NeedStandby | conformance.NeedZones | conformance.NeedActiveRoute | conformance.NeedFence | conformance.NeedPartition,
+	Breaks:          "cuts the Vault pods in the active pod's zone off from the network",
+	Uses:            conformance.ChaosMesh,
+	MeasuredWithout: conformance.NeedFence | conformance.NeedActiveRoute,
 }
 
 var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	var lost *fault.ZonePartition // who is where
 	var looks []zoneLook
-	return trial.Outages(ctx, r, trial.Plan{
+	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			var err error
 			if lost, err = trial.Partition(r, states, active, zoneLife); err != nil {
@@ -51,8 +54,10 @@ var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		},
 		Hold: func(ctx context.Context, hit trial.Struck) error {
 			var err error
-			looks, err = watchSurvivors(ctx, r, hit)
-			return err
+			if looks, err = watchSurvivors(ctx, r, hit); err != nil || !r.MeasuresOnly() {
+				return err
+			}
+			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(longestStop)) // the readiness probe has to notice
 		},
 		Outage: r.Budget,
 	}, func(res trial.Result) error {
@@ -67,6 +72,11 @@ var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		}
 		return noneAcknowledged(r, res, r.Traffic.Operations())
 	})
+	if err != nil {
+		return err
+	}
+	trial.RemarkIfNotBypassed(r, results)
+	return trial.Measured(r, results)
 })
 
 // zoneLook is what all pods said of themselves once.

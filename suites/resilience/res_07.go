@@ -35,6 +35,8 @@ var res07 = conformance.Check{
 	Observe:   "every Vault pod cut off from every other; writes straight to each of them; load through the active Service; what is read after the return against what was acknowledged before the loss",
 	Timeout:   60 * time.Minute, // for many trials; each has its own
 	Needs:     conformance.NeedRaft | conformance.NeedStandby | conformance.NeedPartition,
+	Breaks:    "cuts all Vault pods off from each other",
+	Uses:      conformance.ChaosMesh,
 }
 
 var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -26,6 +26,7 @@ var res08 = conformance.Check{
 	Observe:   "forced deletion of every Vault pod at once; load through the active Service; cluster_id and versions in custody before and after",
 	Trials:    5,
 	Timeout:   60 * time.Minute,
+	Breaks:    "force-deletes all Vault pods at once",
 }
 
 var _ = conformance.It(res08, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -46,18 +47,8 @@ var _ = conformance.It(res08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return all, nil
 		},
 		Outage: r.Budget,
-	}, func(trial.Result) error {
-		states, err := r.Target.State(ctx)
-		if err != nil {
-			return r.CannotTell(err)
-		}
-		after, err := clusterOf(ctx, r, states)
-		if err != nil {
-			return err
-		}
-		return sameAgain(before, after)
-	})
-	if !conformance.Broken(err) {
+	}, func(trial.Result) error { return stillTheSame(ctx, r, before) })
+	if !conformance.Broken(err) || r.Traits.Deployment {
 		return err
 	}
 	set, readErr := r.Target.Client.AppsV1().StatefulSets(r.Target.Namespace).Get(ctx, r.Target.StatefulSet, metav1.GetOptions{})
@@ -85,11 +76,15 @@ type cluster struct {
 
 func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodState) (cluster, error) {
 	c := cluster{ids: map[string]string{}}
-	for _, s := range states {
+	for i, s := range states {
 		if s.Err != nil {
 			return c, r.CannotTell(fmt.Errorf("pod %s: %w", s.Pod.Name, s.Err))
 		}
-		c.ids[s.Pod.Name] = s.ClusterID
+		name := s.Pod.Name
+		if r.Traits.Deployment { // whose pods change their names
+			name = fmt.Sprintf("%d of %s", i+1, r.Target.Workload())
+		}
+		c.ids[name] = s.ClusterID
 	}
 	all, err := r.Target.CustodyVersions(ctx)
 	if errors.Is(err, target.ErrNoCustody) {
@@ -105,6 +100,19 @@ func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodStat
 	})
 	c.versions = all
 	return c, nil
+}
+
+// stillTheSame judges whether the Vault that runs now is the one that ran before a fault.
+func stillTheSame(ctx context.Context, r *conformance.Case, before cluster) error {
+	states, err := r.Target.State(ctx)
+	if err != nil {
+		return r.CannotTell(err)
+	}
+	after, err := clusterOf(ctx, r, states)
+	if err != nil {
+		return err
+	}
+	return sameAgain(before, after)
 }
 
 // sameAgain judges whether the cluster is the one that was there before.

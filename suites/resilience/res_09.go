@@ -44,6 +44,7 @@ var res09 = conformance.Check{
 	Source:    "Secret Manager's quotas",
 	Observe:   "a restarted standby while custody denies, is unavailable, is over quota, and does not answer, in an order that the seed decides: its seal, its readiness, custody's log",
 	Timeout:   20 * time.Minute,
+	Breaks:    "makes Secret Manager fail, and restarts a standby",
 }
 
 var _ = conformance.It(res09, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

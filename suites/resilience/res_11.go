@@ -30,11 +30,14 @@ const (
 // judged: raft sends its heartbeats past the disk, so the others have no reason to elect.
 var res11 = conformance.Check{
 	ID: "RES-11", Area: area, Level: conformance.Should,
-	Assertion: "an active Vault that hangs is bypassed within its budget while it hangs, and acknowledges nothing when it wakes up",
-	Source:    "post-mortem of a stalled fsync, viktorbarzin.me 2026-04-22; hashicorp/vault#18117",
-	Observe:   "SIGSTOP of the active's processes, SIGCONT later; load through the active Service; the pod named in every answer",
-	Timeout:   20 * time.Minute,
-	Needs:     conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Assertion:       "an active Vault that hangs is bypassed within its budget while it hangs, and acknowledges nothing when it wakes up",
+	Source:          "post-mortem of a stalled fsync, viktorbarzin.me 2026-04-22; hashicorp/vault#18117",
+	Observe:         "SIGSTOP of the active's processes, SIGCONT later; load through the active Service; the pod named in every answer",
+	Timeout:         20 * time.Minute,
+	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Breaks:          "freezes the active Vault with SIGSTOP",
+	Uses:            conformance.ChaosMesh,
+	MeasuredWithout: conformance.NeedFence | conformance.NeedActiveRoute,
 }
 
 var _ = conformance.It(res11, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -50,7 +53,9 @@ var _ = conformance.It(res11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		if err := trial.TookOver(res); err != nil {
 			return err
 		}
-		if err := bypassed(res); err != nil {
+		if r.MeasuresOnly() {
+			trial.RemarkIfNotBypassed(r, []trial.Result{res})
+		} else if err := bypassed(res); err != nil {
 			return err
 		}
 		return noneAcknowledged(r, res, r.Traffic.Operations())

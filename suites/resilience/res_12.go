@@ -40,6 +40,8 @@ var res12 = conformance.Check{
 	Observe:   "no byte to write for the active's processes; load through the active Service; the alert rules, without their waiting time, on the metrics recorded meanwhile",
 	Timeout:   20 * time.Minute,
 	Needs:     conformance.NeedStandby,
+	Breaks:    "makes disk writes of the active Vault fail",
+	Uses:      conformance.ChaosMesh,
 }
 
 var _ = conformance.It(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

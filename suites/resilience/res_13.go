@@ -32,6 +32,7 @@ var res13 = conformance.Check{
 	Source:    "faults that come one after another find what one alone does not",
 	Observe:   "faults whose kinds, targets and times the seed decides, for as long as -walk says; load through the active Service; all pods unsealed and Ready with one active after each",
 	Timeout:   24 * time.Hour, // for any walk; each of its faults has its own
+	Breaks:    "injects a random fault every minute, for the time given with -walk",
 }
 
 var _ = conformance.It(res13, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

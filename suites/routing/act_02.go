@@ -16,7 +16,7 @@ var act02 = conformance.Check{
 	ID: "ACT-02", Area: area, Level: conformance.Must, Manner: conformance.Reads,
 	Assertion: "the ready addresses of the active Service's EndpointSlices are the active pod's IP and nothing else",
 	Source:    "vault-helm#326",
-	Observe:   "EndpointSlices of the active Service beside sys/leader of every pod; where that Service leads to all pods, a request to each",
+	Observe:   "EndpointSlices of the active Service beside sys/leader of every pod; where no Service follows the active label, a request to each pod, and the endpoints of any Service named *-active",
 	Needs:     conformance.NeedStandby,
 }
 
@@ -42,6 +42,9 @@ var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecC
 		return r.CannotTell(err)
 	}
 	if !trial.LeadsToActive(trial.TraitsOf(ctx, r)) {
+		if err := namedActive(ctx, r, active.Pod.Name); err != nil {
+			return err
+		}
 		var ready []string
 		for _, e := range endpoints {
 			ready = append(ready, e.Address)

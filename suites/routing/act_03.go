@@ -102,6 +102,9 @@ func publishing(services []corev1.Service, t *target.Target) error {
 			return fmt.Errorf("Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name)
 		}
 	}
+	if t.Deployment != "" || t.Replicas == 1 { // no peer has to find a pod by its name
+		return nil
+	}
 	spec, ok := specs[t.HeadlessService]
 	if t.HeadlessService == "" || !ok {
 		return eachPublished(services, t)

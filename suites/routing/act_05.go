@@ -23,11 +23,14 @@ const crashing = 10 * time.Second
 
 var act05 = conformance.Check{
 	ID: "ACT-05", Area: area, Level: conformance.Must,
-	Assertion: "while the active's container crash-loops its stale label is neutralised within the budget, and the Service recovers",
-	Source:    "hashicorp/vault serviceregistration/kubernetes/retry_handler.go: only a new process resets the label",
-	Observe:   "SIGKILL of every new container of the active pod for 10 s; labels and EndpointSlices in the timeline",
-	Timeout:   60 * time.Minute, // for many trials; each has its own
-	Needs:     conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Assertion:       "while the active's container crash-loops its stale label is neutralised within the budget, and the Service recovers",
+	Source:          "hashicorp/vault serviceregistration/kubernetes/retry_handler.go: only a new process resets the label",
+	Observe:         "SIGKILL of every new container of the active pod for 10 s; labels and EndpointSlices in the timeline",
+	Timeout:         60 * time.Minute, // for many trials; each has its own
+	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Breaks:          "sends SIGKILL to the active Vault repeatedly for 10 s",
+	Uses:            conformance.ChaosMesh,
+	MeasuredWithout: conformance.NeedFence,
 }
 
 var _ = conformance.It(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -46,6 +49,9 @@ var _ = conformance.It(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		}
 		stale := lastEnd(labelled(res.Events, res.Active, res.At, rightful(res)), res.Felt()).Sub(res.Felt())
 		r.Measure(trial.Name(r, n, "stale_label_ms"), math.Round(float64(stale.Milliseconds())))
+		if r.MeasuresOnly() {
+			return trial.Weigh([]error{trial.TookOver(res), trial.Ended(res)})
+		}
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
 			return trial.Weigh([]error{trial.TookOver(res), neutralised(res, budget), recovered(res, r.Target.ActiveService, budget), trial.Ended(res)})
 		})

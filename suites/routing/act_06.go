@@ -13,12 +13,15 @@ import (
 
 var act06 = conformance.Check{
 	ID: "ACT-06", Area: area, Level: conformance.Must,
-	Assertion: "after the power-off of the active's node no ready endpoint of the active Service has its dead address longer than the budget",
-	Source:    "kubernetes/kubernetes#126287, kubernetes/kubernetes#118952",
-	Observe:   "power-off of the active's node; EndpointSlices of the active Service as they change",
-	Trials:    5,
-	Timeout:   60 * time.Minute, // for many trials; each has its own
-	Needs:     conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Assertion:       "after the power-off of the active's node no ready endpoint of the active Service has its dead address longer than the budget",
+	Source:          "kubernetes/kubernetes#126287, kubernetes/kubernetes#118952",
+	Observe:         "power-off of the active's node; EndpointSlices of the active Service as they change",
+	Trials:          5,
+	Timeout:         60 * time.Minute, // for many trials; each has its own
+	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Breaks:          "powers off the node of the active pod (the trials of RES-04)",
+	Uses:            conformance.KindCluster,
+	MeasuredWithout: conformance.NeedFence,
 }
 
 var _ = conformance.It(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -33,6 +36,9 @@ var _ = conformance.It(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		}
 		dead := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, res.At, rightful(res)), res.Felt()).Sub(res.Felt())
 		r.Measure(trial.Name(r, n, "dead_endpoint_ms"), math.Round(float64(dead.Milliseconds())))
+		if r.MeasuresOnly() {
+			return trial.Weigh([]error{trial.TookOver(res), trial.Ended(res)})
+		}
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
 			return trial.Weigh([]error{trial.TookOver(res), cleaned(res, r.Target.ActiveService, budget), trial.Ended(res)})
 		})

@@ -36,11 +36,14 @@ const (
 // stays Ready, cannot correct its own label, and would be served for ever.
 var act07 = conformance.Check{
 	ID: "ACT-07", Area: area, Level: conformance.Must,
-	Assertion: "an active pod cut off from its peers and the API server gets no Service traffic once its successor is labelled",
-	Source:    "hashicorp/vault#18117",
-	Observe:   "partition of the active's zone, or of its pod alone where the other zones have no majority, from peers and API server in both directions; EndpointSlices; the pod named in every answer or, where none is, what the pod answers itself",
-	Timeout:   30 * time.Minute,
-	Needs:     conformance.NeedRaft | conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence | conformance.NeedPartition,
+	Assertion:       "an active pod cut off from its peers and the API server gets no Service traffic once its successor is labelled",
+	Source:          "hashicorp/vault#18117",
+	Observe:         "partition of the active's zone, or of its pod alone where the other zones have no majority, from peers and API server in both directions; EndpointSlices; the pod named in every answer or, where none is, what the pod answers itself",
+	Timeout:         30 * time.Minute,
+	Needs:           conformance.NeedRaft | conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence | conformance.NeedPartition,
+	Breaks:          "cuts the active pod off from the other Vault pods and the API server",
+	Uses:            conformance.ChaosMesh,
+	MeasuredWithout: conformance.NeedFence,
 }
 
 var _ = conformance.It(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -67,6 +70,10 @@ var _ = conformance.It(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		}
 		last := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, cut.labelled, cut.until), cut.labelled)
 		r.Measure("stale_endpoint_ms", math.Round(float64(last.Sub(cut.labelled).Milliseconds())))
+		if r.MeasuresOnly() {
+			trial.RemarkIfNotBypassed(r, []trial.Result{res})
+			return trial.Weigh([]error{cut.noSuccess(r, r.Traffic.Operations()), trial.Ended(res)})
+		}
 		return trial.Weigh([]error{cut.endpoints(r.Target.ActiveService, r.Budget), cut.answers(r, r.Traffic.Operations(), r.Budget), trial.Ended(res)})
 	})
 	return err
@@ -130,12 +137,9 @@ func (c cutOff) endpoints(service string, budget time.Duration) error {
 // answers judges what clients got: no success from the pod once its successor
 // is there, and no answer at all once clients have had time to leave it.
 func (c cutOff) answers(r *conformance.Case, ops []probe.Operation, budget time.Duration) error {
-	own, judged := c.res.Alone(c.labelled, c.until.Add(-1)).Own(ops)
-	for _, op := range own {
-		if called := time.Unix(0, op.Call); !c.res.Vault.StandbyReads || op.Kind != history.Read {
-			return fmt.Errorf("pod %s, cut off, answered a %s with success at %s, %s after its successor %s was labelled; want nothing from it (hashicorp/vault#18117)",
-				c.res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(c.labelled)), c.pod)
-		}
+	success := c.noSuccess(r, ops)
+	if conformance.Broken(success) {
+		return success
 	}
 	left := c.labelled.Add(budget + letGo)
 	for _, op := range ops {
@@ -144,6 +148,18 @@ func (c cutOff) answers(r *conformance.Case, ops []probe.Operation, budget time.
 		if register && op.Pod == c.res.Active && op.Outcome != history.OK && called.After(left) && called.Before(c.until) {
 			return fmt.Errorf("a %s at %s still reached pod %s, cut off, %s after its successor %s was labelled, and failed (%s); want the Service to route past it",
 				op.Kind, trial.Clock(called), c.res.Active, trial.Round(called.Sub(c.labelled)), c.pod, op.Error)
+		}
+	}
+	return success
+}
+
+// noSuccess judges that the pod answered nothing with success once its successor was there.
+func (c cutOff) noSuccess(r *conformance.Case, ops []probe.Operation) error {
+	own, judged := c.res.Alone(c.labelled, c.until.Add(-1)).Own(ops)
+	for _, op := range own {
+		if called := time.Unix(0, op.Call); !c.res.Vault.StandbyReads || op.Kind != history.Read {
+			return fmt.Errorf("pod %s, cut off, answered a %s with success at %s, %s after its successor %s was labelled; want nothing from it (hashicorp/vault#18117)",
+				c.res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(c.labelled)), c.pod)
 		}
 	}
 	if judged == 0 {

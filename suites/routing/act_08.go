@@ -30,11 +30,14 @@ const (
 
 var act08 = conformance.Check{
 	ID: "ACT-08", Area: area, Level: conformance.Must,
-	Assertion: "while the Vault pods cannot reach the API server a standby takes over within the budget, and 35 s after they can the labels are right",
-	Source:    "hashicorp/vault serviceregistration/kubernetes/client/client.go: a PATCH is tried 10 times before activation goes on",
-	Observe:   "Vault pods cut off from the API server's addresses for 45 s; SIGKILL of the active; sys/leader of and writes to each pod; labels",
-	Timeout:   20 * time.Minute,
-	Needs:     conformance.NeedStandby | conformance.NeedFence | conformance.NeedPartition,
+	Assertion:       "while the Vault pods cannot reach the API server a standby takes over within the budget, and 35 s after they can the labels are right",
+	Source:          "hashicorp/vault serviceregistration/kubernetes/client/client.go: a PATCH is tried 10 times before activation goes on",
+	Observe:         "Vault pods cut off from the API server's addresses for 45 s; SIGKILL of the active; sys/leader of and writes to each pod; labels",
+	Timeout:         20 * time.Minute,
+	Needs:           conformance.NeedStandby | conformance.NeedFence | conformance.NeedPartition,
+	Breaks:          "cuts all Vault pods off from the API server for 45 s, and kills the active Vault",
+	Uses:            conformance.ChaosMesh,
+	MeasuredWithout: conformance.NeedFence,
 }
 
 var _ = conformance.It(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -53,6 +56,10 @@ var _ = conformance.It(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	measured("activation_ms", res.Elected(), res.Felt())
 	measured("labels_after_api_ms", labelsRight(res), o.back)
+	if r.MeasuresOnly() {
+		trial.RemarkIfNotBypassed(r, []trial.Result{res})
+		return trial.Ended(res)
+	}
 	return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
 		return trial.Weigh([]error{activated(res, o.back, budget), o.served(res), converged(res, o.back), trial.Ended(res)})
 	})

@@ -25,6 +25,7 @@ var act09 = conformance.Check{
 	Observe:   "the verb patch taken from the pods' Role, a label tampered with, and /metrics of every sidecar before and after",
 	Timeout:   trial.WholeTimeout + 3*time.Minute,
 	Needs:     conformance.NeedStandby | conformance.NeedFence,
+	Breaks:    "removes the pods' permission to patch their labels, and mislabels a standby",
 }
 
 var _ = conformance.It(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -27,6 +27,7 @@ var act10 = conformance.Check{
 	Observe:   "vault-active=true set on a standby through the API; labels in the timeline, and the load through the active Service",
 	Timeout:   30 * time.Minute,
 	Needs:     conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
+	Breaks:    "labels a standby as active",
 }
 
 var _ = conformance.It(act10, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -45,6 +45,7 @@ var ten08 = conformance.Check{
 	Source:    "HashiCorp Vault, auth/kubernetes: every login is reviewed; design: a mount of its own for each tenant",
 	Observe:   "Vault's pods cut off from the tenants' API server (drop counters in their network namespaces as witness), two logins a second before, during and after, a tenant's reads of its own secrets meanwhile, and the load on all other mounts",
 	Timeout:   15 * time.Minute,
+	Breaks:    "cuts the Vault pods off from the tenants' API server",
 }
 
 var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -36,6 +36,7 @@ var ten11 = conformance.Check{
 	Source:    "hashicorp/vault#21473; HashiCorp Vault, database secrets engine: leases and revocation",
 	Observe:   "logins from the tenant cluster through the ingress, most of them for tokens that Vault does not store; an application of each of two tenants, with a Vault Agent, that tells of each operation when it was due and what came of it; when the Vault of a drained node ended, by its own word; the accounts in PostgreSQL against Vault's leases",
 	Timeout:   2 * time.Hour, // for many rounds; each fault has its own
+	Breaks:    "injects several faults while tenants log in",
 }
 
 var _ = conformance.It(ten11, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -31,6 +31,7 @@ var ten12 = conformance.Check{
 	Source:    "hashicorp/vault#21473; Terraform: an apply that fails keeps what it has made in the state",
 	Observe:   "terraform apply of a tenant through the ingress, SIGKILL of the active in the midst of it (the outage of the load lies in the apply's time), another apply, a plan",
 	Timeout:   20 * time.Minute,
+	Breaks:    "sends SIGKILL to the active Vault during a Terraform apply",
 }
 
 var _ = conformance.It(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -21,6 +21,7 @@ var ten13 = conformance.Check{
 	Source:    "hashicorp/vault#17470; HashiCorp Vault, leases: they are restored when Vault is unsealed",
 	Observe:   "forced deletion of every Vault pod at once; for each of two tenants, with its token from before and through the ingress: the token, a secret, a text decrypted that was encrypted before, the lease renewed; the accounts in PostgreSQL; terraform plan",
 	Timeout:   20 * time.Minute,
+	Breaks:    "force-deletes all Vault pods at once",
 }
 
 var _ = conformance.It(ten13, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {

@@ -35,6 +35,7 @@ var tls10 = conformance.Check{
 	Source:    "hashicorp/vault#10442, hashicorp/vault#5387, hashicorp/vault#12923",
 	Observe:   "the Secret's certificate is renewed by the CA that clients trust; the serial number of every pod by verified handshakes, restarts, and every operation of the open-loop load of 100 a second",
 	Timeout:   servedWithin + 2*trial.Calm + trial.WholeTimeout,
+	Breaks:    "renews Vault's certificate",
 }
 
 // There is nothing to undo: the new certificate is by the same root and lasts as long.

@@ -31,8 +31,17 @@ func certify(ctx context.Context, c *command.Call) error {
 	if err != nil {
 		return command.WithExitCode(err, exitUsage)
 	}
+	if opts.DryRun && !opts.List && opts.Kubeconfig == "" {
+		if opts.TargetFile == "" && opts.Namespace == stack.DefaultNamespace {
+			return printStackPlan(c, opts)
+		}
+		if opts.Kubeconfig, err = c.Env.Kubeconfig(); err != nil {
+			return command.WithExitCode(err, report.ExitCode(report.Infrastructure))
+		}
+	}
 	if !opts.List {
 		if opts.Kubeconfig == "" {
+			opts.Yes = true // this is the kind cluster
 			// To the end of the run: who waits meanwhile sees its claim, and is told of it.
 			var unlock func()
 			if unlock, err = c.Env.Lock(ctx); err == nil {
@@ -48,6 +57,9 @@ func certify(ctx context.Context, c *command.Call) error {
 		}
 	}
 	verdict, err := conformance.RunContext(ctx, opts)
+	if err != nil && (opts.DryRun || errors.Is(err, conformance.ErrDeclined)) && verdict != "" { // nothing ran
+		return command.WithExitCode(err, report.ExitCode(verdict))
+	}
 	if err != nil && (verdict == "" || report.ExitCode(verdict) == 0) {
 		return err // what was not written down certifies nothing
 	}
@@ -85,7 +97,7 @@ func plan(c *command.Call) (opts conformance.Options, n needs, err error) {
 		// The default has every fault, and is for the kind cluster, where nobody is hurt. Whoever has a
 		// cluster of tenants means it.
 		if !c.Given("profile") && len(opts.RunChecks) == 0 && opts.Tenants.Kubeconfig == "" && !opts.List {
-			return opts, n, errors.New("say what to ask of a Vault of yours: -profile smoke (no fault) or -profile any (faults: every client of this Vault has outages)")
+			return opts, n, errors.New("choose what to test on your Vault: -profile smoke (no fault), -profile failover (faults: every client of this Vault has outages) or -profile any (faults and hardening)")
 		}
 		return opts, n, nil
 	}

@@ -1,0 +1,124 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// Means is what a fault requires in addition to the Kubernetes API. Means can be combined.
+type Means uint8
+
+const (
+	// ChaosMesh partitions networks and stops processes.
+	ChaosMesh Means = 1 << iota
+	// KindCluster is vaultproof's own kind cluster, where nodes can be powered off and no other client is affected.
+	KindCluster
+)
+
+// missingMeans has the reason for each of the Means that the cluster lacks.
+type missingMeans map[Means]string
+
+// reason says why a check that uses these means cannot run; empty if it can.
+func (m missingMeans) reason(uses Means) string {
+	for _, one := range []Means{KindCluster, ChaosMesh} {
+		if uses&one != 0 && m[one] != "" {
+			return m[one]
+		}
+	}
+	return ""
+}
+
+// needsKind is the reason for KindCluster.
+const needsKind = "this fault is only injected on a kind cluster that vaultproof created (-kind-cluster)"
+
+// learnMeans finds out which cluster this is, and for the profile failover what it lacks.
+func (s *session) learnMeans(ctx context.Context) error {
+	if s.opts.Power != nil {
+		nodes, err := s.target.Nodes(ctx)
+		if err != nil {
+			return err
+		}
+		// A flag that names the kind cluster must not lift the guards of another one.
+		s.onKind = !slices.ContainsFunc(nodes, func(n corev1.Node) bool { return !strings.HasPrefix(n.Spec.ProviderID, "kind://") })
+	}
+	if !s.failover {
+		return nil
+	}
+	s.lacking = missingMeans{}
+	if !s.onKind {
+		s.lacking[KindCluster] = needsKind
+	}
+	why, err := withoutChaosMesh(ctx, s.target, s.faults)
+	if why != "" {
+		s.lacking[ChaosMesh], s.faults.WithoutChaosMesh = "this fault requires Chaos Mesh, and "+why, true
+	}
+	return err
+}
+
+// withoutChaosMesh says why Chaos Mesh cannot be used on Vault's pods; empty if it can.
+func withoutChaosMesh(ctx context.Context, t *target.Target, faults *fault.Env) (string, error) {
+	pods, err := t.Pods(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, p := range pods {
+		switch err := faults.ChaosMeshOn(ctx, p.Spec.NodeName); {
+		case p.Spec.NodeName == "":
+		case fault.NeedsChaosMesh(err):
+			return "its daemon does not run on node " + p.Spec.NodeName, nil
+		case err != nil:
+			return "", err
+		}
+	}
+	var needed []target.Permission
+	for _, resource := range []string{"podchaos", "networkchaos"} {
+		needed = append(needed, target.Permission{Verb: "create", Group: "chaos-mesh.org", Resource: resource, Namespace: t.Namespace})
+	}
+	missing, err := t.Missing(ctx, needed)
+	if err != nil || len(missing) == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("the user of the kubeconfig may not %s", missing[0]), nil
+}
+
+// forWantOfMeans turns the error of a fault that fell back to the Kubernetes API in vain into a check that is left out.
+func (s *session) forWantOfMeans(id string, err error) error {
+	why := s.lacking[ChaosMesh]
+	if why == "" || !fault.NeedsChaosMesh(err) {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gaveUp = append(s.gaveUp, id)
+	return unasked{why}
+}
+
+// leftOut groups the selected checks that the cluster lacks the means for by their reason.
+func (s *session) leftOut() []report.LeftOut {
+	ids := map[string][]string{}
+	for _, c := range Checks() {
+		why := s.lacking.reason(c.Uses)
+		if slices.Contains(s.gaveUp, c.ID) {
+			why = s.lacking[ChaosMesh]
+		} else if why != s.outOfScope(c) { // it would not apply with the means either
+			continue
+		}
+		if why != "" && slices.Contains(s.selected, c.ID) {
+			ids[why] = append(ids[why], c.ID)
+		}
+	}
+	var groups []report.LeftOut
+	for _, why := range slices.Sorted(maps.Keys(ids)) {
+		groups = append(groups, report.LeftOut{Checks: ids[why], Reason: why})
+	}
+	return groups
+}

@@ -1,0 +1,173 @@
+package conformance
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// Plan is what a run would do.
+type Plan struct {
+	// Context and Server identify the cluster, and Vault describes the Vault in it.
+	Context, Server, Vault string
+	Profile                string
+	// Disruptions are in the order of their check IDs.
+	Disruptions []Disruption
+	// LeftOut are disruptions that the profile has and the run would not make.
+	LeftOut []report.LeftOut
+	// Notes are further facts to know before consenting.
+	Notes []string
+	// Checks is how many checks would run, and Duration an estimate of how long they take.
+	Checks   int
+	Duration time.Duration
+}
+
+// Disruption is a restart or a fault that a check would cause.
+type Disruption struct {
+	Check, What string
+	Trials      int
+}
+
+// Plan returns what a run would do to a Vault with these traits, without contacting a cluster. It assumes that Chaos Mesh
+// is installed, and that the cluster is vaultproof's own if KindCluster is set.
+func (o Options) Plan(traits target.Traits) (Plan, error) {
+	s := &session{opts: o, traits: traits, onKind: o.KindCluster != ""}
+	if err := s.readOptions(); err != nil {
+		return Plan{}, err
+	}
+	if s.about.VaultVersion = traits.Version; !s.onKind {
+		s.lacking = missingMeans{KindCluster: needsKind}
+	}
+	return s.plan(), nil
+}
+
+// inspect makes the plan for the Vault that the options select. It only reads.
+func inspect(ctx context.Context, opts Options) (_ Plan, onKind bool, err error) {
+	s := &session{opts: opts}
+	if err := s.readOptions(); err != nil {
+		return Plan{}, false, err
+	}
+	if err := s.find(ctx, true); err != nil {
+		return Plan{}, false, err
+	}
+	if s.faults, err = fault.NewEnv(s.target.Config, s.target.Namespace, s.target.Container, "", nil); err != nil {
+		return Plan{}, false, err
+	}
+	if err := s.learn(ctx); err != nil {
+		return Plan{}, false, err
+	}
+	p := s.plan()
+	p.Context, p.Server = opts.contextName(), s.target.Config.Host
+	p.Vault = fmt.Sprintf("%s in namespace %s, %s", s.target.Workload(), s.target.Namespace, p.Vault)
+	return p, s.onKind, nil
+}
+
+func (s *session) plan() Plan {
+	t := s.traits
+	tls := "TLS on"
+	if t.Plaintext {
+		tls = "TLS off"
+	}
+	p := Plan{Profile: s.opts.Profile, LeftOut: s.leftOut(), Vault: fmt.Sprintf("version %s, replicas %d, storage %s, seal %s, %s",
+		cmp.Or(t.Version, "unknown"), t.Replicas, cmp.Or(t.Storage, "unknown"), cmp.Or(t.Seal, "unknown"), tls)}
+	forecast := progress{takes: map[string]time.Duration{}}
+	asked := s.asked(Checks())
+	for _, c := range slices.SortedFunc(slices.Values(catalogue), func(a, b registered) int { return cmp.Compare(a.check.ID, b.check.ID) }) {
+		if !slices.Contains(asked, c.check.ID) {
+			continue
+		}
+		what, why := c.disruption(t), s.withheld(c)
+		if s.unattended(c) {
+			why = "nothing is known to unseal a restarted pod: name the unsealer in a target file, or set sharesFile there and pass -unseal"
+		}
+		if c.check.Uses&KindCluster != 0 && !s.onKind && s.opts.Power == nil {
+			why = needsKind
+		}
+		switch {
+		case why == "":
+			forecast.left, forecast.takes[c.check.ID] = append(forecast.left, c), s.estimate(c)
+			if what != "" {
+				p.Disruptions = append(p.Disruptions, Disruption{Check: c.check.ID, What: what, Trials: s.trials(c)})
+			}
+		case what != "":
+			p.leaveOut(c.check.ID, why)
+		}
+	}
+	p.Checks, p.Duration = len(forecast.left), forecast.remaining(time.Time{})
+	if len(p.Disruptions) > 0 {
+		p.Notes = s.planNotes()
+	}
+	return p
+}
+
+func (p *Plan) leaveOut(id, why string) {
+	i := slices.IndexFunc(p.LeftOut, func(l report.LeftOut) bool { return l.Reason == why })
+	if i < 0 {
+		i, p.LeftOut = len(p.LeftOut), append(p.LeftOut, report.LeftOut{Reason: why})
+	}
+	p.LeftOut[i].Checks = append(p.LeftOut[i].Checks, id)
+}
+
+// planNotes says what the run relies on to get Vault back.
+func (s *session) planNotes() (notes []string) {
+	alone := withoutStandby(s.traits) != ""
+	switch {
+	case s.unsealsItself() && alone:
+		notes = append(notes, "This run unseals the pod with the keys in sharesFile. It verifies them first by generating a root token, which it revokes.")
+	case s.unsealsItself():
+		notes = append(notes, "This run unseals restarted pods with the keys in sharesFile. It tries them on one standby before any fault.")
+	case s.traits.Unsealing == target.UnsealInferred && alone:
+		notes = append(notes, "Restarted pods are expected to be unsealed by "+s.traits.Unsealer+". There is no standby to confirm that on: have the unseal keys ready.")
+	case s.traits.Unsealing == target.UnsealInferred:
+		notes = append(notes, "Restarted pods are expected to be unsealed by "+s.traits.Unsealer+". The run confirms that on one standby before any fault.")
+	case s.traits.Unsealer != "":
+		notes = append(notes, "Restarted pods are unsealed by "+s.traits.Unsealer+".")
+	}
+	if s.ingress != nil {
+		notes = append(notes, "Outages are measured through "+s.ingressName+".")
+	}
+	return notes
+}
+
+// Print writes the plan for a person to read.
+func (p Plan) Print(w io.Writer) error {
+	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
+	for _, row := range [][2]string{
+		{"Context", p.Context}, {"Server", p.Server}, {"Vault", p.Vault},
+		{"Profile", fmt.Sprintf("%s, %d checks", p.Profile, p.Checks)}, {"Duration", "about " + minutes(p.Duration)},
+	} {
+		if row[1] != "" {
+			fmt.Fprintf(out, "%s:\t%s\n", row[0], row[1])
+		}
+	}
+	if len(p.Disruptions) == 0 {
+		fmt.Fprintln(out, "\nNo pod is restarted, and no fault is injected.")
+	} else {
+		fmt.Fprintln(out, "\nCHECK\tTRIALS\tDISRUPTION")
+	}
+	for _, d := range p.Disruptions {
+		fmt.Fprintf(out, "%s\t%d\t%s\n", d.Check, d.Trials, d.What)
+	}
+	if len(p.LeftOut)+len(p.Notes) > 0 {
+		fmt.Fprintln(out)
+	}
+	for _, l := range p.LeftOut {
+		fmt.Fprintf(out, "Left out: %s (%s).\n", strings.Join(l.Checks, ", "), l.Reason)
+	}
+	for _, note := range p.Notes {
+		fmt.Fprintln(out, note)
+	}
+	if err := out.Flush(); err != nil {
+		return fmt.Errorf("printing the plan: %w", err)
+	}
+	return nil
+}

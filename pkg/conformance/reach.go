@@ -1,0 +1,54 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// reachTimeout is how long the load may take to reach Vault: long enough for an election that happens to be under way.
+const reachTimeout = 45 * time.Second
+
+// awaitReach verifies, before any fault, that the prober is served and sees the pods. A service mesh, a NetworkPolicy or an
+// ingress that rejects it would otherwise look like a failure of Vault.
+func (t *Traffic) awaitReach(ctx context.Context, log *timeline.Log) error {
+	for limit := time.Now().Add(reachTimeout); ; {
+		err := reached(log.Events())
+		if err == nil || time.Now().After(limit) {
+			return err
+		}
+		if err := t.Flow(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+}
+
+// reached returns nil once an operation has succeeded and a pod has reported to the prober that it is active.
+func reached(events []timeline.Event) error {
+	const fix = "allow the prober pod (label vaultproof.dev/client=vault) in NetworkPolicies and in the service mesh"
+	var served, active bool
+	var first, last time.Time
+	silence := "no pod reports that it is active"
+	for _, e := range events {
+		switch {
+		case e.Kind == timeline.Operation:
+			if served, last = served || e.OK, e.At; first.IsZero() {
+				first = e.At
+			}
+		case e.Kind == timeline.Leader && e.Value == "active":
+			active = true
+		case e.Kind == timeline.Leader && e.Value == "unreachable":
+			silence = "pod " + e.Subject + ": " + e.Detail
+		}
+	}
+	switch {
+	case !served:
+		return fmt.Errorf("no request of the load succeeded (%s): %s", probe.Outage(events, first, last.Add(time.Nanosecond)).FirstError, fix)
+	case !active:
+		return fmt.Errorf("the prober cannot query Vault's pods directly (%s): %s", silence, fix)
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package conformance
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// A scheduled run must not get a new fault from an update of vaultproof. So the faults for Vaults without TLS, without a
+// label fence, with an inferred unsealer or in a Deployment are only injected on the kind cluster, or where the user
+// selects the profile failover. This file decides that.
+
+// failoverProfile is the profile that opts in to those faults.
+const failoverProfile = "failover"
+
+// extended reports whether the run injects every fault that it can.
+func (s *session) extended() bool { return s.failover || s.onKind }
+
+// outOfScope says why a check is not applicable to the target in this run; empty if it is.
+func (s *session) outOfScope(c Check) string {
+	measured := c
+	measured.Needs &^= c.MeasuredWithout
+	if why := measured.Lacks(s.traits); why != "" {
+		return why
+	}
+	switch {
+	case s.failover:
+		return s.lacking.reason(c.Uses)
+	case s.onKind:
+		return ""
+	case c.FailoverOnly:
+		return "outside the kind cluster only -profile failover injects this fault"
+	case c.Lacks(s.traits) != "":
+		return c.Lacks(s.traits) + "; -profile failover injects the fault anyway and reports the outage"
+	}
+	return ""
+}
+
+// measuresOnly reports whether a check runs although the target lacks what its budget depends on.
+func (s *session) measuresOnly(c Check) bool {
+	_, own := s.ownBudgets[c.ID]
+	return !own && s.extended() && Check{Needs: c.MeasuredWithout}.Lacks(s.traits) != ""
+}
+
+// disruption describes what a check does to a Vault with these traits; empty if it only looks.
+func (c registered) disruption(t target.Traits) string {
+	switch {
+	case Check{Needs: c.check.DisruptsWith}.Lacks(t) != "":
+		return ""
+	case c.check.Breaks != "", c.check.Restarts != "":
+		return cmp.Or(c.check.Breaks, c.check.Restarts)
+	case c.check.Rehearsal, c.injectsFault():
+		return "tests that " + c.check.Assertion
+	}
+	return ""
+}
+
+// injectsFault reports whether a check does more than restart a standby.
+func (c registered) injectsFault() bool {
+	return c.check.Breaks != "" || c.kind == Chaos && (!c.check.Last || c.check.Strikes)
+}
+
+// needsUnsealer reports whether a check may leave a pod sealed, or judges the faults of other checks.
+func (c registered) needsUnsealer() bool {
+	return c.kind == Chaos && (c.check.Breaks != "" || c.check.Last) || c.check.Rehearsal || c.check.Area == rehearsalArea
+}
+
+// rehearsalArea is that of the checks that restart standbys before any fault.
+const rehearsalArea = "rehearsal"
+
+// withheld says why a check that is applicable must not run outside the profile failover; empty if it may.
+func (s *session) withheld(c registered) string {
+	var kind string
+	switch t := s.traits; {
+	case s.extended(), c.kind != Chaos && !c.needsUnsealer():
+		return ""
+	case t.Deployment:
+		kind = "that runs as a Deployment"
+	case t.Plaintext && (c.kind == Chaos || t.Mesh != "" && c.check.Rehearsal && slices.ContainsFunc(s.selected, isChaos)):
+		kind = "without TLS"
+	case t.Unsealing == target.UnsealInferred && !s.opts.Unseal && c.needsUnsealer():
+		kind = "whose unsealer (" + t.Unsealer + ") was only inferred"
+	default:
+		return ""
+	}
+	return "profile " + s.opts.Profile + " does not disrupt a Vault " + kind + ": use -profile failover to test its failover"
+}
+
+// unattended reports whether a check must not run because nothing would unseal a restarted pod.
+func (s *session) unattended(c registered) bool {
+	none := s.traits.Unsealing == target.UnsealManual || s.traits.Unsealing == target.UnsealUnverified
+	return none && !s.opts.Unseal && c.needsUnsealer()
+}
+
+// MeasuresOnly reports whether the check has no budget for this Vault. It then reports its times, and fails only for what
+// is wrong however long it took.
+func (r *Case) MeasuresOnly() bool { return r.Budget == 0 }

@@ -1,0 +1,64 @@
+package conformance
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+func aFault() registered {
+	c := good()
+	c.ID, c.Breaks = "RES-01", "deletes the active pod"
+	return registered{check: c, kind: Chaos}
+}
+
+func TestAnInferredUnsealerIsConfirmedBeforeAnyFault(t *testing.T) {
+	s := &session{failover: true, traits: target.Traits{Replicas: 3, Unsealing: target.UnsealInferred}, results: map[string]report.Check{}}
+	for _, status := range []report.Status{"", report.Skipped} {
+		s.results[restartCheck] = report.Check{Status: status}
+		if err := s.heldBack(aFault()); err == nil || !strings.Contains(err.Error(), restartCheck) {
+			t.Errorf("with %s %q: %v, want the fault held back", restartCheck, status, err)
+		}
+	}
+	s.results[restartCheck] = report.Check{Status: report.Passed}
+	if err := s.heldBack(aFault()); err != nil {
+		t.Errorf("after a standby came back: %v", err)
+	}
+}
+
+func TestManualUnsealBlocksEveryRestart(t *testing.T) {
+	s := &session{failover: true, onKind: true, traits: target.Traits{Replicas: 1, Unsealing: target.UnsealManual}}
+	var blocked report.BlockedError
+	if err := s.heldBack(aFault()); !errors.As(err, &blocked) || blocked.By != unsealCheck || !blocked.NotRun {
+		t.Errorf("got %v, want the fault blocked by %s", err, unsealCheck)
+	}
+	if s.opts.Unseal = true; s.heldBack(aFault()) != nil {
+		t.Errorf("with -unseal: %v", s.heldBack(aFault()))
+	}
+}
+
+func TestOnlyTheUsersBudgetAppliesWithoutAFence(t *testing.T) {
+	c := Check{ID: "RES-11", Needs: NeedFence, MeasuredWithout: NeedFence}
+	s := &session{failover: true}
+	if !s.measuresOnly(c) || s.outOfScope(c) != "" {
+		t.Errorf("without a fence the check is not just measured: %q", s.outOfScope(c))
+	}
+	if s.ownBudgets = (Budgets{c.ID: {P95: time.Minute}}); s.measuresOnly(c) {
+		t.Error("a budget given with -budgets is ignored")
+	}
+	if s = (&session{failover: true, traits: target.Traits{Fence: true}}); s.measuresOnly(c) {
+		t.Error("a Vault with a fence is not held to the budget")
+	}
+}
+
+func TestTheTokenOfALoadWithoutTLSIsShortLived(t *testing.T) {
+	withCatalogue(t, aFault().check)
+	s := &session{failover: true, selected: []string{"RES-01"}, traits: target.Traits{Plaintext: true}}
+	if life := s.loadLife(); life <= 0 || life > time.Hour {
+		t.Errorf("the load may go on for %s", life)
+	}
+}

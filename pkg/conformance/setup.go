@@ -1,0 +1,136 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/go-logr/logr"
+	"k8s.io/klog/v2"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/internal/provision"
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// find finds the target and makes sure that the user may do what a run needs. With readOnly it creates nothing.
+func (s *session) find(ctx context.Context, readOnly bool) error {
+	// Without this controller-runtime prints a stack trace to say that it has
+	// no logger.
+	ctrllog.SetLogger(logr.FromSlogHandler(slog.Default().Handler()))
+	// client-go returns its errors as well as it logs them, and some, such as that of a question that was
+	// no longer needed, are none.
+	klog.SetLogger(logr.Discard())
+	config, err := s.opts.restConfig()
+	s.about = s.opts.sought(config)
+	if err != nil {
+		return err
+	}
+	s.target, err = target.Find(ctx, config, target.Options{
+		Namespace: s.opts.Namespace, ClusterName: s.opts.ClusterName, CustodyEndpoint: s.opts.CustodyEndpoint,
+		Outside: s.opts.Outside, File: s.opts.TargetFile, TokenFile: s.opts.TokenFile, ReadOnly: readOnly,
+	})
+	if err != nil {
+		return err
+	}
+	s.about.Cluster, s.about.Namespace = s.target.ClusterName, s.target.Namespace
+	needed := slices.Concat(s.target.ReadPermissions(), s.target.ChangePermissions())
+	if s.opts.Load > 0 {
+		needed = append(needed, target.Permission{Verb: "create", Group: "batch", Resource: "jobs", Namespace: probe.DefaultNamespace})
+	}
+	return s.target.MustAllow(ctx, needed)
+}
+
+// setUp finds the target and undoes what earlier runs left. Its error means that nothing can be tested.
+func (s *session) setUp(ctx context.Context) error {
+	if err := s.find(ctx, false); err != nil {
+		return err
+	}
+	config := s.target.Config
+	cluster, err := fault.ClusterID(ctx, s.target.Client)
+	if err != nil {
+		return err
+	}
+	s.journal.SetCluster(cluster)
+	s.means.Power = s.opts.Power
+	s.means.Versions, _ = s.target.Custody.(fault.Versions)
+	recovered, err := fault.Recover(ctx, config, s.opts.Artifacts, s.means)
+	if err != nil {
+		return fmt.Errorf("undoing what an earlier run left behind: %w", err)
+	}
+	s.faults, err = fault.NewEnv(config, s.target.Namespace, s.target.Container, s.runID, s.journal)
+	if err != nil {
+		return err
+	}
+	if s.claim, err = s.faults.Claim(ctx); err != nil {
+		return err
+	}
+	if s.opts.CustodySwitch != nil {
+		if err := s.opts.CustodySwitch.Heal(ctx); err != nil {
+			return fmt.Errorf("ending the faults of custody that an earlier run left: %w", err)
+		}
+	}
+	awaitBack(ctx, recovered, s.target)
+	s.learnSecrets(ctx)
+	s.recordMetrics(ctx)
+	if err := s.learn(ctx); err != nil {
+		return err
+	}
+	return s.arrangeUnsealing(ctx)
+}
+
+// learn gathers what decides which checks run, and how. It only reads.
+func (s *session) learn(ctx context.Context) (err error) {
+	if s.about, err = describe(ctx, s.target); err != nil {
+		return fmt.Errorf("describing the target: %w", err)
+	}
+	if err := s.learnMeans(ctx); err != nil {
+		return fmt.Errorf("finding out which faults the cluster supports: %w", err)
+	}
+	if err := s.learnTraits(ctx); err != nil {
+		return err
+	}
+	if s.opts.ViaIngress {
+		if s.ingress, s.ingressName, err = provision.Ingress(ctx, s.target); err != nil {
+			return fmt.Errorf("-via-ingress: %w", err)
+		}
+		s.remark("Outages were measured through " + s.ingressName + ".")
+	}
+	// Otherwise standbys would be restarted for faults that no load can measure.
+	if s.failover && s.target.Custody == nil && slices.ContainsFunc(s.asked(Checks()), isChaos) {
+		return provision.CheckToken(ctx, s.target)
+	}
+	return nil
+}
+
+// learnTraits learns what kind of Vault the target is, and fits to that what is asked of it.
+func (s *session) learnTraits(ctx context.Context) (err error) {
+	if s.traits, err = TraitsOf(ctx, s.target); err != nil {
+		return fmt.Errorf("learning what kind of Vault the target is: %w", err)
+	}
+	s.faults.DataElsewhere = !s.traits.DataInPods()
+	for _, one := range s.traits.List() {
+		s.about.Traits = append(s.about.Traits, report.Trait(one))
+	}
+	if err := s.narrow(Checks()); err != nil {
+		return err
+	}
+	for _, c := range Checks() {
+		if s.measuresOnly(c) {
+			delete(s.budgets, c.ID)
+		}
+	}
+	if s.traits.UnsealEvery > 0 && s.extended() && !s.unsealsItself() {
+		s.remarks = append(s.remarks, s.budgets.waitForUnsealer(s.traits))
+	}
+	var remark string
+	s.promised = s.budgets.with(s.ownBudgets)
+	if s.budgets, s.longer, remark = s.budgets.held(s.ownBudgets, s.traits, s.asked(Checks())); remark != "" {
+		s.remarks = append(s.remarks, remark)
+	}
+	return nil
+}

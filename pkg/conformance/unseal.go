@@ -1,0 +1,82 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// lastUnseal is how long the end of a run waits for pods that are still starting.
+const lastUnseal = 90 * time.Second
+
+// unsealsItself reports whether the run unseals restarted pods. It does not compete with an unsealer that the Vault has:
+// that would hide whether it works.
+func (s *session) unsealsItself() bool {
+	return s.opts.Unseal && s.traits.Unsealing != target.UnsealDeclared
+}
+
+// arrangeUnsealing decides what the run relies on to unseal restarted pods, and starts unsealing if that is the run itself.
+func (s *session) arrangeUnsealing(ctx context.Context) error {
+	if !s.unsealsItself() {
+		if s.opts.Unseal {
+			s.remark("-unseal had no effect, because " + s.traits.Unsealer + " unseals restarted pods.")
+		}
+		if s.traits.Unsealing == target.UnsealInferred && s.extended() {
+			s.target.RelyOn(s.traits.Unsealer)
+		}
+		return nil
+	}
+	keys, err := s.target.KeyHolder()
+	if err == nil {
+		err = keys.Prepare(ctx)
+	}
+	if err == nil && withoutStandby(s.traits) != "" {
+		// There is no standby to try the keys on, and wrong ones would leave the only pod sealed.
+		if err = s.target.BreakGlass(ctx, func(context.Context, *api.Client) error { return nil }); err != nil {
+			err = fmt.Errorf("the keys in sharesFile could not be verified with sys/generate-root, so the only pod is not restarted: %w", err)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("-unseal: %w", err)
+	}
+	file, err := filepath.Abs(s.opts.TargetFile)
+	if err != nil {
+		return fmt.Errorf("-unseal: %w", err)
+	}
+	ref := fault.Ref{Kind: fault.KindUnseal, Namespace: s.target.Namespace, Name: file}
+	if err := s.journal.Begin(ref); err != nil {
+		return err
+	}
+	s.target.RelyOn("this run (-unseal)")
+	s.conditions = append(s.conditions, "This run unsealed restarted pods itself, with the keys in sharesFile (-unseal). "+
+		"Without it, the outages last until an operator or an unsealer enters the keys.")
+	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // an interrupt must not leave a pod sealed
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		keys.Run(running)
+	}()
+	s.stopUnsealing = func(ctx context.Context) {
+		stop()
+		<-stopped
+		ctx, cancel := context.WithTimeout(ctx, lastUnseal)
+		defer cancel()
+		err := keys.Finish(ctx)
+		if err == nil || errors.Is(err, target.ErrKeysRejected) { // `recover` could do no better
+			err = errors.Join(err, s.journal.Done(ref))
+		}
+		if err != nil {
+			slog.Error("pods may still be sealed: run `vaultproof recover`, or unseal them manually", "reason", err.Error())
+			s.remark("Pods may still be sealed after this run: " + err.Error())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+package suites
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// shapes are the ways in which teams run Vault. Those with TLS are here too, because more faults applied to them.
+var shapes = map[string]target.Traits{
+	"chart-kms":          {Storage: "raft", Replicas: 3, ActiveRoute: true, Plaintext: true, Seal: "transit", Unsealing: target.UnsealDeclared},
+	"chart-kms-tls":      {Storage: "raft", Replicas: 3, ActiveRoute: true, Seal: "transit", Unsealing: target.UnsealDeclared},
+	"chart-kms-mesh":     {Storage: "raft", Replicas: 3, ActiveRoute: true, Plaintext: true, Mesh: "istio", Seal: "transit", Unsealing: target.UnsealDeclared},
+	"chart-manual":       {Storage: "raft", Replicas: 3, ActiveRoute: true, Plaintext: true, Seal: "shamir", Unsealing: target.UnsealManual},
+	"chart-script":       {Storage: "raft", Replicas: 3, ActiveRoute: true, Plaintext: true, Seal: "shamir", Unsealing: target.UnsealInferred},
+	"chart-tls":          {Storage: "raft", Replicas: 5, ActiveRoute: true, Seal: "shamir", Unsealing: target.UnsealInferred},
+	"single":             {Storage: "raft", Replicas: 1, Plaintext: true, Seal: "transit", Unsealing: target.UnsealDeclared},
+	"single-tls":         {Storage: "file", Replicas: 1, Standalone: true, Seal: "transit", Unsealing: target.UnsealDeclared},
+	"single-deployment":  {Storage: "file", Replicas: 1, Standalone: true, Deployment: true, Seal: "transit", Unsealing: target.UnsealDeclared},
+	"external":           {Storage: "postgresql", Replicas: 3, Plaintext: true, Seal: "transit", Unsealing: target.UnsealDeclared},
+	"external-tls":       {Storage: "postgresql", Replicas: 3, Seal: "transit", Unsealing: target.UnsealDeclared},
+	"operator":           {Storage: "raft", Replicas: 3, Seal: "shamir", Unsealing: target.UnsealDeclared},
+	"the-hardened-stack": {Storage: "raft", Replicas: 3, ActiveRoute: true, Fence: true, Bootstrap: true, Seal: "shamir", Unsealing: target.UnsealDeclared},
+}
+
+func planOf(t *testing.T, o conformance.Options, shape string) (plan conformance.Plan, ids []string) {
+	t.Helper()
+	traits, known := shapes[shape]
+	traits.Version, traits.Zones = "1.21.4", 3
+	plan, err := o.Plan(traits)
+	if err != nil || !known {
+		t.Fatalf("shape %s, profile %s: %v", shape, o.Profile, err)
+	}
+	for _, d := range plan.Disruptions {
+		ids = append(ids, d.Check)
+	}
+	return plan, ids
+}
+
+// A nightly job must not get a fault from an update of vaultproof.
+func TestReleasedProfilesInjectNoNewFault(t *testing.T) {
+	recorded, err := os.ReadFile("testdata/disruptions-9dbfe9e.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	compared := map[string]bool{}
+	for line := range strings.Lines(string(recorded)) {
+		fields := strings.Fields(line)
+		if fields[0] == "#" {
+			continue
+		}
+		compared[fields[0]] = true
+		if _, got := planOf(t, conformance.Options{Profile: fields[1]}, fields[0]); !slices.Equal(got, fields[2:]) {
+			t.Errorf("shape %s, profile %s disrupts with %v, and the release did with %v", fields[0], fields[1], got, fields[2:])
+		}
+	}
+	if len(compared) != len(shapes) {
+		t.Errorf("compared %d of %d shapes", len(compared), len(shapes))
+	}
+}
+
+func TestReleasedProfilesPointToFailover(t *testing.T) {
+	plan, _ := planOf(t, conformance.Options{Profile: "any"}, "chart-kms")
+	if len(plan.LeftOut) == 0 || !strings.Contains(plan.LeftOut[0].Reason, "-profile failover") {
+		t.Errorf("left out: %v", plan.LeftOut)
+	}
+}
+
+func TestFailoverDisruptsEveryShape(t *testing.T) {
+	const (
+		rehearsal = "REH-01 REH-04 REH-05 REH-06 "
+		raft      = "ACT-05 ACT-07 ACT-08 " + rehearsal + "RES-01 RES-02 RES-03 RES-05 RES-06 RES-07 RES-08 RES-11"
+	)
+	for shape, want := range map[string]string{
+		"chart-kms": raft, "chart-kms-mesh": raft, "chart-script": raft, "chart-tls": raft, "chart-manual": "",
+		"single": "RES-08 RES-14 RES-15", "single-deployment": "RES-08 RES-14 RES-15",
+		"external": "ACT-08 " + rehearsal + "RES-01 RES-02 RES-06 RES-08 RES-11 RES-15",
+		"operator": strings.TrimPrefix(raft, "ACT-05 ACT-07 "),
+	} {
+		if _, got := planOf(t, conformance.Options{Profile: "failover"}, shape); strings.Join(got, " ") != want {
+			t.Errorf("%s: %v, want %s", shape, got, want)
+		}
+	}
+	_, onKind := planOf(t, conformance.Options{Profile: "failover", KindCluster: "vaultproof"}, "chart-kms")
+	for _, id := range []string{"RES-04", "ACT-06", "RES-16"} {
+		if !slices.Contains(onKind, id) {
+			t.Errorf("on the kind cluster %s does not run", id)
+		}
+	}
+}
+
+func TestOwnProfilesAndFailover(t *testing.T) {
+	for text, want := range map[string]string{
+		`failover: [RES-01, RES-08]`:                       "", // written before the name was built in: it wins, and gets no new fault
+		`mine: ["*"]`:                                      "",
+		`mine: [failover, "!RES-08", "!RES-15"]`:           "RES-14",
+		"failover: [TLS-*]\nmine: [failover, \"!RES-1*\"]": "RES-08",
+	} {
+		file := filepath.Join(t.TempDir(), "profiles.yaml")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		o := conformance.Options{Profile: "failover", Profiles: file}
+		if strings.Contains(text, "mine") {
+			o.Profile = "mine"
+		} else if ids, err := o.Selected(); err != nil || strings.Join(ids, " ") != "RES-01 RES-08" {
+			t.Errorf("%s selects %v (%v)", text, ids, err)
+		}
+		if _, got := planOf(t, o, "single"); strings.Join(got, " ") != want {
+			t.Errorf("%s: %v, want %q", text, got, want)
+		}
+	}
+}
+
+func TestSmokeRefusesEveryFault(t *testing.T) {
+	for _, c := range conformance.Checks() {
+		_, err := conformance.Options{Profile: "smoke", RunChecks: []string{c.ID}}.Selected()
+		if c.Breaks != "" && (err == nil || !strings.Contains(err.Error(), c.ID)) {
+			t.Errorf("-profile smoke -run-checks %s: %v, want it refused", c.ID, err)
+		}
+		if (c.Restarts != "" || c.Manner == conformance.Reads) && err != nil {
+			t.Errorf("-profile smoke -run-checks %s: %v", c.ID, err)
+		}
+	}
+}

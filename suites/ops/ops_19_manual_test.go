@@ -1,0 +1,18 @@
+package ops
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+func TestManualUnsealIsAFindingOnlyWhereItIsCertain(t *testing.T) {
+	for mode, finding := range map[target.Unsealing]bool{target.UnsealManual: true, target.UnsealInferred: false, target.UnsealUnverified: false} {
+		err := withoutUnsealer(&conformance.Case{Traits: target.Traits{Unsealing: mode}}, target.ErrNoUnsealer)
+		if err == nil || conformance.Broken(err) != finding || strings.Contains(err.Error(), "needs manual unseal after every restart") != finding {
+			t.Errorf("mode %d: %v", mode, err)
+		}
+	}
+}

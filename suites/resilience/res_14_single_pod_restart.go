@@ -1,0 +1,47 @@
+package resilience
+
+import (
+	"context"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/trial"
+)
+
+// RES-14 has no built-in budget: the outage is the pod's shutdown and startup, which depend on the cluster and not on Vault.
+var res14 = conformance.Check{
+	ID: "RES-14", Area: area, Level: conformance.Must,
+	Assertion: "a Vault with one pod comes back from a graceful restart unsealed and with its data, and serves clients again",
+	Source:    "konstructio/kubefirst#1906",
+	Observe:   "graceful delete of the pod; load through the Service; cluster_id before and after. The outage is reported, and has no budget unless -budgets sets one",
+	Trials:    5,
+	Timeout:   60 * time.Minute, // for many trials; each has its own
+	Needs:     conformance.NeedOnePod,
+	Breaks:    "deletes the only pod",
+
+	FailoverOnly: true,
+}
+
+var _ = conformance.It(res14, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	if r.Traits.Deployment && r.Traits.DataInFolder() {
+		r.Remark("%s starts a new pod while the old one is still stopping, so two Vault servers can use the same data directory after a delete or an eviction; a StatefulSet prevents that", r.Target.Workload())
+	}
+	var before cluster
+	results, err := trial.Repeat(ctx, r, trial.Plan{
+		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (_ fault.Fault, err error) {
+			if before, err = clusterOf(ctx, r, states); err != nil {
+				return nil, err
+			}
+			return &fault.PodDelete{Env: r.Faults, Pod: active.Pod.Name}, nil
+		},
+		Outage: r.Budget,
+	}, func(trial.Result) error { return stillTheSame(ctx, r, before) })
+	if err != nil {
+		return err
+	}
+	return trial.Measured(r, results)
+})

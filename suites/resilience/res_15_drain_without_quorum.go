@@ -1,0 +1,85 @@
+package resilience
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/trial"
+)
+
+const (
+	// budgetCatchUp is how long a PodDisruptionBudget may take to count a pod that has just become Ready.
+	budgetCatchUp = 15 * time.Second
+	// schedulerTime is how long the node stays cordoned after the eviction, for the scheduler to try another one.
+	schedulerTime = time.Second
+)
+
+var res15 = conformance.Check{
+	ID: "RES-15", Area: area, Level: conformance.Must,
+	Assertion: "where the pods form no raft quorum, the node of the active pod can be drained and clients are served again: by a standby within the budget, or by the only pod when it is back",
+	Source:    "Kubernetes documentation, Safely Drain a Node",
+	Observe:   "dry-run eviction, then cordon and eviction of the active pod; load through the Service; the node of the new pod. With one pod the outage is reported, and has no budget unless -budgets sets one",
+	Trials:    5,
+	Timeout:   60 * time.Minute, // for many trials; each has its own
+	Needs:     conformance.NeedNoQuorum | conformance.NeedStandby,
+	Breaks:    "cordons the node of the active pod, and evicts the Vault pod",
+
+	MeasuredWithout: conformance.NeedStandby,
+	FailoverOnly:    true,
+}
+
+var _ = conformance.It(res15, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	alone := r.Target.Replicas == 1
+	results, err := trial.Repeat(ctx, r, trial.Plan{
+		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
+			if err := evictable(ctx, r, r.Target.Client, &active.Pod, budgetCatchUp); err != nil {
+				return nil, err
+			}
+			return drainOf(r, active.Pod.Name, states)
+		},
+		Hold: func(ctx context.Context, _ trial.Struck) error {
+			return trial.FlowUntil(ctx, r, time.Now().Add(schedulerTime))
+		},
+		Outage: r.Budget,
+	}, func(res trial.Result) error {
+		if alone {
+			return nil
+		}
+		return trial.TookOver(res)
+	})
+	if err != nil {
+		return err
+	}
+	if pods, err := r.Target.Pods(ctx); err == nil && alone && len(pods) == 1 && pods[0].Spec.NodeName == results[len(results)-1].Target {
+		r.Remark("the pod could not move to another node, and started again when node %s was uncordoned; in a real drain the outage lasts as long as the node's maintenance", pods[0].Spec.NodeName)
+	}
+	return trial.Measured(r, results)
+})
+
+// evictable judges whether the pod of a healthy Vault may be evicted within some time.
+func evictable(ctx context.Context, r *conformance.Case, client kubernetes.Interface, pod *corev1.Pod, within time.Duration) error {
+	var refusal string
+	err := wait.PollUntilContextTimeout(ctx, time.Second, within, true, func(context.Context) (allowed bool, err error) {
+		refusal, err = kube.TryEviction(ctx, client, pod)
+		return refusal == "", err
+	})
+	switch {
+	case apierrors.IsForbidden(err):
+		return fmt.Errorf("%w: %w", fault.ErrUnavailable, err)
+	case refusal != "" && ctx.Err() == nil:
+		return fmt.Errorf("pod %s cannot be evicted although Vault is healthy (%s), so every drain of node %s hangs: allow one unavailable pod in the PodDisruptionBudget, or remove it",
+			pod.Name, refusal, pod.Spec.NodeName)
+	}
+	return r.CannotTell(err)
+}

@@ -1,0 +1,90 @@
+package resilience
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/trial"
+)
+
+const (
+	// keyServiceDown is how long the key service stays unreachable after the restarted Vault has first tried it.
+	keyServiceDown = 5 * time.Second
+	// keyServiceLife is after how long it is reachable again if the run is killed.
+	keyServiceLife = 3 * time.Minute
+	// standbyOutage is the check whose budget applies when only a standby is affected: clients of a Service that selects
+	// all pods lose their connections to it.
+	standbyOutage = "RES-01"
+)
+
+var res16 = conformance.Check{
+	ID: "RES-16", Area: area, Level: conformance.Must,
+	Assertion: "a pod that restarts while the key service of its seal is down unseals by itself once the service is back, and the other pods keep serving",
+	Source:    "hashicorp/vault#10423, hashicorp/vault#23666",
+	Observe:   "a standby, or the only pod, cut off from the key service and its Vault restarted; its seal status meanwhile and afterwards; load through the Service",
+	Timeout:   30 * time.Minute,
+	Needs:     conformance.NeedAutoUnseal,
+	Breaks:    "cuts a standby, or the only pod, off from the key service of its seal, and restarts it",
+	Uses:      conformance.KindCluster | conformance.ChaosMesh,
+
+	FailoverOnly: true,
+}
+
+var _ = conformance.It(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	host, addresses, err := r.Target.KeyService(ctx, r.Traits.Seal)
+	if errors.Is(err, target.ErrKeyServiceUnknown) {
+		return r.NotApplicable("%v", err)
+	}
+	if err != nil {
+		return r.CannotTell(err)
+	}
+	var pod string
+	results, err := trial.Repeat(ctx, r, trial.Plan{
+		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
+			pod = active.Pod.Name
+			if standby, err := trial.Standby(r, states); err == nil {
+				pod = standby.Name
+			}
+			return &fault.KeyServiceOutage{Env: r.Faults, Pod: pod, Host: host, Addresses: addresses, Duration: keyServiceLife}, nil
+		},
+		Hold: func(ctx context.Context, _ trial.Struck) error {
+			if err := trial.FlowUntil(ctx, r, time.Now().Add(keyServiceDown)); err != nil {
+				return err
+			}
+			states, err := r.Target.State(ctx)
+			if err != nil {
+				return r.CannotTell(err)
+			}
+			return withoutKeyService(r, pod, host, states)
+		},
+	}, func(res trial.Result) error {
+		if pod == res.Active {
+			return nil
+		}
+		return trial.HeldToBudget(r, []trial.Result{res}, r.BudgetOf(standbyOutage))
+	})
+	if err != nil {
+		return err
+	}
+	return trial.Measured(r, results)
+})
+
+// withoutKeyService judges the pods while one of them cannot reach the key service.
+func withoutKeyService(r *conformance.Case, pod, host string, states []target.PodState) error {
+	for _, s := range states {
+		switch {
+		case s.Pod.Name == pod && s.Unsealed():
+			return r.Inconclusive("pod %s unsealed while it was cut off from %s, so that is not the only key service of its seal", pod, host)
+		case s.Pod.Name != pod && s.Err == nil && s.Sealed:
+			return fmt.Errorf("pod %s was sealed while only pod %s was cut off from the key service %s; want the other pods to keep serving", s.Pod.Name, pod, host)
+		}
+	}
+	return nil
+}
