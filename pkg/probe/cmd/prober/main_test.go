@@ -55,7 +55,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// TestReleasedFlags gives each command all flags that the release 587d857 had, and asks for help behind
+// TestReleasedFlags gives each command all flags that 587d857 and 9dbfe9e had, and asks for help behind
 // them: the answer is that only if each takes its value.
 func TestReleasedFlags(t *testing.T) {
 	for _, args := range []string{
