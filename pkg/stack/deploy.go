@@ -88,7 +88,7 @@ func begin(ctx context.Context, config *rest.Config, opts Options) (d *deploymen
 	return d, err
 }
 
-// render returns the objects for this cluster. The image of a Vault that was upgraded stays.
+// render returns the objects for this cluster. An existing Vault keeps its version unless one is requested.
 func (d *deployment) render(ctx context.Context, tls certificates) (kube.Objects, error) {
 	f := d.facts
 	f.tls = tls
@@ -96,7 +96,7 @@ func (d *deployment) render(ctx context.Context, tls certificates) (kube.Objects
 	if err != nil {
 		return nil, err
 	}
-	return objects, keepNewer(ctx, d.client, objects)
+	return objects, keepRunning(ctx, d.client, objects, d.opts)
 }
 
 // Render returns every object as Deploy would apply it, with a certificate that was

@@ -24,7 +24,7 @@ const (
 var ours = metav1.ListOptions{LabelSelector: kube.ManagedByLabel + "=" + kube.ManagedBy}
 
 // NoteImage writes on Vault's volumes which image runs on them, so that a later Deploy, which finds the
-// volumes alone, takes none that is older. Call it before Vault is removed; without a Vault it does nothing.
+// volumes alone, keeps that version. Call it before Vault is removed; without a Vault it does nothing.
 func NoteImage(ctx context.Context, client kubernetes.Interface, namespace string) error {
 	image, running, err := newestPod(ctx, client, namespace, "")
 	if err != nil {
@@ -59,21 +59,21 @@ func NoteImage(ctx context.Context, client kubernetes.Interface, namespace strin
 	return nil
 }
 
-// leftBy returns the image that ran last on the volumes of a Vault that was removed, if it is of a newer
-// version.
-func leftBy(ctx context.Context, client kubernetes.Interface, namespace string, told *version.Version) (string, error) {
+// leftBy returns the image that last ran on the volumes of a Vault that was removed, and its version; nil
+// if no volume records one.
+func leftBy(ctx context.Context, client kubernetes.Interface, namespace string) (image string, newest *version.Version, err error) {
 	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
 	if apierrors.IsForbidden(err) {
-		return "", nil
+		return "", nil, nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("looking for data of a Vault that was removed from namespace %s: %w", namespace, err)
+		return "", nil, fmt.Errorf("looking for data of a Vault that was removed from namespace %s: %w", namespace, err)
 	}
 	for _, claim := range claims.Items {
 		ran, err := version.ParseGeneric(claim.Annotations[lastVersion])
-		if err == nil && told.LessThan(ran) {
-			return claim.Annotations[lastImage], nil
+		if err == nil && (newest == nil || newest.LessThan(ran)) {
+			image, newest = claim.Annotations[lastImage], ran
 		}
 	}
-	return "", nil
+	return image, newest, nil
 }

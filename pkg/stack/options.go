@@ -20,6 +20,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -77,8 +78,15 @@ type Options struct {
 	// as REGISTRY/hashicorp/vault, for nodes that reach no other; default Docker Hub.
 	Registry string
 	// Digests, if not nil, are those of the images in Registry, by official names such as
-	// hashicorp/vault:1.21.1: nodes take these very images. `vaultproof images push` writes them down.
+	// hashicorp/vault:1.21.4: nodes take these very images. `vaultproof images push` writes them down.
 	Digests map[string]string
+	// VaultVersion is the version of Vault, such as 1.21.4. If it is empty, an existing Vault keeps its
+	// version. A new one gets that of the manifests, or the newest in Digests if they lack that one.
+	// A newer version than the existing one is rolled out; an older one is refused with ErrDowngrade.
+	VaultVersion string
+	// VaultBuild describes a build that the nodes have in place of the official image; empty means the
+	// official image. Pods are replaced when it changes. Its executable must have no file capability.
+	VaultBuild string
 	// Sidecar tells one build of the bootstrap sidecar from another where both have the same
 	// tag, such as the image's digest: pods are replaced when it changes. It may be empty. With
 	// Registry, a digest (sha256:…) has to be the one that the image has there: nodes take it by
@@ -132,6 +140,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.Timeout == 0 {
 		o.Timeout = readyTimeout
+	}
+	if v, err := version.ParseSemantic(o.VaultVersion); o.VaultVersion != "" && (err != nil || v.String() != o.VaultVersion || v.BuildMetadata() != "") {
+		return o, fmt.Errorf("invalid Options.VaultVersion %q: use MAJOR.MINOR.PATCH, such as 1.21.4", o.VaultVersion)
 	}
 	if o.Zones < 0 || o.Zones > Pods {
 		return o, fmt.Errorf("Options.Zones is %d: Vault has %d pods, which can be in 1 to %d zones", o.Zones, Pods, Pods)

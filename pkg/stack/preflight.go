@@ -88,7 +88,8 @@ func lacks(ctx context.Context, client kubernetes.Interface, opts Options, objec
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, set); err != nil {
 		return nil, fmt.Errorf("reading StatefulSet %s: %w", statefulSetName, err)
 	}
-	if lack := startable(set); lack != nil {
+	// Only official images have the file capability that startable knows of.
+	if lack := startable(set); lack != nil && opts.VaultBuild == "" {
 		return []error{lack}, nil
 	}
 	var all []error
@@ -96,6 +97,7 @@ func lacks(ctx context.Context, client kubernetes.Interface, opts Options, objec
 		func() ([]error, error) { return kube.Forbidden(ctx, client, append(needed(opts), objects...)) },
 		func() ([]error, error) { return ofNamespace(ctx, client, opts) },
 		func() ([]error, error) { return ofUpgrade(ctx, client, opts.Namespace) },
+		func() ([]error, error) { return ofVersion(ctx, client, opts, objects) },
 		func() ([]error, error) { return ofNodes(ctx, client, opts, set.Spec.Template.Spec) },
 		func() ([]error, error) { return ofStorage(ctx, client, set) },
 	} {

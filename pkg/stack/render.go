@@ -73,6 +73,9 @@ func build(opts Options) (kube.Objects, error) {
 	if opts.GivenNamespace {
 		objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "Namespace" })
 	}
+	if err := selectVersion(objects, opts); err != nil {
+		return nil, err
+	}
 	if err := objects.TakeImagesFrom(opts.Registry, opts.Digests); err != nil {
 		return nil, err
 	}
@@ -99,7 +102,7 @@ func kustomized(top string) (kube.Objects, error) {
 const sidecarImage = "vaultproof/bootstrap"
 
 // images are what the manifests take from Docker Hub.
-var images = []string{"hashicorp/vault", sidecarImage}
+var images = []string{vaultImage, sidecarImage}
 
 // topKustomization puts an overlay into a namespace, and its images into a registry. The
 // short form "namespace:" would leave the subjects of role bindings in the old one.
@@ -235,7 +238,7 @@ func fillPods(objects kube.Objects, opts Options) error {
 	if err := unstructured.SetNestedField(drill.Object, opts.Snapshots == "", "spec", "suspend"); err != nil {
 		return fmt.Errorf("turning CronJob %s on or off: %w", drillName, err)
 	}
-	sum, err := checksum(objects, opts.Sidecar)
+	sum, err := checksum(objects, opts.Sidecar+opts.VaultBuild)
 	if err != nil {
 		return err
 	}
@@ -285,11 +288,11 @@ func fillAudience(objects kube.Objects, audience, kind, name string, template ..
 	return object, nil
 }
 
-// checksum covers the sidecar's build and the configuration that a process reads only when it
+// checksum covers the builds behind the images' tags and the configuration that a process reads only when it
 // starts. The certificates are not part of it: they are reloaded.
-func checksum(objects kube.Objects, sidecar string) (string, error) {
+func checksum(objects kube.Objects, builds string) (string, error) {
 	digest := sha256.New()
-	fmt.Fprintf(digest, "%s\x00", sidecar)
+	fmt.Fprintf(digest, "%s\x00", builds)
 	for _, name := range []string{configMap, custodyMap} {
 		object := objects.Find("ConfigMap", name)
 		if object == nil {

@@ -46,7 +46,7 @@ spec:
         # application, and runs beside it.
         - name: vault-agent
           restartPolicy: Always
-          image: hashicorp/vault:1.21.1
+          image: hashicorp/vault:1.21.4
           imagePullPolicy: IfNotPresent
           command: ["/bin/vault", "agent", "-config=/etc/vault-agent/agent.hcl"]
           env:

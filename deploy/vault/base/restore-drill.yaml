@@ -88,7 +88,7 @@ spec:
           containers:
             - name: drill
               # Of the same version as the Vault that the snapshots are of.
-              image: hashicorp/vault:1.21.1
+              image: hashicorp/vault:1.21.4
               imagePullPolicy: IfNotPresent
               command: ["/drill/bootstrap", "restore-drill"]
               env:

@@ -84,7 +84,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: vault
-          image: hashicorp/vault:1.21.1
+          image: hashicorp/vault:1.21.4
           imagePullPolicy: IfNotPresent
           # Not the image's entry point, which would change owners as root. If the sidecar
           # asks for it, Vault's storage is emptied first: it was initialised, but its keys

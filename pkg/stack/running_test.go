@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-func TestAVaultThatWasUpgradedStaysSo(t *testing.T) {
+func TestARunningVaultKeepsItsVersion(t *testing.T) {
 	manifests := rendered(t)
 	spec, err := podSpec(manifests.Find("StatefulSet", statefulSetName))
 	if err != nil {
@@ -21,7 +21,9 @@ func TestAVaultThatWasUpgradedStaysSo(t *testing.T) {
 	for name, c := range map[string]struct{ image, running, want string }{
 		"upgraded":             {"hashicorp/vault:99.0.1", "99.0.1", "hashicorp/vault:99.0.1"},
 		"by another name":      {"own/vault:stable", "99.0.1-ent", "own/vault:stable"},
-		"older":                {"hashicorp/vault:1.20.4", "1.20.4", told},
+		"older":                {"hashicorp/vault:1.21.1", "1.21.1", "hashicorp/vault:1.21.1"},
+		"in another registry":  {"old.example/" + told, strings.TrimPrefix(told, "hashicorp/vault:"), told},
+		"another edition":      {"hashicorp/vault-enterprise:1.21.4-ent", "1.21.4-ent", "hashicorp/vault-enterprise:1.21.4-ent"},
 		"a version not known":  {"own/vault:stable", "", told},
 		"as the manifests say": {told, "99.0.1", told},
 	} {
@@ -30,7 +32,7 @@ func TestAVaultThatWasUpgradedStaysSo(t *testing.T) {
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: c.image}}
 		pod := vaultPod("vault-0", true)
 		pod.Labels[labelVersion], pod.Spec = c.running, set.Spec.Template.Spec
-		if err := keepNewer(t.Context(), client("", set, pod), objects); err != nil {
+		if err := keepRunning(t.Context(), client("", set, pod), objects, Options{Namespace: "vault"}); err != nil {
 			t.Fatal(err)
 		}
 		if spec, err = podSpec(objects.Find("StatefulSet", statefulSetName)); err != nil || imageOf(spec) != c.want {
@@ -49,13 +51,13 @@ func TestAVaultThatWasUpgradedStaysSo(t *testing.T) {
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:99.0.1"}}
 	pod := vaultPod("vault-0", true)
 	pod.Labels[labelVersion], pod.Spec = "99.0.1", set.Spec.Template.Spec
-	if err := keepNewer(t.Context(), client("", set, pod), pinned); err != nil {
+	if err := keepRunning(t.Context(), client("", set, pod), pinned, Options{Namespace: "vault"}); err != nil {
 		t.Fatal(err)
 	}
 	if spec, err = podSpec(pinned.Find("StatefulSet", statefulSetName)); err != nil || imageOf(spec) != "hashicorp/vault:99.0.1" {
 		t.Errorf("by a digest Vault goes back to %s (%v)", imageOf(spec), err)
 	}
-	if err := keepNewer(t.Context(), client(""), manifests); err != nil {
+	if err := keepRunning(t.Context(), client(""), manifests, Options{Namespace: "vault"}); err != nil {
 		t.Errorf("a new stack: %v", err)
 	}
 }
@@ -86,7 +88,7 @@ func TestPodsThatTellNothingDoNotBringAnOlderVaultBack(t *testing.T) {
 		}
 		cluster := client("", set, volume, pod)
 		objects := rendered(t)
-		if err := keepNewer(t.Context(), cluster, objects); err != nil {
+		if err := keepRunning(t.Context(), cluster, objects, Options{Namespace: "vault"}); err != nil {
 			t.Fatal(err)
 		}
 		if spec, err := podSpec(objects.Find("StatefulSet", statefulSetName)); err != nil || (imageOf(spec) == upgraded) != c.kept {
@@ -102,13 +104,13 @@ func TestPodsThatTellNothingDoNotBringAnOlderVaultBack(t *testing.T) {
 	}
 }
 
-func TestDataOfANewerVaultGetsItsImage(t *testing.T) {
+func TestExistingDataKeepsItsImage(t *testing.T) {
 	for name, c := range map[string]struct {
 		image, running string
 		kept           bool
 	}{
 		"upgraded": {"hashicorp/vault:99.0.1", "99.0.1", true},
-		"older":    {"hashicorp/vault:1.20.4", "1.20.4", false},
+		"older":    {"hashicorp/vault:1.20.4", "1.20.4", true},
 		"unknown":  {"own/vault:stable", "", false},
 	} {
 		volume := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-vault-0", Namespace: "vault", Labels: map[string]string{kube.ManagedByLabel: kube.ManagedBy}}}
@@ -133,7 +135,7 @@ func TestDataOfANewerVaultGetsItsImage(t *testing.T) {
 		if c.kept {
 			want = c.image
 		}
-		if err := keepNewer(t.Context(), cluster, objects); err != nil {
+		if err := keepRunning(t.Context(), cluster, objects, Options{Namespace: "vault"}); err != nil {
 			t.Fatal(err)
 		}
 		if spec, err = podSpec(objects.Find("StatefulSet", statefulSetName)); err != nil || imageOf(spec) != want {
@@ -151,7 +153,7 @@ func TestSidecarOfEarlierReleaseIsReplaced(t *testing.T) {
 		pod := vaultPod("vault-0", true)
 		pod.Labels[labelVersion], pod.Spec = running, set.Spec.Template.Spec
 		objects := rendered(t)
-		if err := keepNewer(t.Context(), client("", set, pod), objects); err != nil {
+		if err := keepRunning(t.Context(), client("", set, pod), objects, Options{Namespace: "vault"}); err != nil {
 			t.Fatal(err)
 		}
 		for kind, name := range map[string]string{"StatefulSet": statefulSetName, "CronJob": drillName} {

@@ -3,7 +3,6 @@ package stack
 import (
 	"context"
 	"fmt"
-	"log/slog"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -23,55 +22,49 @@ const (
 	labelVersion = "vault-version"
 )
 
-// keepNewer keeps the image of a Vault that was upgraded past the version of the manifests, also if only
-// its data is left. An older version is not made for the data of a newer one, and going back to it takes a
-// snapshot.
-func keepNewer(ctx context.Context, client kubernetes.Interface, objects kube.Objects) error {
-	next := objects.Find("StatefulSet", statefulSetName)
-	template, err := podSpec(next)
-	if err != nil {
-		return err
-	}
-	want := imageOf(template)
-	told, err := versionOf(want)
-	if err != nil {
-		return nil
-	}
-	have, err := newerThan(ctx, client, next, told)
-	if err != nil || have == "" || have == want {
-		return err
-	}
-	slog.Warn("Vault was upgraded, and keeps its image", "image", have, "manifests", want)
-	for _, object := range objects {
-		replaceImage(object.Object, want, have)
-	}
-	return nil
+// Installed is the Vault that runs in a namespace, or that last ran on its volumes.
+type Installed struct {
+	Image   string
+	Version string
 }
 
-// newerThan returns the image of the Vault that is there, or whose data is, if it is of a newer version.
-func newerThan(ctx context.Context, client kubernetes.Interface, next *unstructured.Unstructured, told *version.Version) (string, error) {
-	live, err := client.AppsV1().StatefulSets(next.GetNamespace()).Get(ctx, next.GetName(), metav1.GetOptions{})
+// Running returns the Vault of the stack in a namespace. It is the zero value if there is none, or if its
+// version cannot be determined.
+func Running(ctx context.Context, client kubernetes.Interface, namespace string) (Installed, error) {
+	image, ran, err := running(ctx, client, namespace)
+	if err != nil || ran == nil {
+		return Installed{}, err
+	}
+	return Installed{Image: image, Version: ran.String()}, nil
+}
+
+// running returns the image of the newest Vault that is known to have used the data, and its version; nil
+// if there is none.
+func running(ctx context.Context, client kubernetes.Interface, namespace string) (string, *version.Version, error) {
+	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return "", fmt.Errorf("reading StatefulSet %s/%s: %w", next.GetNamespace(), next.GetName(), err)
+		return "", nil, fmt.Errorf("reading StatefulSet %s/%s: %w", namespace, statefulSetName, err)
 	}
-	if err == nil {
-		image, running, err := newestPod(ctx, client, next.GetNamespace(), imageOf(live.Spec.Template.Spec))
-		if err != nil || running != nil && !told.LessThan(running) {
-			return "", err
+	exists := err == nil
+	image, newest, err := newestPod(ctx, client, namespace, "")
+	if err != nil {
+		return "", nil, err
+	}
+	if exists {
+		// Of two images with the same version, the one that is being rolled out counts.
+		next, ran, err := newestPod(ctx, client, namespace, imageOf(live.Spec.Template.Spec))
+		if err != nil || ran != nil && (newest == nil || !ran.LessThan(newest)) {
+			return next, ran, err
 		}
-		if running != nil {
-			return image, nil
-		}
-		_, other, err := newestPod(ctx, client, next.GetNamespace(), "")
-		if err != nil {
-			return "", err
-		}
-		if image, ran := settledImage(live, other == nil); ran != nil && told.LessThan(ran) {
-			return image, nil
+		if newest == nil {
+			image, newest = settledImage(live, true)
 		}
 	}
-	// No pod tells: there is none, or Vault does not start yet.
-	return leftBy(ctx, client, next.GetNamespace(), told)
+	left, ran, err := leftBy(ctx, client, namespace)
+	if err != nil || ran != nil && (newest == nil || newest.LessThan(ran)) {
+		return left, ran, err
+	}
+	return image, newest, nil
 }
 
 // settledImage returns the image that all pods of a Vault had last, and its version by the tag; nil if the tag

@@ -1,0 +1,153 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/deploy"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+)
+
+// ErrDowngrade means that Options.VaultVersion is older than the Vault whose data is in the namespace.
+var ErrDowngrade = errors.New("a downgrade on existing data is not supported")
+
+const vaultImage = "hashicorp/vault"
+
+// vaultImageOf is the image of Vault's servers among the objects.
+func vaultImageOf(objects kube.Objects) (string, error) {
+	set := objects.Find("StatefulSet", statefulSetName)
+	if set == nil {
+		return "", fmt.Errorf("the manifests have no StatefulSet %s", statefulSetName)
+	}
+	template, err := podSpec(set)
+	return imageOf(template), err
+}
+
+// selectVersion sets the version of a new stack in every container that has Vault's image.
+func selectVersion(objects kube.Objects, opts Options) error {
+	image, err := vaultImageOf(objects)
+	if err != nil {
+		return err
+	}
+	name, tag := kube.SplitTag(image)
+	switch {
+	case opts.VaultVersion != "":
+		tag = opts.VaultVersion
+	case opts.Digests[vaultImage+":"+tag] == "":
+		// The registry was filled where only another version was available.
+		var newest *version.Version
+		for pushed := range opts.Digests {
+			repository, other := kube.SplitTag(pushed)
+			if v, err := versionOf(pushed); repository == vaultImage && err == nil && (newest == nil || newest.LessThan(v)) {
+				tag, newest = other, v
+			}
+		}
+	}
+	for _, object := range objects {
+		replaceImage(object.Object, image, name+":"+tag)
+	}
+	return nil
+}
+
+// keepRunning keeps the image of an existing Vault that has another version than the objects, even if only
+// its data is left. A requested version replaces it, unless that is a downgrade.
+func keepRunning(ctx context.Context, client kubernetes.Interface, objects kube.Objects, opts Options) error {
+	want, err := vaultImageOf(objects)
+	if err != nil {
+		return err
+	}
+	wanted, err := versionOf(want)
+	if err != nil {
+		return fmt.Errorf("reading the version of image %s: %w", want, err)
+	}
+	have, ran, err := running(ctx, client, opts.Namespace)
+	switch {
+	case err != nil:
+		return err
+	case ran == nil && opts.VaultVersion == "" && opts.Registry == "":
+		return useLoaded(ctx, client, objects, want, wanted)
+	case ran == nil || ran.EqualTo(wanted) && sameEdition(have, want):
+	case opts.VaultVersion == "":
+		slog.Debug("the existing Vault keeps its image", "image", have, "default", want)
+		for _, object := range objects {
+			replaceImage(object.Object, want, have)
+		}
+	case wanted.LessThan(ran) && have != want:
+		return fmt.Errorf("namespace %s has the data of Vault %s, and %s was requested: %w", opts.Namespace, ran, wanted, ErrDowngrade)
+	}
+	return nil
+}
+
+// useLoaded gives a new stack on our kind cluster, whose nodes pull no images, the newest version up to the
+// default that was loaded into them. On any other cluster it changes nothing.
+func useLoaded(ctx context.Context, client kubernetes.Interface, objects kube.Objects, image string, wanted *version.Version) error {
+	nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 1})
+	if apierrors.IsForbidden(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("listing the nodes: %w", err)
+	}
+	var loaded *version.Version
+	for _, node := range nodes.Items {
+		for key := range node.Annotations {
+			text, ok := strings.CutPrefix(key, deploy.VaultBuildAnnotation)
+			if v, err := version.ParseGeneric(text); ok && err == nil && !wanted.LessThan(v) && (loaded == nil || loaded.LessThan(v)) {
+				loaded = v
+			}
+		}
+	}
+	if loaded == nil || loaded.EqualTo(wanted) {
+		return nil
+	}
+	slog.Info("the nodes do not have the default version of Vault: a new stack uses the fallback", "default", wanted.String(), "fallback", loaded.String())
+	for _, object := range objects {
+		replaceImage(object.Object, image, vaultImage+":"+loaded.String())
+	}
+	return nil
+}
+
+// ofVersion reports a downgrade before anything is changed.
+func ofVersion(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) ([]error, error) {
+	if opts.VaultVersion == "" {
+		return nil, nil
+	}
+	switch err := keepRunning(ctx, client, objects, opts); {
+	case errors.Is(err, ErrDowngrade):
+		return []error{fmt.Errorf("%w; omit the version to keep the existing one", err)}, nil
+	case apierrors.IsForbidden(err): // the check of permissions reports it
+		return nil, nil
+	default:
+		return nil, err
+	}
+}
+
+// sameEdition reports whether two images differ at most in registry and digest. An Enterprise or custom
+// image is not replaced because the default has reached its version.
+func sameEdition(one, other string) bool {
+	oneName, oneTag := kube.SplitTag(one)
+	otherName, otherTag := kube.SplitTag(other)
+	return oneTag == otherTag && path.Base(oneName) == path.Base(otherName)
+}
+
+// RenderFor is like Render, with the image that Deploy would keep for an existing Vault.
+func RenderFor(ctx context.Context, client kubernetes.Interface, opts Options) (kube.Objects, error) {
+	opts, err := opts.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	objects, err := Render(opts)
+	if err != nil {
+		return nil, err
+	}
+	return objects, keepRunning(ctx, client, objects, opts)
+}
