@@ -3,10 +3,13 @@ package conformance
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/deploy"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -33,7 +36,12 @@ func describe(ctx context.Context, t *target.Target) (report.Target, error) {
 	}
 	about.VaultVersion, about.Images = versions.Vault, versions.Images
 	about.Found, about.Unseen = t.Found(), t.Unseen()
+	pods, err := t.Pods(ctx)
+	if err != nil {
+		return about, err
+	}
 	nodes, err := t.Nodes(ctx)
+	about.VaultBuild = vaultBuild(pods, t.Container, nodes)
 	if err != nil {
 		return about, err
 	}
@@ -41,6 +49,33 @@ func describe(ctx context.Context, t *target.Target) (report.Target, error) {
 		about.Nodes = append(about.Nodes, report.Node{Name: n.Name, Role: roleOf(n.Labels), Zone: n.Labels[target.ZoneLabel]})
 	}
 	return about, nil
+}
+
+// vaultBuild names the builds that Vault's pods run: as the nodes of our kind cluster describe them, and
+// otherwise by their images.
+func vaultBuild(pods []corev1.Pod, container string, nodes []corev1.Node) string {
+	var builds []string
+	for _, pod := range pods {
+		for _, c := range pod.Spec.Containers {
+			if c.Name == container {
+				builds = append(builds, buildOf(c.Image, nodes))
+			}
+		}
+	}
+	slices.Sort(builds)
+	return strings.Join(slices.Compact(builds), " and ")
+}
+
+// buildOf describes one image of Vault.
+func buildOf(image string, nodes []corev1.Node) string {
+	if version, official := strings.CutPrefix(strings.TrimPrefix(image, "docker.io/"), "hashicorp/vault:"); official {
+		for _, node := range nodes {
+			if build := node.Annotations[deploy.VaultBuildAnnotation+version]; build != "" {
+				return build
+			}
+		}
+	}
+	return "image " + image
 }
 
 // roleOf says in a word what a node is for, by its labels.
