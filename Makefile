@@ -50,6 +50,10 @@ RACED = $$(go list -tags e2e ./... | grep -v '/fixtures/cmd/lint')
 # Where govulncheck has its database.
 VULNERABILITIES := $(or $(GOVULNDB),https://vuln.go.dev)
 
+# The stack's Vault on the kind cluster. Empty keeps a running version, and gives a new stack the default.
+# Not taken from the environment, where other tools set a variable of this name.
+VAULT_VERSION :=
+
 RELEASE_ARCHS ?= amd64 arm64
 
 BIN  := bin
@@ -59,10 +63,11 @@ AGAIN = $(MAKE) --no-print-directory
 VP   := $(TOOL) -cluster $(CLUSTER) -images $(IMAGES) -artifacts $(ARTIFACTS)
 # Which Vault: the one in a namespace, or the one that a file tells of.
 WHICH = $(if $(TARGET),-target $(abspath $(TARGET)),-namespace $(NAMESPACE))
+WITH_VERSION = $(if $(VAULT_VERSION),-vault-version $(VAULT_VERSION))
 
 .PHONY: certify
 certify: tool ## Cluster, stack, suites, report: prints the verdict and the path of the page
-	$(VP) certify $(WHICH) -profile $(PROFILE) -engine $(ENGINE) -seed $(SEED) -trials $(TRIALS) $(ARGS)
+	$(VP) certify $(WHICH) $(WITH_VERSION) -profile $(PROFILE) -engine $(ENGINE) -seed $(SEED) -trials $(TRIALS) $(ARGS)
 
 # Deprecated: `make certify` does this itself, before it makes anything.
 .PHONY: asked
@@ -89,7 +94,7 @@ test: tool ## Lint, vulnerability check, race unit tests, end-to-end smoke on ki
 
 .PHONY: up
 up: tool ## Images, cluster, Secret Manager, Chaos Mesh and the hardened stack
-	$(VP) up
+	$(VP) up $(WITH_VERSION)
 
 .PHONY: images
 images: tool ## Build or pull every image (IMAGES=pull|build|auto)
@@ -186,6 +191,19 @@ takeover-test: cluster ## The stack of commit RELEASE, with data, is taken over 
 .PHONY: upgrade-test
 upgrade-test: cluster ## A Vault 1.20.4 is upgraded under load, with a pod killed in between, and returns; one that cannot start ends the upgrade
 	go test -count=1 -timeout 30m -tags e2e ./fixtures/internal/upgrade/rollout/e2e -v -args -kubeconfig "$$($(VP) kubeconfig)" -cluster $(CLUSTER) -images $(IMAGES)
+
+E2E_NAMES := $(notdir $(patsubst %/,%,$(wildcard suites/internal/e2e/*/)))
+# Checked while the Makefile is read, before a cluster is created.
+ifneq ($(filter e2e,$(MAKECMDGOALS)),)
+ifneq ($(words $(NAME)) $(words $(filter $(NAME),$(E2E_NAMES))) $(findstring %,$(NAME)),1 1 )
+$(error $(if $(NAME),unknown NAME "$(NAME)",NAME is required): run `make e2e NAME=...` with one of: $(E2E_NAMES))
+endif
+endif
+
+.PHONY: e2e
+e2e: cluster tool ## An end-to-end test in suites/internal/e2e/ (NAME=its folder, ARGS=its flags)
+	go test -count=1 -timeout 0 -tags e2e ./suites/internal/e2e/$(NAME) -v -args -kubeconfig "$$($(VP) kubeconfig)" -cluster $(CLUSTER) -images $(IMAGES) \
+	  -vaultproof "$(abspath $(TOOL))" -reports "$(abspath $(ARTIFACTS))/$(NAME)" $(ARGS)
 
 .PHONY: install-test
 install-test: go ## `go install` from the module's zip and from a git URL, then the smoke profile in an empty folder, and the tests of a module that takes the library
@@ -291,7 +309,7 @@ $(BIN)/modules: go.mod go.sum | machine
 
 # What targets take of this machine beside Go. Whatever they are made from inherits it, so that
 # the first thing that is done for any of them checks it all.
-certify test up images cluster smoke tenants tenant-up plain-test gateway-test foreign-test upgrade-check-test upgrade-test deploy-test own-cluster-test sabotage takeover-test install-test: NEEDS += cluster
+certify test up images cluster smoke tenants tenant-up plain-test gateway-test foreign-test upgrade-check-test upgrade-test deploy-test own-cluster-test sabotage takeover-test install-test e2e: NEEDS += cluster
 test unit: NEEDS += tests
 
 .PHONY: machine
@@ -300,6 +318,6 @@ machine:
 
 .PHONY: help
 help: ## This list
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
 	@printf '\n%s\n' 'Settings: PROFILE=$(PROFILE) (smoke, vault, any, cluster, tenancy, resilience) IMAGES=$(IMAGES) (pull, build) TRIALS=$(TRIALS) (0: as each check says) SEED=$(SEED)' \
-	  '  CLUSTER=$(CLUSTER) NAMESPACE=$(NAMESPACE) TARGET=$(TARGET) ARTIFACTS=$(ARTIFACTS) ARGS="-run-checks TLS-*" (flags of the suites)'
+	  '  VAULT_VERSION=$(VAULT_VERSION) CLUSTER=$(CLUSTER) NAMESPACE=$(NAMESPACE) TARGET=$(TARGET) ARTIFACTS=$(ARTIFACTS) ARGS="-run-checks TLS-*" (flags of the suites)'
