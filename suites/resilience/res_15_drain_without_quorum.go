@@ -43,7 +43,7 @@ var _ = conformance.It(res15, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	alone := r.Target.Replicas == 1
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-			if err := evictable(ctx, r, r.Target.Client, &active.Pod, budgetCatchUp); err != nil {
+			if err := mayBeEvicted(ctx, r, r.Target.Client, &active.Pod, budgetCatchUp); err != nil {
 				return nil, err
 			}
 			return drainOf(r, active.Pod.Name, states)
@@ -67,8 +67,8 @@ var _ = conformance.It(res15, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Measured(r, results)
 })
 
-// evictable judges whether the pod of a healthy Vault may be evicted within some time.
-func evictable(ctx context.Context, r *conformance.Case, client kubernetes.Interface, pod *corev1.Pod, within time.Duration) error {
+// mayBeEvicted judges whether the pod of a healthy Vault may be evicted within some time.
+func mayBeEvicted(ctx context.Context, r *conformance.Case, client kubernetes.Interface, pod *corev1.Pod, within time.Duration) error {
 	var refusal string
 	err := wait.PollUntilContextTimeout(ctx, time.Second, within, true, func(context.Context) (allowed bool, err error) {
 		refusal, err = kube.TryEviction(ctx, client, pod)

@@ -20,7 +20,7 @@ func TestADisruptionBudgetThatBlocksEveryDrain(t *testing.T) {
 	for _, refusal := range []error{nil, apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", 0)} {
 		client := fake.NewClientset(pod)
 		client.PrependReactor("create", "pods", func(kubetesting.Action) (bool, runtime.Object, error) { return true, nil, refusal })
-		err := evictable(t.Context(), &conformance.Case{}, client, pod, time.Millisecond)
+		err := mayBeEvicted(t.Context(), &conformance.Case{}, client, pod, time.Millisecond)
 		if refusal == nil && err != nil || refusal != nil && (!conformance.Broken(err) || !strings.Contains(err.Error(), "PodDisruptionBudget")) {
 			t.Errorf("with the response %v: %v", refusal, err)
 		}
