@@ -25,6 +25,7 @@ HOST      ?=
 DELETE    ?=
 STEP      ?= cluster
 KEEP      ?= no
+NAME      ?=
 
 # Where Go's own archive is unpacked to. Many a PATH lacks it, that of sudo for example.
 export PATH := $(PATH):/usr/local/go/bin
@@ -51,8 +52,7 @@ RACED = $$(go list -tags e2e ./... | grep -v '/fixtures/cmd/lint')
 VULNERABILITIES := $(or $(GOVULNDB),https://vuln.go.dev)
 
 # The stack's Vault on the kind cluster. Empty keeps a running version, and gives a new stack the default.
-# Not taken from the environment, where other tools set a variable of this name.
-VAULT_VERSION :=
+VAULT_VERSION ?=
 
 RELEASE_ARCHS ?= amd64 arm64
 
@@ -63,7 +63,9 @@ AGAIN = $(MAKE) --no-print-directory
 VP   := $(TOOL) -cluster $(CLUSTER) -images $(IMAGES) -artifacts $(ARTIFACTS)
 # Which Vault: the one in a namespace, or the one that a file tells of.
 WHICH = $(if $(TARGET),-target $(abspath $(TARGET)),-namespace $(NAMESPACE))
-WITH_VERSION = $(if $(VAULT_VERSION),-vault-version $(VAULT_VERSION))
+# CI jobs often export VAULT_VERSION for other tools, which must not stop a run on their own cluster.
+INHERITED_VERSION = $(and $(filter environment,$(origin VAULT_VERSION)),$(findstring -kubeconfig,$(ARGS)))
+WITH_VERSION = $(if $(VAULT_VERSION),$(if $(INHERITED_VERSION),,-vault-version $(VAULT_VERSION)))
 
 .PHONY: certify
 certify: tool ## Cluster, stack, suites, report: prints the verdict and the path of the page
