@@ -201,6 +201,14 @@ func vaultImage(ctx context.Context, t *target.Target) (string, error) {
 	return "", fmt.Errorf("no pod of StatefulSet %s has a container %s, whose Vault the lab is to take", t.StatefulSet, t.Container)
 }
 
+// copyVault copies Vault out of its image, with the dynamic loader if there is one: conda-forge's build
+// requires it, and the lab's image has none.
+const copyVault = `set -e
+cp "$(command -v vault)" /lab/vault
+for loader in /lib64/ld-linux-x86-64.so.2 /lib/ld-linux-aarch64.so.1; do
+  [ ! -e "$loader" ] || cp "$loader" /loader/
+done`
+
 // manifest is a pod that asks the lab one question and ends. It needs no network but
 // loopback, and no rights. Its label has a run that died swept up by the next one.
 func manifest(r *conformance.Case, asked []string, vault string, placement map[string]string) *corev1.Pod {
@@ -233,17 +241,21 @@ func manifest(r *conformance.Case, asked []string, vault string, placement map[s
 					EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory, SizeLimit: &memory},
 				}},
 				{Name: "vault", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+				{Name: "loader", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			},
 			InitContainers: []corev1.Container{{
 				Name: "vault", Image: vault, ImagePullPolicy: corev1.PullIfNotPresent,
-				Command:         []string{"/bin/sh", "-c", "cp \"$(command -v vault)\" /lab/vault"},
-				VolumeMounts:    []corev1.VolumeMount{{Name: "vault", MountPath: "/lab"}},
+				Command:         []string{"/bin/sh", "-c", copyVault},
+				VolumeMounts:    []corev1.VolumeMount{{Name: "vault", MountPath: "/lab"}, {Name: "loader", MountPath: "/loader"}},
 				SecurityContext: restricted,
 			}},
 			Containers: []corev1.Container{{
 				Name: "lab", Image: r.Image(image), ImagePullPolicy: corev1.PullIfNotPresent,
-				Args:         append([]string{"-vault", "/lab/vault", "-dir", "/work", "-json", "-"}, asked...),
-				VolumeMounts: []corev1.VolumeMount{{Name: "work", MountPath: "/work"}, {Name: "vault", MountPath: "/lab", ReadOnly: true}},
+				Args: append([]string{"-vault", "/lab/vault", "-dir", "/work", "-json", "-"}, asked...),
+				VolumeMounts: []corev1.VolumeMount{
+					{Name: "work", MountPath: "/work"}, {Name: "vault", MountPath: "/lab", ReadOnly: true},
+					{Name: "loader", MountPath: "/lib64", ReadOnly: true}, {Name: "loader", MountPath: "/lib", ReadOnly: true},
+				},
 				// It takes the processors that nobody else wants: Vault is under test beside it.
 				Resources: corev1.ResourceRequirements{
 					Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("512Mi")},
