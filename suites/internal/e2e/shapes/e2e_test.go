@@ -1,0 +1,155 @@
+//go:build e2e
+
+package shapes
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"sync"
+	"testing"
+	"text/tabwriter"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/vaultproof/vaultproof/fixtures/chaosmesh"
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/fixtures/suite"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
+)
+
+var (
+	kubeconfig     = suite.KubeconfigFlag()
+	clusterName    = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
+	imageMode      = flag.String("images", "auto", "source of images: auto, pull or build")
+	program        = flag.String("vaultproof", "", "path of the vaultproof program")
+	reports        = flag.String("reports", "", "directory for the reports and logs; default: a temporary directory")
+	names          = flag.String("shapes", "", "comma-separated names of the rows to run; default: all")
+	full           = flag.Bool("full", false, "make Chaos Mesh and node power available to all rows")
+	keep           = flag.Bool("keep", false, "leave each shape running, and print its vaultproof command")
+	deployOnly     = flag.Bool("deploy-only", false, "deploy each shape, but do not run vaultproof")
+	verifyUnsealer = flag.Bool("verify-unsealer", false, "delete one pod after the deployment, to test the shape's own unsealer")
+	more           = flag.String("more", "", "additional flags for vaultproof certify, separated by spaces")
+)
+
+// result is one line of the final table.
+type result struct {
+	verdict, outages string
+	duration         time.Duration
+}
+
+func TestShapes(t *testing.T) {
+	if kubeconfig() == "" || *program == "" && !*deployOnly {
+		t.Fatal("-kubeconfig and -vaultproof are required: run `make e2e NAME=shapes`")
+	}
+	selected, err := selectRows(*names)
+	must(t, err)
+	config, err := cluster.NewExisting(kubeconfig(), "").Config()
+	must(t, err)
+
+	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(table, "SHAPE\tVERSION\tTEST\tVERDICT\tDURATION\tOUTAGES")
+	for _, r := range selected {
+		r.full = r.full || *full
+		got, status := result{verdict: "-"}, "passed"
+		if !t.Run(r.name, func(t *testing.T) { r.test(t, config, &got) }) {
+			status = "FAILED"
+		}
+		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", r.name, r.version, status, got.verdict, got.duration.Round(time.Second), got.outages)
+	}
+	must(t, table.Flush())
+}
+
+func (r row) test(t *testing.T, config *rest.Config, got *result) {
+	vault := r.deploy(t, config)
+	if *verifyUnsealer {
+		timed(t, "verifying the unsealer", vault.VerifyUnsealer)
+	}
+	run := r.prepare(t, vault)
+	if *deployOnly {
+		return
+	}
+	if r.full {
+		installChaosMesh(t, config)
+	}
+	before, err := vault.Restarts(t.Context())
+	must(t, err)
+
+	began := time.Now()
+	written, exitCode := run.execute(t)
+	*got = result{verdict: string(written.Verdict), outages: outages(written), duration: time.Since(began)}
+	if err := r.verify(written, exitCode); err != nil {
+		t.Error(err)
+	}
+	if r.noRestart {
+		after, err := vault.Restarts(t.Context())
+		must(t, err)
+		if !maps.Equal(before, after) {
+			t.Errorf("the run restarted a pod: restarts by UID were %v and are %v", before, after)
+		}
+	}
+}
+
+// deploy deploys the shape for the duration of the test.
+func (r row) deploy(t *testing.T, config *rest.Config) *shape.Vault {
+	r.shape.Name, r.shape.Image = r.name, r.loadImages(t)
+	vault, err := shape.New(config, r.shape)
+	must(t, err)
+	var controller sync.WaitGroup
+	t.Cleanup(func() {
+		controller.Wait()
+		if !*keep {
+			timed(t, "removal", func(ctx context.Context) error { return vault.Remove(context.WithoutCancel(ctx)) })
+		}
+	})
+	timed(t, "deployment", vault.Deploy)
+	controller.Go(func() { vault.Reconcile(t.Context()) })
+	return vault
+}
+
+// loadImages loads the images of the row into the nodes, and returns the name of Vault's.
+func (r row) loadImages(t *testing.T) string {
+	mode, err := images.ParseMode(*imageMode)
+	must(t, err)
+	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
+	must(t, err)
+	if r.shape.Storage == shape.PostgreSQL {
+		builder := env.Builder()
+		builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.VaultRef} // leaves PostgreSQL
+		set, err := builder.Tenants(t.Context(), mode)
+		must(t, err)
+		kind, err := cluster.NewKind(cluster.Config{Name: *clusterName, NodeImage: images.NodeRef})
+		must(t, err)
+		must(t, kind.LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
+	}
+	image, err := env.Vault(t.Context(), r.version)
+	must(t, err)
+	return image
+}
+
+func installChaosMesh(t *testing.T, config *rest.Config) {
+	installed, err := chaosmesh.Detect(t.Context(), config)
+	must(t, err)
+	if installed == nil {
+		must(t, chaosmesh.Install(t.Context(), config, chaosmesh.Options{}))
+	}
+}
+
+func timed(t *testing.T, step string, do func(context.Context) error) {
+	t.Helper()
+	began := time.Now()
+	must(t, do(t.Context()))
+	t.Logf("%s took %s", step, time.Since(began).Round(time.Second))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
