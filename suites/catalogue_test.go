@@ -129,6 +129,7 @@ var setups = []struct {
 	{"the same, clients in the cluster alone", target.Traits{Storage: "raft", Replicas: 3, Zones: 3, ActiveRoute: true}},
 	{"the same, one zone", target.Traits{Storage: "raft", Replicas: 3, Zones: 1, ActiveRoute: true, Entrance: true}},
 	{"the same, IPv6", target.Traits{Storage: "raft", Replicas: 3, Zones: 3, ActiveRoute: true, Entrance: true, NoPartition: "its pods have IPv6 addresses"}},
+	{"the same, auto-unseal", target.Traits{Storage: "raft", Replicas: 3, Zones: 3, ActiveRoute: true, Entrance: true, Seal: "transit"}},
 	{"HashiCorp's chart, Consul", target.Traits{Storage: "consul", Replicas: 3, Zones: 3, ActiveRoute: true, Entrance: true}},
 	{"HashiCorp's chart, standalone", target.Traits{Storage: "file", Standalone: true, Replicas: 1, Zones: 3, Entrance: true}},
 	{"bank-vaults by default", target.Traits{Storage: "raft", Replicas: 3, Zones: 3, Entrance: true}},
@@ -148,6 +149,10 @@ func applicability(checks []conformance.Check) string {
 			cell := ""
 			if c.Lacks(setup.traits) != "" {
 				cell = "n/a"
+				measured := c
+				if measured.Needs &^= c.MeasuredWithout; measured.Lacks(setup.traits) == "" {
+					cell = "measured"
+				}
 			}
 			fmt.Fprintf(&rows, " %s |", cell)
 		}
@@ -161,7 +166,8 @@ func applicability(checks []conformance.Check) string {
 		head, line = head+" "+setup.name+" |", line+" :-: |"
 	}
 	return "\n## Which Vaults are asked\n\nA check that a kind of Vault cannot meet is not applicable to it (n/a): it neither fails nor blocks, and the certificate lists it with the reason. " +
-		"`vaultproof describe` says what is found of a Vault, and which checks that leaves out. All others are asked of every Vault.\n\n" +
+		"`vaultproof describe` says what is found of a Vault, and which checks that leaves out. All others are asked of every Vault. " +
+		"*Measured* is n/a too, except in the profile [failover](FAILOVER.md) and on the kind cluster, where the fault is injected and its outage reported without a budget.\n\n" +
 		head + "\n" + line + "\n" + rows.String()
 }
 

@@ -66,6 +66,9 @@ func inspect(ctx context.Context, opts Options) (_ Plan, onKind bool, err error)
 		return Plan{}, false, err
 	}
 	p := s.plan()
+	if err := s.checkToken(ctx); err != nil {
+		p.Notes = append(p.Notes, "The run would stop before any disruption, because "+err.Error()+".")
+	}
 	p.Context, p.Server = opts.contextName(), s.target.Config.Host
 	p.Vault = fmt.Sprintf("%s in namespace %s, %s", s.target.Workload(), s.target.Namespace, p.Vault)
 	return p, s.onKind, nil

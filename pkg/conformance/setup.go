@@ -80,6 +80,9 @@ func (s *session) setUp(ctx context.Context) error {
 	if err := s.learn(ctx); err != nil {
 		return err
 	}
+	if err := s.checkToken(ctx); err != nil {
+		return err
+	}
 	return s.arrangeUnsealing(ctx)
 }
 
@@ -100,8 +103,12 @@ func (s *session) learn(ctx context.Context) (err error) {
 		}
 		s.remark("Outages were measured through " + s.ingressName + ".")
 	}
-	// Otherwise standbys would be restarted for faults that no load can measure.
-	if s.failover && s.target.Custody == nil && slices.ContainsFunc(s.asked(Checks()), isChaos) {
+	return nil
+}
+
+// checkToken fails early where standbys would otherwise be restarted for faults that no load can measure.
+func (s *session) checkToken(ctx context.Context) error {
+	if s.failover && s.target.Custody == nil && slices.ContainsFunc(s.plan().Disruptions, func(d Disruption) bool { return isChaos(d.Check) }) {
 		return provision.CheckToken(ctx, s.target)
 	}
 	return nil

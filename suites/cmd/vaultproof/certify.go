@@ -81,6 +81,7 @@ func plan(c *command.Call) (opts conformance.Options, n needs, err error) {
 		return opts, n, err
 	}
 	opts.Out, opts.Artifacts = c.Out, c.Artifacts
+	opts.TokenFile = c.Flags.Lookup("token-file").Value.String() // which other commands have too
 	selected, err := opts.Selected()
 	if err != nil {
 		return opts, n, err
