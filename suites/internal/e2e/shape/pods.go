@@ -17,6 +17,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/portforward"
 )
 
+// statusTimeout is short because a port-forward to a pod that is still starting can hang.
+const statusTimeout = 5 * time.Second
+
 // pods lists Vault's pods in the order of their names. It fails unless all replicas exist.
 func (v *Vault) pods(ctx context.Context) ([]corev1.Pod, error) {
 	list, err := v.clientset.CoreV1().Pods(v.Namespace()).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=vault"})
@@ -78,6 +81,8 @@ func (v *Vault) sealStatus(ctx context.Context, pod string) (*api.Sys, *api.Seal
 	if err != nil {
 		return nil, nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
 	status, err := client.Sys().SealStatusWithContext(ctx)
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading the seal status of pod %s: %w", pod, err)
