@@ -1,6 +1,7 @@
 {{- /* Polling uses wget where it can: each start of the Vault CLI takes CPU time from the load. */ -}}
+{{- /* The wget of Debian's BusyBox crashes on -T, so requests to other pods use timeout. */ -}}
 {{- $wget := or (not .TLS) .LoopbackListener -}}
-status() { {{if $wget}}wget -qO- -T 2 "$VAULT_ADDR/v1/sys/seal-status"{{else}}vault status -format=json{{end}} 2>/dev/null; }
+status() { {{if $wget}}{{if eq .Unsealer "CronJob"}}timeout 3 {{end}}wget -qO- "$VAULT_ADDR/v1/sys/seal-status"{{else}}vault status -format=json{{end}} 2>/dev/null; }
 unseal() {
   status | grep -q '"sealed": *true' || return 0
   for key in {{.KeysPath}}/*; do
