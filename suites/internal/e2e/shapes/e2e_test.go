@@ -13,6 +13,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/fixtures/chaosmesh"
@@ -52,12 +53,16 @@ func TestShapes(t *testing.T) {
 	config, err := cluster.NewExisting(kubeconfig(), "").Config()
 	must(t, err)
 
+	// Deleting a namespace is slow, so the removal of a shape overlaps the deployment of the next.
+	var removals errgroup.Group
+	defer func() { must(t, removals.Wait()) }()
+
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(table, "SHAPE\tVERSION\tTEST\tVERDICT\tDURATION\tOUTAGES")
 	for _, r := range selected {
 		r.full = r.full || *full
 		got, status := result{verdict: "-"}, "passed"
-		if !t.Run(r.name, func(t *testing.T) { r.test(t, config, &got) }) {
+		if !t.Run(r.name, func(t *testing.T) { r.test(t, config, &removals, &got) }) {
 			status = "FAILED"
 		}
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", r.name, r.version, status, got.verdict, got.duration.Round(time.Second), got.outages)
@@ -65,8 +70,8 @@ func TestShapes(t *testing.T) {
 	must(t, table.Flush())
 }
 
-func (r row) test(t *testing.T, config *rest.Config, got *result) {
-	vault := r.deploy(t, config)
+func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, got *result) {
+	vault := r.deploy(t, config, removals)
 	if *verifyUnsealer {
 		timed(t, "verifying the unsealer", vault.VerifyUnsealer)
 	}
@@ -77,6 +82,7 @@ func (r row) test(t *testing.T, config *rest.Config, got *result) {
 	if r.full {
 		installChaosMesh(t, config)
 	}
+	_ = removals.Wait() // they would disturb the measurements; TestShapes reports their errors
 	before, err := vault.Restarts(t.Context())
 	must(t, err)
 
@@ -96,7 +102,7 @@ func (r row) test(t *testing.T, config *rest.Config, got *result) {
 }
 
 // deploy deploys the shape for the duration of the test.
-func (r row) deploy(t *testing.T, config *rest.Config) *shape.Vault {
+func (r row) deploy(t *testing.T, config *rest.Config, removals *errgroup.Group) *shape.Vault {
 	r.shape.Name, r.shape.Image = r.name, r.loadImages(t)
 	vault, err := shape.New(config, r.shape)
 	must(t, err)
@@ -104,7 +110,7 @@ func (r row) deploy(t *testing.T, config *rest.Config) *shape.Vault {
 	t.Cleanup(func() {
 		controller.Wait()
 		if !*keep {
-			timed(t, "removal", func(ctx context.Context) error { return vault.Remove(context.WithoutCancel(ctx)) })
+			removals.Go(func() error { return vault.Remove(context.Background()) })
 		}
 	})
 	timed(t, "deployment", vault.Deploy)

@@ -96,6 +96,9 @@ func selectRows(names string) ([]row, error) {
 		if i < 0 {
 			return nil, fmt.Errorf("unknown shape %q in -shapes: use %s", name, strings.Join(known, ", "))
 		}
+		if slices.ContainsFunc(selected, func(r row) bool { return r.name == known[i] }) {
+			return nil, fmt.Errorf("shape %s appears twice in -shapes: use -count to repeat the test", known[i])
+		}
 		selected = append(selected, rows[i])
 	}
 	return selected, nil
@@ -107,5 +110,8 @@ func TestSelectRows(t *testing.T) {
 	}
 	if _, err := selectRows("chart"); err == nil || !strings.Contains(err.Error(), "chart-tls") {
 		t.Errorf("an unknown name must list the known ones, got %v", err)
+	}
+	if _, err := selectRows("operator,operator"); err == nil {
+		t.Error("a duplicate name must be rejected")
 	}
 }
