@@ -73,3 +73,25 @@ func (v *Vault) replaceLastPod(ctx context.Context) (string, error) {
 	}
 	return name, nil
 }
+
+// WaitSealed waits until a pod reports that it is sealed.
+func (v *Vault) WaitSealed(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, unsealTimeout)
+	defer cancel()
+	return retry(ctx, func() error {
+		pods, err := v.pods(ctx)
+		for _, pod := range pods {
+			if _, status, err := v.sealStatus(ctx, pod.Name); err == nil && status.Sealed {
+				return nil
+			}
+		}
+		return errors.Join(errors.New("no pod is sealed"), err)
+	})
+}
+
+// WaitHealthy waits until all pods are unsealed and ready.
+func (v *Vault) WaitHealthy(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, unsealTimeout)
+	defer cancel()
+	return v.waitHealthy(ctx)
+}

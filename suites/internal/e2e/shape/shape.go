@@ -53,6 +53,8 @@ type Shape struct {
 	InitConfig bool
 	// SealFromEnv configures the transit seal by environment variables instead of a seal stanza.
 	SealFromEnv bool
+	// ReadyOnly makes the Services for clients route only to pods that are ready, unlike the chart's default.
+	ReadyOnly bool
 	// ManualJoin omits retry_join.
 	ManualJoin bool
 	// NoRegistration omits service_registration, and the Services that depend on its labels.

@@ -92,6 +92,9 @@ func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, g
 	if err := r.verify(written, exitCode); err != nil {
 		t.Error(err)
 	}
+	if r.unseal {
+		run.killAndRecover(t, vault)
+	}
 	if r.noRestart {
 		after, err := vault.Restarts(t.Context())
 		must(t, err)

@@ -19,7 +19,8 @@ type row struct {
 	full bool
 	// viaIngress sends the load through the Ingress.
 	viaIngress bool
-	// unseal gives the run the unseal keys. The report must state that as a condition.
+	// unseal gives the run the unseal keys. The report must state that as a condition, and
+	// `recover` must unseal the pods after a run that was killed.
 	unseal bool
 
 	// findings maps each check that must fail to a part of its reason. A row without findings
@@ -33,12 +34,14 @@ type row struct {
 
 var (
 	chartKMS    = shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Transit, Ingress: true}
-	chartManual = shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Manual, ManualJoin: true}
+	chartManual = shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Manual, ManualJoin: true, ReadyOnly: true}
+	// chartDefaults is the one finding of the chart's defaults. The other shapes fix it, and are certified.
+	chartDefaults = map[string]string{"ACT-03": "publishNotReadyAddresses=true"}
 )
 
 var rows = []row{
-	{name: "chart-kms", version: "1.21.4", shape: chartKMS},
-	{name: "chart-kms-full", version: "1.21.4", shape: chartKMS, full: true, viaIngress: true},
+	{name: "chart-kms", version: "1.21.4", shape: chartKMS, findings: chartDefaults},
+	{name: "chart-kms-full", version: "1.21.4", shape: chartKMS, full: true, viaIngress: true, findings: chartDefaults},
 	{name: "chart-manual", version: "1.19.0", shape: chartManual, unseal: true},
 	{
 		name: "chart-manual-no-keys", version: "1.21.4", shape: chartManual,
@@ -46,37 +49,37 @@ var rows = []row{
 	},
 	{
 		name: "chart-script-cronjob", version: "1.21.4",
-		shape: shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.CronJob, SelfHeal: true},
+		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.CronJob, SelfHeal: true},
 	},
 	{
 		name: "chart-script-poststart", version: "2.0.1",
-		shape: shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.PostStart, SelfHeal: true},
+		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.PostStart, SelfHeal: true},
 	},
 	{
 		name: "chart-tls", version: "2.0.1",
-		shape: shape.Shape{Replicas: 5, Storage: shape.Raft, Unsealer: shape.Sidecar, TLS: true, LoopbackListener: true, InitConfig: true},
+		shape: shape.Shape{ReadyOnly: true, Replicas: 5, Storage: shape.Raft, Unsealer: shape.Sidecar, TLS: true, LoopbackListener: true, InitConfig: true},
 	},
 	{
 		name: "single-file", version: "1.21.4", full: true,
-		shape: shape.Shape{Replicas: 1, Storage: shape.File, Unsealer: shape.Transit, Deployment: true},
+		shape: shape.Shape{ReadyOnly: true, Replicas: 1, Storage: shape.File, Unsealer: shape.Transit, Deployment: true},
 	},
-	{name: "single-raft", version: "2.0.1", shape: shape.Shape{Replicas: 1, Storage: shape.Raft, Unsealer: shape.Sidecar}},
+	{name: "single-raft", version: "2.0.1", shape: shape.Shape{ReadyOnly: true, Replicas: 1, Storage: shape.Raft, Unsealer: shape.Sidecar}},
 	{
 		name: "external", version: "1.19.0",
-		shape: shape.Shape{Replicas: 3, Storage: shape.PostgreSQL, Unsealer: shape.Transit, SealFromEnv: true, NoRegistration: true},
+		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.PostgreSQL, Unsealer: shape.Transit, SealFromEnv: true, NoRegistration: true},
 	},
 	{
 		name: "operator", version: "1.21.4",
-		shape: shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, TLS: true, Operator: true},
+		shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, TLS: true, Operator: true},
 	},
 	{
 		name: "defect-standbys", version: "1.21.4",
-		shape:    shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, ActiveSelectsStandbys: true},
-		findings: map[string]string{"ACT-02": ""}, noOutage: true,
+		shape:    shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, ActiveSelectsStandbys: true},
+		findings: map[string]string{"ACT-02": "routes to the standbys"}, noOutage: true,
 	},
 	{
 		name: "defect-wrong-key", version: "1.21.4",
-		shape:    shape.Shape{Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, WrongKey: true},
+		shape:    shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.Sidecar, WrongKey: true},
 		findings: map[string]string{"REH-01": "sealed"}, noOutage: true,
 	},
 }

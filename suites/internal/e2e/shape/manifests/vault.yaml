@@ -30,7 +30,7 @@ metadata:
   name: vault
   labels: { {{template "labels"}} }
 spec:
-  publishNotReadyAddresses: true
+  publishNotReadyAddresses: {{not .ReadyOnly}}
   selector: { {{template "selector"}} }
   ports: {{template "ports" .}}
 {{- if not .Deployment}}
@@ -54,7 +54,7 @@ metadata:
   name: vault-active
   labels: { {{template "labels"}}, vault-active: "true" }
 spec:
-  publishNotReadyAddresses: true
+  publishNotReadyAddresses: {{not .ReadyOnly}}
   selector: { {{template "selector"}}{{if not .ActiveSelectsStandbys}}, vault-active: "true"{{end}} }
   ports: {{template "ports" .}}
 ---
@@ -64,7 +64,7 @@ metadata:
   name: vault-standby
   labels: { {{template "labels"}} }
 spec:
-  publishNotReadyAddresses: true
+  publishNotReadyAddresses: {{not .ReadyOnly}}
   selector: { {{template "selector"}}, vault-active: "false" }
   ports: {{template "ports" .}}
 ---
