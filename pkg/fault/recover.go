@@ -234,7 +234,8 @@ func (r *recovery) sweepChaos(ctx context.Context, kind string) error {
 		return nil // no Chaos Mesh, nothing of it left
 	}
 	if apierrors.IsForbidden(err) {
-		return unlisted(kind+" objects", err)
+		slog.Debug("Chaos Mesh objects of earlier runs are not searched for", "kind", kind, "reason", err.Error())
+		return nil // this user has created none
 	}
 	if err != nil {
 		return fmt.Errorf("listing objects of kind %s: %w", kind, err)

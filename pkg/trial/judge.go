@@ -231,8 +231,8 @@ func Measured(r *conformance.Case, results []Result) error {
 func RemarkIfNotBypassed(r *conformance.Case, results []Result) {
 	for _, res := range slices.Backward(byOutage(results)) {
 		if res.Outage.Failed > 0 && res.Outage.Start.Before(res.Ending) && !res.Outage.End.Before(res.Ending) {
-			r.Remark("clients were still failing when the run ended the %s after %s, so the outage of %s is a lower bound: in a real failure it lasts until the pod leaves the Service",
-				res.Kind, res.Ending.Sub(res.At).Round(time.Second), Round(res.Outage.Length()))
+			r.Remark("clients were still failing when the run ended the fault after %s, so the outage of %s is a lower bound",
+				res.Ending.Sub(res.At).Round(time.Second), Round(res.Outage.Length()))
 			return
 		}
 	}
