@@ -31,9 +31,10 @@ func (p Permission) String() string {
 
 // ReadPermissions are what observing the target takes.
 func (t *Target) ReadPermissions() []Permission {
-	ns, workloads := t.Namespace, "statefulsets"
+	ns := t.Namespace
+	workload := Permission{Verb: "get", Group: "apps", Resource: "statefulsets", Namespace: ns}
 	if t.Deployment != "" {
-		workloads = "deployments"
+		workload.Resource = "deployments"
 	}
 	return []Permission{
 		{Verb: "list", Resource: "nodes"},
@@ -44,7 +45,7 @@ func (t *Target) ReadPermissions() []Permission {
 		{Verb: "list", Resource: "services", Namespace: ns},
 		{Verb: "list", Resource: "configmaps", Namespace: ns},
 		{Verb: "list", Resource: "events", Namespace: ns},
-		{Verb: "get", Group: "apps", Resource: workloads, Namespace: ns},
+		workload,
 		{Verb: "list", Group: "discovery.k8s.io", Resource: "endpointslices", Namespace: ns},
 	}
 }
