@@ -28,7 +28,7 @@ type Vault struct {
 	Shape
 	// Token is the root token.
 	Token string
-	// Keys are the unseal keys; empty with a transit seal.
+	// Keys are the unseal keys; empty with auto-unseal.
 	Keys []string
 
 	config    *rest.Config

@@ -30,7 +30,7 @@ func (v *Vault) initialize(ctx context.Context) error {
 		return fmt.Errorf("waiting for Vault to start: %w", err)
 	}
 	request := &api.InitRequest{SecretShares: keyShares, SecretThreshold: keyThreshold}
-	if v.Unsealer == Transit {
+	if v.autoUnseals() {
 		request = &api.InitRequest{RecoveryShares: keyShares, RecoveryThreshold: keyThreshold}
 	}
 	response, err := first.InitWithContext(ctx, request)

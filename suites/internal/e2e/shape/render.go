@@ -36,7 +36,7 @@ type manifests struct {
 // values is the input of the templates.
 type values struct {
 	Shape
-	KeysPath, PostgresImage, TraefikImage string
+	KeysPath, KMSKeyID, KMSImage, PostgresImage, TraefikImage string
 }
 
 func (s Shape) render() (manifests, error) {
@@ -55,6 +55,7 @@ func (s Shape) render() (manifests, error) {
 	}{
 		{"account.yaml", s.HelperNamespace(), true, &m.helpers},
 		{"transit.yaml", s.HelperNamespace(), s.Unsealer == Transit, &m.helpers},
+		{"kms.yaml", s.HelperNamespace(), s.Unsealer == AWSKMS, &m.helpers},
 		{"postgres.yaml", s.HelperNamespace(), s.Storage == PostgreSQL, &m.helpers},
 		{"traefik.yaml", s.HelperNamespace(), s.Ingress, &m.helpers},
 		{"operator.yaml", s.Namespace(), s.Operator, &m.helpers},
@@ -63,7 +64,7 @@ func (s Shape) render() (manifests, error) {
 		if !part.used {
 			continue
 		}
-		text, err := execute(part.file, values{s, keysPath, images.PostgresRef, images.TraefikRef})
+		text, err := execute(part.file, values{s, keysPath, kmsKeyID, kmsImage, images.PostgresRef, images.TraefikRef})
 		if err != nil {
 			return m, err
 		}

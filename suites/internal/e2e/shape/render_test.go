@@ -35,6 +35,10 @@ func TestRender(t *testing.T) {
 			[]string{"transit.shape-test-helpers.svc", "retry_join", "service_registration", "OnDelete", "maxUnavailable: 1", "requiredDuringScheduling", "kind: Ingress"},
 			[]string{"performance_multiplier", "node_id", keysSecret, "tls_cert_file"},
 		},
+		"awskms seal": {
+			Shape{Replicas: 3, Storage: Raft, Unsealer: AWSKMS},
+			[]string{"kms.shape-test-helpers.svc", kmsKeyID, "AWS_EC2_METADATA_DISABLED"}, []string{keysSecret, "transit"},
+		},
 		"manual":    {Shape{Replicas: 3, Storage: Raft, Unsealer: Manual, ManualJoin: true}, []string{"tls_disable"}, []string{"retry_join", "seal"}},
 		"CronJob":   {Shape{Replicas: 3, Storage: Raft, Unsealer: CronJob}, []string{"kind: CronJob", keysSecret}, []string{"postStart"}},
 		"postStart": {Shape{Replicas: 3, Storage: Raft, Unsealer: PostStart}, []string{"postStart", keysSecret}, []string{"CronJob"}},

@@ -36,6 +36,9 @@ func (v *Vault) secrets() ([]*corev1.Secret, error) {
 		token := map[string]string{"token": rand.Text()}
 		all = append(all, secret(v.Namespace(), "transit-token", token), secret(v.HelperNamespace(), "transit-token", token))
 	}
+	if v.Unsealer == AWSKMS {
+		all = append(all, secret(v.HelperNamespace(), "kms-seed", map[string]string{"seed.yaml": kmsSeed()}))
+	}
 	if v.Storage == PostgreSQL {
 		password := rand.Text()
 		url := fmt.Sprintf("postgres://vault:%s@postgres.%s.svc:5432/vault?sslmode=disable", password, v.HelperNamespace())

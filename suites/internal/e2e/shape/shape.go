@@ -15,12 +15,13 @@ const (
 	PostgreSQL Storage = "postgresql"
 )
 
-// Unsealer is what unseals a pod after a restart. All except Transit use a Shamir seal.
+// Unsealer is what unseals a pod after a restart. All except Transit and AWSKMS use a Shamir seal.
 type Unsealer string
 
 // The unsealers. Sidecar, CronJob and PostStart read the unseal keys from a Secret.
 const (
 	Transit   Unsealer = "transit"
+	AWSKMS    Unsealer = "awskms"
 	Manual    Unsealer = "manual"
 	Sidecar   Unsealer = "sidecar"
 	CronJob   Unsealer = "CronJob"
@@ -125,4 +126,6 @@ func (s Shape) KeysContainer() string {
 }
 
 // keysInSecret reports whether the unseal keys are stored in the cluster.
-func (s Shape) keysInSecret() bool { return s.Unsealer != Transit && s.Unsealer != Manual }
+func (s Shape) keysInSecret() bool { return !s.autoUnseals() && s.Unsealer != Manual }
+
+func (s Shape) autoUnseals() bool { return s.Unsealer == Transit || s.Unsealer == AWSKMS }

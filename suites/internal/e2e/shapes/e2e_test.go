@@ -127,12 +127,17 @@ func (r row) loadImages(t *testing.T) string {
 	must(t, err)
 	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
 	must(t, err)
+	kind, err := cluster.NewKind(cluster.Config{Name: *clusterName, NodeImage: images.NodeRef})
+	must(t, err)
+	if r.shape.Unsealer == shape.AWSKMS {
+		archive, err := shape.BuildKMS(t.Context(), t.TempDir())
+		must(t, err)
+		must(t, kind.LoadImageArchive(t.Context(), archive))
+	}
 	if r.shape.Storage == shape.PostgreSQL {
 		builder := env.Builder()
 		builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.VaultRef} // leaves PostgreSQL
 		set, err := builder.Tenants(t.Context(), mode)
-		must(t, err)
-		kind, err := cluster.NewKind(cluster.Config{Name: *clusterName, NodeImage: images.NodeRef})
 		must(t, err)
 		must(t, kind.LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
 	}

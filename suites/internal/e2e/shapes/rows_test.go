@@ -42,6 +42,7 @@ var (
 var rows = []row{
 	{name: "chart-kms", version: "1.21.4", shape: chartKMS, findings: chartDefaults},
 	{name: "chart-kms-full", version: "1.21.4", shape: chartKMS, full: true, viaIngress: true, findings: chartDefaults},
+	{name: "chart-awskms", version: "1.21.4", shape: shape.Shape{ReadyOnly: true, Replicas: 3, Storage: shape.Raft, Unsealer: shape.AWSKMS}},
 	{name: "chart-manual", version: "1.19.0", shape: chartManual, unseal: true},
 	{
 		name: "chart-manual-no-keys", version: "1.21.4", shape: chartManual,

@@ -45,6 +45,17 @@ seal "transit" {
   key_name   = "autounseal"
 }
 {{- end}}
+{{- if eq .Unsealer "awskms"}}
+
+# The emulator accepts any credentials. With static ones, Vault does not search for others.
+seal "awskms" {
+  region     = "eu-west-2"
+  endpoint   = "http://kms.{{.HelperNamespace}}.svc:8080"
+  kms_key_id = "{{.KMSKeyID}}"
+  access_key = "emulator"
+  secret_key = "emulator"
+}
+{{- end}}
 {{- if .Registers}}
 
 service_registration "kubernetes" {}

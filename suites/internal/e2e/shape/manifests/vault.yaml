@@ -230,6 +230,9 @@ spec:
             {{- if eq .Unsealer "transit"}}
             - {name: VAULT_TOKEN, valueFrom: {secretKeyRef: {name: transit-token, key: token}}}
             {{- end}}
+            {{- if eq .Unsealer "awskms"}}
+            - {name: AWS_EC2_METADATA_DISABLED, value: "true"}
+            {{- end}}
             {{- if eq .Storage "postgresql"}}
             - {name: VAULT_PG_CONNECTION_URL, valueFrom: {secretKeyRef: {name: postgres, key: url}}}
             {{- end}}
