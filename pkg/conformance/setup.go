@@ -83,6 +83,9 @@ func (s *session) setUp(ctx context.Context) error {
 	if err := s.checkToken(ctx); err != nil {
 		return err
 	}
+	if s.extended() {
+		s.target.TrustTemplates()
+	}
 	return s.arrangeUnsealing(ctx)
 }
 

@@ -105,29 +105,44 @@ func (t *Target) configFilesOf(ctx context.Context, spec corev1.PodSpec) (map[st
 			files[fromVariable+name+".hcl"] = text
 		}
 	}
-	for _, name := range configMapsIn(Mounted(spec, t.Container)) {
+	if err := t.addConfigMapFiles(ctx, Mounted(spec, t.Container), files); err != nil {
+		return files, err
+	}
+	return files, t.addSecretFiles(ctx, spec, files)
+}
+
+// configTemplates returns the configuration in the ConfigMaps of init containers. A template may have any file name.
+func (t *Target) configTemplates(ctx context.Context, spec corev1.PodSpec) (map[string]string, error) {
+	all, templates := map[string]string{}, map[string]string{}
+	err := t.addConfigMapFiles(ctx, mountedByInit(spec), all)
+	for name, text := range all {
+		if configures(text) {
+			templates[name+".hcl"] = text
+		}
+	}
+	return templates, err
+}
+
+func (t *Target) addConfigMapFiles(ctx context.Context, volumes []corev1.Volume, files map[string]string) error {
+	for _, name := range configMapsIn(volumes) {
 		cm, err := t.Client.CoreV1().ConfigMaps(t.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			continue // an optional one
 		}
 		if err != nil {
-			return files, fmt.Errorf("reading ConfigMap %s/%s: %w", t.Namespace, name, err)
+			return fmt.Errorf("reading ConfigMap %s/%s: %w", t.Namespace, name, err)
 		}
 		for key, text := range cm.Data {
 			files[name+"/"+key] = text
 		}
 	}
-	return files, t.addSecretFiles(ctx, spec, files)
+	return nil
 }
 
 // addSecretFiles adds the configuration in Secrets of Vault's container, or of one that prepares it.
 // Other things that Secrets hold are none of this.
 func (t *Target) addSecretFiles(ctx context.Context, spec corev1.PodSpec, files map[string]string) error {
-	volumes := Mounted(spec, t.Container)
-	for _, c := range spec.InitContainers {
-		volumes = append(volumes, Mounted(corev1.PodSpec{Containers: spec.InitContainers, Volumes: spec.Volumes}, c.Name)...)
-	}
-	names := SecretsIn(volumes)
+	names := SecretsIn(append(Mounted(spec, t.Container), mountedByInit(spec)...))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		secret, err := t.Client.CoreV1().Secrets(t.Namespace).Get(ctx, name, metav1.GetOptions{})
@@ -165,6 +180,15 @@ func Mounted(spec corev1.PodSpec, container string) []corev1.Volume {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool { return !mounted[v.Name] })
+}
+
+// mountedByInit are the volumes that init containers mount.
+func mountedByInit(spec corev1.PodSpec) []corev1.Volume {
+	var volumes []corev1.Volume
+	for _, c := range spec.InitContainers {
+		volumes = append(volumes, Mounted(corev1.PodSpec{Containers: spec.InitContainers, Volumes: spec.Volumes}, c.Name)...)
+	}
+	return volumes
 }
 
 func configMapsIn(volumes []corev1.Volume) []string {

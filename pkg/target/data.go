@@ -44,8 +44,20 @@ func (t *Target) DataEnds(ctx context.Context, traits Traits, pods []corev1.Pod)
 	if err != nil {
 		return "", err
 	}
+	why, err = dataEnds(traits, files, pods, t.Container)
+	if !t.templates || !errors.Is(err, ErrDataUnseen) {
+		return why, err
+	}
+	if files, err = t.configTemplates(ctx, pods[0].Spec); err != nil {
+		return "", err
+	}
 	return dataEnds(traits, files, pods, t.Container)
 }
+
+// TrustTemplates lets DataEnds take the data path from a ConfigMap of an init container, which writes Vault's
+// configuration from it. That permits faults which are refused otherwise, so it is opt-in. Call it before the Target is
+// shared between goroutines.
+func (t *Target) TrustTemplates() { t.templates = true }
 
 func dataEnds(traits Traits, files map[string]string, pods []corev1.Pod, container string) (why string, err error) {
 	const so = "which ends with the pod: Vault is empty once every pod was restarted; " +

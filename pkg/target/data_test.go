@@ -5,7 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
 )
 
 // dataSpec is a pod whose container vault has volumes at some places, and another one beside it.
@@ -80,5 +83,33 @@ func TestDataThatEndsWithItsPod(t *testing.T) {
 	}
 	if _, err := dataEnds(Traits{Storage: "raft"}, nil, []corev1.Pod{{Spec: dataSpec(nil, "/vault/data")}}, "vault"); !errors.Is(err, ErrDataUnseen) {
 		t.Errorf("without a configuration: %v, want ErrDataUnseen", err)
+	}
+}
+
+func TestDataPathInTheTemplateOfAnInitContainer(t *testing.T) {
+	for path, want := range map[string]string{"/vault/data": "", "/vault/elsewhere": "of its container"} {
+		spec := dataSpec(nil, "/vault/data")
+		spec.Volumes[0].PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{}
+		spec.InitContainers = []corev1.Container{{Name: "write", VolumeMounts: []corev1.VolumeMount{{Name: "template"}}}}
+		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: "template", VolumeSource: corev1.VolumeSource{
+			ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "template"}},
+		}})
+		vault := &Target{Namespace: "ns", StatefulSet: "vault", Container: "vault", Client: fake.NewClientset(
+			&appsv1.StatefulSet{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "vault"},
+				Spec:       appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}},
+			},
+			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "template"}, Data: map[string]string{
+				"vault.tpl": `storage "raft" { path = "` + path + `" }`, "write.sh": "#!/bin/sh\nsed s/a/b/ vault.tpl >vault.hcl",
+			}},
+		)}
+		traits, pods := Traits{Storage: "raft"}, []corev1.Pod{{Spec: spec}}
+		if _, err := vault.DataEnds(t.Context(), traits, pods); !errors.Is(err, ErrDataUnseen) {
+			t.Errorf("%s, before TrustTemplates: %v, want ErrDataUnseen", path, err)
+		}
+		vault.TrustTemplates()
+		if got, err := vault.DataEnds(t.Context(), traits, pods); err != nil || (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: %q (%v), want %q", path, got, err, want)
+		}
 	}
 }

@@ -152,6 +152,7 @@ type Target struct {
 	given     [][]byte        // shares of the seal that somebody gave
 	unsealer  string          // whom somebody told
 	relied    string          // the unsealer given to RelyOn
+	templates bool            // set by TrustTemplates
 	listens   declaredPort    // where Vault's API does
 	usualPort bool            // a listener of Vault has VaultPort
 	seen      seen
