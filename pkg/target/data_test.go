@@ -86,7 +86,7 @@ func TestDataThatEndsWithItsPod(t *testing.T) {
 	}
 }
 
-func TestDataPathInTheTemplateOfAnInitContainer(t *testing.T) {
+func TestConfigurationInTheTemplateOfAnInitContainer(t *testing.T) {
 	for path, want := range map[string]string{"/vault/data": "", "/vault/elsewhere": "of its container"} {
 		spec := dataSpec(nil, "/vault/data")
 		spec.Volumes[0].PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{}
@@ -103,6 +103,9 @@ func TestDataPathInTheTemplateOfAnInitContainer(t *testing.T) {
 				"vault.tpl": `storage "raft" { path = "` + path + `" }`, "write.sh": "#!/bin/sh\nsed s/a/b/ vault.tpl >vault.hcl",
 			}},
 		)}
+		if n, how, err := vault.settingsOf(t.Context(), spec).multiplier(); n != defaultMultiplier || !strings.Contains(how, "template/vault.tpl sets no") {
+			t.Errorf("performance_multiplier is %d (%s, %v), want the default from the template", n, how, err)
+		}
 		traits, pods := Traits{Storage: "raft"}, []corev1.Pod{{Spec: spec}}
 		if _, err := vault.DataEnds(t.Context(), traits, pods); !errors.Is(err, ErrDataUnseen) {
 			t.Errorf("%s, before TrustTemplates: %v, want ErrDataUnseen", path, err)

@@ -38,6 +38,8 @@ type settings struct {
 	files                         []string // those that were read
 	listeners, storage, haStorage []stanza
 	seals                         []stanza
+	// templated is the storage in the templates of init containers, if no file has any. It only decides budgets.
+	templated []stanza
 	// headers says whether answers are to bear the host name, standbyReads whether standbys of
 	// OpenBao are to read by themselves; nil if no file says so.
 	headers, standbyReads *bool
@@ -61,7 +63,20 @@ func (t *Target) settingsOf(ctx context.Context, spec corev1.PodSpec) settings {
 			s.problems = append(s.problems, err.Error())
 		}
 	}
+	if len(s.storage) == 0 {
+		s.templated = t.templatedStorage(ctx, spec)
+	}
 	return s
+}
+
+// templatedStorage returns the storage blocks in the templates that can be read. Without them, a trait is unknown.
+func (t *Target) templatedStorage(ctx context.Context, spec corev1.PodSpec) []stanza {
+	var s settings
+	templates, _ := t.configTemplates(ctx, spec)
+	for _, name := range slices.Sorted(maps.Keys(templates)) {
+		_ = s.read(strings.TrimSuffix(name, ".hcl"), templates[name])
+	}
+	return slices.Concat(s.storage, s.haStorage)
 }
 
 // isConfiguration reports whether Vault would read a file of that name in a folder that -config
@@ -176,7 +191,7 @@ const defaultMultiplier = 5
 // multiplier is raft's performance multiplier, and where it was read. Its error says why it is not
 // known.
 func (s settings) multiplier() (n int, how string, err error) {
-	for _, one := range slices.Concat(s.storage, s.haStorage) {
+	for _, one := range slices.Concat(s.storage, s.haStorage, s.templated) {
 		if one.kind != raftStorage {
 			continue
 		}
