@@ -14,11 +14,7 @@ import (
 // restConfig loads the kubeconfig that the options name, or, in a pod that was given
 // none, the credentials of its service account.
 func (o Options) restConfig() (*rest.Config, error) {
-	path := o.Kubeconfig
-	if path == "" {
-		path = os.Getenv(clientcmd.RecommendedConfigPathEnvVar)
-	}
-	config, err := o.load(path)
+	config, err := o.load()
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +24,13 @@ func (o Options) restConfig() (*rest.Config, error) {
 	return config, nil
 }
 
-func (o Options) load(path string) (*rest.Config, error) {
+// kubeconfigPath is the file given with -kubeconfig, or else the list of files in $KUBECONFIG; empty in a pod.
+func (o Options) kubeconfigPath() string {
+	return cmp.Or(o.Kubeconfig, os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
+}
+
+func (o Options) load() (*rest.Config, error) {
+	path := o.kubeconfigPath()
 	if path == "" {
 		config, err := rest.InClusterConfig()
 		if errors.Is(err, rest.ErrNotInCluster) {
@@ -39,7 +41,7 @@ func (o Options) load(path string) (*rest.Config, error) {
 		}
 		return config, nil
 	}
-	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(o.loadingRules(path),
+	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(o.loadingRules(),
 		&clientcmd.ConfigOverrides{CurrentContext: o.Context}).ClientConfig()
 	if err != nil {
 		return nil, fmt.Errorf("the kubeconfig %s cannot be used (%w): check the path given with -kubeconfig and the -context", path, err)
@@ -47,17 +49,16 @@ func (o Options) load(path string) (*rest.Config, error) {
 	return config, nil
 }
 
-// loadingRules are those for the kubeconfig at path, which is a list of files if it comes from $KUBECONFIG.
-func (o Options) loadingRules(path string) *clientcmd.ClientConfigLoadingRules {
+func (o Options) loadingRules() *clientcmd.ClientConfigLoadingRules {
 	if o.Kubeconfig != "" {
-		return &clientcmd.ClientConfigLoadingRules{ExplicitPath: path}
+		return &clientcmd.ClientConfigLoadingRules{ExplicitPath: o.Kubeconfig}
 	}
-	return &clientcmd.ClientConfigLoadingRules{Precedence: strings.Split(path, string(os.PathListSeparator))}
+	return &clientcmd.ClientConfigLoadingRules{Precedence: strings.Split(o.kubeconfigPath(), string(os.PathListSeparator))}
 }
 
 // contextName is the context that the run uses; empty in a pod.
 func (o Options) contextName() string {
-	config, err := o.loadingRules(cmp.Or(o.Kubeconfig, os.Getenv(clientcmd.RecommendedConfigPathEnvVar))).Load()
+	config, err := o.loadingRules().Load()
 	if err != nil {
 		return o.Context
 	}
