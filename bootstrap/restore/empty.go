@@ -67,7 +67,7 @@ func (r *restore) ownEmpty(ctx context.Context) error {
 		}
 		return err
 	}
-	return fmt.Errorf("nothing was restored, %w: this Vault is initialised. If a restore was cut short before, the sidecar has finished it: look whether this is the data that you want. Only if it may go, delete the volume claims of all Vault pods and then the pods: a snapshot is only restored into an empty cluster. %s", ErrHasData, keepVolumes)
+	return fmt.Errorf("nothing was restored, %w: this Vault is initialised. If a restore was cut short before, the sidecar has finished it: check whether this is the data that you want. Only if you no longer need it, delete the volume claims of all Vault pods and then the pods: a snapshot is only restored into an empty cluster. %s", ErrHasData, keepVolumes)
 }
 
 // keepVolumes accompanies advice to delete volume claims. The snapshot is only fetched once the cluster is empty.
@@ -103,7 +103,7 @@ func (r *restore) peersEmpty(ctx context.Context) error {
 	slices.Sort(empty)
 	r.answered = empty
 	if len(full) > 0 {
-		return fmt.Errorf("nothing was restored, %w: on the volume of %s; if that may go, delete the volume claim and then the pod of each; if not, that Vault is the one to mend. %s", ErrHasData, strings.Join(full, " and "), keepVolumes)
+		return fmt.Errorf("nothing was restored, %w: on the volume of %s; if you no longer need that data, delete the volume claim and then the pod of each; otherwise, fix that Vault. %s", ErrHasData, strings.Join(full, " and "), keepVolumes)
 	}
 	for _, pod := range r.gone {
 		if err := silent[pod]; err != nil {

@@ -23,7 +23,7 @@ func advice() (map[string]report.Advice, error) {
 }
 
 // advise adds to the failed checks what their owner should know first. A blocked check gets the advice on
-// its cause: its own headline would describe a problem that nobody observed.
+// its cause: its own headline would describe a problem that the run did not observe.
 func advise(checks []report.Check) error {
 	known, err := advice()
 	if err != nil {

@@ -84,10 +84,10 @@ func (s *session) estimate(c registered) time.Duration {
 	return trial * time.Duration(s.trials(c))
 }
 
-// walkCheck goes on for as long as -walk says.
+// walkCheck runs for the duration of -walk.
 const walkCheck = "RES-13"
 
-// loadLife is how long the load may go on. A token that crosses the network without TLS should not outlive the run by
+// loadLife is how long the load may run. A token that crosses the network without TLS should not outlive the run by
 // much, so a Vault without TLS gets a generous multiple of the estimate instead of the longest run.
 func (s *session) loadLife() time.Duration {
 	if !s.traits.Plaintext {

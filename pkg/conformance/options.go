@@ -202,7 +202,7 @@ func registerFlags(set *flag.FlagSet, d Options) {
 			set.Bool(name, false, usage)
 		}
 	}
-	toggle("replace-volume", "let REH-02 delete the data volume of one standby, which has to take its data from the others then; the stack that vaultproof deployed is asked for that anyway, unless its volumes are retained")
+	toggle("replace-volume", "let REH-02 delete the data volume of one standby, which must then replicate its data from the other pods; always on for the stack that vaultproof deployed, unless its volumes are retained")
 	toggle("unseal", "unseal restarted pods with the keys in sharesFile of the target file, for a Vault that is unsealed manually")
 	toggle("via-ingress", "measure outages through the Ingress, Gateway or Route in front of Vault, instead of its Service")
 	toggle("dry-run", "print the context, the Vault, each disruption and the expected duration, and change nothing")

@@ -29,7 +29,7 @@ type entrance struct {
 // entranceTo finds the way: the tenants' door or, where there is none, port-forwards to
 // Vault's pods.
 func entranceTo(ctx context.Context, t *target.Target) (entrance, error) {
-	if !t.Plaintext { // that door passes TLS through to Vault
+	if !t.Plaintext { // that ingress passes TLS through to Vault
 		door, err := tenancy.OpenDoor(ctx, t)
 		switch {
 		case err == nil:

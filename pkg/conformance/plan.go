@@ -83,9 +83,9 @@ func (s *session) plan() Plan {
 	p := Plan{Profile: s.opts.Profile, LeftOut: s.leftOut(), Vault: fmt.Sprintf("version %s, replicas %d, storage %s, seal %s, %s",
 		cmp.Or(t.Version, "unknown"), t.Replicas, cmp.Or(t.Storage, "unknown"), cmp.Or(t.Seal, "unknown"), tls)}
 	forecast := progress{takes: map[string]time.Duration{}}
-	asked := s.asked(Checks())
+	required := s.asked(Checks())
 	for _, c := range slices.SortedFunc(slices.Values(catalogue), func(a, b registered) int { return cmp.Compare(a.check.ID, b.check.ID) }) {
-		if !slices.Contains(asked, c.check.ID) {
+		if !slices.Contains(required, c.check.ID) {
 			continue
 		}
 		what, why := c.disruption(t), s.withheld(c)

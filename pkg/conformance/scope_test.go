@@ -59,6 +59,6 @@ func TestTheTokenOfALoadWithoutTLSIsShortLived(t *testing.T) {
 	withCatalogue(t, aFault().check)
 	s := &session{failover: true, selected: []string{"RES-01"}, traits: target.Traits{Plaintext: true}}
 	if life := s.loadLife(); life <= 0 || life > time.Hour {
-		t.Errorf("the load may go on for %s", life)
+		t.Errorf("the load may run for %s", life)
 	}
 }

@@ -117,7 +117,7 @@ func (s *session) checkToken(ctx context.Context) error {
 	return nil
 }
 
-// learnTraits learns what kind of Vault the target is, and fits to that what is asked of it.
+// learnTraits learns what kind of Vault the target is, and adapts the checks and budgets to it.
 func (s *session) learnTraits(ctx context.Context) (err error) {
 	if s.traits, err = TraitsOf(ctx, s.target); err != nil {
 		return fmt.Errorf("learning what kind of Vault the target is: %w", err)

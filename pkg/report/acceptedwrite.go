@@ -14,7 +14,7 @@ import (
 const (
 	// acceptedDays is how long a recorded finding stays accepted.
 	acceptedDays = 90
-	// placeholderOwner is the owner of a recorded finding until somebody takes it over.
+	// placeholderOwner is the owner of a recorded finding until a user assigns one.
 	placeholderOwner = "unassigned"
 )
 

@@ -111,7 +111,7 @@ func (r *Report) CategoryResults() []CategoryResult {
 	return results
 }
 
-// only returns the part of the report that concerns one category. What concerns the whole run, such as
+// only returns the part of the report that concerns one category. What concerns the entire run, such as
 // an interruption, stays in every part.
 func (r *Report) only(category Category) *Report {
 	other := func(id string) bool { return r.categoryOf(id) != category }

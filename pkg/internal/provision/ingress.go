@@ -26,37 +26,37 @@ const httpsPort = 443
 // Ingress finds the Ingress, Gateway or Route that serves Vault over HTTPS, for a load that is to use it. It only
 // reads. name describes the object for the report.
 func Ingress(ctx context.Context, t *target.Target) (_ *probe.Ingress, name string, err error) {
-	ways, err := ingress.To(ctx, t)
+	routes, err := ingress.To(ctx, t)
 	if err != nil {
 		return nil, "", err
 	}
-	door, err := chooseIngress(ways.Doors, t.Ingress)
+	chosen, err := chooseIngress(routes.Doors, t.Ingress)
 	if err != nil {
 		return nil, "", err
 	}
 	found := &probe.Ingress{
-		Address: "https://" + door.Name(), CA: slices.Concat(t.CA, []byte("\n")),
-		Via: net.JoinHostPort(door.Addresses[0], strconv.Itoa(cmp.Or(door.Port, httpsPort))),
+		Address: "https://" + chosen.Name(), CA: slices.Concat(t.CA, []byte("\n")),
+		Via: net.JoinHostPort(chosen.Addresses[0], strconv.Itoa(cmp.Or(chosen.Port, httpsPort))),
 	}
-	for _, secret := range door.Secrets {
+	for _, secret := range chosen.Secrets {
 		namespace, secretName, _ := strings.Cut(secret, "/")
 		s, err := t.Client.CoreV1().Secrets(namespace).Get(ctx, secretName, metav1.GetOptions{})
 		if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
 			continue // a public CA may have signed the certificate
 		}
 		if err != nil {
-			return nil, "", fmt.Errorf("reading the certificate of %s: %w", door.Object, err)
+			return nil, "", fmt.Errorf("reading the certificate of %s: %w", chosen.Object, err)
 		}
 		found.CA = slices.Concat(found.CA, certificates(s.Data[corev1.TLSCertKey]), certificates(s.Data["ca.crt"]))
 	}
-	return found, fmt.Sprintf("%s (%s at %s)", door.Object, found.Address, found.Via), nil
+	return found, fmt.Sprintf("%s (%s at %s)", chosen.Object, found.Address, found.Via), nil
 }
 
 // chooseIngress prefers the one that the target file names, and otherwise takes the first with a host and an address.
-func chooseIngress(doors []ingress.Door, told []target.FileIngress) (ingress.Door, error) {
-	if len(told) > 0 {
-		chosen := ingress.Told(told[0].Host, told[0].Address)
-		for _, d := range doors {
+func chooseIngress(candidates []ingress.Door, configured []target.FileIngress) (ingress.Door, error) {
+	if len(configured) > 0 {
+		chosen := ingress.Told(configured[0].Host, configured[0].Address)
+		for _, d := range candidates {
 			if d.Serves(chosen.Host) {
 				chosen.Object, chosen.Secrets = d.Object, slices.Concat(chosen.Secrets, d.Secrets)
 			}
@@ -64,14 +64,14 @@ func chooseIngress(doors []ingress.Door, told []target.FileIngress) (ingress.Doo
 		return chosen, nil
 	}
 	const fix = "set `ingress: [{host: HOST, address: ADDRESS}]` in a target file"
-	if len(doors) == 0 {
+	if len(candidates) == 0 {
 		return ingress.Door{}, errors.New("no Ingress, Gateway or Route serves Vault over HTTPS: " + fix + ", or leave out -via-ingress")
 	}
-	i := slices.IndexFunc(doors, func(d ingress.Door) bool { return d.Host != "" && len(d.Addresses) > 0 })
+	i := slices.IndexFunc(candidates, func(d ingress.Door) bool { return d.Host != "" && len(d.Addresses) > 0 })
 	if i < 0 {
-		return ingress.Door{}, fmt.Errorf("%s has no host, or no address in its status: %s", doors[0].Object, fix)
+		return ingress.Door{}, fmt.Errorf("%s has no host, or no address in its status: %s", candidates[0].Object, fix)
 	}
-	return doors[i], nil
+	return candidates[i], nil
 }
 
 // certificates keeps only the certificates of PEM data, because some Secrets hold the private key in the same file.

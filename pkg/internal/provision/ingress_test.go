@@ -20,8 +20,8 @@ func TestChooseIngress(t *testing.T) {
 	if err != nil || got.Addresses[0] != "192.0.2.2" || got.Port != 8443 || !slices.Equal(got.Secrets, pending.Secrets) {
 		t.Errorf("with a target file: %+v (%v), want its address and the Secret of the Ingress", got, err)
 	}
-	for want, doors := range map[string][]ingress.Door{"no Ingress, Gateway or Route": nil, "Ingress a/pending has no host, or no address": {pending}} {
-		if _, err := chooseIngress(doors, nil); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "target file") {
+	for want, candidates := range map[string][]ingress.Door{"no Ingress, Gateway or Route": nil, "Ingress a/pending has no host, or no address": {pending}} {
+		if _, err := chooseIngress(candidates, nil); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "target file") {
 			t.Errorf("got %v, want %q and the fix", err, want)
 		}
 	}
