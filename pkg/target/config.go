@@ -171,24 +171,29 @@ func configures(text string) bool {
 
 // Mounted are the volumes that a container mounts.
 func Mounted(spec corev1.PodSpec, container string) []corev1.Volume {
-	mounted := map[string]bool{}
+	var mounts []corev1.VolumeMount
 	for _, c := range spec.Containers {
 		if c.Name == container {
-			for _, m := range c.VolumeMounts {
-				mounted[m.Name] = true
-			}
+			mounts = append(mounts, c.VolumeMounts...)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool { return !mounted[v.Name] })
+	return volumesOf(spec, mounts)
 }
 
 // mountedByInit are the volumes that init containers mount.
 func mountedByInit(spec corev1.PodSpec) []corev1.Volume {
 	var volumes []corev1.Volume
 	for _, c := range spec.InitContainers {
-		volumes = append(volumes, Mounted(corev1.PodSpec{Containers: spec.InitContainers, Volumes: spec.Volumes}, c.Name)...)
+		volumes = append(volumes, volumesOf(spec, c.VolumeMounts)...)
 	}
 	return volumes
+}
+
+// volumesOf are the volumes of a pod that the mounts refer to.
+func volumesOf(spec corev1.PodSpec, mounts []corev1.VolumeMount) []corev1.Volume {
+	return slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool {
+		return !slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
+	})
 }
 
 func configMapsIn(volumes []corev1.Volume) []string {

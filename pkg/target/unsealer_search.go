@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/robfig/cron/v3"
@@ -84,7 +85,7 @@ func (t *Target) unsealsIn(ctx context.Context, s *unsealerSearch, w workload) (
 		}
 	}
 	for _, c := range containers {
-		files := t.filesOf(ctx, s, w, c)
+		files := sync.OnceValue(func() map[string]string { return t.filesOf(ctx, s, w, c) })
 		if c.Lifecycle != nil && c.Lifecycle.PostStart != nil && c.Lifecycle.PostStart.Exec != nil {
 			if how := runsUnseal(c.Lifecycle.PostStart.Exec.Command, files); how != "" {
 				return c.Name, postStart + how
@@ -131,21 +132,19 @@ func runsUnseal(command []string, files func() map[string]string) string {
 	return ""
 }
 
-// filesOf returns a function that reads the ConfigMaps which a container mounts, by file name.
-func (t *Target) filesOf(ctx context.Context, s *unsealerSearch, w workload, c corev1.Container) func() map[string]string {
-	return func() map[string]string {
-		files := map[string]string{}
-		for _, name := range configMapsIn(Mounted(corev1.PodSpec{Containers: []corev1.Container{c}, Volumes: w.spec.Volumes}, c.Name)) {
-			cm, err := t.Client.CoreV1().ConfigMaps(w.namespace).Get(ctx, name, metav1.GetOptions{})
-			switch {
-			case err == nil:
-				maps.Copy(files, cm.Data)
-			case !apierrors.IsNotFound(err):
-				s.unread = append(s.unread, bounded.Sentence(err))
-			}
+// filesOf reads the ConfigMaps that a container mounts, by file name.
+func (t *Target) filesOf(ctx context.Context, s *unsealerSearch, w workload, c corev1.Container) map[string]string {
+	files := map[string]string{}
+	for _, name := range configMapsIn(volumesOf(w.spec, c.VolumeMounts)) {
+		cm, err := t.Client.CoreV1().ConfigMaps(w.namespace).Get(ctx, name, metav1.GetOptions{})
+		switch {
+		case err == nil:
+			maps.Copy(files, cm.Data)
+		case !apierrors.IsNotFound(err):
+			s.unread = append(s.unread, bounded.Sentence(err))
 		}
-		return files
 	}
+	return files
 }
 
 // mayServe reports whether a workload of another namespace may unseal this Vault: it names Vault's namespace, or it is
