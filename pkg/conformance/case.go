@@ -67,6 +67,9 @@ type Case struct {
 	mu           sync.Mutex
 	measurements map[string]float64
 	tries        []string // why what was seen in earlier tries is no judgement
+	warnings     []string
+	coverage     []report.Coverage
+	expiries     []report.Expiry
 }
 
 // Verdicts on a check other than passed and failed are errors of these types.

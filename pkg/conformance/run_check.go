@@ -156,6 +156,7 @@ func (r *Case) sum(err error, took time.Duration) report.Check {
 	return report.Check{
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
 		Status: status, Reason: reason, Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
+		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
 	}.WithCause(err)
 }
 

@@ -189,6 +189,12 @@ type Check struct {
 	Seconds float64 `json:"seconds"`
 	// Measurements are named values. Each name ends with its unit, as in outage_ms or writes_total.
 	Measurements map[string]float64 `json:"measurements,omitempty"`
+	// Warnings are advice, missing permissions and missing evidence. They change neither Status nor the verdict.
+	Warnings []string `json:"warnings,omitempty"`
+	// Coverage lists the collections of which the check examined only a sample.
+	Coverage []Coverage `json:"coverage,omitempty"`
+	// Expiries are the end dates and capacities that the check found.
+	Expiries []Expiry `json:"expiries,omitempty"`
 }
 
 // Advice explains a failed check to the operator of the Vault.

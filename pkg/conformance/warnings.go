@@ -1,0 +1,37 @@
+package conformance
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// Warn records advice, a missing permission or missing evidence. Warnings are shown and exported with the check's
+// result, and change neither that result nor the verdict. A repeated warning is recorded once.
+func (r *Case) Warn(format string, args ...any) {
+	warning := fmt.Sprintf(format, args...)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Contains(r.warnings, warning) {
+		r.warnings = append(r.warnings, warning)
+	}
+}
+
+// Cover records that the check examined only a sample of a collection, which qualifies its result. It does nothing
+// if the check examined all of it.
+func (r *Case) Cover(c report.Coverage) {
+	if c.Checked >= c.Total {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.coverage = append(r.coverage, c)
+}
+
+// Expires adds rows to the report's table of what runs out next. It raises no finding.
+func (r *Case) Expires(rows ...report.Expiry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expiries = append(r.expiries, rows...)
+}
