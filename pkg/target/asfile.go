@@ -19,6 +19,7 @@ func (t *Target) File() (File, error) {
 		TLS:      FileTLS{Plaintext: &plaintext},
 		Ingress:  slices.Clone(t.Ingress), Unsealer: cmp.Or(t.unsealer, t.told.Unsealer), Outside: t.Outside,
 		Fence: t.told.Fence, Storage: t.told.Storage, PerformanceMultiplier: t.told.PerformanceMultiplier, StandbyReads: t.told.StandbyReads,
+		Probes: cloneProbes(t.told.Probes), ClientBudget: t.told.ClientBudget, Backup: t.told.Backup,
 	}
 	if t.activeRoute {
 		f.Services.Active = t.ActiveService
@@ -43,6 +44,11 @@ func (t *Target) File() (File, error) {
 	paths := []*string{&f.TLS.CAFile, &f.TokenFile, &f.SharesFile}
 	if f.Custody != nil {
 		paths = append(paths, &f.Custody.CAFile)
+	}
+	for _, probe := range f.Probes {
+		if probe.HTTP != nil {
+			paths = append(paths, &probe.HTTP.CAFile)
+		}
 	}
 	for _, path := range paths {
 		if *path == "" {
@@ -77,6 +83,11 @@ func said(fields map[string]any) map[string]any {
 		case map[string]any:
 			return len(said(value)) == 0
 		case []any:
+			for _, entry := range value {
+				if entry, ok := entry.(map[string]any); ok {
+					said(entry)
+				}
+			}
 			return len(value) == 0
 		default:
 			return value == nil || value == "" || value == 0.0

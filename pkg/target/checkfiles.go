@@ -1,6 +1,9 @@
 package target
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // CheckFiles reads the target file, the files that it refers to and the token, without contacting a cluster.
 func (o Options) CheckFiles() (err error) {
@@ -30,6 +33,11 @@ func (o Options) CheckFiles() (err error) {
 	referenced := []reference{{"tokenFile", file.TokenFile, file.readSecret}, {"sharesFile", file.SharesFile, file.readSecret}, {"tls.caFile", file.TLS.CAFile, file.read}}
 	if file.Custody != nil {
 		referenced = append(referenced, reference{"custody.caFile", file.Custody.CAFile, file.read})
+	}
+	for i, probe := range file.Probes {
+		if probe.HTTP != nil {
+			referenced = append(referenced, reference{fmt.Sprintf("probes[%d].http.caFile", i), probe.HTTP.CAFile, file.read})
+		}
 	}
 	for _, ref := range referenced {
 		if ref.name != "" {

@@ -55,6 +55,12 @@ type File struct {
 	// Outside is an external HOST:PORT that other pods can reach and Vault's pods must not. Without it, no
 	// connection to the outside is attempted.
 	Outside string `json:"outside"`
+	// Probes are requests that must succeed, and must succeed again within ClientBudget (default 1m) after every
+	// restart, fault and upgrade.
+	Probes       []FileProbe  `json:"probes"`
+	ClientBudget FileDuration `json:"clientBudget"`
+	// Backup describes the backups of the Vault.
+	Backup FileBackup `json:"backup"`
 
 	dir string // of the target file
 }
@@ -161,7 +167,10 @@ func checkFile(s *bounded.Source, f *File) error {
 	if err := checkOutside(f.Outside); err != nil {
 		return s.Errorf("outside", "%v", err)
 	}
-	return nil
+	if err := checkClients(s, f); err != nil {
+		return err
+	}
+	return f.Backup.check(s)
 }
 
 // checkOutside rejects a value that is not HOST:PORT, and hosts that cannot be external.
