@@ -149,6 +149,7 @@ type Target struct {
 	unsealer  string          // whom somebody told
 	relied    string          // the unsealer given to RelyOn
 	templates bool            // set by TrustTemplates
+	readsOnly bool            // the clients refuse writes
 	listens   declaredPort    // where Vault's API does
 	usualPort bool            // a listener of Vault has VaultPort
 	seen      seen

@@ -26,7 +26,7 @@ func (t *Target) Pod(ctx context.Context, pod string) (*api.Client, func(), erro
 			return t.dialPort(ctx, pod, t.Port())
 		},
 		TLSHandshakeTimeout: clientTimeout,
-		MaxIdleConns:        1,
+		MaxIdleConnsPerHost: 8, // each new connection costs a port-forward and a TLS handshake
 		IdleConnTimeout:     time.Minute,
 	}
 	if !t.Plaintext {

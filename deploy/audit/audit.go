@@ -1,0 +1,9 @@
+// Package audit contains the read-only permissions that the profile audit needs in Kubernetes and in Vault.
+package audit
+
+import _ "embed"
+
+// Policy is the Vault policy. It reads Vault's configuration and metadata, and no secret.
+//
+//go:embed policy.hcl
+var Policy string

@@ -1,0 +1,31 @@
+# The Vault policy for `vaultproof certify --profile audit`. It reads configuration and metadata, and no secret.
+# Vault requires "update" for lookups, because they are POST requests. They change nothing.
+
+# Cluster state and server configuration
+path "sys/metrics" { capabilities = ["read"] }
+path "sys/ha-status" { capabilities = ["read"] }
+path "sys/license/status" { capabilities = ["read"] }
+path "sys/config/state/sanitized" { capabilities = ["read"] }
+path "sys/storage/raft/configuration" { capabilities = ["read"] }
+path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
+path "sys/audit" { capabilities = ["read", "sudo"] }
+path "sys/mounts" { capabilities = ["read"] }
+path "sys/plugins/catalog" { capabilities = ["read"] }
+path "sys/plugins/catalog/*" { capabilities = ["read", "sudo"] }
+
+# Tokens and leases
+path "auth/token/lookup-self" { capabilities = ["read"] }
+path "auth/token/accessors" { capabilities = ["list", "sudo"] }
+path "auth/token/lookup-accessor" { capabilities = ["update"] }
+path "sys/leases" { capabilities = ["read", "sudo"] }
+path "sys/leases/count" { capabilities = ["read"] }
+path "sys/leases/lookup" { capabilities = ["update"] }
+path "sys/leases/lookup/*" { capabilities = ["list", "sudo"] }
+
+# Auth methods, roles and policies
+path "sys/auth" { capabilities = ["read"] }
+path "auth/+/config" { capabilities = ["read"] }
+path "auth/+/role" { capabilities = ["list"] }
+path "auth/+/role/+" { capabilities = ["read"] }
+path "sys/policies/acl" { capabilities = ["list"] }
+path "sys/policies/acl/*" { capabilities = ["read"] }

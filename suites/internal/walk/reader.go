@@ -1,0 +1,116 @@
+package walk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/deploy/audit"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+const (
+	// readerName is the prefix of the reader's policy and token role. The stack's provisioner policy allows it.
+	readerName = "vaultproof-reader"
+	// readerTTL limits the reader's token if the run is killed before it revokes the token.
+	readerTTL = "1h"
+)
+
+// Read calls do with a rate-limited client of the active pod that can read Vault's configuration. The client uses a
+// temporary token with the policy in deploy/audit. If the run is read-only or may not create that token, the client
+// uses the supplied token. [Denied] is true for the error if there is no token.
+func Read(ctx context.Context, r *conformance.Case, do func(*api.Client) error) error {
+	return ReadOn(ctx, r, "", do)
+}
+
+// ReadOn is like [Read] for a specific pod. An empty name means the active pod.
+func ReadOn(ctx context.Context, r *conformance.Case, pod string, do func(*api.Client) error) error {
+	token, err := conformance.Share(ctx, r, readerName, func(ctx context.Context) (string, error) { return readerToken(ctx, r) })
+	if err != nil {
+		return err
+	}
+	return withToken(ctx, r.Target, pod, token, do)
+}
+
+func withToken(ctx context.Context, t *target.Target, pod, token string, do func(*api.Client) error) error {
+	if pod == "" {
+		active, err := t.Active(ctx)
+		if err != nil {
+			return err
+		}
+		pod = active.Pod.Name
+	}
+	client, done, err := t.Pod(ctx, pod)
+	if err != nil {
+		return err
+	}
+	defer done()
+	client.SetToken(token)
+	if client, err = Limit(client); err != nil {
+		return err
+	}
+	return do(client)
+}
+
+// asProvisioner uses the supplied token or the provisioner token, or else a root token from the key store.
+func asProvisioner(ctx context.Context, t *target.Target, do func(*api.Client) error) error {
+	token, err := t.ProvisionerToken(ctx)
+	if errors.Is(err, custody.ErrNotFound) {
+		token, err = t.Secret(ctx, target.RootTokenSecret)
+	}
+	if err != nil {
+		return err
+	}
+	defer clear(token)
+	return withToken(ctx, t, "", string(token), do)
+}
+
+func readerToken(ctx context.Context, r *conformance.Case) (token string, err error) {
+	err = asProvisioner(ctx, r.Target, func(c *api.Client) error {
+		if r.Target.ReadsOnly() {
+			token = c.Token()
+			return nil
+		}
+		r.AtEnd(func(ctx context.Context) error {
+			if err := asProvisioner(ctx, r.Target, func(c *api.Client) error { return removeReader(ctx, c, token) }); err != nil {
+				slog.Warn("cannot remove the read-only policy and token role from Vault", "names", readerName, "reason", err.Error())
+			}
+			return nil // the token expires, and the next run reuses the policy and the role
+		})
+		if token, err = createReader(ctx, c); forbidden(err) {
+			token = c.Token()
+			return nil
+		}
+		return err
+	})
+	return token, err
+}
+
+// revokeSelf is the only write that the reader's token needs.
+const revokeSelf = `path "auth/token/revoke-self" { capabilities = ["update"] }`
+
+func createReader(ctx context.Context, c *api.Client) (string, error) {
+	auth, err := target.MakeToken(ctx, c, readerName, audit.Policy+revokeSelf, readerTTL)
+	if err != nil {
+		return "", err
+	}
+	return auth.ClientToken, nil
+}
+
+// removeReader revokes the token and removes its role and policy. It leaves a supplied token alone.
+func removeReader(ctx context.Context, c *api.Client, token string) error {
+	if token == "" || token == c.Token() {
+		return nil
+	}
+	reader, err := c.Clone()
+	if err != nil {
+		return fmt.Errorf("creating a client to revoke the read-only token: %w", err)
+	}
+	reader.SetToken(token)
+	return errors.Join(reader.Auth().Token().RevokeSelfWithContext(ctx, ""), target.RemoveRole(ctx, c, readerName))
+}

@@ -1,0 +1,61 @@
+package walk
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/bootstrap/policies"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// The stack's provisioner policy is enough to create the reader, and removing the reader leaves nothing behind.
+func TestReaderWithARealVault(t *testing.T) {
+	v := vaulttest.Start(t)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	written, err := policies.Load("")
+	must(err)
+	root := v.Root()
+	must(root.Sys().PutPolicy(policies.Provisioner, written[policies.Provisioner]))
+	made, err := root.Auth().Token().CreateOrphan(&api.TokenCreateRequest{Policies: []string{policies.Provisioner}, NoDefaultPolicy: true})
+	must(err)
+
+	provisioner := v.Client(made.Auth.ClientToken)
+	must(root.Sys().PutPolicy(readerName, revokeSelf)) // which a run of an earlier release left
+	token, err := createReader(t.Context(), provisioner)
+	must(err)
+	if policy, err := root.Sys().GetPolicy(readerName); err != nil || policy != "" {
+		t.Errorf("the policy of an earlier release is still there: %q (%v)", policy, err)
+	}
+	reader := v.Client(token)
+	if sample, err := SampleTokens(t.Context(), reader, rand.New(rand.NewPCG(1, 1)), MaxTokens); err != nil || len(sample.Tokens) != 3 {
+		t.Errorf("got %d tokens (%v), want the root token, the provisioner's and the reader's", len(sample.Tokens), err)
+	}
+	if err := reader.Sys().PutPolicy("other", revokeSelf); !Denied(err) {
+		t.Errorf("writing a policy with the reader's token: got %v, want a denied request", err)
+	}
+
+	own, err := target.OwnName(t.Context(), root, readerName)
+	must(err)
+	if policy, err := root.Sys().GetPolicy(own); err != nil || policy == "" {
+		t.Errorf("there is no policy %s (%v)", own, err)
+	}
+	must(removeReader(t.Context(), provisioner, token))
+	if v.Alive(token) {
+		t.Error("the token still lives")
+	}
+	if policy, err := root.Sys().GetPolicy(own); err != nil || policy != "" {
+		t.Errorf("the policy is still there: %q (%v)", policy, err)
+	}
+	must(removeReader(t.Context(), provisioner, made.Auth.ClientToken)) // one that was given stays
+	if !v.Alive(made.Auth.ClientToken) {
+		t.Error("the token that was given was revoked")
+	}
+}
