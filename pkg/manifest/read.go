@@ -1,0 +1,192 @@
+package manifest
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+)
+
+const (
+	// Stdin is the [Object.File] of objects that were read from standard input.
+	Stdin = "<stdin>"
+	// MaxSize limits the total size of the input, in bytes.
+	MaxSize = 32 << 20
+)
+
+// Read reads files, directories and, for the path "-", stdin. In a directory it reads every .yaml, .yml and .json file
+// recursively, except hidden ones, and records in [Set.Skipped] what is not a rendered manifest.
+func Read(stdin io.Reader, paths ...string) (*Set, error) {
+	if len(paths) == 0 {
+		return nil, errors.New("no manifests were specified: pass a file, a directory, or - for standard input")
+	}
+	r := reader{parser: newParser(), left: MaxSize, seen: map[string]bool{}}
+	for _, path := range paths {
+		if err := r.path(stdin, path); err != nil {
+			return nil, err
+		}
+	}
+	return &r.set, nil
+}
+
+// Parse reads the content of one YAML or JSON file. The name is used in messages and as [Object.File].
+func Parse(name string, data []byte) (*Set, error) {
+	if len(data) > MaxSize {
+		return nil, tooLarge(name)
+	}
+	objects, err := newParser().parse(name, data)
+	if err != nil {
+		return nil, err
+	}
+	return &Set{Objects: objects}, nil
+}
+
+func tooLarge(name string) error {
+	return fmt.Errorf("%s: the input is %w: the limit is %s in total; render only the Vault release", name, bounded.ErrTooLarge, bounded.Size(MaxSize))
+}
+
+type reader struct {
+	*parser
+	set  Set
+	left int64
+	seen map[string]bool
+}
+
+func (r *reader) path(stdin io.Reader, path string) error {
+	if path == "-" {
+		if r.seen[path] {
+			return nil
+		}
+		r.seen[path] = true
+		if stdin == nil {
+			return errors.New("standard input is not available: pass a file or a directory instead of -")
+		}
+		return r.stream(Stdin, stdin)
+	}
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%s does not exist: pass a file or a directory of rendered manifests, or - for standard input", path)
+	case err != nil:
+		return fmt.Errorf("cannot read the manifests: %w", err)
+	case info.IsDir():
+		return r.directory(path)
+	}
+	return r.file(path)
+}
+
+func (r *reader) file(path string) error {
+	if absolute, err := filepath.Abs(path); err == nil {
+		if r.seen[absolute] {
+			return nil
+		}
+		r.seen[absolute] = true
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("cannot read the manifests: %w", err)
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err == nil && info.Size() > r.left {
+		return tooLarge(path)
+	}
+	return r.stream(path, f)
+}
+
+func (r *reader) stream(name string, in io.Reader) error {
+	data, err := io.ReadAll(io.LimitReader(in, r.left+1))
+	if err != nil {
+		return fmt.Errorf("cannot read %s: %w", name, err)
+	}
+	if r.left -= int64(len(data)); r.left < 0 {
+		return tooLarge(name)
+	}
+	objects, err := r.parse(name, data)
+	r.set.Objects = append(r.set.Objects, objects...)
+	return err
+}
+
+func (r *reader) directory(root string) error {
+	objects, skipped, files := len(r.set.Objects), len(r.set.Skipped), len(r.seen)
+	// The separator makes WalkDir follow a root that is a symbolic link.
+	start := strings.TrimSuffix(root, string(filepath.Separator)) + string(filepath.Separator)
+	err := filepath.WalkDir(start, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return fmt.Errorf("cannot read the manifests: %w", err)
+		}
+		hidden := path != start && strings.HasPrefix(entry.Name(), ".")
+		if !entry.IsDir() {
+			if hidden {
+				return nil
+			}
+			return r.directoryEntry(path)
+		}
+		if hidden {
+			return fs.SkipDir
+		}
+		if err = unrendered(filepath.Clean(path)); err == nil || path == start {
+			return err
+		}
+		r.set.Skipped = append(r.set.Skipped, err.Error())
+		return fs.SkipDir
+	})
+	switch {
+	case err != nil, len(r.set.Objects) > objects:
+		return err
+	case len(r.set.Skipped) > skipped:
+		return errors.New(r.set.Skipped[skipped])
+	case len(r.seen) == files && objects > 0: // an earlier path included its files
+		return nil
+	}
+	return fmt.Errorf("directory %s contains no .yaml, .yml or .json file with a Kubernetes object: pass the directory of the rendered manifests", root)
+}
+
+func (r *reader) directoryEntry(path string) error {
+	if !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path))) || slices.Contains(kustomizations, filepath.Base(path)) {
+		return nil
+	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a named pipe would block
+		return nil
+	}
+	err := r.file(path)
+	if other := (noObjects{}); errors.As(err, &other) {
+		if !other.empty {
+			r.set.Skipped = append(r.set.Skipped, err.Error())
+		}
+		return nil
+	}
+	return err
+}
+
+var kustomizations = []string{"kustomization.yaml", "kustomization.yml", "Kustomization"}
+
+// unrendered returns an error if a directory is the input of Helm or Kustomize. A kustomization that only lists its
+// resources does not change them, so its directory can be read as it is.
+func unrendered(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, "Chart.yaml")); err == nil {
+		return fmt.Errorf("%s is a Helm chart that has not been rendered: pass the output of helm template", dir)
+	}
+	for _, name := range kustomizations {
+		data, err := bounded.ReadFile(filepath.Join(dir, name), bounded.LargestText)
+		if err != nil {
+			continue
+		}
+		var fields map[string]yaml.Node
+		err = yaml.Unmarshal(data, &fields)
+		for _, inert := range []string{"apiVersion", "kind", "metadata", "resources"} {
+			delete(fields, inert)
+		}
+		if err != nil || len(fields) > 0 {
+			return fmt.Errorf("%s is a kustomization that has not been rendered: pass the output of kubectl kustomize", dir)
+		}
+	}
+	return nil
+}
