@@ -135,6 +135,9 @@ const podRate = 0.5
 // from these operations.
 func (t *Traffic) Rate() float64 { return t.prober.Rate() }
 
+// RateDuring returns the lowest value that Rate had during a span.
+func (t *Traffic) RateDuring(span probe.Span) float64 { return t.prober.RateDuring(span) }
+
 // Thin reduces that load to one in n operations; 1 restores the rate that fits the machine. Use it in a check that
 // generates so much load of its own that a small machine cannot sustain both.
 func (t *Traffic) Thin(ctx context.Context, n int) error {

@@ -2,9 +2,7 @@ package judge
 
 import (
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -42,27 +40,11 @@ func gaps(run Run) []string {
 		if run.Final == nil {
 			continue // which is a gap by itself, and leaves the rate of the load unknown
 		}
-		if err := probe.CheckTraffic(asked(run.Due, span), span, min(run.Final.Rate, lowestRate(run.Events, span))); err != nil {
+		if err := probe.CheckTraffic(asked(run.Due, span), span, min(run.Final.Rate, probe.LowestRate(run.Events, span))); err != nil {
 			out = append(out, fmt.Sprintf("%s: %s", h.id, strings.ReplaceAll(err.Error(), "\n", "; ")))
 		}
 	}
 	return out
-}
-
-// lowestRate returns the lowest rate that the timeline records for a span, because a check can reduce the load while it
-// runs. It is infinite if there is no record.
-func lowestRate(events []timeline.Event, span probe.Span) float64 {
-	lowest := math.Inf(1)
-	for _, e := range events {
-		if e.Kind != timeline.Rate || e.At.After(span.End) {
-			continue
-		}
-		rate, err := strconv.ParseFloat(e.Value, 64)
-		if err == nil && (e.At.Before(span.Start) || rate < lowest) {
-			lowest = rate
-		}
-	}
-	return lowest
 }
 
 // asked are the operations due in a span, all taken for good: a history shows

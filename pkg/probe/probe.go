@@ -18,7 +18,6 @@ import (
 	"log/slog"
 	"net/url"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -192,9 +191,10 @@ type Prober struct {
 	pod    string
 	link   *link
 
-	pump  *pump
-	pods  chan map[string]string // the newest set, not yet sent
-	oneIn atomic.Int64           // what Thin left; 0 if it was never asked
+	pump        *pump
+	pods        chan map[string]string // the newest set, not yet sent
+	oneIn       atomic.Int64           // what Thin left; 0 if it was never asked
+	rateChanges rateChanges
 	// keepPod leaves the pod to whoever made it.
 	keepPod bool
 
@@ -306,7 +306,7 @@ func (p *Prober) Thin(ctx context.Context, n int) error {
 		return fmt.Errorf("reducing the prober's load to one in %d operations: %w", n, err)
 	}
 	p.oneIn.Store(int64(n))
-	p.opts.Log.Append(timeline.Event{Kind: timeline.Rate, Value: strconv.FormatFloat(p.Rate(), 'f', -1, 64)})
+	p.opts.Log.Append(p.rateChanges.add(time.Now(), p.Rate()))
 	return nil
 }
 

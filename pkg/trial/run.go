@@ -96,7 +96,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	res.machine(r.Traffic, res.Events, span.Fault, span.End)
 	res.Phases = probe.Phases(res.Events, probe.Hit{At: res.At, Until: span.End, Active: res.Active, Service: r.Target.ActiveService})
 	// Too little traffic could not have seen an outage.
-	trafficErr := probe.CheckTraffic(res.Events, span, r.Traffic.Rate())
+	trafficErr := probe.CheckTraffic(res.Events, span, r.Traffic.RateDuring(span))
 	record.OutageMS, record.Phases = res.Outage.MS(), res.Phases
 	expired := r.Traffic.Expired(span.End)
 	slowErr := onlySlow(res, func(from time.Time) string { return Overload(r, from, span.End) })

@@ -1,0 +1,19 @@
+package probe
+
+import (
+	"testing"
+	"time"
+)
+
+func TestRateDuringASpanInWhichTheLoadWasRaised(t *testing.T) {
+	at := func(seconds int) time.Time { return time.Unix(int64(1000+seconds), 0) }
+	p := &Prober{opts: Options{Rate: 100}}
+	p.rateChanges.add(at(0), 25)
+	p.rateChanges.add(at(3), 50)
+	p.rateChanges.add(at(7), 100)
+	for start, want := range map[int]float64{1: 25, 5: 50, 8: 100} {
+		if got := p.RateDuring(Span{Start: at(start), End: at(30)}); got != want {
+			t.Errorf("from second %d: rate %g, want %g", start, got, want)
+		}
+	}
+}
