@@ -47,7 +47,9 @@ func (s *session) bundle(ctx context.Context, ginkgo []byte) error {
 		b.pod(ctx, s.target, &pods[i])
 	}
 	b.events(ctx, s.target)
-	b.raft(ctx, s.target)
+	if s.traits.Raft() {
+		b.raft(ctx, s.target)
+	}
 	if len(ginkgo) > 0 {
 		b.write("ginkgo.txt", ginkgo)
 	}
