@@ -58,6 +58,9 @@ type Run struct {
 	// Conditions and LeftOut are those of the report: they limit what the verdict covers.
 	Conditions []string         `json:"conditions,omitempty"`
 	LeftOut    []report.LeftOut `json:"leftOut,omitempty"`
+	// Warnings do not affect the verdict. Samples names the checks that examined only a sample.
+	Warnings []report.Warning `json:"warnings,omitempty"`
+	Samples  []string         `json:"samples,omitempty"`
 	// Accepted says who answers for findings that would have denied the certificate.
 	Accepted []report.Acceptance `json:"accepted"`
 	// LongerBudgets are those of the report: how much longer outages were allowed to last.
@@ -105,7 +108,7 @@ func predicateOf(r *report.Report) predicate {
 		Run: Run{
 			ID: r.RunID, Verdict: r.Verdict, Started: r.Started.UTC(), Ended: r.Ended.UTC(), Cluster: r.Target.Cluster, Namespace: r.Target.Namespace,
 			VaultVersion: r.Target.VaultVersion, Accepted: append([]report.Acceptance{}, o.Accepted...), Open: list(o.Open), LongerBudgets: r.LongerBudgets,
-			VaultBuild: r.Target.VaultBuild, Conditions: r.Conditions, LeftOut: r.LeftOut,
+			VaultBuild: r.Target.VaultBuild, Conditions: r.Conditions, LeftOut: r.LeftOut, Warnings: r.Warnings(), Samples: r.Samples(),
 		},
 	}
 	if r.Verdict == report.Certified {

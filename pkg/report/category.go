@@ -28,6 +28,10 @@ var (
 		"OPS-19":  Resilience, // a restarted pod is unsealed
 		"OPS-20":  Resilience, // standbys can take over
 		"OPS-21":  Resilience, // the data outlives a pod
+		"OPS-23":  Resilience, // the next start has its files
+		"OPS-25":  Resilience, // a replacement pod is admitted
+		"OPS-26":  Resilience, // an empty pod can join
+		"OPS-27":  Resilience, // standbys can lead
 		"OPS-02":  Hardening,  // audit log
 		"OPS-03":  Hardening,  // reads of unseal keys are logged
 		"OPS-05":  Hardening,  // unauthenticated endpoints

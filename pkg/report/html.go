@@ -37,6 +37,8 @@ type page struct {
 	// Found and Unseen are about a Vault that others installed.
 	Found, Unseen []fact
 	Traits        []Trait
+	Warnings      []Warning
+	Expiries      []expiryRow
 	Areas         []areaView
 	Faults        []trialsView
 	Trials        int // in all
@@ -115,6 +117,8 @@ func pageOf(r *Report, events []timeline.Event) page {
 		Nodes:    nodesOf(r.Target.Nodes),
 		Faults:   trialViews(r.Faults),
 		Trials:   len(r.Faults),
+		Warnings: r.Warnings(),
+		Expiries: expiryRows(r),
 		Baseline: baselineViewOf(r.Baseline),
 		Pictures: pictures(r.dir),
 		Started:  r.Started.UTC().Format("2 January 2006, 15:04 UTC"),

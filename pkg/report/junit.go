@@ -47,6 +47,7 @@ type junitCase struct {
 	Failure    *junitMessage    `xml:"failure"`
 	Error      *junitMessage    `xml:"error"`
 	Skipped    *junitMessage    `xml:"skipped"`
+	Output     string           `xml:"system-out,omitempty"`
 }
 
 type junitProperties struct {
@@ -127,6 +128,12 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 		properties := []junitProperty{{"level", c.Level}}
 		for _, name := range slices.Sorted(maps.Keys(c.Measurements)) {
 			properties = append(properties, junitProperty{name, strconv.FormatFloat(c.Measurements[name], 'f', -1, 64)})
+		}
+		if sampled := c.Sampled(); sampled != "" {
+			properties = append(properties, junitProperty{"coverage", sampled})
+		}
+		for _, warning := range c.Warnings {
+			kase.Output += "warning: " + warning + "\n"
 		}
 		kase.Properties = &junitProperties{properties}
 		message := &junitMessage{Message: sentence(saw(c)), Text: c.Reason}

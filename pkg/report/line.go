@@ -9,18 +9,30 @@ import (
 // longestLine is how many characters of a reason [Line] has room for.
 const longestLine = 160
 
-// Line formats the result of a check as one line: its ID, its duration and, unless it passed, the start of the
-// reason.
+// Line formats the result of a check as one line: its ID, its duration, and the start of the reason or of a
+// warning.
 func Line(c Check) string {
 	line := fmt.Sprintf("  %s %-8s %8s", markOf(c), c.ID, span(1000*c.Seconds))
 	if c.Status == Passed {
-		return line
+		return line + qualifications(c)
 	}
 	outcome := c.Outcome()
 	if c.blocked() {
 		outcome += " by " + c.BlockedBy
 	}
 	return fmt.Sprintf("%s  %s: %s", line, outcome, first(saw(c)))
+}
+
+// qualifications returns what limits a pass: the check's coverage and its first warning.
+func qualifications(c Check) string {
+	var text string
+	if sampled := c.Sampled(); sampled != "" {
+		text += "  " + sampled
+	}
+	if len(c.Warnings) > 0 {
+		text += "  warning: " + first(c.Warnings[0])
+	}
+	return text
 }
 
 // first returns the first sentence or line of a text, shortened to longestLine, without tokens: half of one

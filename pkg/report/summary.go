@@ -122,6 +122,8 @@ func Summary(w io.Writer, r *Report) error {
 		notes = append(notes, note.Head)
 	}
 	section("notes", notes...)
+	section("warnings", r.warningLines()...)
+	section("coverage", r.Samples()...)
 	section("checks", tallyOf(r.Checks).String())
 	var faults []string
 	for _, t := range TrialsOf(r.Faults) {

@@ -2,7 +2,7 @@ package report
 
 import (
 	"fmt"
-	"time"
+	"strings"
 )
 
 // Coverage states how much of a large collection a check examined.
@@ -16,16 +16,59 @@ type Coverage struct {
 // String returns a phrase such as "1000 of 50000 tokens".
 func (c Coverage) String() string { return fmt.Sprintf("%d of %d %s", c.Checked, c.Total, c.What) }
 
-// Expiry is something with an end date or a capacity that Vault or its clients depend on.
-type Expiry struct {
-	// Kind is the type of the item, such as "certificate", "token" or "volume".
-	Kind string `json:"kind"`
-	// Name identifies the item, such as "Secret vault/vault-tls". It never contains a secret.
-	Name string `json:"name"`
-	// At is when the item expires or is projected to be full. It is zero if no date is known.
-	At time.Time `json:"at,omitzero"`
-	// Used is the used fraction of a capacity, from 0 to 1. It is nil for an item that only has an end date.
-	Used *float64 `json:"used,omitempty"`
-	// Detail adds what an operator needs to act, such as "not renewable" or "1.2 GiB free".
-	Detail string `json:"detail,omitempty"`
+// Warning is one warning of a check.
+type Warning struct {
+	Check string `json:"check"`
+	Text  string `json:"text"`
+}
+
+// Warnings returns the warnings of all checks, ordered by check.
+func (r *Report) Warnings() []Warning {
+	var all []Warning
+	for _, c := range inOrder(r.Checks) {
+		for _, text := range c.Warnings {
+			all = append(all, Warning{c.ID, text})
+		}
+	}
+	return all
+}
+
+// Sampled returns a phrase such as "sampled 1000 of 50000 tokens", or "" if the check examined everything.
+func (c Check) Sampled() string {
+	if len(c.Coverage) == 0 {
+		return ""
+	}
+	var parts []string
+	for _, part := range c.Coverage {
+		parts = append(parts, part.String())
+	}
+	return "sampled " + strings.Join(parts, ", ")
+}
+
+// Samples returns one phrase for each check that examined only a sample, such as "BOOT-08 sampled 1000 of 50000
+// tokens".
+func (r *Report) Samples() []string {
+	var all []string
+	for _, c := range inOrder(r.Checks) {
+		if sampled := c.Sampled(); sampled != "" {
+			all = append(all, c.ID+" "+sampled)
+		}
+	}
+	return all
+}
+
+// terminalWarnings is how many warnings the terminal summary lists.
+const terminalWarnings = 12
+
+// warningLines lists the warnings for a terminal.
+func (r *Report) warningLines() []string {
+	all := r.Warnings()
+	var lines []string
+	for _, w := range all[:min(len(all), terminalWarnings)] {
+		lines = append(lines, w.Check+": "+first(w.Text))
+	}
+	if more := len(all) - len(lines); more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more in the report", more))
+	}
+	return lines
 }

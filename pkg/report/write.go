@@ -118,6 +118,7 @@ func tidy(r *Report) *Report {
 	for i := range t.Checks {
 		c := &t.Checks[i]
 		c.Seconds = finite(c.Seconds)
+		c.Expiries = finiteExpiries(c.Expiries)
 		c.Measurements = maps.Clone(c.Measurements)
 		maps.DeleteFunc(c.Measurements, func(_ string, v float64) bool { return v != finite(v) })
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/push"
@@ -54,7 +55,19 @@ func metrics(r *report.Report, common prometheus.Labels) *prometheus.Registry {
 		checks.WithLabelValues(string(status)).Set(0)
 	}
 	failed := gauge("check_failed", "1 for each check that failed in the last run.", "check", "level")
+	warnings := gauge("check_warnings", "Number of warnings of each check that had any in the last run.", "check")
+	coverage := gauge("check_coverage_ratio", "Fraction of a collection that a check examined in the last run, if it sampled.", "check", "of")
+	expiry := gauge("expiry_timestamp_seconds", "Earliest end date of each kind of item, in seconds since the Unix epoch.", "kind")
+	for kind, at := range earliestExpiries(r) {
+		expiry.WithLabelValues(kind).Set(float64(at.Unix()))
+	}
 	for _, c := range r.Checks {
+		if len(c.Warnings) > 0 {
+			warnings.WithLabelValues(c.ID).Set(float64(len(c.Warnings)))
+		}
+		for _, part := range c.Coverage {
+			coverage.WithLabelValues(c.ID, part.What).Set(float64(part.Checked) / float64(part.Total))
+		}
 		checks.WithLabelValues(string(c.Status)).Inc()
 		if c.Status == report.Failed {
 			failed.WithLabelValues(c.ID, c.Level).Set(1)
@@ -80,6 +93,19 @@ func metrics(r *report.Report, common prometheus.Labels) *prometheus.Registry {
 	}
 	gauge("acknowledged_writes_lost", "Number of acknowledged writes that Vault lost in the last run.").WithLabelValues().Set(float64(lost))
 	return registry
+}
+
+// earliestExpiries has one date for each kind, because names would make an unbounded number of series.
+func earliestExpiries(r *report.Report) map[string]time.Time {
+	earliest := map[string]time.Time{}
+	for _, c := range r.Checks {
+		for _, e := range c.Expiries {
+			if at, ok := earliest[e.Kind]; !e.At.IsZero() && (!ok || e.At.Before(at)) {
+				earliest[e.Kind] = e.At
+			}
+		}
+	}
+	return earliest
 }
 
 // writeMetrics writes the metrics to a file, in the text format.

@@ -34,6 +34,9 @@ type Message struct {
 	// Reasons are plain sentences, the weightiest first.
 	Reasons []string `json:"reasons"`
 	Failed  []Failed `json:"failed"`
+	// Warnings do not affect the verdict. Samples names the checks that examined only a sample.
+	Warnings []report.Warning `json:"warnings,omitempty"`
+	Samples  []string         `json:"samples,omitempty"`
 	// Report is the path of the page, where the run wrote it.
 	Report string `json:"report"`
 }
@@ -57,6 +60,7 @@ func message(r *report.Report, page string) Message {
 		Started: r.Started, Ended: r.Ended, Cluster: r.Target.Cluster, Namespace: r.Target.Namespace, VaultVersion: r.Target.VaultVersion,
 		Reasons: append([]string{}, r.Reasons...), Failed: []Failed{}, Report: page,
 		VaultBuild: r.Target.VaultBuild, Categories: r.CategoryResults(), Conditions: r.Conditions, LeftOut: r.LeftOut,
+		Warnings: r.Warnings(), Samples: r.Samples(),
 	}
 	for _, c := range r.Checks {
 		if c.Status == report.Failed {
