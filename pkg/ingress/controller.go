@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -40,7 +41,7 @@ const nginxController = "k8s.io/ingress-nginx"
 // looked through at their public addresses.
 func (f *finder) findControllers(ctx context.Context) error {
 	names := slices.Sorted(maps.Keys(controllers))
-	pods, err := f.client.CoreV1().Pods("").List(ctx, metav1.ListOptions{
+	pods, err := paged.List(ctx, f.client.CoreV1().Pods("").List, metav1.ListOptions{
 		LabelSelector: target.NameLabel + " in (" + strings.Join(names, ",") + ")",
 		FieldSelector: "status.phase=Running",
 	})

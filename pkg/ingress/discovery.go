@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -185,7 +186,7 @@ func (f *finder) lacks(kind string, err error) error {
 
 // findAliases finds the Services of other namespaces that lead to Vault's.
 func (f *finder) findAliases(ctx context.Context) error {
-	list, err := f.client.CoreV1().Services("").List(ctx, metav1.ListOptions{})
+	list, err := paged.List(ctx, f.client.CoreV1().Services("").List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
 		return nil // then only what leads straight to Vault's own is found
 	}

@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
 const gatewayGroup = "gateway.networking.k8s.io"
@@ -52,7 +54,7 @@ func (f *finder) routes(ctx context.Context, kind routeKind) ([]Door, error) {
 
 func (f *finder) listRoutes(ctx context.Context, kind routeKind) (list *unstructured.UnstructuredList, err error) {
 	for _, version := range kind.versions {
-		list, err = f.dynamic.Resource(schema.GroupVersionResource{Group: gatewayGroup, Version: version, Resource: kind.resource}).List(ctx, metav1.ListOptions{})
+		list, err = paged.List(ctx, f.dynamic.Resource(schema.GroupVersionResource{Group: gatewayGroup, Version: version, Resource: kind.resource}).List, metav1.ListOptions{})
 		if err == nil {
 			return list, nil
 		}

@@ -8,6 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
 var openShiftRoutes = schema.GroupVersionResource{Group: "route.openshift.io", Version: "v1", Resource: "routes"}
@@ -16,7 +18,7 @@ var openShiftRoutes = schema.GroupVersionResource{Group: "route.openshift.io", V
 // clear. Its routers are reached by the public name, as clients reach them. Only OpenShift knows
 // Routes, so that a cluster without them lacks nothing.
 func (f *finder) openShift(ctx context.Context) (doors, plain []Door, err error) {
-	list, err := f.dynamic.Resource(openShiftRoutes).List(ctx, metav1.ListOptions{})
+	list, err := paged.List(ctx, f.dynamic.Resource(openShiftRoutes).List, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil, nil
 	}

@@ -10,6 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
 // proxyKind is a kind of objects that one proxy alone knows, and that lead its clients to Services.
@@ -51,7 +53,7 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 				continue
 			}
 			resource := schema.GroupVersionResource{Group: kind.group, Version: group.PreferredVersion.Version, Resource: kind.resource}
-			list, err := f.dynamic.Resource(resource).List(ctx, metav1.ListOptions{})
+			list, err := paged.List(ctx, f.dynamic.Resource(resource).List, metav1.ListOptions{})
 			if apierrors.IsNotFound(err) {
 				continue // an older release of the proxy
 			}

@@ -10,6 +10,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
 // PassthroughAnnotation asks ingress-nginx, and Traefik in its place, to leave TLS alone.
@@ -29,7 +31,7 @@ func asksPassthrough(annotations map[string]string) bool {
 
 // ingresses are the doors that rules of Ingress objects make.
 func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
-	list, err := f.client.NetworkingV1().Ingresses("").List(ctx, metav1.ListOptions{})
+	list, err := paged.List(ctx, f.client.NetworkingV1().Ingresses("").List, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("listing Ingresses: %w", err)
 	}

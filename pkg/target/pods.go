@@ -13,6 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
 // stateTimeout bounds the questions to one pod, so that a dead one does not
@@ -74,7 +76,7 @@ func (t *Target) Pods(ctx context.Context) ([]corev1.Pod, error) {
 
 // Nodes lists the nodes of the cluster.
 func (t *Target) Nodes(ctx context.Context) ([]corev1.Node, error) {
-	nodes, err := t.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	nodes, err := paged.List(ctx, t.Client.CoreV1().Nodes().List, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("listing the nodes of the cluster: %w", err)
 	}

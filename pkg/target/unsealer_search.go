@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
 // unsealerSearch is the result of searching the cluster's objects for an unsealer.
@@ -175,7 +176,7 @@ func (t *Target) workloads(ctx context.Context, s *unsealerSearch) (all []worklo
 	}
 	for _, list := range []func(namespace string) error{
 		func(namespace string) error {
-			list, err := apps.Deployments(namespace).List(ctx, everything)
+			list, err := paged.List(ctx, apps.Deployments(namespace).List, everything)
 			for i := 0; err == nil && i < len(list.Items); i++ {
 				d := &list.Items[i]
 				scaled(deploymentKind, d.ObjectMeta, d.Spec.Template.Spec, d.Spec.Replicas)
@@ -192,7 +193,7 @@ func (t *Target) workloads(ctx context.Context, s *unsealerSearch) (all []worklo
 			return err
 		},
 		func(namespace string) error {
-			list, err := t.Client.BatchV1().CronJobs(namespace).List(ctx, everything)
+			list, err := paged.List(ctx, t.Client.BatchV1().CronJobs(namespace).List, everything)
 			for i := 0; err == nil && i < len(list.Items); i++ {
 				c := &list.Items[i]
 				w := workload{kind: "CronJob", namespace: c.Namespace, name: c.Name, spec: c.Spec.JobTemplate.Spec.Template.Spec, schedule: c.Spec.Schedule}

@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
 // deploymentKind marks a StatefulSet in memory that stands for a Deployment.
@@ -40,7 +42,7 @@ func (t *Target) owns(pod *corev1.Pod) bool {
 // deployments lists the Deployments that may be meant, in the form of StatefulSets: discovery only needs
 // what both kinds have.
 func (t *Target) deployments(ctx context.Context, namespace string, file File) ([]appsv1.StatefulSet, error) {
-	list, err := t.Client.AppsV1().Deployments(namespace).List(ctx, metav1.ListOptions{})
+	list, err := paged.List(ctx, t.Client.AppsV1().Deployments(namespace).List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) && file.Deployment == "" {
 		return nil, nil
 	}
@@ -74,7 +76,7 @@ func runsServer(set *appsv1.StatefulSet, container string) bool {
 // label as Vault, or as OpenBao, else the only one that has a container named so, else the only
 // Deployment that runs a Vault server.
 func (t *Target) findStatefulSet(ctx context.Context, namespace string, file File) (*appsv1.StatefulSet, error) {
-	list, err := t.Client.AppsV1().StatefulSets(namespace).List(ctx, metav1.ListOptions{})
+	list, err := paged.List(ctx, t.Client.AppsV1().StatefulSets(namespace).List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) && namespace == "" {
 		return nil, fmt.Errorf("searching all namespaces for Vault: %w; specify its namespace with --namespace", err)
 	}

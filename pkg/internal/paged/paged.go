@@ -1,0 +1,43 @@
+// Package paged reads cluster-wide Kubernetes lists in pages, so that the API server never has to serve a large list
+// in one response.
+package paged
+
+import (
+	"context"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+const pageSize = 250
+
+// List calls the List method of a client for every page, and returns all items as one list. It drops their
+// managedFields, which are about half of an object's size.
+func List[L runtime.Object](ctx context.Context, list func(context.Context, metav1.ListOptions) (L, error), options metav1.ListOptions) (L, error) {
+	options.Limit = pageSize
+	var all []runtime.Object
+	for {
+		page, err := list(ctx, options)
+		if err != nil {
+			return page, err
+		}
+		items, err := meta.ExtractList(page)
+		if err != nil {
+			return page, err
+		}
+		for _, item := range items {
+			if object, ok := item.(metav1.Object); ok {
+				object.SetManagedFields(nil)
+			}
+		}
+		all = append(all, items...)
+		position, err := meta.ListAccessor(page)
+		if err != nil {
+			return page, err
+		}
+		if options.Continue = position.GetContinue(); options.Continue == "" {
+			return page, meta.SetList(page, all)
+		}
+	}
+}
