@@ -7,3 +7,8 @@ import _ "embed"
 //
 //go:embed policy.hcl
 var Policy string
+
+// RBAC is the manifest of the ClusterRoles.
+//
+//go:embed rbac.yaml
+var RBAC []byte

@@ -8,8 +8,14 @@ path "sys/license/status" { capabilities = ["read"] }
 path "sys/config/state/sanitized" { capabilities = ["read"] }
 path "sys/storage/raft/configuration" { capabilities = ["read"] }
 path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
+path "sys/storage/raft/snapshot-auto/config" { capabilities = ["list", "sudo"] }
+path "sys/storage/raft/snapshot-auto/status/+" { capabilities = ["read"] }
+path "sys/key-status" { capabilities = ["read", "sudo"] }
+path "sys/quotas/lease-count" { capabilities = ["list"] }
+path "sys/quotas/lease-count/+" { capabilities = ["read"] }
 path "sys/audit" { capabilities = ["read", "sudo"] }
 path "sys/mounts" { capabilities = ["read"] }
+path "sys/mounts/auth/token/tune" { capabilities = ["read"] }
 path "sys/plugins/catalog" { capabilities = ["read"] }
 path "sys/plugins/catalog/*" { capabilities = ["read", "sudo"] }
 
@@ -27,5 +33,21 @@ path "sys/auth" { capabilities = ["read"] }
 path "auth/+/config" { capabilities = ["read"] }
 path "auth/+/role" { capabilities = ["list"] }
 path "auth/+/role/+" { capabilities = ["read"] }
-path "sys/policies/acl" { capabilities = ["list"] }
+path "auth/+/role/+/secret-id" { capabilities = ["list"] } # accessors only
+path "auth/+/role/+/secret-id-accessor/lookup" { capabilities = ["update"] }
+path "auth/+/certs" { capabilities = ["list"] }
+path "auth/+/certs/+" { capabilities = ["read"] }
 path "sys/policies/acl/*" { capabilities = ["read"] }
+
+# The same for mounts at a path with two segments, such as auth/kubernetes/prod. "role/*" would be shorter, but would
+# also expose the role ID of every AppRole.
+path "auth/+/+/config" { capabilities = ["read"] }
+path "auth/+/+/role" { capabilities = ["list"] }
+path "auth/+/+/role/+" { capabilities = ["read"] }
+path "auth/+/+/certs" { capabilities = ["list"] }
+path "auth/+/+/certs/+" { capabilities = ["read"] }
+
+# Whether a PKI issuer is in use. Repeat these lines for each PKI mount: a wildcard would also match secrets in KV mounts.
+path "pki/roles" { capabilities = ["list"] }
+path "pki/roles/+" { capabilities = ["read"] }
+path "pki/config/crl" { capabilities = ["read"] }

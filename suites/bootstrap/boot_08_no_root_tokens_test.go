@@ -1,102 +1,95 @@
 package bootstrap
 
 import (
-	"encoding/json"
 	"errors"
-	"net/http"
-	"net/http/httptest"
-	"strings"
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/deploy/audit"
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 func TestNoRootToken(t *testing.T) {
-	own := liveToken{accessor: "own", policies: []string{"root"}}
-	provisioner := liveToken{accessor: "p", display: "token-provisioner", policies: []string{"provisioner"}}
-	forgotten := liveToken{accessor: "f", display: "root", path: "auth/token/root", policies: []string{"root"}, created: time.Unix(0, 0).UTC()}
+	own := walk.Token{Accessor: "own", Policies: []string{"root"}}
+	admin := walk.Token{Accessor: "own", Policies: []string{"admin"}}
+	provisioner := walk.Token{Accessor: "p", DisplayName: "token-provisioner", Policies: []string{"provisioner"}}
+	forgotten := walk.Token{Accessor: "f", DisplayName: "root", Path: "auth/token/root", Policies: []string{"root"}, Created: time.Unix(0, 0).UTC()}
+	evaluate := func(tokens ...walk.Token) error {
+		return noRootToken(newRootSearch(walk.TokenSample{
+			Tokens: tokens, Accessors: accessorsOf(tokens), Own: own, Coverage: report.Coverage{Checked: len(tokens), Total: len(tokens)},
+		}))
+	}
 	for name, c := range map[string]struct {
-		tokens []liveToken
+		tokens []walk.Token
 		want   string
 	}{
-		"as it should be":   {[]liveToken{provisioner, own}, ""},
-		"the initial root":  {[]liveToken{own, provisioner, forgotten}, `1 of 3 valid tokens have the root policy ("root" with accessor f, created at 1970-01-01T00:00:00Z by auth/token/root)`},
-		"root among others": {[]liveToken{own, {accessor: "x", policies: []string{"default", "root"}}}, "accessor x"},
-		"two of them":       {[]liveToken{own, forgotten, {accessor: "g", policies: []string{"root"}}}, "2 of 3"},
-		"blind":             {[]liveToken{provisioner}, "does not include the token that requested it"},
-		"an admin looks":    {[]liveToken{{accessor: "own", policies: []string{"admin"}}, provisioner}, ""},
-		"and finds one":     {[]liveToken{{accessor: "own", policies: []string{"admin"}}, forgotten}, "accessor f"},
-		"nothing":           {nil, "does not include the token that requested it"},
+		"only the check's own":   {[]walk.Token{provisioner, own}, ""},
+		"the initial root token": {[]walk.Token{own, provisioner, forgotten}, `1 of 3 valid tokens have the root policy ("root" with accessor f, created at 1970-01-01T00:00:00Z by auth/token/root)`},
+		"root among policies":    {[]walk.Token{own, {Accessor: "x", Policies: []string{"default", "root"}}}, "accessor x"},
+		"two root tokens":        {[]walk.Token{own, forgotten, {Accessor: "g", Policies: []string{"root"}}}, "2 of 3"},
+		"an incomplete list":     {[]walk.Token{provisioner}, "does not include the token that requested it"},
+		"an admin finds none":    {[]walk.Token{admin, provisioner}, ""},
+		"an admin finds one":     {[]walk.Token{admin, forgotten}, "accessor f"},
 	} {
-		wants(t, name, noRootToken(c.tokens, "own"), c.want)
+		wants(t, name, evaluate(c.tokens...), c.want)
 	}
-	if err := noRootToken(nil, "own"); !errors.Is(err, errNoEvidence) {
-		t.Errorf("an empty list: %v, want one that says it proves nothing", err)
+	if err := evaluate(); !errors.Is(err, errNoEvidence) {
+		t.Errorf("an empty list: got %v, want an error that it proves nothing", err)
 	}
-	if err := noRootToken([]liveToken{own, forgotten}, "own"); errors.Is(err, errNoEvidence) {
-		t.Error("a root token is taken for blindness")
+	if err := evaluate(forgotten); err == nil || errors.Is(err, errNoEvidence) {
+		t.Errorf("a root token in an incomplete list: got %v, want a failure", err)
 	}
 }
 
-// A root token that its owner lent for the run is no finding, and has to be revoked all the same.
-func TestALentRootTokenIsTold(t *testing.T) {
-	for name, c := range map[string]struct {
-		data map[string]any
-		want bool
-	}{
-		"the initial one":   {map[string]any{"policies": []any{"root"}, "ttl": json.Number("0")}, true},
-		"made for the look": {map[string]any{"policies": []any{"root"}, "ttl": json.Number("1800")}, false},
-		"an admin's":        {map[string]any{"policies": []any{"admin"}, "ttl": json.Number("0")}, false},
-	} {
-		tokens := []liveToken{parseLiveToken("other", map[string]any{"policies": []any{"root"}}), parseLiveToken("own", c.data)}
-		if got := lends(tokens, "own"); got != c.want {
-			t.Errorf("%s: %t, want %t", name, got, c.want)
+// The sample is empty, so only the leases can lead the search to a root token.
+func TestRootTokenOutsideTheSample(t *testing.T) {
+	v := vaulttest.Start(t)
+	root, random := v.Root(), rand.New(rand.NewPCG(1, 1))
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
 		}
 	}
-}
-
-func TestParseLiveToken(t *testing.T) {
-	got := parseLiveToken("a", map[string]any{
-		"display_name": "root", "path": "auth/token/root", "creation_time": json.Number("60"),
-		"policies": []any{"default"}, "identity_policies": []any{"root"},
-	})
-	if got.display != "root" || got.created.Unix() != 60 || strings.Join(got.policies, ",") != "default,root" {
-		t.Errorf("read %+v", got)
+	create := func(policy, ttl string) *api.Client {
+		secret, err := root.Auth().Token().CreateOrphan(&api.TokenCreateRequest{Policies: []string{policy}, TTL: ttl, NoDefaultPolicy: true})
+		must(err)
+		return v.Client(secret.Auth.ClientToken)
 	}
-	if got := parseLiveToken("a", map[string]any{"policies": "root", "creation_time": true}); len(got.policies) != 0 || !got.created.IsZero() {
-		t.Errorf("out of nonsense: %+v", got)
-	}
-}
-
-func TestLiveTokensPassesOverTheDead(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/v1/auth/token/lookup-self":
-			_, _ = w.Write([]byte(`{"data":{"accessor":"own"}}`))
-		case "/v1/auth/token/accessors":
-			_, _ = w.Write([]byte(`{"data":{"keys":["own","dead"]}}`))
-		case "/v1/auth/token/lookup-accessor":
-			var asked struct{ Accessor string }
-			_ = json.NewDecoder(r.Body).Decode(&asked)
-			if asked.Accessor == "dead" {
-				w.WriteHeader(http.StatusBadRequest)
-				_, _ = w.Write([]byte(`{"errors":["invalid accessor"]}`))
-				return
-			}
-			_, _ = w.Write([]byte(`{"data":{"policies":["root"]}}`))
+	expect := func(name string, c *api.Client, beyondSample bool, suspected int, want string) {
+		t.Helper()
+		sample, err := walk.SampleTokens(t.Context(), c, random, 0)
+		must(err)
+		search := newRootSearch(sample)
+		must(search.complete(t.Context(), c, random, beyondSample))
+		wants(t, name, noRootToken(search), want)
+		if search.suspected != suspected || search.sampled() != (want == "") {
+			t.Errorf("%s: %d suspected root tokens after %s, want %d", name, search.suspected, search.coverage, suspected)
 		}
-	}))
-	defer server.Close()
-	client, err := api.NewClient(&api.Config{Address: server.URL, MaxRetries: 0})
-	if err != nil {
-		t.Fatal(err)
+		if permanentRoot(sample.Own) != (c == root) {
+			t.Errorf("%s: own token %+v is misclassified", name, sample.Own)
+		}
 	}
-	tokens, own, err := liveTokens(t.Context(), client)
-	if err != nil || own != "own" || len(tokens) != 1 || tokens[0].accessor != "own" {
-		t.Errorf("tokens %+v, own %q, error %v", tokens, own, err)
-	}
-	if _, _, err := liveTokens(t.Context(), vaultAnswering(t, 500, `{"errors":["down"]}`)); err == nil {
-		t.Error("a Vault that fails passes for one without tokens")
-	}
+	must(root.Sys().PutPolicy("audit", audit.Policy))
+	auditor := create("audit", "1h")
+	expect("the supplied root token", root, true, 0, "")
+	expect("the initial root token", auditor, true, 1, "by auth/token/root")
+	expect("the initial root token in an audit", auditor, false, 1, "")
+
+	second := create("root", "")
+	must(root.Auth().Token().RevokeSelf(""))
+	expect("a root token that never expires", auditor, true, 1, "by auth/token/create")
+
+	sample, err := walk.SampleTokens(t.Context(), auditor, random, walk.MaxTokens)
+	must(err)
+	must(second.Auth().Token().RevokeSelf(""))
+	search := newRootSearch(sample)
+	must(search.complete(t.Context(), auditor, random, true))
+	wants(t, "a root token that was revoked after the sample", noRootToken(search), "")
+	expect("no root token", auditor, true, 0, "")
 }

@@ -3,6 +3,7 @@ package isolation
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var iso01 = conformance.Check{
@@ -40,10 +42,6 @@ var _ = conformance.It(iso01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	all, err := r.Target.Client.CoreV1().Pods("").List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return r.CannotTell(fmt.Errorf("listing the pods of all namespaces: %w", err))
-	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
 		return r.CannotTell(err)
@@ -60,7 +58,19 @@ var _ = conformance.It(iso01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := onlyOnPool(vault, pool); err != nil {
 		return err
 	}
-	return noForeigners(vault, all.Items, pool)
+	var all []corev1.Pod
+	for _, node := range slices.Sorted(maps.Keys(pool)) {
+		onNode := metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}
+		coverage, err := walk.List(ctx, "pods on node "+node, r.Target.Client.CoreV1().Pods("").List, onNode, func(pod *corev1.Pod) error {
+			all = append(all, *pod)
+			return nil
+		})
+		if err != nil {
+			return r.CannotTell(err)
+		}
+		r.Cover(coverage)
+	}
+	return noForeigners(vault, all, pool)
 })
 
 // poolNodes are the nodes that the pod template demands by label, and that keep

@@ -67,7 +67,7 @@ var _ = conformance.It(iso07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	single, err := askBySecret(ctx, r.Target, account, template.Spec, answers)
+	single, err := askBySecret(ctx, r, account, template.Spec, answers)
 	if apierrors.IsForbidden(err) {
 		r.Note("cannot determine whether %s can read individual Secrets by name, other than those that its pods already use: %v", account, err)
 	} else if err != nil {

@@ -2,37 +2,47 @@ package isolation
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// askBySecret asks whether the service account may read each Secret beside Vault that its pods
-// do not have anyway: RBAC matches a rule with resourceNames only to questions that name one. If
-// the account may read all of them, as answers tell, there is nothing more to ask.
-func askBySecret(ctx context.Context, t *target.Target, account string, spec corev1.PodSpec, answers []answer) ([]answer, error) {
+// maxSecrets is the number of Secrets above which askBySecret samples them. Each takes one access review.
+const maxSecrets = 200
+
+// askBySecret reviews whether the service account may read each Secret in Vault's namespace that its pods do not use.
+// RBAC matches a rule with resourceNames only to a review that names one. It does nothing if answers show that the
+// account may read all Secrets.
+func askBySecret(ctx context.Context, r *conformance.Case, account string, spec corev1.PodSpec, answers []answer) ([]answer, error) {
+	t := r.Target
 	get := authorizationv1.ResourceAttributes{Namespace: t.Namespace, Verb: "get", Resource: "secrets"}
 	if slices.ContainsFunc(answers, func(a answer) bool { return a.allowed && a.ResourceAttributes == get }) {
 		return nil, nil
 	}
-	list, err := t.Client.CoreV1().Secrets(t.Namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("listing the Secrets of namespace %s: %w", t.Namespace, err)
-	}
-	had := secretsOf(spec)
+	used := secretsOf(spec)
 	var all []question
-	for _, s := range list.Items {
-		if !slices.Contains(had, s.Name) {
+	listed, err := walk.List(ctx, "Secrets in namespace "+t.Namespace, t.Client.CoreV1().Secrets(t.Namespace).List, metav1.ListOptions{Limit: 50}, func(s *corev1.Secret) error {
+		if !slices.Contains(used, s.Name) {
 			get.Name = s.Name
 			all = append(all, question{ResourceAttributes: get})
 		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	return askAll(ctx, t, account, all)
+	single, coverage, err := walk.Sample(ctx, r.Rand, listed.What, all, maxSecrets, func(ctx context.Context, q question) (answer, error) {
+		return ask(ctx, t, account, q)
+	})
+	coverage.Total += listed.Total - listed.Checked
+	r.Cover(coverage)
+	return single, err
 }
 
 // secretsOf names the Secrets that a pod has in its volumes and its environment.

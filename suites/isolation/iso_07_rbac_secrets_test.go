@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -51,20 +52,20 @@ func TestARightToOneSecretIsSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	says(t, "questions without a name", rights("vault/vault", general))
-	single, err := askBySecret(t.Context(), vault, "vault", spec, general)
+	single, err := askBySecret(t.Context(), &conformance.Case{Target: vault}, "vault", spec, general)
 	if err != nil || len(single) != 2 {
 		t.Fatalf("answers %+v (%v), want two: the pod has the other Secrets anyway", single, err)
 	}
 	says(t, "questions by name", rights("vault/vault", single), "can get secrets vault-unseal-keys in vault")
 
 	all := []answer{{question: question{ResourceAttributes: authorizationv1.ResourceAttributes{Namespace: "vault", Verb: "get", Resource: "secrets"}}, allowed: true}}
-	if single, err := askBySecret(t.Context(), vault, "vault", spec, all); err != nil || len(single) > 0 {
+	if single, err := askBySecret(t.Context(), &conformance.Case{Target: vault}, "vault", spec, all); err != nil || len(single) > 0 {
 		t.Errorf("an account that may read all is asked about %+v (%v)", single, err)
 	}
 	client.PrependReactor("list", "secrets", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "", nil)
 	})
-	if _, err := askBySecret(t.Context(), vault, "vault", spec, general); !apierrors.IsForbidden(err) {
+	if _, err := askBySecret(t.Context(), &conformance.Case{Target: vault}, "vault", spec, general); !apierrors.IsForbidden(err) {
 		t.Errorf("Secrets that may not be listed: %v", err)
 	}
 }

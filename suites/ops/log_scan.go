@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,7 +17,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 // scanned is one log and what was found in it.
@@ -56,36 +59,58 @@ func scanLogs(ctx context.Context, t *target.Target, pods []corev1.Pod, scanner 
 	return logs, nil
 }
 
-// besideFor is how long the logs of other pods are searched: a namespace may have hundreds.
-const besideFor = 45 * time.Second
+// A namespace may have thousands of other pods, so the search of their logs has a time limit and a size limit.
+const (
+	otherLogsTimeout = 45 * time.Second
+	maxOtherPods     = 200
+)
 
-// scanBeside searches the logs of the other pods of Vault's namespace for the secrets that the scanner
-// knows: who unseals Vault from one of them may print its keys. What else is in these logs is no
-// business of Vault's. It returns how many pods it did not get to, too.
-func scanBeside(ctx context.Context, t *target.Target, scanner *leak.Scanner) (logs []scanned, left int, err error) {
-	list, err := t.Client.CoreV1().Pods(t.Namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, 0, fmt.Errorf("listing the pods of namespace %s: %w", t.Namespace, err)
+// scanOtherPods searches the logs of the other pods in Vault's namespace for the scanner's secrets, because an
+// unsealer may print the unseal keys. It ignores everything else in those logs.
+func scanOtherPods(ctx context.Context, t *target.Target, random *rand.Rand, scanner *leak.Scanner) ([]scanned, report.Coverage, error) {
+	type other struct {
+		pod        string
+		containers []string
 	}
-	others := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool {
-		return t.Selector.Matches(labels.Set(p.Labels)) || p.Labels[target.RunLabel] != ""
+	var others []other
+	listed, err := walk.List(ctx, "pods in namespace "+t.Namespace, t.Client.CoreV1().Pods(t.Namespace).List, metav1.ListOptions{}, func(p *corev1.Pod) error {
+		unscheduled := p.Status.Phase == corev1.PodPending && p.Spec.NodeName == ""
+		if unscheduled || t.Selector.Matches(labels.Set(p.Labels)) || p.Labels[target.RunLabel] != "" {
+			return nil
+		}
+		one := other{pod: p.Name}
+		for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+			one.containers = append(one.containers, c.Name)
+		}
+		others = append(others, one)
+		return nil
 	})
-	ctx, cancel := context.WithTimeout(ctx, besideFor)
+	if err != nil {
+		return nil, report.Coverage{}, err
+	}
+	coverage := report.Coverage{What: "other " + listed.What, Total: len(others) + listed.Total - listed.Checked}
+	if len(others) > maxOtherPods {
+		random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+		others = others[:maxOtherPods]
+	}
+	ctx, cancel := context.WithTimeout(ctx, otherLogsTimeout)
 	defer cancel()
-	for _, pod := range others {
-		for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-			log, err := scanLog(ctx, t, scanner, pod.Name, c.Name, false)
+	var logs []scanned
+	for _, one := range others {
+		for _, container := range one.containers {
+			log, err := scanLog(ctx, t, scanner, one.pod, container, false)
 			if err != nil && len(log.found) == 0 {
-				continue // it may not have begun, or be gone by now
+				continue // the container may not have started, or the pod may be gone
 			}
 			log.tokens, log.debug = 0, 0
 			logs = append(logs, log)
 		}
 		if ctx.Err() != nil {
-			left++
+			break
 		}
+		coverage.Checked++
 	}
-	return logs, left, nil
+	return logs, coverage, nil
 }
 
 // wantedLogs names the logs without which nothing is shown: those of Vault and

@@ -47,14 +47,12 @@ var _ = conformance.It(ops08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	beside, left, err := scanBeside(ctx, r.Target, scanner)
+	others, coverage, err := scanOtherPods(ctx, r.Target, r.Rand, scanner)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	if left > 0 {
-		r.Note("the logs of %d other pods in namespace %s were not scanned: there are too many to scan within the time limit", left, r.Target.Namespace)
-	}
-	logs = append(logs, beside...)
+	r.Cover(coverage)
+	logs = append(logs, others...)
 	var size int64
 	for _, l := range logs {
 		size += l.bytes

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -182,7 +183,8 @@ func TestAPodBesideVaultMayPrintTheKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	vault := &target.Target{Namespace: "vault", Client: client, Selector: labels.SelectorFromSet(labels.Set{"component": "server"})}
-	beside, left, err := scanBeside(t.Context(), vault, scanner)
+	beside, coverage, err := scanOtherPods(t.Context(), vault, rand.New(rand.NewPCG(1, 1)), scanner)
+	left := coverage.Total - coverage.Checked
 	if err != nil || left != 0 || len(beside) != 2 {
 		t.Fatalf("searched %+v, left %d (%v), want the two that have a log and are neither Vault's nor of a run", beside, left, err)
 	}

@@ -49,7 +49,7 @@ var _ = conformance.It(ops13, conformance.Conformance, func(ctx ginkgo.SpecConte
 		if leases, err = countLeases(ctx, c); err != nil || leases <= mostLongTokens || leases > mostLeases {
 			return err
 		}
-		logins, err = tokensByLogin(ctx, c)
+		logins, err = tokensByLogin(ctx, c, r.Rand, r.Cover)
 		return err
 	})
 	if err != nil {

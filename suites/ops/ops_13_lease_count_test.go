@@ -2,9 +2,14 @@ package ops
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 func TestLeasesThatPileUp(t *testing.T) {
@@ -50,6 +55,7 @@ func TestTokensByLogin(t *testing.T) {
 		"token/":            `"create/"`,
 		"token/create/":     `"h1", "h2"`,
 	}
+	const leaseLookup = "sys/leases/lookup"
 	answers := map[string]string{leaseLookup: `{"data": {"issue_time": "2026-01-02T03:04:05.6Z", "expire_time": "2026-02-03T03:04:05.6Z", "last_renewal": null}}`}
 	for folder, list := range lists {
 		for _, path := range []string{folder, strings.TrimSuffix(folder, "/")} { // the client may cut it
@@ -57,7 +63,11 @@ func TestTokensByLogin(t *testing.T) {
 		}
 	}
 	answers[leaseLookup+"/auth"] = answers[leaseLookup+"/auth/"]
-	all, err := tokensByLogin(t.Context(), answering(t, answers))
+	var covered []string
+	all, err := tokensByLogin(t.Context(), answering(t, answers), rand.New(rand.NewPCG(1, 1)), func(c report.Coverage) { covered = append(covered, c.String()) })
+	if want := "40 of 10001 leases of auth/kubernetes/login"; !slices.Contains(covered, want) {
+		t.Errorf("coverage %q, want %q", covered, want)
+	}
 	if err != nil || len(all) != 1 || all[0].at != "auth/kubernetes/login" || all[0].long() != mostLongTokens+1 || all[0].longest != 768*time.Hour {
 		t.Errorf("%+v (%v), want all of auth/kubernetes/login to live for 32 days", all, err)
 	}
@@ -65,11 +75,12 @@ func TestTokensByLogin(t *testing.T) {
 
 // A token that is renewed every hour ends an hour after its owner is gone, however old it is.
 func TestLeaseLife(t *testing.T) {
-	old := map[string]any{"issue_time": "2026-01-02T03:00:00Z", "last_renewal": "2026-02-01T03:00:00Z", "expire_time": "2026-02-01T04:00:00Z"}
+	now := time.Now()
+	old := walk.Lease{Issued: now.AddDate(0, -1, 0), Renewed: now, Expires: now.Add(time.Hour)}
 	if life := leaseLife(old); life != time.Hour {
 		t.Errorf("a renewed lease lives for %s, want an hour", life)
 	}
-	if life := leaseLife(map[string]any{"issue_time": "2026-01-02T03:00:00Z", "expire_time": nil}); life != 0 {
+	if life := leaseLife(walk.Lease{Issued: now}); life != 0 {
 		t.Errorf("a lease without an end lives for %s", life)
 	}
 }

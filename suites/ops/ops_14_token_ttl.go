@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -14,15 +15,15 @@ import (
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 const (
 	// longestLogin is how long the token of a program may live: it logs in again whenever it starts,
 	// and many do so more often.
 	longestLogin = 7 * 24 * time.Hour
-	// mostRoles is how many roles are looked at.
-	mostRoles = 1000
 	// vaultsDefault is how long a token lives where nobody says so, and how long it may.
 	vaultsDefault = 768 * time.Hour
 )
@@ -52,14 +53,11 @@ var _ = conformance.It(ops14, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	var roles []role
 	err = asReader(ctx, r, func(c *api.Client) (err error) {
-		roles, err = rolesOf(ctx, c, usual, most)
+		roles, err = rolesOf(ctx, c, r.Rand, r.Cover, usual, most)
 		return err
 	})
 	if err != nil {
 		return r.CannotTell(err)
-	}
-	if len(roles) == mostRoles {
-		r.Note("only the first %d roles were checked", mostRoles)
 	}
 	r.Measure("roles_total", float64(len(roles)))
 	return shortLogins(roles)
@@ -74,43 +72,40 @@ type role struct {
 // forPrograms are the auth methods by which programs log in, and that have their roles in one place.
 var forPrograms = []string{"kubernetes", "approle", "jwt", "azure"}
 
-// rolesOf reads the roles of all mounts. usual is how long a token lives by default, and most how long it may.
-func rolesOf(ctx context.Context, c *api.Client, usual, most time.Duration) ([]role, error) {
+// rolesOf reads the roles of the auth methods for programs. usual and most are Vault's default and maximum TTL.
+func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(report.Coverage), usual, most time.Duration) ([]role, error) {
 	mounts, err := c.Sys().ListAuthWithContext(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading sys/auth: %w", err)
 	}
-	var roles []role
-	for _, mount := range slices.Sorted(maps.Keys(mounts)) {
-		if !slices.Contains(forPrograms, mounts[mount].Type) {
-			continue
-		}
-		folder := "auth/" + mount + "role"
-		list, err := c.Logical().ListWithContext(ctx, folder)
-		if err != nil {
-			return nil, fmt.Errorf("listing %s: %w", folder, err)
-		}
-		if list == nil {
-			continue
-		}
-		byMount := orElse(time.Duration(mounts[mount].Config.DefaultLeaseTTL)*time.Second, usual)
-		longest := orElse(time.Duration(mounts[mount].Config.MaxLeaseTTL)*time.Second, most)
-		names, _ := list.Data["keys"].([]any)
+	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(mounts)), func(mount string) bool { return !slices.Contains(forPrograms, mounts[mount].Type) })
+	type key struct{ mount, path string }
+	lists, coverage, err := walk.Sample(ctx, random, "auth mounts", paths, walk.MaxMounts, func(ctx context.Context, mount string) (keys []key, err error) {
+		names, err := walk.Keys(ctx, c, "auth/"+mount+"role")
 		for _, name := range names {
-			if len(roles) == mostRoles {
-				return roles, nil
-			}
-			path := fmt.Sprintf("%s/%v", folder, name)
-			one, err := c.Logical().ReadWithContext(ctx, path)
-			if err != nil {
-				return nil, fmt.Errorf("reading %s: %w", path, err)
-			}
-			if one != nil && one.Data["role_type"] != "oidc" { // people, with a browser
-				roles = append(roles, role{path, min(lifeOf(one.Data, byMount), longest)})
-			}
+			keys = append(keys, key{mount, "auth/" + mount + "role/" + name})
 		}
+		return keys, err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return roles, nil
+	cover(coverage)
+	roles, coverage, err := walk.Sample(ctx, random, "roles", slices.Concat(lists...), walk.MaxRoles, func(ctx context.Context, k key) (role, error) {
+		one, err := c.Logical().ReadWithContext(ctx, k.path)
+		if err != nil {
+			return role{}, fmt.Errorf("reading %s: %w", k.path, err)
+		}
+		if one == nil || one.Data["role_type"] == "oidc" { // for people with a browser
+			return role{}, nil
+		}
+		config := mounts[k.mount].Config
+		byMount := orElse(time.Duration(config.DefaultLeaseTTL)*time.Second, usual)
+		longest := orElse(time.Duration(config.MaxLeaseTTL)*time.Second, most)
+		return role{k.path, min(lifeOf(one.Data, byMount), longest)}, nil
+	})
+	cover(coverage)
+	return slices.DeleteFunc(roles, func(r role) bool { return r.path == "" }), err
 }
 
 // lifeOf is how long a token of a role lives that nobody renews. Batch tokens leave nothing in Vault.

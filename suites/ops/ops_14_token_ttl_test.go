@@ -3,6 +3,7 @@ package ops
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // answering is a client of a Vault that has an answer for each path; the others are not there.
@@ -46,17 +49,23 @@ func TestRolesWhoseTokensLiveForWeeks(t *testing.T) {
 		"auth/jwt/role/ci":         `{"data": {"token_ttl": 0}}`,
 		"auth/jwt/role/people":     `{"data": {"token_ttl": 2764800, "role_type": "oidc"}}`,
 	})
-	roles, err := rolesOf(t.Context(), client, vaultsDefault, vaultsDefault)
+	random := rand.New(rand.NewPCG(1, 1))
+	cover := func(c report.Coverage) {
+		if c.Checked != c.Total {
+			t.Errorf("read only %s", c)
+		}
+	}
+	roles, err := rolesOf(t.Context(), client, random, cover, vaultsDefault, vaultsDefault)
 	if err != nil || len(roles) != 5 {
 		t.Fatalf("roles %+v (%v), want five", roles, err)
 	}
 	if err := shortLogins(roles); err == nil || !strings.Contains(err.Error(), "1 of 5") || !strings.Contains(err.Error(), "auth/kubernetes/role/eso (32 days)") {
 		t.Errorf("%v, want the one role without token_ttl", err)
 	}
-	if roles, err = rolesOf(t.Context(), client, time.Hour, vaultsDefault); err != nil || shortLogins(roles) != nil {
+	if roles, err = rolesOf(t.Context(), client, random, cover, time.Hour, vaultsDefault); err != nil || shortLogins(roles) != nil {
 		t.Errorf("with a short default of Vault: %v (%v)", shortLogins(roles), err)
 	}
-	if roles, err = rolesOf(t.Context(), client, vaultsDefault, time.Hour); err != nil || shortLogins(roles) != nil {
+	if roles, err = rolesOf(t.Context(), client, random, cover, vaultsDefault, time.Hour); err != nil || shortLogins(roles) != nil {
 		t.Errorf("with a short limit of Vault: %v (%v)", shortLogins(roles), err)
 	}
 }

@@ -91,11 +91,16 @@ func readerToken(ctx context.Context, r *conformance.Case) (token string, err er
 	return token, err
 }
 
-// revokeSelf is the only write that the reader's token needs.
-const revokeSelf = `path "auth/token/revoke-self" { capabilities = ["update"] }`
+// readerRules extend the audit policy for the temporary token. It revokes itself, and cannot know the paths of the PKI
+// mounts in advance.
+const readerRules = `path "auth/token/revoke-self" { capabilities = ["update"] }
+path "+/roles" { capabilities = ["list"] }
+path "+/roles/+" { capabilities = ["read"] }
+path "+/config/crl" { capabilities = ["read"] }
+`
 
 func createReader(ctx context.Context, c *api.Client) (string, error) {
-	auth, err := target.MakeToken(ctx, c, readerName, audit.Policy+revokeSelf, readerTTL)
+	auth, err := target.MakeToken(ctx, c, readerName, audit.Policy+readerRules, readerTTL)
 	if err != nil {
 		return "", err
 	}

@@ -28,7 +28,7 @@ func TestReaderWithARealVault(t *testing.T) {
 	must(err)
 
 	provisioner := v.Client(made.Auth.ClientToken)
-	must(root.Sys().PutPolicy(readerName, revokeSelf)) // which a run of an earlier release left
+	must(root.Sys().PutPolicy(readerName, readerRules)) // which a run of an earlier release left
 	token, err := createReader(t.Context(), provisioner)
 	must(err)
 	if policy, err := root.Sys().GetPolicy(readerName); err != nil || policy != "" {
@@ -38,7 +38,7 @@ func TestReaderWithARealVault(t *testing.T) {
 	if sample, err := SampleTokens(t.Context(), reader, rand.New(rand.NewPCG(1, 1)), MaxTokens); err != nil || len(sample.Tokens) != 3 {
 		t.Errorf("got %d tokens (%v), want the root token, the provisioner's and the reader's", len(sample.Tokens), err)
 	}
-	if err := reader.Sys().PutPolicy("other", revokeSelf); !Denied(err) {
+	if err := reader.Sys().PutPolicy("other", readerRules); !Denied(err) {
 		t.Errorf("writing a policy with the reader's token: got %v, want a denied request", err)
 	}
 

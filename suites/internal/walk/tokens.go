@@ -124,11 +124,10 @@ func parseToken(data map[string]any) Token {
 	text := func(key string) string { s, _ := data[key].(string); return s }
 	number := func(key string) int64 { n, _ := data[key].(json.Number); i, _ := n.Int64(); return i }
 	seconds := func(key string) time.Duration { return time.Duration(number(key)) * time.Second }
-	date := func(key string) time.Time { at, _ := time.Parse(time.RFC3339Nano, text(key)); return at.UTC() }
 	token := Token{
 		Accessor: text("accessor"), DisplayName: text("display_name"), Path: text("path"), Role: text("role"), EntityID: text("entity_id"),
 		Policies: append(texts(data["policies"]), texts(data["identity_policies"])...),
-		Expires:  date("expire_time"), LastRenewed: date("last_renewal"),
+		Expires:  date(data["expire_time"]), LastRenewed: date(data["last_renewal"]),
 		CreationTTL: seconds("creation_ttl"), ExplicitMaxTTL: seconds("explicit_max_ttl"), Period: seconds("period"),
 		Renewable: data["renewable"] == true, Orphan: data["orphan"] == true,
 	}
