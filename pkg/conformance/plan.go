@@ -69,6 +69,9 @@ func inspect(ctx context.Context, opts Options) (_ Plan, onKind bool, err error)
 	if err := s.checkToken(ctx); err != nil {
 		p.Notes = append(p.Notes, "The run would stop before any disruption, because "+err.Error()+".")
 	}
+	if s.target.ReadsOnly() {
+		p.Notes = append(p.Notes, "The run only reads: it creates nothing in Kubernetes or in Vault.")
+	}
 	p.Context, p.Server = opts.contextName(), s.target.Config.Host
 	p.Vault = fmt.Sprintf("%s in namespace %s, %s", s.target.Workload(), s.target.Namespace, p.Vault)
 	return p, s.onKind, nil

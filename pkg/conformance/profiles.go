@@ -22,13 +22,17 @@ const listHint = "`vaultproof certify --list` shows all check IDs"
 var unprivilegedProfiles = []string{"unprivileged", "cluster-unprivileged"}
 
 // Profiles returns the checks that each built-in profile requires, as globs over check IDs. A glob that starts with
-// "!" excludes checks. The unprivileged profiles depend on the Uses of the registered checks.
+// "!" excludes checks. The unprivileged profiles depend on the Uses of the registered checks, and audit on
+// their Manner.
 func Profiles() (map[string][]string, error) {
 	profiles, _, err := bounded.Format[map[string][]string]{Name: "built-in"}.Parse("profiles.yaml", profilesYAML)
 	if err != nil {
 		return nil, err
 	}
 	for _, c := range Checks() {
+		if c.auditable() {
+			profiles[auditProfile] = append(profiles[auditProfile], c.ID)
+		}
 		if c.Uses&(ChaosMesh|PrivilegedPods) == 0 {
 			continue
 		}
@@ -41,27 +45,33 @@ func Profiles() (map[string][]string, error) {
 	return profiles, nil
 }
 
-// loadProfiles adds the profiles in the file at path to the built-in ones; an empty path adds none. The built-in profile
-// failover, and each of the user's that includes it, has that name among its globs.
+// includable are the built-in profiles that a custom profile can include by name, and thereby inherit their behavior.
+var includable = []string{failoverProfile, auditProfile}
+
+// loadProfiles adds the profiles in the file at path to the built-in ones; an empty path adds none. An includable
+// profile, and each of the user's that includes it, has that name among its globs.
 func loadProfiles(path string, checks []Check) (map[string][]string, error) {
 	profiles, err := Profiles()
 	if err != nil {
 		return nil, err
 	}
-	failover := profiles[failoverProfile]
-	if profiles[failoverProfile] = append(slices.Clone(failover), failoverProfile); path == "" {
+	included := map[string][]string{}
+	for _, name := range includable {
+		included[name], profiles[name] = profiles[name], append(slices.Clone(profiles[name]), name)
+	}
+	if path == "" {
 		return profiles, nil
 	}
 	check := func(s *bounded.Source, own *map[string][]string) error {
 		for _, name := range keysByLine(s, *own) {
-			// A file may have used the name failover before it was built in.
-			if _, taken := profiles[name]; taken && name != failoverProfile {
+			// A file may have used one of these names before it was built in.
+			if _, taken := profiles[name]; taken && !slices.Contains(includable, name) {
 				return s.Errorf(name, "%s is a built-in profile: choose another name", name)
 			}
 			globs := (*own)[name]
 			for i, glob := range globs {
-				if glob == failoverProfile {
-					(*own)[name] = slices.Concat((*own)[name], failover)
+				if members, ok := included[glob]; ok {
+					(*own)[name] = slices.Concat((*own)[name], members)
 				} else if err := namesOne(glob, checks); err != nil {
 					return s.Errorf(fmt.Sprintf("%s[%d]", name, i), "%q in profile %s: %v", glob, name, err)
 				}

@@ -11,6 +11,10 @@ smoke: [
   OPS-02, OPS-03, OPS-05, OPS-06, OPS-07, OPS-08,
   OPS-09, OPS-10, OPS-11, OPS-12, OPS-13, OPS-15, OPS-16, OPS-17, OPS-18, OPS-19, OPS-20, OPS-21, OPS-22,
 ]
+# audit only reads, and its clients refuse to write. Profiles, in profiles.go, adds every read-only check that does not
+# need the key store. BOOT-08 is listed because other profiles may generate a root token for it. Like smoke, audit
+# leaves the TTL of other tokens to the owner (OPS-14).
+audit: [BOOT-08, "!OPS-14"]
 # The random walk (RES-13) is for nightly runs, because it lasts as long as --walk specifies. Tenants under
 # faults (TEN-11) need more than two cores: on two, the load in a partitioned zone does not recover, so the check
 # would measure the machine. The profile tenancy includes it.

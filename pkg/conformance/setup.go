@@ -30,14 +30,22 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 	if err != nil {
 		return err
 	}
+	audit, err := s.isAudit()
+	if err != nil {
+		return err
+	}
 	s.target, err = target.Find(ctx, config, target.Options{
 		Namespace: s.opts.Namespace, ClusterName: s.opts.ClusterName, CustodyEndpoint: s.opts.CustodyEndpoint,
 		Outside: s.opts.Outside, File: s.opts.TargetFile, TokenFile: s.opts.TokenFile, TokenFromEnv: s.opts.TokenFromEnv, ReadOnly: readOnly,
+		RefuseWrites: audit,
 	})
 	if err != nil {
 		return err
 	}
 	s.about.Cluster, s.about.Namespace = s.target.ClusterName, s.target.Namespace
+	if audit {
+		return s.target.MustAllow(ctx, s.target.ReadPermissions())
+	}
 	needed := slices.Concat(s.target.ReadPermissions(), s.target.ChangePermissions())
 	if s.opts.Load > 0 {
 		needed = append(needed, target.Permission{Verb: "create", Group: "batch", Resource: "jobs", Namespace: probe.DefaultNamespace})
@@ -49,6 +57,9 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 func (s *session) setUp(ctx context.Context) error {
 	if err := s.find(ctx, false); err != nil {
 		return err
+	}
+	if s.target.ReadsOnly() {
+		return s.setUpAudit(ctx)
 	}
 	config := s.target.Config
 	cluster, err := fault.ClusterID(ctx, s.target.Client)

@@ -41,6 +41,10 @@ const tokenLife = 3600
 // findCustody connects to the custody that the target file or ConfigMap vault-custody
 // names. Its absence is no error: checks that need custody then say so.
 func (t *Target) findCustody(ctx context.Context, file File, opts Options) error {
+	if t.readsOnly {
+		t.CustodyReason = "a read-only run does not access the key store"
+		return nil
+	}
 	data, err := t.custodyData(ctx, file)
 	if err != nil || data == nil {
 		return err

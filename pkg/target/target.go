@@ -85,6 +85,9 @@ type Options struct {
 	// ReadOnly prevents discovery from creating anything, such as the service account that reads the key store. It
 	// also verifies the admin token, and logs a warning if Vault rejects it.
 	ReadOnly bool
+	// RefuseWrites implies ReadOnly. It also makes every Kubernetes and Vault client of the target return [ErrReadOnly]
+	// instead of sending a request that could change something, and leaves the key store alone.
+	RefuseWrites bool
 }
 
 // sidecarName is the container that unseals Vault from within its pod.
@@ -182,11 +185,14 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 			return nil, err
 		}
 	}
+	if opts.RefuseWrites {
+		opts.ReadOnly, config = true, refusingWrites(config)
+	}
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the kubeconfig (%w): check its server, certificate and credentials", err)
 	}
-	t := &Target{Config: config, Client: client, ClusterName: cmp.Or(opts.ClusterName, config.Host)}
+	t := &Target{Config: config, Client: client, ClusterName: cmp.Or(opts.ClusterName, config.Host), readsOnly: opts.RefuseWrites}
 	if err := t.readCredentials(file); err != nil {
 		return nil, err
 	}

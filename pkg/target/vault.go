@@ -35,9 +35,13 @@ func (t *Target) Pod(ctx context.Context, pod string) (*api.Client, func(), erro
 			return nil, nil, err
 		}
 	}
+	sender := OwnWord(explained{transport, t.listens.host})
+	if t.readsOnly {
+		sender = readOnlyTransport{sender, readsVault}
+	}
 	config := &api.Config{
 		Address:      t.Address(),
-		HttpClient:   &http.Client{Transport: OwnWord(explained{transport, t.listens.host})},
+		HttpClient:   &http.Client{Transport: sender},
 		Timeout:      clientTimeout,
 		MaxRetries:   0,
 		CloneHeaders: false,
