@@ -13,6 +13,7 @@ package manifest
 import (
 	"fmt"
 	"strconv"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -62,6 +63,19 @@ func (o Object) FieldLine(path ...string) int {
 		line, node = key.Line, value
 	}
 	return line
+}
+
+// TextLine returns the line of the file that holds a line, counted from 1, of a string field. It returns the line of
+// the field if the string is not a literal block (|), because only that style keeps the lines of its text.
+func (o Object) TextLine(line int, path ...string) int {
+	node := o.node
+	for _, name := range path {
+		_, node = child(node, name)
+	}
+	if node == nil || node.Style&yaml.LiteralStyle == 0 || line < 1 {
+		return o.FieldLine(path...)
+	}
+	return node.Line + min(line, strings.Count(strings.TrimRight(node.Value, "\n"), "\n")+1)
 }
 
 // child returns a field of a mapping, or an item of a list, which is its own key. Both are nil if there is none.

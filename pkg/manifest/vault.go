@@ -98,8 +98,8 @@ func (s *Set) noVault() error {
 var (
 	productName = regexp.MustCompile(`vault|openbao`)
 	serverImage = regexp.MustCompile(`(^|/)(vault|vault-enterprise(-fips)?|openbao(-hsm)?(-ubi)?)([:@][^/]*)?$`)
-	// serverCommand matches the command itself, also within a shell script.
-	serverCommand = regexp.MustCompile(`(^|[\s/;&"'])(vault|bao)\s+server\b`)
+	// serverCommand matches the command itself, also within a shell script, but not the same words in a message.
+	serverCommand = regexp.MustCompile(`(^|[\s/;&"'])(vault|bao)\s+server(\s+-|\s*$)`)
 )
 
 // serverContainer returns the name of the container that runs a server; empty if there is none.

@@ -30,6 +30,9 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
   # Show what vaultproof finds in your cluster; changes nothing
   vaultproof describe --context staging
 
+  # Check your Helm values without a cluster
+  helm template vault hashicorp/vault -f values.yaml | vaultproof lint -
+
   # Explain a finding and how to fix it
   vaultproof explain TLS-01`,
 		SilenceErrors: true,
@@ -49,7 +52,7 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 	root.SetUsageTemplate(strings.NewReplacer(".FlagUsages ", ".FlagUsagesWrapped 120 ", "{{if .Runnable}}", "{{if and .Runnable .HasParent}}").Replace(root.UsageTemplate()))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageErrorf("%v%s", err, seeHelp(cmd)) })
 
-	addGroup(root, "Test a Vault:", c.certifyCommand(), c.describeCommand(), c.leakscanCommand(), c.upgradeCommand(), c.recoverCommand())
+	addGroup(root, "Test a Vault:", c.certifyCommand(), c.lintCommand(), c.describeCommand(), c.leakscanCommand(), c.upgradeCommand(), c.recoverCommand())
 	addGroup(root, "Work with results:", c.explainCommand(), c.rejudgeCommand(), c.verifyCommand())
 	addGroup(root, "Deploy the hardened Vault to your cluster:", c.deployCommand(), c.removeCommand(), c.imagesCommand())
 	addGroup(root, "Manage the local kind cluster:", append(c.kindCommands(), c.plainCommands()...)...)

@@ -31,7 +31,7 @@ var act02 = conformance.Check{
 
 var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecContext, g gomega.Gomega, r *conformance.Case) error {
 	if r.Target.ActiveService == "" {
-		return fmt.Errorf("no Service in namespace %s selects the Vault pods; want one that routes clients to the active pod", r.Target.Namespace)
+		return noService(r.Target)
 	}
 	states, err := r.Target.State(ctx)
 	if err != nil {
@@ -63,3 +63,7 @@ var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecC
 	g.Expect(endpoints).To(vaultmatch.RouteOnlyTo(active.Pod.Name))
 	return nil
 })
+
+func noService(t *target.Target) error {
+	return fmt.Errorf("no Service in namespace %s selects the Vault pods; want one that routes clients to the active pod", t.Namespace)
+}

@@ -44,8 +44,8 @@ var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecConte
 			r.Note("%s passes TLS through for any server name, so it is a load balancer dedicated to Vault", d.Object)
 			continue
 		}
-		if d.Host == "" {
-			return fmt.Errorf("%s routes to Vault for any server name; restrict it to Vault's public host", d.Object)
+		if err := hasHost(d); err != nil {
+			return err
 		}
 		for _, e := range d.Entries {
 			for _, name := range strangers(d, doors.open, r.Target) {
@@ -65,6 +65,13 @@ var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("refused_handshakes_total", float64(refused))
 	return r.CannotTell(doors.all())
 })
+
+func hasHost(d ingress.Door) error {
+	if d.Host == "" {
+		return fmt.Errorf("%s routes to Vault for any server name; restrict it to Vault's public host", d.Object)
+	}
+	return nil
+}
 
 // strangers are names by which nobody should get at Vault through a door: none that this or
 // another door is for.

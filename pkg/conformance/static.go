@@ -1,0 +1,118 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// Static declares the part of a check that manifests can decide. vaultproof lint runs it.
+type Static struct {
+	// Body evaluates that part. Its target serves the objects of the manifests, with pods made from the template, and
+	// returns target.ErrNotRunning for anything else. If Body is nil, the check's own body runs until it gets that
+	// error.
+	Body func(ctx context.Context, r *Case) error
+	// Remaining names what only a cluster can show, such as "whether the CNI enforces the policies".
+	Remaining string
+	// Decisive means that the check has passed in full if the body returns nil. Otherwise it is partly checked.
+	Decisive bool
+	// Settings names the fields, environment variables and Vault settings that a finding is about. The finding gets
+	// the line of the first one that it mentions, or else of the first one that the manifests contain.
+	Settings []string
+}
+
+var statics = map[string]Static{}
+
+// Lint registers the static part of a check. Call it from a package-level variable: var _ = Lint(…). It panics if the
+// check already has one, or if a part that is not Decisive lacks Remaining.
+func Lint(check Check, static Static) bool {
+	if _, twice := statics[check.ID]; twice || !static.Decisive && static.Remaining == "" {
+		panic(fmt.Errorf("check %s must have at most one static part, and that must set Remaining or Decisive", check.ID))
+	}
+	statics[check.ID] = static
+	return true
+}
+
+// StaticResult is the result of a check for manifests. It is skipped if the check has no static part.
+type StaticResult struct {
+	report.Check
+	// Remaining is set if the status is passed, but a part of the check requires a cluster.
+	Remaining string
+	// Settings are those of [Static].
+	Settings []string
+}
+
+// RunStatic evaluates every registered check, in the order of their IDs, against a target from
+// [target.FindInManifests].
+func RunStatic(ctx context.Context, t *target.Target) ([]StaticResult, error) {
+	traits, err := TraitsOf(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	if !traits.Entrance { // it may be defined in other manifests
+		traits.Unknown[target.TraitEntrance] = "the manifests contain no ingress"
+	}
+	s := &session{target: t, traits: traits, log: timeline.New(nil), about: report.Target{VaultVersion: traits.Version}}
+	var results []StaticResult
+	for _, check := range Checks() {
+		result, err := s.runStatic(ctx, catalogue[slices.IndexFunc(catalogue, func(c registered) bool { return c.check.ID == check.ID })])
+		if err != nil {
+			return nil, fmt.Errorf("evaluating %s: %w", check.ID, err)
+		}
+		results = append(results, result)
+	}
+	return results, ctx.Err()
+}
+
+func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, error) {
+	static, declared := statics[c.check.ID]
+	r := s.newCase(c.check, func(func(context.Context) error) {}) // nothing can be created, so nothing is cleaned up
+	applicable := c.check
+	applicable.Needs &^= applicable.MeasuredWithout
+	applicable.FailoverOnly = false
+	why, unversioned := s.inapplicable(applicable)
+	var err error
+	switch {
+	case unversioned != nil:
+		err = r.Skip("it applies to Vault %s and later, and the tag of the image is not a version", c.check.Since)
+	case why != "" && (declared || s.traits.Unknown[target.TraitSeal] == ""):
+		err = r.NotApplicable("%s", why)
+	case !declared:
+		err = r.Skip("")
+	default:
+		returned := false
+		err = s.guard(func() (err error) {
+			if static.Body != nil {
+				err = static.Body(ctx, r)
+			} else {
+				err = c.body(parallelSpec{ctx}, r)
+			}
+			returned = true
+			return err
+		})
+		if !returned {
+			return StaticResult{}, err
+		}
+	}
+	stopped := static.Body == nil && errors.Is(err, target.ErrNotRunning)
+	if stopped {
+		err = nil
+	} else if errors.Is(err, target.ErrNotRunning) {
+		err = r.CannotTell(err)
+	}
+	checks := []report.Check{r.sum(err, 0)}
+	advise(checks, Checks())
+	result := StaticResult{Check: checks[0], Settings: static.Settings}
+	result.Inapplicable = errors.As(err, new(unasked))
+	if err == nil && (stopped || !static.Decisive) {
+		if result.Remaining = static.Remaining; result.Remaining == "" {
+			result.Remaining = "the running Vault"
+		}
+	}
+	return result, nil
+}

@@ -1,0 +1,103 @@
+package target
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/hashicorp/vault/api"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+)
+
+// ErrNotRunning is returned for anything that requires a running Vault or a real cluster, if the target was found in
+// manifests.
+var ErrNotRunning = errors.New("manifests cannot show this")
+
+// Declared holds what manifests state in place of what a running pod would report. An empty string means unknown.
+type Declared struct {
+	// Storage and Seal are named as in [Traits].
+	Storage, Seal string
+	// Standalone is true if the storage is known to have no high availability.
+	Standalone bool
+	// Plaintext is whether the API listener has TLS disabled; nil if that is unknown.
+	Plaintext *bool
+}
+
+// FindInManifests is like [Find] for an API server that only serves the objects of manifests. It contacts no pod and no
+// key store, and reads no credentials. declare is called once the workload and its port are known.
+func FindInManifests(ctx context.Context, config *rest.Config, file File, declare func(*Target) (Declared, error)) (*Target, error) {
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, fmt.Errorf("creating a client for the manifests: %w", err)
+	}
+	t := &Target{
+		Config: config, Client: client, CustodyReason: ErrNotRunning.Error(), told: file, templates: true,
+		dial: func(context.Context, string, int) (net.Conn, error) { return nil, ErrNotRunning },
+	}
+	set, err := t.findStatefulSet(ctx, file.Namespace, file)
+	if err != nil {
+		return nil, err
+	}
+	e := evidence{template: set.Spec.Template, noServers: ErrNotRunning, noNodes: ErrNotRunning, namespace: t.namespaceLabels(ctx)}
+	spec := e.template.Spec
+	e.settings = t.settingsOf(ctx, spec)
+	t.clusterPorts, t.listens = e.settings.clusterPorts(), portsOf(file.Port, e.settings, spec, t.Container)[0]
+	services, err := t.findServices(ctx, file, set)
+	if err != nil {
+		return nil, err
+	}
+	t.findActivePort(services)
+	if err := t.findHosts(ctx, file.Ingress); err != nil {
+		return nil, err
+	}
+	t.findServerName(file.TLS, nil)
+	if e.pods, err = t.Pods(ctx); err != nil {
+		return nil, err
+	}
+	declared, err := declare(t)
+	if err != nil {
+		return nil, err
+	}
+	t.Plaintext = *cmp.Or(file.TLS.Plaintext, declared.Plaintext, new(declaredPlain(spec, t.Container)))
+	t.cache = &traitsCache{traits: new(t.declaredTraits(ctx, e, declared))}
+	return t, nil
+}
+
+// declaredTraits reads the traits off the response that a pod with these manifests would give.
+func (t *Target) declaredTraits(ctx context.Context, e evidence, d Declared) Traits {
+	traits := t.traitsOf(e)
+	traits.Storage, traits.Standalone = cmp.Or(d.Storage, traits.Storage), d.Standalone
+	if traits.Storage != "" {
+		delete(traits.Unknown, TraitStorage)
+		delete(traits.Unknown, TraitHA)
+	}
+	for _, c := range e.template.Spec.Containers {
+		if c.Name == t.Container {
+			traits.Version = versionOfImage(c.Image)
+		}
+	}
+	if d.Seal != "" {
+		seal := api.SealStatusResponse{Type: d.Seal, RecoverySeal: Traits{Seal: d.Seal}.AutoUnseal()}
+		e.answers, e.unsealers = []answer{{pod: "the manifests", seal: seal}}, t.searchUnsealers(ctx, e.template.Spec)
+		delete(traits.Unknown, TraitSeal)
+		delete(traits.Unknown, TraitUnsealer)
+		t.learnSeal(&traits, e)
+	}
+	return traits
+}
+
+// versionOfImage returns the version as Vault would report it; empty if the tag is not a version.
+func versionOfImage(image string) string {
+	name, version := imageVersion(image)
+	if !strings.Contains(version, ".") || strings.Trim(version, "0123456789.") != "" {
+		return ""
+	}
+	if strings.Contains(name, "enterprise") || strings.Contains(image, version+"-ent") {
+		return version + "+ent"
+	}
+	return version
+}

@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
+)
+
+// The formats that only lint has.
+const (
+	formatSARIF    format = "sarif"
+	formatMarkdown format = "markdown"
+	formatGitHub   format = "github"
+)
+
+// lintCall is the state of lint.
+type lintCall struct {
+	*Call
+	opts   lint.Options
+	base   []string
+	format format
+}
+
+func (c *Call) lintCommand() *cobra.Command {
+	l := &lintCall{Call: c, format: formatText}
+	cmd := &cobra.Command{
+		Use:   "lint FILE|DIR|-...",
+		Short: "Check rendered manifests, without a cluster",
+		Long: `Run every check that manifests can decide, on the output of helm template or kubectl kustomize. This needs no
+cluster, Docker, token or network. Findings have a file and a line; checks that require a cluster are listed.
+
+Exit codes: 0 no error, 1 a finding with the severity error, 2 invalid input or arguments.`,
+		Example: `  helm template vault hashicorp/vault -n vault -f values.yaml | vaultproof lint -
+
+  # Check a pull request against what is deployed, for code scanning
+  vaultproof lint --base old.yaml --accepted accepted.yaml -o sarif new.yaml`,
+		PreRunE: c.readFlags,
+		RunE:    l.run,
+	}
+	flags := cmd.Flags()
+	flags.VarP(parsed(&l.format, parseLintFormat), "output", "o", "output `FORMAT`: text, json, sarif, markdown or github")
+	flags.StringArrayVar(&l.base, "base", nil, "`FILE` or directory of the manifests that are deployed now; adds the upgrade checks, and can be repeated")
+	flags.StringVar(&l.opts.To, "to", "", "`VERSION` or image to upgrade to; adds the upgrade checks")
+	flags.StringVar(&l.opts.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
+	c.useAs(cmd, "namespace", "`NAMESPACE` of the Vault to check, and of objects that have none (default: that of the only Vault)")
+	return c.use(cmd, "target", "accepted", "write-accepted")
+}
+
+func parseLintFormat(text string) (format, error) {
+	if slices.Contains([]format{formatText, formatJSON, formatSARIF, formatMarkdown, formatGitHub}, format(text)) {
+		return format(text), nil
+	}
+	return "", errors.New("must be text, json, sarif, markdown or github")
+}
+
+func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
+	result, err := l.evaluate(cmd, paths)
+	if err != nil {
+		return coded{err, exitUsage}
+	}
+	if err := l.print(result); err != nil {
+		return coded{err, exitInconclusive}
+	}
+	if path := l.options.WriteAccepted; path != "" {
+		n, err := report.WriteAccepted(path, result.Report(), time.Now())
+		if err != nil {
+			return coded{err, exitUsage}
+		}
+		_, _ = fmt.Fprintf(l.stderr, "Findings recorded in %s: %d. Pass that file with --accepted to fail only on new findings.\n", path, n)
+	}
+	if result.Verdict == lint.Failed {
+		return coded{errors.New("the manifests have errors: fix them, or accept them with --write-accepted and --accepted"), exitFailed}
+	}
+	return nil
+}
+
+func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result, err error) {
+	switch {
+	case len(paths) == 0:
+		return nil, fmt.Errorf("lint requires a file, a directory, or - for standard input%s", seeHelp(cmd))
+	case slices.Contains(paths, "-") && slices.Contains(l.base, "-"):
+		return nil, errors.New("standard input cannot be both the manifests and --base: write one of them to a file")
+	case cmd.Flags().Changed("to") && l.opts.To == "", slices.Contains(l.base, ""): // most likely an unset variable
+		return nil, errors.New("--to or --base is empty: set it, or omit the flag")
+	}
+	if l.options.TargetFile != "" {
+		if l.opts.Target, err = target.LoadFile(l.options.TargetFile); err != nil {
+			return nil, err
+		}
+	}
+	if flag, file := l.options.Namespace, l.opts.Target.Namespace; flag != "" && file != "" && flag != file {
+		return nil, fmt.Errorf("--namespace is %s, but the target file %s specifies %s: remove one of them", flag, l.options.TargetFile, file)
+	}
+	l.opts.Target.Namespace, l.opts.Accepted = cmp.Or(l.options.Namespace, l.opts.Target.Namespace), l.options.Accepted
+	set, err := manifest.Read(cmd.InOrStdin(), paths...)
+	if err != nil {
+		return nil, err
+	}
+	if len(l.base) > 0 {
+		if l.opts.Base, err = manifest.Read(cmd.InOrStdin(), l.base...); err != nil {
+			return nil, fmt.Errorf("--base: %w", err)
+		}
+	}
+	return lint.Run(cmd.Context(), set, l.opts)
+}
+
+func (l *lintCall) print(result *lint.Result) error {
+	switch l.format {
+	case formatJSON:
+		return printJSON(l.Out, result)
+	case formatSARIF:
+		return result.WriteSARIF(l.Out, images.OwnVersion)
+	case formatMarkdown:
+		return result.WriteMarkdown(l.Out)
+	case formatGitHub:
+		return result.WriteGitHub(l.Out)
+	}
+	return result.WriteText(l.Out)
+}

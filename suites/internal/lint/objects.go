@@ -1,0 +1,177 @@
+package lint
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+)
+
+// stored is an object as the API server would store it.
+type stored struct {
+	*unstructured.Unstructured
+	// source is the manifest that it comes from. It is the zero value for an object that a controller would create.
+	source manifest.Object
+	json   []byte
+}
+
+// store holds the objects of the manifests. It is not modified once it serves requests.
+type store struct {
+	namespace string // Vault's, which objects without one get
+	objects   map[schema.GroupResource][]*stored
+	index     map[objectKey]*stored
+	grants    []grant
+	// unknownFields are warnings about fields that Kubernetes would ignore or reject.
+	unknownFields []Finding
+}
+
+type objectKey struct {
+	resource        schema.GroupResource
+	namespace, name string
+}
+
+// clusterScoped are the kinds without a namespace that checks read.
+var clusterScoped = []string{
+	"Namespace", "Node", "PersistentVolume", "StorageClass", "PriorityClass", "RuntimeClass", "IngressClass", "GatewayClass",
+	"ClusterRole", "ClusterRoleBinding", "CustomResourceDefinition", "MutatingWebhookConfiguration", "ValidatingWebhookConfiguration",
+}
+
+func newStore(set *manifest.Set, vault manifest.Vault, namespace string) (*store, error) {
+	s := &store{namespace: namespace, objects: map[schema.GroupResource][]*stored{}, index: map[objectKey]*stored{}}
+	for _, source := range set.Objects {
+		o := source.DeepCopy()
+		if slices.Contains(clusterScoped, o.GetKind()) {
+			o.SetNamespace("")
+		} else if o.GetNamespace() == "" {
+			o.SetNamespace(namespace)
+		}
+		// Pods are made from the template. Those in manifests are Helm tests, or were copied from a cluster.
+		if o.GetAPIVersion() == "v1" && (o.GetKind() == "Pod" || o.GetKind() == "Secret" && !resolveSecret(o)) {
+			continue
+		}
+		if err := s.add(o, source); err != nil && o.GetNamespace() == namespace {
+			return nil, err
+		}
+		if source.Unstructured == vault.Unstructured || o.GetNamespace() == namespace && slices.Contains(kindsWithFieldWarnings, o.GetKind()) {
+			s.findUnknownFields(o, source)
+		}
+	}
+	return s, nil
+}
+
+// add stores an object, unless the API server would reject it. It replaces an earlier one with the same name.
+func (s *store) add(o *unstructured.Unstructured, source manifest.Object) error {
+	text, err := json.Marshal(o.Object)
+	if err != nil {
+		return fmt.Errorf("encoding %s %s: %w", o.GetKind(), o.GetName(), err)
+	}
+	if typed, err := scheme.Scheme.New(o.GroupVersionKind()); err == nil {
+		if err := json.Unmarshal(text, typed); err != nil {
+			return invalid(source, err)
+		}
+	}
+	resource, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind())
+	if o.GetKind() == "Gateway" { // the guess is gatewaies
+		resource.Resource = "gateways"
+	}
+	key, one := objectKey{resource.GroupResource(), o.GetNamespace(), o.GetName()}, &stored{o, source, text}
+	if earlier := s.index[key]; earlier != nil {
+		*earlier = *one
+		return nil
+	}
+	s.index[key], s.objects[key.resource] = one, append(s.objects[key.resource], one)
+	return nil
+}
+
+func (s *store) get(group, resource, namespace, name string) *stored {
+	return s.index[objectKey{schema.GroupResource{Group: group, Resource: resource}, namespace, name}]
+}
+
+// invalid describes a value that Kubernetes would reject. It omits the decoder's message, which may quote the value.
+func invalid(o manifest.Object, err error) error {
+	var mismatch *json.UnmarshalTypeError
+	if !errors.As(err, &mismatch) || mismatch.Field == "" {
+		return fmt.Errorf("%s: %s has an invalid value, such as a quantity or a date: run kubectl apply --dry-run=server to find it", o.Position(), o)
+	}
+	want := "a mapping"
+	switch kind := mismatch.Type.Kind().String(); {
+	case kind == "string":
+		want = "a string: put the value in quotes"
+	case kind == "bool":
+		want = "true or false"
+	case kind == "slice":
+		want = "a list"
+	case strings.Contains(kind, "int"):
+		want = "an integer"
+	}
+	// The decoder's path also has the Go names of embedded structs, and no list indexes.
+	path := slices.DeleteFunc(strings.Split(mismatch.Field, "."), func(name string) bool { return name == "" || name[0] >= 'A' && name[0] <= 'Z' })
+	return fmt.Errorf("%s:%d: %s of %s must be %s", o.File, o.FieldLine(path...), strings.Join(path, "."), o, want)
+}
+
+// kindsWithFieldWarnings are the kinds, besides Vault's workload, whose misspelled fields would change a result.
+var kindsWithFieldWarnings = []string{"Service", "PodDisruptionBudget", "NetworkPolicy", "Ingress", "Role", "RoleBinding", "ConfigMap"}
+
+var unknownField = regexp.MustCompile(`^unknown field "([\w.\[\]/-]{1,200})"$`)
+
+func (s *store) findUnknownFields(o *unstructured.Unstructured, source manifest.Object) {
+	const most = 20
+	typed, err := scheme.Scheme.New(o.GroupVersionKind())
+	if err != nil {
+		return
+	}
+	strict, ok := runtime.AsStrictDecodingError(runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(o.Object, typed, true))
+	if !ok {
+		return
+	}
+	for _, err := range strict.Errors() {
+		if m := unknownField.FindStringSubmatch(err.Error()); m != nil && len(s.unknownFields) < most {
+			path := strings.FieldsFunc(m[1], func(r rune) bool { return strings.ContainsRune(".[]", r) })
+			s.unknownFields = append(s.unknownFields, Finding{
+				Check: inputID, Severity: Warning, Location: locationOf(source, source.FieldLine(path...)),
+				Message: fmt.Sprintf("%s has the unknown field %s, which has no effect: check its spelling and indentation", source, m[1]),
+			})
+		}
+	}
+}
+
+// placeholder matches the values that SOPS, Argo CD's Vault plugin, vals and Flux replace before a Secret is applied.
+var placeholder = regexp.MustCompile(`^(ENC\[|<[\w:/#|. -]+>$|ref\+|\$\{)`)
+
+// resolveSecret merges stringData into data. It reports false if the values are not those that the cluster will get.
+func resolveSecret(o *unstructured.Unstructured) bool {
+	encoded, _ := o.Object["data"].(map[string]any)
+	plain, _ := o.Object["stringData"].(map[string]any)
+	values := map[string]any{}
+	for key, value := range encoded {
+		text, _ := value.(string)
+		decoded, err := base64.StdEncoding.DecodeString(text)
+		if err != nil {
+			return false
+		}
+		values[key] = string(decoded)
+	}
+	maps.Copy(values, plain)
+	for key, value := range values {
+		text, _ := value.(string)
+		if text == "" || placeholder.MatchString(text) {
+			return false
+		}
+		values[key] = base64.StdEncoding.EncodeToString([]byte(text))
+	}
+	delete(o.Object, "stringData")
+	o.Object["data"] = values
+	return len(values) > 0
+}

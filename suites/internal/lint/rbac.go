@@ -1,0 +1,97 @@
+package lint
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// grant is a role together with one of its bindings.
+type grant struct {
+	namespace string // empty for a ClusterRoleBinding
+	subjects  []rbacv1.Subject
+	rules     []rbacv1.PolicyRule
+	reason    string
+}
+
+var (
+	editRules = []rbacv1.PolicyRule{{
+		APIGroups: []string{"", "apps", "batch"}, Verbs: []string{"*"},
+		Resources: []string{"pods", "pods/exec", "pods/attach", "pods/portforward", "secrets", "configmaps", "deployments", "statefulsets", "daemonsets", "jobs", "cronjobs"},
+	}}
+	// defaultRoles holds the rules of the default ClusterRoles, as far as they matter to the checks.
+	defaultRoles = map[string][]rbacv1.PolicyRule{
+		"cluster-admin": {{APIGroups: []string{"*"}, Resources: []string{"*"}, Verbs: []string{"*"}}},
+		"admin":         editRules,
+		"edit":          editRules,
+		"view":          {{APIGroups: []string{""}, Resources: []string{"pods", "configmaps"}, Verbs: []string{"get", "list", "watch"}}},
+	}
+)
+
+// readGrants resolves every binding. One to a role that is neither in the manifests nor a default grants nothing.
+func (s *store) readGrants() error {
+	for _, resource := range []string{"rolebindings", "clusterrolebindings"} {
+		for _, o := range s.objects[schema.GroupResource{Group: rbacv1.GroupName, Resource: resource}] {
+			var binding rbacv1.RoleBinding
+			if err := json.Unmarshal(o.json, &binding); err != nil {
+				return invalid(o.source, err)
+			}
+			var role rbacv1.Role
+			declared := s.get(rbacv1.GroupName, "roles", binding.Namespace, binding.RoleRef.Name)
+			if binding.RoleRef.Kind == "ClusterRole" {
+				declared = s.get(rbacv1.GroupName, "clusterroles", "", binding.RoleRef.Name)
+				role.Rules = defaultRoles[binding.RoleRef.Name]
+			}
+			if declared != nil {
+				role.Rules = nil
+				if err := json.Unmarshal(declared.json, &role); err != nil {
+					return invalid(declared.source, err)
+				}
+			}
+			reason := fmt.Sprintf("allowed by %s %s through %s %s", binding.RoleRef.Kind, binding.RoleRef.Name, binding.Kind, binding.Name)
+			s.grants = append(s.grants, grant{binding.Namespace, binding.Subjects, role.Rules, reason})
+		}
+	}
+	return nil
+}
+
+// authorize evaluates a request as the RBAC authorizer does.
+func (s *store) authorize(review authorizationv1.SubjectAccessReviewSpec) authorizationv1.SubjectAccessReviewStatus {
+	request := review.ResourceAttributes
+	for _, g := range s.grants {
+		if request != nil && (g.namespace == "" || g.namespace == request.Namespace) && g.appliesTo(review) &&
+			slices.ContainsFunc(g.rules, func(rule rbacv1.PolicyRule) bool { return allows(rule, request) }) {
+			return authorizationv1.SubjectAccessReviewStatus{Allowed: true, Reason: g.reason}
+		}
+	}
+	return authorizationv1.SubjectAccessReviewStatus{}
+}
+
+func (g grant) appliesTo(review authorizationv1.SubjectAccessReviewSpec) bool {
+	return slices.ContainsFunc(g.subjects, func(subject rbacv1.Subject) bool {
+		switch subject.Kind {
+		case rbacv1.ServiceAccountKind:
+			return review.User == "system:serviceaccount:"+cmp.Or(subject.Namespace, g.namespace)+":"+subject.Name
+		case rbacv1.GroupKind:
+			return slices.Contains(review.Groups, subject.Name)
+		}
+		return review.User == subject.Name
+	})
+}
+
+func allows(rule rbacv1.PolicyRule, request *authorizationv1.ResourceAttributes) bool {
+	has := func(list []string, value string) bool {
+		return slices.Contains(list, value) || slices.Contains(list, "*")
+	}
+	resource := has(rule.Resources, request.Resource)
+	if request.Subresource != "" {
+		resource = has(rule.Resources, request.Resource+"/"+request.Subresource) || has(rule.Resources, "*/"+request.Subresource)
+	}
+	return resource && has(rule.Verbs, request.Verb) && has(rule.APIGroups, request.Group) &&
+		(len(rule.ResourceNames) == 0 || slices.Contains(rule.ResourceNames, request.Name))
+}

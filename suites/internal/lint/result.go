@@ -1,0 +1,132 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// Status is the result of a check for manifests.
+type Status string
+
+// The statuses.
+const (
+	Failed Status = "failed"
+	// Blocked means that the check fails because of another check's finding, and is accepted with it.
+	Blocked Status = report.Blocked
+	Passed  Status = "passed"
+	// Partial means that the manifests have no defect, and the rest of the check requires a cluster.
+	Partial       Status = "partly checked"
+	NotChecked    Status = "not checked"
+	NotApplicable Status = report.NotApplicable
+)
+
+// Severity is the effect of a finding on the verdict.
+type Severity string
+
+// The severities. Only Error fails the run.
+const (
+	Error    Severity = "error"
+	Warning  Severity = "warning"
+	Accepted Severity = "accepted"
+)
+
+// inputID is the [Finding.Check] of warnings about the input itself.
+const inputID = "manifests"
+
+// Location is a line in the manifests.
+type Location struct {
+	File string `json:"file"`
+	Line int    `json:"line"`
+	// Object is the kind and the name of the object at that line.
+	Object string `json:"object"`
+	// Template is the file of the chart that Helm rendered the object from.
+	Template string `json:"template,omitempty"`
+}
+
+// String returns "FILE:LINE".
+func (l Location) String() string { return fmt.Sprintf("%s:%d", l.File, l.Line) }
+
+// Finding is one defect or warning.
+type Finding struct {
+	Check    string   `json:"check"`
+	Severity Severity `json:"severity"`
+	Location
+	// Problem is the headline of the check's remediation, and Message what the check observed.
+	Problem string `json:"problem,omitempty"`
+	Message string `json:"message"`
+	Fix     string `json:"fix,omitempty"`
+	Example string `json:"example,omitempty"`
+	// Acceptance states who accepted the finding until when, or that the acceptance has expired.
+	Acceptance string `json:"acceptance,omitempty"`
+}
+
+// Check is the result of one check.
+type Check struct {
+	ID        string `json:"id"`
+	Level     string `json:"level"`
+	Assertion string `json:"assertion"`
+	Status    Status `json:"status"`
+	// Reason is what was not checked, or why. It is empty for a check that always requires a cluster.
+	Reason    string `json:"reason,omitempty"`
+	BlockedBy string `json:"blockedBy,omitempty"`
+}
+
+// Vault describes the Vault in the manifests. Unknown values are empty.
+type Vault struct {
+	Location
+	Product  string `json:"product,omitempty"`
+	Version  string `json:"version,omitempty"`
+	Replicas int    `json:"replicas"`
+	Storage  string `json:"storage,omitempty"`
+	Seal     string `json:"seal,omitempty"`
+}
+
+// Upgrade holds the versions that were compared.
+type Upgrade struct {
+	From string `json:"from"`
+	To   string `json:"to"`
+}
+
+// Result is the result of [Run], and the JSON output of the command.
+type Result struct {
+	Schema string `json:"schema"`
+	// Verdict is Passed or Failed. Manifests never certify a Vault.
+	Verdict Status   `json:"verdict"`
+	Vault   Vault    `json:"vault"`
+	Upgrade *Upgrade `json:"upgrade,omitempty"`
+	// Findings are ordered by severity and then by risk.
+	Findings []Finding `json:"findings"`
+	Checks   []Check   `json:"checks"`
+	// Notes describe the limits of the input.
+	Notes []string `json:"notes,omitempty"`
+
+	judged *report.Report
+}
+
+// Report returns the checks that failed or passed in full, as a judged report.
+func (r *Result) Report() *report.Report { return r.judged }
+
+// Count returns the number of findings with a severity.
+func (r *Result) Count(severity Severity) (n int) {
+	for _, f := range r.Findings {
+		if f.Severity == severity {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *Result) checksWith(status Status) []Check {
+	return slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool { return c.Status != status })
+}
+
+func idsOf(checks []Check) string {
+	var ids []string
+	for _, c := range checks {
+		ids = append(ids, c.ID)
+	}
+	return strings.Join(ids, ", ")
+}

@@ -1,0 +1,165 @@
+package lint
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// WriteText writes the result for a terminal. Each finding starts with FILE:LINE, which editors recognize.
+func (r *Result) WriteText(w io.Writer) error {
+	var out strings.Builder
+	paint := report.PainterFor(w)
+	fmt.Fprintf(&out, "%s\n", r.subject())
+	for _, f := range r.Findings {
+		color := map[Severity]report.Verdict{Error: report.NotCertified, Warning: report.VerdictInconclusive, Accepted: report.VerdictPassed}[f.Severity]
+		fmt.Fprintf(&out, "\n%s: %s %s: %s\n", plain(f.Location.String()), paint.Verdict(color, string(f.Severity)), f.Check, f.headline())
+		for _, line := range append([]string{f.place()}, r.details(f)...) {
+			fmt.Fprintf(&out, "    %s\n", line)
+		}
+	}
+	for _, section := range r.coverage() {
+		fmt.Fprintf(&out, "\n%s:\n", section.title)
+		for _, line := range section.lines {
+			fmt.Fprintf(&out, "    %s\n", line)
+		}
+	}
+	color := report.VerdictPassed
+	if r.Verdict == Failed {
+		color = report.NotCertified
+	}
+	fmt.Fprintf(&out, "\n%s: %s\n", paint.Verdict(color, r.word()), r.summary())
+	_, err := io.WriteString(w, out.String())
+	return err
+}
+
+// WriteMarkdown writes the result for a pull request comment or a job summary.
+func (r *Result) WriteMarkdown(w io.Writer) error {
+	var out strings.Builder
+	fmt.Fprintf(&out, "## vaultproof lint: %s\n\n%s\n\n%s\n", r.word(), escapeMarkdown(r.subject()), escapeMarkdown(r.summary()))
+	if len(r.Findings) > 0 {
+		out.WriteString("\n| Severity | Check | Location | Finding |\n| --- | --- | --- | --- |\n")
+	}
+	for _, f := range r.Findings {
+		cell := "**" + escapeMarkdown(f.headline()) + "**"
+		for _, line := range r.details(f) {
+			cell += "<br>" + escapeMarkdown(line)
+		}
+		fmt.Fprintf(&out, "| %s | %s | %s<br>%s | %s |\n", f.Severity, escapeMarkdown(f.Check), escapeMarkdown(f.Location.String()), escapeMarkdown(f.place()), cell)
+	}
+	for _, section := range r.coverage() {
+		fmt.Fprintf(&out, "\n<details><summary>%s</summary>\n\n", section.title)
+		for _, line := range section.lines {
+			fmt.Fprintf(&out, "- %s\n", escapeMarkdown(line))
+		}
+		out.WriteString("\n</details>\n")
+	}
+	_, err := io.WriteString(w, out.String())
+	return err
+}
+
+// markdownEscapes keeps text from the manifests from becoming markup, a link or a mention.
+var markdownEscapes = strings.NewReplacer(
+	"&", "&amp;", "<", "&lt;", ">", "&gt;", "|", "&#124;", "@", "@<!-- -->", "://", ":<!-- -->//", "www.", "www<!-- -->.",
+	`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "[", `\[`, "]", `\]`, "~", `\~`, "#", `\#`, "$", `\$`,
+)
+
+func escapeMarkdown(text string) string { return markdownEscapes.Replace(plain(text)) }
+
+func (r *Result) word() string { return strings.ToUpper(string(r.Verdict)) }
+
+// subject describes the Vault in one line.
+func (r *Result) subject() string {
+	v, product := r.Vault, "Vault"
+	if v.Product == target.ProductOpenBao {
+		product = "OpenBao"
+	}
+	line := fmt.Sprintf("%s (%s): %s %s, %s, storage %s, seal %s", v.Object, v.Location, product, cmp.Or(v.Version, "of unknown version"),
+		count(v.Replicas, "replica"), cmp.Or(v.Storage, "unknown"), cmp.Or(v.Seal, "unknown"))
+	if u := r.Upgrade; u != nil && u.From != u.To {
+		line += fmt.Sprintf("; upgrade from %s to %s", cmp.Or(u.From, "unknown"), cmp.Or(u.To, "unknown"))
+	}
+	return plain(line)
+}
+
+func (r *Result) summary() string {
+	return fmt.Sprintf("%s, %s, %d accepted. Checks: %d passed, %d partly checked, %d not checked. To test the rest, run vaultproof certify --manifests.",
+		count(r.Count(Error), "error"), count(r.Count(Warning), "warning"), r.Count(Accepted),
+		len(r.checksWith(Passed)), len(r.checksWith(Partial)), len(r.checksWith(NotChecked)))
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+func (f Finding) headline() string { return cmp.Or(f.Problem, f.Message) }
+
+// place names the object, and the template that a user of the chart would look at.
+func (l Location) place() string {
+	if l.Template == "" {
+		return plain(l.Object)
+	}
+	return plain(l.Object + ", from " + l.Template)
+}
+
+// details returns the lines that follow the headline of a finding.
+func (r *Result) details(f Finding) (lines []string) {
+	if f.Problem != "" {
+		lines = append(lines, f.Message)
+	}
+	blocked := slices.DeleteFunc(r.checksWith(Blocked), func(c Check) bool { return c.BlockedBy != f.Check })
+	if len(blocked) > 0 && f.Problem != "" {
+		lines = append(lines, "Blocks "+idsOf(blocked)+".")
+	}
+	if f.Acceptance != "" {
+		lines = append(lines, capitalized(f.Acceptance))
+	}
+	if f.Fix != "" && f.Severity != Accepted {
+		lines = append(lines, "Fix: "+f.Fix)
+	}
+	return lines
+}
+
+type section struct {
+	title string
+	lines []string
+}
+
+// coverage lists the checks without a finding, and the notes.
+func (r *Result) coverage() []section {
+	return slices.DeleteFunc([]section{
+		{"Passed", byReason(r.checksWith(Passed), "")},
+		{"Partly checked; this requires a cluster", byReason(r.checksWith(Partial), "")},
+		{"Not checked", byReason(r.checksWith(NotChecked), "requires a cluster")},
+		{"Not applicable to this Vault", byReason(withoutReasons(r.checksWith(NotApplicable)), "")},
+		{"Notes", r.Notes},
+	}, func(s section) bool { return len(s.lines) == 0 })
+}
+
+func withoutReasons(checks []Check) []Check {
+	for i := range checks {
+		checks[i].Reason = ""
+	}
+	return checks
+}
+
+// byReason returns one line for the checks that share a reason.
+func byReason(checks []Check, otherwise string) (lines []string) {
+	for len(checks) > 0 {
+		reason := checks[0].Reason
+		line := idsOf(slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Reason != reason }))
+		if why := cmp.Or(reason, otherwise); why != "" {
+			line += ": " + why
+		}
+		lines, checks = append(lines, line), slices.DeleteFunc(checks, func(c Check) bool { return c.Reason == reason })
+	}
+	return lines
+}

@@ -1,0 +1,162 @@
+package nextstart
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/vault/api"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// ErrNotInManifests is the [Content.Err] of an object that the manifests do not contain.
+var ErrNotInManifests = errors.New("it is not in the manifests")
+
+// ReadManifests is like [Read] for a target that was found in manifests. An absent object counts as unreadable instead
+// of missing, because cert-manager, External Secrets or an operator may create it.
+func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
+	s, err := Read(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	for o, content := range s.Contents {
+		if content.missing() {
+			s.Contents[o] = Content{Err: ErrNotInManifests}
+		}
+	}
+	return s, nil
+}
+
+// Absent returns the required objects that the manifests do not contain.
+func (s *Start) Absent() []Object {
+	return slices.DeleteFunc(Required(s.Spec, s.Namespace), func(o Object) bool { return !errors.Is(s.Contents[o].Err, ErrNotInManifests) })
+}
+
+var devServer = regexp.MustCompile(`\sserver\s(.*\s)?--?dev(-tls)?(\s|$)`)
+
+// DevMode reports whether Vault starts in dev mode, in which it unseals itself and keeps its data in memory.
+func (s *Start) DevMode() bool { return devServer.MatchString(" " + s.script(s.Vault())) }
+
+// Declared returns what Vault would report after this start, as far as the configuration shows it.
+func (s *Start) Declared(port int) target.Declared {
+	var d target.Declared
+	all := s.Config().stanzas()
+	if storage := all.effectiveStorage(); len(storage) > 0 && literal(storage[0].kind) {
+		d.Storage = storage[len(storage)-1].kind
+	} else if s.DevMode() {
+		d.Storage = "inmem"
+	}
+	d.Standalone = (d.Storage == "file" || d.Storage == "inmem") && !s.Configures("ha_storage")
+	if listener := s.APIListener(port); listener != nil && literal(listener["tls_disable"]) {
+		d.Plaintext = new(block(listener).enabled("tls_disable"))
+	} else if s.DevMode() {
+		d.Plaintext = new(!strings.Contains(s.script(s.Vault()), "-dev-tls"))
+	}
+	d.Seal, _ = s.DeclaredSeal()
+	return d
+}
+
+// DeclaredSeal returns the type of the seal, or the reason why it is unknown.
+func (s *Start) DeclaredSeal() (string, error) {
+	all, override := s.Config().stanzas(), s.variable("VAULT_SEAL_TYPE", "BAO_SEAL_TYPE")
+	kind := override.Value
+	if len(all.seals) > 0 {
+		kind = cmp.Or(kind, all.seals[0].kind)
+	}
+	switch {
+	case !literal(kind), kind == "" && s.ScriptsStorageOrSeal(s.Vault()):
+		return "", errors.New("the seal is configured at startup")
+	case kind != "":
+		return kind, nil
+	case override.Err != nil:
+		return "", override.Err
+	case all.incomplete != nil && !s.DevMode():
+		return "", all.incomplete
+	}
+	return shamir, nil
+}
+
+// APIListener returns the settings of the listener on the API port, including those of its nested blocks; nil if the
+// configuration has none. A listener that other pods can reach takes precedence over one on loopback.
+func (s *Start) APIListener(port int) map[string]string {
+	var found map[string]string
+	for _, l := range s.Config().stanzas().listeners {
+		address := cmp.Or(l.block["address"], "127.0.0.1:8200")
+		if l.kind != "tcp" || !strings.HasSuffix(address, fmt.Sprintf(":%d", port)) || found != nil && strings.HasPrefix(address, "127.") {
+			continue
+		}
+		found = map[string]string{}
+		for _, nested := range l.nested {
+			maps.Copy(found, nested)
+		}
+		maps.Copy(found, l.block)
+	}
+	return found
+}
+
+// Configures reports whether the configuration has a top-level stanza with this name.
+func (s *Start) Configures(stanza string) bool {
+	named := regexp.MustCompile(`(?m)^[^#/\n]*\b` + stanza + `\b`)
+	return slices.ContainsFunc(s.Config().Files, func(f File) bool { return named.Match(f.Data) })
+}
+
+// filledAtStartup matches a line of a template whose value is not known yet.
+var filledAtStartup = regexp.MustCompile(`(?m)^[ \t]*\w+[ \t]*=.*(\$|\{\{|%\w|__\w).*$`)
+
+// ConfigTexts returns the files that Vault loads, or their templates, named as by [target.Target.ConfigFiles]. Settings
+// that are filled in at startup are left out of templates.
+func (s *Start) ConfigTexts() map[string]string {
+	config, texts := s.Config(), map[string]string{}
+	for _, f := range config.Files {
+		name := f.Source.Name + "/" + f.Key
+		switch f.Source.Kind {
+		case Secret:
+			name = "Secret " + name
+		case "":
+			name = "variable " + f.Key + ".hcl"
+		}
+		if texts[name] = string(f.Data); config.Generated {
+			texts[name] = filledAtStartup.ReplaceAllString(texts[name], "")
+		}
+	}
+	return texts
+}
+
+// CompareManifests reports a storage or a seal that differs from that of the previous manifests, whose pods are given.
+func (s *Start) CompareManifests(ctx context.Context, previous *Start, pods []corev1.Pod) Report {
+	var r Report
+	was, next := previous.Declared(target.VaultPort), s.Config().stanzas()
+	current := running{
+		pod: pods[0], vault: previous.Vault(), alone: len(pods) == 1, config: previous.Config().stanzas(),
+		status: api.SealStatusResponse{StorageType: was.Storage, Type: was.Seal, RecoverySeal: target.Traits{Seal: was.Seal}.AutoUnseal()},
+		shell:  func(context.Context, string, ...string) (string, error) { return "", target.ErrNotRunning },
+	}
+	current.vault.Env = nil
+	for _, v := range previous.Variables(previous.Vault()) {
+		if v.Err != nil {
+			v.ValueFrom = &corev1.EnvVarSource{} // marks the value as unknown
+		}
+		current.vault.Env = append(current.vault.Env, v.EnvVar)
+	}
+	switch {
+	case was.Storage == "":
+		r.skip(Storage, "the storage", errors.New("the previous manifests do not show it"))
+	case was.Storage != "inmem" && s.Declared(target.VaultPort).Storage == "inmem":
+		r.fail(Storage, "Vault's command", "starts dev mode, but the pods run on storage %q", was.Storage)
+	default:
+		s.checkStorage(ctx, &r, next, current)
+	}
+	if was.Seal == "" {
+		r.skip(Seal, "the seal", errors.New("the previous manifests do not show it"))
+	} else {
+		s.checkSeal(&r, next, current)
+	}
+	return r
+}

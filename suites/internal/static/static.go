@@ -1,0 +1,31 @@
+// Package static has helpers for the static parts of checks, which vaultproof lint runs.
+package static
+
+import (
+	"context"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+// OfConfig returns a body that evaluates Vault's configuration. If it finds nothing and a part of the configuration is
+// not in the manifests, the check is skipped, because the defect may be in that part.
+func OfConfig(evaluate func(*conformance.Case, *nextstart.Start) error) func(context.Context, *conformance.Case) error {
+	return func(ctx context.Context, r *conformance.Case) error {
+		start, err := nextstart.ReadManifests(ctx, r.Target)
+		if err != nil {
+			return r.CannotTell(err)
+		}
+		if err := evaluate(r, start); err != nil {
+			return err
+		}
+		if hidden := start.Config().Incomplete; hidden != nil && !start.DevMode() {
+			return r.Skip("%v", hidden)
+		}
+		return nil
+	}
+}
+
+// FirstPod returns the name of a pod for messages that need one.
+func FirstPod(t *target.Target) string { return t.StatefulSet + t.Deployment + "-0" }
