@@ -169,9 +169,22 @@ func (c Check) life() time.Duration { return cmp.Or(c.Timeout, DefaultTimeout) }
 // most is how long its spec may take.
 func (c registered) most() time.Duration {
 	if c.kind == Chaos {
-		return loadTimeout + c.check.life()
+		return loadTimeout + c.withClients()
+	}
+	return c.withClients()
+}
+
+// withClients is how long the check may take together with the tests of clients around it.
+func (c registered) withClients() time.Duration {
+	if c.mayDisrupt() {
+		return c.check.life() + clientsTimeout
 	}
 	return c.check.life()
+}
+
+// mayDisrupt reports whether the check restarts or breaks a Vault that has the traits for it.
+func (c registered) mayDisrupt() bool {
+	return c.check.Restarts != "" || c.check.Rehearsal || c.injectsFault()
 }
 
 func (c Check) validate(kind string) error {

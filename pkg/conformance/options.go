@@ -95,6 +95,9 @@ type Options struct {
 	Unseal bool
 	// ViaIngress sends the load through the Ingress, Gateway or Route in front of Vault, instead of its Service.
 	ViaIngress bool
+	// TestLogins lets the run log in at each Kubernetes auth mount of this cluster, with a temporary role that grants
+	// nothing. It is implied on vaultproof's kind cluster.
+	TestLogins bool
 	// WriteAccepted is the path of a new file for the findings of this run, in the format of Accepted.
 	WriteAccepted string
 	// DryRun prints the Plan instead of running it. Yes skips the prompt that a terminal gets before a run disrupts a
@@ -157,6 +160,7 @@ func (o *Options) flags() []runFlag {
 		durationFlag(&o.Walk, time.Minute, longestWalk, "walk", "duration of the random walk through all faults (RES-13), at one fault per minute"),
 		boolFlag(&o.ReplaceVolume, "replace-volume", "let REH-02 delete the PVC of one standby, which must then replicate its data from the other pods; always on for the stack that vaultproof deployed, unless its volumes are retained"),
 		boolFlag(&o.Unseal, "unseal", "unseal restarted pods with the keys in sharesFile of the target file, for a Vault that is unsealed manually").unshared(),
+		boolFlag(&o.TestLogins, "test-logins", "log in at each Kubernetes auth mount before and after every disruption, with a temporary role that grants nothing; always on for the kind cluster").unshared(),
 		boolFlag(&o.ViaIngress, "via-ingress", "measure outages through the Ingress, Gateway or Route in front of Vault, instead of its Service").unshared(),
 
 		stringFlag(&o.Budgets, "budgets", "YAML `FILE` of outage budgets, such as RES-01: 8s"),

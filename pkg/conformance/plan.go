@@ -110,7 +110,9 @@ func (s *session) plan() Plan {
 	}
 	p.Checks, p.Duration = len(forecast.left), forecast.remaining(time.Time{})
 	if len(p.Disruptions) > 0 {
-		p.Notes = s.planNotes()
+		p.Notes = append(s.planNotes(), s.clientNotes()...)
+	} else if s.opts.TestLogins && s.mayLogIn() {
+		p.Notes = []string{loginNote}
 	}
 	return p
 }

@@ -41,7 +41,7 @@ func advise(results []report.Check, checks []Check) {
 	}
 	for i, result := range results {
 		r := remediations[cmp.Or(result.BlockedBy, result.ID)]
-		if result.Status == report.Failed && r != (Remediation{}) {
+		if result.Status == report.Failed && result.Advice == nil && r != (Remediation{}) {
 			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: r.Fix, Change: r.Example}
 		}
 	}

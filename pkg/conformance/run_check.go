@@ -55,7 +55,7 @@ func (s *session) performParallel(ctx context.Context, c registered) {
 // performWithCleanUp judges a check outside its own spec, so it has its own timeout and cleans up after itself.
 func (s *session) performWithCleanUp(ctx context.Context, c registered, prepare func(*Case)) {
 	started := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, c.check.life(), fmt.Errorf("timed out after %s", c.check.life()))
+	ctx, cancel := context.WithTimeoutCause(ctx, c.withClients(), fmt.Errorf("timed out after %s", c.withClients()))
 	defer cancel()
 	undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
 	defer undo.run()
@@ -101,7 +101,8 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 	s.progress.begin(c)
 	started := time.Now()
 	inapplicable, applyErr := s.inapplicable(c.check)
-	end := func() {}
+	spec, end := ctx, func() {} // ctx becomes that of the check's own timeout
+	var clients *clientVerifier
 	defer func() { end() }()
 	err := s.guard(func() error {
 		if applyErr != nil {
@@ -124,12 +125,22 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 				return inconclusive{fmt.Errorf("cannot start the load that measures outages: %w", err)}
 			}
 			r.Traffic = traffic
+		}
+		clients = s.guardClients(ctx, c, r)
+		if c.kind == Chaos || c.mayDisrupt() {
 			ctx, end = endingAfter(ctx, c.check.life())
 		}
 		return s.skipIfUnsupported(c.check.ID, r.repeated(ctx, func() error { return c.body(ctx, r) }))
 	})
 	if err != nil && ctx.Err() != nil {
 		err = inconclusive{fmt.Errorf("the check was stopped after %s (%w): %w", time.Since(started).Round(time.Second), context.Cause(ctx), err)}
+	}
+	failed := Broken(err)
+	clientErr := s.guard(func() error { return clients.run(spec, err) })
+	if Broken(clientErr) {
+		err, r.postponedBy = withClientFailure(err, clientErr), nil
+	} else if err == nil {
+		err = clientErr
 	}
 	result := r.sum(err, time.Since(started))
 	result.Inapplicable = inapplicable != "" || errors.As(err, new(unasked))
@@ -140,6 +151,9 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 			s.breakDown(fmt.Sprintf("during %s: %v", c.check.ID, apiErr))
 		} else {
 			result.Reason = dated(context.WithoutCancel(ctx), s.target, result.Reason)
+			if !failed {
+				result.Advice = new(clientsAdvice)
+			}
 		}
 	}
 	return result

@@ -67,7 +67,7 @@ func (s *session) setUp(ctx context.Context) error {
 		return err
 	}
 	s.journal.SetCluster(cluster)
-	s.means.Power = s.opts.Power
+	s.means.Power, s.means.Vault = s.opts.Power, s.target
 	s.means.Versions, _ = s.target.Custody.(fault.Versions)
 	recovered, err := fault.Recover(ctx, config, s.opts.Artifacts, s.means)
 	if err != nil {

@@ -23,6 +23,8 @@ type Ref struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
+	// Detail is what the undo of some kinds needs in addition. It never contains a secret.
+	Detail string `json:"detail,omitempty"`
 }
 
 // String returns the kind followed by namespace/name.

@@ -20,6 +20,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // leftovers selects what a run created for itself, and nothing else.
@@ -44,6 +45,9 @@ type Means struct {
 	// Heal ends all key store faults. They cannot be attributed to a run, so Heal is not called while any run
 	// is alive.
 	Heal func(context.Context) error
+	// Vault provides the token that removes a login role. If it is nil, the token source of the run that created the
+	// role is used.
+	Vault *target.Target
 }
 
 // Recover undoes what earlier runs left behind in this cluster. It first undoes the open entries of every
@@ -77,6 +81,7 @@ func (e *Env) RecoverOwn(ctx context.Context, means Means) (Recovered, error) {
 	r := &recovery{config: e.Config, client: e.Client, chaos: e.Chaos, cluster: cluster, means: means, dataElsewhere: e.DataElsewhere, own: true}
 	_, err := r.journal(ctx, path)
 	r.fail(err)
+	r.finish()
 	return r.done, errors.Join(r.errs...)
 }
 
@@ -93,9 +98,7 @@ func (r *recovery) all(ctx context.Context, journalDir string) (Recovered, error
 	}
 	r.fail(r.sweepPods(ctx))
 	r.fail(r.sweepNamespaces(ctx, ""))
-	for _, unseal := range r.last {
-		unseal()
-	}
+	r.finish()
 	r.fail(r.sweepClaims(ctx))
 	return r.done, errors.Join(r.errs...)
 }
@@ -110,9 +113,17 @@ type recovery struct {
 	done    Recovered
 	errs    []error
 	last    []func() // need the pods back that faults took away
+	inVault []func() // need an unsealed Vault
 
 	dataElsewhere bool // as in Env
 	own           bool // the journal is that of this run
+}
+
+// finish undoes what had to wait for the end of all faults.
+func (r *recovery) finish() {
+	for _, undo := range slices.Concat(r.last, r.inVault) {
+		undo()
+	}
 }
 
 func (r *recovery) fail(err error) {
@@ -170,7 +181,9 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	if len(entries) == 0 || r.spares(ctx, entries[0].Run) {
 		return elsewhere, nil
 	}
-	faults := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind == KindUnseal })
+	faults := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind == KindUnseal || e.Ref.Kind == KindLoginRole })
+	roles := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind != KindLoginRole })
+	r.inVault = append(r.inVault, func() { r.fail(r.undoEntries(ctx, path, roles)) })
 	// A run that is alive closes its own entry, when it stops unsealing.
 	if unseal := slices.DeleteFunc(entries, func(e Entry) bool { return e.Ref.Kind != KindUnseal }); len(unseal) > 0 && !r.own {
 		r.last = append(r.last, func() { r.fail(r.undoEntries(ctx, path, unseal)) })
@@ -190,11 +203,14 @@ func (r *recovery) undoEntries(ctx context.Context, path string, entries []Entry
 	defer journal.Close()
 	journal.SetCluster(r.cluster)
 	for _, e := range entries {
-		if err := r.undo(ctx, e.Ref); err != nil {
+		switch err := r.undo(ctx, e.Ref); {
+		case errors.Is(err, errPostponed):
+			slog.Warn("cannot clean up after a run: fix the cause, and run `vaultproof recover` with the same --artifacts", "run", e.Run, "reason", err.Error())
+		case err != nil:
 			r.fail(fmt.Errorf("undoing %s of run %s: %w", e.Ref, e.Run, err))
-			continue
+		default:
+			r.fail(journal.Done(e.Ref))
 		}
-		r.fail(journal.Done(e.Ref))
 	}
 	return nil
 }

@@ -16,6 +16,9 @@ import (
 // means that are not part of Kubernetes.
 type undo func(ctx context.Context, r *recovery, ref Ref) (undone bool, err error)
 
+// errPostponed marks a failure to remove something harmless. Its journal entry stays open, and it stops no run.
+var errPostponed = errors.New("the cleanup is postponed")
+
 // undoers holds the undo of every kind that a journal may name.
 var undoers = map[string]undo{}
 

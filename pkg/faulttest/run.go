@@ -59,7 +59,7 @@ func begin(ctx context.Context, v *Vault) (_ *run, err error) {
 		return nil, err
 	}
 	r.journal.SetCluster(cluster)
-	r.means.Power = v.opts.Power
+	r.means.Power, r.means.Vault = v.opts.Power, v.Target
 	r.means.Versions, _ = v.Custody.(fault.Versions)
 	if _, err := fault.Recover(ctx, v.Config, artifacts, r.means); err != nil {
 		return nil, fmt.Errorf("cleaning up after an earlier run: %w", err)

@@ -55,7 +55,7 @@ type File struct {
 	// Outside is an external HOST:PORT that other pods can reach and Vault's pods must not. Without it, no
 	// connection to the outside is attempted.
 	Outside string `json:"outside"`
-	// Probes are requests that must succeed, and must succeed again within ClientBudget (default 1m) after every
+	// Probes are requests that must succeed, and must succeed again within ClientBudget (default 90s) after every
 	// restart, fault and upgrade.
 	Probes       []FileProbe  `json:"probes"`
 	ClientBudget FileDuration `json:"clientBudget"`

@@ -17,10 +17,10 @@ import (
 const (
 	// mostProbes limits the probes of a target file, because all of them run around every restart.
 	mostProbes = 100
-	// defaultClientBudget covers a few retries of an operator with exponential backoff.
-	defaultClientBudget = time.Minute
+	// defaultClientBudget covers the exponential backoff of External Secrets after an outage of two minutes.
+	defaultClientBudget = 90 * time.Second
 	// longestClientBudget keeps a mistyped unit from stalling a run.
-	longestClientBudget = time.Hour
+	longestClientBudget = 10 * time.Minute
 )
 
 // FileProbe is a request that a client of the Vault depends on. It has either Login, with an optional Read, or HTTP.
@@ -96,7 +96,7 @@ func checkClients(s *bounded.Source, f *File) error {
 		return err
 	}
 	if f.ClientBudget.Or(0) > longestClientBudget {
-		return s.Errorf("clientBudget", "clientBudget %s is too long: use at most 1h", f.ClientBudget)
+		return s.Errorf("clientBudget", "clientBudget %s is too long: use at most 10m", f.ClientBudget)
 	}
 	if len(f.Probes) > mostProbes {
 		return s.Errorf("probes", "probes has %d entries: keep at most %d", len(f.Probes), mostProbes)

@@ -156,7 +156,8 @@ type Target struct {
 	listens   declaredPort    // where Vault's API does
 	usualPort bool            // a listener of Vault has VaultPort
 	seen      seen
-	told      File   // the target file
+	told      File // the target file
+	options   Options
 	ca        bundle // where the CA was found
 	cache     *traitsCache
 	dial      func(ctx context.Context, pod string, port int) (net.Conn, error) // in place of a port-forward
@@ -220,7 +221,7 @@ func (t *Target) look(ctx context.Context, file File, opts Options) error {
 		t.admin, file.TokenFile = token, ""
 		t.found("admin token", source)
 	}
-	t.told, t.cache = file, &traitsCache{}
+	t.told, t.options, t.cache = file, opts, &traitsCache{}
 	set, err := t.findStatefulSet(ctx, cmp.Or(opts.Namespace, file.Namespace), file)
 	if err != nil {
 		return err

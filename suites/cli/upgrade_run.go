@@ -29,7 +29,7 @@ command then only replaces the pods. If an operator controls the StatefulSet, us
 		Example: "  vaultproof upgrade run --context staging --token-from-env --to 2.0.4 --snapshot before.snap",
 	}
 	u.addCheckFlags(cmd)
-	u.addLoadFlags(cmd, &opts.Outage)
+	u.addLoadFlags(cmd, &opts.Outage, &opts.TestLogins)
 	flags := cmd.Flags()
 	flags.BoolVar(&u.dryRun, "dry-run", false, "run the check, verify the preconditions and print the plan; do not change Vault or write a snapshot, evidence or JUnit file")
 	flags.BoolVar(&opts.Force, "force", false, "upgrade even if the check fails or is inconclusive; the report records that")
@@ -51,6 +51,7 @@ command then only replaces the pods. If an operator controls the StatefulSet, us
 			opts.Seed = uint64(time.Now().UnixNano()) % 1_000_000
 		}
 		opts.Check, opts.Context, opts.DryRun = u.check, u.options.Context, u.dryRun
+		opts.TestLogins = opts.TestLogins || !u.onUserCluster()
 		result, err := rollout.Run(ctx, u.underLoad(t), opts)
 		return u.finishRollout(ctx, t, result, err)
 	})
@@ -65,17 +66,18 @@ func (u *upgradeCall) watchCommand() *cobra.Command {
 The command ends when every pod runs the new version.`,
 		Example: "  vaultproof upgrade watch --context staging --token-from-env --to 2.0.4",
 	}
-	u.addLoadFlags(cmd, &opts.Outage)
+	u.addLoadFlags(cmd, &opts.Outage, &opts.TestLogins)
 	durationVar(cmd.Flags(), &opts.Timeout, "timeout", time.Hour, "maximum time to wait for the new version")
 	return u.step(cmd, nil, func(ctx context.Context, t *target.Target) error {
-		opts.To = u.check.To
+		opts.To, opts.TestLogins = u.check.To, opts.TestLogins || !u.onUserCluster()
 		result, err := rollout.Watch(ctx, u.underLoad(t), opts)
 		return u.finishRollout(ctx, t, result, err)
 	})
 }
 
-func (u *upgradeCall) addLoadFlags(cmd *cobra.Command, outage *time.Duration) {
+func (u *upgradeCall) addLoadFlags(cmd *cobra.Command, outage *time.Duration, testLogins *bool) {
 	durationVar(cmd.Flags(), outage, "outage", 0, "longest acceptable outage for clients (default 8s, or 2m for a Vault that cannot fail over)")
+	cmd.Flags().BoolVar(testLogins, "test-logins", false, "log in at each Kubernetes auth mount before and after the upgrade, with a temporary role that grants nothing; always on for the kind cluster")
 	u.use(cmd, "prober-image", "artifacts")
 }
 

@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -18,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
 var ops16 = conformance.Check{
@@ -35,33 +33,31 @@ var ops16 = conformance.Check{
 }
 
 var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	var mounts []mount
-	err := asReader(ctx, r, func(c *api.Client) (err error) {
-		mounts, err = kubernetesMounts(ctx, c)
-		return err
-	})
-	if err != nil {
+	mounts, err := clients.ReadMounts(ctx, r)
+	if denied(err) {
+		return r.Skip("no available token has permission for this request: %v", err)
+	} else if err != nil {
 		return r.CannotTell(err)
 	}
-	r.Measure("kubernetes_mounts_total", float64(len(mounts)))
+	r.Measure("kubernetes_mounts_total", float64(len(mounts.All)))
+	r.Cover(mounts.Coverage)
 	pods, err := r.Pods(ctx)
 	if err != nil {
 		return err
 	}
-	here, err := ownAddresses(ctx, r.Target)
-	if err != nil {
-		return r.CannotTell(err)
-	}
 	var own []string
-	for _, m := range mounts {
-		if why := m.reviewedElsewhere(here, hasOwnToken(pods[0].Spec, r.Target.Container)); why != "" {
-			r.Note("cannot check whether Vault has permission to review tokens for auth/%s: %s", m.path, why)
-			continue
+	var unread error
+	for _, m := range mounts.All {
+		if m.Denied != nil {
+			unread = r.Skip("%v", m.Denied)
+		} else if why := reviewedElsewhere(m, hasOwnToken(pods[0].Spec, r.Target.Container)); why != "" {
+			r.Note("cannot check whether Vault has permission to review tokens for auth/%s: %s", m.Path, why)
+		} else {
+			own = append(own, "auth/"+m.Path)
 		}
-		own = append(own, "auth/"+m.path)
 	}
 	if len(own) == 0 {
-		return nil
+		return unread
 	}
 	missing, err := r.Target.Missing(ctx, []target.Permission{{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}})
 	if err != nil {
@@ -79,72 +75,24 @@ var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return fmt.Errorf("all logins at %s fail: Vault reviews tokens with its own service account %s/%s, which lacks permission to create tokenreviews; bind that account to the ClusterRole system:auth-delegator",
 			strings.Join(own, ", "), r.Target.Namespace, account)
 	}
-	return nil
+	return unread
 })
-
-// mount is a kubernetes auth method, as far as Vault tells.
-type mount struct {
-	path string // with a slash at its end
-	host string // of the API server that reviews
-	// reviewer reports whether Vault has a token of its own to review with, as far as that is told.
-	reviewer, told bool
-	// byClients means that Vault reviews with the very tokens that it is to review.
-	byClients bool
-}
-
-func kubernetesMounts(ctx context.Context, c *api.Client) ([]mount, error) {
-	all, err := c.Sys().ListAuthWithContext(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("reading sys/auth: %w", err)
-	}
-	var mounts []mount
-	for _, path := range slices.Sorted(maps.Keys(all)) {
-		if all[path].Type != "kubernetes" {
-			continue
-		}
-		config, err := c.Logical().ReadWithContext(ctx, "auth/"+path+"config")
-		if err != nil {
-			return nil, fmt.Errorf("reading auth/%sconfig: %w", path, err)
-		}
-		if config == nil {
-			continue // enabled, and never set up
-		}
-		m := mount{path: path}
-		m.host, _ = config.Data["kubernetes_host"].(string)
-		m.reviewer, m.told = config.Data["token_reviewer_jwt_set"].(bool)
-		m.byClients, _ = config.Data["disable_local_ca_jwt"].(bool)
-		mounts = append(mounts, m)
-	}
-	return mounts, nil
-}
 
 // reviewedElsewhere says why the reviews of a mount are not made as Vault's own service account, or
 // not in this cluster; empty if they are.
-func (m mount) reviewedElsewhere(here []string, ownToken bool) string {
-	u, err := url.Parse(m.host)
+func reviewedElsewhere(m clients.Mount, ownToken bool) string {
 	switch {
-	case err != nil || !slices.Contains(here, u.Hostname()):
-		return "the mount uses the API server " + m.host
-	case !m.told:
+	case m.Location != clients.Internal:
+		return "the mount uses the API server " + m.Host
+	case !m.ReviewerKnown:
 		return "this Vault version does not report whether token_reviewer_jwt is set"
-	case m.reviewer:
+	case m.Reviewer:
 		return "the mount uses a token_reviewer_jwt, which cannot be read back"
-	case m.byClients || !ownToken:
+	case m.NoLocalCredentials || !ownToken:
 		return "the mount uses each client's own token for the review"
 	default:
 		return ""
 	}
-}
-
-// ownAddresses are the hosts by which pods reach the API server of their cluster.
-func ownAddresses(ctx context.Context, t *target.Target) ([]string, error) {
-	const name = "kubernetes"
-	service, err := t.Client.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, name, metav1.GetOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("reading Service %s/%s: %w", metav1.NamespaceDefault, name, err)
-	}
-	long := name + "." + metav1.NamespaceDefault
-	return append([]string{name, long, long + ".svc", long + ".svc.cluster.local"}, service.Spec.ClusterIPs...), nil
 }
 
 // ownTokenPath is where the kubelet puts the token of a pod's service account.

@@ -11,34 +11,24 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
 func TestWhoReviewsTokens(t *testing.T) {
-	client := answering(t, map[string]string{
-		"sys/auth": `{"data": {"kubernetes/": {"type": "kubernetes", "config": {}}, "other/": {"type": "kubernetes", "config": {}},
-			"new/": {"type": "kubernetes", "config": {}}, "token/": {"type": "token", "config": {}}}}`,
-		"auth/kubernetes/config": `{"data": {"kubernetes_host": "https://kubernetes.default.svc:443", "token_reviewer_jwt_set": false, "disable_local_ca_jwt": false}}`,
-		"auth/other/config":      `{"data": {"kubernetes_host": "https://192.0.2.7:6443", "token_reviewer_jwt_set": true}}`,
-	})
-	mounts, err := kubernetesMounts(t.Context(), client)
-	if err != nil || len(mounts) != 2 {
-		t.Fatalf("mounts %+v (%v), want the two that are set up", mounts, err)
+	own := clients.Mount{Path: "kubernetes/", Location: clients.Internal, ReviewerKnown: true}
+	if why := reviewedElsewhere(own, true); why != "" {
+		t.Errorf("the reviews of %s are not Vault's own: %s", own.Path, why)
 	}
-	here := []string{"kubernetes.default.svc", "10.96.0.1"}
-	if why := mounts[0].reviewedElsewhere(here, true); why != "" {
-		t.Errorf("the reviews of %s are not Vault's own: %s", mounts[0].path, why)
-	}
-	own := mounts[0]
 	withToken, silent, byClients := own, own, own
-	withToken.reviewer, silent.told, byClients.byClients = true, false, true
+	withToken.Reviewer, silent.ReviewerKnown, byClients.NoLocalCredentials = true, false, true
 	for want, c := range map[string]struct {
-		mount    mount
+		mount    clients.Mount
 		ownToken bool
 	}{
-		"https://192.0.2.7:6443": {mounts[1], true}, "uses a token_reviewer_jwt": {withToken, true},
+		"https://192.0.2.7:6443": {clients.Mount{Host: "https://192.0.2.7:6443"}, true}, "uses a token_reviewer_jwt": {withToken, true},
 		"does not report": {silent, true}, "each client's own token": {byClients, true}, "client's own token": {own, false},
 	} {
-		if why := c.mount.reviewedElsewhere(here, c.ownToken); !strings.Contains(why, want) {
+		if why := reviewedElsewhere(c.mount, c.ownToken); !strings.Contains(why, want) {
 			t.Errorf("%+v: %q, want %q", c.mount, why, want)
 		}
 	}

@@ -24,6 +24,8 @@ type Plan struct {
 	// Snapshot is the file for a rollback. NewSnapshot is false if an earlier attempt saved it.
 	Snapshot    string `json:"snapshot,omitempty"`
 	NewSnapshot bool   `json:"newSnapshot"`
+	// TestLogins is true if a temporary role would be created at the Kubernetes auth mounts of this cluster.
+	TestLogins bool `json:"testLogins,omitempty"`
 	// Pods are in the order of their replacement, unless the active pod changes before then.
 	Pods []PlannedPod `json:"pods,omitempty"`
 }
@@ -47,6 +49,7 @@ func (u *running) describe(ctx context.Context, p *Plan) error {
 		}
 	}
 	p.FromImage, p.ToImage, p.PatchesStatefulSet = u.old, u.set.next, !u.set.readOnly
+	p.TestLogins = u.opts.TestLogins
 	p.Snapshot, p.NewSnapshot, p.Pods = u.set.snapshot, path != "", u.roller.order(u.before)
 	return nil
 }
@@ -89,6 +92,9 @@ func (p *Plan) print(line func(string, ...any)) {
 	line("  Current image: %s", p.FromImage)
 	line("  New image:     %s (%s)", p.ToImage, template)
 	line("  Snapshot:      %s", snapshot)
+	if p.TestLogins {
+		line("  Logins:        would be tested at this cluster's Kubernetes auth mounts, with a temporary role that grants nothing")
+	}
 	line("\n  Pods would be replaced in this order:")
 	for i, pod := range p.Pods {
 		role := "standby"

@@ -45,6 +45,8 @@ type Options struct {
 	// Fault kills a pod while the versions are mixed. Seed decides which one, and when.
 	Fault bool
 	Seed  uint64
+	// TestLogins logs in at each Kubernetes auth mount before and after the upgrade, with a temporary role.
+	TestLogins bool
 	// Snapshot is a new file for one from before the upgrade; empty if none is to be kept.
 	Snapshot string
 	// Kubeconfig is the path for the commands that are printed, and Context one of it; empty means its current one.
@@ -244,6 +246,7 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	verifyClients := u.result.watchClients(ctx, u.vault, load, u.opts.TestLogins, u.opts.Say)
 	if u.opts.Fault {
 		u.plan(load)
 	}
@@ -255,6 +258,9 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 	defer cancel()
 	if rolled == nil {
 		u.finish(ending)
+		verifyClients()
+		ending, cancel = context.WithTimeout(context.WithoutCancel(ctx), endTimeout) // the clients have their own budget
+		defer cancel()
 	} else {
 		u.roller.led = u.roller.led || hasLed(labels.all(), u.result.To)
 		u.halt(ending, rolled)

@@ -20,6 +20,8 @@ type WatchOptions struct {
 	Outage time.Duration
 	// Timeout is when the watch ends at the latest.
 	Timeout time.Duration
+	// TestLogins logs in at each Kubernetes auth mount before and after the upgrade, with a temporary role.
+	TestLogins bool
 	// Say prints a line of progress.
 	Say func(format string, args ...any)
 }
@@ -65,8 +67,12 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 	if err != nil {
 		return nil, err
 	}
+	verifyClients := r.watchClients(ctx, v, load, opts.TestLogins, opts.Say)
 	opts.Say("start the upgrade now: the watch ends when all pods run %s, when you press Ctrl-C, or after %s", to, opts.Timeout)
 	image, watched := await(ctx, l, to, opts, labels)
+	if watched == nil {
+		verifyClients()
+	}
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
 	defer cancel()
 	if watched == nil {

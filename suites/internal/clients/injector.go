@@ -1,0 +1,127 @@
+package clients
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	certutil "k8s.io/client-go/util/cert"
+
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
+)
+
+// injectorDomains name the webhook and prefix the annotations of the injectors of Vault and OpenBao.
+var injectorDomains = []string{"vault.hashicorp.com", "openbao.org"}
+
+// Injector is the admission webhook of an agent injector.
+type Injector struct {
+	// Status names the webhook and its configuration.
+	Status
+	Ownership Ownership
+	// FailsOpen is true if pods are created without an agent while the injector is down.
+	FailsOpen bool
+
+	namespaces, pods *metav1.LabelSelector
+}
+
+// Injectors finds the agent injectors of the cluster, and tests whether the API server can call them.
+func (v *Vault) Injectors(ctx context.Context) ([]Injector, error) {
+	var found []Injector
+	_, err := walk.List(ctx, "MutatingWebhookConfigurations", v.Client.AdmissionregistrationV1().MutatingWebhookConfigurations().List, metav1.ListOptions{},
+		func(config *admissionv1.MutatingWebhookConfiguration) error {
+			for _, hook := range config.Webhooks {
+				if !slices.Contains(injectorDomains, hook.Name) {
+					continue
+				}
+				injector := Injector{
+					Status:    Status{Client: fmt.Sprintf("agent injector (webhook %s of MutatingWebhookConfiguration %s)", hook.Name, config.Name)},
+					FailsOpen: hook.FailurePolicy != nil && *hook.FailurePolicy == admissionv1.Ignore, namespaces: hook.NamespaceSelector, pods: hook.ObjectSelector,
+				}
+				v.testInjector(ctx, &injector, hook.ClientConfig)
+				found = append(found, injector)
+			}
+			return nil
+		})
+	return found, err
+}
+
+func (v *Vault) testInjector(ctx context.Context, injector *Injector, config admissionv1.WebhookClientConfig) {
+	ref := config.Service
+	if ref == nil {
+		injector.Detail = "the webhook uses a URL instead of a Service"
+		return
+	}
+	if ref.Namespace == v.Namespace {
+		injector.Ownership = Ours
+	}
+	name := "Service " + ref.Namespace + "/" + ref.Name
+	service, err := v.Client.CoreV1().Services(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		injector.State, injector.Detail = Broken, name+" does not exist"
+		return
+	} else if err != nil {
+		injector.Detail = fmt.Sprintf("reading %s: %v", name, err)
+		return
+	}
+	if ownership := v.owns(ctx, v.injectedAddress(ctx, service), ref.Namespace); ownership != Unclear {
+		injector.Ownership = ownership
+	}
+	ready, err := v.readyEndpoints(ctx, ref.Namespace, ref.Name)
+	ca, _ := certutil.ParseCertsPEM(config.CABundle)
+	switch {
+	case err != nil:
+		injector.Detail = err.Error()
+	case service.Spec.Type == corev1.ServiceTypeExternalName:
+		injector.Detail = name + " is an ExternalName"
+	case len(ready) == 0:
+		injector.State, injector.Detail = Broken, name+" has no ready endpoint"
+	case !Expiry(ca).IsZero() && Expiry(ca).Before(time.Now()):
+		injector.State, injector.Detail = Broken, "its caBundle expired on "+Expiry(ca).UTC().Format(time.DateOnly)
+	case len(ca) == 0:
+		injector.Detail = "its caBundle is empty, so the API server probably does not trust the injector's certificate"
+	default:
+		injector.State = Working
+	}
+}
+
+// Expiry returns when the last certificate of a bundle expires; zero for an empty bundle.
+func Expiry(bundle []*x509.Certificate) (last time.Time) {
+	for _, cert := range bundle {
+		if cert.NotAfter.After(last) {
+			last = cert.NotAfter
+		}
+	}
+	return last
+}
+
+// injectedAddress returns the Vault address that the injector behind a Service gives to agents; empty if it is unknown.
+// It reads the Deployment, because an injector that is down may have no pod.
+func (v *Vault) injectedAddress(ctx context.Context, service *corev1.Service) (address string) {
+	if len(service.Spec.Selector) == 0 {
+		return ""
+	}
+	selector := labels.SelectorFromSet(service.Spec.Selector)
+	_, _ = walk.List(ctx, "Deployments", v.Client.AppsV1().Deployments(service.Namespace).List, metav1.ListOptions{}, func(d *appsv1.Deployment) error {
+		if !selector.Matches(labels.Set(d.Spec.Template.Labels)) {
+			return nil
+		}
+		for _, container := range d.Spec.Template.Spec.Containers {
+			for _, variable := range container.Env {
+				if strings.HasPrefix(variable.Name, "AGENT_INJECT_") && (strings.HasSuffix(variable.Name, "_VAULT_ADDR") || strings.HasSuffix(variable.Name, "_BAO_ADDR")) {
+					address = variable.Value
+				}
+			}
+		}
+		return nil
+	})
+	return address
+}

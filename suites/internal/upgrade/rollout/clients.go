@@ -1,0 +1,46 @@
+package rollout
+
+import (
+	"context"
+
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+)
+
+// clientWatch is a [clients.Watch].
+type clientWatch interface {
+	After(ctx context.Context, podsReplaced bool) error
+	Warnings() []string
+}
+
+// watchClients records which of Vault's own clients work. Call the function that it returns after the upgrade, and
+// before the load stops: that removes what the tests created.
+func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *faulttest.Load, testLogins bool, say func(string, ...any)) (verify func()) {
+	watch, err := clients.NewWatch(ctx, v.Target, load.Faults(), testLogins)
+	if err != nil {
+		r.Notes = append(r.Notes, "clients are not verified after the upgrade: "+upgrade.Why(err))
+		return func() {}
+	}
+	working := watch.Before(ctx)
+	for _, warning := range watch.Warnings() {
+		say("%s", warning)
+		r.Notes = append(r.Notes, warning)
+	}
+	return func() {
+		if working {
+			say("verifying that the clients that worked before the upgrade still work")
+			r.judgeWatch(ctx, watch)
+		}
+	}
+}
+
+// judgeWatch fails the upgrade if clients stopped working.
+func (r *Result) judgeWatch(ctx context.Context, watch clientWatch) {
+	if err := watch.After(ctx, true); err != nil {
+		r.object(upgrade.No, err.Error())
+	} else if ctx.Err() != nil {
+		r.object(upgrade.Unsure, "the command was interrupted before it had verified the clients")
+	}
+	r.Notes = append(r.Notes, watch.Warnings()...)
+}

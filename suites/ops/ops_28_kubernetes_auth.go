@@ -1,0 +1,130 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
+)
+
+var ops28 = conformance.Check{
+	ID: "OPS-28", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "every Kubernetes auth mount can verify the tokens of its clients",
+	Source:    "hashicorp/vault#11953: token_reviewer_jwt was bound to a Vault pod, and all logins failed after that pod was replaced",
+	Observe: "compares kubernetes_host, kubernetes_ca_cert, issuer and pem_keys of each mount with this cluster, and warns about a stored token_reviewer_jwt and about roles whose ServiceAccounts do not exist. " +
+		"On the kind cluster or with --test-logins, it also logs in with a temporary role that grants nothing",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "Clients cannot log in at a Kubernetes auth mount",
+		Impact:  "Workloads fail when they start or when their Vault token expires, although Vault looks healthy.",
+		Fix:     "Write the mount's configuration again. For the cluster in which Vault runs, set only kubernetes_host: Vault then uses the CA and the token of its own pod, which Kubernetes renews.",
+		Example: "vault write auth/kubernetes/config kubernetes_host=https://kubernetes.default.svc\n",
+	},
+}
+
+var _ = conformance.It(ops28, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	mounts, err := clients.ReadMounts(ctx, r)
+	if err != nil {
+		r.Warn("cannot read the Kubernetes auth mounts: %v", err)
+		return nil
+	}
+	if len(mounts.All) == 0 {
+		return r.NotApplicable("no Kubernetes auth mount is configured")
+	}
+	r.Cover(mounts.Coverage)
+	signer := readTokenSigner(ctx, r.Target, mounts.All)
+	unused := checkAuthRoles(ctx, r, mounts.All)
+	var defects, stored []string
+	var candidates []clients.Mount
+	for _, m := range mounts.All {
+		defect, warnings := evaluateAuthMount(m, mounts.Cluster, signer, time.Now())
+		for _, warning := range warnings {
+			r.Warn("auth/%s: %s", m.Path, warning)
+		}
+		switch {
+		case defect != "" && unused[m.Path]:
+			r.Warn("auth/%s has no role, and no client could log in: %s", m.Path, defect)
+		case defect != "":
+			defects = append(defects, fmt.Sprintf("no client can log in at auth/%s: %s", m.Path, defect))
+		default:
+			candidates = append(candidates, m)
+		}
+		if m.Reviewer && m.Location != clients.Elsewhere {
+			stored = append(stored, "auth/"+m.Path)
+		}
+	}
+	if len(stored) > 0 {
+		r.Warn("%s", clients.StoredReviewerWarning(stored))
+	}
+	if r.MayLogIn() {
+		defects = append(defects, failedLogins(ctx, r, mounts.All, candidates, unused)...)
+	}
+	if len(defects) > 0 {
+		return errors.New(clients.List(defects, "; "))
+	}
+	return nil
+})
+
+// failedLogins logs in at the mounts, and describes the candidates that provably reject a valid token.
+func failedLogins(ctx context.Context, r *conformance.Case, all, candidates []clients.Mount, unused map[string]bool) (defects []string) {
+	logins, err := clients.SharedLogins(ctx, r, all)
+	var statuses []clients.Status
+	if err == nil {
+		statuses, err = confirmed(func() ([]clients.Status, error) { return logins.Test(ctx) })
+	}
+	if err != nil {
+		r.Warn("cannot test logins: %v", err)
+		return nil
+	}
+	for i, status := range statuses {
+		m := logins.Mounts[i]
+		switch {
+		case status.State == clients.Working, !slices.ContainsFunc(candidates, func(c clients.Mount) bool { return c.Path == m.Path }):
+		case status.State != clients.Broken, unused[m.Path], !rejectionIsProof(ctx, r, m):
+			r.Warn("a test login did not succeed: %s", status)
+		case m.Reviewer:
+			defects = append(defects, status.String()+" for a valid token; its token_reviewer_jwt may have expired, or belong to a deleted pod or ServiceAccount")
+		default:
+			defects = append(defects, status.String()+" for a valid token; Vault's log has the reason at level debug")
+		}
+	}
+	return defects
+}
+
+// confirmed repeats a test that found a broken client, so that one lost request is no finding.
+func confirmed(test func() ([]clients.Status, error)) ([]clients.Status, error) {
+	first, err := test()
+	if err != nil || !slices.ContainsFunc(first, func(s clients.Status) bool { return s.State == clients.Broken }) {
+		return first, err
+	}
+	second, err := test()
+	for i, s := range second {
+		if s.State == clients.Broken && first[i].State != clients.Broken {
+			second[i] = first[i]
+		}
+	}
+	return second, err
+}
+
+// rejectionIsProof is false if the mount's real clients could log in although the test cannot, or if OPS-16 reports the cause.
+func rejectionIsProof(ctx context.Context, r *conformance.Case, m clients.Mount) bool {
+	if m.Location == clients.SameCA || m.Issuer == clients.LegacyIssuer || !m.ReviewerKnown {
+		return false
+	}
+	if m.Reviewer {
+		return true
+	}
+	pods, err := r.Pods(ctx)
+	if err != nil || !hasOwnToken(pods[0].Spec, r.Target.Container) {
+		return false // clients review their own tokens
+	}
+	allowed, err := mayReview(ctx, r.Target, cmp.Or(pods[0].Spec.ServiceAccountName, "default"))
+	return err != nil || allowed || m.Location != clients.Internal || !r.Runs(ops16.ID)
+}

@@ -1,0 +1,103 @@
+package ops
+
+import (
+	"context"
+	"crypto"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	certutil "k8s.io/client-go/util/cert"
+	"k8s.io/client-go/util/keyutil"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
+)
+
+// tokenSigner describes how this cluster signs ServiceAccount tokens. A field is empty if it could not be read.
+type tokenSigner struct {
+	issuer string
+	keys   []jose.JSONWebKey
+}
+
+// readTokenSigner reads only what the mounts need.
+func readTokenSigner(ctx context.Context, t *target.Target, mounts []clients.Mount) (signer tokenSigner) {
+	read := func(path string, into any) {
+		if body, err := t.Client.Discovery().RESTClient().Get().AbsPath(path).SetHeader("Accept", "*/*").DoRaw(ctx); err == nil {
+			_ = json.Unmarshal(body, into) // evaluateAuthMount warns about what is missing
+		}
+	}
+	if slices.ContainsFunc(mounts, func(m clients.Mount) bool { return m.Issuer != "" }) {
+		var discovery struct{ Issuer string }
+		read("/.well-known/openid-configuration", &discovery)
+		signer.issuer = discovery.Issuer
+	}
+	if slices.ContainsFunc(mounts, func(m clients.Mount) bool { return len(m.PEMKeys) > 0 }) {
+		var set jose.JSONWebKeySet
+		read("/openid/v1/jwks", &set)
+		signer.keys = set.Keys
+	}
+	return signer
+}
+
+// signsWith reports whether one of the PEM keys or certificates verifies the cluster's tokens.
+func (s tokenSigner) signsWith(pemKeys []string) bool {
+	keys, _ := keyutil.ParsePublicKeysPEM([]byte(strings.Join(pemKeys, "\n")))
+	for _, key := range keys {
+		public, ok := key.(interface{ Equal(crypto.PublicKey) bool })
+		if ok && slices.ContainsFunc(s.keys, func(own jose.JSONWebKey) bool { return public.Equal(own.Key) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// evaluateAuthMount returns the setting that makes every login at a mount fail, if there is one, and its warnings.
+func evaluateAuthMount(m clients.Mount, cluster clients.Cluster, signer tokenSigner, now time.Time) (defect string, warnings []string) {
+	if m.Denied != nil {
+		return "", []string{m.Denied.Error()}
+	}
+	u, err := url.Parse(m.Host)
+	ca, _ := certutil.ParseCertsPEM([]byte(m.CA))
+	switch {
+	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" || strings.ContainsAny(u.Host, "$(){}"):
+		return fmt.Sprintf("kubernetes_host %.100q is not a valid URL", m.Host), nil
+	case cluster.IsService(u.Hostname()) && (u.Scheme != "https" || !slices.Contains(cluster.Ports, clients.Port(u))):
+		return fmt.Sprintf("kubernetes_host is %s, but that Service only serves HTTPS on port %s", u.Redacted(), strings.Join(cluster.Ports, ", ")), nil
+	case u.Scheme == "https" && len(ca) > 0 && clients.Expiry(ca).Before(now):
+		return "kubernetes_ca_cert expired on " + clients.Expiry(ca).UTC().Format(time.DateOnly), nil
+	case m.Location < clients.External:
+		return "", nil // the remaining settings may describe another cluster
+	case m.Location == clients.External:
+	case m.CA == "" && m.NoLocalCredentials:
+		warnings = append(warnings, "disable_local_ca_jwt is set without kubernetes_ca_cert, so Vault verifies the API server with the system's root certificates")
+	case m.CA != "" && len(cluster.CA) == 0:
+		warnings = append(warnings, "cannot compare kubernetes_ca_cert with this cluster's CA, because ConfigMap kube-root-ca.crt cannot be read")
+	case m.CA != "" && !cluster.Trusts(ca):
+		return "kubernetes_ca_cert is not the CA of this cluster (ConfigMap kube-root-ca.crt)", nil
+	}
+	if !m.ReviewerKnown {
+		warnings = append(warnings, "this Vault version does not report whether token_reviewer_jwt is set: if it is a token that is bound to a pod, restarting the pod ends all logins")
+	}
+	switch {
+	case m.Issuer == "" || m.Issuer == signer.issuer:
+	case signer.issuer == "":
+		warnings = append(warnings, "cannot compare issuer with this cluster's, because /.well-known/openid-configuration cannot be read")
+	case m.Issuer == clients.LegacyIssuer:
+		warnings = append(warnings, fmt.Sprintf("the mount validates the issuer of legacy Secret tokens, but the tokens of pods have the issuer %s: set disable_iss_validation=true", signer.issuer))
+	default:
+		return fmt.Sprintf("issuer is %.100q, but this cluster's tokens have the issuer %s", m.Issuer, signer.issuer), warnings
+	}
+	switch {
+	case len(m.PEMKeys) == 0:
+	case len(signer.keys) == 0:
+		warnings = append(warnings, "cannot compare pem_keys with this cluster's signing keys, because /openid/v1/jwks cannot be read")
+	case !signer.signsWith(m.PEMKeys):
+		return "pem_keys has none of this cluster's signing keys (/openid/v1/jwks)", warnings
+	}
+	return "", warnings
+}

@@ -1,0 +1,98 @@
+package ops
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
+)
+
+var ops29 = conformance.Check{
+	ID: "OPS-29", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "the agent injector is available, and every pod that requested an agent has one",
+	Source:    "hashicorp/vault-k8s#301: the injector was down, its webhook ignored the failure, and pods started without their secrets",
+	Observe:   "reads the endpoints and the CA bundle of each injector webhook, and the containers of the pods with the annotation agent-inject",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "Pods do not get the Vault agent that they request",
+		Impact:  "Depending on the webhook's failurePolicy, new pods start without their secrets or are not created.",
+		Fix:     "Restore the injector, and then recreate the pods that have no agent. Run two replicas with failurePolicy Fail, so that no pod starts without its agent.",
+		Example: "injector:\n  replicas: 2\n  webhook:\n    failurePolicy: Fail\n",
+	},
+}
+
+var _ = conformance.It(ops29, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	v, err := clients.For(ctx, r)
+	if err != nil {
+		return r.CannotTell(err)
+	}
+	injectors, injectorsErr := v.Injectors(ctx)
+	pods, coverage, podsErr := v.AgentPods(ctx, injectors)
+	r.Cover(coverage)
+	if err := errors.Join(injectorsErr, podsErr); err != nil {
+		r.Warn("cannot check the agent injector completely: %v", err)
+	} else if len(injectors)+len(pods) == 0 {
+		return r.NotApplicable("the cluster has no agent injector")
+	}
+	warnings, err := evaluateInjection(injectors, pods)
+	for _, warning := range warnings {
+		r.Warn("%s", warning)
+	}
+	return err
+})
+
+// evaluateInjection fails only for injectors and pods that are known to use this Vault.
+func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (warnings []string, _ error) {
+	var defects []string
+	add := func(ownership clients.Ownership, problem string) {
+		switch ownership {
+		case clients.Ours:
+			defects = append(defects, problem)
+		case clients.Unclear:
+			warnings = append(warnings, problem+" (this may concern another Vault)")
+		case clients.Other:
+		}
+	}
+	for _, injector := range injectors {
+		switch {
+		case injector.State == clients.Broken && injector.FailsOpen:
+			add(injector.Ownership, fmt.Sprintf("the %s is down: %s, and with failurePolicy Ignore, new pods start without an agent", injector.Client, injector.Detail))
+		case injector.State == clients.Broken:
+			add(injector.Ownership, fmt.Sprintf("the %s is down: %s, so new pods that it selects are rejected", injector.Client, injector.Detail))
+		case injector.State != clients.Working && injector.Ownership != clients.Other:
+			warnings = append(warnings, "cannot verify the "+injector.String())
+		}
+	}
+	for _, ownership := range []clients.Ownership{clients.Ours, clients.Unclear} {
+		var stuck []string
+		missing := map[string][]string{} // by webhook
+		for _, pod := range pods {
+			switch {
+			case pod.Ownership != ownership:
+			case pod.Stuck:
+				stuck = append(stuck, pod.Name)
+			default:
+				missing[pod.Webhook] = append(missing[pod.Webhook], pod.Name)
+			}
+		}
+		for _, webhook := range slices.Sorted(maps.Keys(missing)) {
+			cause := "the " + webhook + " did not inject it"
+			if webhook == "" {
+				cause = "no injector webhook selects them"
+			}
+			add(ownership, fmt.Sprintf("these pods requested an agent and have none, because %s: %s", cause, clients.List(missing[webhook], ", ")))
+		}
+		if len(stuck) > 0 {
+			warnings = append(warnings, "the agent's init container does not finish in these pods, usually because it cannot log in or read a secret: "+clients.List(stuck, ", "))
+		}
+	}
+	if len(defects) > 0 {
+		return warnings, errors.New(clients.List(defects, "; "))
+	}
+	return warnings, nil
+}

@@ -1,0 +1,98 @@
+package ops
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
+)
+
+var ops30 = conformance.Check{
+	ID: "OPS-30", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "the secrets that External Secrets and the Vault Secrets Operator sync from this Vault are in sync",
+	Source:    "hashicorp/vault-secrets-operator#840 and #123: the operator stayed broken after Vault was back",
+	Observe:   "reads the status of each SecretStore, ClusterSecretStore and VaultAuth whose address is this Vault, and of the objects that use them; reads no Secret",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "Secrets are no longer synced from Vault",
+		Impact:  "Workloads keep their old values, and fail when those are rotated or expire.",
+		Fix:     "Find the reason in the events of the reported objects and in the operator's log. Check that the operator runs, and that its role, its policy and the secret's path exist in Vault.",
+		Example: "kubectl describe externalsecret NAME --namespace NAMESPACE\n",
+	},
+}
+
+var _ = conformance.It(ops30, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	v, err := clients.For(ctx, r)
+	if err != nil {
+		return r.CannotTell(err)
+	}
+	consumers, err := v.Consumers(ctx)
+	if err != nil {
+		r.Warn("cannot read the objects of External Secrets or the Vault Secrets Operator: %v", err)
+	} else if len(consumers.Stores) == 0 {
+		return r.NotApplicable("neither External Secrets nor the Vault Secrets Operator uses this Vault")
+	}
+	for _, coverage := range consumers.Coverage {
+		r.Cover(coverage)
+	}
+	warnings, err := evaluateSync(consumers.Stores, time.Now())
+	for _, warning := range warnings {
+		r.Warn("%s", warning)
+	}
+	return err
+})
+
+// evaluateSync fails for what has stopped working. A secret that was never in sync is usually a mistake in its own
+// manifest, and an unused store harms nothing, so those are warnings.
+func evaluateSync(stores []clients.Store, now time.Time) (warnings []string, _ error) {
+	var defects, neverWorked, unknown, unclear []string
+	for _, store := range stores {
+		if store.Ownership != clients.Ours {
+			host := "no known address"
+			if u, err := url.Parse(store.Address); err == nil && u.Host != "" {
+				host = u.Host
+			}
+			unclear = append(unclear, store.Client+" ("+host+")")
+			continue
+		}
+		switch {
+		case store.State == clients.Broken && len(store.Secrets) > 0:
+			defects = append(defects, store.String())
+		case store.State == clients.Broken:
+			neverWorked = append(neverWorked, store.String())
+		}
+		for _, secret := range store.Secrets {
+			switch {
+			case secret.State == clients.Broken && secret.Synced:
+				defects = append(defects, secret.String())
+			case secret.State == clients.Broken:
+				neverWorked = append(neverWorked, secret.String())
+			case secret.Overdue(now):
+				defects = append(defects, fmt.Sprintf("%s: last refreshed at %s although its interval is %s, so the operator is not processing it",
+					secret.Client, secret.Refreshed.UTC().Format(time.RFC3339), secret.Interval))
+			case secret.State != clients.Working:
+				unknown = append(unknown, secret.Client)
+			}
+		}
+	}
+	for prefix, list := range map[string][]string{
+		"these objects are unused or were never in sync: ":                                                        neverWorked,
+		"the operator reports no sync state for these objects: ":                                                  unknown,
+		"these stores are not checked; if one uses this Vault, add its host name to ingress in the target file: ": unclear,
+	} {
+		if len(list) > 0 {
+			warnings = append(warnings, prefix+clients.List(list, "; "))
+		}
+	}
+	slices.Sort(warnings)
+	if len(defects) > 0 {
+		return warnings, errors.New("secrets are not synced from this Vault: " + clients.List(defects, "; "))
+	}
+	return warnings, nil
+}

@@ -1,0 +1,54 @@
+package ops
+
+import (
+	"errors"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
+)
+
+var ops31 = conformance.Check{
+	ID: "OPS-31", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "the probes in the target file succeed",
+	Source:    "LitmusChaos and Chaos Mesh: probes that the user declares run before and after a fault",
+	Observe:   "logs in and reads as the ServiceAccount of each login probe, and then revokes that token; sends the GET request of each HTTP probe. A probe must fail twice",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "A declared client does not work",
+		Impact:  "The workload that the probe represents cannot log in, read its secret or serve requests.",
+		Fix:     "Fix the role, the policy, the secret or the workload that the reported step uses, or correct the probe in the target file.",
+	},
+}
+
+var _ = conformance.It(ops31, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	if len(r.Target.Probes()) == 0 {
+		return r.NotApplicable("the target file declares no probes")
+	}
+	v, err := clients.For(ctx, r)
+	if err != nil {
+		return r.CannotTell(err)
+	}
+	statuses, _ := confirmed(func() ([]clients.Status, error) { return v.TestProbes(ctx), nil })
+	warnings, err := evaluateProbes(statuses)
+	for _, warning := range warnings {
+		r.Warn("%s", warning)
+	}
+	return err
+})
+
+func evaluateProbes(statuses []clients.Status) (warnings []string, _ error) {
+	var failed []string
+	for _, status := range statuses {
+		if status.State == clients.Broken {
+			failed = append(failed, status.String())
+		} else if status.State != clients.Working {
+			warnings = append(warnings, "cannot run "+status.String())
+		}
+	}
+	if len(failed) > 0 {
+		return warnings, errors.New(clients.List(failed, "; "))
+	}
+	return warnings, nil
+}
