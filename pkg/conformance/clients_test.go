@@ -1,0 +1,95 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/onsi/ginkgo/v2"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/rest"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+func withClientGuard(t *testing.T, guard ClientGuard) {
+	t.Helper()
+	before := clientGuards
+	t.Cleanup(func() { clientGuards = before })
+	clientGuards = []ClientGuard{guard}
+}
+
+func TestClientsAreVerifiedAfterADisruption(t *testing.T) {
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"major": "1", "minor": "34", "gitVersion": "v1.34.0"}`)
+	}))
+	defer api.Close()
+	stopped := errors.New("logins stopped")
+	all := []string{"before", "check", "cleanup", "after"}
+	for name, c := range map[string]struct {
+		restarts          string
+		check, clients    error
+		steps             []string
+		status            report.Status
+		reason            string
+		clientRemediation bool
+	}{
+		"clients recover":    {"deletes a pod", nil, nil, all, report.Passed, "", false},
+		"clients stop":       {"deletes a pod", nil, stopped, all, report.Failed, "logins stopped", true},
+		"inconclusive check": {"deletes a pod", inconclusive{errors.New("slow")}, stopped, all, report.Failed, "slow; in addition, logins stopped", true},
+		"failed check":       {"deletes a pod", errors.New("sealed"), stopped, all, report.Failed, "sealed; in addition, logins stopped", false},
+		"skipped check":      {"deletes a pod", skipped{"no volume"}, stopped, all[:3], report.Skipped, "no volume", false},
+		"no disruption":      {"", nil, stopped, all[1:3], report.Passed, "", false},
+	} {
+		var steps []string
+		withCatalogue(t)
+		withClientGuard(t, func(context.Context, *Case) func(context.Context, bool) error {
+			steps = append(steps, "before")
+			return func(context.Context, bool) error {
+				steps = append(steps, "after")
+				return c.clients
+			}
+		})
+		check := checkOf("ACT-01", Disturbs, func(_ ginkgo.SpecContext, r *Case) error {
+			steps = append(steps, "check")
+			r.Defer(func(context.Context) error {
+				steps = append(steps, "cleanup")
+				return nil
+			})
+			return c.check
+		})
+		check.check.Restarts = c.restarts
+		s := newTestSession(t)
+		s.target = &target.Target{Config: &rest.Config{Host: api.URL}, Client: fake.NewClientset(), Selector: labels.Everything()}
+		undo := &cleanUps{ctx: t.Context()}
+		results := []report.Check{s.judge(parallelSpec{t.Context()}, check, s.newCase(check.check, undo.add))}
+		undo.run()
+		check.check.Remediation = Remediation{Problem: "the check's own"}
+		advise(results, []Check{check.check})
+		got := results[0]
+		if got.Status != c.status || got.Reason != c.reason || !slices.Equal(steps, c.steps) {
+			t.Errorf("%s: got %s (%q) after %v, want %s (%q) after %v", name, got.Status, got.Reason, steps, c.status, c.reason, c.steps)
+		}
+		if (got.Advice != nil && got.Advice.Problem == clientsAdvice.Problem) != c.clientRemediation {
+			t.Errorf("%s: got the remediation %+v", name, got.Advice)
+		}
+	}
+}
+
+func TestLoginsRequireConsent(t *testing.T) {
+	withClientGuard(t, nil)
+	for _, c := range []struct{ onKind, flag bool }{{false, false}, {true, false}, {false, true}} {
+		s := &session{onKind: c.onKind, opts: Options{TestLogins: c.flag}}
+		want := c.onKind || c.flag
+		if notes := strings.Join(s.clientNotes(), " "); s.mayLogIn() != want || strings.Contains(notes, loginNote) != want {
+			t.Errorf("%+v: may log in: %t, plan: %q", c, s.mayLogIn(), notes)
+		}
+	}
+}
