@@ -60,7 +60,7 @@ func TestLoginRoleWithARealVault(t *testing.T) {
 	}
 	encode := base64.RawURLEncoding.EncodeToString
 	jwt := encode([]byte(`{"alg":"RS256"}`)) + "." + encode(fmt.Appendf(nil,
-		`{"aud":["vaultproof-login"],"exp":%d,"kubernetes.io":{"namespace":"vault","serviceaccount":{"name":"vaultproof-login","uid":"1"}}}`, time.Now().Add(time.Hour).Unix())) + ".c2ln"
+		`{"aud":["vaultproof-login"],"nbf":1,"iat":1,"exp":%d,"kubernetes.io":{"namespace":"vault","serviceaccount":{"name":"vaultproof-login","uid":"1"}}}`, time.Now().Add(time.Hour).Unix())) + ".c2ln"
 	for _, mount := range mounts {
 		login, err := v.Client("").Logical().Write("auth/"+mount+"login", map[string]any{"role": role, "jwt": jwt})
 		must(err)

@@ -37,7 +37,7 @@ func TestLoginsAndProbesWithARealVault(t *testing.T) {
 	defer reviewer.Close()
 	encode := base64.RawURLEncoding.EncodeToString
 	jwt := encode([]byte(`{"alg":"RS256"}`)) + "." + encode(fmt.Appendf(nil,
-		`{"aud":["vault"],"exp":%d,"kubernetes.io":{"namespace":"shop","serviceaccount":{"name":"web","uid":"1"}}}`, time.Now().Add(time.Hour).Unix())) + ".c2ln"
+		`{"aud":["vault"],"nbf":1,"iat":1,"exp":%d,"kubernetes.io":{"namespace":"shop","serviceaccount":{"name":"web","uid":"1"}}}`, time.Now().Add(time.Hour).Unix())) + ".c2ln"
 
 	server := vaulttest.Start(t)
 	root := server.Root()
