@@ -1,0 +1,23 @@
+// Package assesstest compares results in tests.
+package assesstest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+)
+
+// Want fails the test unless the defects and the warnings contain the given texts. An empty text requires that there
+// are none.
+func Want(t testing.TB, got assess.Result, defect, warning string) {
+	t.Helper()
+	for _, c := range []struct {
+		what, want string
+		got        []string
+	}{{"defects", defect, got.Defects}, {"warnings", warning, got.Warnings}} {
+		if c.want == "" && len(c.got) > 0 || !strings.Contains(strings.Join(c.got, "\n"), c.want) {
+			t.Errorf("got %s %q, want %q", c.what, c.got, c.want)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+// Package assess collects the result of a check that evaluates many independent items, so that one unreadable item
+// does not hide a defect in another.
+package assess
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+const (
+	// maxMessages and maxRows keep the report of a large Vault readable. They apply to each call of Record.
+	maxMessages = 15
+	maxRows     = 50
+)
+
+// Day is the unit of most thresholds.
+const Day = 24 * time.Hour
+
+// Result holds the defects, warnings and rows of the expiry table for some items.
+type Result struct {
+	Defects, Warnings []string
+	Rows              []report.Expiry
+	Coverage          []report.Coverage
+}
+
+// Fail records a proven defect.
+func (r *Result) Fail(format string, args ...any) {
+	r.Defects = append(r.Defects, fmt.Sprintf(format, args...))
+}
+
+// Warn records advice.
+func (r *Result) Warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// FailIf records a defect if it is proven, and otherwise a warning.
+func (r *Result) FailIf(proven bool, format string, args ...any) {
+	if proven {
+		r.Fail(format, args...)
+	} else {
+		r.Warn(format, args...)
+	}
+}
+
+// Unchecked records missing evidence as a warning. It does nothing if err is nil.
+func (r *Result) Unchecked(what string, err error) {
+	if err != nil {
+		r.Warn("cannot check %s: %s", what, bounded.Sentence(err))
+	}
+}
+
+// Row adds a row to the expiry table.
+func (r *Result) Row(row report.Expiry) { r.Rows = append(r.Rows, row) }
+
+// Cover records how much of a collection was examined.
+func (r *Result) Cover(c report.Coverage) { r.Coverage = append(r.Coverage, c) }
+
+// Add appends other results.
+func (r *Result) Add(others ...Result) {
+	for _, other := range others {
+		r.Defects = append(r.Defects, other.Defects...)
+		r.Warnings = append(r.Warnings, other.Warnings...)
+		r.Rows = append(r.Rows, other.Rows...)
+		r.Coverage = append(r.Coverage, other.Coverage...)
+	}
+}
+
+// Record passes the warnings, rows and coverage to the check, and returns the defects as its error.
+func (r Result) Record(c *conformance.Case) error {
+	for _, warning := range shorten(r.Warnings, "warnings") {
+		c.Warn("%s", warning)
+	}
+	for _, coverage := range r.Coverage {
+		c.Cover(coverage)
+	}
+	c.Expires(soonest(r.Rows)...)
+	var defects []error
+	for _, defect := range shorten(r.Defects, "defects") {
+		defects = append(defects, errors.New(defect))
+	}
+	return errors.Join(defects...)
+}
+
+func shorten(messages []string, what string) []string {
+	if len(messages) <= maxMessages {
+		return messages
+	}
+	return append(slices.Clone(messages[:maxMessages]), fmt.Sprintf("%d more %s are not shown", len(messages)-maxMessages, what))
+}
+
+// soonest keeps all capacities, and the end dates that come first.
+func soonest(rows []report.Expiry) []report.Expiry {
+	var dates, capacities []report.Expiry
+	for _, row := range rows {
+		if row.Used != nil {
+			capacities = append(capacities, row)
+		} else {
+			dates = append(dates, row)
+		}
+	}
+	slices.SortStableFunc(dates, func(a, b report.Expiry) int { return cmp.Compare(a.At.Unix(), b.At.Unix()) })
+	return append(dates[:min(len(dates), maxRows)], capacities...)
+}
+
+// When formats a date and its distance from now, such as "2026-06-20 12:00 UTC (in 19 days)".
+func When(at, now time.Time) string {
+	date := at.UTC().Format("2006-01-02 15:04 MST")
+	if at.Before(now) {
+		return fmt.Sprintf("%s (%s ago)", date, Span(now.Sub(at)))
+	}
+	return fmt.Sprintf("%s (in %s)", date, Span(at.Sub(now)))
+}
+
+// Span formats a duration in one unit, such as "19 days".
+func Span(d time.Duration) string {
+	switch {
+	case d >= 2*Day:
+		return fmt.Sprintf("%.0f days", d.Hours()/24)
+	case d >= 90*time.Minute:
+		return fmt.Sprintf("%.0f hours", d.Hours())
+	case d >= 90*time.Second:
+		return fmt.Sprintf("%.0f minutes", d.Minutes())
+	}
+	return fmt.Sprintf("%.0f seconds", d.Seconds())
+}

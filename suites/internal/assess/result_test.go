@@ -1,0 +1,24 @@
+package assess
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+func TestLongListsKeepTheSoonestRows(t *testing.T) {
+	now := time.Now()
+	rows := []report.Expiry{{Name: "volume", Used: new(0.5)}}
+	for day := 2 * maxRows; day > 0; day-- {
+		rows = append(rows, report.Expiry{At: now.AddDate(0, 0, day)})
+	}
+	got := soonest(rows)
+	if len(got) != maxRows+1 || !got[0].At.Equal(now.AddDate(0, 0, 1)) || got[maxRows].Name != "volume" {
+		t.Errorf("got %d rows that start with %+v, want the %d soonest and the volume", len(got), got[0], maxRows)
+	}
+	if got := shorten(slices.Repeat([]string{"w"}, maxMessages+2), "warnings"); got[len(got)-1] != "2 more warnings are not shown" {
+		t.Errorf("got %q, want a count of the omitted warnings", got)
+	}
+}

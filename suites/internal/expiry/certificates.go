@@ -1,0 +1,90 @@
+package expiry
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+)
+
+// caNotice is longer than notice, because every client must receive a new CA.
+const caNotice = 90 * assess.Day
+
+// Certificate is a certificate and the place where it is used.
+type Certificate struct {
+	*x509.Certificate
+	// Place is the object that holds it, such as "Secret vault/vault-tls".
+	Place string
+	// Manual means that no controller renews it, so a short lifetime does not imply a timely renewal.
+	Manual bool
+	// InUse means that requests are known to fail once it has expired.
+	InUse bool
+	// Fix is the action that the warning recommends.
+	Fix string
+}
+
+// Evaluate returns the certificate's row, and a warning or defect if it expires soon or has expired.
+func (c Certificate) Evaluate(now time.Time) (result assess.Result) {
+	kind := "certificate"
+	if c.IsCA {
+		kind = "CA certificate"
+	}
+	name := c.Subject.String()
+	if name == "" {
+		name = strings.Join(c.DNSNames, ", ")
+	}
+	result.Row(report.Expiry{Kind: kind, Name: c.Place, At: c.NotAfter, Detail: name})
+	message := func(verb string) string {
+		return fmt.Sprintf("the %s %q of %s %s on %s: %s", kind, name, c.Place, verb, assess.When(c.NotAfter, now), c.Fix)
+	}
+	switch {
+	case now.After(c.NotAfter):
+		result.FailIf(c.InUse, "%s", message("expired"))
+	case c.due(now):
+		result.Warn("%s", message("expires"))
+	}
+	return result
+}
+
+// due reports whether the renewal is due. Controllers renew after two thirds of the lifetime, so a warning in the last
+// quarter means that one has failed.
+func (c Certificate) due(now time.Time) bool {
+	left, window := c.NotAfter.Sub(now), notice
+	if c.IsCA {
+		window = caNotice
+	}
+	return left < min(window, c.NotAfter.Sub(c.NotBefore)/4) || c.Manual && left < notice
+}
+
+// ParseCertificates returns the certificates in PEM text, and ignores anything else.
+func ParseCertificates(text []byte) []*x509.Certificate {
+	var all []*x509.Certificate
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, certificate)
+		}
+	}
+	return all
+}
+
+// Last returns the certificate that expires last, or nil if there is none. A trust bundle keeps old CAs during a
+// rotation, so only the last one proves that the bundle runs out.
+func Last(bundle []*x509.Certificate) *x509.Certificate {
+	if len(bundle) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(bundle, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+}
+
+// Managed reports whether a controller, such as cert-manager, renews the certificate in a Secret.
+func Managed(secret *corev1.Secret) bool {
+	return len(secret.OwnerReferences) > 0 || secret.Annotations["cert-manager.io/certificate-name"] != "" ||
+		secret.Annotations["service.beta.openshift.io/originating-service-name"] != ""
+}

@@ -1,0 +1,133 @@
+package expiry
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
+)
+
+// maxPerMount limits the issuers, and the roles, that are read from one PKI mount.
+const maxPerMount = 25
+
+// PKI evaluates the issuers and the CRL of each PKI mount.
+func (r Reader) PKI(ctx context.Context) (result assess.Result) {
+	mounts, err := r.Client.Sys().ListMountsWithContext(ctx)
+	if err != nil {
+		result.Unchecked("PKI issuers", err)
+		return result
+	}
+	return r.each(ctx, "PKI mounts", mountsOf(mounts, "pki"), walk.MaxMounts, r.pkiMount)
+}
+
+// issuer is one CA of a PKI mount.
+type issuer struct {
+	id, name  string
+	isDefault bool
+	// chain starts with the issuer's own certificate.
+	chain []*x509.Certificate
+}
+
+func (r Reader) pkiMount(ctx context.Context, mount string) (result assess.Result, err error) {
+	issuers, total, err := r.issuers(ctx, mount)
+	if err != nil || len(issuers) == 0 {
+		return result, err
+	}
+	result.Cover(report.Coverage{What: "issuers of " + mount, Checked: len(issuers), Total: total})
+	var references []string
+	if slices.ContainsFunc(issuers, func(i issuer) bool { return i.firstToExpire().NotAfter.Sub(r.Now) < caNotice }) {
+		references = r.issuerReferences(ctx, mount)
+	}
+	for _, one := range issuers {
+		result.Add(one.evaluate(mount, references, r.Now))
+	}
+	if !slices.ContainsFunc(issuers, func(i issuer) bool { return i.isDefault }) {
+		return result, nil
+	}
+	crl, err := r.crl(ctx, mount)
+	result.Add(crl)
+	return result, err
+}
+
+// issuers reads the default issuer first. Vault serves these paths without a token.
+func (r Reader) issuers(ctx context.Context, mount string) (issuers []issuer, total int, err error) {
+	list, err := r.Client.Logical().ListWithContext(ctx, mount+"issuers")
+	if err != nil {
+		return nil, 0, fmt.Errorf("listing the issuers: %w", err)
+	}
+	if list == nil {
+		return nil, 0, nil
+	}
+	for _, id := range fields(list.Data).texts("keys") {
+		info := fields(list.Data).object("key_info").object(id)
+		one := issuer{id: id, name: info.text("issuer_name"), isDefault: info["is_default"] == true}
+		if one.isDefault {
+			issuers = slices.Insert(issuers, 0, one)
+		} else {
+			issuers = append(issuers, one)
+		}
+	}
+	total, issuers = len(issuers), issuers[:min(len(issuers), maxPerMount)]
+	for i := range issuers {
+		found, err := r.read(ctx, mount+"issuer/"+issuers[i].id+"/json")
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, text := range append([]string{found.text("certificate")}, found.texts("ca_chain")...) {
+			issuers[i].chain = append(issuers[i].chain, ParseCertificates([]byte(text))...)
+		}
+	}
+	return slices.DeleteFunc(issuers, func(i issuer) bool { return len(i.chain) == 0 }), total, nil
+}
+
+// issuerReferences returns the issuer_ref of the mount's roles, as far as they can be read. They only prove that an
+// issuer is in use, so an error is not reported.
+func (r Reader) issuerReferences(ctx context.Context, mount string) (references []string) {
+	roles, _ := walk.Keys(ctx, r.Client, mount+"roles")
+	for _, name := range roles[:min(len(roles), maxPerMount)] {
+		if role, err := r.read(ctx, mount+"roles/"+name); err == nil && role != nil {
+			references = append(references, cmp.Or(role.text("issuer_ref"), "default"))
+		}
+	}
+	return references
+}
+
+// firstToExpire follows the chain to the root. Where a parent was reissued or cross-signed, the longer one counts.
+func (i issuer) firstToExpire() *x509.Certificate {
+	first, child := i.chain[0], i.chain[0]
+	for range i.chain {
+		parent := Last(slices.DeleteFunc(slices.Clone(i.chain), func(c *x509.Certificate) bool { return child.CheckSignatureFrom(c) != nil }))
+		if parent == nil || slices.Equal(child.RawIssuer, child.RawSubject) {
+			break
+		}
+		if child = parent; parent.NotAfter.Before(first.NotAfter) {
+			first = parent
+		}
+	}
+	return first
+}
+
+// evaluate ignores the expiry of a retired issuer, which is neither the default nor referenced by a role.
+func (i issuer) evaluate(mount string, references []string, now time.Time) assess.Result {
+	used := slices.ContainsFunc(references, func(ref string) bool { return ref == i.id || ref == i.name || ref == "default" && i.isDefault })
+	ca := Certificate{
+		Certificate: i.firstToExpire(), Place: "PKI issuer " + mount + "issuer/" + cmp.Or(i.name, i.id), Manual: true,
+		Fix: "rotate the issuer, because Vault cannot issue a certificate that outlasts it",
+	}
+	// Clients may trust a reissued parent that this mount does not have.
+	ca.InUse = used && ca.Certificate == i.chain[0]
+	result := ca.Evaluate(now)
+	switch {
+	case used || i.isDefault:
+		return result
+	case now.After(ca.NotAfter):
+		return assess.Result{}
+	}
+	return assess.Result{Rows: result.Rows}
+}

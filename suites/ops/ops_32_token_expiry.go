@@ -1,0 +1,93 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+	"github.com/onsi/ginkgo/v2"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
+)
+
+var ops32 = conformance.Check{
+	ID: "OPS-32", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "no token that is known to be in use has expired",
+	Source:    "mojaloop/project#4309: a consumer's manually created token could not be renewed and expired",
+	Observe:   "looks up the tokens that were created without a login, the token of this run and AppRole secret IDs, and warns 30 days before one expires; reads whether the transit seal renews its token; fails if vaultproof's sidecar reports an expired token",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "A token that is in use has expired",
+		Impact:  "Its consumer loses access to Vault, while Vault itself stays healthy.",
+		Fix:     "Replace it. Where possible, let the consumer log in with the Kubernetes auth method, or give it a periodic token that it renews.",
+		Example: "vault token create -orphan -period=24h -policy=POLICY -display-name=CONSUMER\n",
+	},
+}
+
+var _ = conformance.It(ops32, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	var result assess.Result
+	now := time.Now()
+	sample, sampleErr := walk.Tokens(ctx, r)
+	result.Unchecked("when tokens expire", sampleErr)
+	result.Cover(sample.Coverage)
+	tokens := slices.DeleteFunc(slices.Clone(sample.Tokens), func(t walk.Token) bool { return t.Accessor == sample.Own.Accessor })
+	var maxTTL time.Duration
+	var secretIDs assess.Result
+	err := walk.Read(ctx, r, func(c *api.Client) (err error) {
+		reader := expiry.Reader{Client: c, Rand: r.Rand, Now: now}
+		secretIDs = reader.SecretIDs(ctx)
+		if sampleErr != nil {
+			return nil
+		}
+		maxTTL, err = reader.MaxTokenTTL(ctx)
+		result.Unchecked("when renewable tokens reach the max TTL of the token auth method", err)
+		if sample.Coverage.Checked < sample.Coverage.Total {
+			missed, err := reader.UnsampledTokens(ctx, append(slices.Clone(tokens), sample.Own))
+			result.Unchecked("the tokens outside the sample", err)
+			tokens = append(tokens, missed...)
+		}
+		return nil
+	})
+	if sampleErr == nil {
+		result.Unchecked("AppRole secret IDs", err)
+	}
+	if r.Target.HasAdminToken() {
+		result.Add(expiry.OwnToken(sample.Own, maxTTL, now))
+	}
+	result.Add(expiry.Tokens(tokens, maxTTL, now), secretIDs)
+	if r.Target.SidecarContainer != "" {
+		status, err := sidecar.Read(ctx, r.Target)
+		result.Unchecked("the sidecar's tokens", err)
+		result.Add(expiry.SidecarTokens(status, now))
+	}
+	if r.Traits.Seal == "transit" {
+		result.Add(transitSealToken(ctx, r.Target))
+	}
+	return result.Record(r)
+})
+
+func transitSealToken(ctx context.Context, t *target.Target) (result assess.Result) {
+	const what = "whether the transit seal renews its token"
+	template, err := t.Template(ctx)
+	if err != nil {
+		result.Unchecked(what, err)
+		return result
+	}
+	var env []corev1.EnvVar
+	for _, c := range template.Spec.Containers {
+		if c.Name == t.Container {
+			env = c.Env
+		}
+	}
+	files, err := t.ConfigFiles(ctx)
+	result = expiry.TransitSeal(files, env)
+	result.Unchecked(what, err)
+	return result
+}

@@ -1,0 +1,81 @@
+package ops
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultaddr"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
+)
+
+var ops33 = conformance.Check{
+	ID: "OPS-33", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "no certificate that clients depend on has expired, and no lease count quota is exhausted",
+	Source:    "Vault documentation: PKI secrets engine considerations, key rotation, and lease count quotas",
+	Observe:   "reads the PKI issuers and CRLs, the CAs of auth methods, the TLS Secrets of routes to Vault, the agent injector's CA bundle, sys/key-status and lease count quotas; warns before one runs out",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "A certificate that clients depend on has expired, or a quota is exhausted",
+		Impact:  "Clients cannot connect, log in or get certificates, while Vault itself stays healthy.",
+		Fix:     "Replace the certificate or raise the quota that the report names, and automate the renewal.",
+	},
+}
+
+var _ = conformance.It(ops33, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	var result assess.Result
+	now := time.Now()
+	ways, err := routesTo(ctx, r)
+	result.Unchecked("the certificates of routes to Vault", err)
+	if len(ways.Hidden) > 0 {
+		result.Warn("cannot check the certificates of some routes to Vault: %s", strings.Join(ways.Hidden, "; "))
+	}
+	result.Add(
+		expiry.IngressCertificates(ctx, r.Target.Client, ways.Doors, now),
+		expiry.InjectorCertificates(ctx, r.Target.Client, namesWithRoutes(r.Target, ways), now),
+	)
+	err = walk.Read(ctx, r, func(c *api.Client) error {
+		reader := expiry.Reader{Client: c, Rand: r.Rand, Now: now}
+		result.Add(reader.AuthCertificates(ctx), reader.EncryptionKey(ctx))
+		if target.IsEnterprise(r.Traits.Version) {
+			result.Add(reader.LeaseQuotas(ctx))
+		}
+		return nil
+	})
+	result.Unchecked("the certificates and limits in Vault", err)
+	if err == nil {
+		read := walk.Read
+		if r.Target.HasAdminToken() { // the reader's policy cannot name the roles of every PKI mount
+			read = walk.ReadTokens
+		}
+		result.Unchecked("PKI issuers", read(ctx, r, func(c *api.Client) error {
+			result.Add(expiry.Reader{Client: c, Rand: r.Rand, Now: now}.PKI(ctx))
+			return nil
+		}))
+	}
+	return result.Record(r)
+})
+
+// routesTo finds the Ingresses and other routes to Vault once per run.
+func routesTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
+	return conformance.Share(ctx, r, "routes to Vault", func(ctx context.Context) (ingress.Ways, error) { return ingress.To(ctx, r.Target) })
+}
+
+// namesWithRoutes returns Vault's host names, including those of its routes.
+func namesWithRoutes(t *target.Target, ways ingress.Ways) vaultaddr.Names {
+	names := vaultaddr.Of(t)
+	for _, routes := range [][]ingress.Door{ways.Doors, ways.Plain} {
+		for _, route := range routes {
+			names.Public = append(names.Public, route.Name())
+		}
+	}
+	return names
+}
