@@ -1,0 +1,91 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/vault/api"
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
+)
+
+var ops35 = conformance.Check{
+	ID: "OPS-35", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "Vault has no irrevocable leases",
+	Source:    "Vault API documentation, /sys/leases/count",
+	Observe:   "reads sys/leases/count?type=irrevocable, which counts the expired leases that Vault has given up revoking",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskData,
+		Problem: "Vault could not revoke expired leases",
+		Impact:  "Their credentials may still be valid in the database or cloud account, and the leases accumulate in Vault's storage.",
+		Fix:     "Read the errors, fix the connection of the secrets engine, and revoke the leases again. Use -force only after you have removed the credentials yourself.",
+		Example: "vault read sys/leases type=irrevocable\nvault lease revoke -prefix MOUNT\n",
+	},
+}
+
+var _ = conformance.It(ops35, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	var counts map[string]int64
+	err := walk.Read(ctx, r, func(c *api.Client) (err error) {
+		counts, err = irrevocableLeases(ctx, c)
+		return err
+	})
+	result := noIrrevocableLeases(counts)
+	result.Unchecked("for irrevocable leases", err)
+	return result.Record(r)
+})
+
+// irrevocableLeases counts them by the path of their mount, or by its accessor if the path cannot be read.
+func irrevocableLeases(ctx context.Context, c *api.Client) (map[string]int64, error) {
+	response, err := c.Logical().ReadWithDataWithContext(ctx, "sys/leases/count", map[string][]string{"type": {"irrevocable"}, "include_child_namespaces": {"true"}})
+	if err != nil {
+		return nil, fmt.Errorf("reading sys/leases/count: %w", err)
+	}
+	if response == nil || response.Data["lease_count"] == nil {
+		return nil, errors.New("this Vault does not have sys/leases/count")
+	}
+	byAccessor, _ := response.Data["counts"].(map[string]any)
+	if len(byAccessor) == 0 {
+		return nil, nil
+	}
+	paths := map[string]string{}
+	engines, _ := c.Sys().ListMountsWithContext(ctx)
+	for path, mount := range engines {
+		paths[mount.Accessor] = path
+	}
+	methods, _ := c.Sys().ListAuthWithContext(ctx)
+	for path, mount := range methods {
+		paths[mount.Accessor] = "auth/" + path
+	}
+	counts := map[string]int64{}
+	for accessor, count := range byAccessor {
+		number, _ := count.(json.Number)
+		counts[cmp.Or(paths[accessor], accessor)], _ = number.Int64()
+	}
+	return counts, nil
+}
+
+func noIrrevocableLeases(counts map[string]int64) (result assess.Result) {
+	const named = 10
+	var total int64
+	var mounts []string
+	for _, mount := range slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) }) {
+		total += counts[mount]
+		mounts = append(mounts, fmt.Sprintf("%d at %s", counts[mount], mount))
+	}
+	if len(mounts) > named {
+		mounts = append(mounts[:named], fmt.Sprintf("others at %d more mounts", len(mounts)-named))
+	}
+	if total > 0 {
+		result.Fail("Vault has %d irrevocable leases (%s), whose credentials may still be valid; vault read sys/leases type=irrevocable shows why their revocation failed", total, strings.Join(mounts, ", "))
+	}
+	return result
+}
