@@ -5,14 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/onsi/ginkgo/v2"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 const (
@@ -24,23 +29,38 @@ const (
 	scarce  = 1 << 30
 )
 
-// roomScript prints the limits of Vault's process and how full the disks below some folders are, in
-// KiB, each after the folder. Vault is not always the first process of its container.
+// roomScript prints the limits and usage of Vault's process, which is not always the first of its container. Its
+// arguments are folders, then "--", then audit files. For each folder it prints the usage of its disk in KiB and inodes.
+// For each audit file it prints the KiB without and with rotated copies, and the time of the first record.
 const roomScript = `
 for dir in /proc/[0-9]*; do
   read -r name < "$dir/comm" || continue
   if [ "$name" = vault ] || [ "$name" = bao ]; then
     grep "^Max open files" "$dir/limits"
+    echo "open $(ls "$dir/fd" | wc -l)"
+    grep "^RssAnon:" "$dir/status"
     break
   fi
 done 2>/dev/null
-for folder; do echo "== $folder"; df -Pk "$folder" | tail -n 1; done`
+while [ "$1" != -- ]; do
+  echo "== $1"
+  df -Pk "$1" | tail -n 1
+  echo "inodes $(df -Pi "$1" 2>/dev/null | tail -n 1)"
+  shift
+done
+shift
+for file; do
+  [ -f "$file" ] || continue
+  first=$(head -n 1 "$file" | sed -n 's/.*"time":"\([0-9][-0-9T:.+Z]*\)".*/\1/p')
+  echo "audit $(du -k "$file" | cut -f 1) $(du -ck "$file"* | tail -n 1 | cut -f 1) ${first:--} $file"
+done 2>/dev/null
+true`
 
 var ops15 = conformance.Check{
 	ID: "OPS-15", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Assertion: "Vault's open file limit is above 1024, and its data and audit log volumes have free space",
 	Source:    "vault operator diagnose, open file limit and disk usage checks",
-	Observe:   "in the Vault container, reads Max open files from /proc/PID/limits and runs df on the data directory (raft or file storage) and the audit log directories; applies the thresholds of vault operator diagnose",
+	Observe:   "in the Vault container, reads Max open files from /proc/PID/limits and runs df on the data directory (raft or file storage) and the audit log directories; fails at the thresholds of vault operator diagnose, and warns earlier about disk space, inodes, open files, memory, and an audit file whose growth will fill its volume within 30 days",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault is low on file descriptors or disk space",
@@ -57,11 +77,22 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if len(missing) > 0 {
 		return r.Skip("cannot check the open file limit and disk space in the Vault container: the kubeconfig user lacks permission to %s", missing[0])
 	}
-	folders, err := foldersOf(ctx, r.Target, r.Traits)
+	folders, err := dataFolderOf(ctx, r.Target, r.Traits)
 	if err != nil && !errors.Is(err, target.ErrDataUnseen) {
 		return r.CannotTell(err)
 	}
 	unseen := []error{err}
+	var forecast assess.Result
+	files, err := auditFiles(ctx, r.Target)
+	if err != nil && !walk.Denied(err) && !errors.Is(err, target.ErrNoActive) {
+		return r.CannotTell(err)
+	}
+	forecast.Unchecked("the volumes of audit devices", err)
+	for _, file := range files {
+		if folder := path.Dir(file); !slices.Contains(folders, folder) {
+			folders = append(folders, folder)
+		}
+	}
 	pods, err := r.Pods(ctx)
 	if err != nil {
 		return err
@@ -69,28 +100,29 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var wrong []error
 	for _, p := range pods {
 		var out bytes.Buffer
-		err := command{script: roomScript, args: folders, stdout: &out}.run(ctx, r.Target, p.Name)
+		err := command{script: roomScript, args: slices.Concat(folders, []string{"--"}, files), stdout: &out}.run(ctx, r.Target, p.Name)
 		if err != nil && strings.Contains(err.Error(), "executable file not found") {
 			return r.Skip("cannot check the open file limit and disk space: the Vault container has no shell")
 		}
-		if err != nil {
-			return r.CannotTell(fmt.Errorf("checking the open file limit and disk space in pod %s: %w", p.Name, err))
+		var seen room
+		if err == nil {
+			seen, err = parseRoom(out.String())
 		}
-		seen, err := parseRoom(out.String())
 		if err != nil {
-			return r.CannotTell(fmt.Errorf("checking the open file limit and disk space in pod %s: %w", p.Name, err))
+			unseen = append(unseen, fmt.Errorf("checking the open file limit and disk space in pod %s: %w", p.Name, err))
+			continue
 		}
 		wrong, unseen = append(wrong, enoughRoom(p.Name, seen)), append(unseen, seen.whole(p.Name))
+		forecast.Add(seen.forecast(&p, r.Target.Container, claimSizes(ctx, r.Target, &p), time.Now()))
 	}
-	if err := errors.Join(wrong...); err != nil {
+	if err := errors.Join(append(wrong, forecast.Record(r))...); err != nil {
 		return err
 	}
 	return r.CannotTell(errors.Join(unseen...))
 })
 
-// foldersOf are those that Vault writes to: that of its data, and those of its audit files if they can be
-// seen. With target.ErrDataUnseen it returns the others.
-func foldersOf(ctx context.Context, t *target.Target, traits target.Traits) ([]string, error) {
+// dataFolderOf returns the folder of Vault's data, if its pods have one.
+func dataFolderOf(ctx context.Context, t *target.Target, traits target.Traits) ([]string, error) {
 	template, err := t.Template(ctx)
 	if err != nil {
 		return nil, err
@@ -99,23 +131,26 @@ func foldersOf(ctx context.Context, t *target.Target, traits target.Traits) ([]s
 	if err != nil {
 		return nil, err
 	}
-	folders, unseen := dataFolder(traits, files, template.Spec, t.Container)
+	return dataFolder(traits, files, template.Spec, t.Container)
+}
+
+// auditFiles returns the paths of all file audit devices that write to a disk.
+func auditFiles(ctx context.Context, t *target.Target) ([]string, error) {
 	audit, err := t.ReadPrivileged(ctx, "sys/audit")
-	if errors.Is(err, target.ErrNoPrivilege) || errors.Is(err, target.ErrNoActive) {
-		return folders, unseen
-	}
 	if err != nil {
 		return nil, err
 	}
+	var files []string
 	for _, entry := range audit.Data {
 		fields, _ := entry.(map[string]any)
 		options, _ := fields["options"].(map[string]any)
-		path, _ := options["file_path"].(string)
-		if at := strings.LastIndexByte(path, '/'); at > 0 {
-			folders = append(folders, path[:at])
+		file, _ := options["file_path"].(string)
+		if strings.Contains(file, "/") && path.Dir(file) != "/dev" && !strings.HasPrefix(file, "/dev/fd/") && !strings.HasPrefix(file, "/proc/") {
+			files = append(files, file)
 		}
 	}
-	return folders, unseen
+	slices.Sort(files)
+	return slices.Compact(files), nil
 }
 
 // dataFolder is that of Vault's data, if its pods have one.
@@ -132,25 +167,53 @@ func dataFolder(traits target.Traits, files map[string]string, spec corev1.PodSp
 // room is what one Vault has left.
 type room struct {
 	files int64 // that it may open; -1 means any number
-	disks []disk
+	// open is the number of files that it has open, and memory its anonymous memory in bytes; 0 if unknown.
+	open, memory int64
+	disks        []disk
+	logs         []auditLog
 	// silent are folders of which df told nothing.
 	silent []string
 }
 
 // disk is a file system, in bytes.
 type disk struct {
-	at         string
-	size, free int64
+	// at is its mount point, and folder the directory for which it was read.
+	at, folder       string
+	size, used, free int64
+	// inodes is 0 if the file system has no fixed number of them.
+	inodes, freeInodes int64
+}
+
+// auditLog is the file of an audit device.
+type auditLog struct {
+	path string
+	// size is that of the file in bytes, and withRotated includes its rotated copies.
+	size, withRotated int64
+	// since is the time of its first record; zero if unknown.
+	since time.Time
 }
 
 // parseRoom reads what roomScript printed.
 func parseRoom(text string) (room, error) {
-	seen := room{}
+	seen, current := room{}, ""
+	number := func(field string) int64 { n, _ := strconv.ParseInt(field, 10, 64); return n }
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
 		switch folder, begins := strings.CutPrefix(line, "== "); {
 		case begins:
-			seen.silent = append(seen.silent, strings.TrimSpace(folder)) // until df answers
+			current = strings.TrimSpace(folder)
+			seen.silent = append(seen.silent, current) // until df answers
+		case strings.HasPrefix(line, "open ") && len(fields) == 2:
+			seen.open = number(fields[1])
+		case strings.HasPrefix(line, "RssAnon:") && len(fields) == 3:
+			seen.memory = number(fields[1]) << 10
+		case strings.HasPrefix(line, "inodes "):
+			if last := len(seen.disks) - 1; len(fields) == 7 && last >= 0 && seen.disks[last].folder == current {
+				seen.disks[last].inodes, seen.disks[last].freeInodes = number(fields[2]), number(fields[4])
+			}
+		case strings.HasPrefix(line, "audit ") && len(fields) >= 5:
+			since, _ := time.Parse(time.RFC3339Nano, fields[3])
+			seen.logs = append(seen.logs, auditLog{strings.Join(fields[4:], " "), number(fields[1]) << 10, number(fields[2]) << 10, since})
 		case strings.HasPrefix(line, "Max open files") && len(fields) >= 4:
 			if seen.files = -1; fields[3] != "unlimited" {
 				n, err := strconv.ParseInt(fields[3], 10, 64)
@@ -165,7 +228,7 @@ func parseRoom(text string) (room, error) {
 			if err := errors.Join(sizeErr, freeErr); err != nil {
 				return seen, fmt.Errorf("cannot parse the df output %q: %w", strings.TrimSpace(line), err)
 			}
-			seen.disks = append(seen.disks, disk{fields[5], size << 10, free << 10})
+			seen.disks = append(seen.disks, disk{at: fields[5], folder: current, size: size << 10, used: number(fields[2]) << 10, free: free << 10})
 			seen.silent = seen.silent[:max(len(seen.silent)-1, 0)]
 		}
 	}
@@ -183,6 +246,11 @@ func (r room) whole(pod string) error {
 	return fmt.Errorf("df in pod %s reported no disk usage for %s: check that the directory exists and that the Vault image includes df", pod, strings.Join(r.silent, " and "))
 }
 
+// full applies the thresholds of vault operator diagnose.
+func (d disk) full() bool {
+	return 1-float64(d.free)/float64(max(d.size, 1)) > fullest || d.free < scarce && d.size > 10*scarce
+}
+
 // enoughRoom judges one Vault.
 func enoughRoom(pod string, seen room) error {
 	var wrong []string
@@ -190,8 +258,7 @@ func enoughRoom(pod string, seen room) error {
 		wrong = append(wrong, fmt.Sprintf("has an open file limit of %d, expected more than %d: each client connection uses a file descriptor; raise the container runtime's limit (LimitNOFILE)", seen.files, fewestFiles))
 	}
 	for _, d := range seen.disks {
-		full := 1 - float64(d.free)/float64(max(d.size, 1))
-		if full > fullest || d.free < scarce && d.size > 10*scarce {
+		if d.full() {
 			wrong = append(wrong, fmt.Sprintf("has %d MiB free of %d MiB at %s: Vault stops when the disk is full; expand the volume or find out what is filling it", d.free>>20, d.size>>20, d.at))
 		}
 	}

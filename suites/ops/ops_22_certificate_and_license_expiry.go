@@ -2,15 +2,25 @@ package ops
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 const (
@@ -19,13 +29,15 @@ const (
 	renewBy = 7 * 24 * time.Hour
 	// licenceBy is how long before its end diagnose warns of a licence.
 	licenceBy = 30 * 24 * time.Hour
+	// licenseNotice leaves time to buy a new license.
+	licenseNotice = 90 * assess.Day
 )
 
 var ops22 = conformance.Check{
 	ID: "OPS-22", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Assertion: "no certificate that a pod presents is overdue for renewal, and no license expires within a month",
 	Source:    "vault operator diagnose, certificate and license checks",
-	Observe:   "reads notBefore and notAfter of the certificates that each pod presents, and sys/license/status on Vault Enterprise",
+	Observe:   "reads notBefore and notAfter of the certificates that each pod presents, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A certificate or license is about to expire",
@@ -39,26 +51,105 @@ var _ = conformance.It(ops22, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return err
 	}
+	var chains []servedChain
+	var unseen []error
 	for _, p := range pods {
 		if r.Target.Plaintext {
 			break // TLS-05 tells
 		}
 		chain, err := chainOf(ctx, r.Target, p.Name)
-		if err != nil {
-			return r.CannotTell(err)
+		if rejected := (*tls.CertificateVerificationError)(nil); errors.As(err, &rejected) {
+			chain = rejected.UnverifiedCertificates // it may have been rejected because it has expired
 		}
-		for _, c := range chain {
-			if err := renewed(c, time.Now()); err != nil {
-				return fmt.Errorf("pod %s presents %w", p.Name, err)
-			}
-		}
+		chains, unseen = append(chains, servedChain{p.Name, chain}), append(unseen, err)
 	}
-	ends, err := licenceEnds(ctx, r)
-	if err != nil {
+	now := time.Now()
+	result := servedCertificates(chains, expiry.ParseCertificates(r.Target.CA), manualCertificates(ctx, r.Target, pods[0].Spec), now)
+	ends, licenseErr := licenceEnds(ctx, r)
+	result.Add(license(ends, now))
+	if err := result.Record(r); err != nil {
+		return err
+	}
+	if err := errors.Join(unseen...); err != nil {
 		return r.CannotTell(err)
 	}
-	return licensed(ends, time.Now())
+	if walk.Denied(licenseErr) {
+		return r.Skip("cannot read the license: %v", licenseErr)
+	}
+	return r.CannotTell(licenseErr)
 })
+
+// servedChain is what one pod presents, with its own certificate first.
+type servedChain struct {
+	pod   string
+	chain []*x509.Certificate
+}
+
+// servedCertificates evaluates each certificate once, however many pods present it, and the trusted CA that signed it.
+func servedCertificates(chains []servedChain, trusted, manual []*x509.Certificate, now time.Time) (result assess.Result) {
+	var served, roots []*x509.Certificate
+	pods := map[string][]string{}
+	for _, one := range chains {
+		for _, c := range one.chain {
+			if pods[string(c.Raw)] == nil {
+				served = append(served, c)
+			}
+			pods[string(c.Raw)] = append(pods[string(c.Raw)], one.pod)
+		}
+	}
+	for _, c := range served {
+		place := "pod " + strings.Join(pods[string(c.Raw)], ", ")
+		one := expiry.Certificate{
+			Certificate: c, Place: place, Manual: slices.ContainsFunc(manual, c.Equal),
+			Fix: "renew it, and reload Vault with SIGHUP or a restart",
+		}.Evaluate(now)
+		if err := renewed(c, now); err != nil {
+			one.Warnings = nil
+			one.Fail("%s presents %v", place, err)
+		}
+		result.Add(one)
+		root := expiry.Last(slices.DeleteFunc(slices.Clone(trusted), func(ca *x509.Certificate) bool { return c.CheckSignatureFrom(ca) != nil }))
+		if root != nil && pods[string(root.Raw)] == nil && !slices.Contains(roots, root) {
+			roots = append(roots, root)
+		}
+	}
+	for _, root := range roots {
+		result.Add(expiry.Certificate{
+			Certificate: root, Place: "Vault's CA bundle", Manual: slices.ContainsFunc(manual, root.Equal),
+			Fix: "distribute a new CA to all clients, then reissue Vault's certificate",
+		}.Evaluate(now))
+	}
+	return result
+}
+
+// manualCertificates returns the certificates in Vault's Secrets that no controller renews. They only get an earlier
+// warning, so a Secret that cannot be read is not reported.
+func manualCertificates(ctx context.Context, t *target.Target, spec corev1.PodSpec) (manual []*x509.Certificate) {
+	for _, name := range target.SecretsIn(target.Mounted(spec, t.Container)) {
+		secret, err := t.Client.CoreV1().Secrets(t.Namespace).Get(ctx, name, metav1.GetOptions{})
+		if err != nil || expiry.Managed(secret) {
+			continue
+		}
+		for _, content := range secret.Data {
+			manual = append(manual, expiry.ParseCertificates(content)...)
+		}
+	}
+	return manual
+}
+
+// license evaluates the end of a license, which is zero if there is none.
+func license(ends, now time.Time) (result assess.Result) {
+	if ends.IsZero() {
+		return result
+	}
+	result.Row(report.Expiry{Kind: "license", Name: "Vault Enterprise", At: ends})
+	if err := licensed(ends, now); err != nil {
+		result.Fail("%v", err)
+	} else if ends.Sub(now) < licenseNotice {
+		result.Warn("the Vault license expires on %s: renew it", assess.When(ends, now))
+	}
+	return result
+}
 
 // renewed judges a certificate. Its error goes on behind who shows it.
 func renewed(c *x509.Certificate, now time.Time) error {
@@ -88,7 +179,7 @@ func licenceEnds(ctx context.Context, r *conformance.Case) (ends time.Time, err 
 	if !health.Enterprise {
 		return ends, nil
 	}
-	err = asReader(ctx, r, func(c *api.Client) error {
+	err = walk.Read(ctx, r, func(c *api.Client) error {
 		status, err := c.Logical().ReadWithContext(ctx, "sys/license/status")
 		if err != nil {
 			return fmt.Errorf("reading sys/license/status: %w", err)

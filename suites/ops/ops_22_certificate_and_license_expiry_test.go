@@ -8,6 +8,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/expiry"
 )
 
 func TestOverdueCertificates(t *testing.T) {
@@ -47,4 +52,37 @@ func TestALicenceThatEnds(t *testing.T) {
 			t.Errorf("%+v was taken", bad)
 		}
 	}
+}
+
+func TestServedCertificatesWarnBeforeTheyFail(t *testing.T) {
+	ca, err := issuer.NewCA("root", 400*assess.Day)
+	if err != nil {
+		t.Fatal(err)
+	}
+	retired, err := issuer.NewCA("retired", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := ca.Server("vault", []string{"vault"}, 365*assess.Day)
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf, trusted := expiry.ParseCertificates(pair.Cert)[:1], expiry.ParseCertificates(append(retired.PEM(), ca.PEM()...))
+	in := func(days int) assess.Result {
+		return servedCertificates([]servedChain{{"vault-0", leaf}, {"vault-1", leaf}}, trusted, nil, time.Now().AddDate(0, 0, days))
+	}
+	if rows := in(0).Rows; len(rows) != 2 || rows[0].Name != "pod vault-0, vault-1" {
+		t.Errorf("got %+v, want one row for the certificate and one for its CA", rows)
+	}
+	assesstest.Want(t, in(300), "", "")
+	assesstest.Want(t, in(320), "", "Vault's CA bundle expires")
+	assesstest.Want(t, in(340), "", "pod vault-0, vault-1 expires")
+	assesstest.Want(t, in(360), "overdue for renewal", "CA bundle")
+}
+
+func TestLicenseWarnsBeforeItFails(t *testing.T) {
+	now := time.Now()
+	assesstest.Want(t, license(now.AddDate(0, 0, 100), now), "", "")
+	assesstest.Want(t, license(now.AddDate(0, 0, 60), now), "", "in 60 days")
+	assesstest.Want(t, license(now.AddDate(0, 0, 20), now), "fails to start", "")
 }
