@@ -1,0 +1,59 @@
+//go:build e2e
+
+package shapes
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
+)
+
+// TestLintAgreesWithTheCluster runs the checks that lint evaluates on each running shape, and compares the results.
+func TestLintAgreesWithTheCluster(t *testing.T) {
+	if kubeconfig() == "" || *program == "" && !*deployOnly {
+		t.Fatal("--kubeconfig and --vaultproof are required: run `make e2e NAME=shapes`")
+	}
+	selected, err := selectRows(*names)
+	must(t, err)
+	config, err := cluster.NewExisting(kubeconfig(), "").Config()
+	must(t, err)
+	var removals errgroup.Group
+	defer func() { must(t, removals.Wait()) }()
+	for _, r := range selected {
+		if _, listed := lintFailures[r.name]; !listed || *deployOnly {
+			continue
+		}
+		t.Run(r.name, func(t *testing.T) {
+			static := slices.DeleteFunc(r.lint(t).Checks, func(c lint.Check) bool { return c.Status == lint.NotChecked || c.Status == lint.NotApplicable })
+			var ids []string
+			for _, c := range static {
+				ids = append(ids, c.ID)
+			}
+			// The checks need all permissions, and lint is not given the unseal keys either.
+			r.full, r.unseal, r.viaIngress = true, false, false
+			run := r.prepare(t, r.deploy(t, config, &removals))
+			run.args[slices.Index(run.args, "--profile")+1] = "any"
+			run.args, run.artifacts = append(run.args, "--run-checks", strings.Join(ids, ","), "--artifacts", run.artifacts+"-lint"), run.artifacts+"-lint"
+			live, _ := run.execute(t)
+			for _, c := range static {
+				i := slices.IndexFunc(live.Checks, func(other report.Check) bool { return other.ID == c.ID })
+				if i < 0 {
+					t.Errorf("the run has no result for %s", c.ID)
+					continue
+				}
+				switch got := live.Checks[i]; {
+				case c.Status == lint.Partial && got.Status == report.Failed:
+					t.Logf("%s fails in the part that requires a cluster (%s): %s", c.ID, c.Reason, got.Reason)
+				case c.Status != lint.Partial && string(c.Status) != got.Outcome():
+					t.Errorf("%s is %s in the manifests (%s), but %s on the cluster (%s)", c.ID, c.Status, c.Reason, got.Outcome(), got.Reason)
+				}
+			}
+		})
+	}
+}
