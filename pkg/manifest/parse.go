@@ -119,6 +119,11 @@ func (p *parser) syntaxError(err error) error {
 	if i := slices.IndexFunc(p.lines, func(l string) bool { return strings.HasPrefix(l, "{{") }); i >= 0 {
 		return p.errorAt(i+1, renderFirst)
 	}
+	for i := max(0, line-2); i < min(line+1, len(p.lines)); i++ {
+		if mistake := bounded.MistakeIn(p.lines[i]); mistake != "" {
+			return p.errorAt(i+1, "invalid YAML: %s", mistake)
+		}
+	}
 	if strings.HasPrefix(problem, "unknown anchor") { // the name may be an unquoted password that starts with *
 		problem = "an alias refers to an unknown anchor"
 	}

@@ -91,7 +91,7 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 		return nil, err
 	}
 	b := builder{locator: newLocator(s.store, s.vault, s.start), Result: &Result{
-		Schema: "vaultproof-lint/v1", Findings: append([]Finding{}, s.store.unknownFields...), Notes: notesOf(set, s.start),
+		Schema: "vaultproof-lint/v1", Findings: append([]Finding{}, s.store.warnings...), Notes: notesOf(set, s.start),
 		Vault: Vault{
 			Location: locationOf(s.vault.Object, s.vault.Line),
 			Product:  traits.Product, Version: traits.Version, Replicas: traits.Replicas, Storage: traits.Storage, Seal: traits.Seal,

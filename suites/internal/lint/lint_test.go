@@ -273,8 +273,10 @@ func TestInvalidManifests(t *testing.T) {
 }
 
 func TestMisspelledField(t *testing.T) {
-	text := edited(t, probe, "          livenesProbe: {}\n"+probe)
-	wantFinding(t, text, run(t, text, Options{}), inputID, "livenesProbe")
+	text := edited(t, probe, "          livenesProbe: {}\n"+probe, "  name: vault\n  labels", "  name: VAULT\n  labels")
+	result := run(t, text, Options{})
+	wantFinding(t, text, result, inputID, "livenesProbe")
+	wantFinding(t, text, result, inputID, "name: VAULT")
 }
 
 func TestUpgrade(t *testing.T) {
@@ -322,13 +324,12 @@ func TestUpgrade(t *testing.T) {
 
 // BenchmarkLint parses and evaluates one Vault, alone and among the other objects of a large repository.
 func BenchmarkLint(b *testing.B) {
-	other := strings.NewReplacer("kind: StatefulSet", "kind: Deployment", "hashicorp/vault", "example/web", "- name: vault", "- name: web", "[vault, server,", "[web,", "{name: vault", "{namespace: vault, name: vault")
+	other := strings.NewReplacer("kind: StatefulSet", "kind: Deployment", "hashicorp/vault", "example/web", "- name: vault", "- name: web", "[vault, server,", "[web,")
 	for _, objects := range []int{0, 5000} {
 		var text strings.Builder
 		text.WriteString(sound)
 		for i := range objects / (strings.Count(sound, "\n---\n") + 1) {
-			copied := strings.ReplaceAll(other.Replace(sound), "{namespace: vault, name: vault-config}}", "{name: vault-config}}")
-			text.WriteString("---\n" + strings.ReplaceAll(copied, "vault", fmt.Sprint("app", i)))
+			text.WriteString("---\n" + strings.ReplaceAll(other.Replace(sound), "vault", fmt.Sprint("app", i)))
 		}
 		b.Run(fmt.Sprint(objects, " other objects"), func(b *testing.B) {
 			b.SetBytes(int64(text.Len()))

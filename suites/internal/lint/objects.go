@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
@@ -33,8 +34,8 @@ type store struct {
 	objects   map[schema.GroupResource][]*stored
 	index     map[objectKey]*stored
 	grants    []grant
-	// unknownFields are warnings about fields that Kubernetes would ignore or reject.
-	unknownFields []Finding
+	// warnings are about fields and names that Kubernetes would ignore or reject.
+	warnings []Finding
 }
 
 type objectKey struct {
@@ -64,8 +65,11 @@ func newStore(set *manifest.Set, vault manifest.Vault, namespace string) (*store
 		if err := s.add(o, source); err != nil && o.GetNamespace() == namespace {
 			return nil, err
 		}
-		if source.Unstructured == vault.Unstructured || o.GetNamespace() == namespace && slices.Contains(kindsWithFieldWarnings, o.GetKind()) {
+		if source.Unstructured == vault.Unstructured || o.GetKind() == "Namespace" || o.GetNamespace() == namespace && slices.Contains(kindsWithWarnings, o.GetKind()) {
 			s.findUnknownFields(o, source)
+			if !strings.HasPrefix(o.GetKind(), "Role") && len(validation.IsDNS1123Subdomain(o.GetName())) > 0 {
+				s.warn(source, []string{"metadata", "name"}, "the name of %s is invalid, so Kubernetes rejects it: use lowercase letters, digits and hyphens", source)
+			}
 		}
 	}
 	return s, nil
@@ -121,13 +125,12 @@ func invalid(o manifest.Object, err error) error {
 	return fmt.Errorf("%s:%d: %s of %s must be %s", o.File, o.FieldLine(path...), strings.Join(path, "."), o, want)
 }
 
-// kindsWithFieldWarnings are the kinds, besides Vault's workload, whose misspelled fields would change a result.
-var kindsWithFieldWarnings = []string{"Service", "PodDisruptionBudget", "NetworkPolicy", "Ingress", "Role", "RoleBinding", "ConfigMap"}
+// kindsWithWarnings are the kinds, besides Vault's workload, whose misspelled fields would change a result.
+var kindsWithWarnings = []string{"Service", "PodDisruptionBudget", "NetworkPolicy", "Ingress", "Role", "RoleBinding", "ConfigMap"}
 
 var unknownField = regexp.MustCompile(`^unknown field "([\w.\[\]/-]{1,200})"$`)
 
 func (s *store) findUnknownFields(o *unstructured.Unstructured, source manifest.Object) {
-	const most = 20
 	typed, err := scheme.Scheme.New(o.GroupVersionKind())
 	if err != nil {
 		return
@@ -137,13 +140,17 @@ func (s *store) findUnknownFields(o *unstructured.Unstructured, source manifest.
 		return
 	}
 	for _, err := range strict.Errors() {
-		if m := unknownField.FindStringSubmatch(err.Error()); m != nil && len(s.unknownFields) < most {
+		if m := unknownField.FindStringSubmatch(err.Error()); m != nil {
 			path := strings.FieldsFunc(m[1], func(r rune) bool { return strings.ContainsRune(".[]", r) })
-			s.unknownFields = append(s.unknownFields, Finding{
-				Check: inputID, Severity: Warning, Location: locationOf(source, source.FieldLine(path...)),
-				Message: fmt.Sprintf("%s has the unknown field %s, which has no effect: check its spelling and indentation", source, m[1]),
-			})
+			s.warn(source, path, "%s has the unknown field %s, which has no effect: check its spelling and indentation", source, m[1])
 		}
+	}
+}
+
+func (s *store) warn(o manifest.Object, path []string, format string, args ...any) {
+	const most = 20
+	if len(s.warnings) < most {
+		s.warnings = append(s.warnings, Finding{Check: inputID, Severity: Warning, Location: locationOf(o, o.FieldLine(path...)), Message: plain(fmt.Sprintf(format, args...))})
 	}
 }
 
