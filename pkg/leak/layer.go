@@ -33,6 +33,7 @@ type search struct {
 	expanded int64             // bytes that came out of compressed parts
 	free     []*layer          // that were released
 	sighted  map[sighting]bool // what was seen whole, where the positive control asks for it
+	shapes   *[]Shape          // collects the shapes; nil if the pass ignores them
 }
 
 // key tells findings apart of which only the first is kept.
@@ -52,19 +53,23 @@ func (s *search) add(f Finding) {
 // scan is Scan with the findings of the positive control. It notes what was seen
 // whole in sighted, unless that is nil.
 func (s *Scanner) scan(r io.Reader, sighted map[sighting]bool) ([]Finding, error) {
-	pass := &search{Scanner: s, seen: map[key]bool{}, sighted: sighted}
-	l := newLayer(pass, r)
+	return (&search{Scanner: s, seen: map[key]bool{}, sighted: sighted}).read(r)
+}
+
+// read performs the pass.
+func (s *search) read(r io.Reader) ([]Finding, error) {
+	l := newLayer(s, r)
 	err := l.run()
 	l.release()
-	for _, done := range pass.free {
+	for _, done := range s.free {
 		done.search = nil
 		layers.Put(done)
 	}
-	slices.SortStableFunc(pass.found, func(a, b Finding) int { return cmp.Compare(a.Offset, b.Offset) })
+	slices.SortStableFunc(s.found, func(a, b Finding) int { return cmp.Compare(a.Offset, b.Offset) })
 	if err != nil {
-		return pass.found, fmt.Errorf("reading the input to scan: %w", err)
+		return s.found, fmt.Errorf("reading the input to scan: %w", err)
 	}
-	return pass.found, nil
+	return s.found, nil
 }
 
 // layer is one stream of bytes: the input, or what comes out of a container in
@@ -81,6 +86,7 @@ type layer struct {
 	buffer  []byte // what is in memory
 	base    int64  // the offset of the buffer's beginning
 	sampled int    // the next step of the search, in buffer
+	shaped  int    // up to here shapes were searched for, in buffer
 	looked  int    // up to here containers were looked for, in buffer
 	mark    int    // in buffer: where the container that is read begins; -1 if that is gone
 	err     error  // why there is no more to read
@@ -142,7 +148,7 @@ func (l *layer) fill() bool {
 	if l.looked-l.mark > chunk {
 		l.mark = -1
 	}
-	drop := min(l.sampled-l.index.longest, l.looked-behind)
+	drop := min(l.sampled-l.index.longest, l.looked-behind, l.shaped-behind)
 	if l.mark >= 0 {
 		drop = min(drop, l.mark-behind)
 	}
@@ -150,6 +156,7 @@ func (l *layer) fill() bool {
 	l.buffer = l.buffer[:copy(l.buffer, l.buffer[drop:])]
 	l.base += int64(drop)
 	l.sampled -= drop
+	l.shaped -= drop
 	l.looked -= drop
 	l.mark = max(l.mark-drop, -1)
 	for i := range l.last {
@@ -177,6 +184,7 @@ func (l *layer) fill() bool {
 		}
 	}
 	l.sample()
+	l.recognize()
 	return len(l.buffer) > before || l.err == nil
 }
 

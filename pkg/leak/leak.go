@@ -6,7 +6,8 @@
 // the end of a line, or in a compressed log. A Scanner knows every such form of
 // the needles it was given, looks into what is encoded or compressed, and
 // streams over input of any size in constant memory. It proves itself with
-// SelfTest before its silence counts.
+// SelfTest before its silence counts. [Scanner.Recognize] also finds unseal keys
+// and root tokens whose values are unknown, by their shape.
 package leak
 
 import (
@@ -29,6 +30,8 @@ const MinNeedle = 12
 type Needle struct {
 	Name  string
 	Value []byte
+	// Kind is set if the secret is known to be an unseal key or a root token.
+	Kind Kind
 }
 
 // Finding is one place where a needle was seen, or a part of the input that

@@ -12,13 +12,19 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 )
 
-// Needles returns the secrets to scan for and redact: the admin token, and every unseal key and token in the key
-// store. It skips a secret without an enabled version, such as a destroyed root token. A secret that cannot be read
-// is an error, because a scan would miss it.
+// AdminTokenNeedle is the name of the admin token among [Target.Needles].
+const AdminTokenNeedle = "admin token"
+
+// Needles returns the secrets to scan for and redact: the admin token, the keys in sharesFile, and every unseal key
+// and token in the key store. It skips a secret without an enabled version, such as a destroyed root token. A secret
+// that cannot be read is an error, because a scan would miss it.
 func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 	var needles []leak.Needle
 	if len(t.admin) > 0 {
-		needles = append(needles, leak.Needle{Name: "admin token", Value: t.admin})
+		needles = append(needles, leak.Needle{Name: AdminTokenNeedle, Value: t.admin})
+	}
+	for i, key := range t.given {
+		needles = append(needles, leak.Needle{Name: fmt.Sprintf("key %d of sharesFile", i+1), Value: decodeKey(string(key)), Kind: leak.UnsealKey})
 	}
 	names, err := t.CustodySecrets(ctx)
 	if errors.Is(err, ErrNoCustody) && len(needles) > 0 {
@@ -51,6 +57,9 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 // bytes: those bytes are the secret, in whatever encoding they show up.
 func needlesOf(name string, payload []byte) []leak.Needle {
 	text := strings.TrimSpace(string(payload))
+	if name == RootTokenSecret {
+		return []leak.Needle{{Name: name, Value: []byte(text), Kind: leak.RootToken}}
+	}
 	if !strings.HasPrefix(name, ShareSecret) {
 		return []leak.Needle{{Name: name, Value: []byte(text)}}
 	}
@@ -58,8 +67,8 @@ func needlesOf(name string, payload []byte) []leak.Needle {
 		hex.DecodeString, base64.StdEncoding.DecodeString,
 	} {
 		if raw, err := decode(text); err == nil && (len(raw) == 32 || len(raw) == 33) {
-			return []leak.Needle{{Name: name, Value: raw}}
+			return []leak.Needle{{Name: name, Value: raw, Kind: leak.UnsealKey}}
 		}
 	}
-	return []leak.Needle{{Name: name, Value: []byte(text)}}
+	return []leak.Needle{{Name: name, Value: []byte(text), Kind: leak.UnsealKey}}
 }

@@ -28,7 +28,8 @@ func (c *Call) leakscanCommand() *cobra.Command {
 		Use:   "leakscan",
 		Short: "Search the cluster for leaked unseal keys and tokens",
 		Long: `Search Kubernetes objects, container logs, the nodes' disks and the results of runs for the unseal keys
-and tokens in Vault's key store. The scan plants a test secret to prove that it can find one.
+and tokens in Vault's key store, in the token file and in sharesFile of the target file. The scan plants
+a test secret to prove that it can find one.
 
 Exit codes: 0 no leak, 1 a secret was found, 2 inconclusive, because a location was not searched
 or the test secret was not found.`,
