@@ -1,0 +1,122 @@
+package storedkeys
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
+)
+
+// field is a value in an object that may hold a secret.
+type field struct {
+	label string // for messages
+	name  string // the user's name for the value; may be empty
+	path  []string
+	value []byte
+}
+
+// typed converts an unstructured object of a built-in kind. It returns any other object unchanged.
+func typed(object runtime.Object) runtime.Object {
+	u, ok := object.(*unstructured.Unstructured)
+	if !ok {
+		return object
+	}
+	converted, err := scheme.Scheme.New(u.GroupVersionKind())
+	if err != nil || runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, converted) != nil {
+		return object
+	}
+	return converted
+}
+
+func fieldsOf(object runtime.Object, metadata metav1.Object) []field {
+	var fields []field
+	switch o := object.(type) {
+	case *corev1.Secret:
+		fields = append(entries("key ", o.Data, "data"), entries("key ", o.StringData, "stringData")...)
+	case *corev1.ConfigMap:
+		fields = append(entries("key ", o.Data, "data"), entries("key ", o.BinaryData, "binaryData")...)
+	}
+	if template, path := PodTemplate(object); template != nil {
+		fields = append(fields, podFields(template, path)...)
+	}
+	return append(fields, entries("annotation ", metadata.GetAnnotations(), "metadata", "annotations")...)
+}
+
+func entries[V string | []byte](prefix string, values map[string]V, path ...string) []field {
+	var fields []field
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		fields = append(fields, field{prefix + name, name, slices.Concat(path, []string{name}), []byte(values[name])})
+	}
+	return fields
+}
+
+// PodTemplate returns the pod template of a typed workload and its path, or the spec of a pod. It returns nil for any
+// other object.
+func PodTemplate(object runtime.Object) (*corev1.PodTemplateSpec, []string) {
+	path := []string{"spec", "template"}
+	switch o := object.(type) {
+	case *corev1.Pod:
+		return &corev1.PodTemplateSpec{Spec: o.Spec}, nil
+	case *appsv1.Deployment:
+		return &o.Spec.Template, path
+	case *appsv1.StatefulSet:
+		return &o.Spec.Template, path
+	case *appsv1.DaemonSet:
+		return &o.Spec.Template, path
+	case *appsv1.ReplicaSet:
+		return &o.Spec.Template, path
+	case *batchv1.Job:
+		return &o.Spec.Template, path
+	case *batchv1.CronJob:
+		return &o.Spec.JobTemplate.Spec.Template, []string{"spec", "jobTemplate", "spec", "template"}
+	}
+	return nil, nil
+}
+
+func podFields(template *corev1.PodTemplateSpec, path []string) []field {
+	fields := entries("annotation ", template.Annotations, slices.Concat(path, []string{"metadata", "annotations"})...)
+	add := func(list string, c corev1.Container) {
+		at := slices.Concat(path, []string{"spec", list, c.Name})
+		for _, e := range c.Env {
+			if e.Value != "" {
+				fields = append(fields, field{"env " + e.Name + " of container " + c.Name, e.Name, slices.Concat(at, []string{"env", e.Name}), []byte(e.Value)})
+			}
+		}
+		fields = append(fields, field{label: "the commands of container " + c.Name, path: at, value: []byte(Commands(c))})
+	}
+	for _, c := range template.Spec.InitContainers {
+		add("initContainers", c)
+	}
+	for _, c := range template.Spec.Containers {
+		add("containers", c)
+	}
+	for _, c := range template.Spec.EphemeralContainers {
+		add("ephemeralContainers", corev1.Container(c.EphemeralContainerCommon))
+	}
+	return fields
+}
+
+// Commands returns the command line of a container, and those of its hooks and probes, each on a line.
+func Commands(c corev1.Container) string {
+	lines := []string{strings.Join(slices.Concat(c.Command, c.Args), " ")}
+	if c.Lifecycle != nil {
+		for _, hook := range []*corev1.LifecycleHandler{c.Lifecycle.PostStart, c.Lifecycle.PreStop} {
+			if hook != nil && hook.Exec != nil {
+				lines = append(lines, strings.Join(hook.Exec.Command, " "))
+			}
+		}
+	}
+	for _, probe := range []*corev1.Probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe} {
+		if probe != nil && probe.Exec != nil {
+			lines = append(lines, strings.Join(probe.Exec.Command, " "))
+		}
+	}
+	return strings.Join(lines, "\n")
+}

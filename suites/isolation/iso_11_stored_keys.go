@@ -1,0 +1,267 @@
+package isolation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/vault/api"
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+)
+
+const (
+	// shortestToken excludes custom tokens such as "vault-root-token", which also occur as ordinary text.
+	shortestToken = 24
+	// mostFindings limits the failures, and the warnings, that ISO-11 and ISO-12 each describe.
+	mostFindings = 10
+)
+
+var iso11 = conformance.Check{
+	ID: "ISO-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "No Kubernetes object contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer",
+	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",
+	Observe: "searches Secrets, Helm releases, ConfigMaps, and the annotations, environment variables and commands of pods and workloads: " +
+		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskData,
+		Problem: "Vault's keys or a root token are stored in the cluster",
+		Impact:  "Anyone who can read the object, an etcd backup or, for a Secret, create a pod in its namespace can take control of Vault.",
+		Fix:     "Move the keys out of the cluster and delete them from the object. Then rekey Vault and revoke the root token, because backups of the cluster keep the old values.",
+		Example: `vault operator rekey -init -key-shares=5 -key-threshold=3   # with auto-unseal, add -target=recovery
+vault token revoke -self                                    # with the root token
+`,
+	},
+}
+
+var _ = conformance.It(iso11, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	needles, err := r.Target.Needles(ctx)
+	if err != nil && !errors.Is(err, target.ErrNoCustody) {
+		r.Warn("keys and tokens were searched for only by shape: %s", bounded.Sentence(err))
+	}
+	needles = slices.DeleteFunc(needles, func(n leak.Needle) bool { return n.Kind != leak.UnsealKey && len(n.Value) < shortestToken })
+	finder, err := storedkeys.NewFinder(needles...)
+	if err != nil {
+		return r.CannotTell(err)
+	}
+	search := newKeySearch(r.Target.Client, finder, r.Target.Namespace, r.Target.Workload())
+	search.run(ctx)
+	for _, coverage := range search.coverage {
+		r.Cover(coverage)
+	}
+	for _, gap := range search.gaps() {
+		r.Warn("%s", gap)
+	}
+	r.Measure("objects_searched_total", float64(search.searched))
+	r.Measure("secrets_searched_total", float64(len(needles)))
+	if len(search.holders) == 0 {
+		return nil
+	}
+
+	owner := keyOwner{
+		namespace: r.Target.Namespace, seal: r.Traits.Seal, otherServer: search.otherServer,
+		knowsKeys: slices.ContainsFunc(needles, func(n leak.Needle) bool { return n.Kind == leak.UnsealKey }),
+		unsealers: search.unsealers,
+		// The search of the traits also reads scripts in ConfigMaps.
+		hiddenUnsealer: r.Traits.Unsealing == target.UnsealInferred || r.Traits.Unsealing != target.UnsealManual && search.missedWorkloads(),
+	}
+	if slices.ContainsFunc(search.holders, (*keyHolder).hasAdminToken) {
+		if owner.rootAdmin, err = adminIsRoot(ctx, r.Target); err != nil {
+			r.Warn("the admin token is stored in the cluster, and whether it is a root token is unknown: %s", bounded.Sentence(err))
+		}
+	}
+	failures, warnings := owner.evaluate(search.holders)
+	readers := newObjectReaders(r.Target.Client)
+	describe := func(f keyFinding) string { return f.String() + "; " + readers.describe(ctx, f.holder.objectID) }
+	return conclude(r, describeFirst(failures, "objects", describe), describeFirst(warnings, "objects", describe))
+})
+
+// adminIsRoot looks up the token that the user supplied, never one that the search found.
+func adminIsRoot(ctx context.Context, t *target.Target) (root bool, err error) {
+	err = t.WithProvisioner(ctx, func(c *api.Client) error {
+		self, err := c.Auth().Token().LookupSelfWithContext(ctx)
+		if err != nil {
+			return err
+		}
+		policies, err := self.TokenPolicies()
+		root = slices.Contains(policies, "root")
+		return err
+	})
+	return root, err
+}
+
+// describeFirst describes at most mostFindings findings, and counts the others.
+func describeFirst[F any](findings []F, what string, describe func(F) string) []string {
+	var lines []string
+	for _, f := range findings[:min(len(findings), mostFindings)] {
+		lines = append(lines, describe(f))
+	}
+	if more := len(findings) - len(lines); more > 0 {
+		lines = append(lines, fmt.Sprintf("similar findings in other %s: %d", what, more))
+	}
+	return lines
+}
+
+// conclude records the warnings, and returns the failures as the result of the check.
+func conclude(r *conformance.Case, failures, warnings []string) error {
+	for _, warning := range warnings {
+		r.Warn("%s", warning)
+	}
+	if len(failures) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(failures, "\n"))
+}
+
+// keyOwner is what decides whether a secret that was found belongs to the Vault under test.
+type keyOwner struct {
+	namespace string
+	// seal is the type of the seal; empty if it is unknown.
+	seal string
+	// otherServer is another workload in the namespace that runs a Vault server; empty if there is none.
+	otherServer string
+	// knowsKeys means that the search had keys of this Vault, and rootAdmin that the admin token is a root token.
+	knowsKeys, rootAdmin bool
+	// unsealers has the namespaces with a workload that looks like an unsealer. hiddenUnsealer means that there may be
+	// one that the search did not recognize.
+	unsealers      map[string]bool
+	hiddenUnsealer bool
+}
+
+// keyFinding is an object with secrets. doubt is the reason why it is only a warning.
+type keyFinding struct {
+	holder *keyHolder
+	hits   []storedkeys.Hit
+	doubt  string
+}
+
+// String names the object and, for each type of secret, the fields that hold it.
+func (f keyFinding) String() string {
+	var order []string
+	fields := map[string][]string{}
+	for _, hit := range f.hits {
+		what := hit.What()
+		if fields[what] == nil {
+			order = append(order, what)
+		}
+		if !slices.Contains(fields[what], hit.Field) {
+			fields[what] = append(fields[what], hit.Field)
+		}
+	}
+	for i, what := range order {
+		order[i] = what + " (" + enumerate(fields[what]) + ")"
+	}
+	text := f.holder.String() + " contains " + enumerate(order)
+	if f.doubt != "" {
+		text += ": " + f.doubt
+	}
+	return text
+}
+
+// evaluate returns at most one finding for each object.
+func (o keyOwner) evaluate(holders []*keyHolder) (failures, warnings []keyFinding) {
+	used := slices.ContainsFunc(holders, func(h *keyHolder) bool {
+		return h.usedBy != "" && h.namespace == o.namespace && slices.ContainsFunc(h.hits, isUnsealKey)
+	})
+	for _, holder := range holders {
+		finding := keyFinding{holder: holder, hits: o.relevant(holder)}
+		if len(finding.hits) == 0 {
+			continue
+		}
+		var doubts []string
+		for _, hit := range finding.hits {
+			doubts = append(doubts, o.doubt(holder, hit, used))
+		}
+		if slices.Contains(doubts, "") {
+			failures = append(failures, finding)
+			continue
+		}
+		finding.doubt = doubts[max(slices.IndexFunc(finding.hits, isUnsealKey), 0)]
+		warnings = append(warnings, finding)
+	}
+	return failures, warnings
+}
+
+func isUnsealKey(h storedkeys.Hit) bool { return h.Kind == leak.UnsealKey }
+
+// relevant returns the hits that are worth reporting, with the kind of each one as far as it is known.
+func (o keyOwner) relevant(holder *keyHolder) []storedkeys.Hit {
+	var hits []storedkeys.Hit
+	for _, hit := range holder.hits {
+		switch {
+		case hit.Needle == target.AdminTokenNeedle && o.rootAdmin:
+			hit.Kind = leak.RootToken
+		case hit.Needle == target.AdminTokenNeedle && holder.kind == secretKind:
+			continue // the right place for a token that is not a root token
+		case hit.Needle != "" && hit.Kind == leak.UnsealKey && o.autoUnseals():
+			hit.Kind = leak.RecoveryKey
+		}
+		// A shape follows the values in its field, and adds nothing to one of the same kind.
+		if hit.Needle != "" || hit.Evidence == leak.InitOutput || !slices.ContainsFunc(hits, func(h storedkeys.Hit) bool {
+			return h.Field == hit.Field && h.Kind == hit.Kind && !h.Partial
+		}) {
+			hits = append(hits, hit)
+		}
+	}
+	return hits
+}
+
+func (o keyOwner) autoUnseals() bool { return o.seal != "" && o.seal != "shamir" }
+
+// doubt returns why a hit does not prove a defect, or "" if it does. used means that a workload uses one of the Secrets
+// with unseal keys in Vault's namespace.
+func (o keyOwner) doubt(holder *keyHolder, hit storedkeys.Hit, used bool) string {
+	byValue := hit.Needle != ""
+	switch {
+	case hit.Unsearched != "":
+		return hit.Unsearched
+	case hit.Partial:
+		return "check whether the object contains a damaged or truncated copy"
+	case byValue && hit.Kind == "":
+		return "remove the token from the object, and replace it"
+	case holder.forRuns:
+		return "vaultproof's own runs use it; give them a token that is not a root token, and no keys"
+	case !byValue && hit.Kind == leak.RootToken:
+		return "the token was not looked up, so it may be revoked or belong to another Vault; revoke it, and remove it from the object"
+	case !byValue && holder.namespace != o.namespace:
+		return "it may belong to another Vault, because it is outside namespace " + o.namespace
+	case !byValue && o.otherServer != "":
+		return "it may belong to the Vault of " + o.otherServer
+	case !byValue && o.seal != "" && o.autoUnseals() != (hit.Kind == leak.RecoveryKey):
+		return "it may belong to another Vault or predate a seal migration, because this Vault's seal is " + o.seal
+	}
+	if reason := o.neededToUnseal(holder, hit, used); reason != "" {
+		return reason + "; with auto-unseal, no key has to be stored in the cluster"
+	}
+	switch {
+	case hit.Evidence == leak.Format:
+		return "to confirm it, set sharesFile in the --target file"
+	case hit.Evidence == leak.InitOutput && o.knowsKeys: // the output has every key, so a current one matches by value
+		return "none matches a current key, so they may predate a rekey"
+	}
+	return ""
+}
+
+// neededToUnseal returns why a hit is part of the design of an unsealer, or "" if it is not. No unsealer needs the
+// complete output of vault operator init, which includes the root token.
+func (o keyOwner) neededToUnseal(holder *keyHolder, hit storedkeys.Hit, used bool) string {
+	initOutput := slices.ContainsFunc(holder.hits, func(h storedkeys.Hit) bool { return h.Evidence == leak.InitOutput })
+	rootToken := slices.ContainsFunc(holder.hits, func(h storedkeys.Hit) bool { return h.Kind == leak.RootToken })
+	switch {
+	case holder.kind != secretKind || hit.Kind != leak.UnsealKey || initOutput && rootToken:
+		return ""
+	case holder.usedBy != "":
+		return holder.usedBy + " uses it, presumably to unseal Vault"
+	case !used && cmp.Or(o.unsealers[holder.namespace], o.unsealers[o.namespace], o.hiddenUnsealer):
+		return "an unsealer may read it through the Kubernetes API"
+	}
+	return ""
+}

@@ -1,0 +1,232 @@
+package isolation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	runreport "github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
+)
+
+const (
+	secretKind = "Secret"
+	// largePage is the page size for Secrets and ConfigMaps, each of which may have 1 MiB.
+	largePage = 32
+)
+
+// objectID identifies an object for messages and for RBAC.
+type objectID struct{ kind, group, namespace, name string }
+
+func (o objectID) String() string   { return o.kind + " " + o.namespace + "/" + o.name }
+func (o objectID) resource() string { return strings.ToLower(o.kind) + "s" }
+
+// keyHolder is an object in which the search found something. It keeps none of the object's data.
+type keyHolder struct {
+	objectID
+	hits []storedkeys.Hit
+	// usedBy is the first workload that refers to the Secret; empty if none does.
+	usedBy string
+	// forRuns means that the Secret supplies vaultproof's own runs in the cluster.
+	forRuns bool
+}
+
+func (h *keyHolder) hasAdminToken() bool {
+	return slices.ContainsFunc(h.hits, func(hit storedkeys.Hit) bool { return hit.Needle == target.AdminTokenNeedle })
+}
+
+// keySearch reads the objects of a cluster one page at a time.
+type keySearch struct {
+	client              kubernetes.Interface
+	finder              *storedkeys.Finder
+	namespace, workload string // of Vault
+	now                 func() time.Time
+
+	holders     []*keyHolder
+	otherServer string
+	unsealers   map[string]bool // by namespace
+	searched    int
+	coverage    []runreport.Coverage
+
+	secrets map[string][]*keyHolder // by namespace
+	// reported has the hits of workloads, so that their ReplicaSets, Jobs and pods do not repeat them.
+	reported map[reportedHit]bool
+	// deniedHere and deniedElsewhere are the resources that may not be listed in Vault's namespace, and in all.
+	deniedHere, deniedElsewhere []string
+	failed                      []string
+}
+
+type reportedHit struct{ namespace, workload, hit string }
+
+func newKeySearch(client kubernetes.Interface, finder *storedkeys.Finder, namespace, workload string) *keySearch {
+	return &keySearch{
+		client: client, finder: finder, namespace: namespace, workload: workload, now: time.Now,
+		unsealers: map[string]bool{}, secrets: map[string][]*keyHolder{}, reported: map[reportedHit]bool{},
+	}
+}
+
+// searchedKind is a kind of object, and how long the search may read it outside Vault's namespace.
+type searchedKind struct {
+	kind, group string
+	page        int64
+	timeout     time.Duration
+}
+
+// run searches Secrets before the workloads that refer to them, and each controller before what it creates.
+func (s *keySearch) run(ctx context.Context) {
+	core, apps, batch := s.client.CoreV1(), s.client.AppsV1(), s.client.BatchV1()
+	searchKind(ctx, s, searchedKind{secretKind, "", largePage, 6 * time.Second}, core.Secrets(s.namespace).List, core.Secrets("").List)
+	searchKind(ctx, s, searchedKind{"ConfigMap", "", largePage, 3 * time.Second}, core.ConfigMaps(s.namespace).List, core.ConfigMaps("").List)
+	searchKind(ctx, s, searchedKind{"StatefulSet", "apps", 0, time.Second}, apps.StatefulSets(s.namespace).List, apps.StatefulSets("").List)
+	searchKind(ctx, s, searchedKind{"Deployment", "apps", 0, time.Second}, apps.Deployments(s.namespace).List, apps.Deployments("").List)
+	searchKind(ctx, s, searchedKind{"DaemonSet", "apps", 0, time.Second}, apps.DaemonSets(s.namespace).List, apps.DaemonSets("").List)
+	searchKind(ctx, s, searchedKind{"CronJob", "batch", 0, time.Second}, batch.CronJobs(s.namespace).List, batch.CronJobs("").List)
+	searchKind(ctx, s, searchedKind{"ReplicaSet", "apps", 0, time.Second}, apps.ReplicaSets(s.namespace).List, apps.ReplicaSets("").List)
+	searchKind(ctx, s, searchedKind{"Job", "batch", 0, time.Second}, batch.Jobs(s.namespace).List, batch.Jobs("").List)
+	searchKind(ctx, s, searchedKind{"Pod", "", 0, 4 * time.Second}, core.Pods(s.namespace).List, core.Pods("").List)
+}
+
+// searchKind reads Vault's namespace completely, and then the other namespaces until the timeout.
+func searchKind[L runtime.Object](ctx context.Context, s *keySearch, k searchedKind, here, everywhere func(context.Context, metav1.ListOptions) (L, error)) {
+	resource, options := objectID{kind: k.kind}.resource(), metav1.ListOptions{Limit: k.page}
+	visit := func(inside bool) func(runtime.Object) error {
+		return func(object runtime.Object) error {
+			metadata, err := meta.Accessor(object)
+			if err == nil && inside == (metadata.GetNamespace() == s.namespace) {
+				s.visit(objectID{k.kind, k.group, metadata.GetNamespace(), metadata.GetName()}, metadata, object)
+			}
+			return err
+		}
+	}
+	record := func(coverage runreport.Coverage, err error, denied *[]string) {
+		switch {
+		case walk.Denied(err):
+			*denied = append(*denied, resource)
+		case err != nil:
+			s.failed = append(s.failed, bounded.Sentence(err))
+		case coverage.Checked < coverage.Total:
+			s.coverage = append(s.coverage, coverage)
+		}
+	}
+	coverage, err := walk.List(ctx, resource+" in namespace "+s.namespace, here, options, visit(true))
+	if record(coverage, err, &s.deniedHere); walk.Denied(err) {
+		return
+	}
+
+	deadline, remaining := s.now().Add(k.timeout), int64(0)
+	coverage, err = walk.List(ctx, resource, func(ctx context.Context, options metav1.ListOptions) (L, error) {
+		page, err := everywhere(ctx, options)
+		if err != nil || s.now().Before(deadline) {
+			return page, err
+		}
+		position, err := meta.ListAccessor(page)
+		if err == nil && position.GetContinue() != "" {
+			remaining = *cmp.Or(position.GetRemainingItemCount(), new(int64(1)))
+			position.SetContinue("")
+		}
+		return page, err
+	}, options, visit(false))
+	coverage.Total += int(remaining)
+	record(coverage, err, &s.deniedElsewhere)
+}
+
+func (s *keySearch) visit(id objectID, metadata metav1.Object, object runtime.Object) {
+	s.searched++
+	hits := s.finder.Find(object)
+	if template, _ := storedkeys.PodTemplate(object); template != nil {
+		s.inspectWorkload(id, template.Spec)
+		hits = slices.DeleteFunc(hits, func(hit storedkeys.Hit) bool { return s.repeats(id, metav1.GetControllerOf(metadata), hit) })
+	}
+	if len(hits) == 0 {
+		return
+	}
+	holder := &keyHolder{objectID: id, hits: hits}
+	s.holders = append(s.holders, holder)
+	if id.kind == secretKind {
+		holder.forRuns = id.namespace == target.SystemNamespace || metadata.GetLabels()[target.RunLabel] != ""
+		s.secrets[id.namespace] = append(s.secrets[id.namespace], holder)
+	}
+}
+
+// repeats reports whether the object's controller, or another object of that controller, already had the hit.
+func (s *keySearch) repeats(id objectID, controller *metav1.OwnerReference, hit storedkeys.Hit) bool {
+	text := hit.Needle + hit.String()
+	s.reported[reportedHit{id.namespace, id.kind + " " + id.name, text}] = true
+	if controller == nil {
+		return false
+	}
+	parent := reportedHit{id.namespace, controller.Kind + " " + controller.Name, text}
+	repeated := s.reported[parent]
+	s.reported[parent] = true
+	return repeated
+}
+
+var (
+	// serverCommand matches a command that starts a server, and serverImage an image that does so by default.
+	serverCommand = regexp.MustCompile(`\b(vault|bao|entrypoint\.sh) server\b|^server\s+-(config|dev)`)
+	serverImage   = regexp.MustCompile(`(^|/)(vault|openbao)(-enterprise)?[:@]`)
+	unsealerWord  = regexp.MustCompile(`(?i)unseal|bank-vaults`)
+)
+
+// inspectWorkload records what a workload shows about the Secrets that were found, and about their owner.
+func (s *keySearch) inspectWorkload(id objectID, spec corev1.PodSpec) {
+	if id.namespace != s.namespace && len(s.secrets[id.namespace]) == 0 {
+		return
+	}
+	names, runner := secretsOf(spec), false
+	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+		text := storedkeys.Commands(c)
+		server := serverCommand.MatchString(text) || serverImage.MatchString(c.Image) && slices.Contains([]string{"", "server"}, text)
+		if server && id.namespace == s.namespace && id.kind+" "+id.name != s.workload && slices.Contains([]string{"StatefulSet", "Deployment"}, id.kind) {
+			s.otherServer = id.String()
+		}
+		if unsealerWord.MatchString(strings.Join([]string{id.name, c.Name, c.Image, text}, " ")) {
+			s.unsealers[id.namespace] = true
+			// An unsealer that reads its Secret through the API, as bank-vaults does, has the name in its settings.
+			for _, e := range c.Env {
+				text += " " + e.Value
+			}
+			names = append(names, strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \t\n=/\"';)", r) })...)
+		}
+		runner = runner || strings.Contains(c.Image, "vaultproof/suites")
+	}
+	for _, holder := range s.secrets[id.namespace] {
+		if slices.Contains(names, holder.name) {
+			holder.usedBy, holder.forRuns = cmp.Or(holder.usedBy, id.String()), holder.forRuns || runner
+		}
+	}
+}
+
+// missedWorkloads reports whether a workload in Vault's namespace may have been left out.
+func (s *keySearch) missedWorkloads() bool {
+	return len(s.failed) > 0 || slices.ContainsFunc(s.deniedHere, func(r string) bool { return r != "secrets" && r != "configmaps" })
+}
+
+// gaps describes what was not searched.
+func (s *keySearch) gaps() []string {
+	var gaps []string
+	const denied = "%s were not searched for keys and root tokens: the kubeconfig user lacks permission to list %s"
+	if len(s.deniedHere) > 0 {
+		gaps = append(gaps, fmt.Sprintf(denied, "some objects", strings.Join(s.deniedHere, ", ")+" in namespace "+s.namespace))
+	}
+	if len(s.deniedElsewhere) > 0 {
+		gaps = append(gaps, fmt.Sprintf(denied, "other namespaces", strings.Join(s.deniedElsewhere, ", ")+" in all namespaces"))
+	}
+	if len(s.failed) > 0 {
+		gaps = append(gaps, "the search for keys and root tokens is incomplete: "+strings.Join(s.failed, "; "))
+	}
+	return gaps
+}

@@ -1,0 +1,192 @@
+package isolation
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/hcl"
+	"github.com/hashicorp/hcl/hcl/ast"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+)
+
+// aclRule is a path block of a policy.
+type aclRule struct {
+	policy, path string
+	capabilities []string
+	// conditional means that the rule restricts parameters or requires an approval, which is not evaluated.
+	conditional bool
+}
+
+// legacyCapabilities translates the deprecated policy field of a rule.
+var legacyCapabilities = map[string][]string{
+	"deny":  {"deny"},
+	"read":  {"read", "list"},
+	"write": {"create", "read", "update", "delete", "list"},
+	"sudo":  {"create", "read", "update", "delete", "list", "sudo"},
+}
+
+func parseACL(policy, text string) (rules []aclRule, err error) {
+	err = vaulthcl.Read(text, func(root *ast.ObjectList) error {
+		for _, item := range root.Filter("path").Items {
+			if len(item.Keys) == 0 {
+				return errors.New("a path has no name")
+			}
+			path, _ := item.Keys[0].Token.Value().(string)
+			var fields struct {
+				Capabilities []string `hcl:"capabilities"`
+				Policy       string   `hcl:"policy"`
+			}
+			if err := hcl.DecodeObject(&fields, item.Val); err != nil {
+				return fmt.Errorf("decoding the rule for path %s: %w", path, err)
+			}
+			conditions := vaulthcl.Find(&ast.ObjectList{Items: []*ast.ObjectItem{item}}, "allowed_parameters", "denied_parameters", "control_group", "mfa_methods")
+			rules = append(rules, aclRule{
+				policy: policy, path: strings.TrimPrefix(path, "/"), conditional: len(conditions) > 0,
+				capabilities: append(fields.Capabilities, legacyCapabilities[fields.Policy]...),
+			})
+		}
+		return nil
+	})
+	return rules, err
+}
+
+// acl has the rules of a token's policies, by their path. Vault merges the rules that have the same path.
+type acl map[string][]aclRule
+
+func newACL(rules []aclRule) acl {
+	a := acl{}
+	for _, rule := range rules {
+		a[rule.path] = append(a[rule.path], rule)
+	}
+	return a
+}
+
+// match returns the rules that Vault applies to a request: only those with the most specific path.
+func (a acl) match(path string) []aclRule {
+	if exact, ok := a[path]; ok {
+		return exact
+	}
+	best := ""
+	for pattern := range a {
+		if matchesPath(pattern, path) && (best == "" || comparePriority(pattern, best) > 0) {
+			best = pattern
+		}
+	}
+	if best == "" {
+		return nil
+	}
+	return a[best]
+}
+
+// matchesPath implements the two wildcards: + for one segment, and * at the end for anything.
+func matchesPath(pattern, path string) bool {
+	pattern, prefix := strings.CutSuffix(pattern, "*")
+	for {
+		want, patternRest, morePattern := strings.Cut(pattern, "/")
+		got, pathRest, morePath := strings.Cut(path, "/")
+		switch {
+		case !morePattern && prefix:
+			return strings.HasPrefix(got, want)
+		case want != "+" && want != got || morePattern != morePath:
+			return false
+		case !morePattern:
+			return true
+		}
+		pattern, path = patternRest, pathRest
+	}
+}
+
+// comparePriority orders two paths with wildcards as Vault's documentation of policies does. The later wildcard wins,
+// then the path without a glob, with fewer + segments, the longer one, and the lexicographically greater one.
+func comparePriority(a, b string) int {
+	return cmp.Or(
+		cmp.Compare(strings.IndexAny(a, "+*"), strings.IndexAny(b, "+*")),
+		cmp.Compare(strings.Count(b, "*"), strings.Count(a, "*")),
+		cmp.Compare(strings.Count(b, "+"), strings.Count(a, "+")),
+		cmp.Compare(len(a), len(b)),
+		cmp.Compare(a, b),
+	)
+}
+
+// grant returns the rule that grants the last of the capabilities on a path, if the path has all of them.
+func (a acl) grant(path string, capabilities ...string) (granting aclRule, ok bool) {
+	rules := a.match(path)
+	having := func(capability string) int {
+		return slices.IndexFunc(rules, func(r aclRule) bool { return slices.Contains(r.capabilities, capability) })
+	}
+	if having("deny") >= 0 {
+		return aclRule{}, false
+	}
+	for _, capability := range capabilities {
+		i := having(capability)
+		if i < 0 {
+			return aclRule{}, false
+		}
+		granting = rules[i]
+	}
+	granting.conditional = slices.ContainsFunc(rules, func(r aclRule) bool { return r.conditional })
+	return granting, true
+}
+
+// anyName stands for a name of the client's choice. Only a wildcard matches it.
+const anyName = "\x00"
+
+// escalation is a permission, and what a client can do with it.
+type escalation struct {
+	path         string
+	capabilities []string
+	effect       string
+}
+
+// escalations lists the permissions with which a client of the role can obtain any other permission.
+func escalations(role openRole, rolePaths []string) []escalation {
+	create, update := []string{"create"}, []string{"update"}
+	var all []escalation
+	for _, prefix := range []string{"sys/policies/acl/", "sys/policy/"} {
+		all = append(all, escalation{prefix + anyName, update, "write any policy"})
+		for _, name := range role.policies {
+			all = append(all, escalation{prefix + name, update, "rewrite its own policy " + name})
+		}
+	}
+	for _, path := range []string{"auth/token/create", "auth/token/create-orphan"} {
+		all = append(all, escalation{path, []string{"update", "sudo"}, "create tokens with any policy"})
+	}
+	all = append(all, escalation{role.path, update, "add any policy to its own role"})
+	for _, path := range rolePaths {
+		all = append(all, escalation{path + "/" + anyName, create, "create auth roles with any policy"}, escalation{path + "/" + anyName, update, "add any policy to auth roles"})
+	}
+	for _, path := range []string{"identity/entity", "identity/entity/id/" + anyName, "identity/group", "identity/group/name/" + anyName} {
+		all = append(all, escalation{path, update, "add any policy to its own identity"})
+	}
+	return append(all, escalation{"sys/" + anyName, []string{"sudo"}, "use root-protected endpoints"})
+}
+
+// power describes the most dangerous permission of a role's tokens, or returns "" if they have none. proven means that
+// it is equivalent to root.
+func (a acl) power(role openRole, rolePaths []string) (description string, proven bool) {
+	describe := func(e escalation, rule aclRule) string {
+		return fmt.Sprintf("policy %s lets the client %s (%s on %q)", rule.policy, e.effect, strings.Join(rule.capabilities, ", "), rule.path)
+	}
+	for _, e := range escalations(role, rolePaths) {
+		switch rule, ok := a.grant(e.path, e.capabilities...); {
+		case ok && !rule.conditional:
+			return describe(e, rule), true
+		case ok && description == "":
+			description = describe(e, rule) + ", unless the rule's parameter constraints or approvals prevent it"
+		}
+	}
+	if description != "" {
+		return description, false
+	}
+	const anySecret = anyName + "/" + anyName
+	for _, e := range []escalation{{anySecret, []string{"update"}, "write to every secrets engine"}, {anySecret, []string{"read"}, "read every secrets engine"}} {
+		if rule, ok := a.grant(e.path, e.capabilities...); ok {
+			return describe(e, rule), false
+		}
+	}
+	return "", false
+}
