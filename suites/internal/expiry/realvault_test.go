@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
@@ -17,7 +18,8 @@ import (
 type data = map[string]any
 
 func TestWithARealVault(t *testing.T) {
-	root := vaulttest.Start(t).Root()
+	vault := vaulttest.Start(t)
+	root := vault.Root()
 	write := func(t *testing.T, path string, body data) *api.Secret {
 		t.Helper()
 		secret, err := root.Logical().Write(path, body)
@@ -26,8 +28,11 @@ func TestWithARealVault(t *testing.T) {
 		}
 		return secret
 	}
+	// The reader has only the documented read-only policy.
+	write(t, "sys/policies/acl/audit", data{"policy": audit.Policy})
+	auditor := vault.Client(write(t, "auth/token/create", data{"policies": "audit", "no_default_policy": true, "ttl": "30m"}).Auth.ClientToken)
 	in := func(d time.Duration) Reader {
-		return Reader{Client: root, Rand: rand.New(rand.NewPCG(1, 1)), Now: time.Now().Add(d)}
+		return Reader{Client: auditor, Rand: rand.New(rand.NewPCG(1, 1)), Now: time.Now().Add(d)}
 	}
 
 	t.Run("tokens", func(t *testing.T) {
@@ -36,7 +41,7 @@ func TestWithARealVault(t *testing.T) {
 			t.Fatalf("got a max TTL of %s (%v), want Vault's default", maxTTL, err)
 		}
 		tokens := func() []walk.Token {
-			sample, err := walk.SampleTokens(t.Context(), root, in(0).Rand, walk.MaxTokens)
+			sample, err := walk.SampleTokens(t.Context(), auditor, in(0).Rand, walk.MaxTokens)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -112,11 +117,7 @@ func TestWithARealVault(t *testing.T) {
 
 	t.Run("without permissions", func(t *testing.T) {
 		reader := in(4000 * day)
-		var err error
-		if reader.Client, err = root.Clone(); err != nil {
-			t.Fatal(err)
-		}
-		reader.Client.SetToken(write(t, "auth/token/create", data{"policies": "default", "ttl": "30m"}).Auth.ClientToken)
+		reader.Client = vault.Client(write(t, "auth/token/create", data{"policies": "default", "ttl": "30m"}).Auth.ClientToken)
 		assesstest.Want(t, reader.PKI(t.Context()), "", "cannot check PKI issuers")
 		assesstest.Want(t, reader.AuthCertificates(t.Context()), "", "cannot check the CAs")
 		assesstest.Want(t, reader.SecretIDs(t.Context()), "", "cannot check AppRole")

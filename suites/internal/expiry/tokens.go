@@ -124,8 +124,9 @@ func lastValid(t walk.Token, maxTTL time.Duration) (end time.Time, why string) {
 		return t.Expires, "cannot be renewed"
 	}
 	limit := t.ExplicitMaxTTL
-	// A lookup does not show the period of a token role, and a period overrides the max TTL of the auth method.
-	if t.Period == 0 && t.Role == "" && maxTTL > 0 && (limit == 0 || maxTTL < limit) {
+	// A period overrides the max TTL of the auth method. It is unknown for a token from a role, and for one that was only
+	// seen as a lease.
+	if t.Period == 0 && t.Role == "" && t.Accessor != "" && maxTTL > 0 && (limit == 0 || maxTTL < limit) {
 		limit = maxTTL
 	}
 	if limit == 0 {

@@ -45,6 +45,7 @@ func TestTokens(t *testing.T) {
 		"new with default TTL":   {[]walk.Token{token(0, 32*day)}, ""},
 		"periodic and renewed":   {[]walk.Token{token(300*day, day, periodic, renewed)}, ""},
 		"periodic from a role":   {[]walk.Token{token(300*day, day, renewed, func(t *walk.Token) { t.Role = "shop" })}, ""},
+		"known only as a lease":  {[]walk.Token{token(300*day, day, renewed, func(t *walk.Token) { t.Accessor, t.DisplayName = "", "" })}, ""},
 		"periodic and forgotten": {[]walk.Token{token(28*day, 2*day, periodic)}, "is not being renewed"},
 		"periodic and replaced":  {[]walk.Token{token(28*day, 2*day, periodic), token(day, 29*day, periodic)}, ""},
 		"issued by a program":    {slices.Repeat([]walk.Token{token(day, day, fixed)}, maxManual+1), ""},
