@@ -64,7 +64,7 @@ const (
 	longestShape = 320
 
 	// separator is what stands between a label and its value in text, YAML, JSON, escaped JSON and terminal output.
-	separator = `(?:[\s"':=\[|>-]|\\+[nrt"]|(?:\x1b|\\u001b)\[\d*m){1,80}`
+	separator = `(?:[\s"':=\[|>-]|\\+[nrt"]|(?:\x1b|\\u001b)\[\d*m)+`
 	// assigned also allows for the name and value fields of an environment variable in a manifest.
 	assigned  = separator + `(?:(?:,` + separator + `)?value` + separator + `)?`
 	keyText   = `([A-Za-z0-9+/]{43,}={0,2})`
