@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"maps"
 
 	"github.com/hashicorp/vault/api"
@@ -25,7 +26,7 @@ func ReadMounts(ctx context.Context, r *conformance.Case) (Mounts, error) {
 	if err != nil {
 		return Mounts{}, err
 	}
-	return v.mountsWith(ctx, func(do func(*api.Client) error) error { return walk.Read(ctx, r, do) })
+	return v.mountsWith(ctx, func(do func(*api.Client) error) error { return walk.Read(ctx, r, do) }, v.HasAdminToken())
 }
 
 // SharedLogins creates the role for logins once per run. Call it only if the run may log in.
@@ -77,7 +78,7 @@ func watchFor(ctx context.Context, r *conformance.Case) (*Watch, error) {
 		return nil, err
 	}
 	mounts, err := ReadMounts(ctx, r)
-	if err != nil && !walk.Denied(err) {
+	if errors.Is(err, target.ErrNoActive) {
 		return nil, r.Spoiled("%v", err) // not cached, so the next check tries again
 	}
 	var logins func() (*Logins, error)

@@ -103,21 +103,21 @@ func readMount(ctx context.Context, c *api.Client, path string) (Mount, error) {
 }
 
 // mountsWith reads the mounts with the client of read. If that may not read all of them, such as one with a nested
-// path, it uses the admin token.
-func (v *Vault) mountsWith(ctx context.Context, read func(func(*api.Client) error) error) (found Mounts, err error) {
-	err = read(func(c *api.Client) (err error) {
-		found, err = v.readMounts(ctx, c)
-		return err
-	})
-	if err != nil || !v.HasAdminToken() || !slices.ContainsFunc(found.All, func(m Mount) bool { return m.Denied != nil }) {
-		return found, err
-	}
-	err = v.WithRoot(ctx, func(ctx context.Context, admin *api.Client) (err error) {
-		if admin, err = walk.Limit(admin); err == nil {
-			found, err = v.readMounts(ctx, admin)
+// path, and asAdmin is true, it reads them again as an administrator.
+func (v *Vault) mountsWith(ctx context.Context, read func(func(*api.Client) error) error, asAdmin bool) (found Mounts, err error) {
+	readAll := func(c *api.Client) (err error) {
+		if c, err = walk.Limit(c); err == nil {
+			found, err = v.readMounts(ctx, c)
 		}
 		return err
-	})
+	}
+	err = read(readAll)
+	if err == nil && asAdmin && slices.ContainsFunc(found.All, func(m Mount) bool { return m.Denied != nil }) {
+		partial := found
+		if v.WithRoot(ctx, func(_ context.Context, admin *api.Client) error { return readAll(admin) }) != nil {
+			return partial, nil // Mount.Denied reports what is missing
+		}
+	}
 	return found, err
 }
 

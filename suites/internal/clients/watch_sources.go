@@ -8,7 +8,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 // NewWatch finds the clients of a Vault. With logIn, it creates a role at each Kubernetes auth mount of this cluster.
@@ -18,19 +17,7 @@ func NewWatch(ctx context.Context, t *target.Target, faults *fault.Env, logIn bo
 	if err != nil {
 		return nil, err
 	}
-	mounts, err := v.mountsWith(ctx, func(do func(*api.Client) error) error {
-		limited := func(c *api.Client) error {
-			c, err := walk.Limit(c)
-			if err != nil {
-				return err
-			}
-			return do(c)
-		}
-		if logIn {
-			return t.WithRoot(ctx, func(_ context.Context, admin *api.Client) error { return limited(admin) })
-		}
-		return t.WithProvisioner(ctx, limited)
-	})
+	mounts, err := v.mountsWith(ctx, func(do func(*api.Client) error) error { return t.WithProvisioner(ctx, do) }, logIn)
 	var logins func() (*Logins, error)
 	if logIn {
 		logins = func() (*Logins, error) { return v.createLogins(ctx, faults, mounts.All) }
