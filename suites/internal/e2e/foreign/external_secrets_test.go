@@ -1,0 +1,154 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+
+	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// externalSecretsManifests are formatted with the namespace, the image and Vault's CA. The secret refreshes hourly, so
+// its Ready condition stays true during the test, whatever happens to its role.
+const externalSecretsManifests = `apiVersion: v1
+kind: ServiceAccount
+metadata: {name: operator, namespace: %[1]s}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: operator, namespace: %[1]s}
+rules:
+  - {apiGroups: [external-secrets.io], resources: ["*"], verbs: ["*"]}
+  - {apiGroups: [""], resources: [secrets, events, serviceaccounts, serviceaccounts/token], verbs: ["*"]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: operator, namespace: %[1]s}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: operator}
+subjects: [{kind: ServiceAccount, name: operator, namespace: %[1]s}]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: operator, namespace: %[1]s}
+spec:
+  selector: {matchLabels: {app: operator}}
+  template:
+    metadata: {labels: {app: operator}}
+    spec:
+      serviceAccountName: operator
+      containers: [{name: operator, image: %[2]q, imagePullPolicy: Never, env: [{name: NAMESPACE, value: %[1]s}]}]
+---
+apiVersion: external-secrets.io/v1
+kind: SecretStore
+metadata: {name: vault, namespace: %[1]s}
+spec:
+  provider:
+    vault:
+      server: https://vault-0.vault-internal:8200
+      caBundle: %[3]q
+      path: secret
+      version: v1
+      auth: {kubernetes: {mountPath: kubernetes, role: shop, serviceAccountRef: {name: default}}}
+---
+apiVersion: external-secrets.io/v1
+kind: ExternalSecret
+metadata: {name: shop, namespace: %[1]s}
+spec:
+  refreshInterval: 1h
+  secretStoreRef: {name: vault}
+  data: [{secretKey: password, remoteRef: {key: shop, property: password}}]
+`
+
+// TestReportsExternalSecrets runs the real operator. A failover passes, and fails if the operator's role is removed during it.
+func TestReportsExternalSecrets(t *testing.T) {
+	if !selection(*setups).includes(reported) {
+		t.Skip("--setups does not include " + reported)
+	}
+	config, env := prepare(t)
+	must(t, env.LoadExternalSecrets(t.Context()))
+	l := newClientLab(t, config, "external-secrets")
+	namespace := l.Target.Namespace
+	l.write(t, "sys/mounts/secret", map[string]any{"type": "kv"})
+	l.write(t, "secret/shop", map[string]any{"password": "example"})
+	l.write(t, "sys/policies/acl/shop", map[string]any{"policy": `path "secret/shop" { capabilities = ["read"] }`})
+	l.write(t, "auth/kubernetes/role/shop", map[string]any{"bound_service_account_names": "default", "bound_service_account_namespaces": namespace, "token_policies": "shop", "token_ttl": "10m"})
+	installExternalSecrets(t, config, l)
+
+	for id, got := range l.run(t, "OPS-30", "REH-03") {
+		if got.Status != report.Passed || len(got.Warnings) > 0 {
+			t.Errorf("with a working role, %s is %s with the warnings %q: %s", id, got.Status, got.Warnings, got.Reason)
+		}
+	}
+
+	before, err := l.Target.Active(t.Context())
+	must(t, err)
+	removed := make(chan error, 1)
+	go func() {
+		removed <- wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, 3*time.Minute, true, func(ctx context.Context) (bool, error) {
+			if now, err := l.Target.Active(ctx); err != nil || now.Pod.Name == before.Pod.Name {
+				return false, nil
+			}
+			return l.AsRoot(ctx, func(c *api.Client) error {
+				_, err := c.Logical().DeleteWithContext(ctx, "auth/kubernetes/role/shop")
+				return err
+			}) == nil, nil
+		})
+	}()
+	got := l.run(t, "REH-03")["REH-03"]
+	must(t, <-removed)
+	if want := "a new sync of ExternalSecret " + namespace + "/shop fails"; got.Status != report.Failed || !strings.Contains(got.Reason, want) {
+		t.Errorf("after the role was removed, REH-03 is %s (%s), want a failure with %q", got.Status, got.Reason, want)
+	}
+
+	objects, err := dynamic.NewForConfig(config)
+	must(t, err)
+	list, err := objects.Resource(schema.GroupVersionResource{Group: "external-secrets.io", Version: "v1", Resource: "externalsecrets"}).Namespace(namespace).List(t.Context(), metav1.ListOptions{})
+	must(t, err)
+	if len(list.Items) != 1 || list.Items[0].GetGeneration() != 1 {
+		t.Errorf("got %d ExternalSecrets after the runs, want only the unchanged original", len(list.Items))
+	}
+}
+
+// installExternalSecrets installs the operator beside Vault, and waits for its first sync.
+func installExternalSecrets(t *testing.T, config *rest.Config, l clientLab) {
+	t.Helper()
+	apply := func(manifests []byte) (*kube.Client, kube.Objects) {
+		objects, err := kube.Decode(manifests)
+		must(t, err)
+		objects.Manage()
+		client, err := kube.New(config)
+		must(t, err)
+		must(t, client.Apply(t.Context(), objects))
+		return client, objects
+	}
+	manifests, err := images.ExternalSecretsCRDs(t.Context())
+	must(t, err)
+	client, definitions := apply(manifests)
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		if err := client.Delete(ctx, definitions); err != nil {
+			t.Errorf("removing the CRDs of External Secrets: %v", err)
+		}
+	})
+	must(t, client.WaitEstablished(t.Context(), definitions))
+	apply(fmt.Appendf(nil, externalSecretsManifests, l.Target.Namespace, images.ExternalSecretsRef, base64.StdEncoding.EncodeToString(l.Target.CA)))
+	await(t, "the first sync", func(ctx context.Context) bool {
+		_, err := l.Target.Client.CoreV1().Secrets(l.Target.Namespace).Get(ctx, "shop", metav1.GetOptions{})
+		return err == nil
+	})
+}
