@@ -108,6 +108,8 @@ type Options struct {
 	Out io.Writer
 	// ReportOut, if set, receives a copy of report.json when the run ends.
 	ReportOut io.Writer
+	// Substitutions are listed in the report of a Vault that was deployed from adapted manifests.
+	Substitutions []report.Substitution
 }
 
 // Tenants configures the tenancy checks.

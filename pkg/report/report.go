@@ -89,6 +89,8 @@ type Report struct {
 	// Conditions are sentences that limit the verdict, such as that the run unsealed the pods itself.
 	// They are shown with the verdict and do not change it.
 	Conditions []string `json:"conditions,omitempty"`
+	// Substitutions list how the tested Vault differs from the manifests that it was deployed from.
+	Substitutions []Substitution `json:"substitutions,omitempty"`
 	// LeftOut lists the checks of the profile that did not run because the cluster lacks a capability. Each is also
 	// in Checks, as skipped and Inapplicable.
 	LeftOut []LeftOut `json:"leftOut,omitempty"`

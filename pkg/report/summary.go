@@ -124,6 +124,7 @@ func Summary(w io.Writer, r *Report) error {
 	section("notes", notes...)
 	section("warnings", r.warningLines()...)
 	section("coverage", r.Samples()...)
+	section("adapted", substitutionLines(r.Substitutions)...)
 	section("checks", tallyOf(r.Checks).String())
 	var faults []string
 	for _, t := range TrialsOf(r.Faults) {

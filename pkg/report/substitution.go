@@ -1,0 +1,32 @@
+package report
+
+import (
+	"strings"
+	"unicode"
+)
+
+// Substitution is one difference between a user's manifests and the Vault that was tested.
+type Substitution struct {
+	// Object is a Kubernetes object or a part of the cluster, such as "StatefulSet vault/vault".
+	Object string `json:"object"`
+	Change string `json:"change"`
+	// NotProven is what the verdict does not cover because of the change; empty if it covers everything.
+	NotProven string `json:"notProven,omitempty"`
+}
+
+// String returns the substitution as one line for a terminal.
+func (s Substitution) String() string {
+	line := s.Object + ": " + s.Change
+	if s.NotProven != "" {
+		line += ". Not proven: " + s.NotProven
+	}
+	// Names come from the manifests.
+	return strings.Join(strings.FieldsFunc(line, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
+}
+
+func substitutionLines(substitutions []Substitution) (lines []string) {
+	for _, s := range substitutions {
+		lines = append(lines, s.String())
+	}
+	return lines
+}
