@@ -30,6 +30,7 @@ const crashCheck = "BOOT-03"
 var labChecks = []string{crashCheck, "TEN-10"}
 
 func (c *Call) certifyCommand() *cobra.Command {
+	var manifests manifestFlags
 	cmd := &cobra.Command{
 		Use:   certifyName,
 		Short: "Run checks against a Vault and give a verdict",
@@ -37,6 +38,9 @@ func (c *Call) certifyCommand() *cobra.Command {
 
 Without --context or --kubeconfig, certify creates a local kind cluster, deploys the hardened Vault and
 tests that. This requires Linux and Docker.
+
+With --manifests, certify runs your rendered manifests on the kind cluster instead of the hardened Vault,
+without access to anything outside it. The default profile is then 'any'. The report lists what was substituted.
 
 In your own cluster you must choose a profile. 'smoke' injects no faults, but it creates test pods and may
 restart a standby. 'failover' and 'any' inject faults, so all clients of the Vault see outages.
@@ -47,6 +51,9 @@ Ginkgo's flags, such as --ginkgo.label-filter, are accepted too.
 Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3 infrastructure failure.`,
 		Example: `  # Test the hardened Vault on a local kind cluster, without faults
   vaultproof certify --profile smoke
+
+  # Test the failover of your Helm values on a local kind cluster
+  helm template vault hashicorp/vault -f values.yaml | vaultproof certify --manifests - --profile failover
 
   # Check the hardening of your own Vault, without faults
   vaultproof certify --context staging -n vault --token-from-env --profile smoke
@@ -62,8 +69,14 @@ Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3
 			}
 			return noArgs(cmd, args)
 		},
-		RunE: c.action(c.certify),
+		RunE: c.action(func(ctx context.Context) error {
+			if c.usesManifests() {
+				return c.certifyManifests(ctx, manifests)
+			}
+			return c.certify(ctx)
+		}),
 	}
+	manifests.addTo(cmd, "deploy the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster, and test that Vault")
 	c.useAs(cmd, "namespace", "Vault's `NAMESPACE` (default: "+stack.DefaultNamespace+" on the kind cluster; in your cluster, search for the only Vault)")
 	c.useAs(cmd, "output", "output `FORMAT`: text or json; json prints the report or the list, and moves the progress to standard error")
 	cmd.Flags().AddFlagSet(c.shared)
@@ -101,10 +114,15 @@ func (c *Call) certify(ctx context.Context) error {
 			err = c.setUp(ctx, &opts, n)
 		}
 	}
-	if err == nil {
-		err = switches.Connect(ctx, &opts)
-	}
 	if err != nil {
+		return coded{err, exitInfrastructure}
+	}
+	return runSuites(ctx, opts)
+}
+
+// runSuites runs the checks on a Vault that is ready, and returns the exit code of the verdict.
+func runSuites(ctx context.Context, opts conformance.Options) error {
+	if err := switches.Connect(ctx, &opts); err != nil {
 		return coded{err, exitInfrastructure}
 	}
 	verdict, err := conformance.RunContext(ctx, opts)
@@ -179,6 +197,15 @@ type unusedTenants struct{ *tenant.Cluster }
 
 func (u unusedTenants) Wake(ctx context.Context) error { return u.Resume(ctx) }
 
+// pauseTenantsDuringFaults keeps a tenant cluster that an earlier run left from taking processor time from the faults.
+func (c *Call) pauseTenantsDuringFaults(ctx context.Context, opts *conformance.Options) error {
+	awake, err := c.Env.Tenants().Awake(ctx)
+	if awake {
+		opts.Tenants.Sleeper = unusedTenants{c.Env.Tenants()}
+	}
+	return err
+}
+
 // setUp creates the kind cluster and what the suites need there. The crash tests of the sidecar
 // come first, while nothing is being measured.
 func (c *Call) setUp(ctx context.Context, opts *conformance.Options, n needs) (err error) {
@@ -195,12 +222,11 @@ func (c *Call) setUp(ctx context.Context, opts *conformance.Options, n needs) (e
 		return err
 	}
 	if !n.tenants {
-		// The cluster that an earlier run left would take processor time from the faults.
-		awake, err := c.Env.Tenants().Awake(ctx)
-		if awake {
-			opts.Tenants.Sleeper = unusedTenants{c.Env.Tenants()}
-		}
-		return err
+		return c.pauseTenantsDuringFaults(ctx, opts)
+	}
+	if kept := c.Env.Sandboxes(); len(kept) > 0 {
+		return fmt.Errorf("the tenancy checks need the cluster's egress, which is closed for the sandbox of an earlier --manifests run: run `kubectl --kubeconfig %s delete namespace %s`",
+			opts.Kubeconfig, strings.Join(kept, " "))
 	}
 	if err := c.Env.Tenants().Up(ctx); err != nil {
 		return err

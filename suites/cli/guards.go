@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -25,6 +26,9 @@ func (c *Call) requireUserCluster(forKind string) error {
 
 // checkKindFlags refuses flags for the kind cluster if the command works on the user's cluster.
 func (c *Call) checkKindFlags() error {
+	if err := c.checkManifestFlags(); err != nil {
+		return err
+	}
 	if !uses(c.cmd, "kubeconfig") || !c.onUserCluster() {
 		return nil
 	}
@@ -53,4 +57,32 @@ func (c *Call) checkKindFlags() error {
 	// In kubectl, --cluster selects a cluster of the kubeconfig.
 	return usageErrorf("--cluster %s names a kind cluster and selects nothing in %s, so the command would use the context %q: omit --cluster and select a context with --context",
 		c.Cluster, c.selection(), selected)
+}
+
+// The flags that require --manifests, and those that describe a Vault or an upgrade that already exists elsewhere.
+var (
+	manifestOnlyFlags = []string{"allow-privileged", "keep-sandbox", "base"}
+	notManifestFlags  = strings.Fields(`target token-file token-from-env custody-endpoint custody-admin kind-cluster tenant-kubeconfig
+		to from-snapshot allow-seal-access seal-secret seal-address`)
+)
+
+// checkManifestFlags refuses to run manifests anywhere but on the kind cluster.
+func (c *Call) checkManifestFlags() error {
+	if !uses(c.cmd, manifestsFlag) {
+		return nil
+	}
+	changed := c.cmd.Flags().Changed
+	if !c.usesManifests() {
+		if i := slices.IndexFunc(manifestOnlyFlags, changed); i >= 0 {
+			return usageErrorf("--%s requires --manifests", manifestOnlyFlags[i])
+		}
+		return nil
+	}
+	if c.onUserCluster() {
+		return usageErrorf("--manifests runs only on vaultproof's kind cluster, never on yours: omit --kubeconfig and --context")
+	}
+	if i := slices.IndexFunc(notManifestFlags, changed); i >= 0 {
+		return usageErrorf("--%s cannot be used with --manifests, which deploys and initializes its own Vault: omit one of them", notManifestFlags[i])
+	}
+	return nil
 }

@@ -27,6 +27,8 @@ type upgradeCall struct {
 	junit    string
 	signer   dsse.Signer // nil if the evidence is unsigned
 	recorded bool        // the step produced a result
+	// onManifests runs in place of a step that was given --manifests.
+	onManifests func(context.Context) error
 }
 
 func (c *Call) upgradeCommand() *cobra.Command {
@@ -71,7 +73,7 @@ func (u *upgradeCall) step(cmd *cobra.Command, validate func() error, do func(co
 func (u *upgradeCall) readOptions() (err error) {
 	// An empty --to most likely comes from an unset variable, and must not turn a rehearsal into a drill.
 	drill := u.cmd.Flags().Changed(fromSnapshotFlag) && !u.cmd.Flags().Changed("to")
-	if u.check.To == "" && !drill {
+	if u.check.To == "" && !drill && !u.usesManifests() {
 		return usageErrorf("--to is required: for example, %s --to 2.0.4", u.cmd.CommandPath())
 	}
 	u.check.Registry, u.check.Accepted = u.Registry, u.options.Accepted
@@ -90,6 +92,9 @@ func (u *upgradeCall) execute(ctx context.Context, validate func() error, do fun
 		if err := validate(); err != nil {
 			return coded{err, exitUsage}
 		}
+	}
+	if u.usesManifests() {
+		return u.onManifests(ctx)
 	}
 	if !u.onUserCluster() {
 		if _, err := u.Env.Kubeconfig(); err != nil {

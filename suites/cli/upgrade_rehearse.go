@@ -22,6 +22,7 @@ const fromSnapshotFlag = "from-snapshot"
 
 func (u *upgradeCall) rehearseCommand() *cobra.Command {
 	var opts rehearse.Options
+	var manifests manifestFlags
 	cmd := &cobra.Command{
 		Use:   "rehearse",
 		Short: "Rehearse the upgrade and the rollback on copies of a Vault",
@@ -29,17 +30,26 @@ func (u *upgradeCall) rehearseCommand() *cobra.Command {
 The copies are deleted afterward. Your Vault keeps running unchanged.
 
 With --from-snapshot, restore an existing backup instead. Without --to, that is a restore drill: it reports the
-age of the snapshot and the recovery time, and tests no upgrade.`,
+age of the snapshot and the recovery time, and tests no upgrade.
+
+With --manifests and --base, rehearse a change of your chart, values or image on a local kind cluster instead:
+deploy the old manifests, store test data, apply the new ones, and replace the pods under load.`,
 		Example: `  vaultproof upgrade rehearse --context staging --target vault.yaml --to 2.0.4
 
   # Restore drill
-  vaultproof upgrade rehearse --context staging --target vault.yaml --from-snapshot nightly.snap`,
+  vaultproof upgrade rehearse --context staging --target vault.yaml --from-snapshot nightly.snap
+
+  # Rehearse a pull request, without your cluster
+  vaultproof upgrade rehearse --manifests new.yaml --base old.yaml`,
 	}
 	durationVar(cmd.Flags(), &opts.Timeout, "timeout", 30*time.Minute, "maximum duration; the copies are deleted after it, even if this process is killed")
 	cmd.Flags().StringVar(&opts.Snapshot, fromSnapshotFlag, "", "restore the Raft snapshot in `FILE` instead of taking one")
 	cmd.Flags().BoolVar(&opts.AllowSealAccess, "allow-seal-access", false, "with auto-unseal, give the copies the seal's credentials and network access to the key service")
 	cmd.Flags().StringVar(&opts.SealSecret, "seal-secret", "", "`NAME` of a Secret in Vault's namespace with the seal's environment variables for the copies")
 	addresses := cmd.Flags().StringSlice("seal-address", nil, "`IP` addresses of a key service outside the cluster, separated by commas; they must serve nothing else")
+	manifests.addTo(cmd, "rehearse the change to the rendered manifests in `PATH` (a file, a directory or -) on the kind cluster")
+	base := cmd.Flags().String("base", "", "with --manifests, the `PATH` of the manifests that are deployed now")
+	u.onManifests = func(ctx context.Context) error { return u.rehearseManifests(ctx, manifests, *base, opts.Timeout) }
 	validate := func() error {
 		if !opts.AllowSealAccess && (opts.SealSecret != "" || len(*addresses) > 0) {
 			return errors.New("--seal-secret and --seal-address require --allow-seal-access")
@@ -66,7 +76,8 @@ age of the snapshot and the recovery time, and tests no upgrade.`,
 		return nil
 	}
 	u.step(cmd, validate, func(ctx context.Context, t *target.Target) error { return u.rehearse(ctx, t, opts) })
-	cmd.Flags().Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (required unless --from-snapshot is set)"
+	cmd.Flags().Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (required unless --from-snapshot or --manifests is set)"
+	u.use(cmd, "images")
 	return cmd
 }
 

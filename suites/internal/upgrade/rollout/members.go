@@ -58,6 +58,9 @@ func (l *live) members(ctx context.Context) ([]member, error) {
 
 func (l *live) ask(ctx context.Context, pod *corev1.Pod, image string) member {
 	m := member{name: pod.Name, uid: string(pod.UID), image: image}
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		m.restarts = max(m.restarts, c.RestartCount)
+	}
 	if why := waiting(pod, l.Container); why != "" {
 		m.lacks = "is not running: " + why
 		return m

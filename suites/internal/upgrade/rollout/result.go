@@ -37,8 +37,10 @@ type Result struct {
 	Next []string `json:"next,omitempty"`
 	// Back is the way back once the new version has been active, in the same form.
 	Back []string `json:"back,omitempty"`
+	// Substitutions list how a rehearsal differed from the manifests.
+	Substitutions []report.Substitution `json:"substitutions,omitempty"`
 
-	step    string // run or watch
+	step    string // run, watch or rehearse
 	started time.Time
 }
 
@@ -61,7 +63,9 @@ func (r *Result) Report(of report.Target) *report.Report {
 		checks = append(checks, upgrade.Proof("upgrade-check", "upgrade check returns GO",
 			[]upgrade.Hit{{Where: "started with --force", What: strings.Join(r.Overridden, "; ")}}, ""))
 	}
-	return upgrade.Step{Name: r.step, From: r.From, To: r.To, Started: r.started, Ended: time.Now(), Checks: checks}.Report(of)
+	judged := upgrade.Step{Name: r.step, From: r.From, To: r.To, Started: r.started, Ended: time.Now(), Checks: checks}.Report(of)
+	judged.Substitutions = r.Substitutions
+	return judged
 }
 
 // Step is a pod that was replaced, or a fault.

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+)
+
+const manifestsFlag = "manifests"
+
+// manifestFlags are the flags of the commands that run a user's manifests on the kind cluster.
+type manifestFlags struct {
+	path                  string
+	allowPrivileged, keep bool
+}
+
+func (m *manifestFlags) addTo(cmd *cobra.Command, usage string) {
+	cmd.Flags().StringVar(&m.path, manifestsFlag, "", usage)
+	cmd.Flags().BoolVar(&m.allowPrivileged, "allow-privileged", false, "with --manifests, also apply hostNetwork, hostPath, privileged containers and cluster-wide permissions; such pods can take over this machine")
+	cmd.Flags().BoolVar(&m.keep, "keep-sandbox", false, "with --manifests, leave Vault running afterward")
+}
+
+// usesManifests reports whether --manifests was given, even with an empty value.
+func (c *Call) usesManifests() bool { return c.cmd.Flags().Changed(manifestsFlag) }
+
+// readManifests reads the value of a flag.
+func (c *Call) readManifests(flag, path string) (*manifest.Set, error) {
+	if path == "" {
+		return nil, usageErrorf("--%s is empty: set a file, a directory, or - for standard input", flag)
+	}
+	set, err := manifest.Read(c.cmd.InOrStdin(), path)
+	if err != nil {
+		return nil, usageErrorf("--%s: %w", flag, err)
+	}
+	return set, nil
+}
+
+func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, m manifestFlags) (*sandbox.Sandbox, error) {
+	opts := sandbox.Options{Cluster: c.Cluster, Namespace: c.options.Namespace, AllowPrivileged: m.allowPrivileged, Images: c.imageMode, Registry: c.Registry}
+	if uses(c.cmd, "vault-version") {
+		opts.VaultVersion = c.vaultVersion
+	}
+	s, err := sandbox.New(ctx, set, opts)
+	return s, withSandboxCode(err)
+}
+
+// inSandbox creates the kind cluster, calls do, which deploys the sandbox, and removes the sandbox unless it is to be kept.
+func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlags, do func() error) error {
+	unlock, err := c.Env.Lock(ctx)
+	if err != nil {
+		return coded{err, exitInfrastructure}
+	}
+	defer unlock()
+	if err := c.Env.UpWithoutStack(ctx); err != nil {
+		return coded{err, exitInfrastructure}
+	}
+	err = do()
+	remove := fmt.Sprintf("kubectl --kubeconfig %s delete namespace -l vaultproof.dev/sandbox=%s", s.Kubeconfig(), s.Namespace())
+	if m.keep {
+		slog.Info("the sandbox is kept, and the cluster's egress stays closed", "target", s.TargetFile(), "remove", remove)
+		return err
+	}
+	slog.Info("removing the sandbox", "namespace", s.Namespace())
+	if err := s.Remove(context.WithoutCancel(ctx)); err != nil { // does not affect the verdict
+		slog.Warn("cannot remove the sandbox, so the cluster's egress stays closed", "reason", err.Error(), "remove", remove)
+	}
+	return err
+}
+
+// withSandboxCode gives an error of package sandbox the exit code of its class.
+func withSandboxCode(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, sandbox.ErrManifests):
+		return coded{err, exitUsage}
+	}
+	return coded{err, exitInfrastructure}
+}
+
+// certifyManifests runs the suites on a Vault that it deploys from --manifests.
+func (c *Call) certifyManifests(ctx context.Context, m manifestFlags) error {
+	if !c.cmd.Flags().Changed("profile") {
+		c.options.Profile = "any" // the default profile is for the hardened stack
+	}
+	// --unseal would require a target file, which does not exist yet.
+	unseal := c.options.Unseal || !c.cmd.Flags().Changed("unseal")
+	c.options.Unseal = false
+	opts, n, err := c.plan()
+	if err != nil {
+		return coded{err, exitUsage}
+	}
+	if opts.List {
+		return c.list(ctx, opts)
+	}
+	set, err := c.readManifests(manifestsFlag, m.path)
+	if err != nil {
+		return err
+	}
+	s, err := c.newSandbox(ctx, set, m)
+	if err != nil {
+		return err
+	}
+	if opts.DryRun {
+		return s.PrintPlan(c.Out)
+	}
+	c.Env.Omit(n.unused)
+	return c.inSandbox(ctx, s, m, func() error {
+		if err := s.Deploy(ctx); err != nil {
+			return withSandboxCode(err)
+		}
+		opts.Kubeconfig, opts.Namespace, opts.TargetFile = s.Kubeconfig(), s.Namespace(), s.TargetFile()
+		opts.KindCluster = c.Cluster
+		opts.Yes, opts.Unseal, opts.Substitutions = true, unseal && s.NeedsUnsealing(), s.Substitutions()
+		if err := c.pauseTenantsDuringFaults(ctx, &opts); err != nil {
+			return coded{err, exitInfrastructure}
+		}
+		return runSuites(ctx, opts)
+	})
+}

@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/manifests"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+)
+
+// rehearseManifests implements upgrade rehearse --manifests.
+func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, basePath string, timeout time.Duration) error {
+	switch {
+	case !u.cmd.Flags().Changed("base"):
+		return usageErrorf("--manifests requires --base with the manifests that are deployed now")
+	case m.path == "-" && basePath == "-":
+		return usageErrorf("only one of --manifests and --base can be standard input: write the other to a file")
+	}
+	base, err := u.readManifests("base", basePath)
+	if err != nil {
+		return err
+	}
+	next, err := u.readManifests(manifestsFlag, m.path)
+	if err != nil {
+		return err
+	}
+	result := rollout.NewRehearsal()
+	if err := manifests.Compare(ctx, base, next, u.options.Namespace, result); err != nil {
+		return coded{err, exitUsage}
+	}
+	if result.Answer == upgrade.No {
+		result.Notes = append(result.Notes, "nothing was deployed, because the manifests already show that the change fails")
+		return u.concludeRehearsal(ctx, result, report.Target{})
+	}
+	rehearsal := manifests.Rehearsal{Say: logProgress}
+	if rehearsal.Sandbox, err = u.newSandbox(ctx, base, m); err != nil {
+		return fmt.Errorf("--base: %w", err)
+	}
+	if rehearsal.Upgrade, err = rehearsal.Sandbox.PlanUpgrade(ctx, next); err != nil {
+		return fmt.Errorf("--manifests: %w", withSandboxCode(err))
+	}
+	u.Env.Omit(images.ChaosMesh | images.Lab)
+	return u.inSandbox(ctx, rehearsal.Sandbox, m, func() error {
+		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("--timeout %s has passed", timeout))
+		defer cancel()
+		return u.concludeRehearsal(ctx, result, rehearsal.Run(ctx, result))
+	})
+}
+
+func (u *upgradeCall) concludeRehearsal(ctx context.Context, result *rollout.Result, about report.Target) (err error) {
+	if u.json {
+		err = printJSON(u.Out, result)
+	} else {
+		err = u.printAnswer(result.Answer, result.Print)
+	}
+	if err != nil {
+		return err
+	}
+	if err := u.record(context.WithoutCancel(ctx), result.Report(about)); err != nil {
+		return coded{err, exitInconclusive}
+	}
+	switch result.Answer {
+	case upgrade.Go:
+		return nil
+	case upgrade.No:
+		return coded{errors.New("do not deploy the new manifests: see the reasons"), exitFailed}
+	}
+	return coded{errors.New("cannot determine whether the new manifests are safe: see the reasons"), exitInconclusive}
+}

@@ -1,0 +1,94 @@
+// Package manifests rehearses a change of a team's rendered manifests on the kind cluster, for the command
+// `vaultproof upgrade rehearse --manifests`.
+package manifests
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+)
+
+// Rehearsal is a planned change from the manifests of a sandbox to newer ones.
+type Rehearsal struct {
+	Sandbox *sandbox.Sandbox
+	Upgrade *sandbox.Upgrade
+	// Say prints a line of progress.
+	Say func(format string, args ...any)
+}
+
+// Run deploys the old manifests, stores data, changes to the new manifests under load, and adds what it finds to result.
+// Only a failure with the new manifests is a NO. It returns the description of the Vault; the caller removes the sandbox.
+func (r Rehearsal) Run(ctx context.Context, result *rollout.Result) (about report.Target) {
+	result.Substitutions = r.Upgrade.Substitutions()
+	for _, hidden := range r.Upgrade.Unrehearsed {
+		result.Object(upgrade.Unsure, hidden)
+	}
+	if err := r.run(ctx, result, &about); err != nil {
+		result.Object(upgrade.Unsure, upgrade.Why(err))
+	}
+	return about
+}
+
+func (r Rehearsal) run(ctx context.Context, result *rollout.Result, about *report.Target) error {
+	r.Say("deploying the old manifests")
+	if err := r.Sandbox.Deploy(ctx); err != nil {
+		return fmt.Errorf("the old manifests did not start: %w", err)
+	}
+	if err := r.Upgrade.Prepare(ctx); err != nil {
+		return fmt.Errorf("preparing the new manifests: %w", err)
+	}
+	// The journal would only refer to the sandbox, which does not outlive it.
+	journal, err := os.MkdirTemp("", "vaultproof-rehearsal-")
+	if err != nil {
+		return fmt.Errorf("creating a directory for the journal: %w", err)
+	}
+	defer os.RemoveAll(journal)
+	vault, err := r.Sandbox.Vault(ctx, journal)
+	if err != nil {
+		return err
+	}
+	if *about, err = upgrade.About(ctx, vault.Target); err != nil {
+		return err
+	}
+	if err := requireDurableData(ctx, vault.Target); err != nil {
+		return err
+	}
+	r.Say("storing test data")
+	var stored testData
+	if err := vault.WithRoot(ctx, stored.write); err != nil {
+		return fmt.Errorf("storing test data: %w", err)
+	}
+	recovered, err := rollout.Replace(ctx, vault, result, r.apply, r.Say)
+	if err != nil || !recovered {
+		return err
+	}
+	r.Say("verifying the test data")
+	err = vault.WithRoot(ctx, stored.verify)
+	if response := (*api.ResponseError)(nil); errors.Is(err, errDataChanged) || errors.As(err, &response) && response.StatusCode < 500 {
+		result.Object(upgrade.No, "data that was stored with the old manifests is not usable with the new ones: "+upgrade.Why(err))
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("verifying the test data: %w", err)
+	}
+	result.Notes = append(result.Notes, fmt.Sprintf("%d secrets, a policy, a token and a transit key from before the change were verified", secretCount))
+	if result.From != result.To {
+		result.Notes = append(result.Notes, "the rehearsal used test data: run `vaultproof upgrade check` on your Vault for changes that depend on your own")
+	}
+	return nil
+}
+
+func (r Rehearsal) apply(ctx context.Context) error {
+	err := r.Upgrade.Apply(ctx)
+	if errors.Is(err, sandbox.ErrManifests) {
+		return fmt.Errorf("%w: %w", rollout.ErrRejected, err)
+	}
+	return err
+}
