@@ -224,7 +224,11 @@ func (c *Call) setUp(ctx context.Context, opts *conformance.Options, n needs) (e
 	if !n.tenants {
 		return c.pauseTenantsDuringFaults(ctx, opts)
 	}
-	if kept := c.Env.Sandboxes(); len(kept) > 0 {
+	kept, err := c.Env.ReopenEgress(ctx)
+	if err != nil {
+		return err
+	}
+	if len(kept) > 0 {
 		return fmt.Errorf("the tenancy checks need the cluster's egress, which is closed for the sandbox of an earlier --manifests run: run `kubectl --kubeconfig %s delete namespace %s`",
 			opts.Kubeconfig, strings.Join(kept, " "))
 	}
