@@ -68,23 +68,25 @@ var _ = conformance.It(ops07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("files_total", float64(len(files)))
 	r.Measure("files_bytes", float64(size))
 	r.Measure("secrets_searched_total", float64(scanner.Needles()))
-	if err := errors.Join(redacted(files), complete(dir, pods, r.Traits.Raft(), faults)); err != nil {
+	if err := errors.Join(redacted(files), complete(dir, pods, r.Target.Container, r.Traits.Raft(), faults)); err != nil {
 		return err
 	}
 	return r.CannotTell(searched(files))
 })
 
 // complete judges that everything is there; raft's state only where raft keeps the data.
-func complete(dir fs.FS, pods []corev1.Pod, raft bool, faults []report.Fault) error {
+func complete(dir fs.FS, pods []corev1.Pod, container string, raft bool, faults []report.Fault) error {
 	var lacking []string
 	wanted := []string{eventsFile}
 	if raft {
 		wanted = append(wanted, raftFile)
 	}
+	mayBeEmpty := map[string]bool{} // a sidecar may log nothing, but Vault always logs its start
 	for _, pod := range pods {
 		wanted = append(wanted, pod.Name+".yaml")
 		for _, c := range pod.Status.ContainerStatuses {
-			wanted = append(wanted, pod.Name+"."+c.Name+".log")
+			log := pod.Name + "." + c.Name + ".log"
+			wanted, mayBeEmpty[log] = append(wanted, log), c.Name != container
 		}
 	}
 	for _, name := range wanted {
@@ -92,7 +94,7 @@ func complete(dir fs.FS, pods []corev1.Pod, raft bool, faults []report.Fault) er
 		switch {
 		case err != nil:
 			lacking = append(lacking, bundleDir+"/"+name+why(dir, name))
-		case info.Size() == 0:
+		case info.Size() == 0 && !mayBeEmpty[name]:
 			lacking = append(lacking, bundleDir+"/"+name+" (empty file)")
 		}
 	}

@@ -71,7 +71,7 @@ func TestComplete(t *testing.T) {
 		if c.change != nil {
 			c.change(dir)
 		}
-		err := complete(dir, c.pods, true, c.faults)
+		err := complete(dir, c.pods, "vault", true, c.faults)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -82,10 +82,10 @@ func TestComplete(t *testing.T) {
 func TestWithoutRaftThereIsNoState(t *testing.T) {
 	dir := leftovers()
 	delete(dir, bundleDir+"/"+raftFile)
-	if err := complete(dir, onePod, false, nil); err != nil {
+	if err := complete(dir, onePod, "vault", false, nil); err != nil {
 		t.Error(err)
 	}
-	if err := complete(dir, onePod, true, nil); err == nil {
+	if err := complete(dir, onePod, "vault", true, nil); err == nil {
 		t.Error("raft's state is missing, and nobody says so")
 	}
 }
@@ -111,5 +111,15 @@ func TestRedacted(t *testing.T) {
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
+	}
+}
+
+func TestEmptySidecarLogIsComplete(t *testing.T) {
+	pod := corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault"}, {Name: "quiet"}}}}
+	pod.Name = "vault-0"
+	text := &fstest.MapFile{Data: []byte("text")}
+	dir := fstest.MapFS{"timeline.ndjson": {}, "bundle/events.txt": text, "bundle/vault-0.yaml": text, "bundle/vault-0.vault.log": text, "bundle/vault-0.quiet.log": {}}
+	if err := complete(dir, []corev1.Pod{pod}, "vault", false, nil); err != nil {
+		t.Error(err)
 	}
 }
