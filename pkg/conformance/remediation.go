@@ -2,7 +2,9 @@ package conformance
 
 import (
 	"cmp"
+	"strings"
 
+	"github.com/vaultproof/vaultproof/deploy/chart"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -42,7 +44,7 @@ func advise(results []report.Check, checks []Check) {
 	for i, result := range results {
 		r := remediations[cmp.Or(result.BlockedBy, result.ID)]
 		if result.Status == report.Failed && r != (Remediation{}) {
-			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: r.Fix, Change: r.Example}
+			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: strings.TrimSpace(r.Fix + " " + chart.Hint(cmp.Or(result.BlockedBy, result.ID))), Change: r.Example}
 		}
 	}
 }
