@@ -1,0 +1,31 @@
+# Include this file, and render the manifests to vault.yaml as an artifact of a job in an earlier stage.
+# vaultproof-failover requires a disposable runner with the shell executor, Docker, Go and make (here, tagged kind).
+.vaultproof:
+  stage: test
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+  variables:
+    VP_MANIFESTS: vault.yaml
+  before_script:
+    - git clone --depth 1 https://github.com/vaultproof/vaultproof .vaultproof
+  artifacts:
+    when: always
+    expire_in: 14 days
+    paths: [vaultproof-report/]
+
+vaultproof-lint:
+  extends: .vaultproof
+  image: golang:1.26
+  script:
+    - bash .vaultproof/deploy/pull-request/run.sh lint
+
+vaultproof-failover:
+  extends: .vaultproof
+  tags: [kind]
+  timeout: 2 hours
+  resource_group: vaultproof-kind
+  script:
+    - bash .vaultproof/deploy/pull-request/run.sh certify
+  artifacts:
+    reports:
+      junit: vaultproof-report/*/junit.xml
