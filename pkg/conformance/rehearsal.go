@@ -14,11 +14,11 @@ func (c Check) number() int {
 	return n
 }
 
-// heldBack returns why a check must not run that restarts or breaks something: a rehearsal did not
-// go well, so the next restart may be an outage. It returns nil for every other check.
+// heldBack returns why a check must not run that restarts or breaks something: a restart gate or a
+// rehearsal failed, so the next restart may be an outage. It returns nil for every other check.
 func (s *session) heldBack(next registered) error {
 	if next.kind == Conformance && (next.check.Manner != Disturbs || next.check.Last) {
-		return nil
+		return s.restartBlocked(next) // a Last check may restart a pod too
 	}
 	if s.unattended(next) {
 		return report.BlockedError{By: unsealCheck, NotRun: true, Reason: "nothing was restarted, because the pod would stay sealed: " +
@@ -26,6 +26,9 @@ func (s *session) heldBack(next registered) error {
 	}
 	if why := s.withheld(next); why != "" {
 		return skipped{why}
+	}
+	if err := s.restartBlocked(next); err != nil {
+		return err
 	}
 	for _, c := range Checks() {
 		if !c.Rehearsal {

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 // refusesTwice is the first version of Vault that does not start if a setting is there twice.
@@ -21,37 +23,49 @@ var refusesTwice = version.MustParseGeneric("1.21")
 
 var ops18 = conformance.Check{
 	ID: "OPS-18", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
-	Assertion: "Vault's current configuration will load at the next start",
-	Source:    "hashicorp/vault#31634: both a chart and its user set disable_mlock, and the next restart failed",
-	Observe:   "parses VAULT_LOCAL_CONFIG and the files in the ConfigMaps that the Vault container mounts as Vault does; the running pods may have loaded older versions",
+	Assertion: "Vault's current configuration will load at the next start, and keeps the storage, seal, listener and Raft identity that the pods run with",
+	Source:    "hashicorp/vault#31634: both a chart and its user set disable_mlock, and the next restart failed; devantler-tech/platform#1982: the ConfigMap named another storage than the pods ran on",
+	Observe:   "parses the configuration and the variables of the pod template as Vault does, or the template that an init container writes the configuration from; compares them with sys/seal-status, the Raft configuration, and the files and variables that the pods started with",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
-		Problem: "The configuration will prevent Vault from starting",
-		Impact:  "Vault is running with the configuration that it loaded earlier. Any pod that restarts will fail to start.",
-		Fix:     "Fix the reported line before any pod restarts.",
+		Problem: "The configuration will break the next restart",
+		Impact:  "Vault is running with the configuration that it loaded earlier. Any pod that restarts will fail to start, or start without its data or its clients.",
+		Fix:     "Fix or revert the reported setting before any pod restarts. Changing the storage or the seal requires a migration.",
 	},
 }
 
 var _ = conformance.It(ops18, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	files, err := r.Target.ConfigFiles(ctx)
-	if err != nil {
+	if err != nil && !walk.Denied(err) { // the comparison below warns about a missing permission
 		return r.CannotTell(err)
 	}
 	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) })
-	if len(files) == 0 {
-		return r.Skip("cannot find Vault's configuration in a readable ConfigMap or Secret, or in VAULT_LOCAL_CONFIG")
-	}
 	strict, err := takesNothingTwice(ctx, r.Target)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	err = readable(files, strict)
-	if errors.Is(err, nextstart.ErrRepeated) && !strict {
-		r.Note("%v: Vault %s and later fails to start with this configuration", err, refusesTwice)
-		return nil
-	}
-	return err
+	var syntax error
+	err = checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+		config := next.Config()
+		maps.DeleteFunc(files, func(name, _ string) bool { return !mayLoad(config, name) })
+		if syntax = readable(files, strict); errors.Is(syntax, nextstart.ErrRepeated) && !strict {
+			r.Warn("%v: Vault %s and later fails to start with this configuration", syntax, refusesTwice)
+			syntax = nil
+		}
+		if syntax != nil {
+			return nextstart.Report{}
+		}
+		return next.CheckConfig(ctx, next.cluster, next.live, strict)
+	})
+	return cmp.Or(syntax, err)
 })
+
+// mayLoad is false for a file of target.ConfigFiles that is in a ConfigMap and that Vault is known not to load, such as
+// an older configuration.
+func mayLoad(config nextstart.Config, name string) bool {
+	return config.Incomplete != nil || !strings.HasPrefix(target.SourceOf(name), "ConfigMap ") ||
+		slices.ContainsFunc(config.Files, func(f nextstart.File) bool { return f.Source.Name+"/"+f.Key == name })
+}
 
 // startsWith reports whether a start of Vault reads a file of target.ConfigFiles. ConfigMaps have others, too.
 func startsWith(name, text string) bool {

@@ -34,8 +34,9 @@ func (s *Start) checkIdentity(r *Report, topic Topic, next stanza, current runni
 				r.skip(topic, what, v.Err)
 				continue
 			} else if v.Value != "" {
-				// An object may have changed since the pod started, and the pod does not show the old value.
-				value, where, known = v.Value, "variable "+v.Name, known && v.Source.Name == ""
+				// An object may have changed since the pod started, and the pod's spec does not show the old value.
+				_, observed := current.environment[v.Name]
+				value, where, known = v.Value, v.origin(), known && (v.Source.Name == "" || observed)
 			}
 		}
 		value, before = strings.Trim(cmp.Or(value, one.fallback), "/"), strings.Trim(cmp.Or(before, one.fallback), "/")

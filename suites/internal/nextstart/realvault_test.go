@@ -42,10 +42,7 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		s := newScenario(t, local.Replace(chartPod), local.Replace(chartConfig))
 		command := []string{"vault", "server", "-config=" + root + "/config"}
 		s.Spec.Containers[0].Command, s.Spec.Containers[0].Args, s.current.vault.Command, s.current.vault.Args = command, nil, command, nil
-		s.current.shell = func(ctx context.Context, script string, args ...string) (string, error) {
-			out, err := exec.CommandContext(ctx, "sh", append([]string{"-c", script, "sh"}, args...)...).Output()
-			return string(out), err
-		}
+		s.current.shell = localShell
 		return s
 	}
 	// run starts Vault with the files of a scenario, and returns its status after use; nil if it exits.
@@ -124,6 +121,26 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		after := run(s, func() {})
 		if cameBack := after != nil && after.Initialized; cameBack != c.comesBack || (len(r.Defects) == 0) != cameBack || len(r.Gaps) > 0 {
 			t.Errorf("%s: Vault came back: %t, want %t; report: %+v", c.name, cameBack, c.comesBack, r)
+		}
+	}
+
+	// Only CheckConfig validates values.
+	for _, c := range []struct{ old, replacement string }{
+		{"disable_mlock", "default_lease_ttl = \"30d\"\nmax_lease_ttl = \"1000h30m\"\ndisable_mlock"},
+		{"disable_mlock", "max_lease_ttl = \"1y\"\ndisable_mlock"},
+		{"disable_mlock = true", ""},
+		{"disable_mlock", "ha_storage \"inmem_ha\" {}\ndisable_mlock"},
+		{"tls_key_file", "tls_min_version = \"1.2\"\ntls_key_file"},
+		{"tls_key_file", "unknown"},
+	} {
+		s := prepare()
+		s.current.status = *status
+		s.edit(c.old, c.replacement)
+		live := &Running{pods: []running{s.current}}
+		_, live.traits.Port = splitAddress(address)
+		r := s.CheckConfig(t.Context(), Cluster{}, live, true)
+		if started := run(s, func() {}) != nil; started != (len(r.Defects) == 0) {
+			t.Errorf("%q instead of %q: Vault started: %t; report: %+v", c.replacement, c.old, started, r)
 		}
 	}
 }

@@ -20,6 +20,17 @@ const (
 	TLS             Topic = "TLS"
 	Storage         Topic = "storage"
 	Seal            Topic = "seal"
+	// MissingObjects are the RequiredObjects that do not exist at all. Only [Start.CheckFiles] distinguishes them.
+	MissingObjects Topic = "missing objects"
+	Settings       Topic = "settings"
+	ServiceAccount Topic = "service account"
+	Volumes        Topic = "volumes"
+	Plugins        Topic = "plugins"
+	Admission      Topic = "admission"
+	Join           Topic = "join"
+	Audit          Topic = "audit devices"
+	Version        Topic = "version"
+	Voters         Topic = "voters"
 )
 
 // Defect is a proven reason why a restarted pod would not serve Vault's clients.
@@ -40,10 +51,18 @@ type Gap struct {
 	Ambiguous bool
 }
 
-// Report is the result of [Start.Check].
+// Report is the result of a check.
 type Report struct {
 	Defects []Defect
 	Gaps    []Gap
+	// Warnings are advice, and differences that are not proven to be harmful.
+	Warnings []string
+}
+
+func (r *Report) warn(format string, args ...any) {
+	if warning := fmt.Sprintf(format, args...); !slices.Contains(r.Warnings, warning) {
+		r.Warnings = append(r.Warnings, warning)
+	}
 }
 
 func (r *Report) fail(topic Topic, where, format string, args ...any) {
@@ -69,9 +88,7 @@ func (s *Start) check(ctx context.Context, current running, now time.Time) Repor
 	next := s.Config().stanzas()
 	s.checkObjects(&r)
 	s.checkConfigFiles(&r)
-	for _, one := range next.repeated {
-		r.fail(ConfigFiles, one.file.Name(), "has more than one %s stanza, but Vault permits only one per file and would not start", one.kind)
-	}
+	checkRepeated(&r, next)
 	s.checkTLS(&r, next, now)
 	if current.err != nil {
 		r.skip(Storage, "the storage", current.err)
@@ -81,6 +98,12 @@ func (s *Start) check(ctx context.Context, current running, now time.Time) Repor
 	s.checkStorage(ctx, &r, next, current)
 	s.checkSeal(&r, next, current)
 	return r
+}
+
+func checkRepeated(r *Report, next stanzas) {
+	for _, one := range next.repeated {
+		r.fail(ConfigFiles, one.file.Name(), "has more than one %s stanza, but Vault permits only one per file and would not start", one.kind)
+	}
 }
 
 // failMissingFile reports a file that an object lacks, unless that object is already reported.

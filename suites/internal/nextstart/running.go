@@ -2,6 +2,7 @@ package nextstart
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,6 +20,8 @@ import (
 // execTimeout limits a command in a running pod.
 const execTimeout = 10 * time.Second
 
+var errNotRunning = errors.New("no initialized Vault pod responds")
+
 // running is what an initialized pod runs with.
 type running struct {
 	err    error // set if no pod could be queried
@@ -35,6 +38,15 @@ type running struct {
 	raftPath string
 	// shell runs a script in Vault's container.
 	shell func(ctx context.Context, script string, args ...string) (string, error)
+
+	// Only [Start.Observe] sets the following fields.
+
+	active bool
+	// chain has the certificates that the pod serves, and chainErr the reason if there are none.
+	chain    []*x509.Certificate
+	chainErr error
+	// environment has the values that the container started with, for the variables that come from objects.
+	environment map[string]string
 }
 
 // readRunning queries the active pod, or else any initialized one.
@@ -45,28 +57,12 @@ func readRunning(ctx context.Context, t *target.Target) running {
 	}
 	states = slices.DeleteFunc(states, func(s target.PodState) bool { return s.Err != nil || !s.Initialized })
 	if len(states) == 0 {
-		return running{err: errors.New("no initialized Vault pod responds")}
+		return running{err: errNotRunning}
 	}
 	pod := states[max(0, slices.IndexFunc(states, func(s target.PodState) bool { return s.IsSelf }))].Pod
-	client, done, err := t.Pod(ctx, pod.Name)
-	if err != nil {
-		return running{err: err}
-	}
-	defer done()
-	status, err := client.Sys().SealStatusWithContext(ctx)
-	if err != nil {
-		return running{err: fmt.Errorf("reading sys/seal-status from pod %s: %s", pod.Name, bounded.Sentence(err))}
-	}
-	r := running{pod: pod, vault: containerNamed(pod.Spec, t.Container), status: *status, alone: len(states) == 1}
-	r.shell = func(ctx context.Context, script string, args ...string) (string, error) {
-		ctx, cancel := context.WithTimeout(ctx, execTimeout)
-		defer cancel()
-		return kube.Command{
-			Namespace: pod.Namespace, Pod: pod.Name, Container: t.Container, Args: append([]string{"sh", "-c", script, "sh"}, args...),
-		}.Output(ctx, t.Config, t.Client)
-	}
-	r.readConfig(ctx)
-	if _, known := ofKind(r.config.storage, raft); !known && status.StorageType == raft {
+	r := readPod(ctx, t, pod)
+	r.alone = len(states) == 1
+	if _, known := ofKind(r.config.storage, raft); !known && r.status.StorageType == raft {
 		if state, err := t.ReadPrivilegedOn(ctx, pod.Name, "sys/config/state/sanitized"); err == nil {
 			storage, _ := state.Data["storage"].(map[string]any)
 			settings, _ := storage[raft].(map[string]any)
@@ -74,6 +70,35 @@ func readRunning(ctx context.Context, t *target.Target) running {
 		}
 	}
 	return r
+}
+
+// readPod reads the seal status and the configuration of a pod.
+func readPod(ctx context.Context, t *target.Target, pod corev1.Pod) running {
+	r := running{pod: pod, vault: containerNamed(pod.Spec, t.Container)}
+	client, done, err := t.Pod(ctx, pod.Name)
+	if err != nil {
+		r.err = err
+		return r
+	}
+	defer done()
+	status, err := client.Sys().SealStatusWithContext(ctx)
+	if err != nil {
+		r.err = fmt.Errorf("reading sys/seal-status from pod %s: %s", pod.Name, bounded.Sentence(err))
+		return r
+	}
+	r.status, r.shell = *status, shellIn(t, pod)
+	r.readConfig(ctx)
+	return r
+}
+
+func shellIn(t *target.Target, pod corev1.Pod) func(context.Context, string, ...string) (string, error) {
+	return func(ctx context.Context, script string, args ...string) (string, error) {
+		ctx, cancel := context.WithTimeout(ctx, execTimeout)
+		defer cancel()
+		return kube.Command{
+			Namespace: pod.Namespace, Pod: pod.Name, Container: t.Container, Args: append([]string{"sh", "-c", script, "sh"}, args...),
+		}.Output(ctx, t.Config, t.Client)
+	}
 }
 
 // printFiles prints the configuration at the paths in its arguments, with a NUL after each file.
@@ -107,6 +132,9 @@ func (r *running) readConfig(ctx context.Context) {
 
 // setting returns the running value of a setting that a variable overrides. It returns false if that is unknown.
 func (r *running) setting(all []stanza, kind string, s setting) (string, bool) {
+	if value := r.environment[s.variable]; value != "" {
+		return value, true
+	}
 	for _, e := range slices.Backward(r.vault.Env) {
 		if e.Name == s.variable {
 			return e.Value, e.ValueFrom == nil && literal(e.Value)

@@ -23,6 +23,7 @@ func (b block) enabled(name string) bool {
 // stanza is a top-level block, such as storage "raft".
 type stanza struct {
 	block
+	name   string // storage
 	kind   string // raft
 	file   File
 	nested []block // such as retry_join
@@ -32,6 +33,8 @@ type stanza struct {
 type stanzas struct {
 	listeners, storage []stanza
 	seals              []stanza // without the disabled ones
+	// others are the remaining stanzas. The top-level settings of a file are one without a name.
+	others []stanza
 	// repeated are the stanzas that a file has more than once, although Vault permits only one.
 	repeated []stanza
 	// incomplete explains why there may be more; nil if there are not.
@@ -64,13 +67,18 @@ func (all *stanzas) add(f File, root *ast.ObjectList) {
 			all.repeated = append(all.repeated, stanza{kind: name, file: f})
 		}
 	}
+	all.others = append(all.others, stanza{block: settingsOf(root), file: f})
 	for _, item := range root.Items {
 		blocks := blocksIn(item.Val)
-		if len(item.Keys) < 2 || len(blocks) == 0 {
+		if len(item.Keys) == 0 || len(blocks) == 0 {
 			continue
 		}
-		one := stanza{block: blocks[0], kind: keyName(item.Keys[1]), file: f, nested: blocks[1:]}
-		switch keyName(item.Keys[0]) {
+		one := stanza{block: blocks[0], name: keyName(item.Keys[0]), file: f, nested: blocks[1:]}
+		if len(item.Keys) == 1 {
+			all.others = append(all.others, one)
+			continue
+		}
+		switch one.kind = keyName(item.Keys[1]); one.name {
 		case "listener":
 			all.listeners = append(all.listeners, one)
 		case storage:
@@ -79,8 +87,43 @@ func (all *stanzas) add(f File, root *ast.ObjectList) {
 			if !one.enabled("disabled") {
 				all.seals = append(all.seals, one)
 			}
+		default:
+			all.others = append(all.others, one)
 		}
 	}
+}
+
+// top returns the value of a top-level setting, and the file that sets it.
+func (all stanzas) top(name string) (string, File) {
+	for _, one := range slices.Backward(all.others) {
+		if value, has := one.block[name]; has && one.name == "" {
+			return value, one.file
+		}
+	}
+	return "", File{}
+}
+
+// has reports whether there is a stanza with this name, other than a listener, a storage or a seal.
+func (all stanzas) has(name string) bool {
+	return slices.ContainsFunc(all.others, func(one stanza) bool { return one.name == name })
+}
+
+// onlyStorage returns the storage stanza that Vault uses. It returns false if there is none, or more than one may apply.
+func (all stanzas) onlyStorage() (stanza, bool) {
+	if candidates := all.effectiveStorage(); len(candidates) == 1 {
+		return candidates[0], true
+	}
+	return stanza{}, false
+}
+
+func settingsOf(list *ast.ObjectList) block {
+	settings := block{}
+	for _, item := range list.Items {
+		if value, is := item.Val.(*ast.LiteralType); is && len(item.Keys) > 0 {
+			settings[keyName(item.Keys[0])] = fmt.Sprint(value.Token.Value())
+		}
+	}
+	return settings
 }
 
 func keyName(key *ast.ObjectKey) string { return strings.ToLower(fmt.Sprint(key.Token.Value())) }
@@ -90,13 +133,7 @@ func blocksIn(node ast.Node) []block {
 	var all []block
 	ast.Walk(node, func(node ast.Node) (ast.Node, bool) {
 		if object, is := node.(*ast.ObjectType); is {
-			settings := block{}
-			for _, item := range object.List.Items {
-				if value, is := item.Val.(*ast.LiteralType); is && len(item.Keys) > 0 {
-					settings[keyName(item.Keys[0])] = fmt.Sprint(value.Token.Value())
-				}
-			}
-			all = append(all, settings)
+			all = append(all, settingsOf(object.List))
 		}
 		return node, true
 	})

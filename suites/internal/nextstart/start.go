@@ -1,6 +1,7 @@
 // Package nextstart determines what a Vault pod would get if it restarted now: the current pod template, and the
-// variables, files and configuration that the template refers to. [Start.Check] compares that with the running Vault.
-// The package only reads, and its reports contain no credentials.
+// variables, files and configuration that the template refers to. A [Start] comes from Kubernetes objects only, and the
+// Check methods compare it with the [Running] Vault, if there is one. The package changes nothing, and its reports
+// contain no credentials.
 package nextstart
 
 import (
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -27,6 +29,8 @@ type Start struct {
 	Spec      corev1.PodSpec
 	// Contents has an entry for each object that Spec refers to.
 	Contents map[Object]Content
+
+	workload workload
 }
 
 // Content is the result of reading an object.
@@ -36,6 +40,8 @@ type Content struct {
 	Data map[string][]byte
 	// Err is the error of the API server.
 	Err error
+
+	changed time.Time // zero if unknown
 }
 
 func (c Content) missing() bool { return apierrors.IsNotFound(c.Err) }
@@ -56,7 +62,7 @@ func unreadable(o Object, err error) error {
 
 // Read reads the pod template and the objects that it refers to. An object that cannot be read is not an error.
 func Read(ctx context.Context, t *target.Target) (*Start, error) {
-	spec, err := podSpec(ctx, t)
+	w, err := readWorkload(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +70,7 @@ func Read(ctx context.Context, t *target.Target) (*Start, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Start{Namespace: t.Namespace, Container: t.Container, Spec: spec, Contents: map[Object]Content{}}
+	s := &Start{Namespace: t.Namespace, Container: t.Container, Spec: w.template.Spec, Contents: map[Object]Content{}, workload: w}
 	all, used := references(s.Spec, s.Namespace), s.usedByVault()
 	for _, r := range all {
 		if _, done := s.Contents[r.Object]; done {
@@ -88,24 +94,6 @@ func Read(ctx context.Context, t *target.Target) (*Start, error) {
 	return s, ctx.Err()
 }
 
-// podSpec returns the pod template without the volumes that a StatefulSet replaces with those of its
-// volumeClaimTemplates.
-func podSpec(ctx context.Context, t *target.Target) (corev1.PodSpec, error) {
-	if t.StatefulSet == "" {
-		template, err := t.Template(ctx)
-		return template.Spec, err
-	}
-	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
-	if err != nil {
-		return corev1.PodSpec{}, fmt.Errorf("reading StatefulSet %s/%s: %w", t.Namespace, t.StatefulSet, err)
-	}
-	spec := set.Spec.Template.Spec
-	spec.Volumes = slices.DeleteFunc(spec.Volumes, func(v corev1.Volume) bool {
-		return slices.ContainsFunc(set.Spec.VolumeClaimTemplates, func(claim corev1.PersistentVolumeClaim) bool { return claim.Name == v.Name })
-	})
-	return spec, nil
-}
-
 // usedByVault returns the objects that Vault's container or an init container gets files or variables from.
 func (s *Start) usedByVault() map[Object]bool {
 	used := map[Object]bool{}
@@ -127,7 +115,7 @@ func get(ctx context.Context, client kubernetes.Interface, o Object) Content {
 		if err != nil {
 			return Content{Err: err}
 		}
-		return Content{Data: secret.Data}
+		return Content{Data: secret.Data, changed: lastChange(secret.ObjectMeta)}
 	}
 	configMap, err := client.CoreV1().ConfigMaps(o.Namespace).Get(ctx, o.Name, metav1.GetOptions{})
 	if err != nil {
@@ -138,7 +126,17 @@ func get(ctx context.Context, client kubernetes.Interface, o Object) Content {
 	for key, text := range configMap.Data {
 		data[key] = []byte(text)
 	}
-	return Content{Data: data}
+	return Content{Data: data, changed: lastChange(configMap.ObjectMeta)}
+}
+
+func lastChange(object metav1.ObjectMeta) time.Time {
+	last := object.CreationTimestamp.Time
+	for _, entry := range object.ManagedFields {
+		if entry.Time != nil && entry.Time.After(last) {
+			last = entry.Time.Time
+		}
+	}
+	return last
 }
 
 // Vault returns Vault's container. Its name is empty if the template has none.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"strings"
@@ -91,16 +90,10 @@ func (s *Start) checkPair(r *Report, b block, names tlsSettings) (*x509.Certific
 
 // firstCertificate returns the leaf of a chain, or nil if there is none.
 func firstCertificate(chain []byte) *x509.Certificate {
-	for {
-		var b *pem.Block
-		if b, chain = pem.Decode(chain); b == nil {
-			return nil
-		}
-		if b.Type == "CERTIFICATE" {
-			leaf, _ := x509.ParseCertificate(b.Bytes)
-			return leaf
-		}
+	if all := parseChain(chain); len(all) > 0 {
+		return all[0]
 	}
+	return nil
 }
 
 func (s *Start) checkCA(r *Report, b block, names tlsSettings) {

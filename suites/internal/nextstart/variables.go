@@ -17,6 +17,14 @@ type Variable struct {
 	Err error
 }
 
+// origin names the variable and its source for messages.
+func (v Variable) origin() string {
+	if v.Source.Name == "" {
+		return "variable " + v.Name
+	}
+	return "variable " + v.Name + " from " + v.Source.String()
+}
+
 // Variables returns the environment of a container in the kubelet's order: a later variable replaces an earlier one.
 func (s *Start) Variables(c corev1.Container) []Variable {
 	var all []Variable

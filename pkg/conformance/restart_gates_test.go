@@ -1,0 +1,77 @@
+package conformance
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// disruptiveChecks returns one check of each kind, the first two of which disrupt nothing.
+func disruptiveChecks() []registered {
+	last, restart, volume, fault := checkOf("OPS-07", Disturbs, passes), checkOf("ISO-09", Disturbs, passes), rehearsal(emptyVolumeCheck), checkOf("RES-01", Disturbs, passes)
+	last.check.Last, restart.check.Restarts, volume.check.Breaks, fault.kind = true, "deletes a standby", "deletes a volume", Chaos
+	return []registered{checkOf("BOOT-10", Disturbs, passes), last, restart, rehearsal(restartCheck), volume, fault}
+}
+
+func TestRestartGates(t *testing.T) {
+	const all = "ISO-09 REH-01 REH-02 RES-01"
+	for _, c := range []struct{ failed, acceptedUntil, blocked string }{
+		{"OPS-22", "", ""},
+		{"OPS-18", "", all}, {"OPS-18", "2999-01-01", all},
+		{"OPS-19", "", all},
+		{"OPS-23", "", all}, {"OPS-23", "2999-01-01", all},
+		{"OPS-24", "", all}, {"OPS-24", "2999-01-01", ""}, {"OPS-24", "2001-01-01", all},
+		{"OPS-25", "", all}, {"OPS-25", "2999-01-01", all},
+		{"OPS-26", "", all}, {"OPS-26", "2999-01-01", "REH-02"},
+		{"OPS-27", "", all}, {"OPS-27", "2999-01-01", "REH-02 RES-01"},
+	} {
+		withCatalogue(t)
+		s := newTestSession(t)
+		s.store(report.Check{ID: c.failed, Status: report.Failed})
+		s.accepted = []report.Acceptance{{Check: c.failed, Until: c.acceptedUntil}}
+		var blocked []string
+		for _, next := range disruptiveChecks() {
+			var by report.BlockedError
+			if err := s.heldBack(next); errors.As(err, &by) && by.By == c.failed && by.NotRun {
+				blocked = append(blocked, next.check.ID)
+			} else if err != nil {
+				t.Errorf("%+v, %s: %v", c, next.check.ID, err)
+			}
+		}
+		if got := strings.Join(blocked, " "); got != c.blocked {
+			t.Errorf("%+v: blocked %q", c, got)
+		}
+	}
+}
+
+func TestRestartGatesLetTheRunUnsealPods(t *testing.T) {
+	withCatalogue(t)
+	s := newTestSession(t)
+	s.traits.Unsealing, s.opts.Unseal = target.UnsealManual, true
+	s.store(report.Check{ID: unsealCheck, Status: report.Failed})
+	if err := s.heldBack(rehearsal(restartCheck)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRestartGatesRunIfNotSelected(t *testing.T) {
+	for _, finding := range []error{nil, errors.New("another storage")} {
+		calls := 0
+		withCatalogue(t)
+		catalogue = []registered{checkOf("OPS-18", ReadOnly, func(ginkgo.SpecContext, *Case) error { calls++; return finding })}
+		s := newTestSession(t)
+		for _, next := range disruptiveChecks()[2:] {
+			if err := s.heldBack(next); (err != nil) != (finding != nil) {
+				t.Errorf("%s with finding %v: got %v", next.check.ID, finding, err)
+			}
+		}
+		if _, reported := s.result("OPS-18"); calls != 1 || reported != (finding != nil) {
+			t.Errorf("finding %v: %d evaluations, in the report: %t", finding, calls, reported)
+		}
+	}
+}

@@ -1,0 +1,190 @@
+package nextstart
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+const entireConfig = "the entire configuration"
+
+// CheckConfig verifies that Vault would start with its configuration, and compares that with what the pods run with.
+// rejectsRepeated says whether this Vault refuses a setting that occurs twice.
+func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejectsRepeated bool) Report {
+	var r Report
+	config, current := s.Config(), live.current()
+	next := config.stanzas()
+	if checkFileSyntax(&r, config, rejectsRepeated); len(r.Defects) > 0 {
+		return r
+	}
+	if next.incomplete != nil {
+		r.skip(Settings, entireConfig, next.incomplete)
+	}
+	if generators := s.Generators(); len(generators) > 0 && len(config.Files) > 0 {
+		r.warn("init container %s writes Vault's configuration, so only its template (%s) was checked", generators[0].Name, config.Files[len(config.Files)-1].Name())
+	}
+	s.checkConfigFiles(&r)
+	s.checkCopiedFiles(&r)
+	checkRepeated(&r, next)
+	checkValues(&r, next)
+	if current.err != nil {
+		if len(live.pods) > 0 {
+			r.skip(Settings, "the differences from the running configuration", current.err)
+		}
+		if next.incomplete == nil && len(next.storage) == 0 && !s.devMode() {
+			r.fail(Storage, "Vault's configuration", "has no storage stanza, so Vault would not start")
+		}
+	} else {
+		s.checkStorage(ctx, &r, next, *current)
+		s.checkSeal(&r, next, *current)
+		if !s.devMode() {
+			checkListeners(&r, next, live)
+		}
+		s.checkEndpoints(&r, c, next, live)
+		s.checkHighAvailability(&r, next, live)
+		s.checkMlock(&r, next, live)
+	}
+	s.checkRaftIdentity(&r, c, next, live)
+	if current.err == nil && len(r.Defects) == 0 {
+		s.checkDrift(&r, config, next, live)
+	}
+	return r
+}
+
+var (
+	devFlag = regexp.MustCompile(`\s--?dev\b`)
+	// templateSyntax matches what can make a template invalid HCL until it is rendered.
+	templateSyntax = regexp.MustCompile(`\{\{|\{%|<%|\$`)
+	errorPosition  = regexp.MustCompile(`\b(\d+):\d+`)
+	// copies matches a command of its own that copies a file, as in HashiCorp's chart.
+	copies = regexp.MustCompile(`(?m)(?:^|-e?c )\s*cp\s+(?:-\w+\s+)*(/[\w./-]+)\s+[^\s|]+\s*(?:;|&&|$)`)
+)
+
+func (s *Start) devMode() bool { return devFlag.MatchString(s.script(s.Vault())) }
+
+// checkFileSyntax parses the files that Vault loads. Rendering can repair a template, except for a repeated setting or
+// an unbalanced brace.
+func checkFileSyntax(r *Report, config Config, rejectsRepeated bool) {
+	for _, f := range config.Files {
+		err := CheckSyntax(string(f.Data))
+		repeated := errors.Is(err, ErrRepeated)
+		unbalanced := bytes.Count(f.Data, []byte("{")) != bytes.Count(f.Data, []byte("}"))
+		if err == nil || repeated && !rejectsRepeated || config.Generated && !repeated && (!unbalanced || templateSyntax.Match(f.Data)) {
+			continue
+		}
+		problem := "is not valid HCL or JSON"
+		if repeated {
+			problem = "has a duplicate setting"
+		}
+		if at := errorPosition.FindStringSubmatch(err.Error()); at != nil { // the rest of the error may quote a credential
+			problem += " at line " + at[1]
+		}
+		r.fail(ConfigFiles, f.Name(), "%s, so Vault would not start", problem)
+	}
+}
+
+// checkCopiedFiles reports a file that the start script copies and that its Secret or ConfigMap lacks.
+func (s *Start) checkCopiedFiles(r *Report) {
+	script := s.script(s.Vault())
+	for _, at := range copies.FindAllStringSubmatchIndex(script, -1) {
+		name := script[at[2]:at[3]]
+		if before := script[:at[0]]; strings.Contains(before, "if ") || strings.Contains(before, "case ") {
+			return
+		}
+		if f, err := s.open(name); errors.Is(err, errNoFile) && !s.Contents[f.Source].missing() && (strings.HasSuffix(name, ".hcl") || strings.HasSuffix(name, ".json")) {
+			r.failMissingFile(ConfigFiles, f.Source, name, "the command of container "+s.Container)
+		}
+	}
+}
+
+var (
+	tlsVersions = regexp.MustCompile(`^tls1[0-3]$`)
+	duration    = regexp.MustCompile(`^-?(\d+(\.\d+)?d?|(\d*\.?\d+(ns|us|µs|ms|s|m|h))+)$`)
+
+	// validValues are settings for which Vault refuses to start with any other value. None is a credential.
+	validValues = map[string]*regexp.Regexp{
+		"tls_min_version":      tlsVersions,
+		"tls_max_version":      tlsVersions,
+		"default_lease_ttl":    duration,
+		"max_lease_ttl":        duration,
+		"max_request_duration": duration,
+	}
+)
+
+// checkValues reports settings that are valid HCL, but that Vault rejects.
+func checkValues(r *Report, next stanzas) {
+	for _, one := range slices.Concat(next.others, next.listeners) {
+		for _, name := range sortedNames(one.block) {
+			value, valid := one.block[name], validValues[name]
+			unused := strings.HasPrefix(name, "tls_") && (one.enabled("tls_disable") || !literal(one.block["tls_disable"]))
+			if valid != nil && (one.name == "" || one.name == "listener") && !unused && value != "" && literal(value) && !valid.MatchString(value) {
+				r.fail(Settings, one.file.Name(), "%q is not a valid value for %s, so Vault would not start", value, name)
+			}
+		}
+	}
+	all, known := tcpListeners(next.listeners)
+	for i, l := range all {
+		if known && !l.plain && (l.block["tls_cert_file"] == "" || l.block["tls_key_file"] == "") && l.block["tls_acme_ca_directory"] == "" && l.block["tls_acme_domains"] == "" {
+			r.fail(Settings, l.file.Name(), "the listener on %s has neither tls_disable nor tls_cert_file and tls_key_file, so Vault would not start", l.address)
+		}
+		if known && slices.ContainsFunc(all[:i], func(other listener) bool { return other.address == l.address }) {
+			r.fail(Settings, l.file.Name(), "has a second listener on %s, so Vault would not start", l.address)
+		}
+	}
+	if storage, only := next.onlyStorage(); only && storage.kind == raft && next.has("ha_storage") {
+		r.fail(Storage, storage.file.Name(), "combines storage %q with ha_storage, so Vault would not start", raft)
+	}
+}
+
+// requiresMlockSetting is the first version of Vault that does not start on Raft without disable_mlock.
+var requiresMlockSetting = version.MustParseGeneric("1.20")
+
+func (s *Start) checkMlock(r *Report, next stanzas, live *Running) {
+	current := live.current()
+	have, err := version.ParseGeneric(current.status.Version)
+	if err != nil || have.LessThan(requiresMlockSetting) || live.traits.Product == target.ProductOpenBao || s.Vault().Image != current.vault.Image {
+		return
+	}
+	storage, only := next.onlyStorage()
+	value, _ := next.top("disable_mlock")
+	override := s.variable("VAULT_DISABLE_MLOCK")
+	if only && storage.kind == raft && value == "" && next.incomplete == nil && override.Name == "" && override.Err == nil && !s.scriptsMention("disable_mlock") {
+		r.fail(Settings, storage.file.Name(), "does not set disable_mlock, which Vault %s requires with storage %q, so it would not start", current.status.Version, raft)
+	}
+}
+
+// scriptsMention reports whether the command of Vault's container or of an init container contains a text.
+func (s *Start) scriptsMention(text string) bool {
+	for _, c := range s.Spec.InitContainers {
+		if strings.Contains(s.script(c), text) {
+			return true
+		}
+	}
+	return strings.Contains(s.script(s.Vault()), text)
+}
+
+// checkHighAvailability reports a next start that would not take part in elections, or not announce that it has won.
+func (s *Start) checkHighAvailability(r *Report, next stanzas, live *Running) {
+	current := live.current()
+	storage, only := next.onlyStorage()
+	if !only || next.incomplete != nil || s.workload.replicas < 2 || live.traits.Standalone {
+		return
+	}
+	value := storage.block["ha_enabled"]
+	byVariable := slices.ContainsFunc(s.Variables(s.Vault()), func(v Variable) bool { return v.Err != nil && v.Name == "" || strings.HasSuffix(v.Name, "_HA_ENABLED") })
+	if optional := []string{"postgresql", "mysql", "dynamodb", "gcs", "spanner", "etcd", "oci"}; slices.Contains(optional, storage.kind) &&
+		storage.kind == current.status.StorageType && !storage.enabled("ha_enabled") && literal(value) && !byVariable && !next.has("ha_storage") && !next.has("ha_backend") {
+		r.fail(Storage, storage.file.Name(), "ha_enabled of storage %q is false, but the pods run with high availability, so a restarted pod would become a second active pod", storage.kind)
+	}
+	registered := current.config.has("service_registration") || !current.hasConfig() && current.pod.Labels[live.traits.Product+"-version"] != ""
+	if registered && live.traits.ActiveRoute && !next.has("service_registration") {
+		r.fail(Settings, storage.file.Name(), "has no service_registration, but the pods run with it, so a restarted pod would not get the label %s and clients of the active Service could not reach it", live.traits.ActiveLabel)
+	}
+}

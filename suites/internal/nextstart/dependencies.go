@@ -1,0 +1,134 @@
+package nextstart
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+)
+
+// CheckFiles verifies that a restarted pod would get its objects, files and volumes, and that its certificate would be
+// accepted by those who accept the current one.
+func (s *Start) CheckFiles(ctx context.Context, c Cluster, live *Running, plugins Catalog, now time.Time) Report {
+	var r Report
+	next := s.Config().stanzas()
+	s.checkObjects(&r)
+	objects := len(r.Defects)
+	if s.checkTLS(&r, next, now); len(r.Defects) == objects {
+		s.checkReplacement(&r, next, live, now)
+	}
+	s.checkUnmounted(ctx, &r, next, live.current())
+	s.checkOtherFiles(&r, next)
+	s.checkPluginDirectory(ctx, &r, next, live.current(), plugins)
+	s.checkServiceAccount(&r, c)
+	s.checkClaims(&r, c, live)
+	for object, content := range s.Contents {
+		for i, d := range r.Defects {
+			if content.missing() && d.Topic == RequiredObjects && d.Where == object.String() {
+				r.Defects[i].Topic = MissingObjects
+			}
+		}
+	}
+	return r
+}
+
+const fileExists = `if [ -e "$1" ]; then echo yes; else echo no; fi`
+
+// checkUnmounted reports a listener's TLS file that is on no volume and not in the image.
+func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, current *running) {
+	if current.err != nil || s.Vault().Image != current.vault.Image {
+		return
+	}
+	all, _ := tcpListeners(next.listeners)
+	for _, l := range all {
+		for _, setting := range []string{listenerTLS.cert, listenerTLS.key} {
+			name := l.block[setting]
+			if mount, _ := MountOf(s.Vault(), name); l.plain || mount != nil || !path.IsAbs(name) || !literal(name) || s.scriptsMention(path.Dir(name)) {
+				continue
+			}
+			if mount, _ := MountOf(current.vault, name); mount != nil {
+				if !s.upToDate(current.pod) && slices.ContainsFunc(volumeReferences(volumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref reference) bool { return ref.Name != "" }) {
+					r.fail(TLS, s.workloadName(), "no longer mounts volume %s, which provides %s for %s", mount.Name, name, setting)
+				}
+			} else if found, err := current.shell(ctx, fileExists, name); err == nil && strings.TrimSpace(found) == "no" && s.upToDate(current.pod) {
+				r.fail(TLS, l.file.Name(), "%s is %s, which is on no volume and does not exist in pod %s", setting, name, current.pod.Name)
+			}
+		}
+	}
+}
+
+// checkOtherFiles looks for the license, and for the credentials and certificates of the storage and the seal.
+func (s *Start) checkOtherFiles(r *Report, next stanzas) {
+	require := func(name, user string) {
+		if f, err := s.open(name); name != "" && errors.Is(err, errNoFile) {
+			r.failMissingFile(RequiredObjects, f.Source, name, user)
+		}
+	}
+	if license := s.variable("VAULT_LICENSE", "VAULT_LICENSE_PATH"); license.Name == "VAULT_LICENSE_PATH" {
+		require(license.Value, license.origin())
+	} else if name, _ := next.top("license_path"); license.Name == "" && license.Err == nil {
+		require(name, "license_path")
+	}
+	for _, one := range slices.Concat(next.effectiveStorage(), next.seals) {
+		switch one.kind {
+		case "gcpckms", "gcs", "spanner":
+			if name := one.block["credentials"]; name != "" {
+				require(name, "the setting credentials")
+			} else if v := s.variable("GOOGLE_APPLICATION_CREDENTIALS"); v.Err == nil {
+				require(v.Value, v.origin())
+			}
+		case "consul", "etcd", "mysql":
+			if one.kind != "consul" || one.block["scheme"] == "https" || strings.HasPrefix(one.block["address"], "https://") {
+				names := tlsSettings{"tls_cert_file", "tls_key_file", "tls_ca_file"}
+				s.checkPair(r, one.block, names)
+				s.checkCA(r, one.block, names)
+			}
+		}
+	}
+}
+
+func (s *Start) checkServiceAccount(r *Report, c Cluster) {
+	name := s.serviceAccount()
+	if name == "default" { // Kubernetes recreates it
+		return
+	}
+	switch err := c.serviceAccount(name); {
+	case apierrors.IsNotFound(err):
+		r.fail(ServiceAccount, "ServiceAccount "+s.Namespace+"/"+name, "does not exist, so Kubernetes would not create a new pod")
+	case err != nil:
+		r.skip(ServiceAccount, "ServiceAccount "+name, requestFailed("get serviceaccounts", err))
+	}
+}
+
+// checkClaims reports a PVC that a recreated pod could not use. A StatefulSet creates its own PVCs if they are missing.
+func (s *Start) checkClaims(r *Report, c Cluster, live *Running) {
+	seen := map[string]bool{}
+	for _, pod := range s.pods() {
+		for i, v := range pod.Spec.Volumes {
+			fromTemplate := i >= len(s.Spec.Volumes)
+			if v.PersistentVolumeClaim == nil || seen[v.PersistentVolumeClaim.ClaimName] || fromTemplate && len(live.pods) == 0 {
+				continue
+			}
+			name := v.PersistentVolumeClaim.ClaimName
+			seen[name] = true
+			where := "PVC " + s.Namespace + "/" + name
+			switch claim, err := c.claim(name); {
+			case apierrors.IsNotFound(err) && fromTemplate:
+			case apierrors.IsNotFound(err):
+				r.fail(Volumes, where, "does not exist, so a new pod would stay Pending")
+			case err != nil:
+				r.skip(Volumes, "the PVCs", requestFailed("get persistentvolumeclaims", err))
+				return
+			case claim.DeletionTimestamp != nil:
+				r.fail(Volumes, where, "is Terminating, so Kubernetes deletes it as soon as its pod stops; set the reclaim policy of PersistentVolume %s to Retain to keep the data", claim.Spec.VolumeName)
+			case claim.Status.Phase == corev1.ClaimLost:
+				r.fail(Volumes, where, "has lost its PersistentVolume %s, so a new pod could not mount it", claim.Spec.VolumeName)
+			}
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package nextstart
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// mostDifferences limits the settings that one warning lists.
+const mostDifferences = 10
+
+// checkDrift warns about the changes that take effect at the next start and are not known to break it.
+func (s *Start) checkDrift(r *Report, config Config, next stanzas, live *Running) {
+	// The pod that started first has missed the most changes.
+	oldest := slices.MinFunc(live.responding(), func(a, b *running) int { return a.started().Compare(b.started()) })
+	var changed []File
+	for _, f := range config.Files {
+		if at := s.Contents[f.Source].changed; !at.IsZero() && at.After(oldest.started()) {
+			changed = append(changed, f)
+		}
+	}
+	switch {
+	case oldest.hasConfig() && next.incomplete == nil && (len(changed) > 0 || !s.upToDate(oldest.pod)):
+		if found := differences(flatten(oldest.config), flatten(next)); len(found) > 0 {
+			r.warn("the next start changes settings that pod %s runs with: %s", oldest.pod.Name, strings.Join(found, "; "))
+		}
+	case len(changed) > 0:
+		r.warn("%s was modified at %s, after pod %s started; the pod has no readable copy of its configuration, so only the settings that Vault reports were compared",
+			changed[0].Source, s.Contents[changed[0].Source].changed.UTC().Format(time.RFC3339), oldest.pod.Name)
+	}
+	s.checkVariableDrift(r, oldest)
+}
+
+// checkVariableDrift names the variables from Secrets and ConfigMaps that have changed, without their values.
+func (s *Start) checkVariableDrift(r *Report, current *running) {
+	latest := map[string]Variable{}
+	for _, v := range s.Variables(s.Vault()) {
+		latest[v.Name] = v
+	}
+	for _, name := range slices.Sorted(maps.Keys(latest)) {
+		v := latest[name]
+		before, observed := current.environment[name]
+		switch {
+		case v.Source.Name == "":
+		case v.Err != nil:
+			r.skip(Settings, "the variables", v.Err)
+		case observed && before != v.Value:
+			r.warn("%s has changed since pod %s started; confirm that the new value works before a pod restarts", v.origin(), current.pod.Name)
+		case !observed && s.Contents[v.Source].changed.After(current.started()):
+			r.skip(Settings, "the variables from "+v.Source.String(), errors.New("it was modified after pod "+current.pod.Name+" started, and the running values require pods/exec"))
+		}
+	}
+}
+
+func sortedNames(b block) []string { return slices.Sorted(maps.Keys(b)) }
+
+// flatten returns all settings under names such as `listener "tcp".address`. It omits nested blocks.
+func flatten(all stanzas) block {
+	flat, seen := block{}, map[string]int{}
+	for _, one := range slices.Concat(all.others, all.listeners, all.storage, all.seals) {
+		prefix := one.name
+		if one.kind != "" {
+			prefix += fmt.Sprintf(" %q", one.kind)
+		}
+		if seen[prefix]++; one.name == "listener" && seen[prefix] > 1 {
+			prefix += fmt.Sprintf(" #%d", seen[prefix])
+		}
+		for name, value := range one.block {
+			flat[strings.TrimPrefix(prefix+"."+name, ".")] = value
+		}
+	}
+	return flat
+}
+
+// harmlessValue matches the settings whose values may be shown: those at the top level and of listeners, and Raft's.
+var harmlessValue = regexp.MustCompile(`^(\w+|listener .*|storage "raft"\.\w+)$`)
+
+var credentialName = regexp.MustCompile(`token|secret|password|passphrase|pin$|key$|license$|retry_join`)
+
+// differences lists the settings whose next value is not the running one, except those that are filled in at startup.
+func differences(before, next block) []string {
+	names := block{}
+	maps.Copy(names, before)
+	maps.Copy(names, next)
+	var found []string
+	for _, name := range sortedNames(names) {
+		switch {
+		case before[name] == next[name], !literal(next[name]):
+		case len(found) == mostDifferences:
+			return append(found, "and more")
+		case harmlessValue.MatchString(name) && !credentialName.MatchString(name):
+			found = append(found, fmt.Sprintf("%s from %s to %s", name, shown(before[name]), shown(next[name])))
+		default:
+			found = append(found, name)
+		}
+	}
+	return found
+}
+
+func shown(value string) string {
+	if value == "" {
+		return "unset"
+	}
+	return fmt.Sprintf("%.80q", value)
+}

@@ -1,0 +1,108 @@
+package nextstart
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// Vault's variables that override a setting of the configuration. OpenBao also reads them with the prefix BAO_.
+const (
+	nodeIDVariable      = "VAULT_RAFT_NODE_ID"
+	clusterAddrVariable = "VAULT_CLUSTER_ADDR"
+	apiAddrVariable     = "VAULT_API_ADDR"
+)
+
+// decisiveVariables returns the variables whose values are compared with the running ones.
+func decisiveVariables() []string {
+	names := []string{nodeIDVariable, clusterAddrVariable, apiAddrVariable}
+	for _, settings := range identities {
+		for _, one := range settings {
+			names = append(names, one.variable)
+		}
+	}
+	for _, one := range endpoints {
+		names = append(names, one.variable)
+	}
+	return names
+}
+
+// podIP stands for the address that a pod gets at its start.
+const podIP = "pod-ip.invalid"
+
+var variableReference = regexp.MustCompile(`\$\((\w+)\)`)
+
+// effective is the value of a setting after a variable has overridden it.
+type effective struct {
+	value, where string
+	// known is false if the value is filled in at startup or cannot be read.
+	known bool
+}
+
+// expand returns the values of variables as the kubelet sets them for a pod. A value that is not known is unresolved.
+func expand(variables []corev1.EnvVar, pod corev1.Pod) map[string]string {
+	fields := map[string]string{"metadata.name": pod.Name, "metadata.namespace": pod.Namespace, "status.podIP": podIP}
+	values := map[string]string{}
+	for _, v := range variables {
+		switch {
+		case v.ValueFrom == nil:
+			values[v.Name] = variableReference.ReplaceAllStringFunc(v.Value, func(reference string) string {
+				return cmp.Or(values[reference[2:len(reference)-1]], reference)
+			})
+		case v.ValueFrom.FieldRef != nil:
+			values[v.Name] = cmp.Or(fields[v.ValueFrom.FieldRef.FieldPath], unresolved)
+		default:
+			values[v.Name] = unresolved
+		}
+	}
+	return values
+}
+
+const unresolved = "$(unresolved)"
+
+func spellings(variable string) []string {
+	return []string{strings.Replace(variable, "VAULT_", "BAO_", 1), variable}
+}
+
+// nextValue returns what a pod would get for a variable, or else for the setting that a file has.
+func (s *Start) nextValue(pod corev1.Pod, current *running, variable, inFile string, file File) effective {
+	v := s.variable(spellings(variable)...)
+	if v.Err != nil || strings.Contains(s.script(s.Vault()), strings.TrimPrefix(variable, "VAULT")+"=") {
+		return effective{}
+	}
+	var all []corev1.EnvVar
+	if v.Name == "" && s.upToDate(current.pod) { // a webhook may add it
+		for _, e := range current.vault.Env {
+			if _, fromObject := envReference(e, ""); !fromObject && slices.Contains(spellings(variable), e.Name) {
+				v, all = Variable{EnvVar: e}, slices.Clone(current.vault.Env)
+			}
+		}
+	}
+	for _, one := range s.Variables(s.Vault()) {
+		all = append(all, one.EnvVar)
+	}
+	if value := expand(all, pod)[v.Name]; value != "" {
+		return effective{value, v.origin(), !strings.Contains(value, "$(")}
+	}
+	if inFile == "" {
+		return effective{where: "Vault's configuration", known: true}
+	}
+	return effective{inFile, file.Name(), literal(inFile)}
+}
+
+// value returns what the pod started with for a variable, or else for the setting that its configuration has.
+func (r *running) value(variable, inFile string) (value string, known bool) {
+	values := expand(r.vault.Env, r.pod)
+	for _, name := range spellings(variable) {
+		if value := cmp.Or(r.environment[name], values[name]); value != "" {
+			return value, !strings.Contains(value, "$(")
+		}
+	}
+	if _, observed := r.environment[variable]; len(r.vault.EnvFrom) > 0 && !observed {
+		return "", false
+	}
+	return inFile, r.hasConfig()
+}

@@ -1,0 +1,70 @@
+package nextstart
+
+import (
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// endpoints are the settings with the address of a storage or a seal, by its kind. Their values may contain a password.
+var endpoints = map[string]setting{
+	"postgresql": {name: "connection_url", variable: "VAULT_PG_CONNECTION_URL"},
+	"consul":     {name: "address", variable: "CONSUL_HTTP_ADDR"},
+	"mysql":      {name: "address"},
+	"transit":    {name: "address", variable: "VAULT_ADDR"},
+}
+
+// checkEndpoints reports a storage or a seal whose address has changed to a Service that does not exist, or to another
+// PostgreSQL database. Any other new address may lead to the same data.
+func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running) {
+	current := live.current()
+	for _, one := range slices.Concat(next.effectiveStorage(), next.seals) {
+		e, has := endpoints[one.kind]
+		if !has {
+			continue
+		}
+		loaded, _ := ofKind(slices.Concat(current.config.storage, current.config.seals), one.kind)
+		now := effective{one.block[e.name], one.file.Name(), literal(one.block[e.name]) || e.name == "connection_url"}
+		before, known := loaded.block[e.name], current.hasConfig()
+		// The variable of PostgreSQL overrides the file, and the others are only defaults.
+		if e.variable != "" && (one.kind == "postgresql" || now.value == "") {
+			if v := s.nextValue(corev1.Pod{}, current, e.variable, "", File{}); v.value != "" || !v.known {
+				now = v
+			}
+		}
+		if e.variable != "" && (one.kind == "postgresql" || before == "" && known) {
+			before, known = current.value(e.variable, before)
+		}
+		to, from := parseEndpoint(now.value), parseEndpoint(before)
+		if !now.known || to == nil || !literal(to.Host+to.Path) || known && from != nil && from.Host == to.Host && from.Path == to.Path {
+			continue
+		}
+		_, _, err := s.serviceOf(c, live, to.Hostname())
+		switch changed := known && from != nil; {
+		case changed && one.kind == "postgresql" && from.Path != to.Path:
+			r.fail(Storage, now.where, "the database in %s is %q, but the pods run with %q, so a restarted pod would not find Vault's data", e.name, strings.TrimPrefix(to.Path, "/"), strings.TrimPrefix(from.Path, "/"))
+		case changed && err != nil && !errors.Is(err, errUnknown):
+			r.fail(Settings, now.where, "%s of %s %q names host %s, but the pods run with %s, and %v", e.name, one.name, one.kind, to.Host, from.Host, err)
+		case changed:
+			r.warn("%s: %s of %s %q names host %s, but the pods run with %s; confirm that it leads to the same data before a pod restarts", now.where, e.name, one.name, one.kind, to.Host, from.Host)
+		case err != nil && !errors.Is(err, errUnknown):
+			r.warn("%s: %s of %s %q names host %s, but %v", now.where, e.name, one.name, one.kind, to.Host, err)
+		}
+	}
+}
+
+// parseEndpoint parses a URL or HOST:PORT. It returns nil for anything else, and for a URL in which an unescaped
+// password could have become part of the host or the path.
+func parseEndpoint(address string) *url.URL {
+	if !strings.Contains(address, "://") {
+		address = "//" + address
+	}
+	u, err := url.Parse(strings.TrimSpace(address))
+	if err != nil || u.Hostname() == "" || strings.ContainsAny(u.Host+u.Path, "@= ") || u.User == nil && strings.Contains(address, "@") {
+		return nil
+	}
+	return u
+}

@@ -1,0 +1,278 @@
+package nextstart
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+)
+
+const (
+	joinAddress = "leader_api_addr"
+	autoJoin    = "auto_join"
+)
+
+// joinsOf returns the retry_join blocks.
+func joinsOf(next stanzas) []block {
+	var all []block
+	for _, storage := range next.effectiveStorage() {
+		for _, b := range storage.nested {
+			if b[joinAddress] != "" || b[autoJoin] != "" {
+				all = append(all, b)
+			}
+		}
+	}
+	return all
+}
+
+func joinServerName(join block, u *url.URL) string {
+	return cmp.Or(join["leader_tls_servername"], u.Hostname())
+}
+
+// CheckJoin verifies that a pod that has lost its PVC would get a new one and join the Raft cluster.
+func (s *Start) CheckJoin(c Cluster, live *Running, now time.Time) Report {
+	var r Report
+	s.checkStorageClasses(&r, c)
+	next := s.Config().stanzas()
+	storage, only := next.onlyStorage()
+	joins := joinsOf(next)
+	switch {
+	case len(joins) == 0 && next.incomplete != nil:
+		r.skip(Join, "retry_join", next.incomplete)
+	case !only || storage.kind != raft:
+		r.skip(Join, "retry_join", errors.New("the configuration does not have exactly one Raft storage stanza"))
+	case storage.block["retry_join"] != "":
+		r.skip(Join, "retry_join", errors.New("it is a string instead of a block"))
+	case len(joins) == 0 && s.joinsByScript():
+		r.skip(Join, "the join", errors.New("a container of the pod appears to run it instead of retry_join"))
+	case len(joins) == 0:
+		r.warn("%s has no retry_join, so a pod with an empty volume stays uninitialized until an operator runs `vault operator raft join`; add a retry_join block for each pod", storage.file.Name())
+	default:
+		s.checkJoins(&r, c, next, live, storage.file.Name(), now)
+	}
+	return r
+}
+
+var joinsRaft = regexp.MustCompile(`raft[ /-]join|--raft\b`)
+
+func (s *Start) joinsByScript() bool {
+	return slices.ContainsFunc(slices.Concat(s.Spec.Containers, s.Spec.InitContainers), func(c corev1.Container) bool { return joinsRaft.MatchString(s.script(c)) })
+}
+
+// checkJoins requires one working retry_join block for each pod that leads to another pod. Vault tries them all.
+func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, where string, now time.Time) {
+	var reachable, broken []string
+	certain := next.incomplete == nil && !s.joinsByScript()
+	for _, join := range joinsOf(next) {
+		name := "retry_join with auto_join" // whose value may contain a credential
+		if u, err := url.Parse(join[joinAddress]); err == nil && join[joinAddress] != "" {
+			name = "retry_join " + u.Redacted()
+		} else if err != nil {
+			name = "retry_join"
+		}
+		pods, err := s.tryJoin(c, next, live, join, now)
+		switch {
+		case errors.Is(err, errUnknown):
+			certain = false
+			r.warn("%s: %s %v", where, name, err)
+		case err != nil:
+			broken = append(broken, name+": "+err.Error())
+		default:
+			reachable = append(reachable, pods...)
+		}
+	}
+	var stranded []string
+	for _, pod := range s.pods() {
+		if !slices.ContainsFunc(reachable, func(other string) bool { return other != pod.Name }) {
+			stranded = append(stranded, pod.Name)
+		}
+	}
+	problems := strings.Join(broken[:min(len(broken), 3)], "; ")
+	switch {
+	case certain && len(stranded) > 0 && len(broken) > 0:
+		r.fail(Join, where, "with an empty volume, %s could not join the Raft cluster: %s", strings.Join(stranded, ", "), problems)
+	case certain && len(stranded) > 0:
+		r.warn("%s: retry_join names no other pod than %s, which therefore cannot join with an empty volume; add a retry_join block for each pod", where, strings.Join(stranded, ", "))
+	case len(broken) > 0:
+		r.warn("%s: %d of %d retry_join blocks cannot work: %s", where, len(broken), len(joinsOf(next)), problems)
+	}
+}
+
+// tryJoin returns the pods that a retry_join block can connect to.
+func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join block, now time.Time) ([]string, error) {
+	u, to, err := s.joinDestination(c, live, join)
+	if err != nil {
+		return nil, err
+	}
+	// The peers are the running pods, or else pods of the same template.
+	listeners, known := tcpListeners(next.listeners)
+	l, found := listenerOn(listeners, to.port)
+	if live.current().err == nil && to.port == live.traits.Port {
+		l.plain, l.loopback, found, known = live.traits.Plaintext, false, true, true
+	}
+	switch {
+	case !known || !found && next.incomplete != nil:
+		return nil, fmt.Errorf("%w: the listeners are configured at startup", errUnknown)
+	case !found:
+		return nil, fmt.Errorf("Vault has no listener on port %d", to.port)
+	case l.loopback && live.traits.Mesh == "":
+		return nil, fmt.Errorf("the listener on port %d accepts only local connections", to.port)
+	case l.plain && u.Scheme == "https":
+		return nil, fmt.Errorf("the scheme is https, but the listener on port %d has TLS disabled", to.port)
+	case !l.plain && u.Scheme == "http":
+		return nil, fmt.Errorf("the scheme is http, but the listener on port %d uses TLS", to.port)
+	case l.plain:
+		return to.pods, nil
+	}
+	chain, _ := s.nextChain(next, to.port)
+	var pods []string
+	for _, pod := range to.pods {
+		peer := chain
+		if served := live.named(pod).chain; len(served) > 0 && to.port == live.traits.Port {
+			peer = served
+		}
+		if err = s.verifyPeer(peer, join, joinServerName(join, u), now); err == nil {
+			pods = append(pods, pod)
+		}
+	}
+	if len(pods) == 0 {
+		return nil, err
+	}
+	return pods, nil
+}
+
+var autoJoinArgument = regexp.MustCompile(`(\w+)=("[^"]*"|\S+)`)
+
+func (s *Start) joinDestination(c Cluster, live *Running, join block) (*url.URL, destination, error) {
+	if join[joinAddress] == "" {
+		return s.autoJoinDestination(join)
+	}
+	if !literal(join[joinAddress]) {
+		return nil, destination{}, fmt.Errorf("%w: the address is filled in at startup", errUnknown)
+	}
+	u, err := url.Parse(join[joinAddress])
+	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, destination{}, errors.New("the address is not an http or https URL")
+	}
+	if isLoopback(u.Hostname()) {
+		return nil, destination{}, errors.New("it is a loopback address")
+	}
+	port, _ := strconv.Atoi(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
+	to, err := s.resolve(c, live, u.Hostname(), port)
+	return u, to, err
+}
+
+// autoJoinDestination evaluates the Kubernetes provider, which connects to the IP addresses of the selected pods.
+func (s *Start) autoJoinDestination(join block) (*url.URL, destination, error) {
+	arguments := map[string]string{}
+	for _, match := range autoJoinArgument.FindAllStringSubmatch(join[autoJoin], -1) {
+		arguments[match[1]] = strings.Trim(match[2], `"`)
+	}
+	selector, err := labels.ConvertSelectorToLabelsMap(arguments["label_selector"])
+	if arguments["provider"] != "k8s" || err != nil || !literal(join[autoJoin]) || arguments["kubeconfig"] != "" || cmp.Or(arguments["namespace"], "default") != s.Namespace {
+		return nil, destination{}, fmt.Errorf("%w: only a label selector in Vault's namespace is evaluated", errUnknown)
+	}
+	var to destination
+	to.port, _ = strconv.Atoi(cmp.Or(join["auto_join_port"], "8200"))
+	for _, pod := range s.pods() {
+		if selects(selector, pod) {
+			to.pods = append(to.pods, pod.Name)
+		}
+	}
+	if len(to.pods) == 0 {
+		return nil, to, fmt.Errorf("label_selector %q selects no Vault pod", arguments["label_selector"])
+	}
+	return &url.URL{Scheme: cmp.Or(join["auto_join_scheme"], "https"), Host: podIP}, to, nil
+}
+
+// stockImage matches the images that are known to trust only public CAs.
+var stockImage = regexp.MustCompile(`^((docker\.io/)?hashicorp/vault(-enterprise)?|(quay\.io/|ghcr\.io/|docker\.io/)?openbao/openbao)[:@]`)
+
+// verifyPeer verifies a peer's certificate as a joining pod does.
+func (s *Start) verifyPeer(chain []*x509.Certificate, join block, name string, now time.Time) error {
+	switch {
+	case len(chain) == 0:
+		return fmt.Errorf("%w: the listener's certificate cannot be read", errUnknown)
+	case !literal(name) || name == podIP && len(chain[0].IPAddresses) > 0:
+		return fmt.Errorf("%w: the server name is known only at startup", errUnknown)
+	case name == podIP:
+		return errors.New("the certificate is not valid for the pods' IP addresses; set leader_tls_servername")
+	case chain[0].VerifyHostname(name) != nil:
+		return fmt.Errorf("the certificate is not valid for %s; add that name to it, or set leader_tls_servername", name)
+	}
+	ca, source := []byte(join["leader_ca_cert"]), "leader_ca_cert"
+	if join[joinTLS.ca] != "" {
+		f, err := s.open(join[joinTLS.ca])
+		if err != nil || len(parseChain(f.Data)) == 0 { // CheckFiles reports a missing or invalid file
+			return fmt.Errorf("%w: %s cannot be read", errUnknown, join[joinTLS.ca])
+		}
+		ca, source = f.Data, f.Name()
+	} else if len(ca) > 0 && len(parseChain(ca)) == 0 {
+		return fmt.Errorf("%w: %s is filled in at startup", errUnknown, source)
+	}
+	switch err := verifyChain(chain, ca, now); {
+	case err == nil:
+		return nil
+	case len(ca) > 0:
+		return fmt.Errorf("the CA in %s rejects the certificate: %s", source, bounded.Sentence(err))
+	case s.mayTrustOtherCAs():
+		return fmt.Errorf("%w: it has no %s, so the image must trust the certificate's CA", errUnknown, joinTLS.ca)
+	}
+	return fmt.Errorf("the certificate is not from a public CA, and the block has no %s", joinTLS.ca)
+}
+
+func (s *Start) mayTrustOtherCAs() bool {
+	roots := s.variable("SSL_CERT_FILE", "SSL_CERT_DIR")
+	return !stockImage.MatchString(s.Vault().Image) || roots.Name != "" || roots.Err != nil || s.scriptsMention("cert") ||
+		slices.ContainsFunc(s.Vault().VolumeMounts, func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, "/etc/") })
+}
+
+// checkStorageClasses verifies that the PVCs of the StatefulSet could be provisioned again. A class that does not exist
+// is valid for volumes that an administrator creates, so it is a defect only if the current volume was provisioned.
+func (s *Start) checkStorageClasses(r *Report, c Cluster) {
+	if len(s.workload.claims) == 0 || s.workload.replicas == 0 {
+		return
+	}
+	classes, err := c.storageClasses()
+	if err != nil {
+		r.skip(Volumes, "the StorageClass", requestFailed("list storageclasses", err))
+		return
+	}
+	for _, template := range s.workload.claims {
+		name := template.Spec.StorageClassName
+		if beta, has := template.Annotations[corev1.BetaStorageClassAnnotation]; has {
+			name = &beta
+		}
+		if name != nil && *name == "" || slices.ContainsFunc(classes, func(class storagev1.StorageClass) bool {
+			return name != nil && class.Name == *name || name == nil && isDefault(class)
+		}) {
+			continue
+		}
+		problem := "names no StorageClass, and the cluster has no default"
+		if name != nil {
+			problem = fmt.Sprintf("names StorageClass %s, which does not exist", *name)
+		}
+		claim, err := c.claim(template.Name + "-" + s.pods()[0].Name)
+		if err == nil && claim.Annotations["volume.kubernetes.io/storage-provisioner"]+claim.Annotations["volume.beta.kubernetes.io/storage-provisioner"] != "" {
+			r.fail(Volumes, s.workloadName(), "volumeClaimTemplate %s %s, so a new PVC would stay Pending", template.Name, problem)
+		} else if err == nil || len(classes) > 0 { // manifests alone have neither
+			r.warn("%s: volumeClaimTemplate %s %s, so a new PVC stays Pending until an administrator creates a PersistentVolume", s.workloadName(), template.Name, problem)
+		}
+	}
+}
+
+func isDefault(class storagev1.StorageClass) bool {
+	return class.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" || class.Annotations["storageclass.beta.kubernetes.io/is-default-class"] == "true"
+}

@@ -1,0 +1,54 @@
+package ops
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+func TestNextRestartFinding(t *testing.T) {
+	missing := nextstart.Defect{Topic: nextstart.MissingObjects, Where: "Secret vault/seal", What: "does not exist"}
+	wrongKey := nextstart.Defect{Topic: nextstart.TLS, Where: "Secret vault/tls", What: "wrong key"}
+	for name, c := range map[string]struct {
+		defects     []nextstart.Defect
+		withOPS19   bool
+		want, cause string
+	}{
+		"no defect":              {},
+		"OPS-19 reports it":      {[]nextstart.Defect{missing}, true, "Secret vault/seal: does not exist", "OPS-19"},
+		"OPS-19 does not run":    {[]nextstart.Defect{missing}, false, "Secret vault/seal: does not exist", ""},
+		"OPS-19 reports a part":  {[]nextstart.Defect{missing, wrongKey}, true, "Secret vault/tls: wrong key", ""},
+		"two defects of its own": {[]nextstart.Defect{missing, wrongKey}, false, "Secret vault/seal: does not exist; Secret vault/tls: wrong key", ""},
+	} {
+		var got string
+		var blocked report.BlockedError
+		if err := nextRestartFinding(c.defects, func(string) bool { return c.withOPS19 }); err != nil {
+			got, _ = err.Error(), errors.As(err, &blocked)
+		}
+		if got != c.want || blocked.By != c.cause || blocked.NotRun {
+			t.Errorf("%s: got %q, caused by %q; want %q, caused by %q", name, got, blocked.By, c.want, c.cause)
+		}
+	}
+}
+
+func TestNextRestartWarningsHaveOneEntryPerCause(t *testing.T) {
+	got := nextRestartWarnings(nextstart.Report{Warnings: []string{"drift"}, Gaps: []nextstart.Gap{
+		{What: "the seal", Why: "no permission"}, {What: "the TLS files", Why: "a CSI volume"}, {What: "the storage", Why: "no permission"},
+	}})
+	if want := []string{"drift", "could not check the seal, the storage: no permission", "could not check the TLS files: a CSI volume"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestNextRestartIgnoresFilesThatAreNotLoaded(t *testing.T) {
+	config := nextstart.Config{Files: []nextstart.File{{Source: nextstart.Object{Kind: nextstart.ConfigMap, Name: "config"}, Key: "vault.hcl"}}}
+	if !mayLoad(config, "config/vault.hcl") || mayLoad(config, "config/old.hcl") || !mayLoad(config, "variable VAULT_LOCAL_CONFIG.hcl") {
+		t.Error("want every file except config/old.hcl")
+	}
+	if config.Incomplete = errors.New("a script adds files"); !mayLoad(config, "config/old.hcl") {
+		t.Error("a file that a script may load is ignored")
+	}
+}

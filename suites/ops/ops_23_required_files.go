@@ -1,0 +1,30 @@
+package ops
+
+import (
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+var ops23 = conformance.Check{
+	ID: "OPS-23", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "a restarted pod gets the files, variables, volumes and ServiceAccount that it needs, and a certificate that clients and peers accept",
+	Source:    "hashicorp/vault-helm#448: the key in the TLS Secret did not match its certificate, which showed only at the next restart",
+	Observe:   "follows the pod template to its Secrets, ConfigMaps, PVCs and ServiceAccount; loads the TLS files as Vault does, and compares the certificate with the one that the pods serve; looks for the binaries of external plugins",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "A restarted pod would lack a file or an object that it needs",
+		Impact:  "Vault is running with what it loaded earlier. A pod that restarts fails to start, or its clients reject it.",
+		Fix:     "Restore or correct the reported object before any pod restarts. Replace a certificate and its key together.",
+		Example: "kubectl create secret tls NAME --cert=tls.crt --key=tls.key --dry-run=client -o yaml | kubectl apply -f -\n",
+	},
+}
+
+var _ = conformance.It(ops23, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+		return next.CheckFiles(ctx, next.cluster, next.live, next.plugins(ctx, r), time.Now())
+	})
+})

@@ -1,0 +1,31 @@
+package ops
+
+import (
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+var ops24 = conformance.Check{
+	ID: "OPS-24", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "every pod serves the current certificate, not one that has been renewed since",
+	Source:    "cozystack/cozystack#4061: the certificate was renewed, and Vault served the old one until it expired",
+	Observe:   "compares the certificate that each pod serves with the listener's tls_cert_file in its Secret or in the pod; allows 5 minutes after a change if something reloads Vault automatically",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "Vault has not loaded its renewed certificate",
+		Impact:  "All clients fail when the old certificate expires, although the Secret has a valid one.",
+		Fix:     "Send SIGHUP to Vault in each pod, which reloads the certificate without a restart. Automate that for the next renewal, for example with a sidecar.",
+		Example: "kubectl exec POD -c vault -- sh -c 'kill -HUP $(pidof vault)'\n",
+	},
+}
+
+var _ = conformance.It(ops24, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	if r.Target.Plaintext {
+		return r.NotApplicable("Vault has TLS disabled, so it serves no certificate")
+	}
+	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckReload(ctx, next.live, time.Now()) })
+})

@@ -1,0 +1,25 @@
+package ops
+
+import (
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+var ops25 = conformance.Check{
+	ID: "OPS-25", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Assertion: "the API server would admit a new pod from the current pod template",
+	Source:    "Kubernetes documentation, Pod Security Admission and Resource Quotas: a new restriction does not affect pods that already run",
+	Observe:   "sends the unmodified pod template through admission with a server-side dry run, which creates nothing; evaluates ResourceQuotas without the pod that is replaced",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "The API server would reject a new Vault pod",
+		Impact:  "A pod that is deleted or evicted is not recreated.",
+		Fix:     "Change the pod template so that it satisfies the reported policy or quota, or exempt Vault from it, before any pod is deleted.",
+	},
+}
+
+var _ = conformance.It(ops25, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckAdmission(next.cluster, next.live) })
+})

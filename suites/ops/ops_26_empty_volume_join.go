@@ -1,0 +1,32 @@
+package ops
+
+import (
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+var ops26 = conformance.Check{
+	ID: "OPS-26", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedRaft | conformance.NeedStandby,
+	Assertion: "a pod that loses its volume can get a new one and join the Raft cluster through retry_join",
+	Source:    "devantler-tech/platform#1985: new followers never joined; hashicorp/vault#28626: an empty volume is how corrupt storage is replaced",
+	Observe:   "follows each retry_join address through the Services to Vault's pods, and verifies its port, scheme, CA and server name against their listener; looks up the StorageClass of the volumeClaimTemplates. A configuration without retry_join is a warning",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "A pod with an empty volume could not join the cluster",
+		Impact:  "A pod that loses its disk does not recover, and the next failure causes a loss of quorum.",
+		Fix:     "Give each pod a retry_join block with its name in the headless Service, the listener's scheme, and the CA of its certificate. Restore a StorageClass that is missing.",
+		Example: `retry_join {
+  leader_api_addr     = "https://vault-0.vault-internal:8200"
+  leader_ca_cert_file = "/vault/userconfig/vault-tls/ca.crt"
+}
+`,
+	},
+}
+
+var _ = conformance.It(ops26, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckJoin(next.cluster, next.live, time.Now()) })
+})
