@@ -92,6 +92,10 @@ func addEnv(item string) []string {
 	return []string{firstEnv, firstEnv + "            - " + item + "\n"}
 }
 
+func withoutTLS() []string {
+	return append(addListener("tls_disable = true"), "https://vault-0.vault-internal", "http://vault-internal")
+}
+
 // defects are manifests in which one check fails, with a part of the line of its finding.
 var defects = []struct {
 	check, at string
@@ -124,12 +128,15 @@ var defects = []struct {
 	{"OPS-08", "log_level", addSetting(`log_level = "trace"`)},
 	{"OPS-08", "VAULT_LOG_LEVEL", addEnv("{name: VAULT_LOG_LEVEL, value: debug}")},
 	{"OPS-10", "replicas: 4", []string{"replicas: 3", "replicas: 4"}},
-	{"OPS-11", "VAULT_CLUSTER_ADDR", []string{"serviceName: vault-internal", "serviceName: vault"}},
+	{"OPS-11", "VAULT_CLUSTER_ADDR", []string{"$(VAULT_K8S_POD_NAME).vault-internal:8201", "vault-0.vault-internal:8201"}},
 	{"OPS-12", "livenessProbe", []string{probe, "          livenessProbe: {httpGet: {path: /v1/sys/health, port: 8200}}\n" + probe}},
 	{"OPS-17", "VAULT_API_ADDR", []string{`value: "https://$(VAULT_K8S_POD_NAME).vault-internal:8200`, `value: "https://$(POD_IP):8200`}},
 	{"OPS-18", "disable_mlock = false", addSetting("disable_mlock = false")},
+	{"OPS-18", "max_lease_ttl", addSetting(`max_lease_ttl = "one week"`)},
 	{"OPS-19", `storage "raft"`, []string{seal, "", ", {port: 443}", ""}},
 	{"OPS-21", `storage "raft"`, []string{`path = "/vault/data"`, `path = "/tmp/data"`}},
+	{"OPS-23", "tls.crt: invalid", []string{"", "apiVersion: v1\nkind: Secret\nmetadata: {name: vault-tls}\nstringData:\n  ca.crt: invalid\n  tls.crt: invalid\n  tls.key: invalid"}},
+	{"OPS-26", "retry_join", []string{"vault-0.vault-internal:8200", "vault-0.vault-internal:8300"}},
 	{"TLS-01", "ssl-passthrough", []string{passthrough, `ssl-passthrough: "false"`}},
 	{"TLS-01", "HTTPRoute", []string{"", httpRoute}},
 	{"TLS-02", "secretName: public", []string{"  rules:\n    - host", "  tls: [{secretName: public}]\n  rules:\n    - host"}},
@@ -138,7 +145,7 @@ var defects = []struct {
 	{"TLS-05", "tls_disable = 1", addSetting("listener \"tcp\" {\n      address = \"127.0.0.1:8100\"\n      tls_disable = 1\n    }")},
 	{"TLS-06", "tls_min_version", addListener(`tls_min_version = "tls10"`)},
 	{"TLS-06", "tls_cipher_suites", addListener(`tls_cipher_suites = "TLS_RSA_WITH_3DES_EDE_CBC_SHA"`)},
-	{"TLS-07", "http://vault-0", []string{"https://vault-0", "http://vault-0"}},
+	{"TLS-07", "http://vault-0", []string{"retry_join {", "retry_join { leader_api_addr = \"http://vault-0.vault-internal:8200\" }\n      retry_join {"}},
 	{"TLS-08", "readinessProbe", []string{"[vault, status]", "[vault, status, -tls-skip-verify]"}},
 	{"TLS-08", "VAULT_SKIP_VERIFY", addEnv(`{name: VAULT_SKIP_VERIFY, value: "true"}`)},
 	{"TLS-12", "max-age=60", addListener(`custom_response_headers { "default" = { "Strict-Transport-Security" = ["max-age=60"] } }`)},
@@ -212,7 +219,8 @@ func TestWhatManifestsDoNotShowIsNoFailure(t *testing.T) {
 		"seal in envFrom":          {edits: append(noSeal, firstEnv, "          envFrom: [{secretRef: {name: seal}}]\n"+firstEnv), check: "OPS-19", status: NotChecked},
 		"seal in a variable":       {edits: append([]string{seal, ""}, addEnv("{name: VAULT_SEAL_TYPE, value: gcpckms}")...), check: "OPS-19", status: Partial},
 		"unsealer in target file":  {edits: noSeal, opts: Options{Target: target.File{Unsealer: "our operator"}}, check: "OPS-19", status: Partial},
-		"encrypted Secret":         {edits: []string{"", `{apiVersion: v1, kind: Secret, metadata: {name: vault-tls}, stringData: {tls.crt: "ENC[AES256_GCM,data:x]"}}`}, check: "OPS-18", status: Partial},
+		"encrypted Secret":         {edits: []string{"", `{apiVersion: v1, kind: Secret, metadata: {name: vault-tls}, stringData: {tls.crt: "ENC[AES256_GCM,data:x]"}}`}, check: "OPS-23", status: Partial},
+		"account and PVC elsewhere": {edits: []string{"serviceAccountName: vault", "serviceAccountName: other", "      volumes:\n", "      volumes:\n        - {name: audit, persistentVolumeClaim: {claimName: audit}}\n"}, check: "OPS-23", status: Partial},
 		"Cilium":                   {edits: []string{"[Ingress, Egress]", "[Egress]", "", "{apiVersion: cilium.io/v2, kind: CiliumNetworkPolicy, metadata: {name: vault}}"}, check: "ISO-05", status: NotChecked},
 		"no ingress":               {edits: []string{"name: vault-active, port", "name: other, port"}, check: "TLS-01", status: NotChecked},
 		"image without a version":  {edits: []string{"vault:2.0.4", "vault:latest"}, check: "BOOT-09", status: NotChecked},
@@ -220,7 +228,7 @@ func TestWhatManifestsDoNotShowIsNoFailure(t *testing.T) {
 		"duplicate in OpenBao":     {edits: append(addSetting(mlock), "hashicorp/vault:2.0.4", "openbao/openbao:2.5.0"), check: "OPS-18", status: Partial},
 		"one replica":              {edits: []string{"replicas: 3", "replicas: 1"}, check: "ISO-09", status: NotApplicable},
 		"metrics on another port":  {edits: []string{seal, seal + "\n    listener \"tcp\" {\n      address = \":9102\"\n      tls_cert_file = \"/vault/tls/tls.crt\"\n      tls_key_file = \"/vault/tls/tls.key\"\n      telemetry { unauthenticated_metrics_access = true }\n    }"}, check: "OPS-05", status: Partial},
-		"service mesh":             {edits: append(addListener("tls_disable = true"), "labels: {app: vault}", "labels: {app: vault, sidecar.istio.io/inject: 'true'}", "name: vault-active, port", "name: other, port"), check: "TLS-05", status: NotChecked},
+		"service mesh":             {edits: append(withoutTLS(), "labels: {app: vault}", "labels: {app: vault, sidecar.istio.io/inject: 'true'}", "name: vault-active, port", "name: other, port"), check: "TLS-05", status: NotChecked},
 		"invalid object elsewhere": {edits: []string{"", "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: web}, spec: {replicas: many}}"}, check: "OPS-21", status: Passed},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -241,7 +249,7 @@ func acceptedFile(t *testing.T, check, until string) string {
 }
 
 func TestAcceptedFindings(t *testing.T) {
-	plaintext := edited(t, addListener("tls_disable = true")...)
+	plaintext := edited(t, withoutTLS()...)
 	for until, want := range map[string]Severity{"2999-01-01": Accepted, "2001-01-01": Error} {
 		result := run(t, plaintext, Options{Accepted: acceptedFile(t, "TLS-05", until)})
 		if len(result.Findings) != 1 || result.Findings[0].Severity != want || !strings.Contains(result.Findings[0].Acceptance, until) {

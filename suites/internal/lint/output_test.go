@@ -19,7 +19,7 @@ func written(t *testing.T, write func(io.Writer) error) string {
 }
 
 func TestFormats(t *testing.T) {
-	text := edited(t, append(addListener("tls_disable = true"), "DoNotSchedule", "ScheduleAnyway", "AlwaysAllow", "IfHealthyBudget")...)
+	text := edited(t, append(withoutTLS(), "DoNotSchedule", "ScheduleAnyway", "AlwaysAllow", "IfHealthyBudget")...)
 	result := run(t, text, Options{Accepted: acceptedFile(t, "ISO-09", "2999-01-01")})
 	for name, c := range map[string]struct {
 		write func(io.Writer) error
