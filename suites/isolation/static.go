@@ -43,6 +43,9 @@ var (
 	_ = conformance.Lint(iso10, conformance.Static{
 		Remaining: "the processes that Vault's container sees", Settings: []string{"shareProcessNamespace", "hostPID"},
 	})
+	_ = conformance.Lint(iso11, conformance.Static{
+		Remaining: "objects that are not in the manifests", Settings: []string{"stringData", "data", "env", "annotations"},
+	})
 )
 
 func ofTemplate(evaluate func(corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {

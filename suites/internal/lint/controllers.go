@@ -72,6 +72,7 @@ func podOf(set *appsv1.StatefulSet, ordinal int, namespace *unstructured.Unstruc
 	template := set.Spec.Template.DeepCopy()
 	pod := &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 	pod.Name, pod.Namespace = fmt.Sprintf("%s-%d", set.Name, ordinal), namespace.GetName()
+	pod.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: set.Kind, Name: set.Name, Controller: new(true)}}
 	pod.Status.PodIP = fmt.Sprintf("192.0.2.%d", ordinal+1) // reserved for documentation
 	pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}}
 	if set.Kind == "StatefulSet" {

@@ -83,6 +83,7 @@ const (
 	podSpec     = "      serviceAccountName: vault\n"
 	containers  = "      containers:\n"
 	passthrough = `ssl-passthrough: "true"`
+	initOutput  = `{"recovery_keys_b64": ["KLpkAXIZjHf3LON2rh3HCtY2i7IvxhIP6FIfy6uWhyBT"], "recovery_keys_shares": 1, "recovery_keys_threshold": 1, "root_token": "hvs.Zk3Qw8LmN2pR7tVx4YbC6dFg"}`
 	httpRoute   = `{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: web}, spec: {parentRefs: [{name: shared}], hostnames: [v.example.com], rules: [{backendRefs: [{name: vault-active}]}]}}`
 )
 
@@ -123,6 +124,7 @@ var defects = []struct {
 	{"ISO-09", "IfHealthyBudget", []string{"AlwaysAllow", "IfHealthyBudget"}},
 	{"ISO-10", "shareProcessNamespace", []string{containers, "      shareProcessNamespace: true\n" + containers +
 		"        - {name: bootstrap, image: sidecar, securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}}\n"}},
+	{"ISO-11", "stringData", []string{"", "apiVersion: v1\nkind: Secret\nmetadata: {name: init}\nstringData:\n  init.json: '" + initOutput + "'"}},
 	{"OPS-05", "raw_storage_endpoint", addSetting("raw_storage_endpoint = true")},
 	{"OPS-05", "unauthenticated_metrics_access", addListener("telemetry { unauthenticated_metrics_access = true }")},
 	{"OPS-08", "log_level", addSetting(`log_level = "trace"`)},
@@ -157,6 +159,9 @@ func TestDefects(t *testing.T) {
 			text := edited(t, d.edits...)
 			result := run(t, text, Options{})
 			wantFinding(t, text, result, d.check, d.at)
+			if got := written(t, result.WriteText); strings.Contains(got, "KLpkAXIZ") || strings.Contains(got, "Zk3Qw8") {
+				t.Errorf("the output contains a key or a token:\n%s", got)
+			}
 			if failed := idsOf(result.checksWith(Failed)); failed != d.check {
 				t.Errorf("failed checks are %q:%s", failed, describe(result.Findings))
 			}
@@ -214,22 +219,22 @@ func TestWhatManifestsDoNotShowIsNoFailure(t *testing.T) {
 		check  string
 		status Status
 	}{
-		"configuration elsewhere":  {edits: []string{"configMap: {name: vault-config}", "secret: {secretName: elsewhere}"}, check: "TLS-05", status: NotChecked},
-		"seal in another Secret":   {edits: append(noSeal, "-config=/vault/config]", "-config=/vault/config, -config=/vault/tls/seal.hcl]"), check: "OPS-19", status: NotChecked},
-		"seal in envFrom":          {edits: append(noSeal, firstEnv, "          envFrom: [{secretRef: {name: seal}}]\n"+firstEnv), check: "OPS-19", status: NotChecked},
-		"seal in a variable":       {edits: append([]string{seal, ""}, addEnv("{name: VAULT_SEAL_TYPE, value: gcpckms}")...), check: "OPS-19", status: Partial},
-		"unsealer in target file":  {edits: noSeal, opts: Options{Target: target.File{Unsealer: "our operator"}}, check: "OPS-19", status: Partial},
-		"encrypted Secret":         {edits: []string{"", `{apiVersion: v1, kind: Secret, metadata: {name: vault-tls}, stringData: {tls.crt: "ENC[AES256_GCM,data:x]"}}`}, check: "OPS-23", status: Partial},
+		"configuration elsewhere":   {edits: []string{"configMap: {name: vault-config}", "secret: {secretName: elsewhere}"}, check: "TLS-05", status: NotChecked},
+		"seal in another Secret":    {edits: append(noSeal, "-config=/vault/config]", "-config=/vault/config, -config=/vault/tls/seal.hcl]"), check: "OPS-19", status: NotChecked},
+		"seal in envFrom":           {edits: append(noSeal, firstEnv, "          envFrom: [{secretRef: {name: seal}}]\n"+firstEnv), check: "OPS-19", status: NotChecked},
+		"seal in a variable":        {edits: append([]string{seal, ""}, addEnv("{name: VAULT_SEAL_TYPE, value: gcpckms}")...), check: "OPS-19", status: Partial},
+		"unsealer in target file":   {edits: noSeal, opts: Options{Target: target.File{Unsealer: "our operator"}}, check: "OPS-19", status: Partial},
+		"encrypted Secret":          {edits: []string{"", `{apiVersion: v1, kind: Secret, metadata: {name: vault-tls}, stringData: {tls.crt: "ENC[AES256_GCM,data:x]"}}`}, check: "OPS-23", status: Partial},
 		"account and PVC elsewhere": {edits: []string{"serviceAccountName: vault", "serviceAccountName: other", "      volumes:\n", "      volumes:\n        - {name: audit, persistentVolumeClaim: {claimName: audit}}\n"}, check: "OPS-23", status: Partial},
-		"Cilium":                   {edits: []string{"[Ingress, Egress]", "[Egress]", "", "{apiVersion: cilium.io/v2, kind: CiliumNetworkPolicy, metadata: {name: vault}}"}, check: "ISO-05", status: NotChecked},
-		"no ingress":               {edits: []string{"name: vault-active, port", "name: other, port"}, check: "TLS-01", status: NotChecked},
-		"image without a version":  {edits: []string{"vault:2.0.4", "vault:latest"}, check: "BOOT-09", status: NotChecked},
-		"duplicate before 1.21":    {edits: append(addSetting(mlock), "vault:2.0.4", "vault:1.20.4"), check: "OPS-18", status: Partial},
-		"duplicate in OpenBao":     {edits: append(addSetting(mlock), "hashicorp/vault:2.0.4", "openbao/openbao:2.5.0"), check: "OPS-18", status: Partial},
-		"one replica":              {edits: []string{"replicas: 3", "replicas: 1"}, check: "ISO-09", status: NotApplicable},
-		"metrics on another port":  {edits: []string{seal, seal + "\n    listener \"tcp\" {\n      address = \":9102\"\n      tls_cert_file = \"/vault/tls/tls.crt\"\n      tls_key_file = \"/vault/tls/tls.key\"\n      telemetry { unauthenticated_metrics_access = true }\n    }"}, check: "OPS-05", status: Partial},
-		"service mesh":             {edits: append(withoutTLS(), "labels: {app: vault}", "labels: {app: vault, sidecar.istio.io/inject: 'true'}", "name: vault-active, port", "name: other, port"), check: "TLS-05", status: NotChecked},
-		"invalid object elsewhere": {edits: []string{"", "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: web}, spec: {replicas: many}}"}, check: "OPS-21", status: Passed},
+		"Cilium":                    {edits: []string{"[Ingress, Egress]", "[Egress]", "", "{apiVersion: cilium.io/v2, kind: CiliumNetworkPolicy, metadata: {name: vault}}"}, check: "ISO-05", status: NotChecked},
+		"no ingress":                {edits: []string{"name: vault-active, port", "name: other, port"}, check: "TLS-01", status: NotChecked},
+		"image without a version":   {edits: []string{"vault:2.0.4", "vault:latest"}, check: "BOOT-09", status: NotChecked},
+		"duplicate before 1.21":     {edits: append(addSetting(mlock), "vault:2.0.4", "vault:1.20.4"), check: "OPS-18", status: Partial},
+		"duplicate in OpenBao":      {edits: append(addSetting(mlock), "hashicorp/vault:2.0.4", "openbao/openbao:2.5.0"), check: "OPS-18", status: Partial},
+		"one replica":               {edits: []string{"replicas: 3", "replicas: 1"}, check: "ISO-09", status: NotApplicable},
+		"metrics on another port":   {edits: []string{seal, seal + "\n    listener \"tcp\" {\n      address = \":9102\"\n      tls_cert_file = \"/vault/tls/tls.crt\"\n      tls_key_file = \"/vault/tls/tls.key\"\n      telemetry { unauthenticated_metrics_access = true }\n    }"}, check: "OPS-05", status: Partial},
+		"service mesh":              {edits: append(withoutTLS(), "labels: {app: vault}", "labels: {app: vault, sidecar.istio.io/inject: 'true'}", "name: vault-active, port", "name: other, port"), check: "TLS-05", status: NotChecked},
+		"invalid object elsewhere":  {edits: []string{"", "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: web}, spec: {replicas: many}}"}, check: "OPS-21", status: Passed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			result := run(t, edited(t, c.edits...), c.opts)
