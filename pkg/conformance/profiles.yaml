@@ -7,9 +7,10 @@ smoke: [
   BOOT-01, BOOT-04, BOOT-06, BOOT-07, BOOT-08, BOOT-09, BOOT-11, BOOT-12, BOOT-13,
   ACT-01, ACT-02, ACT-03,
   TLS-01, TLS-02, TLS-03, TLS-04, TLS-05, TLS-06, TLS-07, TLS-08, TLS-09, TLS-11, TLS-12,
-  ISO-01, ISO-02, ISO-03, ISO-04, ISO-05, ISO-06, ISO-07, ISO-08, ISO-09, ISO-10,
+  ISO-01, ISO-02, ISO-03, ISO-04, ISO-05, ISO-06, ISO-07, ISO-08, ISO-09, ISO-10, ISO-11, ISO-12,
   OPS-02, OPS-03, OPS-05, OPS-06, OPS-07, OPS-08,
   OPS-09, OPS-10, OPS-11, OPS-12, OPS-13, OPS-15, OPS-16, OPS-17, OPS-18, OPS-19, OPS-20, OPS-21, OPS-22,
+  OPS-23, OPS-24, OPS-25, OPS-26, OPS-27, OPS-28, OPS-29, OPS-30, OPS-31, OPS-32, OPS-33, OPS-34, OPS-35, OPS-36,
 ]
 # audit only reads, and its clients refuse to write. Profiles, in profiles.go, adds every read-only check that does not
 # need the key store. BOOT-08 is listed because other profiles may generate a root token for it. Like smoke, audit
