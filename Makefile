@@ -259,7 +259,7 @@ help: ## Show this help
 	@awk -F':.*## ' '/^##@ / {printf "%s%s:\n", gap, substr($$0, 5); gap = "\n"} /^[a-z0-9-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@printf '\nVariables:\n'
 	@printf '  %-19s %s\n' \
-	  'PROFILE=$(PROFILE)' 'checks to run: smoke, failover, certify, ...; see suites/docs/profiles.md' \
+	  'PROFILE=$(PROFILE)' 'checks to run: audit, smoke, failover, certify, ...; see suites/docs/profiles.md' \
 	  'TRIALS=$(TRIALS)' 'injections of each fault; 0 uses the default of each check' \
 	  'SEED=$(SEED)' 'seed of a run to replay; 0 picks a new one' \
 	  'NAMESPACE=$(NAMESPACE)' 'namespace of the Vault to test' \
@@ -297,7 +297,7 @@ $(BIN)/modules $(BIN)/modules-tool: go.mod go.sum | machine
 
 # What targets take of this machine beside Go. Whatever they are made from inherits it, so that
 # the first thing that is done for any of them checks it all.
-certify test up images cluster smoke tenants tenant-up plain-test gateway-test foreign-test upgrade-check-test upgrade-test deploy-test own-cluster-test sabotage takeover-test install-test shapes-test oracle-test e2e: NEEDS += cluster
+certify test up images cluster smoke tenants tenant-up plain-test gateway-test foreign-test upgrade-check-test upgrade-test deploy-test own-cluster-test sabotage takeover-test install-test shapes-test oracle-test audit-test manifests-test e2e: NEEDS += cluster
 test unit: NEEDS += tests
 
 .PHONY: machine
@@ -307,7 +307,7 @@ machine:
 ##@ End-to-end tests
 
 # Every end-to-end test that `make test` does not run. The matrix in .github/workflows/e2e.yml has the same names.
-E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle
+E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests
 # The target of a name is NAME-test, with these exceptions.
 E2E_TARGET_sabotage := sabotage
 E2E_TARGET_reports  := foreign-test
@@ -337,6 +337,15 @@ foreign-test: up suites ## Test third-party setups: the common chart, PostgreSQL
 shapes-test: cluster ## Run the failover profile on common deployments of Vault (ARGS="--shapes chart-kms")
 	go test -count=1 -timeout 0 -tags e2e ./suites/internal/e2e/shapes -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) --images $(IMAGES) \
 	  --vaultproof "$(abspath $(TOOL))" --reports "$(abspath $(ARTIFACTS))/shapes" $(ARGS)
+
+.PHONY: audit-test
+audit-test: up ## Test that the audit profile creates nothing and needs only its documented permissions, and measure it (ARGS=--tokens=50000)
+	go test -count=1 -timeout 60m -tags e2e ./suites/internal/e2e/audit -v -args --kubeconfig "$$($(VP) kubeconfig)" --vaultproof "$(abspath $(TOOL))" $(ARGS)
+
+.PHONY: manifests-test
+manifests-test: cluster ## Test that rendered manifests run on kind without egress, and that a breaking change gets NO
+	go test -count=1 -timeout 60m -tags e2e ./suites/internal/e2e/manifests -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) \
+	  --vaultproof "$(abspath $(TOOL))" $(ARGS)
 
 .PHONY: oracle-test
 oracle-test: cluster ## Compare the answers of the upgrade gate with real upgrades (ARGS=-test.run=TestOracle/sound)

@@ -30,6 +30,8 @@ jobs:
           - own-cluster
           - shapes
           - oracle
+          - audit
+          - manifests
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
