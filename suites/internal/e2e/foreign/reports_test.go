@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,20 +46,28 @@ func tell(t *testing.T, config *rest.Config, s reports.Scene) {
 		}
 	})
 	if s.Compared() {
-		if err := s.Sound(look(t, lab, s, "before"), common); err != nil {
+		if err := s.Sound(look(t, lab, s, "before", s.Checks()), common); err != nil {
 			t.Error(err)
 		}
 	}
 	if err := s.Provoke(t.Context(), lab); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Told(look(t, lab, s, "after")); err != nil {
+	before, err := lab.Instances(t.Context())
+	must(t, err)
+	selected := slices.DeleteFunc(s.Checks(), func(id string) bool { return id == s.Unselected })
+	if err := s.Told(look(t, lab, s, "after", selected)); err != nil {
 		t.Error(err)
+	}
+	if s.Blocked() {
+		if after, err := lab.Instances(t.Context()); err != nil || len(before) == 0 || !maps.Equal(before, after) {
+			t.Errorf("a restart gate failed, but the pods changed from %q to %q (%v)", before, after, err)
+		}
 	}
 }
 
 // look runs the checks of a scene.
-func look(t *testing.T, lab *reports.Lab, s reports.Scene, when string) *report.Report {
+func look(t *testing.T, lab *reports.Lab, s reports.Scene, when string, checks []string) *report.Report {
 	t.Helper()
 	dir := t.TempDir()
 	runs := *artifacts
@@ -78,14 +87,14 @@ func look(t *testing.T, lab *reports.Lab, s reports.Scene, when string) *report.
 	}
 	binary := suite.Binary{Path: *suites, Kubeconfig: kubeconfig(), Artifacts: filepath.Join(runs, reported, s.Name, when)}
 	r, err := binary.Run(t.Context(), append([]string{
-		"-target", file, "-profile", "any", "-trials", "1", "-cluster-name", *clusterName, "-run-checks", strings.Join(s.Checks(), ","),
+		"-target", file, "-profile", "any", "-trials", "1", "-cluster-name", *clusterName, "-run-checks", strings.Join(checks, ","),
 	}, strings.Fields(*more)...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range r.Checks {
 		if slices.Contains(s.Checks(), c.ID) {
-			t.Logf("%s, %s: %s in %.1f s: %s", when, c.ID, c.Status, c.Seconds, c.Reason)
+			t.Logf("%s, %s: %s in %.1f s: %s %q", when, c.ID, c.Status, c.Seconds, c.Reason, c.Warnings)
 		}
 	}
 	return r
