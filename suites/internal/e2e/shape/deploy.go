@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,9 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -27,6 +27,7 @@ const (
 // Vault is a deployed shape.
 type Vault struct {
 	Shape
+	*sandbox.Fixture
 	// Token is the root token.
 	Token string
 	// Keys are the unseal keys; empty with auto-unseal.
@@ -35,10 +36,8 @@ type Vault struct {
 	config    *rest.Config
 	clientset kubernetes.Interface
 	objects   *kube.Client
-	applier   client.Client
 	manifests manifests
 	editing   sync.Mutex // guards manifests.vault against self-heal
-	ca        *issuer.CA
 }
 
 // New renders a shape and prepares the clients. It does not change the cluster.
@@ -48,17 +47,19 @@ func New(config *rest.Config, s Shape) (*Vault, error) {
 	if v.manifests, err = s.render(); err != nil {
 		return nil, err
 	}
-	if v.ca, err = issuer.NewCA(s.Namespace(), certificateLifetime); err != nil {
-		return nil, err
-	}
 	if v.objects, err = kube.New(v.config); err != nil {
 		return nil, err
 	}
 	if v.clientset, err = kubernetes.NewForConfig(v.config); err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
 	}
-	if v.applier, err = client.New(v.config, client.Options{}); err != nil {
-		return nil, fmt.Errorf("creating a Kubernetes client: %w", err)
+	v.Fixture, err = sandbox.NewFixture(v.config, sandbox.FixtureOptions{
+		Namespace: s.Namespace(), StandInNamespace: s.HelperNamespace(), Objects: slices.Concat(v.manifests.cluster, v.manifests.vault),
+		Replicas: s.Replicas, TLS: s.TLS, Raft: s.Storage == Raft, RetryJoin: s.RetryJoin(),
+		Transit: s.Unsealer == Transit, PostgreSQL: s.Storage == PostgreSQL, Ingress: s.Ingress, TransitImage: s.Image,
+	})
+	if err != nil {
+		return nil, err
 	}
 	return v, nil
 }
@@ -69,7 +70,7 @@ func (v *Vault) Deploy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, deployTimeout)
 	defer cancel()
 	for _, step := range []func(context.Context) error{
-		v.Remove, v.startHelpers, v.startVault, v.initialize, v.storeKeys, v.waitHealthy, v.publishIngress,
+		v.Remove, v.startHelpers, v.startVault, v.initialize, v.storeKeys, v.Fixture.WaitHealthy,
 	} {
 		if err := step(ctx); err != nil {
 			return fmt.Errorf("deploying shape %s: %w", v.Name, err)
@@ -78,19 +79,12 @@ func (v *Vault) Deploy(ctx context.Context) error {
 	return nil
 }
 
-// startHelpers waits for the helpers, because Vault exits if its seal or storage is unreachable.
 func (v *Vault) startHelpers(ctx context.Context) error {
-	if err := v.objects.Apply(ctx, v.manifests.cluster); err != nil {
+	secrets, err := v.secrets()
+	if err != nil {
 		return err
 	}
-	if err := v.createSecrets(ctx); err != nil {
-		return err
-	}
-	// Discovery can lag behind a new CustomResourceDefinition.
-	if err := retry(ctx, func() error { return v.apply(ctx, v.manifests.helpers) }); err != nil {
-		return err
-	}
-	return v.objects.WaitReady(ctx, v.manifests.helpers)
+	return v.StartStandIns(ctx, slices.Concat(v.manifests.cluster, v.manifests.helpers, secrets))
 }
 
 func (v *Vault) startVault(ctx context.Context) error {
@@ -102,19 +96,16 @@ func (v *Vault) startVault(ctx context.Context) error {
 		reference := metav1.NewControllerRef(owner, owner.GroupVersionKind())
 		v.manifests.vault.Find(v.Kind(), "vault").SetOwnerReferences([]metav1.OwnerReference{*reference})
 	}
-	return v.apply(ctx, v.manifests.vault)
+	return v.Apply(ctx)
 }
 
-// apply uses server-side apply directly, because kube.Client only changes objects with
-// vaultproof's label.
-func (v *Vault) apply(ctx context.Context, objects kube.Objects) error {
-	for _, object := range objects.DeepCopy().Sorted() {
-		configuration := client.ApplyConfigurationFromUnstructured(object)
-		if err := v.applier.Apply(ctx, configuration, client.FieldOwner("gitops"), client.ForceOwnership); err != nil {
-			return fmt.Errorf("applying %s: %w", kube.String(object), err)
+func (v *Vault) initialize(ctx context.Context) error {
+	return v.Initialize(ctx, func(rootToken string, keys []string) error {
+		if v.Token = rootToken; !v.autoUnseals() {
+			v.Keys = keys
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // Reconcile applies the manifests of a SelfHeal shape periodically until ctx ends. For other shapes

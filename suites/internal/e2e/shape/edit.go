@@ -48,5 +48,5 @@ func (v *Vault) EditConfig(old, replacement string) error {
 func (v *Vault) Apply(ctx context.Context) error {
 	v.editing.Lock()
 	defer v.editing.Unlock()
-	return v.apply(ctx, v.manifests.vault)
+	return v.Fixture.Apply(ctx, v.manifests.vault)
 }

@@ -2,23 +2,12 @@ package shape
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"net"
-	"net/http"
-	"time"
 
-	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/vaultproof/vaultproof/pkg/portforward"
 )
-
-// statusTimeout is short because a port-forward to a pod that is still starting can hang.
-const statusTimeout = 5 * time.Second
 
 // pods lists Vault's pods in the order of their names. It fails unless all replicas exist.
 func (v *Vault) pods(ctx context.Context) ([]corev1.Pod, error) {
@@ -48,44 +37,4 @@ func (v *Vault) Restarts(ctx context.Context) (map[types.UID]int32, error) {
 		restarts[pod.UID] = count
 	}
 	return restarts, nil
-}
-
-// Client returns a client for one Vault pod, with the root token.
-func (v *Vault) Client(pod string) (*api.Client, error) {
-	return v.forwardedClient(v.Scheme()+"://localhost", v.Namespace(), pod, 8200)
-}
-
-// forwardedClient returns a client that connects to a pod through the API server. The address only
-// sets the scheme and the host name.
-func (v *Vault) forwardedClient(address, namespace, pod string, port int) (*api.Client, error) {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(v.ca.PEM())
-	transport := &http.Transport{
-		DisableKeepAlives: true,
-		TLSClientConfig:   &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return portforward.Dial(ctx, v.config, v.clientset, namespace, pod, port)
-		},
-	}
-	client, err := api.NewClient(&api.Config{Address: address, HttpClient: &http.Client{Transport: transport}, Timeout: time.Minute})
-	if err != nil {
-		return nil, fmt.Errorf("creating a client for pod %s: %w", pod, err)
-	}
-	client.SetToken(v.Token)
-	return client, nil
-}
-
-// sealStatus reads sys/seal-status of a pod.
-func (v *Vault) sealStatus(ctx context.Context, pod string) (*api.Sys, *api.SealStatusResponse, error) {
-	client, err := v.Client(pod)
-	if err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	status, err := client.Sys().SealStatusWithContext(ctx)
-	if err != nil {
-		return nil, nil, fmt.Errorf("reading the seal status of pod %s: %w", pod, err)
-	}
-	return client.Sys(), status, nil
 }

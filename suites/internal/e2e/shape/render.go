@@ -10,7 +10,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -21,14 +20,14 @@ var templates embed.FS
 const keysPath = "/vault/userconfig/vault-keys"
 
 // clusterScoped are the kinds in the templates that have no namespace.
-var clusterScoped = []string{"ClusterRole", "ClusterRoleBinding", "CustomResourceDefinition", "IngressClass"}
+var clusterScoped = []string{"ClusterRole", "ClusterRoleBinding", "CustomResourceDefinition"}
 
 // manifests are the objects of a shape except its Secrets, grouped in the order of deployment.
 type manifests struct {
 	// cluster are the namespaces and other cluster-scoped objects. Only they have vaultproof's
 	// label, which permits their deletion: Vault itself must look like a user's.
 	cluster kube.Objects
-	// helpers must be ready before Vault starts.
+	// helpers must be ready before Vault starts, like the sandbox's stand-ins.
 	helpers kube.Objects
 	vault   kube.Objects
 }
@@ -36,7 +35,7 @@ type manifests struct {
 // values is the input of the templates.
 type values struct {
 	Shape
-	KeysPath, KMSKeyID, KMSImage, PostgresImage, TraefikImage string
+	KeysPath, KMSKeyID, KMSImage string
 }
 
 func (s Shape) render() (manifests, error) {
@@ -54,17 +53,14 @@ func (s Shape) render() (manifests, error) {
 		group           *kube.Objects
 	}{
 		{"account.yaml", s.HelperNamespace(), true, &m.helpers},
-		{"transit.yaml", s.HelperNamespace(), s.Unsealer == Transit, &m.helpers},
 		{"kms.yaml", s.HelperNamespace(), s.Unsealer == AWSKMS, &m.helpers},
-		{"postgres.yaml", s.HelperNamespace(), s.Storage == PostgreSQL, &m.helpers},
-		{"traefik.yaml", s.HelperNamespace(), s.Ingress, &m.helpers},
 		{"operator.yaml", s.Namespace(), s.Operator, &m.helpers},
 		{"vault.yaml", s.Namespace(), true, &m.vault},
 	} {
 		if !part.used {
 			continue
 		}
-		text, err := execute(part.file, values{s, keysPath, kmsKeyID, kmsImage, images.PostgresRef, images.TraefikRef})
+		text, err := execute(part.file, values{s, keysPath, kmsKeyID, kmsImage})
 		if err != nil {
 			return m, err
 		}

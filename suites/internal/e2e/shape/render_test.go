@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/hashicorp/hcl"
-	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -93,20 +92,6 @@ func TestRender(t *testing.T) {
 	}
 }
 
-func TestHelpersDoNotLookLikeVault(t *testing.T) {
-	m := rendered(t, Shape{Replicas: 3, Storage: PostgreSQL, Unsealer: Transit, Ingress: true})
-	for _, name := range []string{"transit", "postgres", "traefik"} {
-		var d appsv1.Deployment
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(m.helpers.Find("Deployment", name).Object, &d); err != nil {
-			t.Fatal(err)
-		}
-		pod := d.Spec.Template
-		if d.Namespace != "shape-test-helpers" || pod.Labels["app.kubernetes.io/name"] == "vault" || pod.Spec.NodeSelector[kube.RoleLabel] != kube.RoleServices {
-			t.Errorf("faults could hit %s: namespace %s, labels %v, node selector %v", name, d.Namespace, pod.Labels, pod.Spec.NodeSelector)
-		}
-	}
-}
-
 func TestActiveSelectsStandbys(t *testing.T) {
 	for _, defect := range []bool{false, true} {
 		m := rendered(t, Shape{Replicas: 3, Storage: Raft, Unsealer: Sidecar, ActiveSelectsStandbys: defect})
@@ -121,7 +106,7 @@ func TestWrongKey(t *testing.T) {
 	for wrong, first := range map[bool]string{false: "AAAA", true: "AQAA"} {
 		v := Vault{Shape: Shape{WrongKey: wrong}, Keys: []string{"AAAA", "BBBB", "CCCC", "DDDD", "EEEE"}}
 		keys, err := v.unsealerKeys()
-		if err != nil || len(keys) != keyThreshold || keys["key1"] != first || keys["key3"] != "CCCC" || v.Keys[0] != "AAAA" {
+		if err != nil || !slices.Equal(keys, []string{first, "BBBB", "CCCC"}) || v.Keys[0] != "AAAA" {
 			t.Errorf("WrongKey=%t: the unsealer has %v, Vault has %v, error %v", wrong, keys, v.Keys, err)
 		}
 	}

@@ -41,7 +41,7 @@ func (v *Vault) VerifyUnsealer(ctx context.Context) error {
 	if err := retry(ctx, func() error { return v.Unseal(ctx, pod) }); err != nil {
 		return fmt.Errorf("unsealing pod %s: %w", pod, err)
 	}
-	return v.waitHealthy(ctx)
+	return v.WaitHealthy(ctx)
 }
 
 // replaceLastPod deletes a pod, and returns the name of its replacement once that responds.
@@ -65,13 +65,25 @@ func (v *Vault) replaceLastPod(ctx context.Context) (string, error) {
 			return errors.New("the pod is still terminating")
 		}
 		name = pod.Name
-		_, _, err = v.sealStatus(ctx, name)
+		_, err = v.Sealed(ctx, name)
 		return err
 	})
 	if err != nil {
 		return "", fmt.Errorf("waiting for the replacement of pod %s: %w", old.Name, err)
 	}
 	return name, nil
+}
+
+func (v *Vault) waitUnsealed(ctx context.Context, pod string, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return retry(ctx, func() error {
+		sealed, err := v.Sealed(ctx, pod)
+		if sealed {
+			return errors.New("the pod is sealed")
+		}
+		return err
+	})
 }
 
 // WaitSealed waits until a pod reports that it is sealed.
@@ -81,7 +93,7 @@ func (v *Vault) WaitSealed(ctx context.Context) error {
 	return retry(ctx, func() error {
 		pods, err := v.pods(ctx)
 		for _, pod := range pods {
-			if _, status, err := v.sealStatus(ctx, pod.Name); err == nil && status.Sealed {
+			if sealed, err := v.Sealed(ctx, pod.Name); err == nil && sealed {
 				return nil
 			}
 		}
@@ -93,5 +105,5 @@ func (v *Vault) WaitSealed(ctx context.Context) error {
 func (v *Vault) WaitHealthy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, unsealTimeout)
 	defer cancel()
-	return v.waitHealthy(ctx)
+	return v.Fixture.WaitHealthy(ctx)
 }

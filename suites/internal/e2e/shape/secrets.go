@@ -2,7 +2,6 @@ package shape
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -10,41 +9,43 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 const (
 	keysSecret          = "vault-keys"
+	keyThreshold        = 3 // Vault's default
 	certificateLifetime = 365 * 24 * time.Hour
 )
 
-func secret(namespace, name string, data map[string]string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, StringData: data}
+func secret(namespace, name string, data map[string]any) *unstructured.Unstructured {
+	return &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"namespace": namespace, "name": name}, "stringData": data,
+	}}
 }
 
 // secrets generates the Secrets that the manifests refer to. They are not part of the manifests,
 // so that self-heal does not reset the unseal keys.
-func (v *Vault) secrets() ([]*corev1.Secret, error) {
-	var all []*corev1.Secret
+func (v *Vault) secrets() (kube.Objects, error) {
+	var all kube.Objects
 	if v.keysInSecret() {
-		all = append(all, secret(v.Namespace(), keysSecret, nil))
+		all = append(all, secret(v.Namespace(), keysSecret, map[string]any{}))
 	}
 	if v.Unsealer == Transit {
-		token := map[string]string{"token": rand.Text()}
-		all = append(all, secret(v.Namespace(), "transit-token", token), secret(v.HelperNamespace(), "transit-token", token))
+		all = append(all, secret(v.Namespace(), "transit-token", map[string]any{"token": v.TransitToken()}))
 	}
 	if v.Unsealer == AWSKMS {
-		all = append(all, secret(v.HelperNamespace(), "kms-seed", map[string]string{"seed.yaml": kmsSeed()}))
+		all = append(all, secret(v.HelperNamespace(), "kms-seed", map[string]any{"seed.yaml": kmsSeed()}))
 	}
 	if v.Storage == PostgreSQL {
-		password := rand.Text()
-		url := fmt.Sprintf("postgres://vault:%s@postgres.%s.svc:5432/vault?sslmode=disable", password, v.HelperNamespace())
-		all = append(all,
-			secret(v.Namespace(), "postgres", map[string]string{"url": url}),
-			secret(v.HelperNamespace(), "postgres", map[string]string{"password": password}))
+		all = append(all, secret(v.Namespace(), "postgres", map[string]any{"url": v.PostgresURL()}))
+	}
+	ca, err := issuer.NewCA(v.Namespace(), certificateLifetime)
+	if err != nil {
+		return nil, err
 	}
 	certificates := map[string][]string{}
 	if v.Ingress {
@@ -59,32 +60,19 @@ func (v *Vault) secrets() ([]*corev1.Secret, error) {
 		certificates["vault-tls"] = names
 	}
 	for name, hosts := range certificates {
-		pair, err := v.ca.Server("vault", hosts, certificateLifetime)
+		pair, err := ca.Server("vault", hosts, certificateLifetime)
 		if err != nil {
 			return nil, err
 		}
-		s := secret(v.Namespace(), name, map[string]string{"tls.crt": string(pair.Cert), "tls.key": string(pair.Key), "ca.crt": string(pair.CA)})
-		s.Type = corev1.SecretTypeTLS
+		s := secret(v.Namespace(), name, map[string]any{"tls.crt": string(pair.Cert), "tls.key": string(pair.Key), "ca.crt": string(pair.CA)})
+		s.Object["type"] = string(corev1.SecretTypeTLS)
 		all = append(all, s)
 	}
 	return all, nil
 }
 
-func (v *Vault) createSecrets(ctx context.Context) error {
-	secrets, err := v.secrets()
-	if err != nil {
-		return err
-	}
-	for _, s := range secrets {
-		if _, err := v.clientset.CoreV1().Secrets(s.Namespace).Create(ctx, s, metav1.CreateOptions{}); err != nil {
-			return fmt.Errorf("creating Secret %s/%s: %w", s.Namespace, s.Name, err)
-		}
-	}
-	return nil
-}
-
 // unsealerKeys is the content of the unsealer's Secret.
-func (v *Vault) unsealerKeys() (map[string]string, error) {
+func (v *Vault) unsealerKeys() ([]string, error) {
 	keys := slices.Clone(v.Keys[:keyThreshold])
 	if v.WrongKey {
 		// The key stays well formed, so Vault rejects it only when it combines the keys.
@@ -95,47 +83,30 @@ func (v *Vault) unsealerKeys() (map[string]string, error) {
 		raw[0]++
 		keys[0] = base64.StdEncoding.EncodeToString(raw)
 	}
-	data := map[string]string{}
-	for i, key := range keys {
-		data[fmt.Sprint("key", i+1)] = key
-	}
-	return data, nil
+	return keys, nil
 }
 
-// storeKeys gives the unsealer its keys, and waits until the running pods can read them.
+// storeKeys gives the unsealer its keys, and waits until the running pods can read them. It runs after the first
+// unseal, which a wrong key would disturb.
 func (v *Vault) storeKeys(ctx context.Context) error {
 	if !v.keysInSecret() {
 		return nil
 	}
-	data, err := v.unsealerKeys()
+	keys, err := v.unsealerKeys()
 	if err != nil {
 		return err
 	}
-	if _, err := v.clientset.CoreV1().Secrets(v.Namespace()).Update(ctx, secret(v.Namespace(), keysSecret, data), metav1.UpdateOptions{}); err != nil {
-		return fmt.Errorf("storing the unseal keys: %w", err)
-	}
-	if v.KeysContainer() == "" {
-		return nil
-	}
-	pods, err := v.pods(ctx)
-	if err != nil {
-		return err
-	}
-	for _, pod := range pods {
-		if err := retry(ctx, func() error { return v.refreshKeys(ctx, pod.Name) }); err != nil {
-			return fmt.Errorf("waiting for the unseal keys in pod %s: %w", pod.Name, err)
+	return retry(ctx, func() error {
+		if err := v.FillKeySecret(ctx, keysSecret, keys); err != nil || v.KeysContainer() == "" {
+			return err
 		}
-	}
-	return nil
-}
-
-// refreshKeys fails unless the pod has the keys. The kubelet updates a Secret volume about once a
-// minute, or immediately when the pod changes.
-func (v *Vault) refreshKeys(ctx context.Context, pod string) error {
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"keys-updated":%q}}}`, time.Now().Format(time.RFC3339Nano))
-	if _, err := v.clientset.CoreV1().Pods(v.Namespace()).Patch(ctx, pod, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
+		pods, err := v.pods(ctx)
+		for _, pod := range pods {
+			test := kube.Command{Namespace: v.Namespace(), Pod: pod.Name, Container: v.KeysContainer(), Args: []string{"/bin/sh", "-c", "test -s " + keysPath + "/key1"}}
+			if err := test.Run(ctx, v.config, v.clientset, io.Discard); err != nil {
+				return fmt.Errorf("waiting for the unseal keys in pod %s: %w", pod.Name, err)
+			}
+		}
 		return err
-	}
-	test := kube.Command{Namespace: v.Namespace(), Pod: pod, Container: v.KeysContainer(), Args: []string{"/bin/sh", "-c", "test -s " + keysPath + "/key1"}}
-	return test.Run(ctx, v.config, v.clientset, io.Discard)
+	})
 }
