@@ -27,13 +27,13 @@ type Rehearsal struct {
 // Run deploys the old manifests, stores data, changes to the new manifests under load, and adds what it finds to result.
 // Only a failure with the new manifests is a NO. It returns the description of the Vault; the caller removes the sandbox.
 func (r Rehearsal) Run(ctx context.Context, result *rollout.Result) (about report.Target) {
-	result.Substitutions = r.Upgrade.Substitutions()
 	for _, hidden := range r.Upgrade.Unrehearsed {
 		result.Object(upgrade.Unsure, hidden)
 	}
 	if err := r.run(ctx, result, &about); err != nil {
 		result.Object(upgrade.Unsure, upgrade.Why(err))
 	}
+	result.Substitutions = r.Upgrade.Substitutions()
 	return about
 }
 
