@@ -66,8 +66,9 @@ func withinAudit(body Body) Body {
 		if r.Target == nil || !r.Target.ReadsOnly() || !outOfReach(err) {
 			return err
 		}
-		r.Warn("not fully evaluated by this read-only run: %v", err)
-		return r.NotApplicable("a read-only run cannot evaluate it: %v", err)
+		const format = "not fully evaluated by this read-only run: %v"
+		r.Warn(format, err)
+		return r.NotApplicable(format, err)
 	}
 }
 

@@ -41,7 +41,7 @@ func New(config *rest.Config, client kubernetes.Interface, namespace, pod string
 	if err != nil {
 		return nil, fmt.Errorf("preparing the port-forward to pod %s/%s: %w", namespace, pod, err)
 	}
-	old := spdy.NewDialerForStreaming(upgrader, &http.Client{Transport: transport}, http.MethodPost, target)
+	old := spdy.NewDialerForStreaming(withTypedDenials(upgrader.NewConnection), &http.Client{Transport: transport}, http.MethodPost, target)
 	modern, err := portforward.NewSPDYOverWebsocketDialerForStreaming(target, config)
 	if err != nil {
 		return nil, fmt.Errorf("preparing the port-forward to pod %s/%s: %w", namespace, pod, err)

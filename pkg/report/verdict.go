@@ -203,7 +203,8 @@ func inapplicable(r *Report) []string {
 	var unasked gaps
 	for _, c := range inOrder(r.Checks) {
 		explained := slices.ContainsFunc(r.LeftOut, func(l LeftOut) bool { return slices.Contains(l.Checks, c.ID) })
-		if !c.asked() && !blocks(r, c) && !explained {
+		// A check that was left out for lack of access explains that in its warning.
+		if !c.asked() && !blocks(r, c) && !explained && !slices.Contains(c.Warnings, c.Reason) {
 			unasked.group("not applicable to this Vault: "+saw(c), c.ID)
 		}
 	}

@@ -91,15 +91,16 @@ func runAudit(t *testing.T, namespace string, with access) result {
 	return result{r, took, usage.Maxrss * 1024 / 1e6}
 }
 
-// expectNothingDenied verifies that the documented permissions are complete. They omit only the creation of pods and
-// the Secrets of other namespaces.
+// expectNothingDenied verifies that the documented permissions are complete. They omit only the creation of pods, and
+// the Secrets and port-forwards of other namespaces.
 func expectNothingDenied(t *testing.T, r result) {
 	t.Helper()
 	for _, c := range r.Checks {
 		for _, warning := range c.Warnings {
 			t.Logf("%s: %s", c.ID, warning)
 			denied := strings.Contains(warning, "permission denied") || strings.Contains(warning, "is forbidden")
-			if denied && !strings.Contains(warning, `resource "secrets"`) && !strings.Contains(warning, `cannot create resource "pods"`) {
+			omitted := []string{`resource "secrets"`, `cannot create resource "pods"`, `"pods/portforward" in API group "" in the namespace "ingress"`}
+			if denied && !slices.ContainsFunc(omitted, func(text string) bool { return strings.Contains(warning, text) }) {
 				t.Errorf("%s lacks a permission that deploy/audit should grant", c.ID)
 			}
 		}
