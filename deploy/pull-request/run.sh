@@ -6,7 +6,7 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 manifests=${VP_MANIFESTS:?set it to the file or directory with the rendered manifests}
 artifacts=$(realpath -m -- "${VP_ARTIFACTS:-vaultproof-report}")
-program=${VP_PROGRAM:-$root/bin/vaultproof}
+program=$(realpath -m -- "$(command -v -- "${VP_PROGRAM:-}" || echo "${VP_PROGRAM:-$root/bin/vaultproof}")")
 mkdir -p "$artifacts"
 
 flags=()
@@ -16,9 +16,9 @@ case ${1:-} in
 lint)
   [ -x "$program" ] || go build -C "$root" -o "$program" ./suites/cmd/vaultproof
   [ -z "${VP_BASE:-}" ] || flags+=("--base=$VP_BASE")
-  # Exit code 1 means findings, which the last call reports.
-  "$program" lint -o sarif "${flags[@]}" -- "$manifests" >"$artifacts/lint.sarif" || [ $? = 1 ]
-  "$program" lint -o markdown "${flags[@]}" -- "$manifests" >"$artifacts/summary.md" || [ $? = 1 ]
+  # The last call reports the findings, or the error.
+  "$program" lint -o sarif "${flags[@]}" -- "$manifests" >"$artifacts/lint.sarif" 2>/dev/null || true
+  "$program" lint -o markdown "${flags[@]}" -- "$manifests" >"$artifacts/summary.md" 2>/dev/null || true
   exec "$program" lint -o "${VP_FORMAT:-text}" "${flags[@]}" -- "$manifests"
   ;;
 certify)
@@ -28,11 +28,11 @@ certify)
   # The images are built from the checkout that contains the working directory.
   cd "$root"
   status=0
-  "$program" certify "${flags[@]}" | tee "$artifacts/certify.txt" || status=$?
+  "$program" certify "${flags[@]}" 2>&1 | tee "$artifacts/certify.txt" || status=$?
   {
     printf '\n## Vault on kind: exit code %d\n\n' "$status"
     # An indented code block keeps names from the manifests from being read as Markdown.
-    tail -n 200 "$artifacts/certify.txt" | tr '\r' '\n' | sed 's/^/    /'
+    sed '/^time=/d' "$artifacts/certify.txt" | tail -n 200 | tr '\r' '\n' | sed 's/^/    /'
   } >>"$artifacts/summary.md"
   exit "$status"
   ;;
