@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -98,8 +99,9 @@ func (s *Start) pluginProblemsOf(ctx context.Context, r *Report, pod *running, c
 	return problems
 }
 
-// probeWritable prints a line for each argument: "ok", or the path that keeps Vault from appending to that file. Vault
-// creates missing directories. BusyBox's test ignores read-only mounts, so /proc/mounts is consulted too.
+// probeWritable prints a line for each argument: "ok", "no directory" if a user other than root would have to create the
+// directory, or else the path that keeps Vault from appending to that file. BusyBox's test ignores read-only mounts, so
+// /proc/mounts is consulted too.
 const probeWritable = `for f; do
   p=$f; while [ ! -e "$p" ] && [ "$p" != / ]; do p=${p%/*}; p=${p:-/}; done
   mode=rw; best=
@@ -111,9 +113,17 @@ const probeWritable = `for f; do
   fi
   if [ "$mode" = ro ] || [ ! -w "$p" ]; then echo "$p"
   elif [ "$p" = "$f" ]; then if [ -d "$p" ]; then echo "$p"; else echo ok; fi
-  elif [ -d "$p" ] && [ -x "$p" ]; then echo ok
-  else echo "$p"; fi
+  elif [ ! -d "$p" ] || [ ! -x "$p" ]; then echo "$p"
+  elif [ ! -d "${f%/*}/" ] && [ "$(id -u)" -gt 0 ]; then echo "no directory"
+  else echo ok; fi
 done`
+
+// createsUsableDirectory reports whether Vault can use a directory that it creates for an audit file. It creates the
+// directory with the mode of the file, and the default of 0600 lets only root enter it.
+func createsUsableDirectory(device *api.Audit) bool {
+	mode, err := strconv.ParseUint(device.Options["mode"], 8, 32)
+	return err == nil && mode&0o300 == 0o300
+}
 
 // checkAuditFiles verifies, without writing, that a standby could open the files of the audit devices.
 func checkAuditFiles(ctx context.Context, r *Report, standby *running, devices map[string]*api.Audit) {
@@ -135,7 +145,13 @@ func checkAuditFiles(ctx context.Context, r *Report, standby *running, devices m
 	}
 	var problems []string
 	for i, file := range files {
-		if lines[i] != "ok" {
+		switch {
+		case lines[i] == "ok":
+		case lines[i] == "no directory":
+			if !createsUsableDirectory(devices[names[i]]) {
+				problems = append(problems, fmt.Sprintf("audit device %s cannot open %s, because %s does not exist", names[i], file, path.Dir(file)))
+			}
+		default:
 			problems = append(problems, fmt.Sprintf("audit device %s cannot open %s, because %s is not writable", names[i], file, lines[i]))
 		}
 	}

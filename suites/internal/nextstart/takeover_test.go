@@ -48,10 +48,22 @@ func TestCheckTakeover(t *testing.T) {
 		must(d.t, os.Remove(roots[1]+"/audit"))
 		must(d.t, os.WriteFile(roots[1]+"/audit", nil, 0o600)) // permissions would not stop root
 	}
+	withoutDirectory := func(uid, mode string) func(*deployment) {
+		return func(d *deployment) {
+			must(d.t, os.Remove(roots[1]+"/audit"))
+			devices["file/"].Options["mode"] = mode
+			shell := d.live.pods[1].shell
+			d.live.pods[1].shell = func(ctx context.Context, script string, args ...string) (string, error) {
+				return shell(ctx, "id() { echo "+uid+"; }\n"+script, args...)
+			}
+		}
+	}
 	for name, c := range (cases{
-		"sound":                     {func(*deployment) {}, nil},
-		"Vault creates a directory": {func(d *deployment) { must(d.t, os.Remove(roots[1]+"/audit")) }, nil},
-		"the only audit device":     {blockAudit, []string{"fail pod vault-1: could not become active, because Vault requires one working audit device: audit device file/ cannot open /vault/audit/audit.log, because /vault/audit is"}},
+		"sound":                         {func(*deployment) {}, nil},
+		"no audit directory":            {withoutDirectory("100", ""), []string{"fail cannot open /vault/audit/audit.log, because /vault/audit does not exist"}},
+		"root creates the directory":    {withoutDirectory("0", ""), nil},
+		"a mode that suits a directory": {withoutDirectory("100", "0750"), nil},
+		"the only audit device":         {blockAudit, []string{"fail pod vault-1: could not become active, because Vault requires one working audit device: audit device file/ cannot open /vault/audit/audit.log, because /vault/audit is"}},
 		"one of two audit devices": {func(d *deployment) {
 			blockAudit(d)
 			devices["out/"] = &api.Audit{Type: "file", Options: map[string]string{"file_path": "stdout"}}

@@ -46,7 +46,7 @@ func tell(t *testing.T, config *rest.Config, s reports.Scene) {
 		}
 	})
 	if s.Compared() {
-		if err := s.Sound(look(t, lab, s, "before", s.Checks()), common); err != nil {
+		if err := s.Sound(look(t, lab, s, "before", without(s.Checks(), s.Blocked()...)), common); err != nil {
 			t.Error(err)
 		}
 	}
@@ -55,15 +55,18 @@ func tell(t *testing.T, config *rest.Config, s reports.Scene) {
 	}
 	before, err := lab.Instances(t.Context())
 	must(t, err)
-	selected := slices.DeleteFunc(s.Checks(), func(id string) bool { return id == s.Unselected })
-	if err := s.Told(look(t, lab, s, "after", selected)); err != nil {
+	if err := s.Told(look(t, lab, s, "after", without(s.Checks(), s.Unselected))); err != nil {
 		t.Error(err)
 	}
-	if s.Blocked() {
+	if len(s.Blocked()) > 0 {
 		if after, err := lab.Instances(t.Context()); err != nil || len(before) == 0 || !maps.Equal(before, after) {
 			t.Errorf("a restart gate failed, but the pods changed from %q to %q (%v)", before, after, err)
 		}
 	}
+}
+
+func without(ids []string, omitted ...string) []string {
+	return slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(omitted, id) })
 }
 
 // look runs the checks of a scene.
