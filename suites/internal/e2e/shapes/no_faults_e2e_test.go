@@ -14,8 +14,9 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 
-// TestLintAgreesWithTheCluster runs the checks that lint evaluates on each running shape, and compares the results.
-func TestLintAgreesWithTheCluster(t *testing.T) {
+// TestChecksWithoutFaults runs two groups of checks on each shape. Those that lint evaluates must agree with lint, and
+// hiddenStateChecks must report only what is true of the shape.
+func TestChecksWithoutFaults(t *testing.T) {
 	if kubeconfig() == "" || *program == "" && !*deployOnly {
 		t.Fatal("--kubeconfig and --vaultproof are required: run `make e2e NAME=shapes`")
 	}
@@ -31,7 +32,7 @@ func TestLintAgreesWithTheCluster(t *testing.T) {
 		}
 		t.Run(r.name, func(t *testing.T) {
 			static := slices.DeleteFunc(r.lint(t).Checks, func(c lint.Check) bool { return c.Status == lint.NotChecked || c.Status == lint.NotApplicable })
-			var ids []string
+			ids := slices.Clone(hiddenStateChecks)
 			for _, c := range static {
 				ids = append(ids, c.ID)
 			}
@@ -41,6 +42,9 @@ func TestLintAgreesWithTheCluster(t *testing.T) {
 			run.args[slices.Index(run.args, "--profile")+1] = "any"
 			run.args, run.artifacts = append(run.args, "--run-checks", strings.Join(ids, ","), "--artifacts", run.artifacts+"-lint"), run.artifacts+"-lint"
 			live, _ := run.execute(t)
+			if err := r.verifyHiddenState(live); err != nil {
+				t.Error(err)
+			}
 			for _, c := range static {
 				i := slices.IndexFunc(live.Checks, func(other report.Check) bool { return other.ID == c.ID })
 				if i < 0 {
