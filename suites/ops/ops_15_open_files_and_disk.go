@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -131,7 +132,14 @@ func dataFolderOf(ctx context.Context, t *target.Target, traits target.Traits) (
 	if err != nil {
 		return nil, err
 	}
-	return dataFolder(traits, files, template.Spec, t.Container)
+	folders, err := dataFolder(traits, files, template.Spec, t.Container)
+	if errors.Is(err, target.ErrDataUnseen) {
+		// An init container may write the configuration from a template.
+		if next, err := nextstart.Read(ctx, t); err == nil && next.DataPath() != "" {
+			return []string{next.DataPath()}, nil
+		}
+	}
+	return folders, err
 }
 
 // auditFiles returns the paths of all file audit devices that write to a disk.
