@@ -36,10 +36,13 @@ func (c Command) Run(ctx context.Context, config *rest.Config, client kubernetes
 	}
 	var complaints bytes.Buffer
 	err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: c.Stdin, Stdout: stdout, Stderr: &complaints})
-	if err != nil {
-		return fmt.Errorf("running a command in container %s of pod %s/%s: %w (%s)", c.Container, c.Namespace, c.Pod, err, strings.TrimSpace(complaints.String()))
+	if err == nil {
+		return nil
 	}
-	return nil
+	if stderr := strings.TrimSpace(complaints.String()); stderr != "" {
+		err = fmt.Errorf("%w (%s)", err, stderr)
+	}
+	return fmt.Errorf("running a command in container %s of pod %s/%s: %w", c.Container, c.Namespace, c.Pod, err)
 }
 
 // outputLimit is the most that Output keeps, in bytes. The largest that is asked for are the packet

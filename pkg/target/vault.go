@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -71,7 +72,8 @@ func (w ownWord) RoundTrip(request *http.Request) (*http.Response, error) {
 	if err != nil || response.StatusCode < 300 || response.StatusCode >= 400 {
 		return response, err
 	}
-	_ = response.Body.Close() // nothing of it is wanted
+	_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // so that the connection is reused
+	_ = response.Body.Close()
 	elsewhere := &Elsewhere{Code: response.StatusCode}
 	elsewhere.URL, _ = response.Location() // or it leads nowhere
 	return nil, elsewhere

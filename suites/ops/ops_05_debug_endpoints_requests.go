@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -112,7 +113,12 @@ func (a *asker) once(ctx context.Context, pod, path string) (code int, next *url
 	if err != nil {
 		return 0, nil, err
 	}
-	response.Body.Close()
+	defer response.Body.Close()
+	// An unread body closes the connection, and the next one costs a port-forward and a TLS handshake. The body of a
+	// success is not read, because sys/monitor never ends.
+	if response.StatusCode >= http.StatusBadRequest {
+		_, _ = io.CopyN(io.Discard, response.Body, 4<<10)
+	}
 	return response.StatusCode, nil, nil
 }
 

@@ -3,9 +3,11 @@ package ops
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -64,7 +66,7 @@ func twoPods(t *testing.T, active, standby http.HandlerFunc) *asker {
 	a := &asker{clients: map[string]*api.Client{}, reach: func(_ context.Context, pod string) (*api.Client, func(), error) {
 		server := httptest.NewServer(map[string]http.HandlerFunc{"vault-0": active, "vault-1": standby}[pod])
 		t.Cleanup(server.Close)
-		client, err := api.NewClient(&api.Config{Address: server.URL, HttpClient: &http.Client{Transport: target.OwnWord(http.DefaultTransport)}})
+		client, err := api.NewClient(&api.Config{Address: server.URL, HttpClient: &http.Client{Transport: target.OwnWord(server.Client().Transport)}})
 		return client, func() {}, err
 	}}
 	for _, name := range []string{"vault-0", "vault-1"} {
@@ -206,5 +208,31 @@ func TestOff(t *testing.T) {
 	}
 	if err := off(map[string]bool{"sys/config/state/sanitized: raw_storage_endpoint": true}); err == nil {
 		t.Error("what Vault itself says went unnoticed")
+	}
+}
+
+// Each connection costs a port-forward and a TLS handshake.
+func TestDeniedAndRedirectedRequestsShareAConnection(t *testing.T) {
+	var connections sync.Map
+	withBody := func(handler http.HandlerFunc) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			connections.Store(r.RemoteAddr, true)
+			handler(w, r)
+			_, _ = io.WriteString(w, `{"errors": ["permission denied"]}`)
+		}
+	}
+	a := twoPods(t, withBody(status(http.StatusForbidden)), withBody(handsOn("https://vault-0:8200")))
+	for _, path := range guarded {
+		if _, err := a.ask(t.Context(), "vault-1", path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	opened := 0
+	for range connections.Range {
+		opened++
+	}
+	// The transport opens another connection if a busy machine delays the return of the last one.
+	if opened >= len(guarded) {
+		t.Errorf("%d requests opened %d connections", 2*len(guarded), opened)
 	}
 }
