@@ -3,6 +3,7 @@
 package shapes
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -31,33 +32,45 @@ func TestChecksWithoutFaults(t *testing.T) {
 			continue
 		}
 		t.Run(r.name, func(t *testing.T) {
-			static := slices.DeleteFunc(r.lint(t).Checks, func(c lint.Check) bool { return c.Status == lint.NotChecked || c.Status == lint.NotApplicable })
-			ids := slices.Clone(hiddenStateChecks)
-			for _, c := range static {
-				ids = append(ids, c.ID)
-			}
 			// The checks need all permissions, and lint is not given the unseal keys either.
 			r.full, r.unseal, r.viaIngress = true, false, false
 			run := r.prepare(t, r.deploy(t, config, &removals))
-			run.args[slices.Index(run.args, "--profile")+1] = "any"
-			run.args, run.artifacts = append(run.args, "--run-checks", strings.Join(ids, ","), "--artifacts", run.artifacts+"-lint"), run.artifacts+"-lint"
-			live, _ := run.execute(t)
-			if err := r.verifyHiddenState(live); err != nil {
-				t.Error(err)
-			}
-			for _, c := range static {
-				i := slices.IndexFunc(live.Checks, func(other report.Check) bool { return other.ID == c.ID })
-				if i < 0 {
-					t.Errorf("the run has no result for %s", c.ID)
-					continue
-				}
-				switch got := live.Checks[i]; {
-				case c.Status == lint.Partial && got.Status == report.Failed:
-					t.Logf("%s fails in the part that requires a cluster (%s): %s", c.ID, c.Reason, got.Reason)
-				case c.Status != lint.Partial && string(c.Status) != got.Outcome():
-					t.Errorf("%s is %s in the manifests (%s), but %s on the cluster (%s)", c.ID, c.Status, c.Reason, got.Outcome(), got.Reason)
-				}
-			}
+			// In one run, the probe pods of the isolation checks would starve Vault on a small machine.
+			t.Run("hidden-state", func(t *testing.T) {
+				must(t, r.verifyHiddenState(run.only(t, hiddenStateChecks)))
+			})
+			t.Run("lint", func(t *testing.T) { r.compareWithLint(t, run) })
 		})
+	}
+}
+
+// only runs some checks of the profile any, with a report directory that is named after the test.
+func (c command) only(t *testing.T, ids []string) *report.Report {
+	c.artifacts += "-" + path.Base(t.Name())
+	c.args = slices.Concat(c.args, []string{"--run-checks", strings.Join(ids, ","), "--artifacts", c.artifacts})
+	c.args[slices.Index(c.args, "--profile")+1] = "any"
+	written, _ := c.execute(t)
+	return written
+}
+
+func (r row) compareWithLint(t *testing.T, run command) {
+	static := slices.DeleteFunc(r.lint(t).Checks, func(c lint.Check) bool { return c.Status == lint.NotChecked || c.Status == lint.NotApplicable })
+	var ids []string
+	for _, c := range static {
+		ids = append(ids, c.ID)
+	}
+	live := run.only(t, ids)
+	for _, c := range static {
+		i := slices.IndexFunc(live.Checks, func(other report.Check) bool { return other.ID == c.ID })
+		if i < 0 {
+			t.Errorf("the run has no result for %s", c.ID)
+			continue
+		}
+		switch got := live.Checks[i]; {
+		case c.Status == lint.Partial && got.Status == report.Failed:
+			t.Logf("%s fails in the part that requires a cluster (%s): %s", c.ID, c.Reason, got.Reason)
+		case c.Status != lint.Partial && string(c.Status) != got.Outcome():
+			t.Errorf("%s is %s in the manifests (%s), but %s on the cluster (%s)", c.ID, c.Status, c.Reason, got.Outcome(), got.Reason)
+		}
 	}
 }
