@@ -47,7 +47,9 @@ func (s *session) narrow(checks []Check) error {
 	required := slices.Clone(s.required)
 	for _, c := range checks {
 		why, err := s.inapplicable(c)
-		if err != nil {
+		if err != nil && s.about.VaultVersion == "" {
+			return fmt.Errorf("no Vault pod reported its version: check that the pods in namespace %s are running and respond on the API port", s.about.Namespace)
+		} else if err != nil {
 			return err
 		}
 		demanded := slices.Contains(s.required, c.ID) && isChaos(c.ID)

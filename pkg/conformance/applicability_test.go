@@ -3,6 +3,7 @@ package conformance
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -32,6 +33,10 @@ func TestSince(t *testing.T) {
 	s.about.VaultVersion = "unknown"
 	if err := s.narrow(checks); err == nil {
 		t.Error("a version that cannot be read demands nothing, and nobody is told")
+	}
+	s.about.VaultVersion = ""
+	if err := s.narrow(checks); err == nil || !strings.Contains(err.Error(), "no Vault pod reported its version") {
+		t.Errorf("if no pod responds, the error is %v", err)
 	}
 }
 
