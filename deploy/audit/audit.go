@@ -1,4 +1,5 @@
 // Package audit contains the read-only permissions that the profile audit needs in Kubernetes and in Vault.
+// Not intended for use outside vaultproof.
 package audit
 
 import _ "embed"
