@@ -20,16 +20,6 @@ spec:
     - vault-active.vault.svc
     - vault-active.vault.svc.cluster.local
 ---
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: vault-entrypoint, namespace: vault}
-data:
-  entrypoint.sh: |
-    #!/bin/sh
-    set -e
-    ulimit -c 0
-    exec "$@"
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: vault-registration, namespace: vault}

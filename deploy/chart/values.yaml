@@ -38,11 +38,8 @@ server:
     VAULT_CACERT: /vault/tls/ca.crt
   volumes:
     - {name: tls, secret: {secretName: vault-tls, defaultMode: 0440}}
-    - {name: entrypoint, configMap: {name: vault-entrypoint, defaultMode: 0555}}
   volumeMounts:
     - &tls {name: tls, mountPath: /vault/tls, readOnly: true}
-    # ISO-08: the chart has no value for the start command, so replace the script that it calls.
-    - {name: entrypoint, mountPath: /usr/local/bin/docker-entrypoint.sh, subPath: entrypoint.sh, readOnly: true}
   # RES-01: stop Vault immediately, so that another pod takes over.
   preStopSleepSeconds: 0
   terminationGracePeriodSeconds: 30
@@ -78,6 +75,7 @@ server:
       enabled: true
       setNodeId: true
       config: |
+        # ISO-08: for nodes without swap. The image's entrypoint disables core dumps.
         disable_mlock = true
         enable_response_header_hostname = true
 
