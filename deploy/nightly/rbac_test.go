@@ -22,6 +22,7 @@ var elsewhere = map[call]string{
 	"create namespaces":              "the manifest has the namespace",
 	"delete namespaces":              "a run of this profile makes none",
 	"create serviceaccounts":         "the manifest has the account",
+	"delete serviceaccounts":         "only after --test-logins, which the runner does not pass",
 	"list batch jobs":                "only before the namespace of an upgrade rehearsal is deleted, which the runner does not do",
 	"get persistentvolumeclaims":     "no volume is replaced in this profile (REH-02)",
 	"delete persistentvolumeclaims":  "likewise",
