@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/vaultproof/vaultproof/deploy/chart"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -42,9 +41,10 @@ func advise(results []report.Check, checks []Check) {
 		remediations[c.ID] = c.Remediation
 	}
 	for i, result := range results {
-		r := remediations[cmp.Or(result.BlockedBy, result.ID)]
+		cause := cmp.Or(result.BlockedBy, result.ID)
+		r := remediations[cause]
 		if result.Status == report.Failed && result.Advice == nil && r != (Remediation{}) {
-			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: strings.TrimSpace(r.Fix + " " + chart.Hint(cmp.Or(result.BlockedBy, result.ID))), Change: r.Example}
+			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: strings.TrimSpace(r.Fix + " " + chartHint(cause)), Change: r.Example}
 		}
 	}
 }

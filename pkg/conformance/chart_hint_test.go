@@ -1,4 +1,4 @@
-package chart
+package conformance
 
 import (
 	"os"
@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-func TestHintPointsAtTheSetting(t *testing.T) {
+func TestChartHintPointsAtTheSetting(t *testing.T) {
 	for id, setting := range map[string]string{"ISO-01": "nodeSelector:", "TLS-07": "apiAddr:", "RES-05": "performance_multiplier", "ISO-06": "egress:"} {
-		match := regexp.MustCompile(`deploy/chart/(\S+):(\d+)`).FindStringSubmatch(Hint(id))
+		match := regexp.MustCompile(`deploy/chart/(\S+):(\d+)`).FindStringSubmatch(chartHint(id))
 		if match == nil {
-			t.Fatalf("%s has the hint %q", id, Hint(id))
+			t.Fatalf("%s has the hint %q", id, chartHint(id))
 		}
-		text, err := os.ReadFile(match[1])
+		text, err := os.ReadFile("../../deploy/chart/" + match[1])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -23,7 +23,7 @@ func TestHintPointsAtTheSetting(t *testing.T) {
 			t.Errorf("%s points at the comment above %q, want %s", id, next, setting)
 		}
 	}
-	if hint := Hint("BOOT-02"); hint != "" {
+	if hint := chartHint("BOOT-02"); hint != "" {
 		t.Errorf("a check without a setting has the hint %q", hint)
 	}
 }
