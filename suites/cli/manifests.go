@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 )
@@ -61,7 +62,7 @@ func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlag
 		return coded{err, exitInfrastructure}
 	}
 	err = do()
-	remove := fmt.Sprintf("kubectl --kubeconfig %s delete namespace -l vaultproof.dev/sandbox=%s", s.Kubeconfig(), s.Namespace())
+	remove := fmt.Sprintf("kubectl --kubeconfig %s delete namespace -l %s=%s", s.Kubeconfig(), cluster.SandboxLabel, s.Namespace())
 	if m.keep {
 		slog.Info("the sandbox is kept, and the cluster's egress stays closed", "target", s.TargetFile(), "remove", remove)
 		return err

@@ -64,9 +64,7 @@ func readRunning(ctx context.Context, t *target.Target) running {
 	r.alone = len(states) == 1
 	if _, known := ofKind(r.config.storage, raft); !known && r.status.StorageType == raft {
 		if state, err := t.ReadPrivilegedOn(ctx, pod.Name, "sys/config/state/sanitized"); err == nil {
-			storage, _ := state.Data["storage"].(map[string]any)
-			settings, _ := storage[raft].(map[string]any)
-			r.raftPath, _ = settings["path"].(string)
+			r.raftPath, _ = parseSanitized(state.Data)
 		}
 	}
 	return r
