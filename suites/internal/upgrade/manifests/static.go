@@ -28,11 +28,12 @@ func Compare(ctx context.Context, base, next *manifest.Set, namespace string, re
 	if err != nil {
 		return err
 	}
+	known := upgrade.ManifestIDs(changes)
 	for _, f := range linted.Findings {
 		switch text := fmt.Sprintf("%s: %s: %s", f.Location, f.Check, f.Message); {
 		case f.Severity == lint.Error && slices.Contains(decisive, f.Check):
 			result.Object(upgrade.No, text)
-		case slices.Contains(upgrade.ManifestIDs(changes), f.Check):
+		case slices.Contains(known, f.Check):
 			result.Notes = append(result.Notes, text)
 		}
 	}
