@@ -18,7 +18,7 @@ const root = "../.."
 
 // elsewhere are calls in the code of a run that this runner does without, and why.
 var elsewhere = map[call]string{
-	"get secrets":                                          "a CA that is only in a Secret is told by a target file",
+	"get secrets":                                          "a CA that is only in a Secret is set in a target file",
 	"create namespaces":                                    "the manifest has the namespace",
 	"delete namespaces":                                    "a run of this profile makes none",
 	"create serviceaccounts":                               "the manifest has the account",

@@ -20,7 +20,7 @@ var (
 	notAuthorized  = regexp.MustCompile(`User "[^"]*" cannot `)
 	missingAccount = regexp.MustCompile(`serviceaccount "[^"]*" not found`)
 	quotaExceeded  = regexp.MustCompile(`exceeded quota: ([^,]+), requested: (\S+), used: (\S+), limited: (\S+)`)
-	// rejectedBy matches the answers of admission that do not have the status of a rejection.
+	// rejectedBy matches the admission responses that do not have the status of a rejection.
 	rejectedBy = regexp.MustCompile(`admission webhook .* denied|failed calling webhook|ValidatingAdmissionPolicy`)
 )
 

@@ -158,7 +158,7 @@ func (s *Start) serviceOf(c Cluster, live *Running, host string) (_ corev1.Servi
 	if len(labels) == 2 {
 		pod = labels[0]
 	}
-	if namespace != s.Namespace && len(live.pods) == 0 { // manifests say nothing about other namespaces
+	if namespace != s.Namespace && len(live.pods) == 0 { // manifests do not describe other namespaces
 		return corev1.Service{}, "", fmt.Errorf("%w: it is in namespace %s", errUnknown, namespace)
 	}
 	services, err := c.services(namespace)

@@ -16,7 +16,7 @@ import (
 const entireConfig = "the entire configuration"
 
 // CheckConfig verifies that Vault would start with its configuration, and compares that with what the pods run with.
-// rejectsRepeated says whether this Vault refuses a setting that occurs twice.
+// rejectsRepeated specifies whether this Vault refuses a setting that occurs twice.
 func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejectsRepeated bool) Report {
 	var r Report
 	config, current := s.Config(), live.current()

@@ -67,7 +67,7 @@ func (live *Running) runningListeners() []listener {
 	return all
 }
 
-// checkListeners compares the listener of Vault's API with the one that answers now.
+// checkListeners compares the listener of Vault's API with the one that responds now.
 func checkListeners(r *Report, next stanzas, live *Running) {
 	all, known := tcpListeners(next.listeners)
 	if !known || next.incomplete != nil {
@@ -85,7 +85,7 @@ func checkListeners(r *Report, next stanzas, live *Running) {
 		r.fail(Settings, l.file.Name(), "tls_disable of the listener on port %d is %t, but the pods run with %t, so clients would use the wrong protocol with a restarted pod", port, l.plain, live.traits.Plaintext)
 	case l.loopback && hadListener && !before.loopback && live.traits.Mesh == "":
 		r.fail(Settings, l.file.Name(), "the listener's address is %q, but the pods run with %q, so clients could not reach a restarted pod", l.address, before.address)
-	case !l.plain && l.enabled("tls_require_and_verify_client_cert"): // the pods have just answered a client without one
+	case !l.plain && l.enabled("tls_require_and_verify_client_cert"): // the pods have just responded to a client without one
 		r.fail(Settings, l.file.Name(), "tls_require_and_verify_client_cert of the listener on port %d is true, but the pods run with false, so a restarted pod would reject clients without a certificate", port)
 	}
 }

@@ -163,7 +163,7 @@ func (live *Running) responding() []*running {
 	return all
 }
 
-// current returns the active pod, or else any that responds. If there is none, the result has an error.
+// current returns the active pod, or else any that responds. If no pod responds, the result has an error.
 func (live *Running) current() *running {
 	all := live.responding()
 	if len(all) == 0 {
@@ -172,7 +172,7 @@ func (live *Running) current() *running {
 	return all[max(0, slices.IndexFunc(all, func(r *running) bool { return r.active }))]
 }
 
-// named returns the pod with a name. If there is none, the result has an error.
+// named returns the pod with a name. If that pod does not exist, the result has an error.
 func (live *Running) named(name string) *running {
 	for i := range live.pods {
 		if live.pods[i].pod.Name == name {

@@ -108,7 +108,7 @@ func (all stanzas) has(name string) bool {
 	return slices.ContainsFunc(all.others, func(one stanza) bool { return one.name == name })
 }
 
-// onlyStorage returns the storage stanza that Vault uses. It returns false if there is none, or more than one may apply.
+// onlyStorage returns the storage stanza that Vault uses. It returns false if no stanza or more than one may apply.
 func (all stanzas) onlyStorage() (stanza, bool) {
 	if candidates := all.effectiveStorage(); len(candidates) == 1 {
 		return candidates[0], true

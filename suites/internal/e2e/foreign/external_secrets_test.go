@@ -123,7 +123,7 @@ func TestReportsExternalSecrets(t *testing.T) {
 	}
 }
 
-// installExternalSecrets installs the operator beside Vault, and waits for its first sync.
+// installExternalSecrets installs the operator in Vault's namespace, and waits for its first sync.
 func installExternalSecrets(t *testing.T, config *rest.Config, l clientLab) {
 	t.Helper()
 	apply := func(manifests []byte) (*kube.Client, kube.Objects) {

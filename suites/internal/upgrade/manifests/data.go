@@ -83,7 +83,7 @@ func field(secret *api.Secret, name string) string {
 	return value
 }
 
-// requireDurableData fails if the old manifests lose Vault's data at every restart, which says nothing about the new ones.
+// requireDurableData fails if the old manifests lose Vault's data at every restart, which proves nothing about the new ones.
 func requireDurableData(ctx context.Context, vault *target.Target) error {
 	traits, err := vault.Traits(ctx)
 	if err != nil || traits.Raft() && traits.Replicas > 2 { // the other pods restore it
