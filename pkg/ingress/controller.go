@@ -119,9 +119,13 @@ type way struct {
 
 // addEntries finds the door's entries: each pod of its controller or, if those may not be listed,
 // its public addresses.
-func (f *finder) addEntries(d *Door, w way) {
+func (f *finder) addEntries(ctx context.Context, d *Door, w way) error {
 	d.Addresses, d.Port = w.addresses, w.port
-	for _, pod := range f.serving(w.controller) {
+	pods, err := f.controllerPods(ctx, w)
+	if err != nil {
+		return err
+	}
+	for _, pod := range pods {
 		secure, plain := ports(&pod, w.port)
 		if secure == 0 {
 			continue
@@ -138,12 +142,16 @@ func (f *finder) addEntries(d *Door, w way) {
 		d.Entries = append(d.Entries, entry)
 	}
 	if len(d.Entries) > 0 {
-		return
+		return nil
 	}
 	d.Foreign = !f.blind && w.controller != "" && !isKnown(w.controller)
 	for _, address := range w.addresses {
-		d.Entries = append(d.Entries, publicEntry(address, w.port))
+		// Outside the cluster, a cluster IP belongs to an unrelated host.
+		if f.serviceWithClusterIP(address) == nil {
+			d.Entries = append(d.Entries, publicEntry(address, w.port))
+		}
 	}
+	return nil
 }
 
 // Told is a door that somebody knows of: a public name, and the address (host or host:port)

@@ -113,11 +113,12 @@ type finder struct {
 	dynamic dynamic.Interface
 	vault   Vault
 
-	pods    []corev1.Pod    // of all ingress controllers
-	blind   bool            // these may not be listed
-	aliases map[string]bool // Services that are another name of Vault's, as namespace/name
-	absent  []string
-	hidden  []string
+	pods     []corev1.Pod     // of all ingress controllers
+	blind    bool             // these may not be listed
+	services []corev1.Service // of all namespaces
+	aliases  map[string]bool  // Services that are another name of Vault's, as namespace/name
+	absent   []string
+	hidden   []string
 }
 
 // Find finds every Ingress, TLSRoute, HTTPRoute and Route of OpenShift that leads to Vault by
@@ -193,6 +194,7 @@ func (f *finder) findAliases(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listing Services that may route to Vault: %w", err)
 	}
+	f.services = list.Items
 	var own []string // addresses of Vault's Services
 	for _, s := range list.Items {
 		if f.ownService(s.Namespace, s.Name) {

@@ -95,7 +95,9 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 					Object: kind.name + " " + route.GetNamespace() + "/" + route.GetName(), Namespace: route.GetNamespace(),
 					Host: host, AnyDepth: true, Passthrough: l.passthrough, Secrets: l.secrets,
 				}
-				f.addEntries(&d, l.way)
+				if err := f.addEntries(ctx, &d, l.way); err != nil {
+					return nil, err
+				}
 				doors = append(doors, d)
 			}
 		}

@@ -56,7 +56,9 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 					d.Secrets = append(d.Secrets, ing.Namespace+"/"+t.SecretName)
 				}
 			}
-			f.addEntries(&d, way{controller: classes[classOf(ing)], addresses: addresses})
+			if err := f.addEntries(ctx, &d, way{controller: classes[classOf(ing)], addresses: addresses}); err != nil {
+				return nil, err
+			}
 			doors = append(doors, d)
 		}
 	}
