@@ -30,7 +30,8 @@ func (r Result) Alone(since, end time.Time) Alone {
 //
 // Vault names the pod that served a request only if enable_response_header_hostname is set, which is not
 // the default. Without it, Own uses the requests that go directly to each pod: a pod that cannot forward
-// requests must have served them itself.
+// requests must have served them itself. That does not hold for a request that was still pending at Until,
+// which the pod may have forwarded afterward.
 func (a Alone) Own(ops []probe.Operation) (own []history.Op, judged int) {
 	var named, direct []history.Op
 	answers, tries := 0, 0
@@ -49,7 +50,7 @@ func (a Alone) Own(ops []probe.Operation) (own []history.Op, judged int) {
 		}
 		if o.Route == a.Pod && called.Before(a.Until) {
 			tries++
-			if good && (o.Pod == "" || o.Pod == a.Pod) {
+			if good && (o.Pod == a.Pod || o.Pod == "" && time.Unix(0, o.Return).Before(a.Until)) {
 				direct = append(direct, o.Op)
 			}
 		}

@@ -38,3 +38,17 @@ func TestOwnAnswers(t *testing.T) {
 		}
 	}
 }
+
+// A request waits in the socket of a frozen pod, which can forward it when it resumes.
+func TestResponseAfterTheIsolationNeedsAName(t *testing.T) {
+	until := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
+	alone := Alone{Pod: "vault-0", From: until.Add(-time.Minute), Until: until, End: until.Add(time.Minute)}
+	for servedBy, want := range map[string]int{"": 0, "vault-1": 0, "vault-0": 1} {
+		pending := probe.Operation{Route: "vault-0", Op: history.Op{
+			Kind: history.Read, Pod: servedBy, Outcome: history.OK, Call: until.Add(-time.Second).UnixNano(), Return: until.Add(time.Second).UnixNano(),
+		}}
+		if own, _ := alone.Own([]probe.Operation{pending}); len(own) != want {
+			t.Errorf("served by %q: %d responses are attributed to the pod, want %d", servedBy, len(own), want)
+		}
+	}
+}

@@ -3,12 +3,14 @@ package resilience
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -68,7 +70,11 @@ var _ = conformance.It(res11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		} else if err := bypassed(res); err != nil {
 			return err
 		}
-		return noneAcknowledged(r, res, r.Traffic.Operations())
+		ops := r.Traffic.Operations()
+		if !slices.ContainsFunc(ops, func(op probe.Operation) bool { return op.Pod != "" }) {
+			r.Warn("responses do not name their pod, so it is unknown whether the resumed pod served or forwarded them; RES-10 still detects stale reads and lost writes. To check this, set enable_response_header_hostname = true")
+		}
+		return noneAcknowledged(r, res, ops)
 	})
 })
 
