@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -190,7 +191,7 @@ func noForeigners(vault, all []corev1.Pod, pool map[string]bool) error {
 		name := p.Namespace + "/" + p.Name
 		over := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 		drill := homes[p.Namespace] && p.Labels["component"] == target.DrillComponent
-		if !pool[p.Spec.NodeName] || over || ours[name] || drill || ofNode(p) {
+		if !pool[p.Spec.NodeName] || over || ours[name] || drill || ofNode(p) || volumeHelper(p) {
 			continue
 		}
 		foreign = append(foreign, name+" on "+p.Spec.NodeName)
@@ -236,4 +237,12 @@ func ofNode(p corev1.Pod) bool {
 		}
 	}
 	return p.Labels[target.RunLabel] != "" // a probe pod of this run, gone after it
+}
+
+var endsInVolumeName = regexp.MustCompile(`-pvc-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// volumeHelper reports whether a pod is one that a provisioner of local volumes, such as that of kind and k3s, runs on a
+// node for a few seconds to create or delete a volume.
+func volumeHelper(p corev1.Pod) bool {
+	return len(p.OwnerReferences) == 0 && p.Spec.RestartPolicy == corev1.RestartPolicyNever && endsInVolumeName.MatchString(p.Name)
 }

@@ -136,3 +136,13 @@ func TestOwnNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumeHelperIsNotAWorkload(t *testing.T) {
+	pool := map[string]bool{"a": true}
+	helper := pod("local-path-storage", "helper-pod-delete-pvc-0b5c7d1e-52f3-4c1a-9d0e-7a6b5c4d3e2f", "a", "")
+	says(t, "a pod that restarts", noForeigners(nil, []corev1.Pod{helper}, pool), helper.Name)
+	helper.Spec.RestartPolicy = corev1.RestartPolicyNever
+	says(t, "a helper", noForeigners(nil, []corev1.Pod{helper}, pool))
+	helper.Name = "debug"
+	says(t, "another one-off pod", noForeigners(nil, []corev1.Pod{helper}, pool), "debug")
+}
