@@ -59,6 +59,9 @@ var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecConte
 
 // withoutUnsealer is the verdict on a Vault with a Shamir seal for which the run relies on no unsealer.
 func withoutUnsealer(r *conformance.Case, why error) error {
+	if inMemory := r.Traits.DataInPods() && !r.Traits.DataInFolder(); inMemory {
+		return r.NotApplicable("Vault keeps its data in memory, as in dev mode, so a restart leaves nothing to unseal")
+	}
 	switch r.Traits.Unsealing {
 	case target.UnsealInferred:
 		return r.NotApplicable("%s appears to unseal restarted pods. Only a restart can confirm that, and this run restarts no pods; use --profile failover", r.Traits.Unsealer)

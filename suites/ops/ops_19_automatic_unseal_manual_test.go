@@ -16,3 +16,10 @@ func TestManualUnsealIsAFindingOnlyWhereItIsCertain(t *testing.T) {
 		}
 	}
 }
+
+func TestDevModeNeedsNoManualUnseal(t *testing.T) {
+	err := withoutUnsealer(&conformance.Case{Traits: target.Traits{Storage: "inmem", Unsealing: target.UnsealManual}}, target.ErrNoUnsealer)
+	if err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "dev mode") {
+		t.Errorf("got %v, want not applicable", err)
+	}
+}
