@@ -87,12 +87,12 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 			slowest = f
 		}
 	}
-	outages := SpreadOf(times["outage"])
+	outages, evaluated := t.outages()
 	v.Outage.Median, v.Outage.P95, v.Outage.Max = outageText(outages.Median), outageText(outages.P95), outageText(outages.Max)
 	v.Outage.Measured = budget == 0 && outages.Max > 0
 	if budget > 0 {
 		v.Outage.Budget, v.Outage.Limit = span(budget), round(budget/scale*100)
-		if kept := outages.P95 <= budget; kept || !slices.ContainsFunc(t.Faults, Fault.unjudged) {
+		if kept := outages.P95 <= budget; kept || evaluated > 0 {
 			v.Tone = toneOf(kept)
 		}
 	}
@@ -104,6 +104,9 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 		v.Phases = append(v.Phases, phase)
 	}
 	v.Proved = fmt.Sprintf("%d of %d confirmed", proved, len(t.Faults))
+	if evaluated < len(t.Faults) {
+		v.Proved += fmt.Sprintf(", %d not evaluated", len(t.Faults)-evaluated)
+	}
 	if i := slices.IndexFunc(t.Faults, Fault.unwitnessed); i >= 0 {
 		v.Tone = "bad"
 	} else {

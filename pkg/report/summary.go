@@ -166,18 +166,20 @@ func (t Trials) line() string {
 	if len(t.Faults) == 1 {
 		return faultLine(t.Faults[0])
 	}
-	var outages []float64
 	budget, unwitnessed, lost := 0.0, 0, 0
 	for _, f := range t.Faults {
-		outages, budget = append(outages, f.OutageMS), max(budget, f.BudgetMS)
+		budget = max(budget, f.BudgetMS)
 		lost += f.AckedWritesLost
 		if !f.Witnessed() {
 			unwitnessed++
 		}
 	}
-	spread := SpreadOf(outages)
+	spread, evaluated := t.outages()
 	s := fmt.Sprintf("%-10s %s, %s: outage median %s, p95 %s%s, longest %s", t.Check, t.Kind, count(len(t.Faults), "trial"),
 		span(spread.Median), span(spread.P95), budgetNote(budget), span(spread.Max))
+	if evaluated < len(t.Faults) {
+		s += fmt.Sprintf(", %d not evaluated", len(t.Faults)-evaluated)
+	}
 	if unwitnessed > 0 {
 		s += fmt.Sprintf(", %d without a witness", unwitnessed)
 	}
@@ -189,6 +191,9 @@ func (t Trials) line() string {
 
 func faultLine(f Fault) string {
 	s := fmt.Sprintf("%-10s %s of %s: outage %s", f.ID, f.Kind, f.Target, span(f.OutageMS)) + budgetNote(f.BudgetMS)
+	if f.unjudged() {
+		s += ", not evaluated"
+	}
 	if !f.Witnessed() {
 		s += ", no witness"
 	}

@@ -41,9 +41,8 @@ func outageTile(faults []Fault) tile {
 	worst, kept, budgets := faults[0], 0, 0
 	for _, t := range TrialsOf(faults) {
 		budget := 0.0
-		var outages []float64
 		for _, f := range t.Faults {
-			outages, budget = append(outages, f.OutageMS), max(budget, f.BudgetMS)
+			budget = max(budget, f.BudgetMS)
 			if f.OutageMS > worst.OutageMS {
 				worst = f
 			}
@@ -51,7 +50,7 @@ func outageTile(faults []Fault) tile {
 		if budget > 0 {
 			budgets++
 		}
-		if budget > 0 && SpreadOf(outages).P95 <= budget {
+		if outages, _ := t.outages(); budget > 0 && outages.P95 <= budget {
 			kept++
 		}
 	}
@@ -59,8 +58,11 @@ func outageTile(faults []Fault) tile {
 		return tile{"Longest outage", span(worst.OutageMS), worst.ID + ", no budget", ""}
 	}
 	note := fmt.Sprintf("p95 per fault type; longest %s, %s", span(worst.OutageMS), worst.ID)
-	if worst.BudgetMS == 0 {
+	switch {
+	case worst.BudgetMS == 0:
 		note += ", which has no budget"
+	case worst.unjudged():
+		note += ", which was not evaluated"
 	}
 	return tile{"Outages within budget", fmt.Sprintf("%d of %d", kept, budgets), note, toneOf(kept == budgets)}
 }

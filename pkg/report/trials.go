@@ -30,6 +30,21 @@ func TrialsOf(faults []Fault) []Trials {
 	return all
 }
 
+// outages summarizes the trials that were evaluated, and returns their number. The others measured the machine or the
+// load, so they count only if there is nothing else.
+func (t Trials) outages() (_ Spread, evaluated int) {
+	var all, valid []float64
+	for _, f := range t.Faults {
+		if all = append(all, f.OutageMS); !f.unjudged() {
+			valid = append(valid, f.OutageMS)
+		}
+	}
+	if len(valid) == 0 {
+		return SpreadOf(all), 0
+	}
+	return SpreadOf(valid), len(valid)
+}
+
 // Witnessed reports whether a witness confirmed that the fault took effect.
 func (f Fault) Witnessed() bool { return strings.TrimSpace(f.Witness) != "" }
 
