@@ -123,7 +123,7 @@ func (t *Target) podState(ctx context.Context, pod corev1.Pod) PodState {
 	state := PodState{Pod: pod}
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
-	client, closeClient, err := t.Pod(ctx, pod.Name)
+	client, closeClient, err := t.statusClient(&pod)
 	if err != nil {
 		state.Err = err
 		return state

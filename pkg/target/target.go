@@ -160,6 +160,7 @@ type Target struct {
 	options   Options
 	ca        bundle // where the CA was found
 	cache     *traitsCache
+	status    *statusClients                                                    // nil unless Find made this Target
 	dial      func(ctx context.Context, pod string, port int) (net.Conn, error) // in place of a port-forward
 	roots     *x509.CertPool                                                    // in place of the system's
 
@@ -208,6 +209,7 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 		t.verifyToken(ctx)
 	}
 	t.say()
+	t.status = newStatusClients()
 	return t, nil
 }
 

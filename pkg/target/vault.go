@@ -22,13 +22,17 @@ const clientTimeout = 10 * time.Second
 // it verifies the pod's certificate against the target's CA and server name. The client has no token, does not retry,
 // and takes no address or TLS setting from the environment. The returned function closes its connections.
 func (t *Target) Pod(ctx context.Context, pod string) (*api.Client, func(), error) {
+	return t.podClient(pod, time.Minute)
+}
+
+func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, func(), error) {
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return t.dialPort(ctx, pod, t.Port())
 		},
 		TLSHandshakeTimeout: clientTimeout,
 		MaxIdleConnsPerHost: 8, // each new connection costs a port-forward and a TLS handshake
-		IdleConnTimeout:     time.Minute,
+		IdleConnTimeout:     idleTimeout,
 	}
 	if !t.Plaintext {
 		var err error

@@ -1,0 +1,43 @@
+package target
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+func TestStatusRequestsShareAConnection(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"sealed":true}`) }))
+	defer server.Close()
+	var dials atomic.Int32
+	vault := &Target{Plaintext: true, ServerName: "vault", status: newStatusClients(), dial: func(ctx context.Context, _ string, _ int) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
+	}}
+	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", UID: "first"}}
+	for _, step := range []struct {
+		name   string
+		change func()
+		dials  int32
+	}{
+		{"first request", func() {}, 1},
+		{"same pod", func() {}, 0},
+		{"broken connection", server.CloseClientConnections, 1},
+		{"restarted container", func() { pod.Status.ContainerStatuses = []corev1.ContainerStatus{{RestartCount: 1}} }, 1},
+		{"replaced pod", func() { pod.UID = "second" }, 1},
+		{"terminating pod", func() { pod.DeletionTimestamp = new(metav1.Now()) }, 1},
+	} {
+		step.change()
+		state := vault.podState(t.Context(), pod)
+		if got := dials.Swap(0); state.Err != nil || !state.Sealed || got != step.dials {
+			t.Errorf("%s: sealed=%t with %d new connections (%v), want sealed with %d", step.name, state.Sealed, got, state.Err, step.dials)
+		}
+	}
+}
