@@ -55,6 +55,7 @@ func Start(t testing.TB) *Vault {
 	address := testprogram.Address(t)
 	v.Address = "https://" + address
 	config := v.file(dir, "vault.hcl", fmt.Appendf(nil, `disable_mlock = true
+raw_storage_endpoint = true
 api_addr = %q
 cluster_addr = "https://%s"
 storage "inmem_ha" {}

@@ -98,7 +98,7 @@ func LookupTokens(ctx context.Context, c *api.Client, random *rand.Rand, accesso
 	tokens, coverage, err := Sample(ctx, random, "tokens", accessors, limit, func(ctx context.Context, accessor string) (Token, error) {
 		secret, err := c.Auth().Token().LookupAccessorWithContext(ctx, accessor)
 		switch {
-		case tokenGone(err), err == nil && secret == nil:
+		case tokenGone(err), err == nil && secret == nil, forbidden(err) && mayLookUp(ctx, c):
 			return Token{}, nil
 		case err != nil:
 			return Token{}, fmt.Errorf("looking up a token by its accessor: %w", err)
@@ -118,6 +118,13 @@ func tokenGone(err error) bool {
 	message := strings.Join(response.Errors, " ")
 	return response.StatusCode == http.StatusBadRequest || response.StatusCode == http.StatusNotFound ||
 		strings.Contains(message, "invalid accessor") || strings.Contains(message, "bad token")
+}
+
+// mayLookUp reports whether the client has permission to look up accessors. Vault also responds with "permission denied"
+// for an accessor that has outlived its token, such as after a failover during a login, but not for one that never existed.
+func mayLookUp(ctx context.Context, c *api.Client) bool {
+	_, err := c.Auth().Token().LookupAccessorWithContext(ctx, "vaultproof-permission-check")
+	return err != nil && strings.Contains(err.Error(), "invalid accessor")
 }
 
 func parseToken(data map[string]any) Token {

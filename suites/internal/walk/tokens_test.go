@@ -1,0 +1,45 @@
+package walk
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
+)
+
+func TestStaleAccessorIsNotAMissingPermission(t *testing.T) {
+	v := vaulttest.Start(t)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	const entries = "sys/raw/sys/token/id/"
+	root, request := v.Root(), &api.TokenCreateRequest{Policies: []string{"default"}}
+	valid, err := root.Auth().Token().CreateOrphan(request)
+	must(err)
+	before, err := Keys(t.Context(), root, entries)
+	must(err)
+	stale, err := root.Auth().Token().CreateOrphan(request)
+	must(err)
+	after, err := Keys(t.Context(), root, entries)
+	must(err)
+	_, err = root.Logical().Delete(entries + slices.DeleteFunc(after, func(key string) bool { return slices.Contains(before, key) })[0])
+	must(err)
+	if _, err := root.Auth().Token().LookupAccessor(stale.Auth.Accessor); !forbidden(err) || tokenGone(err) {
+		t.Fatalf("Vault's response to the stale accessor is %v, want permission denied", err)
+	}
+
+	accessors, random := []string{stale.Auth.Accessor, valid.Auth.Accessor}, rand.New(rand.NewPCG(1, 1))
+	tokens, _, err := LookupTokens(t.Context(), root, random, accessors, MaxTokens)
+	if err != nil || len(tokens) != 1 || tokens[0].Accessor != valid.Auth.Accessor {
+		t.Errorf("got %v and error %v, want only the valid token", tokens, err)
+	}
+	if _, _, err := LookupTokens(t.Context(), v.Client(valid.Auth.ClientToken), random, accessors, MaxTokens); !Denied(err) {
+		t.Errorf("without the permission: got %v, want a denial", err)
+	}
+}
