@@ -2,6 +2,7 @@ package tls
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,7 +24,7 @@ var tls04 = conformance.Check{
 	Assertion: "plain HTTP is redirected to HTTPS, and a token sent in plaintext never reaches a Vault pod",
 	Source:    "Traefik, kubernetesIngressNGINX provider: a passthrough Ingress creates no HTTP router; ingress-nginx, annotations, server-side HTTPS enforcement",
 	Observe: "checks the routes of plain HTTP listeners; sends GET and PUT with a fake token to the HTTP port of every ingress controller pod while capturing packets on each Vault pod's interface; " +
-		"as a control, the capture must see TLS handshakes sent through the same ingress",
+		"as a control, the capture must see TLS handshakes sent through the same ingress, or requests if Vault has no TLS",
 	Timeout:  captureStart + 2*captureSees + time.Minute,
 	Duration: 23 * time.Second,
 	Remediation: conformance.Remediation{
@@ -47,9 +48,16 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	canary := canaryToken(r.Rand)
-	watched, blind := startCapture(ctx, r, doors.open, canary)
+	visible := capturable(r, doors.open)
+	if len(visible) == 0 {
+		if _, err := allRedirect(ctx, r, doors.open, canary); err != nil {
+			return err
+		}
+		return r.CannotTell(doors.all())
+	}
+	watched, blind := startCapture(ctx, r, visible, canary)
 	if blind == nil {
-		blind = watched.sees(ctx, doors.open)
+		blind = watched.sees(ctx, visible)
 	}
 	// Without a capture the answers are judged all the same.
 	asked, err := allRedirect(ctx, r, doors.open, canary)
@@ -61,7 +69,7 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.Inconclusive("plain HTTP is redirected, but cannot verify that a plaintext token does not reach a Vault pod: %w", blind)
 	}
 	// What comes after the token through the same doors has been captured: so has the token.
-	if err := watched.sees(ctx, doors.open); err != nil {
+	if err := watched.sees(ctx, visible); err != nil {
 		return r.CannotTell(err)
 	}
 	seen, err := watched.counts(ctx)
@@ -74,6 +82,18 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	return r.CannotTell(doors.all())
 })
+
+// capturable returns the routes whose traffic a packet capture at the Vault pods can identify, and warns of the others.
+func capturable(r *conformance.Case, doors []ingress.Door) (visible []ingress.Door) {
+	for _, d := range doors {
+		if d.Passthrough || r.Target.Plaintext {
+			visible = append(visible, d)
+		} else {
+			r.Warn("%s re-encrypts requests, so only its responses to plain HTTP were checked, without a packet capture", d.Object)
+		}
+	}
+	return visible
+}
 
 // noPlainRoute judges what routes are made for, whoever serves them.
 func noPlainRoute(plain []ingress.Door) error {
@@ -174,11 +194,18 @@ func packets(seen map[string]captured) (total int64) {
 	return total
 }
 
-// knock makes a handshake through each entry of the doors.
-func knock(ctx context.Context, doors []ingress.Door) error {
+// knock sends the name of each route to Vault through each of its entries. The handshake carries the name, but does not
+// reach a Vault without TLS, which therefore also gets a request.
+func knock(ctx context.Context, doors []ingress.Door, plaintext bool) error {
 	for _, d := range doors {
+		request := func(conn *tls.Conn) (err error) {
+			if plaintext { // the name is also in the query, because an ingress may rewrite Host
+				_, err = ask(conn, fmt.Sprintf("GET /v1/sys/health?host=%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", url.QueryEscape(d.Name()), d.Name()))
+			}
+			return err
+		}
 		for _, e := range d.Entries {
-			if _, err := greet(ctx, e.DialTLS, unverified(d.Name()), nil); err != nil {
+			if _, err := greet(ctx, e.DialTLS, unverified(d.Name()), request); err != nil {
 				return fmt.Errorf("TLS handshake through %s: %w", through(d, e), err)
 			}
 		}

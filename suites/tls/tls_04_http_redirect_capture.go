@@ -127,7 +127,7 @@ func (c *capture) sees(ctx context.Context, doors []ingress.Door) error {
 	if err != nil {
 		return err
 	}
-	if err := knock(ctx, doors); err != nil {
+	if err := knock(ctx, doors, c.target.Plaintext); err != nil {
 		return err
 	}
 	return c.await(ctx, captureSees, "the packet capture did not see the test traffic from the ingress", func(now map[string]captured) error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // plainDoor listens for HTTP in clear.
@@ -152,5 +153,21 @@ func TestCaptureManifest(t *testing.T) {
 	a, b := canaryToken(rand.New(rand.NewPCG(1, 2))), canaryToken(rand.New(rand.NewPCG(1, 3)))
 	if a == b || len(a) < 32 {
 		t.Errorf("the canaries are %q and %q", a, b)
+	}
+}
+
+func TestControlTrafficWithTLSAtTheIngress(t *testing.T) {
+	queries := make(chan string, 1)
+	at, _ := serving(t, func(_ http.ResponseWriter, r *http.Request) { queries <- r.URL.RawQuery }, publicHost)
+	d, _ := doorThrough(at)
+	d.Passthrough = false
+	doors := []ingress.Door{d}
+	if err := knock(t.Context(), doors, true); err != nil || len(queries) == 0 || <-queries != "host="+publicHost {
+		t.Errorf("no request carried the host name (error: %v)", err)
+	}
+	for plaintext, want := range map[bool]int{true: 1, false: 0} {
+		if got := capturable(&conformance.Case{Target: &target.Target{Plaintext: plaintext}}, doors); len(got) != want {
+			t.Errorf("plaintext=%t: %d routes can be captured, want %d", plaintext, len(got), want)
+		}
 	}
 }

@@ -31,9 +31,9 @@ var (
 
 // values is the input of testdata/vault.yaml.
 type values struct {
-	Namespace, LogLevel string
-	Replicas            int
-	HostNetwork         bool
+	Namespace, LogLevel  string
+	Replicas             int
+	HostNetwork, Ingress bool
 	// KeyService and Database are HOST:PORT. Listener is one to which an init container connects.
 	KeyService, Database string
 	Listener             *netip.AddrPort
@@ -81,6 +81,18 @@ func TestCertify(t *testing.T) {
 		}
 	}
 	requireRemoved(t, "vault-sandbox")
+}
+
+func TestRedirectWithTLSAtTheIngress(t *testing.T) {
+	artifacts := t.TempDir()
+	output, _ := run(t, "certify", "--manifests", values{Namespace: "manifests-ingress", Ingress: true}.file(t), "--run-checks", "TLS-04", "--artifacts", artifacts)
+	written, err := report.Load(filepath.Join(artifacts, "latest"))
+	must(t, err)
+	if !slices.ContainsFunc(written.Checks, func(c report.Check) bool {
+		return c.ID == "TLS-04" && c.Status == report.Passed && c.Measurements["captured_packets_total"] > 0
+	}) {
+		t.Errorf("TLS-04 did not pass with a packet capture:\n%s", output)
+	}
 }
 
 func requireRemoved(t *testing.T, namespace string) {

@@ -94,3 +94,16 @@ spec:
             periodSeconds: 1
           volumeMounts: [{name: config, mountPath: /vault/config}, {name: data, mountPath: /vault/data}]
       volumes: [{name: config, configMap: {name: vault-config}}]
+{{- if .Ingress}}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: vault, namespace: {{.Namespace}}}
+spec:
+  ingressClassName: nginx
+  tls: [{hosts: [vault.example.com], secretName: vault-ingress}]
+  rules:
+    - host: vault.example.com
+      http:
+        paths: [{path: /, pathType: Prefix, backend: {service: {name: vault, port: {number: 8200}}}}]
+{{- end}}
