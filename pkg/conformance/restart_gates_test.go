@@ -75,3 +75,16 @@ func TestRestartGatesRunIfNotSelected(t *testing.T) {
 		}
 	}
 }
+
+func TestDevServerIsBlockedByItsStorage(t *testing.T) {
+	fault := registered{check: good(), kind: Chaos}
+	fault.check.Breaks = "deletes the pod"
+	for storage, want := range map[string]string{"inmem": persistenceCheck, "raft": unsealCheck} {
+		s := newTestSession(t)
+		s.traits = target.Traits{Storage: storage, Unsealing: target.UnsealManual}
+		var blocked report.BlockedError
+		if err := s.heldBack(fault); !errors.As(err, &blocked) || blocked.By != want || !blocked.NotRun {
+			t.Errorf("storage %s: got %v, want it blocked by %s", storage, err, want)
+		}
+	}
+}

@@ -23,6 +23,9 @@ var ErrDataUnseen = errors.New("cannot determine where Vault stores its data: al
 // DataInPods reports whether the pods store the data themselves, or the storage is unknown.
 func (t Traits) DataInPods() bool { return t.DataInFolder() || inMemory(t.Storage) }
 
+// DataInMemory reports whether Vault loses all data when it restarts, as in dev mode.
+func (t Traits) DataInMemory() bool { return inMemory(t.Storage) }
+
 // DataInFolder reports whether each pod stores the data in a directory, as with Raft, or the storage is unknown.
 func (t Traits) DataInFolder() bool { return t.Storage == "" || inFolder(t.Storage) }
 

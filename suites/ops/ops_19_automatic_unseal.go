@@ -59,7 +59,7 @@ var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecConte
 
 // withoutUnsealer is the verdict on a Vault with a Shamir seal for which the run relies on no unsealer.
 func withoutUnsealer(r *conformance.Case, why error) error {
-	if inMemory := r.Traits.DataInPods() && !r.Traits.DataInFolder(); inMemory {
+	if r.Traits.DataInMemory() {
 		return r.NotApplicable("Vault keeps its data in memory, as in dev mode, so a restart leaves nothing to unseal")
 	}
 	switch r.Traits.Unsealing {
