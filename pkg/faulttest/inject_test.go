@@ -135,3 +135,19 @@ func TestTooLittleLoadProvesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestAbandonSkipsOnlyTheCleanupInVault(t *testing.T) {
+	down := errors.New("connection refused")
+	for abandon, want := range map[bool]error{false: down, true: nil} {
+		under(t, func(t *testing.T, l *Load, s *simulated) {
+			l.laterInVault(func(context.Context) error { return down })
+			if abandon {
+				l.Abandon()
+			}
+			if err := l.takeDown(t.Context()); !errors.Is(err, want) {
+				t.Errorf("abandon=%t: got %v, want %v", abandon, err, want)
+			}
+			did(t, s, "stopped", "released")
+		})
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -56,6 +57,7 @@ type Load struct {
 	stop      sync.Once
 	result    Result // of stop
 	stopErr   error
+	abandoned atomic.Bool
 
 	mu         sync.Mutex
 	injections []Injection
@@ -110,7 +112,7 @@ func (l *Load) start(ctx context.Context, v *Vault) error {
 	if err != nil {
 		return err
 	}
-	l.later(access.Remove)
+	l.laterInVault(access.Remove)
 	for _, what := range access.LeftOut {
 		slog.Warn("skipping part of the load", "reason", what)
 	}
@@ -146,6 +148,20 @@ func (l *Load) later(f func(context.Context) error) {
 	defer l.mu.Unlock()
 	l.undo = append(l.undo, f)
 }
+
+// laterInVault is later for a cleanup that requires a running Vault.
+func (l *Load) laterInVault(f func(context.Context) error) {
+	l.later(func(ctx context.Context) error {
+		if l.abandoned.Load() {
+			return nil
+		}
+		return f(ctx)
+	})
+}
+
+// Abandon makes the cleanup leave the load's token and mounts in Vault. Call it if Vault is down and will be deleted:
+// otherwise the cleanup retries for three minutes and fails.
+func (l *Load) Abandon() { l.abandoned.Store(true) }
 
 // takeDown undoes all that there is, however ctx fared. Doing it again does nothing.
 func (l *Load) takeDown(ctx context.Context) error {

@@ -77,8 +77,7 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 			return false, err
 		}
 		r.object(pods.diagnose(ctx, err))
-		ends.run(new(Result)) // a Vault that is down cannot delete the load's mounts, and is deleted anyway
-		ends = cleanups{}
+		load.Abandon()
 		return false, nil
 	}
 	members, err := roll.whole(ctx, member{})
