@@ -93,7 +93,7 @@ func (s *session) plan() Plan {
 		}
 		what, why := c.disruption(t), s.withheld(c)
 		if s.unattended(c) {
-			why = "no unsealer is known, so a restarted pod would stay sealed: set unsealer in the target file, or set sharesFile and pass --unseal"
+			_, why = s.whyUnattended()
 		}
 		if c.check.Uses&KindCluster != 0 && !s.onKind && s.opts.Power == nil {
 			why = needsKind

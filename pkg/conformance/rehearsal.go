@@ -14,9 +14,6 @@ func (c Check) number() int {
 	return n
 }
 
-// persistenceCheck fails if a restart would lose Vault's data.
-const persistenceCheck = "OPS-21"
-
 // heldBack returns why a check must not run that restarts or breaks something: a restart gate or a
 // rehearsal failed, so the next restart may be an outage. It returns nil for every other check.
 func (s *session) heldBack(next registered) error {
@@ -24,11 +21,8 @@ func (s *session) heldBack(next registered) error {
 		return s.restartBlocked(next) // a Last check may restart a pod too
 	}
 	if s.unattended(next) {
-		if s.traits.DataInMemory() {
-			return report.BlockedError{By: persistenceCheck, NotRun: true, Reason: "nothing was restarted, because Vault keeps its data in memory: use persistent storage"}
-		}
-		return report.BlockedError{By: unsealCheck, NotRun: true, Reason: "nothing was restarted, because the pod would stay sealed: " +
-			"set unsealer in the target file, or set sharesFile and pass --unseal"}
+		by, why := s.whyUnattended()
+		return report.BlockedError{By: by, NotRun: true, Reason: "nothing was restarted, because " + why}
 	}
 	if why := s.withheld(next); why != "" {
 		return skipped{why}

@@ -21,10 +21,10 @@ import (
 var ErrDataUnseen = errors.New("cannot determine where Vault stores its data: allow the kubeconfig user to read the ConfigMap or Secret with Vault's configuration")
 
 // DataInPods reports whether the pods store the data themselves, or the storage is unknown.
-func (t Traits) DataInPods() bool { return t.DataInFolder() || inMemory(t.Storage) }
+func (t Traits) DataInPods() bool { return t.DataInFolder() || t.DataInMemory() }
 
 // DataInMemory reports whether Vault loses all data when it restarts, as in dev mode.
-func (t Traits) DataInMemory() bool { return inMemory(t.Storage) }
+func (t Traits) DataInMemory() bool { return strings.HasPrefix(t.Storage, "inmem") }
 
 // DataInFolder reports whether each pod stores the data in a directory, as with Raft, or the storage is unknown.
 func (t Traits) DataInFolder() bool { return t.Storage == "" || inFolder(t.Storage) }
@@ -32,9 +32,6 @@ func (t Traits) DataInFolder() bool { return t.Storage == "" || inFolder(t.Stora
 func inFolder(storage string) bool {
 	return storage == raftStorage || storage == "file" || storage == "file_transactional"
 }
-
-// inMemory reports whether a storage keeps the data nowhere else, as that of dev mode does.
-func inMemory(storage string) bool { return strings.HasPrefix(storage, "inmem") }
 
 // DataEnds explains why deleting these pods would lose Vault's data. It returns an empty string if the data is on
 // persistent volumes or in external storage. traits must be those of this Vault.
@@ -67,7 +64,7 @@ func dataEnds(traits Traits, files map[string]string, pods []corev1.Pod, contain
 	for _, p := range pods {
 		at := DataPath(files, p.Spec, container)
 		switch volume := VolumeAt(p.Spec, container, at); {
-		case inMemory(traits.Storage):
+		case traits.DataInMemory():
 			return fmt.Sprintf("pod %s keeps Vault's data in memory (storage %q), so Vault loses all data when it restarts: use Raft storage on a PVC", p.Name, traits.Storage), nil
 		case at == "":
 			return "", fmt.Errorf("pod %s: %w", p.Name, ErrDataUnseen)
