@@ -49,21 +49,21 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	canary := canaryToken(r.Rand)
 	visible := capturable(r, doors.open)
-	if len(visible) == 0 {
-		if _, err := allRedirect(ctx, r, doors.open, canary); err != nil {
-			return err
+	var watched *capture
+	var blind error
+	if len(visible) > 0 {
+		if watched, blind = startCapture(ctx, r, visible, canary); blind == nil {
+			blind = watched.sees(ctx, visible)
 		}
-		return r.CannotTell(doors.all())
-	}
-	watched, blind := startCapture(ctx, r, visible, canary)
-	if blind == nil {
-		blind = watched.sees(ctx, visible)
 	}
 	// Without a capture the answers are judged all the same.
 	asked, err := allRedirect(ctx, r, doors.open, canary)
 	r.Measure("plain_requests_total", float64(asked))
 	if err != nil {
 		return err
+	}
+	if len(visible) == 0 {
+		return r.CannotTell(doors.all())
 	}
 	if blind != nil {
 		return r.Inconclusive("plain HTTP is redirected, but cannot verify that a plaintext token does not reach a Vault pod: %w", blind)
