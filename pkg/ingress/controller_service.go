@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -51,7 +52,7 @@ func publishes(s *corev1.Service, addresses []string) bool {
 }
 
 func selects(s *corev1.Service, pod *corev1.Pod) bool {
-	return s.Namespace == pod.Namespace && len(s.Spec.Selector) > 0 && labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(pod.Labels))
+	return s.Namespace == pod.Namespace && kube.ServiceSelects(s, pod.Labels)
 }
 
 // readyPodsOf returns no pods if the user may not list them.

@@ -16,6 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/version"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // findServices sorts out which Service is for what. A Vault that no Service tells the
@@ -52,7 +54,7 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 	for _, s := range list.Items {
 		if s.Name == t.ActiveService {
 			// It selects less than all pods, or somebody else keeps its endpoints.
-			t.activeRoute = len(s.Spec.Selector) == 0 || !labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(set.Spec.Template.Labels))
+			t.activeRoute = !kube.ServiceSelects(&s, set.Spec.Template.Labels)
 		}
 	}
 	return list.Items, nil
@@ -159,7 +161,7 @@ func classifyServices(services []corev1.Service, podLabels map[string]string, go
 	withActive := labels.Merge(podLabels, labels.Set{activeLabel: "true"})
 	best := 0
 	for _, s := range services {
-		if len(s.Spec.Selector) == 0 || !labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(withActive)) {
+		if !kube.ServiceSelects(&s, withActive) {
 			continue
 		}
 		follows := s.Spec.Selector[activeLabel] == "true"
