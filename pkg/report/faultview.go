@@ -105,7 +105,7 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 	}
 	v.Proved = fmt.Sprintf("%d of %d confirmed", proved, len(t.Faults))
 	if evaluated < len(t.Faults) {
-		v.Proved += fmt.Sprintf(", %d not evaluated", len(t.Faults)-evaluated)
+		v.Proved += fmt.Sprintf(", %d with unreliable timing", len(t.Faults)-evaluated)
 	}
 	if i := slices.IndexFunc(t.Faults, Fault.unwitnessed); i >= 0 {
 		v.Tone = "bad"

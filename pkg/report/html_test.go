@@ -297,10 +297,10 @@ func TestDiscardedTrialIsNotInTheSummary(t *testing.T) {
 	discarded := repeat
 	discarded.ID, discarded.OutageMS, discarded.Unjudged = "RES-03#1", 32000, "the machine was busy"
 	faults := []Fault{discarded, repeat}
-	if line := TrialsOf(faults)[0].line(); !strings.Contains(line, "p95 "+span(2000)) || !strings.HasSuffix(line, ", 1 not evaluated") {
+	if line := TrialsOf(faults)[0].line(); !strings.Contains(line, "p95 "+span(2000)) || !strings.HasSuffix(line, ", 1 with unreliable timing") {
 		t.Errorf("the summary is %q", line)
 	}
-	want := tile{"Outages within budget", "1 of 1", "p95 per fault type; longest " + span(32000) + ", RES-03#1, which was not evaluated", "good"}
+	want := tile{"Outages within budget", "1 of 1", "p95 per fault type; longest " + span(32000) + ", RES-03#1, with unreliable timing", "good"}
 	if got := outageTile(faults); got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}

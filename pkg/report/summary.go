@@ -178,7 +178,7 @@ func (t Trials) line() string {
 	s := fmt.Sprintf("%-10s %s, %s: outage median %s, p95 %s%s, longest %s", t.Check, t.Kind, count(len(t.Faults), "trial"),
 		span(spread.Median), span(spread.P95), budgetNote(budget), span(spread.Max))
 	if evaluated < len(t.Faults) {
-		s += fmt.Sprintf(", %d not evaluated", len(t.Faults)-evaluated)
+		s += fmt.Sprintf(", %d with unreliable timing", len(t.Faults)-evaluated)
 	}
 	if unwitnessed > 0 {
 		s += fmt.Sprintf(", %d without a witness", unwitnessed)
@@ -192,7 +192,7 @@ func (t Trials) line() string {
 func faultLine(f Fault) string {
 	s := fmt.Sprintf("%-10s %s of %s: outage %s", f.ID, f.Kind, f.Target, span(f.OutageMS)) + budgetNote(f.BudgetMS)
 	if f.unjudged() {
-		s += ", not evaluated"
+		s += ", unreliable timing"
 	}
 	if !f.Witnessed() {
 		s += ", no witness"

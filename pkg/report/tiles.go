@@ -62,7 +62,7 @@ func outageTile(faults []Fault) tile {
 	case worst.BudgetMS == 0:
 		note += ", which has no budget"
 	case worst.unjudged():
-		note += ", which was not evaluated"
+		note += ", with unreliable timing"
 	}
 	return tile{"Outages within budget", fmt.Sprintf("%d of %d", kept, budgets), note, toneOf(kept == budgets)}
 }
