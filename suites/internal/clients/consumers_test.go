@@ -81,6 +81,27 @@ func TestConsumers(t *testing.T) {
 	}
 }
 
+func TestOnlyAPeriodicSecretCanBeOverdue(t *testing.T) {
+	for spec, want := range map[string]bool{
+		`refreshInterval: 1h`: true,
+		`refreshInterval: 1h, refreshPolicy: Periodic, target: {immutable: false}`: true,
+		`refreshInterval: 1h, target: {immutable: true}`:                           false,
+		`refreshInterval: 1h, refreshPolicy: CreatedOnce`:                          false,
+		`refreshInterval: 1h, refreshPolicy: OnChange`:                             false,
+		`refreshInterval: 1h, syncWindows: {kind: deny}`:                           false,
+		`refreshInterval: 0s`:                                                      false,
+		`refreshInterval: "0"`:                                                     false,
+	} {
+		consumers, err := vaultWith(t,
+			eso("SecretStore", "shop", "vault", `provider: {vault: {server: "http://vault.vault:8200"}}`, ready),
+			eso("ExternalSecret", "shop", "db", spec+`, secretStoreRef: {name: vault}`, synced)).Consumers(t.Context())
+		must(t, err)
+		if db := consumers.Stores[0].Secrets[0]; db.Overdue(db.Refreshed.Add(3*time.Hour)) != want {
+			t.Errorf("%s: got overdue = %t after three hours", spec, !want)
+		}
+	}
+}
+
 // The user's ExternalSecret stays Ready in all cases: only a new sync shows the difference.
 func TestAStaleReadyConditionIsNoEvidence(t *testing.T) {
 	const syncs, fails, stopped, forbidden = "True", "False", "", "forbidden"

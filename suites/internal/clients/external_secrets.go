@@ -39,6 +39,9 @@ type externalSecret struct {
 		} `json:"secretStoreRef"`
 		RefreshInterval string `json:"refreshInterval"`
 		RefreshPolicy   string `json:"refreshPolicy"`
+		Target          struct {
+			Immutable bool `json:"immutable"`
+		} `json:"target"`
 		// The schema of these fields depends on the operator's version. They are only copied or tested for presence.
 		SyncWindows any              `json:"syncWindows"`
 		Data        []map[string]any `json:"data"`
@@ -102,9 +105,10 @@ func (s externalSecret) hasOtherSources() bool {
 	return slices.ContainsFunc(slices.Concat(s.Spec.Data, s.Spec.DataFrom), func(entry map[string]any) bool { return entry["sourceRef"] != nil })
 }
 
-// interval returns 0 unless the operator refreshes the secret periodically.
+// interval returns 0 unless the operator refreshes the secret periodically. Before v0.11.0, it stops reconciling an
+// immutable target after the first sync.
 func (s externalSecret) interval() time.Duration {
-	if cmp.Or(s.Spec.RefreshPolicy, "Periodic") != "Periodic" || s.Spec.SyncWindows != nil {
+	if cmp.Or(s.Spec.RefreshPolicy, "Periodic") != "Periodic" || s.Spec.SyncWindows != nil || s.Spec.Target.Immutable {
 		return 0
 	}
 	interval, _ := time.ParseDuration(s.Spec.RefreshInterval)
