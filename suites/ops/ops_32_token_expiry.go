@@ -58,15 +58,16 @@ var _ = conformance.It(ops32, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if sampleErr == nil {
 		result.Unchecked("AppRole secret IDs", err)
 	}
-	if r.Target.HasAdminToken() {
-		result.Add(expiry.OwnToken(sample.Own, maxTTL, now))
-	}
-	result.Add(expiry.Tokens(tokens, maxTTL, now), secretIDs)
+	var status sidecar.Status
 	if r.Target.SidecarContainer != "" {
-		status, err := sidecar.Read(ctx, r.Target)
+		status, err = sidecar.Read(ctx, r.Target)
 		result.Unchecked("the sidecar's tokens", err)
 		result.Add(expiry.SidecarTokens(status, now))
 	}
+	if r.Target.HasAdminToken() {
+		result.Add(expiry.OwnToken(sample.Own, status, maxTTL, now))
+	}
+	result.Add(expiry.Tokens(tokens, status, maxTTL, now), secretIDs)
 	if r.Traits.Seal == "transit" {
 		result.Add(transitSealToken(ctx, r.Target))
 	}

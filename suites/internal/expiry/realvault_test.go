@@ -12,6 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
+	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -50,10 +51,10 @@ func TestWithARealVault(t *testing.T) {
 		write(t, "auth/token/create-orphan", data{"policies": "default", "period": "24h", "display_name": "renews"})
 		write(t, "auth/token/create", data{"policies": "default", "ttl": "20m", "renewable": false, "display_name": "terraform"})
 		before := tokens()
-		assesstest.Want(t, Tokens(before, maxTTL, time.Now()), "", "")
+		assesstest.Want(t, Tokens(before, sidecar.Status{}, maxTTL, time.Now()), "", "")
 
 		made := write(t, "auth/token/create", data{"policies": "default", "no_parent": true, "ttl": "2h", "explicit_max_ttl": "2h", "display_name": "external-secrets"})
-		result := Tokens(tokens(), maxTTL, time.Now())
+		result := Tokens(tokens(), sidecar.Status{}, maxTTL, time.Now())
 		assesstest.Want(t, result, "", "token-external-secrets")
 		if text := fmt.Sprint(result); len(result.Warnings) != 1 || strings.Contains(text, made.Auth.Accessor) {
 			t.Errorf("got %s, want one warning without the full accessor", text)
@@ -64,7 +65,7 @@ func TestWithARealVault(t *testing.T) {
 		if err != nil || len(missed) != 2 {
 			t.Fatalf("got %+v (%v), want the two tokens that the sample lacks", missed, err)
 		}
-		assesstest.Want(t, Tokens(missed, maxTTL, time.Now()), "", "token from auth/token/create-orphan")
+		assesstest.Want(t, Tokens(missed, sidecar.Status{}, maxTTL, time.Now()), "", "token from auth/token/create-orphan")
 	})
 
 	t.Run("secret IDs", func(t *testing.T) {

@@ -25,11 +25,13 @@ const (
 	createPath = "auth/token/create"
 	// ownPrefix starts the display name or the policies of every token that vaultproof creates.
 	ownPrefix = "vaultproof"
+	// unlessRenewed describes a renewable token without evidence that its consumer renews it.
+	unlessRenewed = "expires unless it is renewed"
 )
 
 // Tokens evaluates the tokens that were created for a consumer, which cannot log in again when its token expires.
-// maxTTL is that of the token auth method, or 0 if it is unknown.
-func Tokens(tokens []walk.Token, maxTTL time.Duration, now time.Time) (result assess.Result) {
+// maxTTL is that of the token auth method, or 0 if it is unknown. status is empty if Vault has no vaultproof sidecar.
+func Tokens(tokens []walk.Token, status sidecar.Status, maxTTL time.Duration, now time.Time) (result assess.Result) {
 	type kind struct {
 		name, policies string
 		ttl            time.Duration
@@ -60,7 +62,7 @@ func Tokens(tokens []walk.Token, maxTTL time.Duration, now time.Time) (result as
 		case end.IsZero() && replaced:
 			continue
 		case end.IsZero():
-			row.At, row.Detail = t.Expires, "expires unless it is renewed"
+			row.At, row.Detail = renewal(t, status, now)
 		case end.Sub(now) < notice:
 			result.Warn("token %s expires on %s, because it %s: give its consumer a new token, or let it log in with an auth method", name, assess.When(end, now), why)
 		}
@@ -70,15 +72,18 @@ func Tokens(tokens []walk.Token, maxTTL time.Duration, now time.Time) (result as
 }
 
 // OwnToken evaluates the token that the run was given. A token for less than a day was created for this run.
-func OwnToken(t walk.Token, maxTTL time.Duration, now time.Time) (result assess.Result) {
+func OwnToken(t walk.Token, status sidecar.Status, maxTTL time.Duration, now time.Time) (result assess.Result) {
 	if t.Expires.IsZero() {
 		return result
 	}
-	detail := "expires unless it is renewed"
-	if end, why := lastValid(t, maxTTL); end.Equal(t.Expires) {
-		detail = why
+	row := report.Expiry{Kind: "token", Name: describe(t) + ", the token of this run", At: t.Expires, Detail: unlessRenewed}
+	switch end, why := lastValid(t, maxTTL); {
+	case end.IsZero():
+		row.At, row.Detail = renewal(t, status, now)
+	case end.Equal(t.Expires):
+		row.Detail = why
 	}
-	result.Row(report.Expiry{Kind: "token", Name: describe(t) + ", the token of this run", At: t.Expires, Detail: detail})
+	result.Row(row)
 	if t.Expires.Sub(t.Created) > assess.Day && t.Expires.Sub(now) < ownNotice && (!t.Renewable || t.Period == 0 || renewalOverdue(t, now)) {
 		result.Warn("the token of this run, %s, expires on %s: renew or replace it before the next scheduled run", describe(t), assess.When(t.Expires, now))
 	}
@@ -139,14 +144,32 @@ func lastValid(t walk.Token, maxTTL time.Duration) (end time.Time, why string) {
 	return end, "cannot be renewed beyond its max TTL of " + assess.Span(limit)
 }
 
+// renewal returns the end date of a token without a known max TTL, and its description. A periodic token that is being
+// renewed has no end date.
+func renewal(t walk.Token, status sidecar.Status, now time.Time) (end time.Time, detail string) {
+	bySidecar := slices.ContainsFunc(t.Policies, func(policy string) bool { return status.TokenTTLSeconds[policy] > 0 })
+	switch left := t.Expires.Sub(now); {
+	case t.Period == 0:
+	case bySidecar && left > granted(t)/2: // the sidecar renews after a third of the TTL
+		return time.Time{}, "is renewed by the sidecar; its period is " + assess.Span(t.Period)
+	case !bySidecar && t.LastRenewed.After(t.Created) && !renewalOverdue(t, now):
+		return time.Time{}, "is being renewed, last on " + assess.When(t.LastRenewed, now)
+	}
+	return t.Expires, unlessRenewed
+}
+
+// granted returns the TTL that a token had after its creation or last renewal.
+func granted(t walk.Token) time.Duration {
+	if t.LastRenewed.After(t.Created) {
+		return t.Expires.Sub(t.LastRenewed)
+	}
+	return t.Expires.Sub(t.Created)
+}
+
 // renewalOverdue reports whether a client that renews the token would have done so. Vault's own clients renew after
 // about two thirds of the TTL.
 func renewalOverdue(t walk.Token, now time.Time) bool {
-	granted := t.Expires.Sub(t.Created)
-	if t.LastRenewed.After(t.Created) {
-		granted = t.Expires.Sub(t.LastRenewed)
-	}
-	return t.Expires.Sub(now) < min(notice, granted/5)
+	return t.Expires.Sub(now) < min(notice, granted(t)/5)
 }
 
 // describe identifies a token without its full accessor, which is enough to revoke it.

@@ -53,14 +53,45 @@ func TestTokens(t *testing.T) {
 		"short-lived child":      {[]walk.Token{token(0, 20*time.Minute, fixed, func(t *walk.Token) { t.Orphan = false })}, ""},
 		"vaultproof's own":       {[]walk.Token{token(0, time.Hour, fixed, func(t *walk.Token) { t.Policies = []string{"vaultproof-load-1"} })}, ""},
 	} {
-		t.Run(name, func(t *testing.T) { assesstest.Want(t, Tokens(c.tokens, 32*day, now), "", c.want) })
+		t.Run(name, func(t *testing.T) { assesstest.Want(t, Tokens(c.tokens, sidecar.Status{}, 32*day, now), "", c.want) })
 	}
 }
 
 func TestOwnToken(t *testing.T) {
-	assesstest.Want(t, OwnToken(token(28*day, 4*day), 32*day, now), "", "the token of this run")
-	assesstest.Want(t, OwnToken(token(0, time.Hour, fixed), 32*day, now), "", "")
-	assesstest.Want(t, OwnToken(token(day, 2*day, periodic), 32*day, now), "", "")
+	assesstest.Want(t, OwnToken(token(28*day, 4*day), sidecar.Status{}, 32*day, now), "", "the token of this run")
+	assesstest.Want(t, OwnToken(token(0, time.Hour, fixed), sidecar.Status{}, 32*day, now), "", "")
+	assesstest.Want(t, OwnToken(token(day, 2*day, periodic), sidecar.Status{}, 32*day, now), "", "")
+}
+
+func TestOnlyATokenThatIsBeingRenewedHasNoEndDate(t *testing.T) {
+	status := sidecar.Status{TokenTTLSeconds: map[string]float64{"handover": 3600}}
+	ofSidecar := func(t *walk.Token) { t.Policies = []string{"handover"} }
+	renewed := func(ago time.Duration) func(*walk.Token) {
+		return func(t *walk.Token) { t.LastRenewed = now.Add(-ago) }
+	}
+	for name, c := range map[string]struct {
+		token   walk.Token
+		renewed bool
+	}{
+		"the sidecar's, new":             {token(time.Minute, day, periodic, ofSidecar), true},
+		"the sidecar's, renewed":         {token(90*day, 21*day, periodic, ofSidecar, renewed(9*day)), true},
+		"the sidecar's, renewal stopped": {token(90*day, 14*day, periodic, ofSidecar, renewed(16*day)), false},
+		"the sidecar's, never renewed":   {token(28*day, 2*day, periodic, ofSidecar), false},
+		"a consumer's, renewed":          {token(90*day, 14*day, periodic, renewed(16*day)), true},
+		"a consumer's, renewal stopped":  {token(90*day, 2*day, periodic, renewed(28*day)), false},
+		"a consumer's, never renewed":    {token(time.Minute, day, periodic), false},
+		"renewed, max TTL unknown":       {token(20*day, day, renewed(time.Hour), func(t *walk.Token) { t.Role = "shop" }), false},
+	} {
+		want := c.token.Expires
+		if c.renewed {
+			want = time.Time{}
+		}
+		for _, result := range []assess.Result{Tokens([]walk.Token{c.token}, status, 32*day, now), OwnToken(c.token, status, 32*day, now)} {
+			if len(result.Rows) != 1 || !result.Rows[0].At.Equal(want) {
+				t.Errorf("%s: got the rows %v, want one with the date %v", name, result.Rows, want)
+			}
+		}
+	}
 }
 
 func TestSidecarTokens(t *testing.T) {
