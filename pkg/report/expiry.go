@@ -13,7 +13,8 @@ type Expiry struct {
 	Kind string `json:"kind"`
 	// Name identifies the item, such as "Secret vault/vault-tls". It never contains a secret.
 	Name string `json:"name"`
-	// At is when the item expires or is projected to be full. It is zero if no date is known.
+	// At is when the item expires or is projected to be full. It is zero if no date is known, as for a token
+	// that is being renewed.
 	At time.Time `json:"at,omitzero"`
 	// Used is the used fraction of a capacity, from 0 to 1. It is nil for an item that only has an end date.
 	Used *float64 `json:"used,omitempty"`
@@ -75,6 +76,11 @@ func expiryRows(r *Report) []expiryRow {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), a.At.Compare(b.At), cmp.Compare(b.used(), a.used()))
 	})
 	return rows
+}
+
+// UrgentExpiry reports whether the table of expiries highlights a row. If not, the page collapses the table.
+func (p page) UrgentExpiry() bool {
+	return slices.ContainsFunc(p.Expiries, func(row expiryRow) bool { return row.Urgent })
 }
 
 func timeLeft(d time.Duration) string {

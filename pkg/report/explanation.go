@@ -12,8 +12,8 @@ type explanation struct {
 	Findings, Denying []finding
 	// First and Others are the remaining reasons for the verdict, shown before and after Denying.
 	First, Others []said
-	// Notes do not affect the verdict.
-	Notes []said
+	// Notes do not affect the verdict. Inapplicable are the notes on checks that do not apply, and are not in Notes.
+	Notes, Inapplicable []said
 	// Tolerated are the headlines of the findings that do not affect the verdict.
 	Tolerated []string
 	// Conditions and LeftOut limit what the verdict covers.
@@ -30,7 +30,10 @@ func explain(r *Report) explanation {
 	// Reasons is one list in report.json, so the notes in it are identified by deriving them again.
 	notes := notesOf(r.judged())
 	isNote := func(reason string) bool { return r.Verdict == Certified || slices.Contains(notes, reason) }
-	e.Notes = besides(e.Findings, without(r.Reasons, func(reason string) bool { return !isNote(reason) }))
+	notApplicable := inapplicable(r.judged())
+	isInapplicable := func(reason string) bool { return slices.Contains(notApplicable, reason) }
+	e.Notes = besides(e.Findings, without(r.Reasons, func(reason string) bool { return !isNote(reason) || isInapplicable(reason) }))
+	e.Inapplicable = besides(nil, without(r.Reasons, func(reason string) bool { return !isInapplicable(reason) }))
 	e.Others = besides(e.Findings, without(r.Reasons, isNote))
 	if r.Verdict == Infrastructure { // why the run failed matters more than any finding
 		e.First, e.Others = e.Others, nil

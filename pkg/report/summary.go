@@ -85,8 +85,8 @@ func (v Verdict) title() string {
 	}
 }
 
-// Summary writes the results for a terminal: the verdict and its reasons, the categories, the counts, one line per
-// kind of fault, and the path of the HTML page if r was written or loaded.
+// Summary writes the results for a terminal: the verdict and its reasons, the categories, one line per kind of
+// fault, the notes and counts, and the path of the HTML page if r was written or loaded.
 func Summary(w io.Writer, r *Report) error {
 	var failed []error
 	line := func(format string, args ...any) {
@@ -117,20 +117,28 @@ func Summary(w io.Writer, r *Report) error {
 		line("%s", strings.TrimRight(fmt.Sprintf("  %-11s %-13s %s", c.Name, c.Result, c.Counts), " "))
 	}
 	line("")
+	var faults []string
+	for _, t := range TrialsOf(r.Faults) {
+		faults = append(faults, t.line())
+	}
+	section("faults", faults...)
+	if len(faults) > 0 {
+		line("")
+	}
 	notes := e.Tolerated
 	for _, note := range e.Notes {
 		notes = append(notes, note.Head)
+	}
+	if len(e.Inapplicable) == 1 {
+		notes = append(notes, e.Inapplicable[0].Head)
+	} else if len(e.Inapplicable) > 1 {
+		notes = append(notes, "The report lists the checks that do not apply to this Vault, with the reasons.")
 	}
 	section("notes", notes...)
 	section("warnings", r.warningLines()...)
 	section("coverage", r.Samples()...)
 	section("adapted", substitutionLines(r.Substitutions)...)
 	section("checks", tallyOf(r.Checks).String())
-	var faults []string
-	for _, t := range TrialsOf(r.Faults) {
-		faults = append(faults, t.line())
-	}
-	section("faults", faults...)
 	if vault := r.Target.vault(); vault != "" {
 		section("vault", vault)
 	}

@@ -1,0 +1,88 @@
+package report
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/net/html"
+)
+
+// reportWithEverySection has findings, faults, a warning, expiries and two checks that do not apply.
+func reportWithEverySection() *Report {
+	r := sampleReport()
+	r.Checks = append(r.Checks, reportWithWarnings().Checks[2],
+		Check{ID: "OPS-30", Area: "ops", Level: Must, Status: Skipped, Inapplicable: true, Reason: "no operator syncs secrets"},
+		Check{ID: "OPS-31", Area: "ops", Level: Must, Status: Skipped, Inapplicable: true, Reason: "there is no agent injector"})
+	r.Remarks = []string{"OPS-36: the backup is external"}
+	Judge(r, nil)
+	return r
+}
+
+// collapsed reports whether the first element of that name and text is inside a closed details element.
+func collapsed(t *testing.T, doc *html.Node, name, content string) bool {
+	t.Helper()
+	all := elements(doc, name)
+	i := slices.IndexFunc(all, func(n *html.Node) bool { return strings.Contains(text(n), content) })
+	if i < 0 {
+		t.Fatalf("the page has no <%s> with %q", name, content)
+	}
+	for parent := range all[i].Ancestors() {
+		if parent.Data == "details" && !slices.ContainsFunc(parent.Attr, func(a html.Attribute) bool { return a.Key == "open" }) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestPageShowsFaultsAfterFindings(t *testing.T) {
+	r := reportWithEverySection()
+	sections := func() string {
+		var ids []string
+		for _, heading := range elements(parsed(t, r, nil), "h2") {
+			ids = append(ids, strings.TrimSuffix(attribute(heading, "id"), "-title"))
+		}
+		return strings.Join(ids, " ")
+	}
+	if got, want := sections(), "findings faults axis warnings expiry notes target checks"; got != want {
+		t.Errorf("got the sections %q, want %q", got, want)
+	}
+	r.Faults = nil
+	if got, want := sections(), "findings faults warnings expiry notes target axis checks"; got != want {
+		t.Errorf("without faults, got the sections %q, want %q", got, want)
+	}
+}
+
+func TestPageCollapsesOnlyWhatNeedsNoAction(t *testing.T) {
+	r := reportWithEverySection()
+	doc := parsed(t, r, nil)
+	if !collapsed(t, doc, "li", "there is no agent injector") {
+		t.Error("the note on a check that does not apply is not collapsed")
+	}
+	if collapsed(t, doc, "li", "the backup is external") || collapsed(t, doc, "li", "expires in 2 hours") || collapsed(t, doc, "th", "<b>ci</b>") {
+		t.Error("a remark, a warning or an urgent end date is collapsed")
+	}
+	i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == "OPS-32" })
+	r.Checks[i].Expiries = []Expiry{{Name: "renewed token"}, {Name: "next year", At: r.Ended.AddDate(1, 0, 0)}}
+	if !collapsed(t, parsed(t, r, nil), "th", "renewed token") {
+		t.Error("the end dates are not collapsed, although none is urgent")
+	}
+}
+
+func TestSummaryShowsFaultsBeforeNotesAndWarnings(t *testing.T) {
+	r := reportWithEverySection()
+	var summary bytes.Buffer
+	if err := Summary(&summary, r); err != nil {
+		t.Fatal(err)
+	}
+	before, after, _ := strings.Cut(summary.String(), "\n  notes ")
+	for _, trials := range TrialsOf(r.Faults) {
+		if !strings.Contains(before, trials.line()) || !strings.Contains(trials.line(), "budget") {
+			t.Errorf("the outage and budget of %s do not precede the notes:\n%s", trials.Check, &summary)
+		}
+	}
+	if !strings.Contains(after, "expires in 2 hours") || strings.Count(after, "to this Vault") != 1 {
+		t.Errorf("want the warning, and one line for the checks that do not apply:\n%s", &summary)
+	}
+}
