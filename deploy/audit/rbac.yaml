@@ -31,7 +31,7 @@ rules:
     verbs: [create]
   # Backups.
   - apiGroups: [velero.io]
-    resources: [backups, schedules]
+    resources: [backups, datauploads, podvolumebackups, schedules]
     verbs: [list]
   # Vault's clients, and the issuer of their service account tokens.
   - nonResourceURLs: [/.well-known/openid-configuration, /openid/v1/jwks]

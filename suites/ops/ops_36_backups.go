@@ -2,6 +2,9 @@ package ops
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -20,7 +23,7 @@ var ops36 = conformance.Check{
 	ID: "OPS-36", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Assertion: "the last backup of Vault succeeded, and the newest one is not too old",
 	Source:    "openbao/openbao-helm#128: the snapshot CronJob sent its request to a standby, and failed unnoticed",
-	Observe:   "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if there are none, unless the target file sets backup.external",
+	Observe:   "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if there are none, unless the target file sets backup.external, and fails if it sets only backup.maxAge",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's backup is failing or too old",
@@ -36,19 +39,24 @@ var _ = conformance.It(ops36, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	t, now := r.Target, time.Now()
-	ways, _ := routesTo(ctx, r) // without them, a backup that uses a public name is reported as unrecognized
-	vault := backup.Vault{Names: namesWithRoutes(t, ways), Storage: r.Traits.Storage, Pods: pods, Claims: dataClaims(ctx, r, pods)}
 	var search backup.Search
+	ways, err := routesTo(ctx, r)
+	search.Unchecked("for backups that use a public name of this Vault", err)
+	claims, claimsErr := dataClaims(ctx, r, pods)
+	vault := backup.Vault{Names: namesWithRoutes(t, ways), Storage: r.Traits.Storage, Pods: pods, Claims: claims}
 	if t.SidecarContainer != "" {
 		status, err := sidecar.Read(ctx, t)
 		search.Unchecked("the sidecar's snapshots", err)
-		search.Sources = backup.Sidecar(status, now)
+		search.Sources = backup.Sidecar(status, backup.SnapshotInterval(pods[0].Spec, t.SidecarContainer), now)
 	}
 	search.Merge(vault.CronJobs(ctx, t.Client), vault.Agents(ctx, t.Client))
 	if client, err := dynamic.NewForConfig(t.Config); err != nil {
 		search.Unchecked("for Velero Schedules", err)
 	} else {
-		search.Merge(vault.Velero(ctx, client))
+		search.Merge(vault.Velero(ctx, t.Client.Discovery(), client))
+	}
+	if len(search.Sources) > 0 && len(claims) > len(pods) && !errors.Is(claimsErr, target.ErrDataUnseen) {
+		search.Unchecked("which volume has Vault's data", claimsErr)
 	}
 	if target.IsEnterprise(r.Traits.Version) && r.Traits.Raft() {
 		err := walk.Read(ctx, r, func(c *api.Client) error {
@@ -67,15 +75,37 @@ var _ = conformance.It(ops36, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if newest := search.Newest(); !newest.IsZero() {
 		r.Measure("backup_age_s", now.Sub(newest).Round(time.Second).Seconds())
 	}
+	if search.FoundNone() && t.Backup() == (target.FileBackup{}) {
+		onKind, err := isStackOnKind(ctx, t, pods[0])
+		search.Unchecked("whether Vault runs on kind", err)
+		if onKind {
+			r.Remark("the stack on kind takes no snapshots, because its pods could share them only through a hostPath or another server; in a real cluster, deploy it with --snapshots")
+			return search.Record(r)
+		}
+	}
 	return search.Evaluate(t.Backup(), now).Record(r)
 })
 
-// dataClaims returns the PVCs with Vault's data. If the data directory is unknown, it returns all PVCs of the pods.
-func dataClaims(ctx context.Context, r *conformance.Case, pods []corev1.Pod) (claims []string) {
-	if !r.Traits.DataInFolder() {
-		return nil
+// disposableAnnotation marks the pods of the stack's kind overlay.
+const disposableAnnotation = "vaultproof.dev/disposable"
+
+// isStackOnKind reports whether the target is the stack's kind overlay, on kind. Other manifests that are tested on kind
+// are meant for a real cluster, so they need a backup.
+func isStackOnKind(ctx context.Context, t *target.Target, pod corev1.Pod) (bool, error) {
+	if t.SidecarContainer == "" || pod.Annotations[disposableAnnotation] != "true" {
+		return false, nil
 	}
-	folders, _ := dataFolderOf(ctx, r.Target, r.Traits)
+	nodes, err := t.Nodes(ctx)
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n corev1.Node) bool { return !strings.HasPrefix(n.Spec.ProviderID, "kind://") }), err
+}
+
+// dataClaims returns the PVCs with Vault's data. If the data directory is unknown, it returns all PVCs of the pods
+// and the reason.
+func dataClaims(ctx context.Context, r *conformance.Case, pods []corev1.Pod) (claims []string, err error) {
+	if !r.Traits.DataInFolder() {
+		return nil, nil
+	}
+	folders, err := dataFolderOf(ctx, r.Target, r.Traits)
 	for _, pod := range pods {
 		for _, v := range pod.Spec.Volumes {
 			if v.PersistentVolumeClaim == nil {
@@ -89,5 +119,5 @@ func dataClaims(ctx context.Context, r *conformance.Case, pods []corev1.Pod) (cl
 			claims = append(claims, v.PersistentVolumeClaim.ClaimName)
 		}
 	}
-	return claims
+	return claims, err
 }

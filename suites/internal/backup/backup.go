@@ -3,6 +3,7 @@ package backup
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,10 +36,18 @@ type Source struct {
 // Search is the result of looking for backups in one or more places.
 type Search struct {
 	Sources []Source
-	// Unrecognized describes backups in Vault's namespace that appear to be those of another Vault.
+	// Unrecognized describes what looks like a backup of this Vault, but is not known to be one.
 	Unrecognized []string
-	// Result has the warnings about places that could not be read, and the coverage.
+	// Result has the places that could not be read, and the coverage.
 	assess.Result
+	// incomplete means that there may be other sources.
+	incomplete bool
+}
+
+// Unchecked records a failed request. It does nothing if err is nil.
+func (s *Search) Unchecked(what string, err error) {
+	s.incomplete = s.incomplete || err != nil
+	s.Result.Unchecked(what, err)
 }
 
 // Merge adds the results of other searches.
@@ -46,9 +55,13 @@ func (s *Search) Merge(others ...Search) {
 	for _, other := range others {
 		s.Sources = append(s.Sources, other.Sources...)
 		s.Unrecognized = append(s.Unrecognized, other.Unrecognized...)
+		s.incomplete = s.incomplete || other.incomplete
 		s.Add(other.Result)
 	}
 }
+
+// FoundNone reports whether every place was read, and none has anything that looks like a backup.
+func (s Search) FoundNone() bool { return !s.incomplete && len(s.Sources)+len(s.Unrecognized) == 0 }
 
 // Newest returns the time of the newest backup, or zero if none is known.
 func (s Search) Newest() (newest time.Time) {
@@ -62,23 +75,31 @@ func (s Search) Newest() (newest time.Time) {
 
 // Evaluate applies the schedules of the sources, and the settings of the target file.
 func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result assess.Result) {
+	result.Add(s.Result)
+	maxAge := settings.MaxAge.Or(0)
 	if len(s.Sources) == 0 {
-		if settings.External == "" {
-			result.Warn("no backup of this Vault was found: schedule one, such as a CronJob that runs vault operator raft snapshot save, or declare an existing one as backup.external in the target file")
-			result.Add(assess.Result{Warnings: s.Unrecognized}, s.Result)
+		if settings.External != "" {
+			return result
 		}
+		if s.incomplete {
+			result.Unchecked("whether this Vault has a backup", errors.New("the places that could be read have none"))
+		} else {
+			result.FailIf(maxAge > 0, "no backup of this Vault was found: schedule one, such as a CronJob that runs vault operator raft snapshot save, or declare an existing one as backup.external in the target file")
+		}
+		result.Add(assess.Result{Warnings: s.Unrecognized})
 		return result
 	}
-	maxAge := settings.MaxAge.Or(0)
-	hasOther := settings.External != "" || slices.ContainsFunc(s.Sources, func(source Source) bool { return !source.Suspended })
+	// Only a backup that is known to be within backup.maxAge excuses a missed schedule.
+	recent := maxAge > 0 && now.Sub(s.Newest()) <= maxAge
+	hasOther := settings.External != "" || s.incomplete || slices.ContainsFunc(s.Sources, func(source Source) bool { return !source.Suspended })
 	for _, source := range s.Sources {
 		// A suspended source was retired if another one has taken over.
 		relied := !source.Suspended || !hasOther
 		switch {
 		case source.Failure != "":
 			result.FailIf(relied, "%s: %s", source.state(), source.Failure)
-		case !source.Overdue.IsZero() && now.After(source.Overdue):
-			result.FailIf(relied && maxAge == 0, "%s has missed its schedule: %s", source.state(), source.age(now))
+		case source.overdue(now):
+			result.FailIf(relied && !recent, "%s has missed its schedule: %s", source.state(), source.age(now))
 		case source.Suspended:
 			result.Warn("%s is suspended: %s", source.Name, source.age(now))
 		case source.Succeeded.IsZero() && !source.AgeUnknown:
@@ -88,21 +109,31 @@ func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result asse
 			result.Warn("%s: %s", source.Name, source.Doubt)
 		}
 	}
-	if maxAge > 0 && !slices.ContainsFunc(s.Sources, func(source Source) bool { return source.within(maxAge, now) }) {
-		var ages []string
-		for _, source := range s.Sources {
-			ages = append(ages, source.state()+": "+source.age(now))
-		}
-		result.FailIf(settings.External == "" && len(s.Warnings) == 0, "no backup is newer than backup.maxAge (%s): %s", settings.MaxAge, strings.Join(ages, "; "))
+	if maxAge > 0 && !recent {
+		result.Add(s.withoutRecentBackup(settings, now))
 	}
-	result.Add(s.Result)
 	return result
 }
 
-// within reports whether the source has, or may have, a backup of at most that age, or is too new to have one.
-func (s Source) within(age time.Duration, now time.Time) bool {
-	return s.AgeUnknown || now.Sub(cmp.Or(s.Succeeded, s.Created)) <= age
+// withoutRecentBackup returns the result if no backup is known to be within backup.maxAge.
+func (s Search) withoutRecentBackup(settings target.FileBackup, now time.Time) (result assess.Result) {
+	var ages []string
+	unknown := s.incomplete
+	for _, source := range s.Sources {
+		ages = append(ages, source.state()+": "+source.age(now))
+		// A new source may have replaced one whose backups are no longer recorded.
+		isNew := source.Succeeded.IsZero() && now.Sub(source.Created) <= settings.MaxAge.Or(0)
+		unknown = unknown || source.AgeUnknown || isNew
+	}
+	if list := strings.Join(ages, "; "); unknown && settings.External == "" {
+		result.Unchecked(fmt.Sprintf("whether a backup is newer than backup.maxAge (%s)", settings.MaxAge), errors.New(list))
+	} else {
+		result.FailIf(settings.External == "", "no backup is newer than backup.maxAge (%s): %s", settings.MaxAge, list)
+	}
+	return result
 }
+
+func (s Source) overdue(now time.Time) bool { return !s.Overdue.IsZero() && now.After(s.Overdue) }
 
 func (s Source) state() string {
 	if s.Suspended {
@@ -113,8 +144,10 @@ func (s Source) state() string {
 
 func (s Source) age(now time.Time) string {
 	switch {
-	case s.AgeUnknown:
+	case s.AgeUnknown && s.overdue(now):
 		return "a backup is overdue since " + assess.When(s.Overdue, now)
+	case s.AgeUnknown:
+		return "the age of its newest backup is unknown"
 	case s.Succeeded.IsZero():
 		return "it has never succeeded"
 	}

@@ -27,10 +27,10 @@ func (v Vault) CronJobs(ctx context.Context, client kubernetes.Interface) (searc
 		return nil
 	}
 	coverage, err := walk.List(ctx, "CronJobs", client.BatchV1().CronJobs("").List, metav1.ListOptions{}, visit)
-	if apierrors.IsForbidden(err) {
-		if coverage, err = walk.List(ctx, "CronJobs", client.BatchV1().CronJobs(v.Namespace).List, metav1.ListOptions{}, visit); err == nil && len(found) == 0 {
-			search.Warn("cannot check for backup CronJobs outside namespace %s: the kubeconfig user cannot list them", v.Namespace)
-		}
+	if apierrors.IsForbidden(err) { // a CronJob in Vault's namespace can still prove a failure
+		search.Unchecked("for backup CronJobs outside namespace "+v.Namespace, err)
+		found = nil
+		coverage, err = walk.List(ctx, "CronJobs", client.BatchV1().CronJobs(v.Namespace).List, metav1.ListOptions{}, visit)
 	}
 	search.Unchecked("for backup CronJobs", err)
 	search.Cover(coverage)
@@ -81,12 +81,10 @@ func (v Vault) recognize(ctx context.Context, client kubernetes.Interface, searc
 	w := workload{namespace: object.Namespace, name: object.Name, spec: spec}
 	err := w.load(ctx, client, v.Namespace)
 	ours, otherHost := v.backsUp(w)
-	switch name := kind + " " + w.namespace + "/" + w.name; {
-	case ours || w.namespace != v.Namespace:
-	case otherHost != "":
+	name := kind + " " + w.namespace + "/" + w.name
+	search.Unchecked("whether "+name+" is a backup of this Vault", err)
+	if otherHost != "" && w.namespace == v.Namespace {
 		search.Unrecognized = append(search.Unrecognized, fmt.Sprintf("%s backs up a Vault at %s: if that is this Vault, add the host to ingress in the target file", name, otherHost))
-	default:
-		search.Unchecked("whether "+name+" is a backup", err)
 	}
 	return ours
 }

@@ -25,7 +25,13 @@ var (
 	vault = Vault{
 		Names:   vaultaddr.Names{Namespace: "prod", Services: []string{"vault", "vault-active", "vault-internal"}, Headless: "vault-internal"},
 		Storage: "raft", Claims: []string{"data-vault-0"},
-		Pods: []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Labels: map[string]string{"app": "vault"}}}},
+		Pods: []corev1.Pod{{
+			ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Labels: map[string]string{"app": "vault"}},
+			Spec: corev1.PodSpec{Volumes: []corev1.Volume{
+				{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-vault-0"}}},
+				{Name: "audit", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "audit-vault-0"}}},
+			}},
+		}},
 	}
 )
 
@@ -131,5 +137,5 @@ func TestAgent(t *testing.T) {
 	agent := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "agent"}}
 	agent.Spec.Template.Spec.Containers = []corev1.Container{{Image: "example.com/vault-raft-snapshot-agent:1"}}
 	search := vault.Agents(t.Context(), fake.NewClientset(agent))
-	assesstest.Want(t, search.Evaluate(target.FileBackup{MaxAge: "1h"}, now), "", "Deployment prod/agent: it appears to take snapshots")
+	assesstest.Want(t, search.Evaluate(target.FileBackup{}, now), "", "Deployment prod/agent: it appears to take snapshots")
 }

@@ -31,6 +31,9 @@ func Automated(ctx context.Context, c *api.Client) (search Search) {
 				source.Overdue = next.Add(grace)
 			}
 		}
+		if err == nil && source.AgeUnknown && source.Failure == "" {
+			source.Doubt = "Vault reports no completed snapshot; see vault read " + path
+		}
 		search.Sources = append(search.Sources, source)
 	}
 	return search

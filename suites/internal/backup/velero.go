@@ -9,18 +9,27 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
 
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var velero = schema.GroupVersion{Group: "velero.io", Version: "v1"}
+
+const (
+	phaseCompleted       = "Completed"
+	phasePartiallyFailed = "PartiallyFailed"
+	// maxBackups limits the Backups of one Schedule whose volumes are examined, because each takes a request.
+	maxBackups = 10
+)
 
 // veleroSchedule has the fields of a Schedule that decide whether it copies Vault's data.
 type veleroSchedule struct {
@@ -29,53 +38,59 @@ type veleroSchedule struct {
 		Schedule string `json:"schedule"`
 		Paused   bool   `json:"paused"`
 		Template struct {
-			IncludedNamespaces       []string                `json:"includedNamespaces"`
-			ExcludedNamespaces       []string                `json:"excludedNamespaces"`
-			IncludedResources        []string                `json:"includedResources"`
-			ExcludedResources        []string                `json:"excludedResources"`
-			LabelSelector            *metav1.LabelSelector   `json:"labelSelector"`
-			OrLabelSelectors         []*metav1.LabelSelector `json:"orLabelSelectors"`
-			SnapshotVolumes          *bool                   `json:"snapshotVolumes"`
-			DefaultVolumesToFsBackup bool                    `json:"defaultVolumesToFsBackup"`
+			IncludedNamespaces               []string                `json:"includedNamespaces"`
+			ExcludedNamespaces               []string                `json:"excludedNamespaces"`
+			IncludedResources                []string                `json:"includedResources"`
+			ExcludedResources                []string                `json:"excludedResources"`
+			IncludedNamespaceScopedResources []string                `json:"includedNamespaceScopedResources"`
+			ExcludedNamespaceScopedResources []string                `json:"excludedNamespaceScopedResources"`
+			LabelSelector                    *metav1.LabelSelector   `json:"labelSelector"`
+			OrLabelSelectors                 []*metav1.LabelSelector `json:"orLabelSelectors"`
+			SnapshotVolumes                  *bool                   `json:"snapshotVolumes"`
+			DefaultVolumesToFsBackup         bool                    `json:"defaultVolumesToFsBackup"`
 		} `json:"template"`
 	} `json:"spec"`
 }
 
 type veleroBackup struct {
 	Metadata metav1.ObjectMeta `json:"metadata"`
-	Status   struct {
-		Phase               string      `json:"phase"`
-		CompletionTimestamp metav1.Time `json:"completionTimestamp"`
+	Spec     struct {
+		SnapshotMoveData bool `json:"snapshotMoveData"`
+	} `json:"spec"`
+	Status struct {
+		Phase                 string      `json:"phase"`
+		CompletionTimestamp   metav1.Time `json:"completionTimestamp"`
+		SnapshotsAttempted    int         `json:"volumeSnapshotsAttempted"`
+		SnapshotsCompleted    int         `json:"volumeSnapshotsCompleted"`
+		CSISnapshotsAttempted int         `json:"csiVolumeSnapshotsAttempted"`
+		CSISnapshotsCompleted int         `json:"csiVolumeSnapshotsCompleted"`
 	} `json:"status"`
 }
 
 // Velero finds the Velero Schedules that back up the volumes with Vault's data.
-func (v Vault) Velero(ctx context.Context, client dynamic.Interface) (search Search) {
+func (v Vault) Velero(ctx context.Context, api discovery.DiscoveryInterface, client dynamic.Interface) (search Search) {
 	if len(v.Claims) == 0 {
 		return search
 	}
-	schedules, err := listVelero[veleroSchedule](ctx, client.Resource(velero.WithResource("schedules")), "Velero Schedules", "")
-	if !apierrors.IsNotFound(err) {
-		search.Unchecked("for Velero Schedules", err)
+	// RBAC denies a request for a group that is not installed, but discovery needs no permission.
+	groups, err := discovery.ToDiscoveryInterfaceWithContext(api).ServerGroupsWithContext(ctx)
+	search.Unchecked("whether Velero is installed", err)
+	if err == nil && !slices.ContainsFunc(groups.Groups, func(g metav1.APIGroup) bool { return g.Name == velero.Group }) {
+		return search
 	}
+	schedules, err := listVelero[veleroSchedule](ctx, &search, client.Resource(velero.WithResource("schedules")), "Velero Schedules", "")
+	search.Unchecked("for Velero Schedules", err)
 	for _, schedule := range schedules {
-		if !v.coveredBy(schedule) {
-			continue
+		if v.selectedBy(schedule) {
+			v.addSchedule(ctx, &search, client, schedule)
 		}
-		resource := client.Resource(velero.WithResource("backups")).Namespace(schedule.Metadata.Namespace)
-		backups, err := listVelero[veleroBackup](ctx, resource, "Velero Backups", "velero.io/schedule-name")
-		source := veleroSource(schedule, backups)
-		if err != nil {
-			source = Source{Name: source.Name, AgeUnknown: true}
-			search.Unchecked("the Backups of "+source.Name, err)
-		}
-		search.Sources = append(search.Sources, source)
 	}
 	return search
 }
 
-func listVelero[T any](ctx context.Context, resource dynamic.ResourceInterface, what, selector string) (all []T, err error) {
-	_, err = walk.List(ctx, what, resource.List, metav1.ListOptions{LabelSelector: selector}, func(object *unstructured.Unstructured) error {
+// listVelero decodes the objects of a resource. A resource that is not installed has none.
+func listVelero[T any](ctx context.Context, search *Search, resource dynamic.ResourceInterface, what, selector string) (all []T, err error) {
+	coverage, err := walk.List(ctx, what, resource.List, metav1.ListOptions{LabelSelector: selector}, func(object *unstructured.Unstructured) error {
 		var one T
 		object.SetManagedFields(nil)
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &one); err != nil {
@@ -84,56 +99,115 @@ func listVelero[T any](ctx context.Context, resource dynamic.ResourceInterface, 
 		all = append(all, one)
 		return nil
 	})
+	search.Cover(coverage)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
 	return all, err
 }
 
-// coveredBy reports whether a Schedule selects Vault's pods and copies their volumes.
-func (v Vault) coveredBy(schedule veleroSchedule) bool {
-	template, pod := schedule.Spec.Template, v.Pods[0]
-	selects := func(included, excluded []string, names ...string) bool {
-		matches := func(pattern string) bool {
-			return slices.ContainsFunc(names, func(name string) bool { ok, _ := path.Match(strings.ToLower(pattern), name); return ok })
-		}
-		return (len(included) == 0 || slices.ContainsFunc(included, matches)) && !slices.ContainsFunc(excluded, matches)
-	}
+// selectedBy reports whether a Schedule selects Vault's pods.
+func (v Vault) selectedBy(schedule veleroSchedule) bool {
+	template := schedule.Spec.Template
 	selectors := template.OrLabelSelectors
 	if len(selectors) == 0 {
 		selectors = []*metav1.LabelSelector{cmp.Or(template.LabelSelector, &metav1.LabelSelector{})}
 	}
-	labeled := slices.ContainsFunc(selectors, func(s *metav1.LabelSelector) bool {
+	return includes(template.IncludedNamespaces, template.ExcludedNamespaces, v.Namespace) && slices.ContainsFunc(selectors, func(s *metav1.LabelSelector) bool {
 		selector, err := metav1.LabelSelectorAsSelector(s)
-		return err == nil && selector.Matches(labels.Set(pod.Labels))
+		return err == nil && slices.ContainsFunc(v.Pods, func(pod corev1.Pod) bool { return selector.Matches(labels.Set(pod.Labels)) })
 	})
-	copiesData := template.SnapshotVolumes == nil || *template.SnapshotVolumes || template.DefaultVolumesToFsBackup || pod.Annotations["backup.velero.io/backup-volumes"] != ""
-	return labeled && copiesData && selects(template.IncludedNamespaces, template.ExcludedNamespaces, v.Namespace) &&
-		selects(template.IncludedResources, template.ExcludedResources, "persistentvolumeclaims", "persistentvolumeclaim", "pvc")
 }
 
-func veleroSource(schedule veleroSchedule, backups []veleroBackup) Source {
+// requestsVolumes reports whether a Schedule is configured to copy Vault's volumes. Only a Backup shows whether it does.
+func (v Vault) requestsVolumes(schedule veleroSchedule) bool {
+	t := schedule.Spec.Template
+	copies := t.SnapshotVolumes == nil || *t.SnapshotVolumes || t.DefaultVolumesToFsBackup || v.Pods[0].Annotations["backup.velero.io/backup-volumes"] != ""
+	return copies && includes(slices.Concat(t.IncludedResources, t.IncludedNamespaceScopedResources), slices.Concat(t.ExcludedResources, t.ExcludedNamespaceScopedResources),
+		"persistentvolumeclaims", "persistentvolumeclaim", "pvc")
+}
+
+// includes applies Velero's include and exclude patterns to something with the given names.
+func includes(included, excluded []string, names ...string) bool {
+	matches := func(pattern string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { ok, _ := path.Match(strings.ToLower(pattern), name); return ok })
+	}
+	return (len(included) == 0 || slices.ContainsFunc(included, matches)) && !slices.ContainsFunc(excluded, matches)
+}
+
+// addSchedule searches the Backups of a Schedule, newest first, for one that copied Vault's data.
+func (v Vault) addSchedule(ctx context.Context, search *Search, client dynamic.Interface, schedule veleroSchedule) {
 	source := Source{
 		Name:    "Velero Schedule " + schedule.Metadata.Namespace + "/" + schedule.Metadata.Name,
 		Created: schedule.Metadata.CreationTimestamp.Time, Suspended: schedule.Spec.Paused,
 	}
-	slices.SortFunc(backups, func(a, b veleroBackup) int {
-		return a.Metadata.CreationTimestamp.Compare(b.Metadata.CreationTimestamp.Time)
-	})
-	for _, backup := range backups {
-		// Velero shortens a long name in the label, but not in the name of the Backup.
-		name := backup.Metadata.Name
-		if backup.Metadata.Labels["velero.io/schedule-name"] != schedule.Metadata.Name && name[:max(strings.LastIndexByte(name, '-'), 0)] != schedule.Metadata.Name {
-			continue
+	backups, err := finishedBackups(ctx, search, client, schedule)
+	// attempted means that a Backup tried to copy Vault's data, and skipped that one completed without trying.
+	var attempted, skipped bool
+	for i, examined := 0, 0; i < len(backups) && examined < maxBackups && source.Succeeded.IsZero(); i++ {
+		backup, problem := backups[i], ""
+		if phase := backup.Status.Phase; phase != phaseCompleted && phase != phasePartiallyFailed {
+			problem = "has the phase " + phase
+		} else {
+			var data volumeCopy
+			if data, err = v.copyIn(ctx, search, client, schedule, backup); err != nil {
+				break
+			}
+			examined++
+			attempted, skipped = attempted || data.state != notCopied, skipped || data.state == notCopied
+			switch data.state {
+			case notCopied, copyFailed:
+				problem = "has no completed snapshot or file system backup of Vault's volume"
+			case copied, possiblyCopied:
+				source.Succeeded = cmp.Or[time.Time](backup.Status.CompletionTimestamp.Time, backup.Metadata.CreationTimestamp.Time)
+				source.AgeUnknown = data.state == possiblyCopied
+				if data.doubt != "" {
+					source.Doubt = backup.describe("its newest copy", data.doubt)
+				}
+			}
 		}
-		outcome := fmt.Sprintf("its last Backup, %s, has the phase %s; see velero backup describe %s", name, backup.Status.Phase, name)
-		ended := cmp.Or[time.Time](backup.Status.CompletionTimestamp.Time, backup.Metadata.CreationTimestamp.Time)
-		switch backup.Status.Phase {
-		case "Completed":
-			source.Succeeded, source.Failure, source.Doubt = ended, "", ""
-		case "PartiallyFailed": // the errors may concern other namespaces
-			source.Succeeded, source.Failure, source.Doubt = ended, "", outcome
-		case "Failed", "FailedValidation":
-			source.Failure, source.Doubt = outcome, ""
+		if i == 0 && problem != "" {
+			source.Failure = backup.describe("its last Backup", problem)
 		}
 	}
-	source.Overdue = source.overdueBy(schedule.Spec.Schedule, "")
-	return source
+	search.Unchecked("the Backups of "+source.Name, err)
+	switch {
+	case attempted:
+	case skipped || !v.requestsVolumes(schedule):
+		// Many Schedules are only meant to save manifests, so this is not a failing backup.
+		if err == nil {
+			search.Unrecognized = append(search.Unrecognized, source.Name+" selects Vault's pods, but copies none of their data volumes: configure volume snapshots or file system backup")
+		}
+		return
+	}
+	if err == nil {
+		source.Overdue = source.overdueBy(schedule.Spec.Schedule, "")
+	}
+	if err != nil || source.AgeUnknown { // Succeeded must be the time of a proven backup
+		source.Succeeded, source.AgeUnknown = time.Time{}, true
+	}
+	search.Sources = append(search.Sources, source)
+}
+
+// finishedBackups returns the Backups of a Schedule that have a result, newest first.
+func finishedBackups(ctx context.Context, search *Search, client dynamic.Interface, schedule veleroSchedule) ([]veleroBackup, error) {
+	const label = "velero.io/schedule-name"
+	backups, err := listVelero[veleroBackup](ctx, search, client.Resource(velero.WithResource("backups")).Namespace(schedule.Metadata.Namespace), "Velero Backups", label)
+	if err != nil {
+		return nil, err
+	}
+	backups = slices.DeleteFunc(backups, func(backup veleroBackup) bool {
+		// Velero shortens a long name in the label, but not in the name of the Backup.
+		name := backup.Metadata.Name
+		owned := backup.Metadata.Labels[label] == schedule.Metadata.Name || name[:max(strings.LastIndexByte(name, '-'), 0)] == schedule.Metadata.Name
+		return !owned || !slices.Contains([]string{phaseCompleted, phasePartiallyFailed, "Failed", "FailedValidation"}, backup.Status.Phase)
+	})
+	slices.SortFunc(backups, func(a, b veleroBackup) int {
+		return b.Metadata.CreationTimestamp.Compare(a.Metadata.CreationTimestamp.Time)
+	})
+	return backups, nil
+}
+
+func (b veleroBackup) describe(subject, problem string) string {
+	return fmt.Sprintf("%s, %s, %s; see velero backup describe --details %[2]s", subject, b.Metadata.Name, problem)
 }

@@ -12,3 +12,15 @@ patches:
       - op: add
         path: /spec/volumeClaimTemplates/0/spec/storageClassName
         value: standard
+  # Snapshots need a store that all pods share. A local-path volume is bound to one node, so that
+  # would take a hostPath or another server. On kind, OPS-36 reports this as a note.
+  - patch: |-
+      apiVersion: apps/v1
+      kind: StatefulSet
+      metadata:
+        name: vault
+      spec:
+        template:
+          metadata:
+            annotations:
+              vaultproof.dev/disposable: "true"
