@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 
+	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/internal/provision"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -34,7 +35,7 @@ func entranceTo(ctx context.Context, t *target.Target) (entrance, error) {
 		switch {
 		case err == nil:
 			return entrance{route: routeIngress, address: door.Address, serverName: door.Host, dial: door.Dial}, nil
-		case !errors.Is(err, tenancy.ErrNoDoor):
+		case !errors.Is(err, tenancy.ErrNoDoor) && !errors.Is(err, ingress.ErrNotDialed):
 			return entrance{}, err
 		}
 	}

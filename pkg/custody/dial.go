@@ -40,6 +40,8 @@ type Config struct {
 	TokenSource oauth2.TokenSource
 	// Audience is the audience that the token must have. If it is empty, only the server checks it.
 	Audience string
+	// Dial, if set, resolves Endpoint and opens the connections to it.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // Dial creates a Client and returns only configuration errors. It connects lazily, so an
@@ -103,14 +105,19 @@ func dialEndpoint(cfg Config) (*grpc.ClientConn, error) {
 	default:
 		return nil, fmt.Errorf("custody: endpoint %s requires a token: set the token file or a token source", cfg.Endpoint)
 	}
-	conn, err := grpc.NewClient(cfg.Endpoint,
+	address, options := cfg.Endpoint, []grpc.DialOption{
 		grpc.WithTransportCredentials(endpointTLS{credentials.NewTLS(nil), cfg}),
 		grpc.WithPerRPCCredentials(callCredentials{source: source, audience: cfg.Audience, now: time.Now}),
 		grpc.WithChainUnaryInterceptor(recordLast),
 		// An endpoint of our own is near: no HTTP proxy on the way.
 		grpc.WithNoProxy(),
-		comeBack, notice(20*time.Second),
-	)
+		comeBack, notice(20 * time.Second),
+	}
+	if cfg.Dial != nil {
+		// gRPC would otherwise look up the name itself, or read a scheme such as unix: from the endpoint.
+		address, options = "passthrough:///"+address, append(options, grpc.WithContextDialer(cfg.Dial))
+	}
+	conn, err := grpc.NewClient(address, options...)
 	if err != nil {
 		return nil, fmt.Errorf("custody: preparing the connection to %s: %w", cfg.Endpoint, err)
 	}

@@ -2,7 +2,9 @@ package custody
 
 import (
 	"context"
+	"errors"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,5 +46,28 @@ func TestGoogleIsTriedAgainSoon(t *testing.T) {
 		case <-ctx.Done():
 			t.Fatalf("%d tries in 15 s; want another after 3 s", n)
 		}
+	}
+}
+
+func TestCustomDialerResolvesAndConnects(t *testing.T) {
+	cfg := serve(t, &fake{})
+	var dialed atomic.Bool
+	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		if address != cfg.Endpoint {
+			return nil, errors.New("unexpected address " + address)
+		}
+		dialed.Store(true)
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+	if err := dial(t, cfg).Create(t.Context(), "x"); err != nil || !dialed.Load() {
+		t.Errorf("got %v; the dialer was used: %t", err, dialed.Load())
+	}
+	conn, err := dialEndpoint(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if got := conn.CanonicalTarget(); got != "passthrough:///"+cfg.Endpoint {
+		t.Errorf("gRPC would resolve %s itself", got)
 	}
 }

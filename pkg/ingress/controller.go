@@ -1,7 +1,6 @@
 package ingress
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -148,7 +147,7 @@ func (f *finder) addEntries(ctx context.Context, d *Door, w way) error {
 	for _, address := range w.addresses {
 		// Outside the cluster, a cluster IP belongs to an unrelated host.
 		if f.serviceWithClusterIP(address) == nil {
-			d.Entries = append(d.Entries, publicEntry(address, w.port))
+			d.Entries = append(d.Entries, f.discoveredEntry(address, w.port))
 		}
 	}
 	return nil
@@ -164,19 +163,9 @@ func Told(host, address string) Door {
 		}
 	}
 	return Door{
-		Object: "ingress from the target file", Host: host, Passthrough: true, Foreign: true, Entries: []Entry{publicEntry(address, port)},
+		Object: "ingress from the target file", Host: host, Passthrough: true, Foreign: true, Entries: []Entry{addressEntry(address, port, dialDirectly)},
 		Addresses: []string{address}, Port: port,
 	}
-}
-
-// publicEntry is an address that is dialled from here; a port of 0 means the usual one.
-func publicEntry(address string, secure int) Entry {
-	dial := func(port int) func(context.Context) (net.Conn, error) {
-		return func(ctx context.Context) (net.Conn, error) {
-			return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", net.JoinHostPort(address, strconv.Itoa(port)))
-		}
-	}
-	return Entry{Name: "address " + address, DialTLS: dial(cmp.Or(secure, 443)), DialHTTP: dial(80)}
 }
 
 // ports are those of a controller's pod for HTTPS and for HTTP; 0 if it names none. Where

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/pkg/internal/dialguard"
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -37,6 +38,8 @@ type Door struct {
 	// Pods are the controller's, and Entries how each of them is reached.
 	Pods    []corev1.Pod
 	Entries []Entry
+	// NotDialed has the reason for each entry that Dialable removed.
+	NotDialed []error
 	// Addresses are where clients connect, as the object's status reports them, and Port is the port that
 	// the object names; 0 if it names none.
 	Addresses []string
@@ -71,6 +74,9 @@ type Entry struct {
 	// DialTLS and DialHTTP open a connection to the entry for HTTPS, and for plain HTTP;
 	// DialHTTP is nil where nothing listens for that.
 	DialTLS, DialHTTP func(context.Context) (net.Conn, error)
+
+	// verify is set for a discovered address. It returns the error that a dial would, without connecting.
+	verify func(context.Context) error
 }
 
 // Vault is what doors lead to.
@@ -112,6 +118,7 @@ type finder struct {
 	client  kubernetes.Interface
 	dynamic dynamic.Interface
 	vault   Vault
+	guard   *dialguard.Guard
 
 	pods     []corev1.Pod     // of all ingress controllers
 	blind    bool             // these may not be listed
@@ -128,7 +135,7 @@ func Find(ctx context.Context, config *rest.Config, client kubernetes.Interface,
 	if err != nil {
 		return Ways{}, fmt.Errorf("creating a Gateway API client: %w", err)
 	}
-	return (&finder{config: config, client: client, dynamic: dyn, vault: vault}).find(ctx)
+	return (&finder{config: config, client: client, dynamic: dyn, vault: vault, guard: dialguard.New(config, client, vault.Namespace)}).find(ctx)
 }
 
 func (f *finder) find(ctx context.Context) (Ways, error) {

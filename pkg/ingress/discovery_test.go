@@ -22,6 +22,8 @@ import (
 type cluster struct {
 	client  *fake.Clientset
 	dynamic *dynamicfake.FakeDynamicClient
+	// dialed are the addresses that the guard would have connected to.
+	dialed []string
 }
 
 func clusterOf(t *testing.T, objects []runtime.Object, gateways ...*unstructured.Unstructured) *cluster {
@@ -61,6 +63,7 @@ func refuse(f *ktesting.Fake, resource string, refusal error) {
 func (c *cluster) ways(t *testing.T) Ways {
 	t.Helper()
 	f := &finder{client: c.client, dynamic: c.dynamic, vault: Vault{Namespace: "vault", Services: []string{"vault-active", "vault-internal"}}}
+	f.guard = c.offlineGuard()
 	ways, err := f.find(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func (f *finder) openShift(ctx context.Context) (doors, plain []Door, err error)
 		if !f.routeToVault(route) {
 			continue
 		}
-		if d := doorOf(route); d.Entries != nil {
+		if d := f.doorOf(route); d.Entries != nil {
 			doors = append(doors, d)
 		} else {
 			plain = append(plain, d)
@@ -50,7 +50,7 @@ func (f *finder) routeToVault(route *unstructured.Unstructured) bool {
 }
 
 // doorOf is the door of one Route. One without TLS has no entry: it is served in clear.
-func doorOf(route *unstructured.Unstructured) Door {
+func (f *finder) doorOf(route *unstructured.Unstructured) Door {
 	host, _, _ := unstructured.NestedString(route.Object, "spec", "host")
 	tls, secure, _ := unstructured.NestedMap(route.Object, "spec", "tls")
 	d := Door{
@@ -64,6 +64,6 @@ func doorOf(route *unstructured.Unstructured) Door {
 	if external, ok := tls["externalCertificate"].(map[string]any); ok {
 		d.Secrets = append(d.Secrets, d.Namespace+"/"+orDefault(external, "name", ""))
 	}
-	d.Entries = []Entry{publicEntry(host, 0)}
+	d.Entries = []Entry{f.discoveredEntry(host, 0)}
 	return d
 }

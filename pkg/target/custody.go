@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
+	"net"
 	"strings"
 	"time"
 
@@ -15,8 +17,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/internal/dialguard"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
@@ -57,6 +61,12 @@ func (t *Target) findCustody(ctx context.Context, file File, opts Options) error
 		CAPEM:    []byte(data["ca.crt"]),
 		Audience: data["audience"],
 	}
+	if endpoint != "" && opts.CustodyEndpoint == "" && (file.Custody == nil || file.Custody.Endpoint == "") {
+		config.Dial = KeyStoreDialer(t.Config, t.Client, t.Namespace)
+	}
+	t.keyStore = config
+	slog.Info("using the key store", "endpoint", cmp.Or(endpoint, "Google Secret Manager, with your Application Default Credentials"),
+		"project", config.Project, "prefix", t.CustodyPrefix, "audience", config.Audience)
 	switch {
 	case endpoint == "":
 	case opts.ReadOnly:
@@ -80,6 +90,25 @@ func (t *Target) findCustody(ctx context.Context, file File, opts Options) error
 	}
 	t.Custody = store
 	return nil
+}
+
+// KeyStoreConfig returns the settings with which Custody was opened, without credentials.
+func (t *Target) KeyStoreConfig() custody.Config { return t.keyStore }
+
+// newGuard is a variable so that tests can replace the guard's resolver and dialer.
+var newGuard = dialguard.New
+
+// KeyStoreDialer returns a [custody.Config.Dial] for an endpoint that was read from a namespace. It refuses loopback,
+// link-local, pod and Service addresses. Not intended for use outside vaultproof.
+func KeyStoreDialer(config *rest.Config, client kubernetes.Interface, namespace string) func(context.Context, string) (net.Conn, error) {
+	guard := newGuard(config, client, namespace)
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := guard.Dial(ctx, address)
+		if errors.Is(err, dialguard.ErrRefused) {
+			err = fmt.Errorf("%w: set --custody-endpoint to the address at which this machine reaches the key store", err)
+		}
+		return conn, err
+	}
 }
 
 // custodyData is what the ConfigMap says, and over it what the target file does; nil if
@@ -108,6 +137,11 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 		maps.Copy(data, cm.Data)
 	}
 	if told == nil {
+		// The manifests in a sandbox must not choose what the user's credentials read, or where a token is sent.
+		if sandbox, err := dialguard.IsSandbox(ctx, t.Client, namespace); err != nil || sandbox {
+			t.CustodyReason = fmt.Sprintf("ConfigMap %s is ignored, because it comes from the manifests under test", name)
+			return nil, err
+		}
 		return data, nil
 	}
 	for key, value := range map[string]string{"project": told.Project, "endpoint": told.Endpoint, "audience": told.Audience, "prefix": told.Prefix} {

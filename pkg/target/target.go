@@ -29,6 +29,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/internal/dialguard"
 )
 
 // Names and labels shared with the stack and with Vault's own conventions.
@@ -48,6 +49,9 @@ const (
 	ManagedByValue = "vaultproof"
 	// RunLabel labels every object that a run creates with the run ID.
 	RunLabel = "vaultproof.dev/run"
+	// SandboxLabel marks a namespace that runs untrusted manifests. Discovery takes no key store and no address to dial
+	// from such a namespace.
+	SandboxLabel = dialguard.SandboxLabel
 	// UpgradeNote annotates a StatefulSet during an upgrade. It records the original update strategy, so that an
 	// interrupted upgrade can be resumed.
 	UpgradeNote = "vaultproof.dev/update-strategy"
@@ -145,6 +149,7 @@ type Target struct {
 	CustodyReason                 string
 	CustodyProject, CustodyPrefix string
 
+	keyStore  custody.Config  // of Custody, without credentials
 	admin     custody.Payload // the token in tokenFile; may be nil
 	adminErr  error           // why tokenFile has no token
 	given     [][]byte        // the unseal keys in sharesFile

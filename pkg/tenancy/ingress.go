@@ -51,6 +51,7 @@ func OpenDoor(ctx context.Context, t *target.Target) (*Door, error) {
 	if err != nil {
 		return nil, fmt.Errorf("finding Vault's ingress: %w", err)
 	}
+	ways.Doors = ingress.Dialable(ctx, ways.Doors)
 	for _, told := range t.Ingress {
 		ways.Doors = append(ways.Doors, ingress.Told(told.Host, told.Address))
 	}
@@ -64,12 +65,17 @@ func OpenDoor(ctx context.Context, t *target.Target) (*Door, error) {
 // newDoor opens the first door that passes TLS through and that somebody serves. config
 // has the roots that Vault's certificate is verified with.
 func newDoor(doors []ingress.Door, config *tls.Config) (*Door, error) {
+	missing := ErrNoDoor
 	for _, found := range doors {
-		if found.Passthrough && found.Name() != "" && len(found.Entries) > 0 {
+		switch {
+		case !found.Passthrough || found.Name() == "":
+		case len(found.Entries) > 0:
 			return Through(found, config)
+		case len(found.NotDialed) > 0:
+			missing = fmt.Errorf("cannot connect through %s: %w; add its host and address under ingress in a target file", found.Object, found.NotDialed[0])
 		}
 	}
-	return nil, ErrNoDoor
+	return nil, missing
 }
 
 // Through opens a door that is known. config has the roots that Vault's certificate is

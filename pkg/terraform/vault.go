@@ -46,6 +46,11 @@ func (v Vault) client(address, token string) (*api.Client, func(), error) {
 		}
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config}
+	if v.Dial != nil {
+		// A standby redirects to the api_addr of the active pod, which is valid only inside the cluster.
+		transport.Proxy = nil
+		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return v.Dial(ctx) }
+	}
 	client, err := api.NewClient(&api.Config{Address: address, HttpClient: &http.Client{Transport: transport}, Timeout: requestTimeout, MaxRetries: retries})
 	if err != nil {
 		return nil, nil, fmt.Errorf("preparing a Vault client: %w", err)

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	authenticationv1 "k8s.io/api/authentication/v1"
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -37,9 +36,6 @@ var boot13 = conformance.Check{
 		Fix:     "Grant access per secret, and only to Vault's service account.",
 	},
 }
-
-// custodyMap is the ConfigMap that tells where custody is.
-const custodyMap = "vault-custody"
 
 // accessPermission reads a secret; the others change it or who may read it.
 const accessPermission = "secretmanager.versions.access"
@@ -111,20 +107,12 @@ func readVisit(ctx context.Context, t *target.Target) (*visit, error) {
 	if err != nil {
 		return nil, err
 	}
-	cm, err := t.Client.CoreV1().ConfigMaps(t.Namespace).Get(ctx, custodyMap, metav1.GetOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("reading ConfigMap %s/%s: %w", t.Namespace, custodyMap, err)
-	}
 	return &visit{
-		config:  configOf(cm),
+		config:  t.KeyStoreConfig(),
 		prefix:  t.CustodyPrefix,
 		secrets: secrets,
 		vault:   account{t.Namespace, cmp.Or(template.Spec.ServiceAccountName, "default")},
 	}, nil
-}
-
-func configOf(cm *corev1.ConfigMap) custody.Config {
-	return custody.Config{Project: cm.Data["project"], Endpoint: cm.Data["endpoint"], CAPEM: []byte(cm.Data["ca.crt"]), Audience: cm.Data["audience"]}
 }
 
 // strangers are the accounts that a pod gets if nobody thinks about it: beside

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/grpc/codes"
 	authenticationv1 "k8s.io/api/authentication/v1"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
@@ -65,9 +64,8 @@ func TestStrangersAreNotVault(t *testing.T) {
 			t.Errorf("Vault's own account %s must be denied", a)
 		}
 	}
-	v.config = configOf(&corev1.ConfigMap{Data: map[string]string{"project": "p", "endpoint": "h:1", "audience": "a", "ca.crt": "pem"}})
-	if v.config.Endpoint != "h:1" || v.config.Audience != "a" || string(v.config.CAPEM) != "pem" || v.resource("s") != "projects/p/secrets/s" {
-		t.Errorf("configuration %+v, resource %s", v.config.Endpoint, v.resource("s"))
+	if v.config.Project = "p"; v.resource("s") != "projects/p/secrets/s" {
+		t.Errorf("resource %s", v.resource("s"))
 	}
 }
 

@@ -201,6 +201,30 @@ func doorsTo(ctx context.Context, r *conformance.Case) (doors, error) {
 	return doorsOf(r, ways)
 }
 
+// doorsToDial is doorsTo for a check that connects to the entries.
+func doorsToDial(ctx context.Context, r *conformance.Case) (doors, error) {
+	ways, err := waysTo(ctx, r)
+	if err != nil {
+		return doors{}, r.CannotTell(err)
+	}
+	return doorsOf(r, dialable(ctx, ways, r.Target.Ingress))
+}
+
+// dialable removes the discovered addresses that must not be dialed. An address in the target file replaces them.
+func dialable(ctx context.Context, ways ingress.Ways, configured []target.FileIngress) ingress.Ways {
+	all := ingress.Dialable(ctx, ways.Doors)
+	ways.Doors = nil
+	for _, d := range all {
+		if len(d.NotDialed) > 0 && slices.ContainsFunc(configured, func(c target.FileIngress) bool { return d.Serves(c.Host) }) {
+			if d.NotDialed = nil; len(d.Entries) == 0 {
+				continue
+			}
+		}
+		ways.Doors = append(ways.Doors, d)
+	}
+	return ways
+}
+
 // doorsOf are those of ways that were found.
 func doorsOf(r *conformance.Case, ways ingress.Ways) (doors, error) {
 	if len(ways.Doors) == 0 && len(ways.Unnamed) > 0 {
@@ -220,16 +244,23 @@ type doors struct {
 	// closed are those that nobody serves within sight, and hidden why some kind of them
 	// may not be looked for. Unnamed are load balancers whose public name is not known.
 	closed, hidden, unnamed []string
+	// notDialed describes the discovered addresses that were refused.
+	notDialed []string
 }
 
 func sorted(all []ingress.Door) doors {
 	var d doors
 	for _, door := range all {
-		if len(door.Entries) == 0 {
-			d.closed = append(d.closed, fmt.Sprintf("%s (host %q)", door.Object, door.Host))
-			continue
+		name := fmt.Sprintf("%s (host %q)", door.Object, door.Host)
+		for _, reason := range door.NotDialed {
+			d.notDialed = append(d.notDialed, name+" was not checked: "+reason.Error())
 		}
-		d.open = append(d.open, door)
+		switch {
+		case len(door.Entries) > 0:
+			d.open = append(d.open, door)
+		case len(door.NotDialed) == 0:
+			d.closed = append(d.closed, name)
+		}
 	}
 	return d
 }
@@ -240,6 +271,9 @@ func (d doors) all() error {
 	var missing []error
 	if len(d.closed) > 0 {
 		missing = append(missing, fmt.Errorf("%s routes to Vault, but cannot be tested because no controller pod or public address was found: add its host and address under ingress in a target file, or delete it if no controller serves it", strings.Join(d.closed, " and ")))
+	}
+	for _, why := range d.notDialed {
+		missing = append(missing, fmt.Errorf("%s; to test it, add its host and address under ingress in a target file", why))
 	}
 	for _, why := range d.hidden {
 		missing = append(missing, fmt.Errorf("there may be routes to Vault that the kubeconfig user lacks permission to list: %s", why))

@@ -27,7 +27,7 @@ var tls01 = conformance.Check{
 }
 
 var _ = conformance.It(tls01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	doors, err := doorsTo(ctx, r)
+	doors, err := doorsToDial(ctx, r)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ var tls03 = conformance.Check{
 }
 
 var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	doors, err := doorsTo(ctx, r)
+	doors, err := doorsToDial(ctx, r)
 	if err != nil {
 		return err
 	}

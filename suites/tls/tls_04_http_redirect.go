@@ -43,7 +43,7 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := noPlainRoute(ways.Plain); err != nil {
 		return err
 	}
-	doors, err := doorsOf(r, ways)
+	doors, err := doorsOf(r, dialable(ctx, ways, r.Target.Ingress))
 	if err != nil {
 		return err
 	}
@@ -114,6 +114,9 @@ func allRedirect(ctx context.Context, r *conformance.Case, doors []ingress.Door,
 			}
 			for _, method := range []string{http.MethodGet, http.MethodPut} {
 				got, err := askPlain(ctx, e.DialHTTP, method, d.Name(), canary)
+				if errors.Is(err, ingress.ErrNotDialed) { // its DNS record has changed since it was verified
+					return asked, r.CannotTell(fmt.Errorf("%s was not checked: %w", through(d, e), err))
+				}
 				if err != nil {
 					r.Note("%s does not accept plain HTTP: %v", through(d, e), err)
 					continue
