@@ -46,13 +46,20 @@ RACE := -race -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false -gcflags=
 RESULTS = $(BIN)/test-results.json
 GO_TEST = go run ./fixtures/internal/gotest run $(RESULTS)
 SUMMARY = go run ./fixtures/internal/gotest summary $(RESULTS)
-# The race detector is C. A hundred programs are linked, for which Go's own linker takes half the time
-# of the C compiler's. Each of them would wait for a second at its end for races to come.
-# Compilers run at low priority, because a real Vault in a test has timeouts of its own.
-RACE_TEST = CGO_ENABLED=1 GOGC=400 GORACE=atexit_sleep_ms=50 $(GO_TEST) -toolexec='nice -n 19' $(RACE) -ldflags='-s -w -linkmode=internal'
-# These tests only type-check code, which the race detector makes several times slower.
-UNRACED := ./fixtures/cmd/lint/... ./fixtures/internal/host
-RACED = $$(go list -tags e2e ./... | grep -vF $(patsubst .%,-e %,$(UNRACED:/...=)))
+# Compilers run at low priority, because a real Vault in a test has timeouts of its own. Many tests
+# wait, so more of them run at a time than there are CPUs.
+TEST_FLAGS = -toolexec='nice -n 19' -p 3 -timeout 20m
+# Compiles with the flags of `make tool`, and so reuses its libraries.
+PLAIN_TEST = GOGC=400 $(GO_TEST) $(TEST_FLAGS) -ldflags='-s -w'
+# The race detector requires cgo. Go's own linker takes half the time of the C compiler's, and by
+# default each test binary would wait a second before it exits.
+RACE_TEST = CGO_ENABLED=1 GOGC=400 GORACE=atexit_sleep_ms=50 $(GO_TEST) $(TEST_FLAGS) $(RACE) -ldflags='-s -w -linkmode=internal'
+# These tests only compile or type-check code, which the race detector makes several times slower.
+UNRACED := ./fixtures/cmd/lint/... ./fixtures/install ./fixtures/internal/host
+RACED = $$(go list ./... | grep -vF $(patsubst .%,-e %,$(UNRACED:/...=)))
+# Prefix of a command that pauses the kind cluster, if one is running: even when idle, it uses as much
+# CPU time as a compiler. Empty without Docker. The program is not rebuilt for this.
+PAUSED = $$([[ -x $(TOOL) && -n $$(docker ps --quiet --filter label=io.x-k8s.kind.cluster=$(CLUSTER) --filter status=running 2>/dev/null) ]] && echo $(VP) pause-during)
 
 # Where govulncheck has its database.
 VULNERABILITIES := $(or $(GOVULNDB),https://vuln.go.dev)
@@ -173,27 +180,34 @@ tool: $(BIN)/modules-tool ## Build the program as bin/vaultproof
 	$(COMPILE) build -ldflags '-s -w' -o $(TOOL) ./suites/cmd/vaultproof
 
 .PHONY: test
-test: tool ## Run lint, the vulnerability check, the unit tests and the smoke test on kind
-	@rm -f $(RESULTS)
-	@# The cluster is paused because, even when idle, it uses as much processor time as a compiler.
-	trap '$(SUMMARY)' EXIT; \
-	$(VP) pause-during $(AGAIN) lint vulnerabilities unit SUMMARY=true; \
-	$(AGAIN) smoke
+test: go ## Run the linter and all unit tests, without Docker or the race detector
+	@$(PAUSED) $(AGAIN) -o go lint run-tests
 
 .PHONY: unit
 unit: go ## Run the unit tests, with the race detector where possible
-	@rm -f $(RESULTS)
-	$(COMPILE) run ./fixtures/images/cmd/images --mode $(IMAGES) --test-programs $(BIN)/programs >$(BIN)/programs.env
-	@# Many tests wait, so three packages keep two CPUs busy. More would starve the real Vaults that tests start.
+	@$(PAUSED) $(AGAIN) -o go run-race-tests
+
+.PHONY: run-tests
+run-tests: test-programs
+	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; $(PLAIN_TEST) ./...
+
+# Some tests of pkg/probe skip under the race detector. After `make test`, the second run is cached.
+.PHONY: run-race-tests
+run-race-tests: test-programs
 	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; status=0; \
-	$(RACE_TEST) -p 3 -timeout 20m $(RACED) || status=$$?; \
-	$(GO_TEST) ./pkg/probe/... $(UNRACED) || status=$$?; \
+	$(RACE_TEST) $(RACED) || status=$$?; \
+	$(PLAIN_TEST) ./pkg/probe/... $(UNRACED) || status=$$?; \
 	exit $$status
+
+.PHONY: test-programs
+test-programs: go
+	@rm -f $(RESULTS)
+	$(COMPILE) run -ldflags='-s -w' ./fixtures/images/cmd/images --mode $(IMAGES) --test-programs $(BIN)/programs >$(BIN)/programs.env
 
 .PHONY: smoke
 smoke: up ## Test the fixtures end to end on the kind cluster
-	@# With the race detector, for which the unit tests have compiled its libraries.
-	$(RACE_TEST) -count=1 -timeout 20m -tags e2e -skip '$(DEPLOYMENTS)' ./fixtures/environment/e2e -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER)
+	@# With the race detector, for which `make unit` has compiled the libraries.
+	$(RACE_TEST) -count=1 -tags e2e -skip '$(DEPLOYMENTS)' ./fixtures/environment/e2e -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER)
 
 .PHONY: lint
 lint: go ## Run gofmt, vet and staticcheck
@@ -201,11 +215,11 @@ lint: go ## Run gofmt, vet and staticcheck
 	@unformatted=$$(gofmt -l $(filter-out bin/ dist/ artifacts/,$(wildcard */))); \
 	if [[ -n "$$unformatted" ]]; then echo "gofmt: run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	@mkdir -p $(BIN)
-	$(COMPILE) build -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
-	@# Vet wants every library compiled. With the race detector they are what the unit tests take,
-	@# but for one file, which is there without it alone.
-	CGO_ENABLED=1 $(COMPILE) vet $(RACE) -vettool=$(BIN)/lint -tags e2e $(RACED)
-	$(COMPILE) vet -vettool=$(BIN)/lint ./pkg/probe/internal/raced $(UNRACED)
+	$(COMPILE) build -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
+	$(COMPILE) vet -vettool=$(BIN)/lint -tags e2e ./...
+	@# The files that other build tags select.
+	$(COMPILE) vet -vettool=$(BIN)/lint -tags failpoints ./bootstrap/failpoint
+	$(COMPILE) vet -vettool=$(BIN)/lint -tags race ./pkg/probe/internal/raced
 
 .PHONY: vulnerabilities
 vulnerabilities: go ## Check the code for calls of functions with known vulnerabilities
@@ -297,8 +311,9 @@ $(BIN)/modules $(BIN)/modules-tool: go.mod go.sum | machine
 
 # What targets take of this machine beside Go. Whatever they are made from inherits it, so that
 # the first thing that is done for any of them checks it all.
-certify test up images cluster smoke tenants tenant-up plain-test gateway-test foreign-test upgrade-check-test upgrade-test deploy-test own-cluster-test sabotage takeover-test install-test shapes-test oracle-test audit-test manifests-test e2e: NEEDS += cluster
-test unit: NEEDS += tests
+certify up images cluster smoke tenants tenant-up plain-test gateway-test foreign-test upgrade-check-test upgrade-test deploy-test own-cluster-test sabotage takeover-test install-test shapes-test oracle-test audit-test manifests-test e2e: NEEDS += cluster
+test: NEEDS += tests-without-race
+unit: NEEDS += tests
 
 .PHONY: machine
 machine:
@@ -306,7 +321,7 @@ machine:
 
 ##@ End-to-end tests
 
-# Every end-to-end test that `make test` does not run. The matrix in .github/workflows/e2e.yml has the same names.
+# Every end-to-end test that `make smoke` does not run. The matrix in .github/workflows/e2e.yml has the same names.
 E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests
 # The target of a name is NAME-test, with these exceptions.
 E2E_TARGET_sabotage := sabotage

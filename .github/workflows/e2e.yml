@@ -1,4 +1,4 @@
-# Runs every end-to-end test that `make test` does not, each with its own runner and kind cluster.
+# Runs every end-to-end test that `make smoke` does not, each with its own runner and kind cluster.
 name: e2e
 
 on:

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// The environment variables that name a program. `make unit` sets those that are empty.
+// The environment variables that name a program. `make test` sets those that are empty.
 // The lookups spell out the names, because the compatibility test searches the sources for them.
 const (
 	VaultEnv     = "VAULT_BINARY"
@@ -50,7 +50,7 @@ func ProviderMirror(t testing.TB) string {
 	t.Helper()
 	mirror := os.Getenv("TERRAFORM_MIRROR")
 	if mirror == "" {
-		missing(t, "terraform-provider-vault", "run `make unit`, or set "+MirrorEnv+" to a filesystem mirror")
+		missing(t, "terraform-provider-vault", "run `make test`, or set "+MirrorEnv+" to a filesystem mirror")
 	}
 	if info, err := os.Stat(mirror); err != nil || !info.IsDir() {
 		t.Fatalf("%s=%s is not a directory: correct or unset the variable", MirrorEnv, mirror)
@@ -104,7 +104,7 @@ func supplied(t testing.TB, variable, value string, names ...string) string {
 	}
 	path := first(t, names...)
 	if path == "" {
-		missing(t, names[0], "run `make unit`, add it to the PATH, or set "+variable)
+		missing(t, names[0], "run `make test`, add it to the PATH, or set "+variable)
 	}
 	return path
 }

@@ -43,7 +43,7 @@ func TestLookup(t *testing.T) {
 		"on the PATH":              {Vault, env{"PATH": installed}, installed + "/vault"},
 		"the variable wins":        {Vault, env{"PATH": installed, "VAULT_BINARY": "other-vault"}, installed + "/other-vault"},
 		"invalid variable":         {Vault, env{"PATH": installed, "VAULT_BINARY": "absent"}, "fail: VAULT_BINARY names no executable"},
-		"missing":                  {Vault, nil, "skip: vault is missing: run `make unit`"},
+		"missing":                  {Vault, nil, "skip: vault is missing: run `make test`"},
 		"missing with CI=false":    {Vault, env{"CI": "false"}, "skip: vault is missing"},
 		"missing in CI":            {Vault, env{"CI": "true"}, "fail: vault is missing"},
 		"OpenTofu":                 {Terraform, env{"PATH": installed}, installed + "/tofu"},
