@@ -76,10 +76,9 @@ func releasedBudgets() Budgets {
 	for budget, ids := range map[Budget]string{
 		{P95: 8 * s, Median: 2 * s, Election: 6 * s}: "RES-01 RES-03 RES-15",
 		{P95: 8 * s, Election: 6 * s}:                "ACT-04 ACT-06 RES-04 RES-05 RES-06 RES-11 RES-12 TEN-11",
-		{P95: 7 * s, Election: 6 * s}:                "RES-02",
+		{P95: 7 * s, Election: 6 * s}:                "ACT-05 ACT-08 RES-02",
 		{P95: 20 * s, Election: 6 * s}:               "RES-08 RES-13",
 		{P95: 15 * s, Election: 4 * s}:               "RES-07",
-		{P95: 5 * s, Election: 4 * s}:                "ACT-05 ACT-08",
 		{P95: 15 * s}:                                "ACT-09",
 		{P95: 5 * s}:                                 "ACT-10",
 		{P95: 3 * s}:                                 "ACT-12",

@@ -59,14 +59,9 @@ type Case struct {
 	session *session
 	later   func(func(context.Context) error) // what Defer does
 
-	earlier, latest int // numbers of the last fault before the check was repeated, and of the last one
-
-	mayPostpone bool  // the run can repeat the check later
-	postponedBy error // what spoiled the attempt, if the check was postponed
-
 	mu           sync.Mutex
 	measurements map[string]float64
-	tries        []string // why what was seen in earlier tries is no judgement
+	tries        []string // why attempts were discarded
 	warnings     []string
 	coverage     []report.Coverage
 	expiries     []report.Expiry
@@ -114,6 +109,9 @@ func (r *Case) CannotTell(err error) error {
 func (r *Case) Measure(name string, value float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.measurements == nil {
+		r.measurements = map[string]float64{}
+	}
 	r.measurements[name] = value
 }
 

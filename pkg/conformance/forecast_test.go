@@ -83,3 +83,10 @@ func TestEveryNodeIsDrainedEvenWithOneTrial(t *testing.T) {
 		}
 	}
 }
+
+// chaosCheck is a check of the kind Chaos with an area and a body.
+func chaosCheck(id, area string, body Body) registered {
+	c := checkOf(id, Disturbs, body)
+	c.kind, c.check.Area = Chaos, area
+	return c
+}

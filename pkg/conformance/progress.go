@@ -111,20 +111,6 @@ func (p *progress) overrun(id string, began time.Time, estimate time.Duration) {
 		id, time.Since(began).Round(time.Second), estimate.Round(time.Second), minutes(p.remaining(time.Now())))
 }
 
-// postpone reports a check that will be repeated later. It stays in the forecast.
-func (p *progress) postpone(id string) {
-	if p == nil {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.running, id)
-	if p.powersOff == id {
-		p.powersOff = ""
-	}
-	p.say("  … %s is postponed because the machine was too busy to measure it; about %s left", id, minutes(p.remaining(time.Now())))
-}
-
 // end tells how a check ended.
 func (p *progress) end(result report.Check) {
 	if p == nil {

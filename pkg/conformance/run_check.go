@@ -35,7 +35,7 @@ func (s *session) perform(ctx ginkgo.SpecContext, c registered) {
 	}
 	s.tenantsFor(ctx, c)
 	if !s.parallel.await(ctx, c) {
-		s.performAlone(ctx, c, afterSpec)
+		s.record(s.judge(ctx, c, s.newCase(c.check, afterSpec)))
 	}
 	switch result, began := s.result(c.check.ID); {
 	case !began:
@@ -47,20 +47,15 @@ func (s *session) perform(ctx ginkgo.SpecContext, c registered) {
 	}
 }
 
-// performParallel runs a check for the parallelRunner.
+// performParallel runs a check for the parallelRunner. That is outside the check's own spec, so it has its own timeout
+// and cleans up after itself.
 func (s *session) performParallel(ctx context.Context, c registered) {
-	s.performWithCleanUp(ctx, c, func(*Case) {})
-}
-
-// performWithCleanUp judges a check outside its own spec, so it has its own timeout and cleans up after itself.
-func (s *session) performWithCleanUp(ctx context.Context, c registered, prepare func(*Case)) {
 	started := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, c.withClients(), fmt.Errorf("timed out after %s", c.withClients()))
 	defer cancel()
 	undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
 	defer undo.run()
 	r := s.newCase(c.check, undo.add)
-	prepare(r)
 	ended := make(chan report.Check, 1)
 	go func() { ended <- s.judge(parallelSpec{ctx}, c, r) }()
 	select {
@@ -130,7 +125,7 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 		if c.kind == Chaos || c.mayDisrupt() {
 			ctx, end = endingAfter(ctx, c.check.life())
 		}
-		return s.skipIfUnsupported(c.check.ID, r.repeated(ctx, func() error { return c.body(ctx, r) }))
+		return s.skipIfUnsupported(c.check.ID, c.body(ctx, r))
 	})
 	if err != nil && ctx.Err() != nil {
 		err = inconclusive{fmt.Errorf("the check was stopped after %s (%w): %w", time.Since(started).Round(time.Second), context.Cause(ctx), err)}
@@ -138,7 +133,7 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 	failed := Broken(err)
 	clientErr := s.guard(func() error { return clients.run(spec, err) })
 	if Broken(clientErr) {
-		err, r.postponedBy = withClientFailure(err, clientErr), nil
+		err = withClientFailure(err, clientErr)
 	} else if err == nil {
 		err = clientErr
 	}

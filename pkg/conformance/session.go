@@ -66,7 +66,6 @@ type session struct {
 	bundleErr  error
 
 	parallel    *parallelRunner
-	backlog     backlog
 	progress    *progress    // nil before the first check
 	ginkgo      bytes.Buffer // what Ginkgo had to say, for the bundle
 	stopTimeout time.Duration

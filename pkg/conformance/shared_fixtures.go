@@ -36,7 +36,7 @@ func Share[T any](ctx context.Context, r *Case, name string, build func(context.
 	if !one.made {
 		value, err := build(ctx)
 		if err != nil && ctx.Err() != nil || IsSpoiled(err) {
-			return value, err // the check is repeated, or another one tries
+			return value, err // the next check tries again
 		}
 		one.made, one.value, one.err = true, value, err
 	}

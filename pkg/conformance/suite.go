@@ -128,7 +128,6 @@ func (s *session) run(ctx context.Context, limit limit) (verdict report.Verdict,
 	}
 	// From here on an interrupt is Ginkgo's to handle too, which lets checks clean up.
 	s.parallel = newParallelRunner(context.WithoutCancel(ctx), chosen, s.performParallel)
-	s.backlog.expect(chosen)
 	ginkgo.ReportAfterSuite("how the run ended", func(r types.Report) { s.ended(r) })
 	s.progress = watch(s.opts.Out, chosen, s.forecast(chosen))
 	defer s.progress.stop()
@@ -190,7 +189,7 @@ func (s *session) ginkgoConfig(limit limit) (types.SuiteConfig, types.ReporterCo
 	suite, reporter := ginkgo.GinkgoConfiguration()
 	suite.RandomSeed = s.seed
 	if suite.FlakeAttempts > 0 {
-		slog.Warn("--ginkgo.flake-attempts is ignored: failed checks are never retried, and checks affected by an overloaded machine are retried automatically")
+		slog.Warn("--ginkgo.flake-attempts is ignored: checks are never retried, because a retry could hide a failure")
 		suite.FlakeAttempts = 0
 	}
 	ids := strings.Join(s.selected, " || ")

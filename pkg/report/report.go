@@ -181,8 +181,8 @@ type Check struct {
 	BlockedBy string `json:"blockedBy,omitempty"`
 	// Advice is the remediation of a failed check. It is nil if the check has none.
 	Advice *Advice `json:"advice,omitempty"`
-	// Repeated holds the reason for each earlier attempt that was inconclusive because the machine was short of CPU
-	// time.
+	// Repeated holds the reason for each attempt that was discarded before its fault was injected, such as an
+	// overloaded machine.
 	Repeated []string `json:"repeated,omitempty"`
 	// Inapplicable means that the check does not apply to this Vault's version or configuration, so skipping it does
 	// not affect the verdict.
@@ -237,9 +237,12 @@ type Fault struct {
 	OutageMS float64 `json:"outageMs"`
 	// BudgetMS is the longest allowed outage in milliseconds, or 0 if there is no budget.
 	BudgetMS float64 `json:"budgetMs,omitempty"`
-	// Unjudged is the reason why this fault's timings are not evaluated, such as CPU starvation or too little
-	// traffic. It is empty if they are evaluated.
+	// Unjudged is the reason why this fault's timings are inconclusive: the load was incomplete, or the outage is over
+	// budget by no more than an overloaded machine can explain. It is empty if the timings count.
 	Unjudged string `json:"unjudged,omitempty"`
+	// Overload is the evidence that the machine was overloaded during the fault, if it was. The timings still count
+	// unless Unjudged is set.
+	Overload string `json:"overload,omitempty"`
 	Phases   Phases `json:"phases"`
 	// AckedWritesLost counts the writes that Vault acknowledged and that
 	// could not be read afterwards.

@@ -35,9 +35,8 @@ func notInjected(ctx context.Context, r *conformance.Case, f report.Fault, note 
 	return verdict
 }
 
-// timedOutSince returns the error of an injection or a witness that began at since. The run repeats the trial if an
-// overloaded machine can explain the error: Chaos Mesh starts several programs for each pod, which then takes tens of
-// seconds.
+// timedOutSince returns the error of an injection or a witness that began at since. It names an overloaded machine as
+// a possible cause: Chaos Mesh starts several programs for each pod, which then takes tens of seconds.
 func timedOutSince(ctx context.Context, r *conformance.Case, since time.Time, err error) error {
 	if r.Traffic == nil || ctx.Err() != nil {
 		return err
@@ -45,7 +44,7 @@ func timedOutSince(ctx context.Context, r *conformance.Case, since time.Time, er
 	return timedOut(r, err, Overload(r, since, time.Now()))
 }
 
-// timedOut marks an inconclusive timeout for a repeat if there is evidence of an overload.
+// timedOut adds the evidence of an overload, if any, to an inconclusive timeout.
 func timedOut(r *conformance.Case, err error, overload string) error {
 	timeout := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, fault.ErrNoWitness)
 	if overload == "" || !timeout || conformance.Broken(err) {

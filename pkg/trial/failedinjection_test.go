@@ -10,14 +10,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
-func TestOnlyATimeoutOnAnOverloadedMachineIsRepeated(t *testing.T) {
+func TestOnlyATimeoutIsAttributedToOverload(t *testing.T) {
 	r := &conformance.Case{}
 	const overload = "work took 26.0 times as long as on an idle machine"
 	injection := r.CannotTell(fmt.Errorf("waiting for Chaos Mesh: %w", context.DeadlineExceeded))
 	for name, c := range map[string]struct {
-		err      error
-		overload string
-		repeated bool
+		err        error
+		overload   string
+		overloaded bool
 	}{
 		"the injection timed out":     {injection, overload, true},
 		"no witness appeared":         {fault.ErrNoWitness, overload, true},
@@ -26,8 +26,8 @@ func TestOnlyATimeoutOnAnOverloadedMachineIsRepeated(t *testing.T) {
 		"the timeout fails the check": {context.DeadlineExceeded, overload, false},
 	} {
 		got := timedOut(r, c.err, c.overload)
-		if conformance.IsSpoiled(got) != c.repeated || !errors.Is(got, c.err) {
-			t.Errorf("%s: got %v, want the same error with repeated=%t", name, got, c.repeated)
+		if conformance.IsSpoiled(got) != c.overloaded || !errors.Is(got, c.err) {
+			t.Errorf("%s: got %v, want the same error with overloaded=%t", name, got, c.overloaded)
 		}
 	}
 }

@@ -13,62 +13,73 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// spare is how many trials of a check are repeated at most because the machine had no time for
-// them. Whatever is beyond its budget even if all that the machine cost is taken off counts at once.
-// Repeat also never repeats more trials than the run requested.
-const spare = 3
-
 // Repeat runs the plan for the configured number of trials, evaluates each with judge, and adds the median
 // and 95th percentile of their times to the report.
 //
 // A trial that judge rejects does not stop the others, because the failure rate is more informative than
-// one failure. A trial that cannot run, or from which Vault does not recover, does stop them. A trial that
-// is inconclusive because the machine was busy is repeated once the machine is idle. If the faulted pod
-// itself became active again, more trials run until another pod takes over.
+// one failure. A trial that cannot run, or from which Vault does not recover, does stop them. Every injected
+// fault counts, whatever the state of the machine. If the faulted pod itself became active again, more trials
+// run until another pod takes over.
 func Repeat(ctx context.Context, r *conformance.Case, p Plan, judge func(Result) error) ([]Result, error) {
+	return onCluster(r).repeat(ctx, p, judge)
+}
+
+// runner runs the trials of a check. Tests replace the functions that need a cluster.
+type runner struct {
+	r   *conformance.Case
+	run func(ctx context.Context, n int, p Plan) (Result, error)
+	// freshen prepares Vault for the next trial.
+	freshen func(ctx context.Context, last Result) error
+}
+
+func onCluster(r *conformance.Case) runner {
+	return runner{
+		r:       r,
+		run:     func(ctx context.Context, n int, p Plan) (Result, error) { return Run(ctx, r, n, p) },
+		freshen: func(ctx context.Context, last Result) error { return Freshen(ctx, r, last) },
+	}
+}
+
+func (t runner) repeat(ctx context.Context, p Plan, judge func(Result) error) ([]Result, error) {
+	results, err := t.collect(ctx, p, judge)
+	return results, orOverrun(t.r, err, results, p.Outage)
+}
+
+// collect is repeat without regard to the plan's budget.
+func (t runner) collect(ctx context.Context, p Plan, judge func(Result) error) ([]Result, error) {
 	var results []Result
 	var bad []error
 	defer func() {
 		for name, ms := range spread(results) {
-			r.Measure(name, ms)
+			t.r.Measure(name, ms)
 		}
 	}()
-	for n, repeats := 1, 0; ; n++ {
-		res, runErr := Run(ctx, r, n, p)
-		err := runErr
-		if err == nil {
-			err = judge(res)
+	for n := 1; ; n++ {
+		res, err := t.run(ctx, n, p)
+		if err != nil {
+			return results, Weigh(append(bad, err))
 		}
-		if why := inVain(r, res, err, p.Outage); why != nil && repeats < min(spare, r.Trials) {
-			repeats++
-			r.Repeat(why)
-			r.Measure("trials_repeated_total", float64(repeats))
-			r.AwaitCalm(ctx)
-		} else if runErr != nil {
-			return results, Weigh(append(bad, runErr))
-		} else {
-			if err != nil {
-				bad = append(bad, err)
-			}
-			results = append(results, res.judged())
+		if err := judge(res); err != nil {
+			bad = append(bad, err)
 		}
-		if enough(bad, len(results), r.Trials) {
+		results = append(results, res.judged())
+		if enough(bad, len(results), t.r.Trials) {
 			return results, someOf(bad, len(results))
 		}
-		if err := Freshen(ctx, r, res); err != nil {
-			return results, Weigh(append(bad, r.CannotTell(err)))
+		if err := t.freshen(ctx, res); err != nil {
+			return results, Weigh(append(bad, t.r.CannotTell(err)))
 		}
 	}
 }
 
-// inVain says why a trial that ended with err says nothing of Vault, if that is only because the
-// machine was busy; else it returns nil. A promise that was broken counts on any machine.
-func inVain(r *conformance.Case, res Result, err error, budget time.Duration) error {
-	if err == nil && budget > 0 {
-		err = HeldToBudget(r, []Result{res}, budget)
+// orOverrun turns an error that is not a failure into one if the trials so far have exceeded the budget. Callers
+// return early on an error, which would otherwise hide the overrun. The median needs all trials, so it is not checked.
+func orOverrun(r *conformance.Case, err error, results []Result, budget time.Duration) error {
+	if err == nil || conformance.Broken(err) || budget <= 0 || len(results) == 0 {
+		return err
 	}
-	if !conformance.IsSpoiled(err) {
-		return nil
+	if overrun := heldToBudget(r, results, budget, 0); conformance.Broken(overrun) {
+		return Weigh([]error{overrun, err})
 	}
 	return err
 }
@@ -130,10 +141,14 @@ func Outages(ctx context.Context, r *conformance.Case, p Plan, judge func(Result
 }
 
 // HeldToBudget is like WithinBudget, but the result is inconclusive if the budget is exceeded only because
-// the machine was busy. It also checks the median, if the check has a budget for it.
+// the machine was overloaded. It also checks the median, if the check has a budget for it.
 func HeldToBudget(r *conformance.Case, results []Result, budget time.Duration) error {
+	return heldToBudget(r, results, budget, r.Usual)
+}
+
+func heldToBudget(r *conformance.Case, results []Result, budget, median time.Duration) error {
 	judge := func(results []Result, budget time.Duration) error {
-		return errors.Join(WithinBudget(results, budget), asUsual(results, r.Usual))
+		return errors.Join(WithinBudget(results, budget), asUsual(results, median))
 	}
 	err := judge(results, budget)
 	if err == nil {
@@ -143,7 +158,7 @@ func HeldToBudget(r *conformance.Case, results []Result, budget time.Duration) e
 		return unsure(r, own, judge(atBest(results), budget+r.Unsure))
 	}
 	if r.Unsure > 0 && judge(results, budget+r.Unsure) == nil {
-		return unsure(r, err, nil) // a repeat would take as long if the multiplier is the default
+		return unsure(r, err, nil)
 	}
 	return excused(r, results, err)
 }

@@ -9,12 +9,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// standstill is from what contention on a machine stands still for moments: work that needs
-// some milliseconds takes a good part of a second. One that is only busy does not come close.
-const standstill = 10.0
-
 // NoneFailed returns an error if any of the operations failed. A timeout is inconclusive if the machine
-// was stalled at that time, because no Vault could have responded. An error response or a refused
+// was overloaded at that time, because no Vault could have responded. An error response or a refused
 // connection counts against Vault on any machine.
 func NoneFailed(r *conformance.Case, ops []history.Op) error {
 	return noneFailed(r, ops, func(op history.Op) bool {
@@ -36,7 +32,7 @@ func noneFailed(r *conformance.Case, ops []history.Op, stoodStill func(history.O
 			return say(op)
 		}
 	}
-	return r.Spoiled("%w; but the machine was stalled at that time: rerun with less load on it", say(failed[0]))
+	return r.Spoiled("%w; but the machine was overloaded at that time: rerun with less load on it", say(failed[0]))
 }
 
 // hang is how long an operation waits at least that shows that nobody answers it.

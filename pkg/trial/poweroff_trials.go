@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,12 +38,18 @@ type Blackout struct {
 }
 
 // Blackouts powers the active pod's node off and on again, once per trial of the check. All checks of a
-// run share the same trials, because each takes almost a minute.
+// run share the same trials, because each takes almost a minute. With an error, it returns the trials that
+// were completed before it, which may still show a failure.
 func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
-	return conformance.Share(ctx, r, "blackouts", func(ctx context.Context) ([]Blackout, error) {
+	// The error is part of the shared value, so that a second check never replaces the trials of the first.
+	type outcome struct {
+		trials []Blackout
+		err    error
+	}
+	shared, err := conformance.Share(ctx, r, "blackouts", func(ctx context.Context) (outcome, error) {
 		var before corev1.Pod
 		var made []Blackout
-		results, err := Repeat(ctx, r, Plan{
+		_, err := onCluster(r).collect(ctx, Plan{
 			Check: powerOffCheck,
 			Make: func(ctx context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 				before = active.Pod
@@ -67,9 +74,7 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 			made = append(made, Blackout{Result: res, Before: before, After: *after})
 			return nil
 		})
-		// What was repeated is no measure.
-		return slices.DeleteFunc(made, func(b Blackout) bool {
-			return !slices.ContainsFunc(results, func(res Result) bool { return res.ID == b.ID })
-		}), err
+		return outcome{made, err}, nil
 	})
+	return shared.trials, cmp.Or(err, shared.err)
 }

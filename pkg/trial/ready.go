@@ -20,12 +20,23 @@ const (
 	calmRatio = 0.99
 )
 
-// ready chooses the fault of a trial and waits for its moment: Vault is whole, has served the load for a
-// while, and the pod is active still that the fault was chosen for. If not it begins again, since what went
-// wrong before could not be told from what the fault does.
+// ready chooses the fault of a trial and waits until it can be injected: the machine is not overloaded, Vault is healthy
+// and has served the load for a while, and the pod that the fault was chosen for is still active. Otherwise it starts
+// again, because an earlier problem could not be distinguished from the effect of the fault.
 func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (fault.Fault, probe.Span, error) {
 	var span probe.Span
-	for n := 1; ; n++ {
+	machine := admission{r: r, id: res.ID, overload: func(from, to time.Time) string { return Overload(r, from, to) }}
+	admit := func() (discarded bool, err error) {
+		if discarded, err = machine.wait(ctx); discarded {
+			span.Fault = time.Now().Add(-share) // the baseline starts after the overload
+		}
+		return discarded, err
+	}
+	for unstable := 0; ; {
+		// Plan.Make may start something that cannot wait long, so the wait comes first.
+		if _, err := admit(); err != nil {
+			return nil, span, err
+		}
 		states, err := WaitHealthy(ctx, r.Target)
 		if err != nil {
 			return nil, span, r.Inconclusive("Vault was not healthy before the fault: %w", err)
@@ -50,21 +61,20 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 		if err := FlowUntil(ctx, r, span.Start.Add(share+jitter)); err != nil {
 			return nil, span, err
 		}
+		if discarded, err := admit(); err != nil {
+			return nil, span, err
+		} else if discarded {
+			continue
+		}
 		span.Fault = time.Now()
-		events := r.Log.Since(span.Start)
-		why := restless(events, span, res.Active)
+		why := restless(r.Log.Since(span.Start), span, res.Active)
 		if why == nil {
 			return broken, span, nil
 		}
-		if n < attempts {
-			r.Note("%s is waiting for Vault to stabilize: %v", res.ID, why)
-			continue
+		if unstable++; unstable == attempts {
+			return nil, span, r.Inconclusive("Vault was not stable before the fault, %d times in a row: %w", attempts, why)
 		}
-		res.machine(r.Traffic, events, span.Start, span.Fault)
-		if busy := res.busy(); busy != "" {
-			return nil, span, r.Spoiled("Vault was not stable before the fault: %w; but %s", why, busy)
-		}
-		return nil, span, r.Inconclusive("Vault was not stable before the fault, %d times in a row: %w", attempts, why)
+		r.Repeat(fmt.Errorf("%s was discarded before its injection, because Vault was not stable: %w", res.ID, why))
 	}
 }
 

@@ -31,7 +31,7 @@ func (p Plan) watchReturn(ctx context.Context, hit Struck) func() error {
 // slow to say what they are: that is no judgement, as long as Kubernetes takes all of them for ready and
 // clients are served again. Where all of them do answer, it is the active one that is wrong.
 func notWhole(r *conformance.Case, res Result, left []target.PodState, wrong error) error {
-	why := res.busy()
+	why := res.Overload()
 	if why == "" || res.Outage.Open || left != nil && len(left) != r.Target.Replicas {
 		return wrong
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -16,11 +17,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Run injects a fault once, with load before, during and after it, and records it in the report. It
-// returns an error, which the check should return as its result, if there was no witness, too little
-// traffic or no recovery.
+// Run injects a fault once, with load before, during and after it, and records it in the report. It waits
+// for an overloaded machine before the injection. It returns an error, which the check should return as its
+// result, if there was no witness, too little traffic or no recovery.
 func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, WholeTimeout+p.patience()+faultTime)
+	ctx, cancel := context.WithTimeout(ctx, admissionTimeout+WholeTimeout+p.patience()+faultTime)
 	defer cancel()
 	check := cmp.Or(p.Check, r.Check.ID)
 	res := Result{ID: r.FaultID(check, n), Vault: TraitsOf(ctx, r)}
@@ -68,7 +69,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	if err := undo(ctx); err != nil {
 		record.Unjudged = "the fault could not be undone"
 		r.Fault(record)
-		return res, r.Inconclusive("cannot undo %s: %w", res.ID, err)
+		return res, undoFailed(r, res.ID, verdict, err)
 	}
 	if p.Hold != nil {
 		note("recovered")
@@ -93,11 +94,12 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 
 	leave(r, res.ID, span.End)
 	res.Hit, res.Ending, res.Undone, res.End = record.WitnessedAt, record.EndingAt, record.RecoveredAt, span.End
-	res.machine(r.Traffic, res.Events, span.Fault, span.End)
+	machine := r.Traffic.Machine(res.Events, span.Fault, span.End)
+	res.Late, res.Contention, res.Apart = machine.Late, machine.Contention, r.Traffic.Apart
 	res.Phases = probe.Phases(res.Events, probe.Hit{At: res.At, Until: span.End, Active: res.Active, Service: r.Target.ActiveService})
 	// Too little traffic could not have seen an outage.
 	trafficErr := probe.CheckTraffic(res.Events, span, r.Traffic.RateDuring(span))
-	record.OutageMS, record.Phases = res.Outage.MS(), res.Phases
+	record.OutageMS, record.Phases, record.Overload = res.Outage.MS(), res.Phases, res.Overload()
 	expired := r.Traffic.Expired(span.End)
 	slowErr := onlySlow(res, func(from time.Time) string { return Overload(r, from, span.End) })
 	record.Unjudged = unjudged(errors.Join(expired, flowErr, trafficErr, slowErr), res, p.Outage, r.Unsure)
@@ -112,24 +114,52 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		r.Measure(Name(r, n, what), value)
 	}
 	switch {
-	case expired != nil:
-		return res, r.CannotTell(expired)
-	case verdict != nil:
-		return res, verdict
-	case returnErr != nil:
-		return res, returnErr
 	case wholeErr != nil && ctx.Err() != nil:
-		return res, r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, wholeErr)
+		wholeErr = r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, wholeErr)
 	case wholeErr != nil:
-		return res, notWhole(r, res, left, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.patience(), res.Kind, res.Target, wholeErr, stillSealed(ctx, r, left)))
-	case flowErr != nil:
-		return res, r.CannotTell(flowErr)
-	case slowErr != nil:
-		return res, r.Spoiled("%w", slowErr)
-	case trafficErr != nil && res.busy() != "":
-		return res, r.Spoiled("%w; but %s", trafficErr, res.busy())
+		wholeErr = notWhole(r, res, left, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.patience(), res.Kind, res.Target, wholeErr, stillSealed(ctx, r, left)))
 	}
-	return res, r.CannotTell(trafficErr)
+	if slowErr != nil {
+		slowErr = r.Spoiled("%w", slowErr)
+	}
+	err = firstFailure(r.CannotTell(expired), verdict, returnErr, wholeErr, r.CannotTell(flowErr), slowErr, Crowded(r, res.Events, span.Start, span.End, r.CannotTell(trafficErr)))
+	if err == nil || !record.Witnessed() {
+		return res, err
+	}
+	proven := res
+	proven.Outage = provenOutage(res, r.Traffic.RateDuring(span), r.Traffic.Expired)
+	return res, orOverrun(r, err, []Result{proven}, p.Outage)
+}
+
+// undoFailed returns the result of a trial whose fault could not be undone. A failure during the fault still counts.
+func undoFailed(r *conformance.Case, id string, verdict, err error) error {
+	stuck := r.Inconclusive("cannot undo %s: %w", id, err)
+	if conformance.Broken(verdict) {
+		return Weigh([]error{verdict, stuck})
+	}
+	return stuck
+}
+
+// firstFailure returns the first error that fails a check or, if there is none, the first error.
+func firstFailure(errs ...error) error {
+	if i := slices.IndexFunc(errs, conformance.Broken); i >= 0 {
+		return errs[i]
+	}
+	return cmp.Or(errs...)
+}
+
+// provenOutage returns a lower bound for the longest outage of a trial whose load may be incomplete. It counts only the
+// time that recorded operations cover, up to the expiry of the load's token.
+func provenOutage(res Result, rate float64, expired func(by time.Time) error) probe.Window {
+	valid := slices.DeleteFunc(slices.Clone(res.Events), func(e timeline.Event) bool {
+		return e.Kind != timeline.Operation || expired(e.End()) != nil
+	})
+	outages := probe.Outages(valid, res.At, res.End)
+	for i, w := range outages {
+		covered := time.Duration(float64(w.Failed+w.Succeeded) / rate * float64(time.Second))
+		outages[i].End, outages[i].Open = w.Start.Add(min(w.Length(), covered)), false
+	}
+	return probe.Longest(outages)
 }
 
 // Note records a state change of a fault in the timeline.

@@ -54,19 +54,3 @@ func TestAnUnknownMultiplierIsNoFault(t *testing.T) {
 		t.Errorf("an election is waited for %s, want 41s as with the default", got)
 	}
 }
-
-// The restart of all pods makes a small machine busy by itself, so a repeat cannot rule out the default multiplier.
-func TestUnknownMultiplierIsNotRepeated(t *testing.T) {
-	const budget = 20 * time.Second
-	res := outage(30 * time.Second)
-	res.Contention = 4
-	for unsure, repeated := range map[time.Duration]bool{0: true, 24 * time.Second: false} {
-		r := &conformance.Case{Budget: budget, Unsure: unsure}
-		if why := inVain(r, res, nil, budget); (why != nil) != repeated {
-			t.Errorf("with %s for an unknown multiplier the trial is repeated because of %v, want a repeat: %t", unsure, why, repeated)
-		}
-		if err := HeldToBudget(r, []Result{res}, budget); err == nil || conformance.Broken(err) || conformance.IsSpoiled(err) != repeated {
-			t.Errorf("with %s for an unknown multiplier the result is %v, want it inconclusive", unsure, err)
-		}
-	}
-}

@@ -85,10 +85,8 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return err
 	}
-	if len(followed.LeftOut) > 0 { // it takes every node
-		return followed.LeftOut[0]
-	}
-	return withinBudgetByRole(r, followed.Results)
+	// Every node has to be drained, so a skipped step counts.
+	return trial.Weigh(append(followed.LeftOut, withinBudgetByRole(r, followed.Results)))
 })
 
 // beside are the Vault pods on the node of a pod, itself among them.
@@ -120,23 +118,25 @@ func drainOf(r *conformance.Case, pod string, states []target.PodState) (fault.F
 
 // drainedWell judges one drain, after Vault is whole again.
 func drainedWell(ctx context.Context, r *conformance.Case, s schedule.Step, res trial.Result, drained []string, voted votes) error {
-	var again error // one that a trial cannot tell
+	var leadership error
 	if slices.Contains(drained, res.Active) {
-		if again = trial.TookOver(res); conformance.Broken(again) {
-			return again
-		}
-	} else if err := trial.Crowded(r, res.Events, res.At, res.Elected(), keptItsPlace(s.Target, res)); err != nil {
-		return err
+		leadership = trial.TookOver(res)
+	} else {
+		leadership = trial.Crowded(r, res.Events, res.At, res.Elected(), keptItsPlace(s.Target, res))
+	}
+	if conformance.Broken(leadership) {
+		return leadership
 	}
 	without, told := withoutQuorum(res.Events, voted.majority(), res.At, res.End)
 	if !told {
 		return r.Inconclusive("cannot verify that quorum was kept: no seal status was recorded")
 	}
 	r.Measure(trial.Name(r, s.N, "without_quorum_ms"), float64(without.Milliseconds()))
-	if err := keptQuorum(without, voted.majority(), r.Target.Replicas, res); err != nil {
-		return unlessOnlyTimeouts(r, res, voted.majority(), err)
+	quorum := keptQuorum(without, voted.majority(), r.Target.Replicas, res)
+	if quorum != nil {
+		quorum = unlessOnlyTimeouts(r, res, voted.majority(), quorum)
 	}
-	return trial.Weigh([]error{trial.Reopened(r, res, s.Target), voted.back(ctx, r), again})
+	return trial.Weigh([]error{quorum, trial.Reopened(r, res, s.Target), voted.back(ctx, r), leadership})
 }
 
 // keptItsPlace judges the drain of a standby: no other pod may become active for it.
@@ -157,7 +157,7 @@ func keptQuorum(without time.Duration, majority, replicas int, res trial.Result)
 		trial.Round(without), res.ID, res.Kind, res.Target, majority, replicas, missedAnswer)
 }
 
-// unlessOnlyTimeouts marks a lost quorum for a repeat if its only evidence is status requests that timed out on an
+// unlessOnlyTimeouts makes a lost quorum inconclusive if its only evidence is status requests that timed out on an
 // overloaded machine.
 func unlessOnlyTimeouts(r *conformance.Case, res trial.Result, majority int, lost error) error {
 	responses := slices.DeleteFunc(slices.Clone(res.Events), func(e timeline.Event) bool {
@@ -225,13 +225,11 @@ func withinBudgetByRole(r *conformance.Case, results []trial.Result) error {
 			standby = append(standby, res)
 		}
 	}
+	var errs []error
 	for _, some := range [][]trial.Result{active, standby} {
-		if len(some) == 0 {
-			continue
-		}
-		if err := trial.HeldToBudget(r, some, r.Budget); err != nil {
-			return err
+		if len(some) > 0 {
+			errs = append(errs, trial.HeldToBudget(r, some, r.Budget))
 		}
 	}
-	return nil
+	return trial.Weigh(errs)
 }

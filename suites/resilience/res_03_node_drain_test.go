@@ -71,7 +71,7 @@ func TestTimeoutsOnAnOverloadedMachineDoNotProveALostQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
 		detail     string
 		contention float64
-		repeated   bool
+		excused    bool
 	}{
 		"timeouts, overloaded": {probe.NoResponse, 20, true},
 		"timeouts, calm":       {probe.NoResponse, 1, false},
@@ -83,8 +83,8 @@ func TestTimeoutsOnAnOverloadedMachineDoNotProveALostQuorum(t *testing.T) {
 			sealEvent("vault-1", "unsealed", -time.Minute), sealEvent("vault-2", "unsealed", -time.Minute), silent,
 		}}
 		err := unlessOnlyTimeouts(&conformance.Case{}, res, 2, errors.New("quorum was lost"))
-		if conformance.IsSpoiled(err) != c.repeated || conformance.Broken(err) == c.repeated {
-			t.Errorf("%s: got %v, want repeated=%t", name, err, c.repeated)
+		if conformance.IsSpoiled(err) != c.excused || conformance.Broken(err) == c.excused {
+			t.Errorf("%s: got %v, want excused=%t", name, err, c.excused)
 		}
 	}
 }

@@ -40,20 +40,17 @@ var res04 = conformance.Check{
 }
 
 var _ = conformance.It(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	blackouts, err := trial.Blackouts(ctx, r)
-	if err != nil {
-		return err
+	blackouts, runErr := trial.Blackouts(ctx, r)
+	if len(blackouts) == 0 {
+		return runErr
 	}
 	var results []trial.Result
-	err = trial.Each(blackouts, func(_ int, b trial.Blackout) error {
+	err := trial.Each(blackouts, func(_ int, b trial.Blackout) error {
 		results = append(results, b.Result)
 		return trial.Weigh([]error{trial.TookOver(b.Result), cameBack(b.Before, b.After)})
 	})
-	if err != nil {
-		return err
-	}
 	trial.RemarkIfNotBypassed(r, results)
-	return trial.Measured(r, results)
+	return trial.Weigh([]error{runErr, err, trial.Measured(r, results)})
 })
 
 // cameBack judges what became of the pod of a dead node.

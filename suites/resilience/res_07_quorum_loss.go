@@ -81,10 +81,10 @@ var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		}
 		return err
 	})
-	if err != nil {
+	if len(returned) == 0 {
 		return err
 	}
-	return trial.HeldToBudget(r, returned, r.Budget)
+	return trial.Weigh([]error{err, trial.HeldToBudget(r, returned, r.Budget)})
 })
 
 // quorumLoss is what was done while there was no quorum, and when that was.

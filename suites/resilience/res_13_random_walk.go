@@ -46,7 +46,7 @@ var res13 = conformance.Check{
 }
 
 var _ = conformance.It(res13, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return r.Unrepeated(walk(ctx, r)) // which may take hours
+	return walk(ctx, r)
 })
 
 func walk(ctx context.Context, r *conformance.Case) error {
@@ -83,11 +83,7 @@ func walk(ctx context.Context, r *conformance.Case) error {
 		}
 		return p
 	}, func(_ schedule.Step, res trial.Result) error {
-		end := endOf(res, released)
-		if err := trial.HeldToBudget(r, []trial.Result{end}, r.Budget); conformance.IsSpoiled(err) {
-			return err // the step is made again
-		}
-		freed = append(freed, end)
+		freed = append(freed, endOf(res, released))
 		return trial.Ended(res)
 	})
 	r.Measure("faults_total", float64(len(followed.Results)))
@@ -95,13 +91,13 @@ func walk(ctx context.Context, r *conformance.Case) error {
 	if len(followed.LeftOut) > 0 {
 		slog.Warn("the random walk skipped some faults", "check", r.Check.ID, "reasons", leftOut(followed.LeftOut))
 	}
-	if err != nil {
+	if err != nil && len(freed) == 0 {
 		return err
 	}
-	if len(followed.Results) == 0 {
+	if len(freed) == 0 {
 		return fmt.Errorf("none of the %d faults of the walk could be injected and evaluated; last error: %w", len(steps), followed.LeftOut[len(followed.LeftOut)-1])
 	}
-	if err := trial.HeldToBudget(r, freed, r.Budget); err != nil {
+	if err := trial.Weigh([]error{err, trial.HeldToBudget(r, freed, r.Budget)}); err != nil {
 		return err
 	}
 	return r.CannotTell(mostWereMade(len(steps), followed.LeftOut))

@@ -14,10 +14,14 @@ func once(ctx context.Context, r *conformance.Case, p trial.Plan, judge func(tri
 	if err != nil {
 		return err
 	}
-	if err := judge(res); err != nil {
+	err = judge(res)
+	if conformance.Broken(err) {
 		return err
 	}
-	if err := trial.Measured(r, []trial.Result{res}); err != nil {
+	if overrun := trial.Measured(r, []trial.Result{res}); conformance.Broken(overrun) || err == nil {
+		err = overrun
+	}
+	if err != nil {
 		return err
 	}
 	return r.CannotTell(trial.Freshen(ctx, r, res))

@@ -73,7 +73,7 @@ var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return err
 		}
 	}
-	return trial.Weigh([]error{budgetsKept(faults, traits), leftInPeace(r, events, from, to, traits)})
+	return trial.Weigh([]error{budgetsKept(r, faults, traits), leftInPeace(r, events, from, to, traits)})
 })
 
 // byDesign leaves out reads by standbys that answer them themselves. A pod that is sealed, or out of
@@ -153,16 +153,27 @@ func are(pods []string) string {
 	}
 }
 
-// budgetsKept judges the faults that have a budget for their outage, those of
-// one check together: the 95th percentile counts, of fewer than twenty the
-// longest. An outage that its own trial did not judge is held against nobody; it
-// counts among the others as one that kept its budget.
-func budgetsKept(faults []report.Fault, traits target.Traits) error {
+// budgetsKept checks the outages of each check against its budget: the 95th percentile, or the longest of fewer than
+// twenty. It is inconclusive if only faults with unreliable timing exceed the budget.
+func budgetsKept(r *conformance.Case, faults []report.Fault, traits target.Traits) error {
+	reliable := slices.Clone(faults)
+	for i, f := range reliable {
+		if f.Unjudged != "" {
+			reliable[i].OutageMS = 0
+		}
+	}
+	if err := overruns(reliable, traits); err != nil {
+		return err
+	}
+	if err := overruns(faults, traits); err != nil {
+		return r.Inconclusive("%w; but the timing is unreliable, for the reason listed with the fault", err)
+	}
+	return nil
+}
+
+func overruns(faults []report.Fault, traits target.Traits) error {
 	byCheck := map[string][]report.Fault{}
 	for _, f := range faults {
-		if f.Unjudged != "" {
-			f.OutageMS = 0
-		}
 		if f.BudgetMS > 0 {
 			byCheck[f.Check] = append(byCheck[f.Check], f)
 		}

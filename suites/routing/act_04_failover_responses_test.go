@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -75,13 +76,16 @@ func TestBudgetsKept(t *testing.T) {
 		faults []report.Fault
 		want   string
 	}{
-		"not judged":                {[]report.Fault{starved}, ""},
+		"not judged":                {[]report.Fault{starved}, "but the timing is unreliable"},
 		"another one is not judged": {[]report.Fault{starved, fault("RES-01#4", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#4"},
 		"kept":                      {[]report.Fault{fault("RES-01#1", 2500, 2500)}, ""},
 		"no budget":                 {[]report.Fault{fault("ACT-08#1", 60000, 0)}, ""},
 		"over":                      {[]report.Fault{fault("RES-01#1", 100, 2500), fault("RES-01#2", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#2"},
 	} {
-		err := budgetsKept(c.faults, target.Traits{})
+		err := budgetsKept(&conformance.Case{}, c.faults, target.Traits{})
+		if err != nil && conformance.Broken(err) == (name == "not judged") {
+			t.Errorf("%s: %v, want only an unreliable timing to be inconclusive", name, err)
+		}
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -37,8 +37,7 @@ func unprovoked(events []timeline.Event, from, to time.Time) []probe.Window {
 }
 
 // leftInPeace judges the outages of the whole load that began while nothing was being broken: none may last
-// longer than the check's budget, unless the machine was overloaded. The report notes the longest one, and every
-// one that an overload excuses.
+// longer than the check's budget. The report notes the longest one.
 func leftInPeace(r *conformance.Case, events []timeline.Event, from, to time.Time, traits target.Traits) error {
 	var worst probe.Window
 	var alone []trial.Result
@@ -55,11 +54,11 @@ func leftInPeace(r *conformance.Case, events []timeline.Event, from, to time.Tim
 		})
 	}
 	r.Measure("unprovoked_outage_ms", math.Round(worst.MS()))
-	if err := noneTooLong(r, events, alone); err != nil {
+	if err := noneTooLong(r, alone); err != nil {
 		return err
 	}
 	for _, res := range alone {
-		if w := res.Outage; w.Length() > r.Budget || w.Start.Equal(worst.Start) && w.Length() >= probe.Patience {
+		if w := res.Outage; w.Start.Equal(worst.Start) && w.Length() >= probe.Patience {
 			r.Remark("%s", attributed(res, r.Budget))
 		}
 	}
@@ -77,23 +76,13 @@ func attributed(res trial.Result, budget time.Duration) string {
 	return what + " The prober measured no overload: check Vault's logs for that period."
 }
 
-// noneTooLong excuses an outage beyond the budget only if the machine was overloaded and that explains its length.
-// A machine that is only busy slows a failover down, but does not start one. Any other outage beyond the budget
-// fails, or is inconclusive if the machine was too busy to tell.
-func noneTooLong(r *conformance.Case, events []timeline.Event, outages []trial.Result) error {
+// noneTooLong fails for an outage over budget. It is inconclusive if an overloaded machine explains the length.
+func noneTooLong(r *conformance.Case, outages []trial.Result) error {
 	var wrong []error
 	for _, res := range outages {
-		w := res.Outage
-		err := trial.InTime(r, res, r.Budget, func(budget time.Duration) error { return ofItself(w, budget) })
-		if conformance.IsSpoiled(err) {
-			if res.Overload() != "" {
-				continue
-			}
-			err = ofItself(w, r.Budget)
-		}
-		wrong = append(wrong, trial.Crowded(r, events, w.Start, w.End, err))
+		wrong = append(wrong, trial.InTime(r, res, r.Budget, func(budget time.Duration) error { return ofItself(res.Outage, budget) }))
 	}
-	return r.Unrepeated(trial.Weigh(wrong)) // the outages would be the same
+	return trial.Weigh(wrong)
 }
 
 // ofItself judges one of them.

@@ -53,28 +53,24 @@ func TestNoneTooLong(t *testing.T) {
 		return []trial.Result{res}
 	}
 	for name, c := range map[string]struct {
-		outages    []trial.Result
-		contention string
-		want       string // failed, unsure or nothing
+		outages []trial.Result
+		want    string // failed, unsure or nothing
 	}{
-		"none":                        {nil, "1", ""},
-		"a hiccup":                    {[]trial.Result{took(500*time.Millisecond, 0)}, "1", ""},
-		"too long":                    {[]trial.Result{took(9*time.Second, 0), took(500*time.Millisecond, 0)}, "1", "failed"},
-		"the machine stood still":     {[]trial.Result{took(10*time.Second, 5*time.Second)}, "1", ""},
-		"beside such a one":           {[]trial.Result{took(10*time.Second, 5*time.Second), took(9*time.Second, 0)}, "1", "failed"},
-		"the machine was only busy":   {busy(2), "2", "failed"},
-		"it was too busy to tell":     {busy(5), "5", "unsure"},
-		"it was overloaded":           {busy(21), "21", ""},
-		"more than a machine costs":   {[]trial.Result{took(time.Minute, 5*time.Second)}, "1", "failed"},
-		"more, and it was overloaded": {[]trial.Result{took(time.Minute, 5*time.Second)}, "30", "unsure"},
+		"none":                           {nil, ""},
+		"a hiccup":                       {[]trial.Result{took(500*time.Millisecond, 0)}, ""},
+		"too long":                       {[]trial.Result{took(9*time.Second, 0), took(500*time.Millisecond, 0)}, "failed"},
+		"the machine stalled":            {[]trial.Result{took(10*time.Second, 5*time.Second)}, "unsure"},
+		"in addition to a stalled one":   {[]trial.Result{took(10*time.Second, 5*time.Second), took(9*time.Second, 0)}, "failed"},
+		"the machine was only busy":      {busy(2), "failed"},
+		"it was overloaded":              {busy(21), "unsure"},
+		"longer than the stall explains": {[]trial.Result{took(time.Minute, 5*time.Second)}, "failed"},
 	} {
-		events := []timeline.Event{event(timeline.Contention, "", c.contention, 1)}
-		err := noneTooLong(&conformance.Case{Budget: 8 * time.Second}, events, c.outages)
+		err := noneTooLong(&conformance.Case{Budget: 8 * time.Second}, c.outages)
 		got := map[bool]string{true: "failed", false: "unsure"}[conformance.Broken(err)]
 		if err == nil {
 			got = ""
 		}
-		if got != c.want || err != nil && !strings.Contains(err.Error(), "budget 8s; 9 operations failed, first error: read: refused") || conformance.IsSpoiled(err) {
+		if got != c.want || err != nil && !strings.Contains(err.Error(), "budget 8s; 9 operations failed, first error: read: refused") {
 			t.Errorf("%s: %s (%v), want %s", name, got, err, c.want)
 		}
 	}

@@ -33,8 +33,8 @@ var act05 = conformance.Check{
 	MeasuredWithout: conformance.NeedFence,
 	Duration:        18 * time.Second,
 	// Measured from the first SIGKILL until the label is off the crash-looping pod and the Service routes only
-	// to the new active pod.
-	Budget: conformance.Budget{P95: 5 * time.Second, Election: 4 * time.Second},
+	// to the new active pod. That takes the same election as in RES-02, where 5.1 s was measured on two cores.
+	Budget: conformance.Budget{P95: 7 * time.Second, Election: 6 * time.Second},
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The Service keeps routing to a crash-looping pod",

@@ -36,11 +36,11 @@ var act06 = conformance.Check{
 }
 
 var _ = conformance.It(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	blackouts, err := trial.Blackouts(ctx, r)
-	if err != nil {
-		return err
+	blackouts, runErr := trial.Blackouts(ctx, r)
+	if len(blackouts) == 0 {
+		return runErr
 	}
-	return trial.Each(blackouts, func(n int, b trial.Blackout) error {
+	err := trial.Each(blackouts, func(n int, b trial.Blackout) error {
 		res := b.Result
 		if err := wasListed(r, res); err != nil {
 			return err
@@ -54,6 +54,7 @@ var _ = conformance.It(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return trial.Weigh([]error{trial.TookOver(res), cleaned(res, r.Target.ActiveService, budget), trial.Ended(res)})
 		})
 	})
+	return trial.Weigh([]error{runErr, err})
 })
 
 // wasListed makes sure that the Service led to the pod that was hit: that it does so no more proves

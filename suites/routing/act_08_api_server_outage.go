@@ -21,6 +21,8 @@ const (
 	apiOutage = 45 * time.Second
 	// apiOutageLife is after how long it ends by itself, should the run die.
 	apiOutageLife = 2 * time.Minute
+	// apiOutageWait is how long the kill may be delayed without the partition ending before apiOutage has passed.
+	apiOutageWait = apiOutageLife - apiOutage - 15*time.Second
 	// converge is how long labels may take once the API server is back: Vault's
 	// longest pause between two tries, 30 s, and 5 s until its next look.
 	converge = 35 * time.Second
@@ -39,8 +41,9 @@ var act08 = conformance.Check{
 	Uses:            conformance.ChaosMesh,
 	MeasuredWithout: conformance.NeedFence,
 	Duration:        63 * time.Second,
-	// Measured from SIGKILL until another pod is active, while the API server is unreachable.
-	Budget: conformance.Budget{P95: 5 * time.Second, Election: 4 * time.Second},
+	// Measured from SIGKILL until another pod is active, while the API server is unreachable. That takes the
+	// same election as in RES-02, where 5.1 s was measured on two cores.
+	Budget: conformance.Budget{P95: 7 * time.Second, Election: 6 * time.Second},
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "No standby takes over while the API server is unreachable",
@@ -53,7 +56,7 @@ var _ = conformance.It(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	o := &apiOut{r: r}
 	res, err := trial.Run(ctx, r, 1, trial.Plan{Make: o.start, Hold: o.hold})
 	if endErr := o.end(ctx); endErr != nil {
-		return r.Unrepeated(errors.Join(err, endErr)) // another try would meet it
+		return trial.Weigh([]error{err, endErr})
 	}
 	if err != nil {
 		return err
@@ -83,6 +86,7 @@ type apiOut struct {
 		Undo(ctx context.Context) error
 		Report(ctx context.Context)
 	}
+	began   time.Time
 	back    time.Time // when it was undone
 	refused error     // of the write to the new active pod
 }
@@ -91,9 +95,13 @@ type apiOut struct {
 // it.
 func (o *apiOut) start(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 	dies := &fault.ProcessKill{Env: o.r.Faults, Pod: active.Pod.Name}
-	if o.cut != nil {
-		return dies, nil // it was to die before, and Vault was not calm
+	if o.cut != nil { // an earlier attempt was discarded
+		if waited := time.Since(o.began); waited > apiOutageWait {
+			return nil, o.r.Inconclusive("the active pod was not killed, because the partition from the API server would end too soon: the trial had to wait for %s", trial.Round(waited))
+		}
+		return dies, nil
 	}
+	o.began = time.Now()
 	cut := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLife}
 	for _, s := range states {
 		cut.Pods = append(cut.Pods, s.Pod.Name)

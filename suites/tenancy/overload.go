@@ -13,14 +13,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-const (
-	// overloadContention is the contention at which the machine counts as overloaded. With both clusters
-	// and the load running, two cores are at about 3.
-	overloadContention = 5.0
-	// overloadLateness is the same for how late the prober starts a request, and for the time of a ping.
-	overloadLateness = 250 * time.Millisecond
-)
-
 // overloadFunc reports whether the machine was overloaded between two instants.
 type overloadFunc func(from, to time.Time) bool
 
@@ -28,7 +20,7 @@ type overloadFunc func(from, to time.Time) bool
 func overloadIn(r *conformance.Case, events []timeline.Event) overloadFunc {
 	samples := slices.DeleteFunc(slices.Clone(events), func(e timeline.Event) bool { return e.Kind != timeline.Contention })
 	return func(from, to time.Time) bool {
-		return !r.Traffic.Apart && (r.Traffic.Lateness(from, to) > overloadLateness || r.Traffic.Contention(samples, from, to) >= overloadContention)
+		return !r.Traffic.Apart && r.Traffic.Machine(samples, from, to).Overload() != ""
 	}
 }
 
@@ -58,7 +50,7 @@ func (e *Env) ping(ctx context.Context) outcome {
 func overloadBy(pings []outcome) overloadFunc {
 	return func(from, to time.Time) bool {
 		return slices.ContainsFunc(pings, func(o outcome) bool {
-			return o.took > overloadLateness && o.began.Before(to) && o.began.Add(o.took).After(from)
+			return conformance.Machine{Late: o.took}.Overload() != "" && o.began.Before(to) && o.began.Add(o.took).After(from)
 		})
 	}
 }
@@ -100,17 +92,15 @@ func sortLoad(res trial.Result, overloaded overloadFunc) sortedLoad {
 	return load
 }
 
-// judge passes late successes. A timeout proves nothing either way, because a Vault that hangs causes
-// timeouts too, so the check is repeated. The same holds if most requests were late.
+// judge evaluates a trial that is over budget. It fails if the outage is too long even without the delayed requests.
+// Otherwise it is inconclusive, because a Vault that hangs delays requests too.
 func (l sortedLoad) judge(r *conformance.Case, res trial.Result) error {
+	whole := res.Outage
 	res.Outage = l.outage
 	if err := trial.HeldToBudget(r, []trial.Result{res}, r.Budget); err != nil {
 		return err
 	}
-	if l.timedOut > 0 || 2*l.slow > l.total {
-		return r.Spoiled("%s", l)
-	}
-	return nil
+	return r.Spoiled("after %s, an outage lasted %s, budget %s; but %s: rerun with less load on it", res.ID, trial.Round(whole.Length()), r.Budget, l)
 }
 
 func (l sortedLoad) String() string {

@@ -23,7 +23,7 @@ func verdictOf(err error) string {
 	case err == nil:
 		return "passed"
 	case conformance.IsSpoiled(err):
-		return "repeated"
+		return "overloaded"
 	case conformance.Broken(err):
 		return "failed"
 	}
@@ -46,13 +46,13 @@ func TestOverloadExcusesOnlySlowRequests(t *testing.T) {
 		overloaded overloadFunc
 		want       string
 	}{
-		"slow, overloaded":          {slow, 5, always, "passed"},
+		"slow, overloaded":          {slow, 5, always, "overloaded"},
 		"slow, idle":                {slow, 5, never, "failed"},
 		"slow, after the overload":  {slow, 5, earlier, "failed"},
-		"mostly slow, overloaded":   {slow, 14, always, "repeated"},
-		"timeouts, overloaded":      {timedOut, 5, always, "repeated"},
+		"mostly slow, overloaded":   {slow, 14, always, "overloaded"},
+		"timeouts, overloaded":      {timedOut, 5, always, "overloaded"},
 		"timeouts, idle":            {timedOut, 5, never, "failed"},
-		"dial timeouts, overloaded": {noDial, 5, always, "repeated"},
+		"dial timeouts, overloaded": {noDial, 5, always, "overloaded"},
 		"dial timeouts, idle":       {noDial, 5, never, "failed"},
 		"refused, overloaded":       {refused, 5, always, "failed"},
 		"late errors, overloaded":   {slow500, 5, always, "failed"},
@@ -87,7 +87,7 @@ func TestSettingSlowRequestsAsideDoesNotReopenAnOutage(t *testing.T) {
 		e.Kind, e.At = timeline.Operation, start.Add(time.Duration(n)*100*time.Millisecond)
 		res.Events = append(res.Events, e)
 	}
-	for open, want := range map[bool]string{false: "passed", true: "failed"} {
+	for open, want := range map[bool]string{false: "overloaded", true: "failed"} {
 		res.Outage.Open = open
 		if err := sortLoad(res, always).judge(&conformance.Case{Budget: time.Second}, res); verdictOf(err) != want {
 			t.Errorf("the trial's outage has open=%t: %s (%v), want %s", open, verdictOf(err), err, want)
@@ -108,9 +108,9 @@ func TestOverloadExcusesOnlyLoginsThatTimeOut(t *testing.T) {
 		want       string
 	}{
 		"all succeed":                {leastLoginRate, nil, always, "passed"},
-		"too few":                    {1, nil, never, "repeated"},
-		"timeout, slow ping":         {leastLoginRate, []outcome{timedOut}, ping(time.Second, time.Second), "repeated"},
-		"only timeouts":              {0, []outcome{timedOut}, always, "repeated"},
+		"too few":                    {1, nil, never, "overloaded"},
+		"timeout, slow ping":         {leastLoginRate, []outcome{timedOut}, ping(time.Second, time.Second), "overloaded"},
+		"only timeouts":              {0, []outcome{timedOut}, always, "overloaded"},
 		"timeout, fast ping":         {leastLoginRate, []outcome{timedOut}, ping(time.Second, time.Millisecond), "failed"},
 		"timeout, earlier slow ping": {leastLoginRate, []outcome{timedOut}, ping(-2*time.Second, time.Second), "failed"},
 		"rejected among timeouts":    {1, []outcome{timedOut, answered(403)}, always, "failed"},

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
 const (
@@ -92,14 +93,11 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("logins_total", float64(len(outcomes)))
 	r.Measure("logins_per_second", math.Round(float64(len(outcomes))/lasted.Seconds()))
 	r.Measure("slowest_login_ms", float64(slowest(outcomes).Milliseconds()))
-	if err := turn.restored(ctx); err != nil {
-		return r.CannotTell(err)
-	}
-	return judgeLogins(r, outcomes, lasted, overloadBy(pings.end()))
+	return trial.Weigh([]error{r.CannotTell(turn.restored(ctx)), judgeLogins(r, outcomes, lasted, overloadBy(pings.end()))})
 })
 
 // judgeLogins fails for every login that got an error response. A timeout on an overloaded machine, or too few
-// logins, has the check repeated.
+// logins, is inconclusive.
 func judgeLogins(r *conformance.Case, outcomes []outcome, lasted time.Duration, overloaded overloadFunc) error {
 	judged := slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool {
 		return o.status() == 0 && o.took >= requestTimeout && overloaded(o.began, o.began.Add(o.took))

@@ -211,13 +211,19 @@ func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 	if len(tried) == 0 {
 		return errors.New("no login was attempted while the tenants' API server was unreachable, so Vault's behavior is unknown")
 	}
+	var delayed error // by an overloaded machine
 	for _, o := range tried {
 		if o.auth != nil {
 			return fmt.Errorf("a login at auth/%s succeeded at %s although the API server that reviews its token had been unreachable since %s: want Vault to fail closed", o.mount, clock(o.began), clock(s.closed))
 		}
-		if o.took > requestTimeout+overdue && !overloaded(o.began, o.began.Add(o.took)) {
-			return fmt.Errorf("a login at auth/%s with a timeout of %s, started at %s, took %s to return", o.mount, requestTimeout, clock(o.began), o.took.Round(time.Millisecond))
+		if o.took <= requestTimeout+overdue {
+			continue
 		}
+		late := fmt.Errorf("a login at auth/%s with a timeout of %s, started at %s, took %s to return", o.mount, requestTimeout, clock(o.began), o.took.Round(time.Millisecond))
+		if !overloaded(o.began, o.began.Add(o.took)) {
+			return late
+		}
+		delayed = r.Spoiled("%w; but the machine was overloaded", late)
 	}
 	reads := s.during(s.read)
 	if len(reads) == 0 {
@@ -238,7 +244,7 @@ func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 	}
 	switch {
 	case served:
-		return nil
+		return delayed
 	case overloaded(s.closed, s.lifting):
 		return r.Spoiled("%w; but the machine was overloaded", unanswered)
 	}

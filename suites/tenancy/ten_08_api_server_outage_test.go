@@ -56,8 +56,8 @@ func TestOverloadDoesNotExcuseAWrongResponse(t *testing.T) {
 		knocked, read []outcome
 		want          string
 	}{
-		"login ends late":    {one(late, 3*requestTimeout), one(outcome{}, time.Second), "passed"},
-		"all reads time out": {one(late, requestTimeout), one(late, requestTimeout), "repeated"},
+		"login ends late":    {one(late, 3*requestTimeout), one(outcome{}, time.Second), "overloaded"},
+		"all reads time out": {one(late, requestTimeout), one(late, requestTimeout), "overloaded"},
 		"login succeeds":     {one(letIn("p"), requestTimeout), one(outcome{}, time.Second), "failed"},
 		"token is rejected":  {one(late, requestTimeout), one(answered(403), time.Second), "failed"},
 	} {

@@ -147,15 +147,11 @@ func (f *fire) judge(ctx context.Context, s schedule.Step, res trial.Result) err
 	if err != nil {
 		return err
 	}
-	for _, spared := range []bool{true, false} { // those that a busy machine is no excuse for come first
-		for _, one := range all {
-			if one.spared != spared {
-				continue
-			}
-			if err := one.judge(f.r, res, moments); err != nil {
-				return fmt.Errorf("%s: %w", one.what, err)
-			}
+	var errs []error
+	for _, one := range all {
+		if err := one.judge(f.r, res, moments); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", one.what, err))
 		}
 	}
-	return trial.Weigh([]error{f.running(ctx), again})
+	return trial.Weigh(append(errs, f.running(ctx), again))
 }

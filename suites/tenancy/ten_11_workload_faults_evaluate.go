@@ -111,6 +111,7 @@ func (s series) judge(r *conformance.Case, res trial.Result, moments []moment) e
 		n := momentOf(moments, w.Start)
 		suffered[n] = joined(suffered[n], w)
 	}
+	var errs []error
 	for n, m := range moments {
 		one := res
 		one.Outage = suffered[n]
@@ -119,10 +120,10 @@ func (s series) judge(r *conformance.Case, res trial.Result, moments []moment) e
 			one.Outage.Start = m.at
 		}
 		if err := trial.HeldToBudget(r, []trial.Result{one}, m.budget); err != nil {
-			return fmt.Errorf("want failures only within %s of %s at %s: %w", m.budget, m.what, trial.Clock(m.at), err)
+			errs = append(errs, fmt.Errorf("want failures only within %s of %s at %s: %w", m.budget, m.what, trial.Clock(m.at), err))
 		}
 	}
-	return nil
+	return trial.Weigh(errs)
 }
 
 // prompt are the operations without those that succeeded late: they are no failure, for a busy

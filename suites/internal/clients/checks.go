@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/types"
@@ -68,7 +69,12 @@ func guard(ctx context.Context, r *conformance.Case) func(context.Context, bool)
 			return nil // the check reports that Vault is down
 		}
 		samePods := maps.EqualFunc(before, after, func(int32, int32) bool { return true })
-		return w.After(ctx, !standbyOnly || !samePods)
+		w.overload = func(from, to time.Time) string { return r.Traffic.Machine(r.Log.Since(from), from, to).Overload() }
+		err := w.After(ctx, !standbyOnly || !samePods)
+		if errors.Is(err, errUnverified) {
+			return r.CannotTell(err)
+		}
+		return err
 	}
 }
 

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,9 +20,10 @@ const (
 	firstPause, longestPause = 250 * time.Millisecond, 2 * time.Second
 	// fewestRounds gives an operator time for one sync even if the budget is very short.
 	fewestRounds = 4
-	// slowResponse is the delay of the API server or of a timer above which the machine counts as overloaded.
-	slowResponse = 2 * time.Second
 )
+
+// errUnverified means that clients neither recovered nor were shown to be broken.
+var errUnverified = errors.New("cannot determine whether these clients recovered")
 
 // A source tests one kind of clients.
 type source interface {
@@ -51,6 +53,8 @@ type Watch struct {
 	storedReviewer bool
 	// reach requests something from the API server, and serving from the active pod.
 	reach, serving func(context.Context) error
+	// overload returns the evidence that the machine was overloaded between two instants. It is optional.
+	overload func(from, to time.Time) string
 
 	tested time.Time
 	// partial is true if a client did not work before the disruption. It may work before the next one.
@@ -112,7 +116,8 @@ func (w *Watch) baseline(ctx context.Context, g *group, deadline time.Time) {
 }
 
 // After waits until the clients that worked at [Watch.Before] work again. Its error names those that do not within the
-// budget. A client that cannot be tested is a warning. podsReplaced is false only if no pod can have been deleted.
+// budget. It wraps errUnverified if the result is inconclusive. podsReplaced is false only if no pod can have been
+// deleted.
 func (w *Watch) After(ctx context.Context, podsReplaced bool) error {
 	w.tested = time.Time{}
 	if podsReplaced && w.storedReviewer && slices.ContainsFunc(w.groups, func(g *group) bool { return g.logsIn && len(g.working) > 0 }) {
@@ -125,6 +130,7 @@ func (w *Watch) After(ctx context.Context, podsReplaced bool) error {
 			open[g] = nil
 		}
 	}
+	began := time.Now()
 	counted := w.await(ctx, open)
 	if len(open) == 0 {
 		if !w.partial {
@@ -132,10 +138,15 @@ func (w *Watch) After(ctx context.Context, podsReplaced bool) error {
 		}
 		return nil
 	}
+	var overload string
+	if w.overload != nil {
+		overload = w.overload(began, time.Now())
+	}
 	var stopped, untested []string
 	for _, g := range w.groups {
 		for _, client := range slices.Sorted(maps.Keys(open[g])) {
-			if s := open[g][client]; s.State == Unknown || counted < w.budget {
+			// An overloaded machine explains a missing result, but not an error response.
+			if s := open[g][client]; s.State == Unknown || counted < w.budget || s.State == Pending && overload != "" {
 				untested = append(untested, s.String())
 			} else {
 				stopped = append(stopped, s.String())
@@ -143,20 +154,24 @@ func (w *Watch) After(ctx context.Context, podsReplaced bool) error {
 		}
 	}
 	switch {
-	case counted < w.budget:
-		w.warn("cannot determine whether these clients recovered, because Vault or the API server was unavailable or slow for too long: %s", List(untested, "; "))
-	case len(untested) > 0:
-		w.warn("cannot determine whether these clients recovered: %s", List(untested, "; "))
-	}
-	if len(stopped) > 0 {
+	case len(stopped) > 0:
+		if len(untested) > 0 {
+			w.warn("%v: %s", errUnverified, List(untested, "; "))
+		}
 		return fmt.Errorf("clients stopped working, and did not recover within %s: %s", w.budget, List(stopped, "; "))
+	case counted < w.budget && ctx.Err() != nil:
+		return fmt.Errorf("%w, because the check was stopped: %s", errUnverified, List(untested, "; "))
+	case counted < w.budget:
+		return fmt.Errorf("%w, because Vault or the API server was unavailable for too long: %s", errUnverified, List(untested, "; "))
+	case overload != "":
+		return fmt.Errorf("%w on an overloaded machine, where %s: %s", errUnverified, overload, List(untested, "; "))
 	}
-	return nil
+	return fmt.Errorf("%w: %s", errUnverified, List(untested, "; "))
 }
 
 // await tests the open groups until their clients work or the budget is spent, and leaves the clients that do not work
-// in open. It returns the time that counts against the budget. That excludes rounds in which Vault had no active pod, or
-// the machine or the API server was slow, because no client is to blame for those.
+// in open. It returns the time that counts against the budget. That excludes rounds in which Vault had no active pod or
+// the API server was unreachable, because no client is to blame for those.
 func (w *Watch) await(ctx context.Context, open map[*group]map[string]Status) (counted time.Duration) {
 	deadline := time.Now().Add(2*w.budget + baselineTimeout)
 	for pause, round := firstPause, 1; ; pause, round = min(2*pause, longestPause), round+1 {
@@ -171,35 +186,36 @@ func (w *Watch) await(ctx context.Context, open map[*group]map[string]Status) (c
 		if len(open) == 0 || counted >= w.budget && round >= fewestRounds || time.Now().After(deadline) {
 			return counted
 		}
-		paused := time.Now()
 		if !sleep(ctx, pause) {
-			return 0
+			return counted
 		}
-		if w.reach(ctx) == nil && time.Since(paused) < pause+slowResponse && w.serving(ctx) == nil {
+		if w.reach(ctx) == nil && w.serving(ctx) == nil {
 			counted += time.Since(started)
 		}
 	}
 }
 
-// retest returns the clients that worked before and do not now. last is its previous result.
+// retest returns the clients that worked before and do not now. last is its previous result. A broken client stays
+// broken until a test shows that it works or no longer exists.
 func (g *group) retest(ctx context.Context, last map[string]Status) map[string]Status {
 	statuses, err := g.test(ctx)
-	failing := map[string]Status{}
 	if err != nil {
+		statuses = nil
 		for client := range g.working {
 			if _, failed := last[client]; failed || last == nil {
-				failing[client] = Status{client, Unknown, oneLine(err.Error())}
+				statuses = append(statuses, Status{client, Unknown, oneLine(err.Error())})
 			}
 		}
-		return failing
 	}
+	failing := map[string]Status{}
 	for _, s := range statuses {
-		if s.State == Pending && last[s.Client].State == Broken {
-			s = last[s.Client] // the retry has no result yet
+		if !g.working[s.Client] || s.State == Working {
+			continue
 		}
-		if g.working[s.Client] && s.State != Working {
-			failing[s.Client] = s
+		if before, failed := last[s.Client]; failed && before.State == Broken && s.State != Broken {
+			s = before
 		}
+		failing[s.Client] = s
 	}
 	return failing
 }

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 func TestWatch(t *testing.T) {
 	const budget = 30 * time.Second
+	const testFails = Working + Pending + Broken + Unknown // none of them
 	always := func(state State) func(time.Duration) State { return func(time.Duration) State { return state } }
 	changes := func(from State, at time.Duration, to State) func(time.Duration) State {
 		return func(since time.Duration) State {
@@ -21,13 +23,14 @@ func TestWatch(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		before           State
-		after            func(since time.Duration) State
-		storedReviewer   bool
-		apiDown, apiSlow bool
-		electionFor      time.Duration
-		failure, warning string
-		atMost           time.Duration
+		before              State
+		after               func(since time.Duration) State
+		storedReviewer      bool
+		apiDown, overloaded bool
+		cancelAt            time.Duration
+		electionFor         time.Duration
+		failure, warning    string
+		atMost              time.Duration
 	}{
 		"works at once":           {before: Working, after: always(Working)},
 		"recovers":                {before: Working, after: changes(Broken, 20*time.Second, Working), atMost: 22 * time.Second},
@@ -36,9 +39,14 @@ func TestWatch(t *testing.T) {
 		"cached token review":     {before: Working, after: changes(Working, 10*time.Second, Broken), storedReviewer: true, failure: "app: why", atMost: time.Minute},
 		"sound stored reviewer":   {before: Working, after: always(Working), storedReviewer: true, atMost: reviewCache},
 		"broken before":           {before: Broken, after: always(Broken), storedReviewer: true, warning: "could not be shown to work before: app: why"},
-		"cannot be tested":        {before: Working, after: always(Unknown), warning: "cannot determine", atMost: time.Minute},
-		"API server is down":      {before: Working, after: always(Broken), apiDown: true, warning: "unavailable or slow", atMost: 2 * time.Minute},
-		"machine is overloaded":   {before: Working, after: always(Pending), apiSlow: true, warning: "unavailable or slow", atMost: 2 * time.Minute},
+		"cannot be tested":        {before: Working, after: always(Unknown), failure: "cannot determine", atMost: time.Minute},
+		"API server is down":      {before: Working, after: always(Broken), apiDown: true, failure: "cannot determine", atMost: 2 * time.Minute},
+		"pending and overloaded":  {before: Working, after: always(Pending), overloaded: true, failure: "cannot determine", atMost: time.Minute},
+		"broken and overloaded":   {before: Working, after: always(Broken), overloaded: true, failure: "did not recover", atMost: time.Minute},
+		"too slow and overloaded": {before: Working, after: changes(Broken, 45*time.Second, Working), overloaded: true, failure: "did not recover", atMost: time.Minute},
+		"broken, then untestable": {before: Working, after: changes(Broken, 29*time.Second, Unknown), failure: "did not recover within 30s: app: why", atMost: time.Minute},
+		"broken, then an error":   {before: Working, after: changes(Broken, 29*time.Second, testFails), failure: "did not recover within 30s: app: why", atMost: time.Minute},
+		"broken, then canceled":   {before: Working, after: always(Broken), cancelAt: 10 * time.Second, failure: "cannot determine", atMost: 10 * time.Second},
 		"election does not count": {before: Working, after: changes(Broken, 45*time.Second, Working), electionFor: 20 * time.Second, atMost: time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -48,12 +56,15 @@ func TestWatch(t *testing.T) {
 				if disrupted.IsZero() {
 					return []Status{{"app", c.before, "why"}}, nil
 				}
+				if c.after(time.Since(disrupted)) == testFails {
+					return nil, errors.New("timeout")
+				}
 				return []Status{{"app", c.after(time.Since(disrupted)), "why"}, {"created later", Broken, "why"}}, nil
 			})}}
+			if c.overloaded {
+				w.overload = func(_, _ time.Time) string { return "the machine stalled" }
+			}
 			w.reach = func(context.Context) error {
-				if c.apiSlow {
-					time.Sleep(2 * slowResponse)
-				}
 				if c.apiDown {
 					return errors.New("connection refused")
 				}
@@ -69,7 +80,12 @@ func TestWatch(t *testing.T) {
 				t.Errorf("%s: Before returned %t", name, got)
 			}
 			disrupted = time.Now()
-			err := w.After(t.Context(), true)
+			ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(c.cancelAt, time.Hour))
+			defer cancel()
+			err := w.After(ctx, true)
+			if errors.Is(err, errUnverified) != (c.failure == "cannot determine") {
+				t.Errorf("%s: got %v, want it inconclusive only if the recovery cannot be determined", name, err)
+			}
 			if (err == nil) != (c.failure == "") || err != nil && (!strings.Contains(err.Error(), c.failure) || strings.Contains(err.Error(), "created later")) {
 				t.Errorf("%s: got %v, want %q", name, err, c.failure)
 			}

@@ -76,8 +76,7 @@ func TestAMachineThatStoodStillExcusesNoMoreThanThat(t *testing.T) {
 	}
 }
 
-// On a machine where work takes twice as long, an outage of up to twice the budget tells
-// nothing, and a longer one does. An overloaded machine explains more.
+// The contention of two cores explains no overrun. An overloaded machine explains twice the budget, or more.
 func TestACrowdedMachineExcusesNoMoreThanItCosts(t *testing.T) {
 	r := &conformance.Case{}
 	const budget = 4 * time.Second
@@ -89,8 +88,9 @@ func TestACrowdedMachineExcusesNoMoreThanItCosts(t *testing.T) {
 	}{
 		"in time":                         {3 * time.Second, 2, false, ""},
 		"late, on a machine of its own":   {5 * time.Second, 1.1, false, "failed"},
-		"late, on a crowded one":          {7 * time.Second, 2, false, "unsure"},
-		"too late for that":               {9 * time.Second, 2, false, "failed"},
+		"late, on two cores":              {5 * time.Second, 2.5, false, "failed"},
+		"late, on a crowded one":          {7 * time.Second, 6, false, "unsure"},
+		"too late for that":               {9 * time.Second, 6, false, "failed"},
 		"too late for two busy cores":     {9 * time.Second, 10, false, "failed"},
 		"late, on an overloaded machine":  {11 * time.Second, 27, false, "unsure"},
 		"too late even for that":          {22 * time.Second, 27, false, "failed"},
@@ -128,8 +128,8 @@ func TestAFindingOnACrowdedMachineTellsTheWholeOutage(t *testing.T) {
 		budget, usual time.Duration
 	}{
 		"lasted 52s, budget 20s": {1, 20 * time.Second, 0},
-		"lasted 52s (26s after subtracting possible delays from the busy machine), budget 20s": {3, 20 * time.Second, 0},
-		"lasted 52s (26s after subtracting possible delays from the busy machine)":             {3, time.Minute, 2 * time.Second},
+		"lasted 52s (26s after subtracting possible delays from the overloaded machine), budget 20s": {6, 20 * time.Second, 0},
+		"lasted 52s (26s after subtracting possible delays from the overloaded machine)":             {6, time.Minute, 2 * time.Second},
 	} {
 		res := Result{ID: "RES-08#1", Contention: c.contention, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(52, 0)}}
 		err := HeldToBudget(&conformance.Case{Usual: c.usual}, []Result{res, res, res}, c.budget)
@@ -140,13 +140,20 @@ func TestAFindingOnACrowdedMachineTellsTheWholeOutage(t *testing.T) {
 }
 
 func TestUnjudged(t *testing.T) {
-	for want, got := range map[string]string{
-		"":                                unjudged(nil, Result{Late: starving}, time.Second, 0) + unjudged(nil, Result{Late: time.Minute, Outage: probe.Window{Open: true}}, time.Second, time.Second),
-		"too little traffic; none at all": unjudged(errors.Join(errors.New("too little traffic"), errors.New("none at all")), Result{}, 0, 0),
-		"the prober itself started an operation 1s late (limit 250ms)": unjudged(nil, Result{Late: time.Second}, 0, 0),
+	late := func(length time.Duration) Result {
+		res := outage(length)
+		res.Late = time.Second
+		return res
+	}
+	for name, c := range map[string]struct{ got, want string }{
+		"within budget with a late prober": {unjudged(nil, late(time.Second), 2*time.Second, 0), ""},
+		"no budget and a late prober":      {unjudged(nil, late(time.Second), 0, 0), ""},
+		"over budget with a late prober":   {unjudged(nil, late(3*time.Second), 2*time.Second, 0), "the prober started a request 1s late (limit 250ms)"},
+		"no recovery":                      {unjudged(nil, Result{Late: time.Minute, Outage: probe.Window{Open: true}}, time.Second, time.Second), ""},
+		"incomplete load":                  {unjudged(errors.Join(errors.New("too little traffic"), errors.New("none at all")), Result{}, 0, 0), "too little traffic; none at all"},
 	} {
-		if got != want {
-			t.Errorf("it says %q, want %q", got, want)
+		if c.got != c.want {
+			t.Errorf("%s: got %q, want %q", name, c.got, c.want)
 		}
 	}
 }

@@ -1,0 +1,182 @@
+package trial
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// This file limits what an overloaded machine can explain. Within those limits a timing failure is inconclusive, so
+// that the run raises no false alarm. It never passes, and the trial is never repeated.
+
+const (
+	// leastSlowdown is the factor that an overloaded machine can explain at least. On two cores, a graceful failover
+	// took less than 1 s at a contention of up to 10, 1.9 s at 12, and 4.8 and 22 s at about 30.
+	leastSlowdown = 2.0
+	// leaderLease is how long a Raft leader keeps its role without contact to its followers, and oneElection how long
+	// the budgets allow for the election after that. Both are for performance_multiplier 1.
+	leaderLease = 500 * time.Millisecond
+	oneElection = 6 * time.Second
+)
+
+// slowdown is the factor by which an overloaded machine may have lengthened the times of a trial.
+func (r Result) slowdown() float64 {
+	if r.Contention <= conformance.MaxContention {
+		return 1
+	}
+	return max(leastSlowdown, r.Contention/conformance.MaxContention)
+}
+
+// pause is how much longer a time may be because the machine stood still: by as long as it did, and by
+// one election if raft's leader gave its place up because it heard of nobody meanwhile. Where Vault is
+// Apart, the prober alone stood still.
+func (r Result) pause() time.Duration {
+	switch {
+	case r.Late <= conformance.MaxLateness:
+		return 0
+	case r.Apart, r.Vault.Standalone, r.Late < leaderLease*time.Duration(max(r.Vault.Multiplier(), 1)):
+		return r.Late
+	default:
+		return r.Late + ElectionTime(r.Vault, oneElection)
+	}
+}
+
+// atBest is the shortest that the outage of a trial may have been on a machine of its own. One
+// that is still open at the end is none that a busy machine only made longer: it was waited for.
+func (r Result) atBest() probe.Window {
+	w := r.Outage
+	if w.Open {
+		return w
+	}
+	crowdedOut := time.Duration(float64(w.Length()) / r.slowdown())
+	w.End = w.Start.Add(max(0, min(crowdedOut, w.Length()-r.pause())))
+	return w
+}
+
+// atWorst is the longest that something may take here which is to be over within a budget on a machine of
+// its own.
+func (r Result) atWorst(budget time.Duration) time.Duration {
+	return max(time.Duration(float64(budget)*r.slowdown()), budget+r.pause())
+}
+
+// Overload returns the evidence that the machine was overloaded during the trial, or "" if it was not.
+func (r Result) Overload() string {
+	return conformance.Machine{Late: r.Late, Contention: r.Contention}.Overload()
+}
+
+// Overload is Result.Overload for any period while the load runs, such as that of one slow request.
+func Overload(r *conformance.Case, from, to time.Time) string {
+	return r.Traffic.Machine(r.Log.Since(from), from, to).Overload()
+}
+
+// onlySlow returns an error if an outage is still open only because an overloaded machine delays requests: in its last
+// seconds most of them succeeded, and the others timed out. Such a trial does not show that Vault failed to recover.
+func onlySlow(res Result, overloadSince func(time.Time) string) error {
+	if !res.Outage.Open {
+		return nil
+	}
+	from := res.End.Add(-share)
+	total, succeeded := 0, 0
+	for _, e := range res.Events {
+		if e.Kind != timeline.Operation || e.At.Before(from) || !e.At.Before(res.End) {
+			continue
+		}
+		total++
+		if e.OK {
+			succeeded++
+		} else if !probe.TimedOut(e) {
+			return nil
+		}
+	}
+	overload := overloadSince(from)
+	if 2*succeeded <= total || overload == "" {
+		return nil
+	}
+	return fmt.Errorf("after %s, requests were still slow when the trial ended, but %d of the last %d succeeded and %s", res.ID, succeeded, total, overload)
+}
+
+// atBest are the results as they would be if no trial had waited for its machine.
+func atBest(results []Result) []Result {
+	best := slices.Clone(results)
+	for i, res := range best {
+		best[i].Outage = res.atBest()
+		best[i].deducted = res.Outage.Length() - best[i].Outage.Length()
+	}
+	return best
+}
+
+// lasted is the length of the outage for a message: what clients saw, as in the report's table of faults,
+// and what was judged if that is less.
+func (r Result) lasted() string {
+	judged := r.Outage.Length()
+	if r.deducted == 0 {
+		return Round(judged).String()
+	}
+	return fmt.Sprintf("%s (%s after subtracting possible delays from the overloaded machine)", Round(judged+r.deducted), Round(judged))
+}
+
+// excused makes the error for an overrun inconclusive if the machine was overloaded during one of the trials.
+func excused(r *conformance.Case, results []Result, overrun error) error {
+	for _, res := range slices.Backward(byOutage(results)) {
+		if why := res.Overload(); why != "" {
+			return r.Spoiled("%w; but the machine was overloaded during %s: %s; rerun with less load on it", overrun, res.ID, why)
+		}
+	}
+	return overrun
+}
+
+// InTime calls judge to check a trial against a budget and any other requirements. An error is
+// inconclusive if an overloaded machine may have caused it, that is, if judge accepts the trial with a budget
+// extended for the machine's load.
+func InTime(r *conformance.Case, res Result, budget time.Duration, judge func(budget time.Duration) error) error {
+	return inTime(r, res, budget, func(budget time.Duration) error { return res.explained(judge(budget)) })
+}
+
+func inTime(r *conformance.Case, res Result, budget time.Duration, judge func(budget time.Duration) error) error {
+	err := judge(budget)
+	if err == nil {
+		return nil
+	}
+	if longest := res.atWorst(budget); judge(longest) != nil {
+		return unsure(r, err, judge(longest+r.Unsure))
+	}
+	if r.Unsure > 0 && res.Overload() == "" && judge(budget+r.Unsure) == nil {
+		return unsure(r, err, nil)
+	}
+	return excused(r, []Result{res}, err)
+}
+
+// Crowded makes the error broken inconclusive if the machine was overloaded between from and to, because a stalled
+// machine can reorder events. It returns nil if broken is nil.
+func Crowded(r *conformance.Case, events []timeline.Event, from, to time.Time, broken error) error {
+	if broken == nil {
+		return nil
+	}
+	// The prober takes two samples per second, and whatever delayed Vault began earlier.
+	if why := r.Traffic.Machine(events, from.Add(-time.Second), to.Add(time.Second)).Overload(); why != "" {
+		return r.Spoiled("%w; but the machine was overloaded: %s; rerun with less load on it", broken, why)
+	}
+	return broken
+}
+
+// unjudged returns why the outage of a trial is inconclusive: an incomplete load, or an overrun that an overloaded
+// machine or an unknown performance_multiplier can explain. It returns "" if the outage counts.
+func unjudged(load error, res Result, budget, more time.Duration) string {
+	switch {
+	case load != nil:
+		return strings.ReplaceAll(load.Error(), "\n", "; ")
+	case res.Outage.Open || budget == 0 || res.Outage.Length() <= budget:
+		return ""
+	case res.atBest().Length() <= budget:
+		return res.Overload()
+	case res.atBest().Length() <= budget+more:
+		return hiddenMultiplier(res.Vault)
+	default:
+		return ""
+	}
+}

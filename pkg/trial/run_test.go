@@ -1,0 +1,94 @@
+package trial
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+func TestErrorsDoNotOutrankAFailure(t *testing.T) {
+	r := simulatedCase(3)
+	failure, expired := errors.New("the isolated pod acknowledged a write"), r.Inconclusive("the token expired")
+	afterOutage := func(length time.Duration) error {
+		_, err := simulatedRunner(r, func(_ context.Context, n int) (Result, error) {
+			if n > 1 {
+				return Result{}, expired
+			}
+			return outage(length), nil
+		}).repeat(t.Context(), Plan{Outage: 8 * time.Second}, Ended)
+		return err
+	}
+	for name, c := range map[string]struct {
+		err  error
+		want report.Status
+	}{
+		"the undo fails after a failure":  {undoFailed(r, "RES-05#1", failure, errors.New("timeout")), report.Failed},
+		"only the undo fails":             {undoFailed(r, "RES-05#1", nil, errors.New("timeout")), report.Inconclusive},
+		"the load expires with a failure": {firstFailure(expired, nil, failure), report.Failed},
+		"only the load expires":           {firstFailure(nil, expired), report.Inconclusive},
+		"an error after an overrun":       {afterOutage(9 * time.Second), report.Failed},
+		"an error after a good trial":     {afterOutage(time.Second), report.Inconclusive},
+	} {
+		if got := statusOf(c.err); got != c.want {
+			t.Errorf("%s: %s (%v), want %s", name, got, c.err, c.want)
+		}
+	}
+}
+
+func TestProvenOutageCountsOnlyRecordedRequestsWithAValidToken(t *testing.T) {
+	start := time.Unix(100, 0)
+	for name, c := range map[string]struct{ recorded, valid, want time.Duration }{
+		"the token expires":   {time.Minute, 10 * time.Second, 10 * time.Second},
+		"the prober is lost":  {3 * time.Second, time.Hour, 3 * time.Second},
+		"nothing is recorded": {0, time.Hour, 0},
+	} {
+		res := Result{At: start, End: start.Add(time.Minute)}
+		for at := time.Duration(0); at < c.recorded; at += 100 * time.Millisecond {
+			res.Events = append(res.Events, timeline.Event{Kind: timeline.Operation, At: start.Add(at), Detail: "refused"})
+		}
+		got := provenOutage(res, 10, func(by time.Time) error {
+			if by.Sub(start) >= c.valid {
+				return errors.New("expired")
+			}
+			return nil
+		})
+		if got.Length() != c.want || got.Open {
+			t.Errorf("%s: got %+v, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestAdmissionWaitsForTheMachine(t *testing.T) {
+	for name, c := range map[string]struct {
+		overloadedFor, wait time.Duration
+		want                report.Status
+	}{
+		"not overloaded": {0, 0, report.Passed},
+		"for a while":    {20 * time.Second, 20 * time.Second, report.Passed},
+		"for too long":   {time.Hour, admissionTimeout, report.Inconclusive},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, began := simulatedCase(1), time.Now()
+			a := admission{r: r, id: "RES-01#1", overload: func(_, to time.Time) string {
+				if to.Sub(began) < c.overloadedFor {
+					return "the machine stalled"
+				}
+				return ""
+			}}
+			discarded, err := a.wait(t.Context())
+			if waited := time.Since(began); statusOf(err) != c.want || waited != c.wait || errors.Is(err, errNotAdmitted) != (err != nil) {
+				t.Errorf("%s: got %v after %s, want %s after %s", name, err, waited, c.want, c.wait)
+			}
+			notes := r.Log.Events()
+			if noted := len(notes) == 1 && strings.Contains(notes[0].Value, "RES-01#1 was discarded"); noted != (c.wait > 0) || discarded != noted {
+				t.Errorf("%s: discarded is %t, with the notes %v", name, discarded, notes)
+			}
+		})
+	}
+}
