@@ -1,7 +1,9 @@
 package suites
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -65,6 +67,27 @@ func TestUnprivilegedIsAPartOfAny(t *testing.T) {
 	for _, id := range []string{"BOOT-01", "BOOT-08", "BOOT-09"} { // Vault itself answers for them
 		if !slices.Contains(all, id) {
 			t.Errorf("profile any does not demand %s", id)
+		}
+	}
+}
+
+func TestQuickInjectsThreeFaultsOnce(t *testing.T) {
+	own := filepath.Join(t.TempDir(), "profiles.yaml")
+	if err := os.WriteFile(own, []byte("quick: [RES-02, RES-03]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for want, options := range map[string]conformance.Options{
+		"REH-01×1 RES-02×1 RES-03×1 RES-05×1": {Profile: "quick"},
+		"REH-01×1 RES-02×2 RES-03×3 RES-05×2": {Profile: "quick", Trials: 2},
+		"RES-02×5 RES-03×5":                   {Profile: "quick", Profiles: own}, // the user's profile takes precedence
+	} {
+		plan, _ := planOf(t, options, "the-hardened-stack")
+		var got []string
+		for _, d := range plan.Disruptions {
+			got = append(got, fmt.Sprintf("%s×%d", d.Check, d.Trials))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("the plan has %v, want %s", got, want)
 		}
 	}
 }

@@ -72,6 +72,8 @@ type Check struct {
 	Last bool
 	// Strikes marks a Last check that injects faults. It runs before the Last checks that evaluate the entire run.
 	Strikes bool
+	// RepeatAfterFaults evaluates a read-only check again at the end of a run that injected faults.
+	RepeatAfterFaults bool
 	// Manner determines which checks may run in parallel with a Conformance check. The default is safe but slow: the
 	// check runs alone.
 	Manner Manner

@@ -74,7 +74,7 @@ func TestProfiles(t *testing.T) {
 			t.Errorf("%s demands %v (%v), want %s", profile, got, err, want)
 		}
 	}
-	if _, err := demanded("smok", checks); err == nil || !strings.Contains(err.Error(), "any, audit, certify, cluster, cluster-unprivileged, failover, resilience, smoke") {
+	if _, err := demanded("smok", checks); err == nil || !strings.Contains(err.Error(), "any, audit, certify, cluster, cluster-unprivileged, failover, quick, resilience, smoke") {
 		t.Errorf("an unknown profile: %v, want the ones there are", err)
 	}
 	if _, err := demanded("smoke", nil); err == nil {

@@ -50,7 +50,7 @@ func (s *session) trials(c registered) int {
 		return 1
 	}
 	trials := cmp.Or(s.opts.Trials, c.check.Trials, 1)
-	if c.check.ID == drainCheck {
+	if c.check.ID == drainCheck && !s.singleTrial {
 		return max(trials, s.traits.Replicas)
 	}
 	return trials

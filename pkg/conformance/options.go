@@ -149,7 +149,7 @@ func (o *Options) flags() []runFlag {
 		stringFlag(&o.CustodyEndpoint, "custody-endpoint", "`HOST:PORT` at which this machine reaches the key store (default: from the ConfigMap vault-custody)"),
 		stringFlag(&o.ClusterName, "cluster-name", "`NAME` of the cluster in the report (default: the API server's address)"),
 
-		stringFlag(&o.Profile, "profile", "`NAME` of the set of checks that the verdict requires: smoke (no faults), failover (faults, no hardening), any, unprivileged, cluster, cluster-unprivileged, certify, vault, resilience or tenancy"),
+		stringFlag(&o.Profile, "profile", "`NAME` of the set of checks that the verdict requires: quick (three faults, once each), audit (read-only), smoke (no faults), failover (faults, no hardening), any, unprivileged, cluster, cluster-unprivileged, certify, vault, resilience or tenancy"),
 		stringFlag(&o.Profiles, "profiles", "YAML `FILE` of custom profiles, such as mine: [ACT-*, \"!ACT-05\"]"),
 		listFlag(&o.RunChecks, "run-checks", "run only the checks whose IDs match these comma-separated `GLOBS`, such as ACT-*,RES-01"),
 		boolFlag(&o.List, "list", "list the checks and their effect on Vault, then exit; --profile and --run-checks filter the list"),

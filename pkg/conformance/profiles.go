@@ -46,7 +46,14 @@ func Profiles() (map[string][]string, error) {
 }
 
 // includable are the built-in profiles that a custom profile can include by name, and thereby inherit their behavior.
-var includable = []string{failoverProfile, auditProfile}
+var includable = []string{failoverProfile, auditProfile, quickProfile}
+
+// quickProfile injects each fault once, unless the run sets the number of trials.
+const quickProfile = "quick"
+
+// SingleTrial reports whether the profile limits the check to one injection. A check that otherwise disrupts every
+// pod in turn then disrupts only the active one.
+func (r *Case) SingleTrial() bool { return r.session.singleTrial }
 
 // loadProfiles adds the profiles in the file at path to the built-in ones; an empty path adds none. An includable
 // profile, and each of the user's that includes it, has that name among its globs.

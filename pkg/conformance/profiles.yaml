@@ -12,6 +12,17 @@ smoke: [
   OPS-09, OPS-10, OPS-11, OPS-12, OPS-13, OPS-15, OPS-16, OPS-17, OPS-18, OPS-19, OPS-20, OPS-21, OPS-22,
   OPS-23, OPS-24, OPS-25, OPS-26, OPS-27, OPS-28, OPS-29, OPS-30, OPS-31, OPS-32, OPS-33, OPS-34, OPS-35, OPS-36,
 ]
+# quick is a first verdict with faults: the checks that take seconds, the restart gates and one rehearsal, and then a
+# kill, a drain and a partition of the active pod, once each.
+quick: [
+  BOOT-01, BOOT-06, BOOT-07, BOOT-08, BOOT-09, BOOT-11, BOOT-12, BOOT-13,
+  TLS-01, TLS-02, TLS-03, TLS-05, TLS-06, TLS-07, TLS-09, TLS-11, TLS-12,
+  ISO-01, ISO-02, ISO-03, ISO-04, ISO-07, ISO-08, ISO-10, ISO-11, ISO-12,
+  OPS-02, OPS-03, OPS-06, OPS-07, OPS-08, OPS-09, OPS-10, OPS-11, OPS-12, OPS-13, OPS-15, OPS-16, OPS-17, OPS-18, OPS-19,
+  OPS-20, OPS-21, OPS-22, OPS-23, OPS-24, OPS-25, OPS-26, OPS-27, OPS-28, OPS-29, OPS-30, OPS-31, OPS-32, OPS-33, OPS-34,
+  OPS-35, OPS-36,
+  REH-01, ACT-01, ACT-02, ACT-03, ACT-04, ACT-11, RES-02, RES-03, RES-05, RES-10,
+]
 # audit only reads, and its clients refuse to write. Profiles, in profiles.go, adds every read-only check that does not
 # need the key store. BOOT-08 is listed because other profiles may generate a root token for it. Like smoke, audit
 # leaves the TTL of other tokens to the owner (OPS-14).

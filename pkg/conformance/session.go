@@ -54,9 +54,10 @@ type session struct {
 	traits  target.Traits
 	metrics *alert.Recorder // nil where there is nothing to record
 
-	failover bool         // the profile is, or includes, failoverProfile
-	onKind   bool         // the cluster is vaultproof's own
-	lacking  missingMeans // known for the profile failover only
+	failover    bool         // the profile is, or includes, failoverProfile
+	singleTrial bool         // the profile is, or includes, quickProfile, and the options set no number of trials
+	onKind      bool         // the cluster is vaultproof's own
+	lacking     missingMeans // known for the profile failover only
 
 	ingress       *probe.Ingress // nil unless the load uses it
 	ingressName   string
@@ -136,6 +137,9 @@ func (s *session) readOptions() (err error) {
 		return err
 	}
 	s.failover = slices.Contains(profiles[s.opts.Profile], failoverProfile)
+	if s.opts.Trials == 0 && slices.Contains(profiles[s.opts.Profile], quickProfile) {
+		s.singleTrial, s.opts.Trials = true, 1
+	}
 	// What is asked for by name runs, though the profile does not demand it.
 	if s.selected, err = chosen(s.required, s.opts.RunChecks, Checks()); err != nil {
 		return err

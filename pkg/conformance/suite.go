@@ -139,6 +139,7 @@ func (s *session) run(ctx context.Context, limit limit) (verdict report.Verdict,
 	}
 	// Each check has its own verdict, so Ginkgo's is not asked for.
 	ginkgo.RunSpecs(quiet{}, name, suite, reporter)
+	s.repeatAfterFaults(chosen)
 	return "", nil
 }
 

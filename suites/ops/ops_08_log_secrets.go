@@ -16,8 +16,10 @@ var ops08 = conformance.Check{
 	Assertion: "Vault and its sidecar do not log at debug or trace level, and no pod in Vault's namespace logs a secret",
 	Source:    "bank-vaults operator_client.go:352,365,369 (keys in logs at debug level)",
 	Observe: "reads the log level from the arguments and environment of both containers, Vault's configuration files and sys/config/state/sanitized; scans the current and previous logs of all containers for every secret in the key store, in all encodings and with a positive control, " +
-		"and for text that looks like a Vault token; scans the logs of the other pods in the namespace for the key store's secrets, because one of them may unseal Vault. The check does not change the log level of a running stack; the sidecar's own tests cover its debug output",
+		"and for text that looks like a Vault token; scans the logs of the other pods in the namespace for the key store's secrets, because one of them may unseal Vault. A run with faults repeats the check after them. The check does not change the log level of a running stack; the sidecar's own tests cover its debug output",
 	Duration: 6 * time.Second,
+	// Every restarted pod is unsealed again, which could log the keys.
+	RepeatAfterFaults: true,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Logs contain secrets or are too verbose",

@@ -30,7 +30,7 @@ var res03 = conformance.Check{
 	Trials:    5,
 	Timeout:   3 * time.Hour, // covers many rounds; each drain has its own timeout
 	Needs:     conformance.NeedRaft | conformance.NeedStandby,
-	Breaks:    "cordons the node of each Vault pod in turn, at least once each, and evicts the Vault pod",
+	Breaks:    "cordons the node of each Vault pod in turn, at least once each (profile quick: only the active pod's node), and evicts the Vault pod",
 	Duration:  112 * time.Second,
 	// An eviction is a graceful delete, while other pods are evicted from the same node.
 	Budget: conformance.Budget{P95: 8 * time.Second, Median: 2 * time.Second, Election: 6 * time.Second},
@@ -63,6 +63,14 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	var names []string
 	for _, p := range pods {
 		names = append(names, p.Name)
+	}
+	if r.SingleTrial() {
+		active, err := r.Target.Active(ctx)
+		if err != nil {
+			return r.CannotTell(err)
+		}
+		names = []string{active.Pod.Name}
+		r.Note("only the node of the active pod %s was drained, because the profile injects each fault once", active.Pod.Name)
 	}
 	drains := max(r.Trials, len(names)) // each node has one at least
 	steps := schedule.Rounds((&fault.NodeDrain{}).Kind(), names, (drains+len(names)-1)/len(names), r.Rand)[:drains]

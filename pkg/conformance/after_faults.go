@@ -1,0 +1,28 @@
+package conformance
+
+import (
+	"cmp"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// repeatAfterFaults evaluates the passed checks with Check.RepeatAfterFaults again if the run injected a fault. The
+// second result replaces the first unless it passes too.
+func (s *session) repeatAfterFaults(checks []registered) {
+	s.mu.Lock()
+	due := len(s.injected) > 0 && s.interrupted == ""
+	s.mu.Unlock()
+	for _, c := range checks {
+		result, _ := s.result(c.check.ID)
+		if !due || !c.check.RepeatAfterFaults || result.Status != report.Passed {
+			continue
+		}
+		if second := s.evaluateGate(c); second.Status != report.Passed {
+			result.Status, result.Reason = report.Inconclusive, "after the faults: "+cmp.Or(second.Reason, "the check did not finish")
+			if second.Status == report.Failed {
+				result.Status = report.Failed
+			}
+			s.store(result)
+		}
+	}
+}
