@@ -53,7 +53,9 @@ func Assert(check Check, kind string, body Assertions) bool {
 func (body Assertions) judge(ctx ginkgo.SpecContext, r *Case) error {
 	var failed atomic.Pointer[error]
 	g := newAsserter(ctx, r.Check.life(), func(err error) {
-		failed.CompareAndSwap(nil, &err)
+		if failed.CompareAndSwap(nil, &err) && Broken(err) && ctx.Err() == nil {
+			_ = r.Proven(err) // the body's deferred calls may outlast the check's timeout
+		}
 		runtime.Goexit()
 	})
 	ended := make(chan error, 1)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/onsi/ginkgo/v2"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -58,22 +58,92 @@ func (s *session) setUpAudit(ctx context.Context) (err error) {
 	return s.learn(ctx)
 }
 
-// withinAudit wraps a check so that, in a read-only run, evidence that is out of reach is a warning. The documented
-// role deliberately lacks exec and the creation of pods, and a healthy Vault must pass with it. Failures are unchanged.
-func withinAudit(body Body) Body {
-	return func(ctx ginkgo.SpecContext, r *Case) error {
-		err := body(ctx, r)
-		if r.Target == nil || !r.Target.ReadsOnly() || !outOfReach(err) {
-			return err
-		}
-		const format = "not fully evaluated by this read-only run: %v"
-		r.Warn(format, err)
-		return r.NotApplicable(format, err)
+// ErrChildNamespace marks a request that Vault denied in a child namespace, or for the list of them. The policy of the
+// profile audit covers only the root namespace, because a wildcard for namespaces would also match secrets.
+var ErrChildNamespace = errors.New("the token has no access to Vault's child namespaces")
+
+const notEvaluated = "not fully evaluated by this read-only run: %v"
+
+// withinAudit makes a check of a read-only run not applicable if it stopped only for what the documented role
+// deliberately lacks. A healthy Vault must pass with that role.
+func (r *Case) withinAudit(err error) error {
+	if !errors.As(err, new(inconclusive)) || errors.As(err, new(missingEvidence)) {
+		return err
 	}
+	parts := joined(err)
+	if slices.ContainsFunc(parts, func(part error) bool { return r.omission(part) == "" }) {
+		return err
+	}
+	for _, part := range parts {
+		r.excuse(part)
+	}
+	return r.NotApplicable(notEvaluated, err)
 }
 
-// outOfReach reports whether a check was skipped, or is inconclusive because Kubernetes or the run refused a request.
-func outOfReach(err error) bool {
-	refused := errors.Is(err, target.ErrReadOnly) || apierrors.IsForbidden(err)
-	return errors.As(err, new(skipped)) || errors.Is(err, target.ErrNoCustody) || refused && errors.As(err, new(inconclusive))
+// Undecidable returns the error for a check that cannot be evaluated on this Vault, although no request failed. It
+// skips the check. The profile audit, which does not claim to evaluate everything, reports a warning instead.
+func (r *Case) Undecidable(format string, args ...any) error {
+	err := r.Skip(format, args...)
+	if !r.audit {
+		return err
+	}
+	r.Warn(notEvaluated, err)
+	return r.NotApplicable(notEvaluated, err)
+}
+
+// excuse reports whether the run may do without a failed request, and if so lists it in the result.
+func (r *Case) excuse(err error) bool {
+	omission := r.omission(err)
+	if omission == "" {
+		return false
+	}
+	r.Warn(notEvaluated, err)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Contains(r.excused, omission) {
+		r.excused = append(r.excused, omission)
+	}
+	return true
+}
+
+func (r *Case) omission(err error) string {
+	if !r.audit {
+		return ""
+	}
+	return auditOmission(err, r.Target.Namespace)
+}
+
+// rbacDenial matches the API server's message for a missing permission. Only the message names the subresource and the
+// namespace, and it distinguishes RBAC from admission.
+var rbacDenial = regexp.MustCompile(`cannot (\w+) resource "([^"/]+)/?([^"]*)" in API group "([^"]*)"(?: in the namespace "([^"]+)")?`)
+
+// auditOmission names the access that err was denied, if the roles and the policy in deploy/audit deliberately lack it.
+// It returns "" for any other error. suites/docs/audit.md has the same list.
+func auditOmission(err error, namespace string) string {
+	var p missingPermission
+	message := err.Error()
+	if status := (*apierrors.StatusError)(nil); errors.As(err, &status) { // a check may have replaced the text
+		message = status.Error()
+	}
+	if match := rbacDenial.FindStringSubmatch(message); match != nil {
+		p = missingPermission{Verb: match[1], Resource: match[2], Subresource: match[3], Group: match[4], Namespace: match[5]}
+	} else {
+		errors.As(err, &p)
+	}
+	switch pods := p.Resource == "pods"; {
+	case errors.Is(err, ErrChildNamespace):
+		return "read Vault's child namespaces"
+	case errors.Is(err, target.ErrReadOnly), pods && p.Subresource == "exec":
+		return "run commands in pods, or write"
+	case p.Group != "":
+	case p.Resource == "secrets":
+		return "read some Secrets"
+	case pods && p.Subresource == "" && p.Verb == "create":
+		return "create pods in a dry run"
+	case pods && p.Subresource == "proxy":
+		return "proxy to pods"
+	case pods && p.Subresource == "portforward" && p.Namespace != namespace:
+		return "port-forward outside Vault's namespace"
+	}
+	return ""
 }

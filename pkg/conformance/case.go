@@ -57,12 +57,16 @@ type Case struct {
 	ID, Dir string
 
 	session *session
+	audit   bool                              // the run is read-only
 	later   func(func(context.Context) error) // what Defer does
 
 	mu           sync.Mutex
 	measurements map[string]float64
 	tries        []string // why attempts were discarded
 	warnings     []string
+	unchecked    []error
+	proven       []error
+	excused      []string // see report.Check.Excused
 	coverage     []report.Coverage
 	expiries     []report.Expiry
 }
@@ -86,7 +90,8 @@ func (r *Case) Skip(format string, args ...any) error {
 }
 
 // NotApplicable returns the error for a check that discovers at run time that it does not apply to this Vault. As
-// with an unmet Need, the verdict is not affected, and the report lists the check with the reason.
+// with an unmet Need, the verdict is not affected, and the report lists the check with the reason. Never use it after
+// a failed request.
 func (r *Case) NotApplicable(format string, args ...any) error {
 	return unasked{fmt.Sprintf(format, args...)}
 }
@@ -199,7 +204,13 @@ func outcome(err error) (report.Status, string) {
 		return report.Passed, ""
 	case errors.As(err, &blocked) && blocked.NotRun:
 		return report.Skipped, err.Error()
-	case errors.As(err, &skip), errors.As(err, new(unasked)), errors.Is(err, fault.ErrUnavailable), errors.Is(err, target.ErrNoCustody):
+	case errors.As(err, new(missingEvidence)):
+		return report.Inconclusive, err.Error()
+	case errors.As(err, &skip), errors.As(err, new(unasked)), errors.Is(err, fault.ErrUnavailable):
+		return report.Skipped, err.Error()
+	case errors.Is(err, target.ErrNoPrivilege): // it wraps ErrNoCustody if no key store has another token
+		return report.Inconclusive, err.Error()
+	case errors.Is(err, target.ErrNoCustody):
 		return report.Skipped, err.Error()
 	case errors.As(err, &unsure), errors.Is(err, fault.ErrNoWitness):
 		return report.Inconclusive, err.Error()

@@ -151,7 +151,7 @@ func register(check Check, kind string, body Body) bool {
 			panic(fmt.Errorf("check %s is registered twice", check.ID))
 		}
 	}
-	one := registered{check: check, kind: kind, body: withinAudit(body)}
+	one := registered{check: check, kind: kind, body: withEvidence(body)}
 	catalogue = append(catalogue, one)
 	spec := []any{
 		ginkgo.Label(one.labels()...),

@@ -87,7 +87,7 @@ func (n Need) lacking(t target.Traits) string {
 			return "the Vault pods form a raft quorum, so RES-03 covers node drains"
 		}
 	case NeedAutoUnseal:
-		if !t.AutoUnseal() {
+		if !t.AutoUnseal() && t.Unknown[target.TraitSeal] == "" {
 			return "Vault does not use auto-unseal, so it does not depend on a key service"
 		}
 	case NeedActiveRoute:

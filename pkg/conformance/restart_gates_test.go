@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -85,6 +86,54 @@ func TestDevServerIsBlockedByItsStorage(t *testing.T) {
 		var blocked report.BlockedError
 		if err := s.heldBack(fault); !errors.As(err, &blocked) || blocked.By != want || !blocked.NotRun {
 			t.Errorf("storage %s: got %v, want it blocked by %s", storage, err, want)
+		}
+	}
+}
+
+func TestRestartGatesRequireEvidence(t *testing.T) {
+	const all = "ISO-09 REH-01 REH-02 RES-01"
+	unchecked := func(err error) Body {
+		return func(_ ginkgo.SpecContext, r *Case) error { r.Unchecked("the next restart", err); return nil }
+	}
+	timeout, denied := unchecked(context.DeadlineExceeded), unchecked(rbacError("get", "secrets", "vault"))
+	for name, c := range map[string]struct {
+		gate     string
+		body     Body
+		accepted bool
+		blocked  string
+	}{
+		"a timeout":                      {"OPS-18", timeout, false, all},
+		"a timeout, accepted":            {"OPS-23", timeout, true, all},
+		"a harmless timeout, accepted":   {"OPS-27", timeout, true, "REH-02 RES-01"},
+		"a missing permission":           {"OPS-23", denied, false, all},
+		"a missing permission, accepted": {"OPS-23", denied, true, ""},
+		"skipped":                        {"OPS-25", func(_ ginkgo.SpecContext, r *Case) error { return r.Skip("no shell") }, false, all},
+		"a panic":                        {"OPS-26", func(ginkgo.SpecContext, *Case) error { panic("a bug") }, false, all},
+		"not applicable":                 {"OPS-24", func(_ ginkgo.SpecContext, r *Case) error { return r.NotApplicable("no TLS") }, false, ""},
+	} {
+		for _, selected := range []bool{true, false} {
+			withCatalogue(t)
+			catalogue = []registered{checkOf(c.gate, ReadOnly, withEvidence(c.body))}
+			s := newTestSession(t)
+			if c.accepted {
+				s.accepted = []report.Acceptance{{Check: c.gate, Until: "2999-01-01"}}
+			}
+			if selected {
+				s.performParallel(t.Context(), catalogue[0])
+			}
+			var blocked []string
+			for _, next := range disruptiveChecks() {
+				if by := (report.BlockedError{}); errors.As(s.heldBack(next), &by) && by.By == c.gate && by.NotRun {
+					blocked = append(blocked, next.check.ID)
+				}
+			}
+			_, reported := s.result(c.gate)
+			if got := strings.Join(blocked, " "); got != c.blocked || reported != (selected || got != "") {
+				t.Errorf("%s, selected %t: blocked %q, want %q; in the report: %t", name, selected, got, c.blocked, reported)
+			}
+			if waived := c.accepted && c.blocked != all; waived != (len(s.remarks) == 1) {
+				t.Errorf("%s, selected %t: got the remarks %q", name, selected, s.remarks)
+			}
 		}
 	}
 }

@@ -70,7 +70,8 @@ func (s *session) performParallel(ctx context.Context, c registered) {
 	case result := <-ended:
 		s.record(result)
 	case <-limit.C: // it is left to itself
-		s.record(r.sum(inconclusive{fmt.Errorf("the check was canceled (%w) and did not stop within %s", context.Cause(ctx), s.stopTimeout)}, time.Since(started)))
+		stuck := r.Inconclusive("the check was canceled (%w) and did not stop within %s", context.Cause(ctx), s.stopTimeout)
+		s.record(r.sum(r.conclude(stuck), time.Since(started)))
 	}
 }
 
@@ -81,7 +82,7 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 	_, _ = h.Write([]byte(check.ID))
 	return &Case{
 		Check: check, Target: s.target, Log: s.log, Trials: cmp.Or(s.opts.Trials, check.Trials, 1), Walk: s.opts.Walk, Faults: s.faults,
-		Traits: s.traits,
+		Traits: s.traits, audit: s.target != nil && s.target.ReadsOnly(),
 		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure, ID: s.runID, Dir: s.dir, session: s, later: later,
 		CustodySwitch: s.opts.CustodySwitch, Power: s.opts.Power, Tenants: s.opts.Tenants,
 		Proofs:      s.opts.Proofs,
@@ -130,19 +131,24 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 	if err != nil && ctx.Err() != nil {
 		err = inconclusive{fmt.Errorf("the check was stopped after %s (%w): %w", time.Since(started).Round(time.Second), context.Cause(ctx), err)}
 	}
+	if proven := r.provenFailure(); proven != nil && !Broken(err) {
+		err = proven
+	}
 	failed := Broken(err)
 	clientErr := s.guard(func() error { return clients.run(spec, err) })
 	if Broken(clientErr) {
-		err = withClientFailure(err, clientErr)
+		err = r.Proven(withClientFailure(err, clientErr))
 	} else if err == nil {
 		err = clientErr
 	}
-	result := r.sum(err, time.Since(started))
-	result.Inapplicable = inapplicable != "" || errors.As(err, new(unasked))
+	result := r.sum(r.conclude(err), time.Since(started)) // the guards may have recorded failed requests
+	result.Inapplicable = result.Inapplicable || inapplicable != ""
 	if result.Status == report.Failed {
 		// What looks like a broken promise may be a broken cluster.
 		if apiErr := s.target.Reach(context.WithoutCancel(ctx)); apiErr != nil {
-			result.Status = report.Inconclusive
+			if r.provenFailure() == nil {
+				result.Status = report.Inconclusive
+			}
 			s.breakDown(fmt.Sprintf("during %s: %v", c.check.ID, apiErr))
 		} else {
 			result.Reason = dated(context.WithoutCancel(ctx), s.target, result.Reason)
@@ -166,6 +172,8 @@ func (r *Case) sum(err error, took time.Duration) report.Check {
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
 		Status: status, Reason: reason, Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
+		Inapplicable: status == report.Skipped && errors.As(err, new(unasked)), Denied: status == report.Inconclusive && onlyDenied(err),
+		Excused: slices.Clone(r.excused),
 	}.WithCause(err)
 }
 

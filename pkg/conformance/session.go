@@ -274,7 +274,9 @@ func (s *session) gap(sentence string) {
 func (s *session) remark(sentence string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.remarks = append(s.remarks, sentence)
+	if !slices.Contains(s.remarks, sentence) {
+		s.remarks = append(s.remarks, sentence)
+	}
 }
 
 // breakDown records that the cluster or the tooling failed, which outweighs

@@ -88,7 +88,7 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 		returned := false
 		err = s.guard(func() (err error) {
 			if static.Body != nil {
-				err = static.Body(ctx, r)
+				err = r.conclude(static.Body(ctx, r))
 			} else {
 				err = c.body(parallelSpec{ctx}, r)
 			}
@@ -108,7 +108,6 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 	checks := []report.Check{r.sum(err, 0)}
 	advise(checks, Checks())
 	result := StaticResult{Check: checks[0], Settings: static.Settings}
-	result.Inapplicable = errors.As(err, new(unasked))
 	if err == nil && (stopped || !static.Decisive) {
 		if result.Remaining = static.Remaining; result.Remaining == "" {
 			result.Remaining = "the running Vault"

@@ -7,8 +7,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// Warn records advice, a missing permission or missing evidence. Warnings are shown and exported with the check's
-// result, and change neither that result nor the verdict. A repeated warning is recorded once.
+// Warn records advice, or something that cannot be known. Warnings are shown and exported with the check's result, and
+// change neither that result nor the verdict. A repeated warning is recorded once. For a failed request, use
+// [Case.Unchecked].
 func (r *Case) Warn(format string, args ...any) {
 	warning := fmt.Sprintf(format, args...)
 	r.mu.Lock()

@@ -187,11 +187,16 @@ type Check struct {
 	// Inapplicable means that the check does not apply to this Vault's version or configuration, so skipping it does
 	// not affect the verdict.
 	Inapplicable bool `json:"inapplicable,omitempty"`
+	// Denied means that the check is inconclusive only because of missing permissions.
+	Denied bool `json:"denied,omitempty"`
+	// Excused lists what the check needed and the role of the profile audit deliberately may not do, such as "read some
+	// Secrets". Warnings has the parts that were not evaluated.
+	Excused []string `json:"excused,omitempty"`
 	// Seconds is how long the check took.
 	Seconds float64 `json:"seconds"`
 	// Measurements are named values. Each name ends with its unit, as in outage_ms or writes_total.
 	Measurements map[string]float64 `json:"measurements,omitempty"`
-	// Warnings are advice, missing permissions and missing evidence. They change neither Status nor the verdict.
+	// Warnings are advice, and parts of the check that were not evaluated. They change neither Status nor the verdict.
 	Warnings []string `json:"warnings,omitempty"`
 	// Coverage lists the collections of which the check examined only a sample.
 	Coverage []Coverage `json:"coverage,omitempty"`

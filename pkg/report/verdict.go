@@ -52,7 +52,7 @@ func notesOf(judged *Report) []string {
 	if len(judged.LongerBudgets) > 0 {
 		notes = append(notes, sentence("This run used longer budgets than the defaults (--budgets): "+strings.Join(judged.LongerBudgets, ", ")))
 	}
-	return slices.Concat(notes, inapplicable(judged), sentences(judged.Remarks))
+	return slices.Concat(notes, inapplicable(judged), excused(judged), sentences(judged.Remarks))
 }
 
 // judged returns the part of the report that the verdict is based on. A run of chosen checks has to
@@ -204,11 +204,22 @@ func inapplicable(r *Report) []string {
 	for _, c := range inOrder(r.Checks) {
 		explained := slices.ContainsFunc(r.LeftOut, func(l LeftOut) bool { return slices.Contains(l.Checks, c.ID) })
 		// A check that was left out for lack of access explains that in its warning.
-		if !c.asked() && !blocks(r, c) && !explained && !slices.Contains(c.Warnings, c.Reason) {
+		if !c.asked() && !blocks(r, c) && !explained && len(c.Excused) == 0 && !slices.Contains(c.Warnings, c.Reason) {
 			unasked.group("not applicable to this Vault: "+saw(c), c.ID)
 		}
 	}
 	return unasked.sentences("is", "are")
+}
+
+// excused lists the checks that the documented role of a read-only run cannot evaluate completely.
+func excused(r *Report) []string {
+	var partial gaps
+	for _, c := range inOrder(r.Checks) {
+		for _, access := range c.Excused {
+			partial.group("not fully evaluated, because an audit may not "+access, c.ID)
+		}
+	}
+	return partial.sentences("was", "were")
 }
 
 // gaps are the checks that proved nothing, those with one reason together: a

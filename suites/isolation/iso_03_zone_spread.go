@@ -52,7 +52,7 @@ var _ = conformance.It(iso03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	eligible := zonesFor(nodes, template.Spec)
 	r.Measure("zones_total", float64(len(eligible)))
 	if len(eligible) < 2 {
-		return r.Skip("the nodes available to Vault are in %d zones (label %s: %s), so the pods cannot be spread", len(eligible), target.ZoneLabel, strings.Join(eligible, ", "))
+		return r.Undecidable("the nodes available to Vault are in %d zones (label %s: %s), so the pods cannot be spread", len(eligible), target.ZoneLabel, strings.Join(eligible, ", "))
 	}
 	if err := spreads(template); err != nil {
 		return err

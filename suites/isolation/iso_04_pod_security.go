@@ -48,15 +48,12 @@ var _ = conformance.It(iso04, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(fmt.Errorf("reading namespace %s: %w", r.Target.Namespace, err))
 	}
 	enforced := enforces(*ns)
-	missing, err := r.Target.Missing(ctx, []target.Permission{{Verb: "create", Resource: "pods", Namespace: r.Target.Namespace}})
-	if err != nil {
-		return r.CannotTell(err)
+	what := "admission with dry runs"
+	if enforced != nil {
+		what = fmt.Sprintf("with a dry run whether another admission controller rejects privileged pods (%v)", enforced)
 	}
-	switch {
-	case len(missing) > 0 && enforced != nil:
-		return r.Skip("%v; a dry run would show whether another admission controller rejects such pods, but the kubeconfig user is not allowed to %s", enforced, missing[0])
-	case len(missing) > 0:
-		return r.Skip("admission is tested with dry runs, but the kubeconfig user is not allowed to %s", missing[0])
+	if err := r.Requires(ctx, what, target.Permission{Verb: "create", Resource: "pods", Namespace: r.Target.Namespace}); err != nil {
+		return err
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {

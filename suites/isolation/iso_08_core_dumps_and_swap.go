@@ -65,7 +65,7 @@ var _ = conformance.It(iso08, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return err
 		}
 	}
-	if err := mayExec(ctx, r, "the limits and swap usage of the Vault process are read inside its container"); err != nil {
+	if err := mayExec(ctx, r, "the limits and swap usage of the Vault process"); err != nil {
 		return err
 	}
 	pods, err := r.Pods(ctx)

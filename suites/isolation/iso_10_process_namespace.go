@@ -50,7 +50,7 @@ var _ = conformance.It(iso10, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return err
 		}
 	}
-	if err := mayExec(ctx, r, "the processes visible to Vault are listed inside its container"); err != nil {
+	if err := mayExec(ctx, r, "the processes that are visible to Vault"); err != nil {
 		return err
 	}
 	for _, p := range pods {

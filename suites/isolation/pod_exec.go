@@ -13,17 +13,9 @@ import (
 // execTimeout bounds one script in a container.
 const execTimeout = 20 * time.Second
 
-// mayExec skips the check if this user may not run commands in Vault's containers, which
-// many clusters forbid for good reasons.
-func mayExec(ctx context.Context, r *conformance.Case, why string) error {
-	missing, err := r.Target.Missing(ctx, []target.Permission{{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: r.Target.Namespace}})
-	if err != nil {
-		return r.CannotTell(err)
-	}
-	if len(missing) > 0 {
-		return r.Skip("%s, but the kubeconfig user is not allowed to %s", why, missing[0])
-	}
-	return nil
+// mayExec returns the result of the check if the user may not run commands in Vault's containers.
+func mayExec(ctx context.Context, r *conformance.Case, what string) error {
+	return r.Requires(ctx, what, target.Permission{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: r.Target.Namespace})
 }
 
 // run runs a shell script in Vault's container of a pod and returns what it printed. It

@@ -18,7 +18,6 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
-	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 const (
@@ -71,12 +70,9 @@ var ops15 = conformance.Check{
 }
 
 var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	missing, err := r.Target.Missing(ctx, []target.Permission{{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: r.Target.Namespace}})
-	if err != nil {
-		return r.CannotTell(err)
-	}
-	if len(missing) > 0 {
-		return r.Skip("cannot check the open file limit and disk space in the Vault container: the kubeconfig user lacks permission to %s", missing[0])
+	exec := target.Permission{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: r.Target.Namespace}
+	if err := r.Requires(ctx, "the open file limit and disk space in the Vault container", exec); err != nil {
+		return err
 	}
 	folders, err := dataFolderOf(ctx, r.Target, r.Traits)
 	if err != nil && !errors.Is(err, target.ErrDataUnseen) {
@@ -85,9 +81,6 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 	unseen := []error{err}
 	var forecast assess.Result
 	files, err := auditFiles(ctx, r.Target)
-	if err != nil && !walk.Denied(err) && !errors.Is(err, target.ErrNoActive) {
-		return r.CannotTell(err)
-	}
 	forecast.Unchecked("the volumes of audit devices", err)
 	for _, file := range files {
 		if folder := path.Dir(file); !slices.Contains(folders, folder) {
@@ -113,7 +106,7 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 			unseen = append(unseen, fmt.Errorf("checking the open file limit and disk space in pod %s: %w", p.Name, err))
 			continue
 		}
-		wrong, unseen = append(wrong, enoughRoom(p.Name, seen)), append(unseen, seen.whole(p.Name))
+		wrong, unseen = append(wrong, r.Proven(enoughRoom(p.Name, seen))), append(unseen, seen.whole(p.Name))
 		forecast.Add(seen.forecast(&p, r.Target.Container, claimSizes(ctx, r.Target, &p), time.Now()))
 	}
 	if err := errors.Join(append(wrong, forecast.Record(r))...); err != nil {

@@ -34,7 +34,7 @@ func dataStays(ctx context.Context, r *conformance.Case) error {
 	why, err := r.Target.DataEnds(ctx, r.Traits, pods)
 	switch {
 	case errors.Is(err, target.ErrDataUnseen):
-		return r.Skip("%v", err)
+		return r.Undecidable("%v", err)
 	case err != nil:
 		return r.CannotTell(err)
 	case why != "":

@@ -56,12 +56,7 @@ var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return err
 		}
 		held, err := secretsNear(ctx, r.Target, d)
-		if err != nil && !apierrors.IsForbidden(err) {
-			return r.CannotTell(err)
-		}
-		if err != nil {
-			unseen = append(unseen, err.Error())
-		}
+		r.Unchecked("the Secrets of the ingress", err)
 		if err := noKeyFor(d, held); err != nil {
 			return err
 		}
@@ -84,7 +79,7 @@ var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	if len(unseen) > 0 {
-		return r.Skip("no private key for Vault's public host was found, but some locations could not be checked: %s", strings.Join(unseen, "; "))
+		return r.Undecidable("no private key for Vault's public host was found, but some locations could not be checked: %s", strings.Join(unseen, "; "))
 	}
 	return nil
 })

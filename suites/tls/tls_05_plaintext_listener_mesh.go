@@ -18,12 +18,9 @@ import (
 // meshInsists judges a Vault without TLS behind the proxies of a service mesh. Over loopback, and so
 // by a port-forward, these are passed by; the API server comes from outside, and is in no mesh.
 func meshInsists(ctx context.Context, r *conformance.Case, mesh string, pods []corev1.Pod) error {
-	missing, err := r.Target.Missing(ctx, []target.Permission{{Verb: "get", Resource: "pods", Subresource: "proxy", Namespace: r.Target.Namespace}})
-	if err != nil {
-		return r.CannotTell(err)
-	}
-	if len(missing) > 0 {
-		return r.Inconclusive("cannot test through the API server whether the service mesh %s enforces TLS: the kubeconfig user lacks permission to %s", mesh, missing[0])
+	proxy := target.Permission{Verb: "get", Resource: "pods", Subresource: "proxy", Namespace: r.Target.Namespace}
+	if err := r.Requires(ctx, "through the API server whether the service mesh "+mesh+" enforces TLS", proxy); err != nil {
+		return err
 	}
 	port := r.Target.Port()
 	for _, pod := range pods {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -28,6 +27,14 @@ type Result struct {
 	Defects, Warnings []string
 	Rows              []report.Expiry
 	Coverage          []report.Coverage
+	// Gaps make the check inconclusive unless it has a defect.
+	Gaps []Gap
+}
+
+// Gap is an item that was not evaluated, because a request failed.
+type Gap struct {
+	What string
+	Err  error
 }
 
 // Fail records a proven defect.
@@ -49,10 +56,10 @@ func (r *Result) FailIf(proven bool, format string, args ...any) {
 	}
 }
 
-// Unchecked records missing evidence as a warning. It does nothing if err is nil.
+// Unchecked records a failed request: see [conformance.Case.Unchecked]. It does nothing if err is nil.
 func (r *Result) Unchecked(what string, err error) {
 	if err != nil {
-		r.Warn("cannot check %s: %s", what, bounded.Sentence(err))
+		r.Gaps = append(r.Gaps, Gap{what, err})
 	}
 }
 
@@ -69,13 +76,17 @@ func (r *Result) Add(others ...Result) {
 		r.Warnings = append(r.Warnings, other.Warnings...)
 		r.Rows = append(r.Rows, other.Rows...)
 		r.Coverage = append(r.Coverage, other.Coverage...)
+		r.Gaps = append(r.Gaps, other.Gaps...)
 	}
 }
 
-// Record passes the warnings, rows and coverage to the check, and returns the defects as its error.
+// Record passes the warnings, gaps, rows and coverage to the check, and returns the defects as its error.
 func (r Result) Record(c *conformance.Case) error {
 	for _, warning := range shorten(r.Warnings, "warnings") {
 		c.Warn("%s", warning)
+	}
+	for _, gap := range r.Gaps {
+		c.Unchecked(gap.What, gap.Err)
 	}
 	for _, coverage := range r.Coverage {
 		c.Cover(coverage)
@@ -85,7 +96,7 @@ func (r Result) Record(c *conformance.Case) error {
 	for _, defect := range shorten(r.Defects, "defects") {
 		defects = append(defects, errors.New(defect))
 	}
-	return errors.Join(defects...)
+	return c.Proven(errors.Join(defects...))
 }
 
 func shorten(messages []string, what string) []string {

@@ -5,21 +5,12 @@ import (
 	"net/http"
 
 	"github.com/hashicorp/vault/api"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Denied reports whether err means that the run lacks a permission in Kubernetes, Vault or the key store, has no Vault
-// token, or is read-only and refused to send the request.
-//
-// Kubernetes also returns Forbidden when admission rejects a dry run, so check for that case first.
-func Denied(err error) bool {
-	return forbidden(err) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) ||
-		errors.Is(err, target.ErrNoPrivilege) || errors.Is(err, target.ErrNoCustody) || errors.Is(err, target.ErrReadOnly) ||
-		errors.Is(err, custody.ErrDenied) || errors.Is(err, custody.ErrNotFound)
-}
+// Denied is [target.Denied].
+func Denied(err error) bool { return target.Denied(err) }
 
 // forbidden reports whether Vault denied a request.
 func forbidden(err error) bool {

@@ -11,8 +11,5 @@
 //		r.Cover(coverage)
 //		...
 //	})
-//	if walk.Denied(err) {
-//		r.Warn("cannot read the roles: %v", err)
-//		return nil
-//	}
+//	r.Unchecked("the roles", err)
 package walk

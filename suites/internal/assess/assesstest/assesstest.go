@@ -2,6 +2,8 @@
 package assesstest
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,13 +11,17 @@ import (
 )
 
 // Want fails the test unless the defects and the warnings contain the given texts. An empty text requires that there
-// are none.
+// are none. A gap counts as a warning of the form "cannot check WHAT: ERROR".
 func Want(t testing.TB, got assess.Result, defect, warning string) {
 	t.Helper()
+	warnings := slices.Clone(got.Warnings)
+	for _, gap := range got.Gaps {
+		warnings = append(warnings, fmt.Sprintf("cannot check %s: %v", gap.What, gap.Err))
+	}
 	for _, c := range []struct {
 		what, want string
 		got        []string
-	}{{"defects", defect, got.Defects}, {"warnings", warning, got.Warnings}} {
+	}{{"defects", defect, got.Defects}, {"warnings", warning, warnings}} {
 		if c.want == "" && len(c.got) > 0 || !strings.Contains(strings.Join(c.got, "\n"), c.want) {
 			t.Errorf("got %s %q, want %q", c.what, c.got, c.want)
 		}

@@ -1,0 +1,161 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// maxUnchecked limits the failed requests that the reason of a check names.
+const maxUnchecked = 8
+
+// Unchecked records that a request failed, so that a part of the check, such as "the auth roles", was not evaluated.
+// The check continues. It can still fail, and is otherwise inconclusive, whatever it returns. In the profile audit, a
+// permission that the documented role deliberately lacks is only a warning. Unchecked does nothing if err is nil.
+//
+// Use [Case.Warn] for something that cannot be known although no request failed.
+func (r *Case) Unchecked(what string, err error) {
+	for _, cause := range joined(err) {
+		part := uncheckedPart{what, cause}
+		if r.excuse(part) {
+			continue
+		}
+		r.mu.Lock()
+		if !slices.ContainsFunc(r.unchecked, func(other error) bool { return other.Error() == part.Error() }) {
+			r.unchecked = append(r.unchecked, part)
+		}
+		r.mu.Unlock()
+	}
+}
+
+// Requires returns nil if the kubeconfig user has the permissions that a part of the check needs. Return any other
+// result unchanged: it makes the check inconclusive, and names the missing permissions.
+func (r *Case) Requires(ctx context.Context, what string, needed ...target.Permission) error {
+	missing, err := r.Target.Missing(ctx, needed)
+	errs := []error{err}
+	for _, p := range missing {
+		errs = append(errs, uncheckedPart{what, missingPermission(p)})
+	}
+	return r.CannotTell(errors.Join(errs...))
+}
+
+// Proven records a failure that no later event can explain, such as a setting that was read, and returns it. The check
+// then fails even if it times out, returns another result or loses the cluster afterward. Proven records nothing if
+// its argument is nil or another result.
+func (r *Case) Proven(failure error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if Broken(failure) && !slices.ContainsFunc(r.proven, func(other error) bool { return other.Error() == failure.Error() }) {
+		r.proven = append(r.proven, failure)
+	}
+	return failure
+}
+
+// provenFailure returns the failures of Proven, or nil if there are none.
+func (r *Case) provenFailure() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return errors.Join(r.proven...)
+}
+
+// withEvidence wraps a check, so that it cannot pass without its evidence.
+func withEvidence(body Body) Body {
+	return func(ctx ginkgo.SpecContext, r *Case) error { return r.conclude(body(ctx, r)) }
+}
+
+// conclude combines the result of a check with what it has recorded since the last call.
+func (r *Case) conclude(err error) error {
+	r.mu.Lock()
+	unchecked := missingEvidence(r.unchecked)
+	r.unchecked = nil
+	r.mu.Unlock()
+	if proven := r.provenFailure(); proven != nil && !Broken(err) {
+		if status, reason := outcome(err); status == report.Inconclusive {
+			r.Warn("%s", reason)
+		}
+		err = proven
+	}
+	if Broken(err) {
+		for _, text := range unchecked.texts() {
+			r.Warn("%s", text)
+		}
+		return err
+	}
+	if err = r.withinAudit(err); len(unchecked) == 0 {
+		return err
+	}
+	if errors.As(err, new(inconclusive)) || errors.As(err, new(skipped)) {
+		return append(missingEvidence{err}, unchecked...)
+	}
+	return unchecked
+}
+
+// uncheckedPart is a part of a check whose request failed.
+type uncheckedPart struct {
+	what  string
+	cause error
+}
+
+func (e uncheckedPart) Error() string {
+	return "cannot check " + e.what + ": " + bounded.Sentence(e.cause)
+}
+func (e uncheckedPart) Unwrap() error { return e.cause }
+
+// missingPermission is a permission that an access review denied.
+type missingPermission target.Permission
+
+func (e missingPermission) Error() string {
+	return "the kubeconfig user lacks permission to " + target.Permission(e).String()
+}
+
+// missingEvidence makes a check inconclusive, whatever the types of its errors are.
+type missingEvidence []error
+
+func (e missingEvidence) Error() string   { return strings.Join(e.texts(), "; ") }
+func (e missingEvidence) Unwrap() []error { return e }
+
+func (e missingEvidence) texts() []string {
+	var texts []string
+	for _, err := range e[:min(len(e), maxUnchecked)] {
+		texts = append(texts, err.Error())
+	}
+	if more := len(e) - len(texts); more > 0 {
+		texts = append(texts, fmt.Sprintf("%d more requests failed", more))
+	}
+	return texts
+}
+
+// onlyDenied reports whether every cause of an error is a missing permission, so that a retry would not help.
+func onlyDenied(err error) bool {
+	causes := joined(err)
+	if unchecked := (missingEvidence)(nil); errors.As(err, &unchecked) {
+		causes = unchecked
+	}
+	return !slices.ContainsFunc(causes, func(cause error) bool { return !target.Denied(cause) && !errors.As(cause, new(missingPermission)) })
+}
+
+// joined splits the result of errors.Join, even if it is wrapped. Any other error is its own only part.
+func joined(err error) []error {
+	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
+		// fmt.Errorf with several %w has the same method, but describes one error.
+		if list, ok := inner.(interface{ Unwrap() []error }); ok && errors.Join(list.Unwrap()...).Error() == inner.Error() {
+			var parts []error
+			for _, part := range list.Unwrap() {
+				parts = append(parts, joined(part)...)
+			}
+			return parts
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	return []error{err}
+}

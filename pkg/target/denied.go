@@ -1,0 +1,23 @@
+package target
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/hashicorp/vault/api"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/vaultproof/vaultproof/pkg/custody"
+)
+
+// Denied reports whether err means that the run lacks a permission in Kubernetes, Vault or the key store, has no Vault
+// token, or is read-only and refused to send the request.
+//
+// Kubernetes also returns Forbidden when admission rejects a dry run, so check for that case first.
+func Denied(err error) bool {
+	var response *api.ResponseError
+	return errors.As(err, &response) && response.StatusCode == http.StatusForbidden ||
+		apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) ||
+		errors.Is(err, ErrNoPrivilege) || errors.Is(err, ErrNoCustody) || errors.Is(err, ErrReadOnly) ||
+		errors.Is(err, custody.ErrDenied) || errors.Is(err, custody.ErrNotFound)
+}
