@@ -10,6 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -22,52 +23,86 @@ type nextRestart struct {
 	read    nextstart.Reader
 }
 
-// checkNextRestart returns the result of a check of the next restart. Evidence that is missing is a warning.
+// checkNextRestart returns the result of a check that compares the next restart with what the pods run with.
 func checkNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) error {
+	return checkPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+		found := check(next)
+		found.Gaps = append(found.Gaps, next.FailedRequests(next.live)...)
+		return found
+	})
+}
+
+// checkPartOfNextRestart is checkNextRestart for a check that reports every failed request that it depends on. These
+// checks decide whether the run restarts any pod, so they repeat their requests once after a transient error.
+func checkPartOfNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) error {
 	read := func(do func(*api.Client) error) error { return walk.Read(ctx, r, do) }
-	next, err := conformance.Share(ctx, r, "next restart", func(ctx context.Context) (next nextRestart, err error) {
+	observe := func(ctx context.Context) (next nextRestart, err error) {
 		if next.Start, err = nextstart.Read(ctx, r.Target); err == nil {
 			next.live, err = next.Observe(ctx, r.Target, r.Traits, read)
 		}
 		return next, err
+	}
+	next, err := conformance.Share(ctx, r, "next restart", func(ctx context.Context) (nextRestart, error) {
+		if next, err := observe(ctx); err == nil && !anyTransient(next.FailedRequests(next.live)) {
+			return next, nil
+		}
+		return observe(ctx)
 	})
 	if err != nil {
-		r.Warn("the next restart was not checked: %v", err)
-		return ctx.Err()
+		r.Unchecked("the next restart", err)
+		return nil
 	}
-	next.cluster, next.read = nextstart.NewCluster(ctx, r.Target.Client, r.Target.Namespace), read
-	found := check(next)
-	for _, warning := range nextRestartWarnings(found) {
-		r.Warn("%s", warning)
+	evaluate := func() nextstart.Report {
+		next.cluster, next.read = nextstart.NewCluster(ctx, r.Target.Client, r.Target.Namespace), read
+		return check(next)
 	}
-	return nextRestartFinding(found.Defects, func(id string) bool { return id != r.Check.ID && r.Runs(id) })
+	found := evaluate()
+	if len(found.Defects) == 0 && anyTransient(found.Gaps) {
+		found = evaluate()
+	}
+	if err := groupGaps(found).Record(r); err != nil {
+		return err
+	}
+	return r.Proven(nextRestartFinding(found.Defects, func(id string) bool { return id != r.Check.ID && r.Runs(id) }))
+}
+
+func anyTransient(gaps []nextstart.Gap) bool {
+	return slices.ContainsFunc(gaps, func(g nextstart.Gap) bool { return g.Transient })
 }
 
 // plugins reads the plugin catalog once per run.
 func (n nextRestart) plugins(ctx context.Context, r *conformance.Case) nextstart.Catalog {
 	catalog, _ := conformance.Share(ctx, r, "plugin catalog", func(ctx context.Context) (nextstart.Catalog, error) {
-		return n.ReadCatalog(ctx, n.live, n.read), nil // the catalog carries its own error
+		catalog := n.ReadCatalog(ctx, n.live, n.read)
+		if catalog.Transient() {
+			catalog = n.ReadCatalog(ctx, n.live, n.read)
+		}
+		return catalog, nil // the catalog carries its own error
 	})
 	return catalog
 }
 
-// nextRestartWarnings lists the warnings, and the gaps by their cause.
-func nextRestartWarnings(found nextstart.Report) []string {
-	var causes []string
+// groupGaps returns the warnings, and the gaps by their cause. A limit of the check is only a warning.
+func groupGaps(found nextstart.Report) assess.Result {
+	var causes []nextstart.Gap
 	parts := map[string][]string{}
 	for _, gap := range found.Gaps {
 		if parts[gap.Why] == nil {
-			causes = append(causes, gap.Why)
+			causes = append(causes, gap)
 		}
 		if !slices.Contains(parts[gap.Why], gap.What) {
 			parts[gap.Why] = append(parts[gap.Why], gap.What)
 		}
 	}
-	warnings := slices.Clone(found.Warnings)
-	for _, why := range causes {
-		warnings = append(warnings, "could not check "+strings.Join(parts[why], ", ")+": "+why)
+	result := assess.Result{Warnings: slices.Clone(found.Warnings)}
+	for _, cause := range causes {
+		if what := strings.Join(parts[cause.Why], ", "); cause.Err != nil {
+			result.Unchecked(what, cause.Err)
+		} else {
+			result.Warn("could not check %s: %s", what, cause.Why)
+		}
 	}
-	return warnings
+	return result
 }
 
 // reportedByOtherCheck maps the defects that another check reports too to that check.

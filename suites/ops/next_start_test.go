@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -34,12 +35,16 @@ func TestNextRestartFinding(t *testing.T) {
 	}
 }
 
-func TestNextRestartWarningsHaveOneEntryPerCause(t *testing.T) {
-	got := nextRestartWarnings(nextstart.Report{Warnings: []string{"drift"}, Gaps: []nextstart.Gap{
-		{What: "the seal", Why: "no permission"}, {What: "the TLS files", Why: "a CSI volume"}, {What: "the storage", Why: "no permission"},
+func TestNextRestartGapsAreWarningsUnlessARequestFailed(t *testing.T) {
+	timeout := errors.New("timeout")
+	got := groupGaps(nextstart.Report{Warnings: []string{"drift"}, Gaps: []nextstart.Gap{
+		{What: "the seal", Why: "timeout", Err: timeout}, {What: "the TLS files", Why: "a CSI volume"}, {What: "the storage", Why: "timeout", Err: timeout},
 	}})
-	if want := []string{"drift", "could not check the seal, the storage: no permission", "could not check the TLS files: a CSI volume"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+	if want := []string{"drift", "could not check the TLS files: a CSI volume"}; !slices.Equal(got.Warnings, want) {
+		t.Errorf("got the warnings %q, want %q", got.Warnings, want)
+	}
+	if want := []assess.Gap{{What: "the seal, the storage", Err: timeout}}; !slices.Equal(got.Gaps, want) {
+		t.Errorf("got the gaps %v, want %v", got.Gaps, want)
 	}
 }
 

@@ -72,7 +72,7 @@ var _ = conformance.It(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	l := &loss{r: r}
 	err = r.Target.WithRoot(ctx, l.run)
 	if errors.Is(err, target.ErrNoPrivilege) {
-		return r.Skip("cannot read sys/audit: %v", err)
+		return r.Inconclusive("cannot read sys/audit: %w", err)
 	}
 	if err != nil {
 		return err

@@ -44,7 +44,7 @@ var _ = conformance.It(ops02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return clearText{r: r, root: root, needles: needles}.judge(ctx)
 	})
 	if errors.Is(err, target.ErrNoPrivilege) {
-		return r.Skip("cannot read sys/audit: %v", err)
+		return r.Inconclusive("cannot read sys/audit: %w", err)
 	}
 	return err
 })

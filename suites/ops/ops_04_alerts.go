@@ -151,7 +151,7 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 		return r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error { return root.Sys().SealWithContext(ctx) })
 	}})
 	if errors.Is(err, target.ErrNoPrivilege) {
-		return condition{}, r.Skip("no condition in this run lasted long enough to trigger an alert, and no available token has permission to seal Vault: %v", err)
+		return condition{}, r.Inconclusive("no condition in this run lasted long enough to trigger an alert, and no available token has permission to seal Vault: %w", err)
 	}
 	if err != nil {
 		return condition{}, err

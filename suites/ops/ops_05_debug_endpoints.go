@@ -10,7 +10,6 @@ import (
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 var ops05 = conformance.Check{
@@ -67,12 +66,7 @@ var _ = conformance.It(ops05, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	settings, err := endpointSettings(ctx, r.Target)
-	if errors.Is(err, target.ErrNoPrivilege) {
-		return r.Skip("all diagnostic endpoints require a token, but cannot determine whether raw_storage_endpoint and introspection_endpoint are disabled: no ConfigMap contains Vault's configuration, and %v", err)
-	}
-	if err != nil {
-		return r.CannotTell(err)
-	}
+	r.Unchecked("whether raw_storage_endpoint and introspection_endpoint are disabled", err)
 	return off(settings)
 })
 

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,7 +14,7 @@ import (
 // offEndpoints are settings that must be off.
 var offEndpoints = []string{"raw_storage_endpoint", "introspection_endpoint"}
 
-// endpointSettings reads the settings by place, "where: setting".
+// endpointSettings reads the settings by place, "where: setting". With an error, it returns those that it could read.
 func endpointSettings(ctx context.Context, t *target.Target) (map[string]bool, error) {
 	settings := map[string]bool{}
 	files, err := t.ConfigFiles(ctx)
@@ -28,15 +27,12 @@ func endpointSettings(ctx context.Context, t *target.Target) (map[string]bool, e
 		}
 	}
 	secret, err := t.ReadPrivileged(ctx, "sys/config/state/sanitized")
-	switch {
-	case errors.Is(err, target.ErrNoPrivilege) && len(files) > 0: // what is configured has to do
-	case err != nil:
-		return nil, err
-	default:
-		for _, setting := range offEndpoints {
-			if on, told := secret.Data[setting].(bool); told {
-				settings["sys/config/state/sanitized: "+setting] = on
-			}
+	if err != nil {
+		return settings, err
+	}
+	for _, setting := range offEndpoints {
+		if on, reported := secret.Data[setting].(bool); reported {
+			settings["sys/config/state/sanitized: "+setting] = on
 		}
 	}
 	return settings, nil

@@ -31,9 +31,7 @@ var ops08 = conformance.Check{
 
 var _ = conformance.It(ops08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	levels, err := logLevels(ctx, r.Target)
-	if err != nil {
-		return r.CannotTell(err)
-	}
+	r.Unchecked("the log level", err)
 	if err := notVerbose(levels); err != nil {
 		return err
 	}
@@ -50,9 +48,7 @@ var _ = conformance.It(ops08, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	others, coverage, err := scanOtherPods(ctx, r.Target, r.Rand, scanner)
-	if err != nil {
-		return r.CannotTell(err)
-	}
+	r.Unchecked("the logs of other pods", err)
 	r.Cover(coverage)
 	logs = append(logs, others...)
 	var size int64

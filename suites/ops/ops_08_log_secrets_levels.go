@@ -2,7 +2,6 @@ package ops
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -16,7 +15,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// logLevels collects every place that sets Vault's log level, with its value.
+// logLevels collects every place that sets Vault's log level, with its value. With an error, it returns those that
+// it could read.
 func logLevels(ctx context.Context, t *target.Target) (map[string]string, error) {
 	template, err := t.Template(ctx)
 	if err != nil {
@@ -28,14 +28,11 @@ func logLevels(ctx context.Context, t *target.Target) (map[string]string, error)
 	}
 	levels := configuredLevels(template.Spec, levelVariables(t), files)
 	secret, err := t.ReadPrivileged(ctx, "sys/config/state/sanitized")
-	switch {
-	case errors.Is(err, target.ErrNoPrivilege): // what is configured has to do
-	case err != nil:
-		return nil, err
-	default:
-		if level, ok := secret.Data["log_level"].(string); ok && level != "" {
-			levels["sys/config/state/sanitized"] = level
-		}
+	if err != nil {
+		return levels, err
+	}
+	if level, ok := secret.Data["log_level"].(string); ok && level != "" {
+		levels["sys/config/state/sanitized"] = level
 	}
 	return levels, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var ops10 = conformance.Check{
@@ -55,25 +56,29 @@ var _ = conformance.It(ops10, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return soundQuorum(now, names, healthy)
 	})
 	if errors.Is(err, target.ErrNoPrivilege) {
-		return r.Skip("cannot read the Raft configuration: %v", err)
+		return r.Inconclusive("cannot read the Raft configuration: %w", err)
 	}
-	if unread != nil {
-		r.Note("Raft servers were matched to pods by name only: %v", unread)
+	if errors.Is(unread, errNoAutopilot) {
+		r.Warn("Raft servers were matched to pods by name only: %v", unread)
+	} else {
+		r.Unchecked("the health of the Raft servers", unread)
 	}
 	r.Measure("raft_servers_total", float64(len(servers)))
 	return err
 })
 
+var errNoAutopilot = errors.New("autopilot returned no state")
+
 // healthOfServers is what autopilot says of each raft server by its id.
 func healthOfServers(ctx context.Context, r *conformance.Case) (map[string]bool, error) {
 	healthy := map[string]bool{}
-	err := asReader(ctx, r, func(c *api.Client) error {
+	err := walk.Read(ctx, r, func(c *api.Client) error {
 		state, err := c.Sys().RaftAutopilotStateWithContext(ctx)
 		if err != nil {
 			return fmt.Errorf("reading the autopilot state: %w", err)
 		}
 		if state == nil {
-			return errors.New("autopilot returned no state")
+			return errNoAutopilot
 		}
 		for id, s := range state.Servers {
 			healthy[id] = s.Healthy

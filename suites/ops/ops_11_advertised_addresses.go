@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var ops11 = conformance.Check{
@@ -41,9 +43,10 @@ var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	peers, err := peersOf(ctx, r.Target)
-	if err != nil { // no right to it, or no raft
-		r.Note("the addresses of the Raft servers were not checked: %v", err)
+	var peers []place
+	if r.Traits.Raft() || r.Traits.HAStorage == "raft" {
+		peers, err = peersOf(ctx, r.Target)
+		r.Unchecked("the addresses of the Raft servers", err)
 	}
 	named := slices.ContainsFunc(peers, func(p place) bool { return names.isPod(p.id) })
 	var wrong []error
@@ -114,7 +117,7 @@ func peersOf(ctx context.Context, t *target.Target) ([]place, error) {
 // else of the active one.
 func givenToClients(ctx context.Context, r *conformance.Case) ([]place, error) {
 	var given []place
-	err := asReader(ctx, r, func(c *api.Client) error {
+	err := walk.Read(ctx, r, func(c *api.Client) error {
 		status, err := c.Sys().HAStatusWithContext(ctx)
 		if err != nil {
 			return fmt.Errorf("reading sys/ha-status: %w", err)
@@ -132,7 +135,11 @@ func givenToClients(ctx context.Context, r *conformance.Case) ([]place, error) {
 		// A node that is called after its host, or no pod of this StatefulSet, has no certificate to look at.
 		return slices.DeleteFunc(given, func(p place) bool { return podAt(pods, p.id) == "" }), nil
 	}
-	r.Note("only the active pod's address was checked: %v", err)
+	if hasStatus(err, http.StatusNotFound) { // before Vault 1.10
+		r.Warn("only the active pod's address was checked: this Vault does not have sys/ha-status")
+	} else {
+		r.Unchecked("the addresses of the standbys", err)
+	}
 	active, err := r.Target.Active(ctx)
 	if err != nil {
 		return nil, err

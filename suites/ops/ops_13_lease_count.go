@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 const (
@@ -45,7 +46,7 @@ var ops13 = conformance.Check{
 var _ = conformance.It(ops13, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	var leases float64
 	var logins []logins
-	err := asReader(ctx, r, func(c *api.Client) (err error) {
+	err := walk.Read(ctx, r, func(c *api.Client) (err error) {
 		if leases, err = countLeases(ctx, c); err != nil || leases <= mostLongTokens || leases > mostLeases {
 			return err
 		}

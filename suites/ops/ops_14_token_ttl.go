@@ -3,7 +3,6 @@ package ops
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
-	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -44,15 +42,12 @@ var ops14 = conformance.Check{
 var _ = conformance.It(ops14, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	usual, most := vaultsDefault, vaultsDefault
 	settings, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
-	switch {
-	case err == nil:
+	if r.Unchecked("Vault's default TTLs", err); err == nil {
 		usual = orElse(lasts(settings.Data["default_lease_ttl"]), usual)
 		most = orElse(lasts(settings.Data["max_lease_ttl"]), most)
-	case !errors.Is(err, target.ErrNoPrivilege):
-		return r.CannotTell(err)
 	}
 	var roles []role
-	err = asReader(ctx, r, func(c *api.Client) (err error) {
+	err = walk.Read(ctx, r, func(c *api.Client) (err error) {
 		roles, err = rolesOf(ctx, c, r.Rand, r.Cover, usual, most)
 		return err
 	})

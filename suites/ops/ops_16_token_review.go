@@ -34,22 +34,20 @@ var ops16 = conformance.Check{
 
 var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	mounts, err := clients.ReadMounts(ctx, r)
-	if denied(err) {
-		return r.Skip("no available token has permission for this request: %v", err)
-	} else if err != nil {
+	if err != nil {
 		return r.CannotTell(err)
 	}
 	r.Measure("kubernetes_mounts_total", float64(len(mounts.All)))
 	r.Cover(mounts.Coverage)
+	r.Unchecked("which mounts use this cluster", mounts.Cluster.Err)
 	pods, err := r.Pods(ctx)
 	if err != nil {
 		return err
 	}
 	var own []string
-	var unread error
 	for _, m := range mounts.All {
 		if m.Denied != nil {
-			unread = r.Skip("%v", m.Denied)
+			r.Unchecked("auth/"+m.Path, m.Denied)
 		} else if why := reviewedElsewhere(m, hasOwnToken(pods[0].Spec, r.Target.Container)); why != "" {
 			r.Note("cannot check whether Vault has permission to review tokens for auth/%s: %s", m.Path, why)
 		} else {
@@ -57,14 +55,11 @@ var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 	}
 	if len(own) == 0 {
-		return unread
+		return nil
 	}
-	missing, err := r.Target.Missing(ctx, []target.Permission{{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}})
-	if err != nil {
-		return r.CannotTell(err)
-	}
-	if len(missing) > 0 {
-		return r.Skip("cannot check the permissions of Vault's service account: the kubeconfig user lacks permission to %s", missing[0])
+	review := target.Permission{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}
+	if err := r.Requires(ctx, "the permissions of Vault's service account", review); err != nil {
+		return err
 	}
 	account := cmp.Or(pods[0].Spec.ServiceAccountName, "default")
 	allowed, err := mayReview(ctx, r.Target, account)
@@ -75,7 +70,7 @@ var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return fmt.Errorf("all logins at %s fail: Vault reviews tokens with its own service account %s/%s, which lacks permission to create tokenreviews; bind that account to the ClusterRole system:auth-delegator",
 			strings.Join(own, ", "), r.Target.Namespace, account)
 	}
-	return unread
+	return nil
 })
 
 // reviewedElsewhere says why the reviews of a mount are not made as Vault's own service account, or

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
@@ -68,7 +70,7 @@ func withoutUnsealer(r *conformance.Case, why error) error {
 	case target.UnsealManual:
 		return fmt.Errorf("this Vault needs manual unseal after every restart, so a crash, a drain or an upgrade takes pods out until an operator enters the unseal keys (%s)", r.Traits.Unknown[target.TraitUnsealer])
 	}
-	return r.Skip("cannot determine whether the unseal keys are available; ask the key holders: %s", cmp.Or(r.Traits.Unknown[target.TraitUnsealer], why.Error()))
+	return r.Inconclusive("cannot determine whether the unseal keys are available; ask the key holders: %s", cmp.Or(r.Traits.Unknown[target.TraitUnsealer], why.Error()))
 }
 
 // runRestarts reports whether the run restarts a standby, or the only pod.
@@ -161,13 +163,19 @@ func keyAnswers(ctx context.Context, r *conformance.Case, pod string) error {
 	}
 	defer done()
 	state, err := readBackends(ctx, client)
-	if err != nil {
+	if err != nil && (reportsSealHealth(r.Traits) || !hasStatus(err, http.StatusBadRequest, http.StatusForbidden)) {
 		return r.CannotTell(err)
 	}
 	if state == nil {
 		return onlyARestartShows(r, runRestarts(r), "this Vault version does not report whether it can reach its auto-unseal key")
 	}
 	return state.judge()
+}
+
+// reportsSealHealth reports whether Vault has sys/seal-backend-status. Others deny an unknown path without a token.
+func reportsSealHealth(t target.Traits) bool {
+	have, err := version.ParseGeneric(t.Version)
+	return t.Product != target.ProductOpenBao && (err != nil || have.AtLeast(version.MajorMinor(1, 16)))
 }
 
 // backends is the answer of sys/seal-backend-status.
@@ -184,8 +192,7 @@ type backends struct {
 // readBackends returns nil for a Vault that does not know the path.
 func readBackends(ctx context.Context, c *api.Client) (*backends, error) {
 	answer, err := c.Logical().ReadRawWithContext(ctx, "sys/seal-backend-status")
-	var refusal *api.ResponseError
-	if errors.As(err, &refusal) && refusal.StatusCode < 500 {
+	if hasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) {
 		return nil, nil
 	}
 	if err != nil {

@@ -21,13 +21,8 @@ func allGiven(ctx context.Context, r *conformance.Case) error {
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	lost, hidden, err := nextstart.Missing(nextstart.Required(template.Spec, r.Target.Namespace), look)
-	if err != nil {
-		return r.CannotTell(err)
-	}
-	if len(hidden) > 0 {
-		r.Note("cannot check whether these objects exist, because the kubeconfig user lacks permission: %s", strings.Join(hidden, ", "))
-	}
+	lost, err := nextstart.Missing(nextstart.Required(template.Spec, r.Target.Namespace), look)
+	r.Unchecked("the objects that Vault pods require", err)
 	if len(lost) > 0 {
 		return fmt.Errorf("%s %s missing and required for Vault pods to start: running pods are not affected, but the next pod that restarts will stay down; restore the missing data now", strings.Join(lost, ", "), verb(len(lost)))
 	}

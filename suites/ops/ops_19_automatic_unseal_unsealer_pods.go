@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,9 +24,7 @@ func unsealerGiven(ctx context.Context, r *conformance.Case, look nextstart.Look
 		return r.CannotTell(fmt.Errorf("listing the pods of namespace %s: %w", r.Target.Namespace, err))
 	}
 	unsealer, lost, err := unsealerLacks(list.Items, r.Target.Selector, look)
-	if err != nil {
-		return r.CannotTell(err)
-	}
+	r.Unchecked("the objects that the unsealer requires", err)
 	if len(lost) > 0 {
 		return fmt.Errorf("%s %s missing and required by pod %s, which unseals Vault: that pod may keep working with what it has already loaded, but after it restarts, any Vault pod that restarts stays sealed; restore the missing data now",
 			strings.Join(lost, ", "), verb(len(lost)), unsealer)
@@ -41,11 +40,12 @@ func unsealerLacks(pods []corev1.Pod, vault labels.Selector, look nextstart.Look
 		if ended || vault.Matches(labels.Set(p.Labels)) || p.Labels[target.RunLabel] != "" || !unseals(p) {
 			continue
 		}
-		if lost, _, err = nextstart.Missing(nextstart.Required(p.Spec, p.Namespace), look); err != nil || len(lost) > 0 {
+		lost, failed := nextstart.Missing(nextstart.Required(p.Spec, p.Namespace), look)
+		if err = errors.Join(err, failed); len(lost) > 0 {
 			return p.Name, lost, err
 		}
 	}
-	return "", nil, nil
+	return "", nil, err
 }
 
 // unseals reports whether a pod is there to unseal Vault, by what it is called, what it runs, or what

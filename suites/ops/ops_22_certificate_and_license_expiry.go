@@ -67,16 +67,9 @@ var _ = conformance.It(ops22, conformance.Conformance, func(ctx ginkgo.SpecConte
 	result := servedCertificates(chains, expiry.ParseCertificates(r.Target.CA), manualCertificates(ctx, r.Target, pods[0].Spec), now)
 	ends, licenseErr := licenceEnds(ctx, r)
 	result.Add(license(ends, now))
-	if err := result.Record(r); err != nil {
-		return err
-	}
-	if err := errors.Join(unseen...); err != nil {
-		return r.CannotTell(err)
-	}
-	if walk.Denied(licenseErr) {
-		return r.Skip("cannot read the license: %v", licenseErr)
-	}
-	return r.CannotTell(licenseErr)
+	result.Unchecked("the certificates of the pods", errors.Join(unseen...))
+	result.Unchecked("the license", licenseErr)
+	return result.Record(r)
 })
 
 // servedChain is what one pod presents, with its own certificate first.

@@ -27,5 +27,5 @@ var _ = conformance.It(ops24, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if r.Target.Plaintext {
 		return r.NotApplicable("Vault has TLS disabled, so it serves no certificate")
 	}
-	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckReload(ctx, next.live, time.Now()) })
+	return checkPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckReload(ctx, next.live, time.Now()) })
 })

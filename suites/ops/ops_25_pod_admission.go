@@ -21,5 +21,5 @@ var ops25 = conformance.Check{
 }
 
 var _ = conformance.It(ops25, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckAdmission(next.cluster, next.live) })
+	return checkPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckAdmission(next.cluster, next.live) })
 })

@@ -32,18 +32,21 @@ var ops28 = conformance.Check{
 var _ = conformance.It(ops28, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	mounts, err := clients.ReadMounts(ctx, r)
 	if err != nil {
-		r.Warn("cannot read the Kubernetes auth mounts: %v", err)
+		r.Unchecked("the Kubernetes auth mounts", err)
 		return nil
 	}
 	if len(mounts.All) == 0 {
 		return r.NotApplicable("no Kubernetes auth mount is configured")
 	}
 	r.Cover(mounts.Coverage)
-	signer := readTokenSigner(ctx, r.Target, mounts.All)
+	r.Unchecked("which mounts use this cluster", mounts.Cluster.Err)
+	signer, err := readTokenSigner(ctx, r.Target, mounts.All)
+	r.Unchecked("the issuer and the keys of the mounts", err)
 	unused := checkAuthRoles(ctx, r, mounts.All)
 	var defects, stored []string
 	var candidates []clients.Mount
 	for _, m := range mounts.All {
+		r.Unchecked("auth/"+m.Path, m.Denied)
 		defect, warnings := evaluateAuthMount(m, mounts.Cluster, signer, time.Now())
 		for _, warning := range warnings {
 			r.Warn("auth/%s: %s", m.Path, warning)
@@ -63,6 +66,9 @@ var _ = conformance.It(ops28, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if len(stored) > 0 {
 		r.Warn("%s", clients.StoredReviewerWarning(stored))
 	}
+	if len(defects) > 0 {
+		_ = r.Proven(errors.New(clients.List(defects, "; "))) // the logins may use up the check's time
+	}
 	if r.MayLogIn() {
 		defects = append(defects, failedLogins(ctx, r, mounts.All, candidates, unused)...)
 	}
@@ -80,15 +86,17 @@ func failedLogins(ctx context.Context, r *conformance.Case, all, candidates []cl
 		statuses, err = confirmed(func() ([]clients.Status, error) { return logins.Test(ctx) })
 	}
 	if err != nil {
-		r.Warn("cannot test logins: %v", err)
+		r.Unchecked("logins", err)
 		return nil
 	}
 	for i, status := range statuses {
 		m := logins.Mounts[i]
 		switch {
 		case status.State == clients.Working, !slices.ContainsFunc(candidates, func(c clients.Mount) bool { return c.Path == m.Path }):
-		case status.State != clients.Broken, unused[m.Path], !rejectionIsProof(ctx, r, m):
+		case unused[m.Path], !rejectionIsProof(ctx, r, m):
 			r.Warn("a test login did not succeed: %s", status)
+		case status.State != clients.Broken:
+			r.Unchecked("the "+status.Client, errors.New(status.Detail))
 		case m.Reviewer:
 			defects = append(defects, status.String()+" for a valid token; its token_reviewer_jwt may have expired, or belong to a deleted pod or ServiceAccount")
 		default:
@@ -122,7 +130,7 @@ func rejectionIsProof(ctx context.Context, r *conformance.Case, m clients.Mount)
 		return true
 	}
 	pods, err := r.Pods(ctx)
-	if err != nil || !hasOwnToken(pods[0].Spec, r.Target.Container) {
+	if r.Unchecked("whether Vault has a token to review logins with", err); err != nil || !hasOwnToken(pods[0].Spec, r.Target.Container) {
 		return false // clients review their own tokens
 	}
 	allowed, err := mayReview(ctx, r.Target, cmp.Or(pods[0].Spec.ServiceAccountName, "default"))

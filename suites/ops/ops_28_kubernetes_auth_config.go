@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	certutil "k8s.io/client-go/util/cert"
 	"k8s.io/client-go/util/keyutil"
 
@@ -25,11 +27,13 @@ type tokenSigner struct {
 }
 
 // readTokenSigner reads only what the mounts need.
-func readTokenSigner(ctx context.Context, t *target.Target, mounts []clients.Mount) (signer tokenSigner) {
+func readTokenSigner(ctx context.Context, t *target.Target, mounts []clients.Mount) (signer tokenSigner, failed error) {
 	read := func(path string, into any) {
-		if body, err := t.Client.Discovery().RESTClient().Get().AbsPath(path).SetHeader("Accept", "*/*").DoRaw(ctx); err == nil {
-			_ = json.Unmarshal(body, into) // evaluateAuthMount warns about what is missing
+		body, err := t.Client.Discovery().RESTClient().Get().AbsPath(path).SetHeader("Accept", "*/*").DoRaw(ctx)
+		if err != nil && !apierrors.IsNotFound(err) {
+			failed = errors.Join(failed, fmt.Errorf("reading %s: %w", path, err))
 		}
+		_ = json.Unmarshal(body, into) // evaluateAuthMount warns about what is missing
 	}
 	if slices.ContainsFunc(mounts, func(m clients.Mount) bool { return m.Issuer != "" }) {
 		var discovery struct{ Issuer string }
@@ -41,7 +45,7 @@ func readTokenSigner(ctx context.Context, t *target.Target, mounts []clients.Mou
 		read("/openid/v1/jwks", &set)
 		signer.keys = set.Keys
 	}
-	return signer
+	return signer, failed
 }
 
 // signsWith reports whether one of the PEM keys or certificates verifies the cluster's tokens.
@@ -59,7 +63,7 @@ func (s tokenSigner) signsWith(pemKeys []string) bool {
 // evaluateAuthMount returns the setting that makes every login at a mount fail, if there is one, and its warnings.
 func evaluateAuthMount(m clients.Mount, cluster clients.Cluster, signer tokenSigner, now time.Time) (defect string, warnings []string) {
 	if m.Denied != nil {
-		return "", []string{m.Denied.Error()}
+		return "", nil
 	}
 	u, err := url.Parse(m.Host)
 	ca, _ := certutil.ParseCertsPEM([]byte(m.CA))

@@ -33,11 +33,9 @@ func checkAuthRoles(ctx context.Context, r *conformance.Case, mounts []clients.M
 		var paths []string
 		for _, m := range mounts {
 			names, err := walk.Keys(ctx, c, "auth/"+m.Path+"role")
-			if walk.Denied(err) {
-				r.Warn("the Vault token lacks permission to list auth/%srole", m.Path)
+			if err != nil {
+				r.Unchecked("the roles of auth/"+m.Path, err)
 				continue
-			} else if err != nil {
-				return err
 			}
 			names = slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, fault.LoginAccount) })
 			unused[m.Path] = len(names) == 0
@@ -57,9 +55,7 @@ func checkAuthRoles(ctx context.Context, r *conformance.Case, mounts []clients.M
 	if err == nil && len(roles) > 0 {
 		err = warnAboutUnusableRoles(ctx, r, roles)
 	}
-	if err != nil {
-		r.Warn("cannot compare the Kubernetes auth roles with the ServiceAccounts: %v", err)
-	}
+	r.Unchecked("the ServiceAccounts of the Kubernetes auth roles", err)
 	return unused
 }
 
@@ -87,7 +83,8 @@ func warnAboutUnusableRoles(ctx context.Context, r *conformance.Case, roles []bo
 		return err
 	}
 	if coverage.Checked < coverage.Total {
-		return fmt.Errorf("only %s were listed", coverage)
+		r.Warn("cannot compare the Kubernetes auth roles with the ServiceAccounts: only %s were listed", coverage)
+		return nil
 	}
 	if unusable := unusableRoles(roles, accounts); len(unusable) > 0 {
 		r.Warn("these roles are bound only to ServiceAccounts that do not exist: %s", clients.List(unusable, ", "))

@@ -34,16 +34,28 @@ var _ = conformance.It(ops29, conformance.Conformance, func(ctx ginkgo.SpecConte
 	injectors, injectorsErr := v.Injectors(ctx)
 	pods, coverage, podsErr := v.AgentPods(ctx, injectors)
 	r.Cover(coverage)
-	if err := errors.Join(injectorsErr, podsErr); err != nil {
-		r.Warn("cannot check the agent injector completely: %v", err)
-	} else if len(injectors)+len(pods) == 0 {
+	r.Unchecked("the agent injector", errors.Join(injectorsErr, podsErr))
+	if len(injectors)+len(pods) == 0 {
 		return r.NotApplicable("the cluster has no agent injector")
+	}
+	unclear := slices.ContainsFunc(pods, func(p clients.AgentPod) bool { return p.Ownership == clients.Unclear })
+	for _, injector := range injectors {
+		if injector.Ownership != clients.Other {
+			r.Unchecked("the "+injector.Client, injector.Err)
+		}
+		unclear = unclear || injector.Ownership == clients.Unclear
+	}
+	for _, pod := range pods {
+		r.Unchecked("which injector selects pod "+pod.Name, pod.Err)
+	}
+	if unclear {
+		r.Unchecked("which injectors use this Vault", v.AddressError(ctx))
 	}
 	warnings, err := evaluateInjection(injectors, pods)
 	for _, warning := range warnings {
 		r.Warn("%s", warning)
 	}
-	return err
+	return r.Proven(err)
 })
 
 // evaluateInjection fails only for injectors and pods that are known to use this Vault.
@@ -64,7 +76,7 @@ func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (w
 			add(injector.Ownership, fmt.Sprintf("the %s is down: %s, and with failurePolicy Ignore, new pods start without an agent", injector.Client, injector.Detail))
 		case injector.State == clients.Broken:
 			add(injector.Ownership, fmt.Sprintf("the %s is down: %s, so new pods that it selects are rejected", injector.Client, injector.Detail))
-		case injector.State != clients.Working && injector.Ownership != clients.Other:
+		case injector.State != clients.Working && injector.Ownership != clients.Other && injector.Err == nil:
 			warnings = append(warnings, "cannot verify the "+injector.String())
 		}
 	}

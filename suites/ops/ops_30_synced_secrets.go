@@ -33,9 +33,11 @@ var _ = conformance.It(ops30, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	consumers, err := v.Consumers(ctx)
-	if err != nil {
-		r.Warn("cannot read the objects of External Secrets or the Vault Secrets Operator: %v", err)
-	} else if len(consumers.Stores) == 0 {
+	r.Unchecked("the objects of External Secrets and the Vault Secrets Operator", err)
+	if slices.ContainsFunc(consumers.Stores, func(s clients.Store) bool { return s.Ownership == clients.Unclear }) {
+		r.Unchecked("which stores use this Vault", v.AddressError(ctx))
+	}
+	if len(consumers.Stores) == 0 {
 		return r.NotApplicable("neither External Secrets nor the Vault Secrets Operator uses this Vault")
 	}
 	for _, coverage := range consumers.Coverage {
@@ -45,7 +47,7 @@ var _ = conformance.It(ops30, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, warning := range warnings {
 		r.Warn("%s", warning)
 	}
-	return err
+	return r.Proven(err)
 })
 
 // evaluateSync fails for what has stopped working. A secret that was never in sync is usually a mistake in its own

@@ -1,11 +1,13 @@
 package ops
 
 import (
+	"context"
 	"errors"
 
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
@@ -31,24 +33,24 @@ var _ = conformance.It(ops31, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	statuses, _ := confirmed(func() ([]clients.Status, error) { return v.TestProbes(ctx), nil })
-	warnings, err := evaluateProbes(statuses)
-	for _, warning := range warnings {
-		r.Warn("%s", warning)
+	result := evaluateProbes(statuses)
+	if ctx.Err() != nil { // an HTTP probe that was canceled looks broken
+		return r.CannotTell(context.Cause(ctx))
 	}
-	return err
+	return result.Record(r)
 })
 
-func evaluateProbes(statuses []clients.Status) (warnings []string, _ error) {
-	var failed []string
+func evaluateProbes(statuses []clients.Status) (result assess.Result) {
 	for _, status := range statuses {
-		if status.State == clients.Broken {
-			failed = append(failed, status.String())
-		} else if status.State != clients.Working {
-			warnings = append(warnings, "cannot run "+status.String())
+		switch {
+		case status.State == clients.Working:
+		case status.State == clients.Broken:
+			result.Fail("%s", status)
+		case status.Detail == clients.ErrLoginProbe.Error():
+			result.Unchecked(status.Client, clients.ErrLoginProbe)
+		default:
+			result.Unchecked(status.Client, errors.New(status.Detail))
 		}
 	}
-	if len(failed) > 0 {
-		return warnings, errors.New(clients.List(failed, "; "))
-	}
-	return warnings, nil
+	return result
 }

@@ -1,17 +1,24 @@
 package ops
 
 import (
+	"errors"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
 func TestEvaluateProbes(t *testing.T) {
-	for state, want := range map[clients.State]struct{ failure, warning string }{
-		clients.Working: {}, clients.Broken: {failure: "probe shop: why"},
-		clients.Unknown: {warning: "cannot run probe shop: why"}, clients.Pending: {warning: "cannot run probe shop: why"},
+	for state, want := range map[clients.State]struct{ defects, gaps int }{
+		clients.Working: {}, clients.Broken: {defects: 1}, clients.Unknown: {gaps: 1}, clients.Pending: {gaps: 1},
 	} {
-		warnings, err := evaluateProbes([]clients.Status{{Client: "probe shop", State: state, Detail: "why"}})
-		expectOutcome(t, "probe", warnings, err, want.failure, want.warning)
+		got := evaluateProbes([]clients.Status{{Client: "probe shop", State: state, Detail: "why"}})
+		if len(got.Defects) != want.defects || len(got.Gaps) != want.gaps || len(got.Warnings) > 0 {
+			t.Errorf("state %d: got %+v, want %+v", state, got, want)
+		}
+	}
+	login := evaluateProbes([]clients.Status{{Client: "probe shop", Detail: clients.ErrLoginProbe.Error()}})
+	if len(login.Gaps) != 1 || !errors.Is(login.Gaps[0].Err, target.ErrReadOnly) {
+		t.Errorf("a login in a read-only run: got %+v, want a gap that an audit excuses", login)
 	}
 }

@@ -55,9 +55,7 @@ var _ = conformance.It(ops32, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		return nil
 	})
-	if sampleErr == nil {
-		result.Unchecked("AppRole secret IDs", err)
-	}
+	result.Unchecked("AppRole secret IDs", err)
 	var status sidecar.Status
 	if r.Target.SidecarContainer != "" {
 		status, err = sidecar.Read(ctx, r.Target)

@@ -2,7 +2,8 @@ package ops
 
 import (
 	"context"
-	"strings"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -35,32 +36,33 @@ var _ = conformance.It(ops33, conformance.Conformance, func(ctx ginkgo.SpecConte
 	now := time.Now()
 	ways, err := routesTo(ctx, r)
 	result.Unchecked("the certificates of routes to Vault", err)
-	if len(ways.Hidden) > 0 {
-		result.Warn("cannot check the certificates of some routes to Vault: %s", strings.Join(ways.Hidden, "; "))
+	for _, why := range ways.Hidden {
+		result.Unchecked("the certificates of some routes to Vault", errors.New(why))
 	}
 	result.Add(
 		expiry.IngressCertificates(ctx, r.Target.Client, ways.Doors, now),
 		expiry.InjectorCertificates(ctx, r.Target.Client, namesWithRoutes(r.Target, ways), now),
 	)
+	var pki assess.Result
 	err = walk.Read(ctx, r, func(c *api.Client) error {
 		reader := expiry.Reader{Client: c, Rand: r.Rand, Now: now}
 		result.Add(reader.AuthCertificates(ctx), reader.EncryptionKey(ctx))
+		pki = reader.PKI(ctx)
 		if target.IsEnterprise(r.Traits.Version) {
 			result.Add(reader.LeaseQuotas(ctx))
 		}
 		return nil
 	})
 	result.Unchecked("the certificates and limits in Vault", err)
-	if err == nil {
-		read := walk.Read
-		if r.Target.HasAdminToken() { // the reader's policy cannot name the roles of every PKI mount
-			read = walk.ReadTokens
-		}
-		result.Unchecked("PKI issuers", read(ctx, r, func(c *api.Client) error {
-			result.Add(expiry.Reader{Client: c, Rand: r.Rand, Now: now}.PKI(ctx))
+	// The reader's policy cannot name the roles of a PKI mount with a nested path.
+	denied := slices.ContainsFunc(pki.Gaps, func(g assess.Gap) bool { return walk.Denied(g.Err) })
+	if denied && len(pki.Defects) == 0 && r.Target.HasAdminToken() && !r.Target.ReadsOnly() {
+		result.Unchecked("PKI issuers", walk.ReadTokens(ctx, r, func(c *api.Client) error {
+			pki = expiry.Reader{Client: c, Rand: r.Rand, Now: now}.PKI(ctx)
 			return nil
 		}))
 	}
+	result.Add(pki)
 	return result.Record(r)
 })
 

@@ -39,9 +39,15 @@ var _ = conformance.It(ops35, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	})
 	result := noIrrevocableLeases(counts)
-	result.Unchecked("for irrevocable leases", err)
+	if errors.Is(err, errNoLeaseCount) {
+		result.Warn("cannot check for irrevocable leases: %v", err)
+	} else {
+		result.Unchecked("for irrevocable leases", err)
+	}
 	return result.Record(r)
 })
+
+var errNoLeaseCount = errors.New("this Vault does not have sys/leases/count")
 
 // irrevocableLeases counts them by the path of their mount, or by its accessor if the path cannot be read.
 func irrevocableLeases(ctx context.Context, c *api.Client) (map[string]int64, error) {
@@ -50,7 +56,7 @@ func irrevocableLeases(ctx context.Context, c *api.Client) (map[string]int64, er
 		return nil, fmt.Errorf("reading sys/leases/count: %w", err)
 	}
 	if response == nil || response.Data["lease_count"] == nil {
-		return nil, errors.New("this Vault does not have sys/leases/count")
+		return nil, errNoLeaseCount
 	}
 	byAccessor, _ := response.Data["counts"].(map[string]any)
 	if len(byAccessor) == 0 {

@@ -15,12 +15,18 @@ import (
 // calm returns the states of a Vault that can spare a standby. Its error is the check's verdict, and
 // nothing was touched then.
 func calm(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
-	if _, err := r.Target.Unsealer(ctx); errors.Is(err, target.ErrNoUnsealer) {
-		return nil, r.Skip("a restart could leave Vault sealed: %v", err)
+	_, unsealErr := r.Target.Unsealer(ctx)
+	if errors.Is(unsealErr, target.ErrNoUnsealer) {
+		return nil, r.Skip("a restart could leave Vault sealed: %v", unsealErr)
 	}
 	states, err := whole(ctx, r)
 	if err != nil {
 		return nil, err
+	}
+	if unsealErr != nil { // the pod that was queried may have been starting
+		if _, err := r.Target.Unsealer(ctx); err != nil {
+			return nil, r.Inconclusive("a restart could leave Vault sealed: %w", err)
+		}
 	}
 	if len(standbysOf(states)) == 0 {
 		return nil, r.Skip("Vault has no standby")
@@ -71,7 +77,7 @@ func canSpare(ctx context.Context, r *conformance.Case, states []target.PodState
 	}
 	_, err = standby.AwaitVotes(ctx, r, func(now []target.RaftServer) error { return majorityWithout(now, pods) })
 	if errors.Is(err, target.ErrNoPrivilege) {
-		return r.Skip("a restart could cause a loss of Raft quorum, and the list of voters cannot be read: %v", err)
+		return r.Inconclusive("a restart could cause a loss of Raft quorum, and the list of voters cannot be read: %w", err)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +22,8 @@ func outcome(result assess.Result) (report.Status, string) {
 	if len(result.Defects) > 0 {
 		return report.Failed, strings.Join(result.Defects, "\n")
 	}
-	if text := strings.Join(result.Warnings, "\n"); strings.Contains(text, "cannot check") {
-		return report.Inconclusive, text
+	if len(result.Gaps) > 0 {
+		return report.Inconclusive, fmt.Sprint(result.Gaps)
 	}
 	return report.Passed, ""
 }

@@ -2,6 +2,8 @@ package clients
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -30,6 +32,7 @@ type addresses struct {
 	once  sync.Once
 	hosts []string
 	doors []ingress.Door
+	err   error
 }
 
 // owns decides whether a client in a namespace that connects to address uses this Vault.
@@ -64,13 +67,20 @@ func (v *Vault) services() []string {
 	return append([]string{v.ActiveService, v.HeadlessService}, v.ClientServices...)
 }
 
-// findAddresses ignores errors: an address that it cannot find is Unclear, which callers report.
+// AddressError returns the failed requests because of which a client of this Vault may be Unclear.
+func (v *Vault) AddressError(ctx context.Context) error {
+	v.addresses.once.Do(func() { v.findAddresses(ctx) })
+	return v.addresses.err
+}
+
 func (v *Vault) findAddresses(ctx context.Context) {
 	a := &v.addresses
 	for _, in := range v.Ingress {
 		a.hosts = append(a.hosts, strings.ToLower(in.Host))
 	}
-	if list, err := v.Client.CoreV1().Services(v.Namespace).List(ctx, metav1.ListOptions{}); err == nil {
+	if list, err := v.Client.CoreV1().Services(v.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
+		a.err = fmt.Errorf("listing the Services in namespace %s: %w", v.Namespace, err)
+	} else {
 		for _, s := range slices.DeleteFunc(list.Items, func(s corev1.Service) bool { return !slices.Contains(v.services(), s.Name) }) {
 			a.hosts = slices.Concat(a.hosts, s.Spec.ClusterIPs, s.Spec.ExternalIPs)
 			for _, balancer := range s.Status.LoadBalancer.Ingress {
@@ -78,7 +88,9 @@ func (v *Vault) findAddresses(ctx context.Context) {
 			}
 		}
 	}
-	if ways, err := ingress.To(ctx, v.Target); err == nil {
-		a.doors = slices.Concat(ways.Doors, ways.Plain)
+	ways, err := ingress.To(ctx, v.Target)
+	a.doors, a.err = slices.Concat(ways.Doors, ways.Plain), errors.Join(a.err, err)
+	for _, why := range ways.Hidden {
+		a.err = errors.Join(a.err, errors.New(why))
 	}
 }

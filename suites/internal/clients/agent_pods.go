@@ -2,12 +2,14 @@ package clients
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -27,12 +29,14 @@ type AgentPod struct {
 	Webhook string
 	// Stuck is true if the pod has an agent whose init container does not finish, and false if it has no agent.
 	Stuck bool
+	// Err is set if the pod's namespace could not be read, so that Ownership and Webhook may be wrong.
+	Err error
 }
 
 // AgentPods finds the pods that requested an agent and have none that works.
 func (v *Vault) AgentPods(ctx context.Context, injectors []Injector) ([]AgentPod, report.Coverage, error) {
 	var found []AgentPod
-	namespaces := map[string]labels.Set{}
+	namespaces, failed := map[string]labels.Set{}, map[string]error{}
 	coverage, err := walk.List(ctx, "pods", v.Client.CoreV1().Pods("").List, metav1.ListOptions{}, func(pod *corev1.Pod) error {
 		requested, _ := strconv.ParseBool(agentAnnotation(pod, "agent-inject"))
 		if !requested || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
@@ -43,8 +47,9 @@ func (v *Vault) AgentPods(ctx context.Context, injectors []Injector) ([]AgentPod
 			return nil
 		}
 		if namespaces[pod.Namespace] == nil {
-			namespaces[pod.Namespace] = v.namespaceLabels(ctx, pod.Namespace)
+			namespaces[pod.Namespace], failed[pod.Namespace] = v.namespaceLabels(ctx, pod.Namespace)
 		}
+		one.Err = failed[pod.Namespace]
 		one.Ownership, one.Webhook = v.injectorOf(pod, namespaces[pod.Namespace], injectors)
 		if address := agentAnnotation(pod, "service"); address != "" {
 			one.Ownership = v.owns(ctx, address, pod.Namespace)
@@ -74,12 +79,16 @@ func selects(selector *metav1.LabelSelector, set labels.Set) bool {
 }
 
 // namespaceLabels returns only the label that every namespace has if the namespace cannot be read.
-func (v *Vault) namespaceLabels(ctx context.Context, name string) labels.Set {
+func (v *Vault) namespaceLabels(ctx context.Context, name string) (labels.Set, error) {
 	set := labels.Set{corev1.LabelMetadataName: name}
-	if namespace, err := v.Client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{}); err == nil {
-		return labels.Merge(set, namespace.Labels)
+	namespace, err := v.Client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		return set, nil
+	case err != nil:
+		return set, fmt.Errorf("reading namespace %s: %w", name, err)
 	}
-	return set
+	return labels.Merge(set, namespace.Labels), nil
 }
 
 func agentAnnotation(pod *corev1.Pod, name string) string {

@@ -41,11 +41,20 @@ func SharedLogins(ctx context.Context, r *conformance.Case, mounts []Mount) (*Lo
 	})
 }
 
+// sharedWatch is the watch of a run. Checks that disrupt Vault run one at a time, so it needs no lock.
+type sharedWatch struct {
+	*Watch
+	// err has the requests that failed while the clients were discovered. The next check discovers them again.
+	err error
+}
+
 // guard verifies the clients around a check that restarts or breaks Vault.
 func guard(ctx context.Context, r *conformance.Case) func(context.Context, bool) error {
-	w, err := conformance.Share(ctx, r, "client watch", func(ctx context.Context) (*Watch, error) { return watchFor(ctx, r) })
-	if err != nil {
-		r.Warn("clients are not verified after this check: %v", err)
+	w, _ := conformance.Share(ctx, r, "client watch", func(context.Context) (*sharedWatch, error) { return &sharedWatch{}, nil })
+	for attempt := 0; attempt < 2 && (w.Watch == nil || w.err != nil); attempt++ {
+		w.Watch, w.err = watchFor(ctx, r)
+	}
+	if r.Unchecked("Vault's clients", w.err); w.Watch == nil {
 		return nil
 	}
 	warn := func() {
@@ -85,13 +94,13 @@ func watchFor(ctx context.Context, r *conformance.Case) (*Watch, error) {
 	}
 	mounts, err := ReadMounts(ctx, r)
 	if errors.Is(err, target.ErrNoActive) {
-		return nil, r.Spoiled("%v", err) // not cached, so the next check tries again
+		return nil, err
 	}
 	var logins func() (*Logins, error)
 	if r.MayLogIn() {
 		logins = func() (*Logins, error) { return SharedLogins(ctx, r, mounts.All) }
 	}
-	return v.newWatch(ctx, r.Faults, mounts.All, err, logins), nil
+	return v.newWatch(ctx, r.Faults, mounts.All, err, logins)
 }
 
 // restarts returns the number of container restarts of each Vault pod; nil if the pods cannot be listed.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	certutil "k8s.io/client-go/util/cert"
 
@@ -38,6 +40,8 @@ type Cluster struct {
 	Ports []string
 	// CA is empty if it could not be read.
 	CA []*x509.Certificate
+	// Err has the failed requests for the endpoints and the CA, without which fewer mounts are recognized as local.
+	Err error
 
 	serviceIPs, endpoints []string
 	external              string
@@ -52,13 +56,15 @@ func (v *Vault) readCluster(ctx context.Context) (Cluster, error) {
 	for _, port := range service.Spec.Ports {
 		c.Ports = append(c.Ports, strconv.Itoa(int(port.Port)))
 	}
-	// Without the endpoints or the CA, fewer mounts are recognized as this cluster's.
-	endpoints, _ := kube.APIServers(ctx, v.Client)
+	endpoints, err := kube.APIServers(ctx, v.Client)
+	c.Err = err
 	for _, endpoint := range endpoints {
 		c.endpoints = append(c.endpoints, endpoint.String())
 	}
 	if root, err := v.Client.CoreV1().ConfigMaps(v.Namespace).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{}); err == nil {
 		c.CA, _ = certutil.ParseCertsPEM([]byte(root.Data["ca.crt"]))
+	} else if !apierrors.IsNotFound(err) {
+		c.Err = errors.Join(c.Err, fmt.Errorf("reading ConfigMap %s/kube-root-ca.crt: %w", v.Namespace, err))
 	}
 	return c, nil
 }

@@ -37,7 +37,10 @@ func vso(kind, namespace, name, spec, status string) string {
 // watchOf returns a watch that has recorded the state before a disruption.
 func watchOf(t *testing.T, v *Vault, faults *fault.Env) *Watch {
 	t.Helper()
-	w := v.newWatch(t.Context(), faults, nil, nil, nil)
+	w, err := v.newWatch(t.Context(), faults, nil, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
 	w.reach = func(context.Context) error { return nil }
 	w.serving = w.reach
 	w.Before(t.Context())

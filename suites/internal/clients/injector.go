@@ -3,6 +3,7 @@ package clients
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,6 +30,8 @@ type Injector struct {
 	Ownership Ownership
 	// FailsOpen is true if pods are created without an agent while the injector is down.
 	FailsOpen bool
+	// Err has the failed requests because of which the state or the ownership may be unknown.
+	Err error
 
 	namespaces, pods *metav1.LabelSelector
 }
@@ -69,13 +72,16 @@ func (v *Vault) testInjector(ctx context.Context, injector *Injector, config adm
 		injector.State, injector.Detail = Broken, name+" does not exist"
 		return
 	} else if err != nil {
-		injector.Detail = fmt.Sprintf("reading %s: %v", name, err)
+		injector.Err = fmt.Errorf("reading %s: %w", name, err)
+		injector.Detail = injector.Err.Error()
 		return
 	}
-	if ownership := v.owns(ctx, v.injectedAddress(ctx, service), ref.Namespace); ownership != Unclear {
+	address, addressErr := v.injectedAddress(ctx, service)
+	if ownership := v.owns(ctx, address, ref.Namespace); ownership != Unclear {
 		injector.Ownership = ownership
 	}
 	ready, err := v.readyEndpoints(ctx, ref.Namespace, ref.Name)
+	injector.Err = errors.Join(addressErr, err)
 	ca, _ := certutil.ParseCertsPEM(config.CABundle)
 	switch {
 	case err != nil:
@@ -105,12 +111,12 @@ func Expiry(bundle []*x509.Certificate) (last time.Time) {
 
 // injectedAddress returns the Vault address that the injector behind a Service gives to agents; empty if it is unknown.
 // It reads the Deployment, because an injector that is down may have no pod.
-func (v *Vault) injectedAddress(ctx context.Context, service *corev1.Service) (address string) {
+func (v *Vault) injectedAddress(ctx context.Context, service *corev1.Service) (address string, err error) {
 	if len(service.Spec.Selector) == 0 {
-		return ""
+		return "", nil
 	}
 	selector := labels.SelectorFromSet(service.Spec.Selector)
-	_, _ = walk.List(ctx, "Deployments", v.Client.AppsV1().Deployments(service.Namespace).List, metav1.ListOptions{}, func(d *appsv1.Deployment) error {
+	_, err = walk.List(ctx, "Deployments", v.Client.AppsV1().Deployments(service.Namespace).List, metav1.ListOptions{}, func(d *appsv1.Deployment) error {
 		if !selector.Matches(labels.Set(d.Spec.Template.Labels)) {
 			return nil
 		}
@@ -123,5 +129,5 @@ func (v *Vault) injectedAddress(ctx context.Context, service *corev1.Service) (a
 		}
 		return nil
 	})
-	return address
+	return address, err
 }

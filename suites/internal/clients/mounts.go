@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -82,7 +83,7 @@ func readMount(ctx context.Context, c *api.Client, path string) (Mount, error) {
 	config, err := c.Logical().ReadWithContext(ctx, "auth/"+path+"config")
 	switch {
 	case walk.Denied(err):
-		m.Denied = fmt.Errorf("the Vault token lacks permission to read auth/%sconfig", path)
+		m.Denied = fmt.Errorf("%w to read auth/%sconfig", target.ErrNoPrivilege, path)
 		return m, nil
 	case err != nil:
 		return m, fmt.Errorf("reading auth/%sconfig: %w", path, err)

@@ -24,6 +24,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
+// ErrLoginProbe is the detail of a login probe in a read-only run.
+var ErrLoginProbe = fmt.Errorf("a login creates a token, and %w", target.ErrReadOnly)
+
 // TestProbes runs the probes of the target file once.
 func (v *Vault) TestProbes(ctx context.Context) []Status { return v.testProbes(ctx, v.Probes()) }
 
@@ -44,7 +47,7 @@ func (v *Vault) testProbes(ctx context.Context, probes []target.FileProbe) []Sta
 			state, detail := v.testHTTP(ctx, *p.HTTP)
 			return Status{name, state, oneLine(detail)}
 		case v.ReadsOnly():
-			return Status{name, Unknown, "a login creates a token, and this run is read-only"}
+			return Status{name, Unknown, ErrLoginProbe.Error()}
 		}
 		client, err := active()
 		if err != nil {

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/hashicorp/vault/api"
@@ -22,11 +23,13 @@ func NewWatch(ctx context.Context, t *target.Target, faults *fault.Env, logIn bo
 	if logIn {
 		logins = func() (*Logins, error) { return v.createLogins(ctx, faults, mounts.All) }
 	}
-	return v.newWatch(ctx, faults, mounts.All, err, logins), nil
+	w, _ := v.newWatch(ctx, faults, mounts.All, err, logins) // its warnings describe the failed requests
+	return w, nil
 }
 
-// newWatch creates a group for each kind of client that exists. logins is nil if the run may not log in.
-func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount, mountsErr error, logins func() (*Logins, error)) *Watch {
+// newWatch creates a group for each kind of client that exists. logins is nil if the run may not log in. The error has
+// the failed requests, whose clients the watch lacks.
+func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount, mountsErr error, logins func() (*Logins, error)) (*Watch, error) {
 	w := &Watch{budget: v.ClientBudget(), warned: map[string]bool{}, reach: v.Reach, serving: func(ctx context.Context) error {
 		_, done, err := v.active(ctx)
 		if err == nil {
@@ -38,33 +41,33 @@ func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount,
 	if mountsErr != nil {
 		w.warn("logins are not verified after disruptions, because the auth mounts cannot be read: %s", oneLine(mountsErr.Error()))
 	}
-	w.addLogins(mounts, logins)
+	failed := errors.Join(mountsErr, w.addLogins(mounts, logins))
 	if probes := v.Probes(); len(probes) > 0 {
 		w.groups = append(w.groups, &group{what: "the probes", logsIn: true, source: stateless(func(ctx context.Context) ([]Status, error) {
 			return v.testProbes(ctx, probes), nil
 		})})
 	}
 	consumers, err := v.Consumers(ctx)
-	if err != nil {
+	if failed = errors.Join(failed, err); err != nil {
 		w.warn("synced secrets are not verified after disruptions: %s", oneLine(err.Error()))
 	} else if slices.ContainsFunc(consumers.Stores, func(s Store) bool { return s.Ownership == Ours }) {
 		w.groups = append(w.groups, &group{what: "the synced secrets", logsIn: true, source: &syncSource{vault: v, faults: faults, warn: w.warn}})
 	}
 	injectors, err := v.Injectors(ctx)
-	if err != nil {
+	if failed = errors.Join(failed, err); err != nil {
 		w.warn("the agent injector is not verified after disruptions: %s", oneLine(err.Error()))
 	} else if slices.ContainsFunc(injectors, func(i Injector) bool { return i.Ownership == Ours }) {
 		w.groups = append(w.groups, &group{what: "the agent injector", source: &injectorSource{vault: v}})
 	}
-	return w
+	return w, failed
 }
 
-func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) {
+func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) (failed error) {
 	var local, unreadable, selfReviewed, stored []string
 	for _, m := range mounts {
 		switch path := "auth/" + m.Path; {
 		case m.Denied != nil:
-			unreadable = append(unreadable, path)
+			unreadable, failed = append(unreadable, path), errors.Join(failed, m.Denied)
 		case m.Location == Elsewhere:
 		case m.ReviewsWithClientToken():
 			selfReviewed = append(selfReviewed, path)
@@ -86,18 +89,19 @@ func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) {
 		w.warn(prefix+", because clients review their own tokens there: declare a login probe in the target file", List(selfReviewed, ", "))
 	}
 	if len(local) == 0 {
-		return
+		return failed
 	}
 	if create == nil {
 		w.warn(prefix+": pass --test-logins", List(local, ", "))
-		return
+		return failed
 	}
 	logins, err := create()
 	if err != nil {
 		w.warn(prefix+": %s", List(local, ", "), oneLine(err.Error()))
-		return
+		return errors.Join(failed, err)
 	}
 	w.groups = append(w.groups, &group{what: "logins", logsIn: true, source: stateless(logins.Test)})
+	return failed
 }
 
 // StoredReviewerWarning is the warning for mounts that have a token_reviewer_jwt.

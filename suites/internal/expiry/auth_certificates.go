@@ -43,7 +43,8 @@ func (r Reader) providerCAs(ctx context.Context, mount string, names []string) (
 			continue
 		}
 		if r.Now.After(ca.NotAfter) {
-			roles, _ := walk.Keys(ctx, r.Client, mount+"role") // without the list, its use is not proven
+			roles, err := walk.Keys(ctx, r.Client, mount+"role")
+			result.Unchecked("whether the expired CA of "+mount+" is in use", err)
 			ca.InUse = len(roles) > 0 && !strings.HasPrefix(config.text("kubernetes_host"), "http://")
 		}
 		result.Add(ca.Evaluate(r.Now))

@@ -35,7 +35,10 @@ func IngressCertificates(ctx context.Context, client kubernetes.Interface, route
 			place := fmt.Sprintf("Secret %s (%s)", reference, route.Object)
 			namespace, name, _ := strings.Cut(reference, "/")
 			secret, err := client.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
-			if err != nil {
+			if apierrors.IsNotFound(err) {
+				result.Warn("cannot check the certificate in %s: it does not exist", place)
+				continue
+			} else if err != nil {
 				result.Unchecked("the certificate in "+place, err)
 				continue
 			}

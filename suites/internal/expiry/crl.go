@@ -34,7 +34,7 @@ func (r Reader) crl(ctx context.Context, mount string) (assess.Result, error) {
 	}
 	issued, next, err := crlDates(head)
 	if err != nil {
-		return assess.Result{}, fmt.Errorf("parsing the CRL: %w", err)
+		return assess.Result{Warnings: []string{fmt.Sprintf("cannot parse the CRL of PKI mount %s: %v", mount, err)}}, nil
 	}
 	return evaluateCRL(mount, issued, next, config["auto_rebuild"] == false, r.Now), nil
 }

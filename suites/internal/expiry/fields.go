@@ -69,7 +69,7 @@ func mountsOf(mounts map[string]*api.MountOutput, types ...string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(mounts)), func(path string) bool { return !slices.Contains(types, mounts[path].Type) })
 }
 
-// each evaluates all keys, or a sample of them, concurrently. An error for one key is a warning.
+// each evaluates all keys, or a sample of them, concurrently. An error for one key does not end the others.
 func (r Reader) each(ctx context.Context, what string, keys []string, limit int, evaluate func(context.Context, string) (assess.Result, error)) (all assess.Result) {
 	results, coverage, err := walk.Sample(ctx, r.Rand, what, keys, limit, func(ctx context.Context, key string) (assess.Result, error) {
 		result, err := evaluate(ctx, key)

@@ -42,7 +42,11 @@ func (r Reader) pkiMount(ctx context.Context, mount string) (result assess.Resul
 	result.Cover(report.Coverage{What: "issuers of " + mount, Checked: len(issuers), Total: total})
 	var references []string
 	if slices.ContainsFunc(issuers, func(i issuer) bool { return i.firstToExpire().NotAfter.Sub(r.Now) < caNotice }) {
-		references = r.issuerReferences(ctx, mount)
+		references, err = r.issuerReferences(ctx, mount)
+		// The roles decide the result only for an issuer that has expired.
+		if slices.ContainsFunc(issuers, func(i issuer) bool { return r.Now.After(i.chain[0].NotAfter) }) {
+			result.Unchecked("whether an expired issuer of "+mount+" is in use", err)
+		}
 	}
 	for _, one := range issuers {
 		result.Add(one.evaluate(mount, references, r.Now))
@@ -86,16 +90,17 @@ func (r Reader) issuers(ctx context.Context, mount string) (issuers []issuer, to
 	return slices.DeleteFunc(issuers, func(i issuer) bool { return len(i.chain) == 0 }), total, nil
 }
 
-// issuerReferences returns the issuer_ref of the mount's roles, as far as they can be read. They only prove that an
-// issuer is in use, so an error is not reported.
-func (r Reader) issuerReferences(ctx context.Context, mount string) (references []string) {
-	roles, _ := walk.Keys(ctx, r.Client, mount+"roles")
+// issuerReferences returns the issuer_ref of the mount's roles, as far as they can be read.
+func (r Reader) issuerReferences(ctx context.Context, mount string) (references []string, failed error) {
+	roles, failed := walk.Keys(ctx, r.Client, mount+"roles")
 	for _, name := range roles[:min(len(roles), maxPerMount)] {
-		if role, err := r.read(ctx, mount+"roles/"+name); err == nil && role != nil {
+		if role, err := r.read(ctx, mount+"roles/"+name); err != nil {
+			failed = err
+		} else if role != nil {
 			references = append(references, cmp.Or(role.text("issuer_ref"), "default"))
 		}
 	}
-	return references
+	return references, failed
 }
 
 // firstToExpire follows the chain to the root. Where a parent was reissued or cross-signed, the longer one counts.

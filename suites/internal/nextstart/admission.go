@@ -46,11 +46,13 @@ func (s *Start) CheckAdmission(c Cluster, live *Running) Report {
 	case match != nil: // quota is the last step of admission
 		exceeded = quota{match[1], parseResources(match[2]), parseResources(match[3]), parseResources(match[4])}
 	case errors.Is(err, target.ErrReadOnly):
-		r.skip(Admission, what, errors.New("a read-only run sends no dry run"))
+		r.skip(Admission, what, requestError{"a read-only run sends no dry run", err})
 	case notAuthorized.MatchString(message):
-		r.skip(Admission, what, errors.New("the kubeconfig user lacks permission to create pods, which a dry run requires"))
-	case strings.Contains(message, "does not support dry run"), strings.Contains(message, "status unknown for quota"):
+		r.skip(Admission, what, requestError{"the kubeconfig user lacks permission to create pods, which a dry run requires", err})
+	case strings.Contains(message, "does not support dry run"):
 		r.skip(Admission, what, errors.New(bounded.Sentence(err)))
+	case strings.Contains(message, "status unknown for quota"): // Forbidden, but only until the quota controller has run
+		r.skip(Admission, what, requestFailed("send a dry run", errors.New(message)))
 	case missingAccount.MatchString(message):
 		r.fail(ServiceAccount, s.workloadName(), "the API server would reject a new pod: %s", bounded.Sentence(err))
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err), rejectedBy.MatchString(message):
@@ -88,8 +90,8 @@ func parseResources(text string) corev1.ResourceList {
 func (s *Start) checkQuotas(r *Report, c Cluster, exceeded quota, existing []corev1.Pod) {
 	all := []quota{exceeded}
 	listed, err := c.quotas()
-	if err != nil && exceeded.name != "" {
-		r.skip(Admission, "the other ResourceQuotas", requestFailed("list resourcequotas", err))
+	if err != nil {
+		r.skip(Admission, "the ResourceQuotas", requestFailed("list resourcequotas", err))
 	}
 	for _, q := range listed {
 		if len(q.Spec.Scopes) == 0 && q.Spec.ScopeSelector == nil {

@@ -191,6 +191,8 @@ func (s *Start) certificateOf(ctx context.Context, pod *running, name string) (o
 			modified, text, _ := strings.Cut(out, "\n")
 			seconds, _ := strconv.ParseInt(modified, 10, 64)
 			f.Data, file, err = []byte(text), onDisk{where: "file " + name, changed: time.Unix(seconds, 0)}, nil
+		} else if failed = execFailed(pod, failed); errors.As(failed, new(requestError)) && !errors.As(err, new(requestError)) {
+			err = failed
 		}
 	}
 	if err != nil {

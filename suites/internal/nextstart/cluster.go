@@ -11,11 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // Cluster looks up the objects, other than Secrets and ConfigMaps, that a start depends on. The functions return the
@@ -72,14 +69,6 @@ func NewCluster(ctx context.Context, client kubernetes.Interface, namespace stri
 			return err
 		},
 	}
-}
-
-// requestFailed explains a failed request, such as "list services".
-func requestFailed(request string, err error) error {
-	if apierrors.IsForbidden(err) {
-		return fmt.Errorf("the kubeconfig user lacks permission to %s", request)
-	}
-	return fmt.Errorf("cannot %s: %s", request, bounded.Sentence(err))
 }
 
 // errUnknown marks an address or a connection that the cluster's objects can neither confirm nor refute.

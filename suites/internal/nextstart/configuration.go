@@ -19,6 +19,7 @@ const entireConfig = "the entire configuration"
 // rejectsRepeated specifies whether this Vault refuses a setting that occurs twice.
 func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejectsRepeated bool) Report {
 	var r Report
+	c = c.reporting(&r)
 	config, current := s.Config(), live.current()
 	next := config.stanzas()
 	if checkFileSyntax(&r, config, rejectsRepeated); len(r.Defects) > 0 {

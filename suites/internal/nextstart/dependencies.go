@@ -55,7 +55,9 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, cur
 				if !s.upToDate(current.pod) && slices.ContainsFunc(volumeReferences(volumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref reference) bool { return ref.Name != "" }) {
 					r.fail(TLS, s.workloadName(), "no longer mounts volume %s, which provides %s for %s", mount.Name, name, setting)
 				}
-			} else if found, err := current.shell(ctx, fileExists, name); err == nil && strings.TrimSpace(found) == "no" && s.upToDate(current.pod) {
+			} else if found, err := current.shell(ctx, fileExists, name); err != nil {
+				r.skip(TLS, tlsFiles, execFailed(current, err))
+			} else if strings.TrimSpace(found) == "no" && s.upToDate(current.pod) {
 				r.fail(TLS, l.file.Name(), "%s is %s, which is on no volume and does not exist in pod %s", setting, name, current.pod.Name)
 			}
 		}

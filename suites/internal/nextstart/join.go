@@ -14,6 +14,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
@@ -44,6 +45,7 @@ func joinServerName(join block, u *url.URL) string {
 // CheckJoin verifies that a pod that has lost its PVC would get a new one and join the Raft cluster.
 func (s *Start) CheckJoin(c Cluster, live *Running, now time.Time) Report {
 	var r Report
+	c = c.reporting(&r)
 	s.checkStorageClasses(&r, c)
 	next := s.Config().stanzas()
 	storage, only := next.onlyStorage()
@@ -265,6 +267,9 @@ func (s *Start) checkStorageClasses(r *Report, c Cluster) {
 			problem = fmt.Sprintf("names StorageClass %s, which does not exist", *name)
 		}
 		claim, err := c.claim(template.Name + "-" + s.pods()[0].Name)
+		if err != nil && !apierrors.IsNotFound(err) {
+			r.skip(Volumes, "the StorageClass", requestFailed("get persistentvolumeclaims", err))
+		}
 		if err == nil && claim.Annotations["volume.kubernetes.io/storage-provisioner"]+claim.Annotations["volume.beta.kubernetes.io/storage-provisioner"] != "" {
 			r.fail(Volumes, s.workloadName(), "volumeClaimTemplate %s %s, so a new PVC would stay Pending", template.Name, problem)
 		} else if err == nil || len(classes) > 0 { // manifests have neither

@@ -153,20 +153,19 @@ func NewLookup(ctx context.Context, config *rest.Config) (Lookup, error) {
 	}, nil
 }
 
-// Missing names the objects that do not exist, and those that the user lacks permission to look up.
-func Missing(objects []Object, look Lookup) (missing, forbidden []string, err error) {
+// Missing names the objects that do not exist. Its error has the lookups that failed.
+func Missing(objects []Object, look Lookup) (missing []string, _ error) {
+	var errs []error
 	for _, o := range objects {
 		switch err := look(o); {
 		case err == nil:
 		case apierrors.IsNotFound(err):
 			missing = append(missing, o.String())
-		case apierrors.IsForbidden(err):
-			forbidden = append(forbidden, o.String())
 		default:
-			return missing, forbidden, fmt.Errorf("looking for %s: %w", o, err)
+			errs = append(errs, fmt.Errorf("looking for %s: %w", o, err))
 		}
 	}
-	return missing, forbidden, nil
+	return missing, errors.Join(errs...)
 }
 
 // checkObjects reports the required objects and keys that are missing.

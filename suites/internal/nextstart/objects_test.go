@@ -3,6 +3,7 @@ package nextstart
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -30,7 +31,7 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 		t.Fatalf("needed are %v, want %v", needed, want)
 	}
 	secrets := schema.GroupResource{Resource: "secrets"}
-	lost, hidden, err := Missing(needed, func(o Object) error {
+	lost, err := Missing(needed, func(o Object) error {
 		switch o.Name {
 		case "vault-unseal-keys":
 			return apierrors.NewNotFound(secrets, o.Name)
@@ -39,10 +40,10 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil || !slices.Equal(lost, []string{"Secret keys/vault-unseal-keys"}) || !slices.Equal(hidden, []string{"Secret vault/vault-tls"}) {
-		t.Errorf("lost %v, hidden %v (%v)", lost, hidden, err)
+	if !slices.Equal(lost, []string{"Secret keys/vault-unseal-keys"}) || !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "Secret vault/vault-tls") {
+		t.Errorf("lost %v (%v), want one missing and one forbidden Secret", lost, err)
 	}
-	if _, _, err := Missing(needed, func(Object) error { return errors.New("timeout") }); err == nil {
+	if _, err := Missing(needed, func(Object) error { return errors.New("timeout") }); err == nil {
 		t.Error("an API server that does not answer is no error")
 	}
 }

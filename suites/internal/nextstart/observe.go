@@ -27,6 +27,8 @@ type Running struct {
 	serverName string
 	// listeners are from sys/config/state/sanitized, if the active pod has no copy of its configuration.
 	listeners []stanza
+	// failed has the failed requests that concern no single pod.
+	failed []error
 }
 
 // Reader calls do with a client of the active pod that may read Vault's configuration.
@@ -49,22 +51,30 @@ func (s *Start) Observe(ctx context.Context, t *target.Target, traits target.Tra
 		pod.alone = len(responding) == 1
 	}
 	if current := live.current(); current.active && len(current.config.listeners) == 0 {
-		// Without this state, each comparison that needs it uses other evidence or reports a gap.
-		_ = read(func(c *api.Client) error {
+		err := read(func(c *api.Client) error {
 			state, err := c.Logical().ReadWithContext(ctx, "sys/config/state/sanitized")
 			if err == nil && state != nil {
 				current.raftPath, live.listeners = parseSanitized(state.Data)
 			}
 			return err
 		})
+		if err != nil {
+			live.failed = append(live.failed, vaultFailed("read sys/config/state/sanitized", err))
+		}
+	}
+	if live.current().active && traits.Unknown[target.TraitServers] != "" {
+		if live.traits.Servers, err = t.RaftServers(ctx); err != nil {
+			live.failed = append(live.failed, vaultFailed("read the Raft configuration", err))
+		}
 	}
 	return live, ctx.Err()
 }
 
 func (s *Start) observePod(ctx context.Context, t *target.Target, state target.PodState) running {
-	r := running{pod: state.Pod, vault: containerNamed(state.Pod.Spec, t.Container), err: state.Err}
+	r := running{pod: state.Pod, vault: containerNamed(state.Pod.Spec, t.Container)}
 	switch {
 	case state.Err != nil:
+		r.err = podFailed(&r, state.Err)
 	case !state.Initialized:
 		r.err = fmt.Errorf("pod %s is not initialized", state.Pod.Name)
 	default:
@@ -75,7 +85,9 @@ func (s *Start) observePod(ctx context.Context, t *target.Target, state target.P
 		r.readEnvironment(ctx, s.Variables(s.Vault()))
 	}
 	if !t.Plaintext {
-		r.chain, r.chainErr = servedChain(ctx, t, state.Pod.Name)
+		if r.chain, r.chainErr = servedChain(ctx, t, state.Pod.Name); r.chainErr != nil {
+			r.chainErr = podFailed(&r, r.chainErr)
+		}
 	}
 	return r
 }
@@ -144,7 +156,8 @@ func (r *running) readEnvironment(ctx context.Context, next []Variable) {
 	out, err := r.shell(ctx, printVariables, names...)
 	values := strings.Split(out, "\x00")
 	if err != nil || len(values) != len(names)+1 {
-		return // each comparison that needs the values reports a gap
+		r.execErr = execFailed(r, err)
+		return
 	}
 	r.environment = map[string]string{}
 	for i, name := range names {

@@ -13,10 +13,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // mostPlugins limits the external plugins that are read and hashed.
 const mostPlugins = 30
+
+var errTooManyPlugins = fmt.Errorf("only %d external plugins were checked", mostPlugins)
 
 // Catalog has the external plugins that run as binaries in Vault's container.
 type Catalog struct {
@@ -29,6 +32,11 @@ type plugin struct {
 	name, command, sha256 string
 	// mounted is true if a secrets engine or an auth method uses the plugin. For a database plugin that is assumed.
 	mounted bool
+}
+
+// Transient reports whether a request failed that a retry may fix.
+func (c Catalog) Transient() bool {
+	return errors.As(c.err, new(requestError)) && !target.Denied(c.err)
 }
 
 // ReadCatalog reads the plugin catalog. It sends no request if no pod has or would get a plugin_directory.
@@ -44,8 +52,8 @@ func (s *Start) ReadCatalog(ctx context.Context, live *Running, read Reader) Cat
 		c.plugins, err = readPlugins(ctx, client)
 		return err
 	})
-	if err != nil && next+before != "" {
-		c.err = errors.New(bounded.Sentence(err))
+	if c.err = err; err != nil && !errors.Is(err, errTooManyPlugins) {
+		c.err = requestError{bounded.Sentence(err), err}
 	}
 	return c
 }
@@ -70,7 +78,7 @@ func readPlugins(ctx context.Context, client *api.Client) ([]plugin, error) {
 	var all []plugin
 	for _, d := range external {
 		if len(all) == mostPlugins {
-			return all, fmt.Errorf("only %d of %d external plugins were checked", mostPlugins, len(external))
+			return all, fmt.Errorf("%w, of %d", errTooManyPlugins, len(external))
 		}
 		kind, err := api.ParsePluginType(d.Type)
 		if err != nil {
@@ -115,13 +123,6 @@ func (r *running) pluginProblems(ctx context.Context, dir string, plugins []plug
 		}
 	}
 	return problems, nil
-}
-
-func execFailed(r *running, err error) error {
-	if err == nil {
-		return fmt.Errorf("a command in pod %s returned unexpected output", r.pod.Name)
-	}
-	return fmt.Errorf("cannot run a command in pod %s (pods/exec): %s", r.pod.Name, bounded.Sentence(err))
 }
 
 // checkPluginDirectory verifies that a restarted pod would have the binaries of the external plugins.

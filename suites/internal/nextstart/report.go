@@ -44,8 +44,9 @@ type Defect struct {
 type Gap struct {
 	Topic     Topic
 	What, Why string
-	// Transient is true if a request for a Secret or ConfigMap failed, so that a retry may close the gap. Other gaps
-	// are missing permissions, or limits of the check such as a file on a CSI volume.
+	// Err is set if a request failed. Other gaps are limits of the check, such as a file on a CSI volume.
+	Err error
+	// Transient is true if Err is not a missing permission, so that a retry may close the gap.
 	Transient bool
 	// Ambiguous is true if the configuration permits both a start that works and one that does not.
 	Ambiguous bool
@@ -72,7 +73,11 @@ func (r *Report) fail(topic Topic, where, format string, args ...any) {
 }
 
 func (r *Report) skip(topic Topic, what string, why error) {
-	if g := (Gap{Topic: topic, What: what, Why: why.Error(), Transient: errors.Is(why, errRequest)}); !slices.Contains(r.Gaps, g) {
+	g := Gap{Topic: topic, What: what, Why: why.Error()}
+	if errors.As(why, new(requestError)) {
+		g.Err, g.Transient = why, !target.Denied(why)
+	}
+	if !slices.ContainsFunc(r.Gaps, func(other Gap) bool { return other.Topic == topic && other.What == what && other.Why == g.Why }) {
 		r.Gaps = append(r.Gaps, g)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -36,6 +34,8 @@ type running struct {
 	mounted []string
 	// raftPath is from sys/config/state/sanitized; empty if that is not available.
 	raftPath string
+	// execErr explains why config or environment is empty.
+	execErr error
 	// shell runs a script in Vault's container.
 	shell func(ctx context.Context, script string, args ...string) (string, error)
 
@@ -53,7 +53,7 @@ type running struct {
 func readRunning(ctx context.Context, t *target.Target) running {
 	states, err := t.State(ctx)
 	if err != nil {
-		return running{err: err}
+		return running{err: requestFailed("list pods", err)}
 	}
 	states = slices.DeleteFunc(states, func(s target.PodState) bool { return s.Err != nil || !s.Initialized })
 	if len(states) == 0 {
@@ -75,13 +75,13 @@ func readPod(ctx context.Context, t *target.Target, pod corev1.Pod) running {
 	r := running{pod: pod, vault: containerNamed(pod.Spec, t.Container)}
 	client, done, err := t.Pod(ctx, pod.Name)
 	if err != nil {
-		r.err = err
+		r.err = podFailed(&r, err)
 		return r
 	}
 	defer done()
 	status, err := client.Sys().SealStatusWithContext(ctx)
 	if err != nil {
-		r.err = fmt.Errorf("reading sys/seal-status from pod %s: %s", pod.Name, bounded.Sentence(err))
+		r.err = vaultFailed("read sys/seal-status from pod "+pod.Name, err)
 		return r
 	}
 	r.status, r.shell = *status, shellIn(t, pod)
@@ -119,7 +119,8 @@ func (r *running) readConfig(ctx context.Context) {
 	}
 	out, err := r.shell(ctx, printFiles, paths...)
 	if err != nil {
-		return // each comparison that needs the files reports a gap
+		r.execErr = execFailed(r, err)
+		return
 	}
 	var c Config
 	for text := range strings.SplitSeq(out, "\x00") {

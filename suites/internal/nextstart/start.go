@@ -46,18 +46,18 @@ type Content struct {
 
 func (c Content) missing() bool { return apierrors.IsNotFound(c.Err) }
 
-var (
-	// errUnreadable marks an object that exists, or may exist, but could not be read.
-	errUnreadable = errors.New("cannot read")
-	// errRequest marks an errUnreadable whose cause is not a missing permission.
-	errRequest = errors.New("the request failed")
-)
+// errUnreadable marks an object that exists, or may exist, but could not be read.
+var errUnreadable = errors.New("cannot read")
 
 func unreadable(o Object, err error) error {
-	if apierrors.IsForbidden(err) {
-		return fmt.Errorf("%w %s: the kubeconfig user lacks permission to get it", errUnreadable, o)
+	switch {
+	case errors.Is(err, ErrNotInManifests):
+	case apierrors.IsForbidden(err):
+		err = requestError{"the kubeconfig user lacks permission to get it", err}
+	default:
+		err = requestError{"the request failed: " + bounded.Sentence(err), err}
 	}
-	return fmt.Errorf("%w %s: %w: %s", errUnreadable, o, errRequest, bounded.Sentence(err))
+	return fmt.Errorf("%w %s: %w", errUnreadable, o, err)
 }
 
 // Read reads the pod template and the objects that it refers to. An object that cannot be read is not an error.

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -160,7 +159,7 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage stanza, cu
 	if visible := current.pathOf(next, at); visible != "" {
 		var err error
 		if found, err = current.shell(ctx, hasData, visible); err != nil {
-			r.skip(Storage, storagePath, fmt.Errorf("cannot look for Vault's data in pod %s: %s", pod.Name, bounded.Sentence(err)))
+			r.skip(Storage, storagePath, fmt.Errorf("cannot look for Vault's data: %w", execFailed(&current, err)))
 			return
 		}
 	}

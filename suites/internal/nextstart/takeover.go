@@ -14,8 +14,6 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/version"
-
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // promotedWithin is how long after its start a pod may be a non-voter: it has to copy the data, and to stay healthy for
@@ -28,7 +26,7 @@ func (s *Start) CheckTakeover(ctx context.Context, live *Running, plugins Catalo
 	var devices map[string]*api.Audit
 	if live.current().active {
 		if err := read(func(c *api.Client) (err error) { devices, err = c.Sys().ListAuditWithContext(ctx); return err }); err != nil {
-			r.skip(Audit, "the audit devices", errors.New("cannot read sys/audit: "+bounded.Sentence(err)))
+			r.skip(Audit, "the audit devices", vaultFailed("read sys/audit", err))
 		}
 	}
 	s.checkStandbys(ctx, &r, live, devices, plugins, now)
@@ -54,7 +52,7 @@ func (s *Start) checkStandbys(ctx context.Context, r *Report, live *Running, dev
 		case standby == active:
 			continue
 		case standby.err != nil:
-			r.skip(Settings, "pod "+standby.pod.Name, errors.New(bounded.Sentence(standby.err)))
+			r.skip(Settings, "pod "+standby.pod.Name, standby.err)
 			continue
 		case standby.status.Sealed:
 			r.warn("pod %s is sealed, so it cannot become active until it is unsealed", standby.pod.Name)

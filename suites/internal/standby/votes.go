@@ -15,6 +15,9 @@ import (
 // be stable for 10 s first, and is looked at every 10 s.
 const promotion = 30 * time.Second
 
+// stabilization is how long that takes at most without delays. A later error does not erase a finding that outlasted it.
+const stabilization = 20 * time.Second
+
 // AwaitVotes reads raft's configuration until judge finds nothing wrong with it, for promotion at most.
 func AwaitVotes(ctx context.Context, r *conformance.Case, judge func([]target.RaftServer) error) ([]target.RaftServer, error) {
 	return awaitVotes(ctx, r, r.Target.RaftServers, judge)
@@ -24,6 +27,7 @@ func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Cont
 	limited, cancel := context.WithTimeout(ctx, promotion)
 	defer cancel()
 	var servers []target.RaftServer
+	started, confirmed := time.Now(), false
 	wrong := r.Inconclusive("timed out reading the Raft configuration")
 	_ = wait.PollUntilContextCancel(limited, time.Second, true, func(ctx context.Context) (bool, error) {
 		now, err := read(ctx)
@@ -32,12 +36,12 @@ func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Cont
 			wrong = err
 			return false, err
 		case err != nil:
-			if ctx.Err() == nil {
+			if ctx.Err() == nil && !confirmed {
 				wrong = r.CannotTell(err)
 			}
 			return false, nil
 		}
-		servers, wrong = now, judge(now)
+		servers, wrong, confirmed = now, judge(now), time.Since(started) >= stabilization
 		return wrong == nil, nil
 	})
 	return servers, wrong

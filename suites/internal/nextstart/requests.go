@@ -1,0 +1,96 @@
+package nextstart
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/util/exec"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+)
+
+// requestError marks the reason for a gap as a failed request, as opposed to a limit of the check.
+type requestError struct {
+	text  string
+	cause error
+}
+
+func (e requestError) Error() string { return e.text }
+func (e requestError) Unwrap() error { return e.cause }
+
+// requestFailed explains a failed request, such as "list services".
+func requestFailed(request string, err error) error {
+	if apierrors.IsForbidden(err) {
+		return requestError{"the kubeconfig user lacks permission to " + request, err}
+	}
+	return requestError{fmt.Sprintf("cannot %s: %s", request, bounded.Sentence(err)), err}
+}
+
+// vaultFailed explains a failed request to Vault, such as "read sys/audit".
+func vaultFailed(request string, err error) error {
+	return requestError{fmt.Sprintf("cannot %s: %s", request, bounded.Sentence(err)), err}
+}
+
+// execFailed explains why a command in a pod has no usable output. An image without a shell, or a command that the image
+// does not support, is a limit of the check.
+func execFailed(r *running, err error) error {
+	if err == nil {
+		return fmt.Errorf("a command in pod %s returned unexpected output", r.pod.Name)
+	}
+	text := fmt.Sprintf("cannot run a command in pod %s (pods/exec): %s", r.pod.Name, bounded.Sentence(err))
+	if errors.As(err, new(exec.CodeExitError)) || strings.Contains(text, "executable file not found") {
+		return errors.New(text)
+	}
+	return requestError{text, err}
+}
+
+// podFailed explains why a pod cannot be queried. It is no failed request if Kubernetes reports that Vault does not run.
+func podFailed(r *running, err error) error {
+	stopped := r.pod.Status.Phase == corev1.PodPending || slices.ContainsFunc(r.pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == r.vault.Name && (c.State.Waiting != nil || c.State.Terminated != nil)
+	})
+	if stopped {
+		return errors.New("Vault does not run in pod " + r.pod.Name)
+	}
+	return requestError{bounded.Sentence(err), err}
+}
+
+// FailedRequests returns a gap for each request of [Read] and [Start.Observe] that failed. The checks omit a comparison
+// whose input is unknown, so their reports do not have all of these.
+func (s *Start) FailedRequests(live *Running) []Gap {
+	var r Report
+	for _, o := range slices.SortedFunc(maps.Keys(s.usedByVault()), func(a, b Object) int { return cmp.Compare(a.String(), b.String()) }) {
+		if content := s.Contents[o]; content.Err != nil && !content.missing() {
+			r.skip(RequiredObjects, "the files and variables of the next start", unreadable(o, content.Err))
+		}
+	}
+	all := slices.Clone(live.failed)
+	for _, pod := range live.pods {
+		all = append(all, pod.err, pod.chainErr, pod.execErr)
+	}
+	for _, err := range all {
+		if errors.As(err, new(requestError)) {
+			r.skip(Settings, "what the pods run with", err)
+		}
+	}
+	return r.Gaps
+}
+
+// reporting returns a copy of c that reports a failed list of Services, whose callers treat an address as unverifiable.
+func (c Cluster) reporting(r *Report) Cluster {
+	list := c.services
+	c.services = func(namespace string) ([]corev1.Service, error) {
+		services, err := list(namespace)
+		if err != nil {
+			r.skip(Settings, "the addresses in the configuration", requestFailed("list services in namespace "+namespace, err))
+		}
+		return services, err
+	}
+	return c
+}
