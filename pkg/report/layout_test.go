@@ -86,3 +86,20 @@ func TestSummaryShowsFaultsBeforeNotesAndWarnings(t *testing.T) {
 		t.Errorf("want the warning, and one line for the checks that do not apply:\n%s", &summary)
 	}
 }
+
+func TestPageShowsOverloadAndDiscardedAttempts(t *testing.T) {
+	r := sampleReport()
+	r.Checks[0].Repeated = []string{"the machine was busy before the injection"}
+	r.Faults = []Fault{
+		{ID: "RES-01#1", Check: "RES-01", Overload: "contention in the only trial"},
+		{ID: "RES-02#1", Check: "RES-02"},
+		{ID: "RES-02#2", Check: "RES-02", Overload: "contention in one of two trials"},
+	}
+	Judge(r, nil)
+	page := text(parsed(t, r, nil))
+	for _, want := range []string{r.Checks[0].Repeated[0], r.Faults[0].Overload, r.Faults[2].Overload} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
