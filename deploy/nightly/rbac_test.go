@@ -18,14 +18,12 @@ const root = "../.."
 
 // elsewhere are calls in the code of a run that this runner does without, and why.
 var elsewhere = map[call]string{
-	"get secrets":                                          "a CA that is only in a Secret is set in a target file",
 	"create namespaces":                                    "the manifest has the namespace",
 	"delete namespaces":                                    "a run of this profile makes none",
 	"create serviceaccounts":                               "the manifest has the account",
 	"delete serviceaccounts":                               "only after --test-logins, which the runner does not pass",
 	"list batch jobs":                                      "only before the namespace of an upgrade rehearsal is deleted, which the runner does not do",
-	"get persistentvolumeclaims":                           "no volume is replaced in this profile (REH-02)",
-	"delete persistentvolumeclaims":                        "likewise",
+	"delete persistentvolumeclaims":                        "no volume is replaced in this profile (REH-02)",
 	"get persistentvolumes":                                "likewise",
 	"get apps deployments":                                 "only for a Vault that runs as a Deployment, which the stack does not",
 	"list apps deployments":                                "only to search for such a Vault or for an unsealer, and the stack has its sidecar",
@@ -44,6 +42,18 @@ var unseen = map[call]string{
 	"get pods *":                            "the drain library, whatever namespace a pod of the node is in",
 	"create pods/eviction *":                "likewise",
 	"get apps daemonsets *":                 "likewise",
+	"list storage.k8s.io storageclasses *":  "the restart gate OPS-26",
+	"list resourcequotas":                   "the restart gate OPS-25",
+	"list admissionregistration.k8s.io mutatingwebhookconfigurations *": "the discovery of clients",
+	"list external-secrets.io clustersecretstores *":                    "likewise",
+	"list external-secrets.io externalsecrets *":                        "likewise",
+	"list external-secrets.io secretstores *":                           "likewise",
+	"list secrets.hashicorp.com vaultauthglobals *":                     "likewise",
+	"list secrets.hashicorp.com vaultauths *":                           "likewise",
+	"list secrets.hashicorp.com vaultconnections *":                     "likewise",
+	"list secrets.hashicorp.com vaultdynamicsecrets *":                  "likewise",
+	"list secrets.hashicorp.com vaultpkisecrets *":                      "likewise",
+	"list secrets.hashicorp.com vaultstaticsecrets *":                   "likewise",
 }
 
 // grants are what the roles of the manifest allow; with * what they allow across

@@ -2,9 +2,8 @@
 # because the run injects faults, and exec in a Chaos Mesh daemon is equivalent to root on the node.
 # Do not use this service account for anything else.
 #
-# Not granted: reading Secrets (if the CA is only in a Secret, set tls.caFile in a target file),
-# creating namespaces (these manifests create them), and deleting namespaces (use `vaultproof
-# recover`).
+# Not granted: listing Secrets, creating namespaces (these manifests create them), and deleting
+# namespaces (use `vaultproof recover`).
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -42,6 +41,20 @@ rules:
   - apiGroups: ["authorization.k8s.io"]
     resources: ["subjectaccessreviews"]
     verbs: ["create"]
+  # Verify before any restart that a pod could get a new volume.
+  - apiGroups: ["storage.k8s.io"]
+    resources: ["storageclasses"]
+    verbs: ["list"]
+  # Find Vault's clients, which must work again after a fault.
+  - apiGroups: ["admissionregistration.k8s.io"]
+    resources: ["mutatingwebhookconfigurations"]
+    verbs: ["list"]
+  - apiGroups: ["external-secrets.io"]
+    resources: ["clustersecretstores", "externalsecrets", "secretstores"]
+    verbs: ["list"]
+  - apiGroups: ["secrets.hashicorp.com"]
+    resources: ["vaultauthglobals", "vaultauths", "vaultconnections", "vaultdynamicsecrets", "vaultpkisecrets", "vaultstaticsecrets"]
+    verbs: ["list"]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -82,6 +95,13 @@ rules:
   - apiGroups: [""]
     resources: ["configmaps"]
     verbs: ["get", "list", "create"]
+  # Verify before any restart that a pod would come back. Exec already exposes the Secrets that Vault mounts.
+  - apiGroups: [""]
+    resources: ["persistentvolumeclaims", "secrets", "serviceaccounts"]
+    verbs: ["get"]
+  - apiGroups: [""]
+    resources: ["resourcequotas"]
+    verbs: ["list"]
   # Check how many more pods a drain could evict while one is unavailable.
   - apiGroups: ["policy"]
     resources: ["poddisruptionbudgets"]
