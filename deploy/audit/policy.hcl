@@ -14,6 +14,7 @@ path "sys/key-status" { capabilities = ["read", "sudo"] }
 path "sys/quotas/lease-count" { capabilities = ["list"] }
 path "sys/quotas/lease-count/+" { capabilities = ["read"] }
 path "sys/audit" { capabilities = ["read", "sudo"] }
+path "sys/namespaces" { capabilities = ["list"] }
 path "sys/mounts" { capabilities = ["read"] }
 path "sys/mounts/auth/token/tune" { capabilities = ["read"] }
 path "sys/plugins/catalog" { capabilities = ["read"] }
@@ -44,6 +45,8 @@ path "sys/policies/acl/*" { capabilities = ["read"] }
 path "auth/+/+/config" { capabilities = ["read"] }
 path "auth/+/+/role" { capabilities = ["list"] }
 path "auth/+/+/role/+" { capabilities = ["read"] }
+path "auth/+/+/role/+/secret-id" { capabilities = ["list"] }
+path "auth/+/+/role/+/secret-id-accessor/lookup" { capabilities = ["update"] }
 path "auth/+/+/certs" { capabilities = ["list"] }
 path "auth/+/+/certs/+" { capabilities = ["read"] }
 

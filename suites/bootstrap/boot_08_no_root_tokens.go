@@ -31,6 +31,7 @@ var boot08 = conformance.Check{
 }
 
 var _ = conformance.It(boot08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	walk.RootNamespaceOnly(ctx, r, "tokens")
 	sample, err := walk.Tokens(ctx, r)
 	var search rootSearch
 	if err == nil {

@@ -21,7 +21,7 @@ import (
 const (
 	// shortestToken excludes custom tokens such as "vault-root-token", which also occur as ordinary text.
 	shortestToken = 24
-	// mostFindings limits the failures, and the warnings, that ISO-11 and ISO-12 each describe.
+	// mostFindings limits the failures, and the warnings, that ISO-11 describes.
 	mostFindings = 10
 )
 

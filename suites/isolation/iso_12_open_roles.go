@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -21,7 +21,7 @@ var iso12 = conformance.Check{
 	ID: "ISO-12", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Assertion: "No auth role that accepts any client has a policy that is equivalent to root",
 	Source:    "HashiCorp's production hardening guide: use least privilege, and bind roles to specific identities",
-	Observe:   "reads the roles of the Kubernetes, JWT, OIDC, AppRole and TLS certificate auth methods, and evaluates the policies of those with wildcard bindings. It does not log in",
+	Observe:   "reads the roles of the Kubernetes, JWT, OIDC, AppRole and TLS certificate auth methods, and evaluates the policies of those with wildcard bindings, also in child namespaces. It does not log in",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Any client can log in with permissions equivalent to root",
@@ -34,26 +34,52 @@ vault token revoke -mode=path auth/kubernetes/login
 }
 
 var _ = conformance.It(iso12, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	var settings accessSettings
-	err := walk.Read(ctx, r, func(c *api.Client) (err error) {
-		settings, err = readAccessSettings(ctx, c, r.Rand)
-		return err
-	})
-	if err != nil {
-		r.Warn("the auth roles were not checked: %s", bounded.Sentence(err))
+	var result assess.Result
+	r.Unchecked("the auth roles", walk.Read(ctx, r, func(c *api.Client) error {
+		var roles int
+		result, roles = searchOpenRoles(ctx, c, r.Rand, walk.HasNamespaces(r.Traits))
+		r.Measure("auth_roles_total", float64(roles))
 		return nil
-	}
-	for _, coverage := range settings.coverage {
-		r.Cover(coverage)
-	}
-	if len(settings.denied) > 0 {
-		r.Warn("some auth roles were not checked: the token lacks permission to read %s", enumerate(settings.denied))
-	}
-	r.Measure("auth_roles_total", float64(settings.roles))
-	failures, warnings := settings.evaluate()
-	same := func(finding string) string { return finding }
-	return conclude(r, describeFirst(failures, "roles", same), describeFirst(warnings, "roles", same))
+	}))
+	return result.Record(r)
 })
+
+// searchOpenRoles evaluates the roles in the root namespace and, if Vault has any, in its child namespaces.
+func searchOpenRoles(ctx context.Context, c *api.Client, random *rand.Rand, hasNamespaces bool) (result assess.Result, roles int) {
+	namespaces := []string{""}
+	if hasNamespaces {
+		children, coverage, err := walk.Namespaces(ctx, c)
+		result.Unchecked("whether Vault has child namespaces", err)
+		result.Cover(coverage)
+		namespaces = append(namespaces, children...)
+	}
+	for _, namespace := range namespaces {
+		settings := readAccessSettings(ctx, c.WithNamespace(namespace), random)
+		var prefix, suffix string
+		if namespace != "" {
+			prefix, suffix = "namespace "+namespace+": ", " in namespace "+namespace
+		}
+		for _, err := range settings.failed {
+			if namespace != "" {
+				err = walk.InChildNamespace(err)
+			}
+			result.Unchecked("the auth roles"+suffix, err)
+		}
+		for _, coverage := range settings.coverage {
+			coverage.What += suffix
+			result.Cover(coverage)
+		}
+		failures, warnings := settings.evaluate()
+		for _, failure := range failures {
+			result.Fail("%s%s", prefix, failure)
+		}
+		for _, warning := range warnings {
+			result.Warn("%s%s", prefix, warning)
+		}
+		roles += settings.roles
+	}
+	return result, roles
+}
 
 // accessSettings are the roles with wildcard bindings, and their policies.
 type accessSettings struct {
@@ -64,17 +90,17 @@ type accessSettings struct {
 	policies map[string][]aclRule
 
 	roles    int
-	denied   []string // paths
+	failed   []error // requests
 	coverage []runreport.Coverage
 }
 
 // authPath is a role, or the list of roles, of an auth method.
 type authPath struct{ method, path string }
 
-func readAccessSettings(ctx context.Context, c *api.Client, random *rand.Rand) (accessSettings, error) {
+func readAccessSettings(ctx context.Context, c *api.Client, random *rand.Rand) accessSettings {
 	mounts, err := c.Sys().ListAuthWithContext(ctx)
 	if err != nil {
-		return accessSettings{}, fmt.Errorf("reading sys/auth: %w", err)
+		return accessSettings{failed: []error{fmt.Errorf("reading sys/auth: %w", err)}}
 	}
 	var s accessSettings
 	var lists []authPath
@@ -84,7 +110,7 @@ func readAccessSettings(ctx context.Context, c *api.Client, random *rand.Rand) (
 			s.rolePaths = append(s.rolePaths, "auth/"+mount+method.roles)
 		}
 	}
-	listed, err := readAllowed(ctx, &s, random, "auth methods", lists, walk.MaxMounts, func(ctx context.Context, list authPath) ([]authPath, error) {
+	listed := readEach(ctx, &s, random, "auth methods", lists, walk.MaxMounts, func(ctx context.Context, list authPath) ([]authPath, error) {
 		names, err := walk.Keys(ctx, c, list.path)
 		roles := make([]authPath, len(names))
 		for i, name := range names {
@@ -92,25 +118,20 @@ func readAccessSettings(ctx context.Context, c *api.Client, random *rand.Rand) (
 		}
 		return roles, err
 	})
-	if err != nil {
-		return s, err
-	}
-	roles, err := readAllowed(ctx, &s, random, "auth roles", slices.Concat(listed...), walk.MaxRoles, func(ctx context.Context, role authPath) (openRole, error) {
+	roles := readEach(ctx, &s, random, "auth roles", slices.Concat(listed...), walk.MaxRoles, func(ctx context.Context, role authPath) (openRole, error) {
 		secret, err := c.Logical().ReadWithContext(ctx, role.path)
 		if err != nil || secret == nil { // it was deleted
 			return openRole{}, err
 		}
 		return parseRole(role, secret.Data)
 	})
-	if err != nil {
-		return s, err
-	}
 	s.roles = len(roles)
 	s.open = slices.DeleteFunc(roles, func(role openRole) bool { return role.accepts == "" })
-	return s, s.readPolicies(ctx, c, random)
+	s.readPolicies(ctx, c, random)
+	return s
 }
 
-func (s *accessSettings) readPolicies(ctx context.Context, c *api.Client, random *rand.Rand) error {
+func (s *accessSettings) readPolicies(ctx context.Context, c *api.Client, random *rand.Rand) {
 	const prefix = "sys/policies/acl/"
 	unique := map[string]bool{}
 	for _, role := range s.open {
@@ -127,7 +148,7 @@ func (s *accessSettings) readPolicies(ctx context.Context, c *api.Client, random
 		rules []aclRule
 		err   error
 	}
-	policies, err := readAllowed(ctx, s, random, "policies", paths, walk.MaxRoles, func(ctx context.Context, at authPath) (policy, error) {
+	policies := readEach(ctx, s, random, "policies", paths, walk.MaxRoles, func(ctx context.Context, at authPath) (policy, error) {
 		p := policy{name: strings.TrimPrefix(at.path, prefix)}
 		text, err := c.Sys().GetPolicyWithContext(ctx, p.name)
 		p.rules, p.err = parseACL(p.name, text)
@@ -139,35 +160,34 @@ func (s *accessSettings) readPolicies(ctx context.Context, c *api.Client, random
 			s.policies[p.name] = p.rules
 		}
 	}
-	return err
 }
 
-// readAllowed reads a sample of the paths, and records those that the token may not read.
-func readAllowed[V any](ctx context.Context, s *accessSettings, random *rand.Rand, what string, paths []authPath, limit int, read func(context.Context, authPath) (V, error)) ([]V, error) {
+// readEach reads a sample of the paths. It records a failed request and continues, so that it hides no other role.
+func readEach[V any](ctx context.Context, s *accessSettings, random *rand.Rand, what string, paths []authPath, limit int, read func(context.Context, authPath) (V, error)) []V {
 	type result struct {
-		value  V
-		denied string
+		value V
+		err   error
 	}
 	results, coverage, err := walk.Sample(ctx, random, what, paths, limit, func(ctx context.Context, at authPath) (result, error) {
 		value, err := read(ctx, at)
-		switch {
-		case walk.Denied(err):
-			return result{denied: at.path}, nil
-		case err != nil:
-			return result{}, fmt.Errorf("reading %s: %w", at.path, err)
+		if err != nil {
+			err = fmt.Errorf("reading %s: %w", at.path, err)
 		}
-		return result{value: value}, nil
+		return result{value, err}, nil
 	})
+	if err != nil {
+		s.failed = append(s.failed, fmt.Errorf("reading the %s: %w", what, err))
+	}
 	s.coverage = append(s.coverage, coverage)
 	var values []V
 	for _, r := range results {
-		if r.denied != "" {
-			s.denied = append(s.denied, r.denied)
+		if r.err != nil {
+			s.failed = append(s.failed, r.err)
 		} else {
 			values = append(values, r.value)
 		}
 	}
-	return values, err
+	return values
 }
 
 // evaluate fails a role only if it accepts any client and its policies are known to be equivalent to root.

@@ -1,6 +1,7 @@
 package isolation
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/audit"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
@@ -63,8 +65,10 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 	ca, err := issuer.NewCA("clients", time.Hour)
 	must(err)
 	read := func(c *api.Client) accessSettings {
-		settings, err := readAccessSettings(t.Context(), c, rand.New(rand.NewPCG(1, 1)))
-		must(err)
+		settings := readAccessSettings(t.Context(), c, rand.New(rand.NewPCG(1, 1)))
+		if c == root {
+			must(errors.Join(settings.failed...))
+		}
 		return settings
 	}
 	type data = map[string]any
@@ -169,8 +173,19 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		failures, warnings := settings.evaluate()
 		wantOne(t, "failures", failures, "")
 		wantOne(t, "warnings", warnings, "could not be read: deny-all")
-		if !slices.Contains(settings.denied, "auth/cert/certs") {
-			t.Errorf("got denied paths %v, want the list of certificates", settings.denied)
+		if failed := fmt.Sprint(settings.failed); !strings.Contains(failed, "auth/cert/certs") || !strings.Contains(failed, "acl/deny-all") {
+			t.Errorf("got the failed requests %s, want the list of certificates and the policy", failed)
+		}
+	})
+
+	t.Run("the audit policy finds an open role, and the default policy finds a gap", func(t *testing.T) {
+		write(k8s, accounts("*", "*", "admin"))
+		must(root.Sys().PutPolicy("audit", audit.Policy))
+		for policy, want := range map[string]struct{ defects, gaps int }{"audit": {defects: 1}, "default": {gaps: 1}} {
+			token := write("auth/token/create", data{"policies": []string{policy}}).Auth.ClientToken
+			if got, _ := searchOpenRoles(t.Context(), v.Client(token), rand.New(rand.NewPCG(1, 1)), true); len(got.Defects) != want.defects || len(got.Gaps) < want.gaps || want.gaps == 0 && len(got.Gaps) > 0 {
+				t.Errorf("policy %s: got %+v, want %+v", policy, got, want)
+			}
 		}
 	})
 

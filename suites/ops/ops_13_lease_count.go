@@ -56,6 +56,9 @@ var _ = conformance.It(ops13, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
+	if leases > mostLongTokens {
+		walk.RootNamespaceOnly(ctx, r, "the TTLs of tokens")
+	}
 	r.Measure("leases_total", leases)
 	return noPile(leases, logins)
 })

@@ -40,6 +40,7 @@ var ops14 = conformance.Check{
 }
 
 var _ = conformance.It(ops14, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	walk.RootNamespaceOnly(ctx, r, "auth roles")
 	usual, most := vaultsDefault, vaultsDefault
 	settings, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
 	if r.Unchecked("Vault's default TTLs", err); err == nil {

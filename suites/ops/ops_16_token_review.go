@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var ops16 = conformance.Check{
@@ -33,6 +34,7 @@ var ops16 = conformance.Check{
 }
 
 var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	walk.RootNamespaceOnly(ctx, r, "Kubernetes auth mounts")
 	mounts, err := clients.ReadMounts(ctx, r)
 	if err != nil {
 		return r.CannotTell(err)

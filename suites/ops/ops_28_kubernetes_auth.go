@@ -12,6 +12,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var ops28 = conformance.Check{
@@ -30,6 +31,7 @@ var ops28 = conformance.Check{
 }
 
 var _ = conformance.It(ops28, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	walk.RootNamespaceOnly(ctx, r, "Kubernetes auth mounts")
 	mounts, err := clients.ReadMounts(ctx, r)
 	if err != nil {
 		r.Unchecked("the Kubernetes auth mounts", err)

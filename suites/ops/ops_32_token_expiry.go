@@ -32,6 +32,7 @@ var ops32 = conformance.Check{
 }
 
 var _ = conformance.It(ops32, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	walk.RootNamespaceOnly(ctx, r, "tokens and AppRole secret IDs")
 	var result assess.Result
 	now := time.Now()
 	sample, sampleErr := walk.Tokens(ctx, r)

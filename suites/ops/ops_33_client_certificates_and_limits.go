@@ -32,6 +32,7 @@ var ops33 = conformance.Check{
 }
 
 var _ = conformance.It(ops33, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+	walk.RootNamespaceOnly(ctx, r, "PKI mounts and auth methods")
 	var result assess.Result
 	now := time.Now()
 	ways, err := routesTo(ctx, r)

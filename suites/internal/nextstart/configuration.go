@@ -31,6 +31,11 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	if generators := s.Generators(); len(generators) > 0 && len(config.Files) > 0 {
 		r.warn("init container %s writes Vault's configuration, so only its template (%s) was checked", generators[0].Name, config.Files[len(config.Files)-1].Name())
 	}
+	for _, err := range []error{live.stateErr, live.serversErr} {
+		if err != nil {
+			r.skip(Settings, "the differences from the running configuration", err)
+		}
+	}
 	s.checkConfigFiles(&r)
 	s.checkCopiedFiles(&r)
 	checkRepeated(&r, next)

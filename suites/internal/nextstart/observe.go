@@ -27,8 +27,8 @@ type Running struct {
 	serverName string
 	// listeners are from sys/config/state/sanitized, if the active pod has no copy of its configuration.
 	listeners []stanza
-	// failed has the failed requests that concern no single pod.
-	failed []error
+	// stateErr and serversErr are the failed requests for that state and for the Raft configuration.
+	stateErr, serversErr error
 }
 
 // Reader calls do with a client of the active pod that may read Vault's configuration.
@@ -59,12 +59,12 @@ func (s *Start) Observe(ctx context.Context, t *target.Target, traits target.Tra
 			return err
 		})
 		if err != nil {
-			live.failed = append(live.failed, vaultFailed("read sys/config/state/sanitized", err))
+			live.stateErr = vaultFailed("read sys/config/state/sanitized", err)
 		}
 	}
 	if live.current().active && traits.Unknown[target.TraitServers] != "" {
 		if live.traits.Servers, err = t.RaftServers(ctx); err != nil {
-			live.failed = append(live.failed, vaultFailed("read the Raft configuration", err))
+			live.serversErr = vaultFailed("read the Raft configuration", err)
 		}
 	}
 	return live, ctx.Err()

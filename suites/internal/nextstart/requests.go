@@ -61,7 +61,7 @@ func podFailed(r *running, err error) error {
 	return requestError{bounded.Sentence(err), err}
 }
 
-// FailedRequests returns a gap for each request of [Read] and [Start.Observe] that failed. The checks omit a comparison
+// FailedRequests returns a gap for each object and each pod that could not be read. The checks omit a comparison
 // whose input is unknown, so their reports do not have all of these.
 func (s *Start) FailedRequests(live *Running) []Gap {
 	var r Report
@@ -70,7 +70,7 @@ func (s *Start) FailedRequests(live *Running) []Gap {
 			r.skip(RequiredObjects, "the files and variables of the next start", unreadable(o, content.Err))
 		}
 	}
-	all := slices.Clone(live.failed)
+	var all []error
 	for _, pod := range live.pods {
 		all = append(all, pod.err, pod.chainErr, pod.execErr)
 	}

@@ -43,7 +43,7 @@ func (s *Start) checkStandbys(ctx context.Context, r *Report, live *Running, dev
 		r.skip(Plugins, "the plugin binaries", plugins.err)
 	}
 	if live.traits.Raft() && len(live.traits.Servers) == 0 {
-		r.skip(Voters, "the voter status", errors.New("no available token can read sys/storage/raft/configuration"))
+		r.skip(Voters, "the voter status", cmp.Or(live.serversErr, errors.New("the Raft configuration is unknown")))
 	}
 	onActive := s.pluginProblemsOf(ctx, r, active, plugins)
 	for i := range live.pods {

@@ -100,7 +100,7 @@ path "+/config/crl" { capabilities = ["read"] }
 `
 
 func createReader(ctx context.Context, c *api.Client) (string, error) {
-	auth, err := target.MakeToken(ctx, c, readerName, audit.Policy+readerRules, readerTTL)
+	auth, err := target.MakeToken(ctx, c, readerName, audit.Policy+readerRules+nestedRules(), readerTTL)
 	if err != nil {
 		return "", err
 	}

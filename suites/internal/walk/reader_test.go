@@ -2,6 +2,7 @@ package walk
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/vault/api"
@@ -40,6 +41,15 @@ func TestReaderWithARealVault(t *testing.T) {
 	}
 	if err := reader.Sys().PutPolicy("other", readerRules); !Denied(err) {
 		t.Errorf("writing a policy with the reader's token: got %v, want a denied request", err)
+	}
+
+	for path, want := range map[string]string{
+		"team/app/auth/k8s/role/web": "read", "team/sys/policies/acl/admin": "read", "team/sys/namespaces": "list", "auth/a/b/c/role/web": "read",
+		"auth/a/b/role/web/secret-id": "list", "auth/approle/role/web/role-id": "deny", "secret/data/app": "deny",
+	} {
+		if got, err := root.Sys().Capabilities(token, path); err != nil || !slices.Contains(got, want) {
+			t.Errorf("the reader has %v on %s (%v), want %s", got, path, err, want)
+		}
 	}
 
 	own, err := target.OwnName(t.Context(), root, readerName)
