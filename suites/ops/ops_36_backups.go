@@ -79,7 +79,7 @@ var _ = conformance.It(ops36, conformance.Conformance, func(ctx ginkgo.SpecConte
 		onKind, err := isStackOnKind(ctx, t, pods[0])
 		search.Unchecked("whether Vault runs on kind", err)
 		if onKind {
-			r.Remark("the stack on kind takes no snapshots, because its pods could share them only through a hostPath or another server; in a real cluster, deploy it with --snapshots")
+			r.Remark("the stack on kind takes no snapshots, because its pods could share them only through a hostPath or another server; elsewhere, use --snapshots")
 			return search.Record(r)
 		}
 	}

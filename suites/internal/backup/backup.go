@@ -40,28 +40,22 @@ type Search struct {
 	Unrecognized []string
 	// Result has the places that could not be read, and the coverage.
 	assess.Result
-	// incomplete means that there may be other sources.
-	incomplete bool
 }
 
-// Unchecked records a failed request. It does nothing if err is nil.
-func (s *Search) Unchecked(what string, err error) {
-	s.incomplete = s.incomplete || err != nil
-	s.Result.Unchecked(what, err)
-}
+// incomplete reports whether a request failed, so that there may be other sources.
+func (s Search) incomplete() bool { return len(s.Gaps) > 0 }
 
 // Merge adds the results of other searches.
 func (s *Search) Merge(others ...Search) {
 	for _, other := range others {
 		s.Sources = append(s.Sources, other.Sources...)
 		s.Unrecognized = append(s.Unrecognized, other.Unrecognized...)
-		s.incomplete = s.incomplete || other.incomplete
 		s.Add(other.Result)
 	}
 }
 
 // FoundNone reports whether every place was read, and none has anything that looks like a backup.
-func (s Search) FoundNone() bool { return !s.incomplete && len(s.Sources)+len(s.Unrecognized) == 0 }
+func (s Search) FoundNone() bool { return !s.incomplete() && len(s.Sources)+len(s.Unrecognized) == 0 }
 
 // Newest returns the time of the newest backup, or zero if none is known.
 func (s Search) Newest() (newest time.Time) {
@@ -81,17 +75,20 @@ func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result asse
 		if settings.External != "" {
 			return result
 		}
-		if s.incomplete {
-			result.Unchecked("whether this Vault has a backup", errors.New("the places that could be read have none"))
-		} else {
+		switch {
+		case !s.incomplete():
 			result.FailIf(maxAge > 0, "no backup of this Vault was found: schedule one, such as a CronJob that runs vault operator raft snapshot save, or declare an existing one as backup.external in the target file")
+		case maxAge > 0:
+			result.Unchecked("backup.maxAge", errors.New("the places that could be read have no backup"))
+		default:
+			result.Warn("the places that could be read have no backup of this Vault")
 		}
 		result.Add(assess.Result{Warnings: s.Unrecognized})
 		return result
 	}
 	// Only a backup that is known to be within backup.maxAge excuses a missed schedule.
 	recent := maxAge > 0 && now.Sub(s.Newest()) <= maxAge
-	hasOther := settings.External != "" || s.incomplete || slices.ContainsFunc(s.Sources, func(source Source) bool { return !source.Suspended })
+	hasOther := settings.External != "" || s.incomplete() || slices.ContainsFunc(s.Sources, func(source Source) bool { return !source.Suspended })
 	for _, source := range s.Sources {
 		// A suspended source was retired if another one has taken over.
 		relied := !source.Suspended || !hasOther
@@ -118,7 +115,7 @@ func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result asse
 // withoutRecentBackup returns the result if no backup is known to be within backup.maxAge.
 func (s Search) withoutRecentBackup(settings target.FileBackup, now time.Time) (result assess.Result) {
 	var ages []string
-	unknown := s.incomplete
+	unknown := s.incomplete()
 	for _, source := range s.Sources {
 		ages = append(ages, source.state()+": "+source.age(now))
 		// A new source may have replaced one whose backups are no longer recorded.
