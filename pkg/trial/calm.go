@@ -37,17 +37,20 @@ func CaughtUp(ctx context.Context, r *conformance.Case) error {
 	return caughtUp(ctx, r, probe.Span{Fault: now.Add(-probe.Lag), End: now})
 }
 
-// caughtUp waits until the timeline has all that clients and pods saw from a fault until
-// the end of its trial. That is so when as many operations are there as were due; else it
-// takes as long as an operation may take.
+// caughtUp waits until the timeline has everything that clients and pods saw from a fault until the end of its trial.
 func caughtUp(ctx context.Context, r *conformance.Case, span probe.Span) error {
-	if err := r.Traffic.Flow(ctx, sampled); err != nil {
-		return err
+	return awaitOperations(func(d time.Duration) error { return r.Traffic.Flow(ctx, d) }, func() bool {
+		return r.Log.Operations(span.Fault, span.End) >= due(r.Traffic.Rate(), span.End.Sub(span.Fault))
+	})
+}
+
+// awaitOperations lets the load flow until all operations that were due have arrived, or for as long as one can take.
+func awaitOperations(flow func(time.Duration) error, arrived func() bool) error {
+	for limit := time.Now().Add(probe.Lag); ; {
+		if err := flow(sampled); err != nil || arrived() || !time.Now().Before(limit) {
+			return err
+		}
 	}
-	if r.Log.Operations(span.Fault, span.End) >= due(r.Traffic.Rate(), span.End.Sub(span.Fault)) {
-		return nil
-	}
-	return r.Traffic.Caught(ctx)
 }
 
 // due is how many operations are due in some time at a rate a second, but for one: a

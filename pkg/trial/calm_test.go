@@ -2,6 +2,7 @@ package trial
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -64,5 +65,17 @@ func TestDue(t *testing.T) {
 		if got := due(probe.DefaultRate, length); got != want {
 			t.Errorf("in %s %d operations have to be there, want %d", length, got, want)
 		}
+	}
+}
+
+func TestAwaitOperationsEndsOnceTheyHaveArrived(t *testing.T) {
+	for arrival, want := range map[time.Duration]time.Duration{0: sampled, time.Second: 2 * sampled, time.Hour: probe.Lag} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			err := awaitOperations(func(d time.Duration) error { time.Sleep(d); return nil }, func() bool { return time.Since(began) >= arrival })
+			if waited := time.Since(began); err != nil || waited != want {
+				t.Errorf("operations that arrive after %s: waited %s (%v), want %s", arrival, waited, err, want)
+			}
+		})
 	}
 }

@@ -80,8 +80,12 @@ func (b *Blow) Report(ctx context.Context) {
 	if !b.record.RecoveredAt.IsZero() {
 		defer func() { leave(b.r, b.record.ID, time.Now()) }()
 	}
-	if b.r.Traffic != nil && b.r.Traffic.Caught(ctx) == nil {
-		outage := probe.Outage(b.r.Log.Events(), b.record.InjectedAt, time.Now())
+	// The verdict on the run needs some load after every fault, also after the last one.
+	if b.r.Traffic != nil && FlowUntil(ctx, b.r, b.record.RecoveredAt.Add(probe.Calm)) == nil && CaughtUp(ctx, b.r) == nil {
+		outage := probe.Outage(b.r.Log.Events(), b.At(), time.Now())
+		if outage.Failed > 0 && b.r.Traffic.Caught(ctx) == nil { // the outage may continue
+			outage = probe.Outage(b.r.Log.Events(), b.At(), time.Now())
+		}
 		b.record.OutageMS = outage.MS()
 	}
 	b.r.Fault(b.record)

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -17,10 +18,11 @@ import (
 )
 
 const (
-	// custodyDownFor is how long a restarted pod is watched while custody fails in one way. All
-	// ways together take longer than the alerts for a sealed pod wait, so that OPS-04 needs no
-	// seal of its own.
+	// custodyDownFor is how long a restarted pod is watched in each failure mode.
 	custodyDownFor = 16 * time.Second
+	// sealedFor is how long the pod stays sealed at least. OPS-04 needs a pod that was sealed for the minute of its
+	// alert and four scrapes, and otherwise spends that time on a fault of its own.
+	sealedFor = time.Minute + 4*alert.Every + 3*time.Second
 	// restartedFor is how long a deleted pod's successor may take to answer.
 	restartedFor = 90 * time.Second
 	// sealLookEvery is how often the pod is looked at.
@@ -69,17 +71,25 @@ var _ = conformance.It(res09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return err
 	}
+	s := &sealedStandby{pod: pod}
 	for n, i := range r.Rand.Perm(len(outages)) {
-		if err := outlive(ctx, r, pod, n, outages[i]); err != nil {
+		if err := s.outlive(ctx, r, n, outages[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 })
 
+// sealedStandby is the pod that restarts during the outage.
+type sealedStandby struct {
+	pod       corev1.Pod
+	restarted time.Time
+}
+
 // outlive judges a standby while custody fails in one way, the n-th from 0 on. It is restarted
 // into the first, and let in after the last.
-func outlive(ctx context.Context, r *conformance.Case, pod corev1.Pod, n int, mode string) error {
+func (s *sealedStandby) outlive(ctx context.Context, r *conformance.Case, n int, mode string) error {
+	pod := s.pod
 	down, err := trial.Strike(ctx, r, n+1, &fault.CustodyOutage{
 		Switch: r.CustodySwitch, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod),
 	})
@@ -91,6 +101,7 @@ func outlive(ctx context.Context, r *conformance.Case, pod corev1.Pod, n int, mo
 		if err := restartInto(ctx, r, pod.Name); err != nil {
 			return err
 		}
+		s.restarted = time.Now()
 	}
 	if err := down.Witness(ctx); err != nil {
 		return err
@@ -101,10 +112,14 @@ func outlive(ctx context.Context, r *conformance.Case, pod corev1.Pod, n int, mo
 			return err
 		}
 	}
-	if err := shutOut(ctx, r, pod, mode); err != nil {
+	last, watch := n == len(outages)-1, custodyDownFor
+	if last {
+		watch = max(watch, sealedFor-time.Since(s.restarted))
+	}
+	if err := shutOut(ctx, r, pod, mode, watch); err != nil {
 		return err
 	}
-	if n < len(outages)-1 {
+	if !last {
 		down.Over()
 		return nil
 	}
@@ -156,8 +171,8 @@ type waited struct {
 	span time.Duration
 }
 
-// shutOut watches the pod for custodyDownFor and judges it.
-func shutOut(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode string) error {
+// shutOut watches the pod for a while and evaluates it.
+func shutOut(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode string, watch time.Duration) error {
 	w := waited{pod: pod.Name, mode: mode, pods: r.Target.Replicas}
 	began := time.Now()
 	var unread error
@@ -168,7 +183,7 @@ func shutOut(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode stri
 		} else if target.PodReady(now) {
 			w.ready = true
 		}
-		return time.Since(began) >= custodyDownFor
+		return time.Since(began) >= watch
 	})
 	if err == nil {
 		err = unread
