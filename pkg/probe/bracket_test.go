@@ -13,7 +13,7 @@ type interval struct{ before, after time.Time }
 
 // bracket runs an action between two timestamps, widened by the error of the prober's clock.
 func bracket(p *Prober, action func()) interval {
-	slack := max(p.ClockError(), closeEnough)
+	slack := max(p.ClockError(), acceptableUncertainty)
 	before := time.Now().Add(-slack)
 	action()
 	return interval{before, time.Now().Add(slack)}
@@ -59,7 +59,7 @@ func checkOutage(t *testing.T, events []timeline.Event, fault, repair interval) 
 	if latest := fault.after.Add(100 * time.Millisecond); w.Start.Before(earliest) || w.Start.After(latest) {
 		t.Errorf("the outage starts at %s, want between %s and %s", w.Start, earliest, latest)
 	}
-	if w.End.Before(repair.before.Add(-mostWork)) {
+	if w.End.Before(repair.before.Add(-maxServiceTime)) {
 		t.Errorf("the outage ends at %s, before the repair at %s", w.End, repair.before)
 	}
 	if !back.IsZero() && w.End.After(back) {

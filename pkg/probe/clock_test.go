@@ -17,18 +17,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// clockError is by how much the outage that the load tells of may differ from the
-// one that there was, on a machine that is not busy. Two intervals of the load.
+// clockError is the allowed difference between a reported outage and the actual one on an idle machine:
+// two intervals of the load.
 const clockError = 20 * time.Millisecond
 
-// blackout is an outage that the load sees through a relay.
+// blackout simulates an outage with a relay between the load and the server.
 type blackout struct {
 	load  *load.Load
 	relay *relay
 	log   *timeline.Log
 }
 
-// newBlackout prepares load, at the rate of a run, on a server behind a relay.
+// newBlackout prepares a load at the default rate against a server behind a relay.
 func newBlackout(t testing.TB, server *fakevault.Server, r *relay, dial func(context.Context) (net.Conn, error)) *blackout {
 	t.Helper()
 	cfg := wire.Config{
@@ -49,22 +49,22 @@ func newBlackout(t testing.TB, server *fakevault.Server, r *relay, dial func(con
 	return b
 }
 
-// span is what was dropped, and what the load says of it.
+// span pairs the period in which the relay dropped traffic with the reported outage.
 type span struct {
 	dropped, opened time.Time
 	reported        Window
 }
 
-// start and end are by how much the report is later than the truth.
+// start and end return how much later the reported times are than the actual ones.
 func (s span) start() time.Duration { return s.reported.Start.Sub(s.dropped) }
 func (s span) end() time.Duration   { return s.reported.End.Sub(s.opened) }
 
-// error is the larger of the errors of beginning, end and length.
+// error returns the largest of the errors in start, end and length.
 func (s span) error() time.Duration {
 	return max(s.start().Abs(), s.end().Abs(), (s.end() - s.start()).Abs())
 }
 
-// measure drops everything after some time, for a while, and reads the clock.
+// measure drops all traffic for length, beginning after the given delay, and returns the reported outage.
 func (b *blackout) measure(ctx context.Context, after, length time.Duration) span {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -81,12 +81,11 @@ func (b *blackout) measure(ctx context.Context, after, length time.Duration) spa
 	return s
 }
 
-// Whatever the phase of the schedule in which an outage begins and ends, the clock is
-// right within two intervals of the load. The time in here is not the machine's;
-// BenchmarkOutageClock tells the error over TCP, in real time.
-func TestTheOutageClockIsRight(t *testing.T) {
+// The reported outage is accurate to two intervals of the load, wherever in the schedule it starts and ends.
+// This test uses a fake clock; BenchmarkOutageClock measures the error over TCP in real time.
+func TestOutageClockIsAccurate(t *testing.T) {
 	if raced.Detector {
-		t.Skip("the race detector crashes in a bubble; see package raced")
+		t.Skip("the race detector crashes under synctest; see package raced")
 	}
 	for _, test := range []struct{ after, length time.Duration }{
 		{500 * time.Millisecond, 300 * time.Millisecond},
@@ -108,7 +107,7 @@ func TestTheOutageClockIsRight(t *testing.T) {
 	}
 }
 
-// overTCP measures one outage after some time, of the given length.
+// overTCP measures one outage over real TCP connections.
 func overTCP(t testing.TB, after, length time.Duration) span {
 	t.Helper()
 	server := fakevault.New("vault-0")
@@ -125,13 +124,13 @@ func overTCP(t testing.TB, after, length time.Duration) span {
 	return newBlackout(t, server, r, to(listener.Addr().String())).measure(t.Context(), after, length)
 }
 
-// BenchmarkOutageClock tells by how much reported outages differ from what a relay did
-// at known instants. Each takes some seconds: run it with -benchtime 5x.
+// BenchmarkOutageClock measures the difference between reported outages and the known times at which a relay
+// dropped traffic. Each iteration takes several seconds: run it with -benchtime 5x.
 func BenchmarkOutageClock(b *testing.B) {
 	var worst, start, end time.Duration
 	n := 0
 	for b.Loop() {
-		phase := time.Duration(n) * 3700 * time.Microsecond // of the schedule, another one each time
+		phase := time.Duration(n) * 3700 * time.Microsecond // a different offset into the schedule each time
 		s := overTCP(b, 500*time.Millisecond+phase, 700*time.Millisecond+phase)
 		worst, start, end = max(worst, s.error()), start+s.start(), end+s.end()
 		n++

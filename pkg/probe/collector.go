@@ -14,28 +14,27 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// outOfReach is how long the prober may be silent before that is a problem.
-const outOfReach = 10 * time.Second
+// unreachableAfter is how long the prober may be unreachable before Err reports it.
+const unreachableAfter = 10 * time.Second
 
-// drainPatience bounds the wait for the last records, in case the prober dies
-// just then.
-const drainPatience = 30 * time.Second
+// drainTimeout bounds the wait for the last records, in case the prober dies during the drain.
+const drainTimeout = 30 * time.Second
 
 // clock translates the prober's time to the suite's.
 type clock struct {
 	base        time.Time     // an instant of the suite's clock, monotonic reading included
 	remote      int64         // the same instant of the prober's clock, in ns
-	uncertainty time.Duration // how far they may be apart
+	uncertainty time.Duration // maximum error of the translation
 }
 
-// at translates; the result has a monotonic reading, like time.Now.
+// at translates a prober timestamp. The result has a monotonic reading, like time.Now.
 func (c clock) at(remote int64) time.Time {
 	return c.base.Add(time.Duration(remote - c.remote))
 }
 
-// synchronise compares the clocks. The question with the quickest answer wins:
-// the prober read its clock somewhere between question and answer.
-func synchronise(ctx context.Context, l *link) (clock, error) {
+// syncClock compares the clocks. It uses the request with the shortest round trip, because the prober read its
+// clock at some point between the request and the response.
+func syncClock(ctx context.Context, l *link) (clock, error) {
 	var best clock
 	for i := range 15 {
 		var remote wire.Clock
@@ -51,31 +50,31 @@ func synchronise(ctx context.Context, l *link) (clock, error) {
 	return best, nil
 }
 
-// resyncEvery is how often the clocks are compared again: two good ones part by no
-// more than a millisecond or two in that time.
+// resyncEvery is the interval between clock comparisons. Two healthy clocks drift apart by at most 1 to 2 ms in
+// that time.
 const resyncEvery = 30 * time.Second
 
-// closeEnough is the uncertainty up to which a new comparison replaces the old one.
-const closeEnough = 5 * time.Millisecond
+// acceptableUncertainty is the uncertainty up to which a new comparison replaces the old one.
+const acceptableUncertainty = 5 * time.Millisecond
 
-// pump carries what the prober saw to the timeline and into memory.
-type pump struct {
+// collector copies the prober's records and samples to the timeline and into memory.
+type collector struct {
 	link  *link
-	clock clock                 // at the start; the history is in this one throughout
-	now   atomic.Pointer[clock] // of the timeline, kept in step
-	log   *timeline.Log         // nil where there is no timeline, and no pod is sampled
+	clock clock                 // initial comparison; used for the entire history
+	now   atomic.Pointer[clock] // latest comparison; used for the timeline
+	log   *timeline.Log         // nil if there is no timeline and no pod is sampled
 	slog  *slog.Logger
-	// oneKeyIn so many is remembered; 0 means all.
+	// oneKeyIn retains the operations on one in this many keys; 0 retains all.
 	oneKeyIn uint32
 
-	draining  chan struct{} // closed when the prober has nothing more to say
+	draining  chan struct{} // closed once the prober has stopped producing entries
 	drainOnce sync.Once
 	drained   sync.WaitGroup
 
 	mu      sync.Mutex
 	ops     []Operation
 	late    []lateness // operations that the prober itself started late
-	lists   map[string]*contact
+	lists   map[string]*listState
 	dropped int64
 }
 
@@ -85,33 +84,35 @@ type lateness struct {
 	by  time.Duration
 }
 
-// onTime is a delay that is not worth remembering.
+// onTime is the longest start delay that is not recorded.
 const onTime = 5 * time.Millisecond
 
-// contact is how reading one of the prober's lists is going.
-type contact struct {
-	heard   time.Time // when it was last read
-	failure error     // why it could not be read since, nil if it could
+// listState tracks the reads of one of the prober's lists.
+type listState struct {
+	lastRead time.Time // time of the last successful read
+	failure  error     // error of the last read, nil if it succeeded
 	// wanted requests a read before the next poll. The reader closes the channel once it has stored the entries.
 	wanted chan chan struct{}
 }
 
-func newContact() *contact { return &contact{heard: time.Now(), wanted: make(chan chan struct{})} }
+func newListState() *listState {
+	return &listState{lastRead: time.Now(), wanted: make(chan chan struct{})}
+}
 
-func newPump(l *link, c clock, log *timeline.Log, logger *slog.Logger) *pump {
-	p := &pump{link: l, clock: c, log: log, slog: logger, draining: make(chan struct{}), lists: map[string]*contact{
-		wire.PathRecords: newContact(), wire.PathSamples: newContact(),
+func newCollector(l *link, c clock, log *timeline.Log, logger *slog.Logger) *collector {
+	p := &collector{link: l, clock: c, log: log, slog: logger, draining: make(chan struct{}), lists: map[string]*listState{
+		wire.PathRecords: newListState(), wire.PathSamples: newListState(),
 	}}
 	p.now.Store(&c)
 	p.drained.Add(2)
 	return p
 }
 
-// at translates an instant of the prober's clock for the timeline.
-func (p *pump) at(remote int64) time.Time { return p.now.Load().at(remote) }
+// at translates a prober timestamp for the timeline.
+func (p *collector) at(remote int64) time.Time { return p.now.Load().at(remote) }
 
-// keepTime compares the clocks again and again until ctx is done.
-func (p *pump) keepTime(ctx context.Context) {
+// keepTime compares the clocks periodically until ctx is done.
+func (p *collector) keepTime(ctx context.Context) {
 	tick := time.NewTicker(resyncEvery)
 	defer tick.Stop()
 	for {
@@ -120,41 +121,40 @@ func (p *pump) keepTime(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if c, err := synchronise(ctx, p.link); err == nil { // else the prober is out of reach, which Err tells
+		if c, err := syncClock(ctx, p.link); err == nil { // Err reports an unreachable prober
 			p.adopt(c)
 		}
 	}
 }
 
-// adopt replaces the clock by a new comparison, unless that is too imprecise.
-func (p *pump) adopt(c clock) {
-	if c.uncertainty <= max(closeEnough, p.clock.uncertainty) {
+// adopt replaces the clock with a new comparison, unless the comparison is too imprecise.
+func (p *collector) adopt(c clock) {
+	if c.uncertainty <= max(acceptableUncertainty, p.clock.uncertainty) {
 		p.now.Store(&c)
 	}
 }
 
-// remembers reports whether the operations on a key are kept: all of them, or none.
-func (p *pump) remembers(key string) bool {
+// retains reports whether the operations on a key are kept. A key's operations are kept or dropped together.
+func (p *collector) retains(key string) bool {
 	return p.oneKeyIn <= 1 || crc32.ChecksumIEEE([]byte(key))%p.oneKeyIn == 0
 }
 
-func (p *pump) records(ctx context.Context) {
+func (p *collector) records(ctx context.Context) {
 	defer p.drained.Done()
 	known := names{}
 	follow(ctx, p, wire.PathRecords, func(r wire.Record) int64 {
-		if !p.remembers(r.Key) {
+		if !p.retains(r.Key) {
 			return r.N
 		}
-		// The history is in the suite's time too, so that it can be laid beside
-		// the timeline. Every instant moves by the same amount, whatever the clocks
-		// do: the order of operations is what counts.
+		// The history also uses the suite's time, so that it lines up with the timeline. All timestamps are shifted by
+		// the same amount regardless of drift, which preserves the order of operations.
 		op := operationOf(r, time.Duration(p.clock.base.UnixNano()-p.clock.remote))
 		known.share(&op)
 		due := p.at(r.Due)
 		late := time.Duration(r.Call - r.Due)
 		p.mu.Lock()
 		p.ops = append(p.ops, op)
-		// A read before a write delays the write; that is not the prober's doing.
+		// Only reads count: a write can be delayed by the read that precedes it, which is not prober lateness.
 		if late > onTime && op.clocked() && r.Kind == history.Read {
 			p.late = append(p.late, lateness{due, late})
 		}
@@ -168,7 +168,7 @@ func (p *pump) records(ctx context.Context) {
 	})
 }
 
-func (p *pump) samples(ctx context.Context) {
+func (p *collector) samples(ctx context.Context) {
 	defer p.drained.Done()
 	kinds := map[string]timeline.Kind{
 		wire.Leader: timeline.Leader, wire.Seal: timeline.Seal, wire.Gap: timeline.Gap,
@@ -188,7 +188,7 @@ func (p *pump) samples(ctx context.Context) {
 const pollEvery = 500 * time.Millisecond
 
 // refresh reads both lists now. It waits for at most one poll interval, because a fault may block the prober.
-func (p *pump) refresh(ctx context.Context) {
+func (p *collector) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pollEvery)
 	defer cancel()
 	var reads sync.WaitGroup
@@ -211,18 +211,18 @@ func (p *pump) refresh(ctx context.Context) {
 	reads.Wait()
 }
 
-// much is from how many entries on a list is read again at once.
-const much = 1000
+// backlogThreshold is the number of entries in a response at which the list is read again immediately.
+const backlogThreshold = 1000
 
-// follow reads a list from its beginning until ctx is done or, when draining,
-// until nothing new comes. take returns the number of the entry.
-func follow[T any](ctx context.Context, p *pump, path string, take func(T) int64) {
+// follow reads a list from its beginning until ctx is done or, when draining, until there are no new entries.
+// take returns the sequence number of the entry.
+func follow[T any](ctx context.Context, p *collector, path string, take func(T) int64) {
 	retry := time.NewTicker(retryEvery)
 	defer retry.Stop()
 	poll := time.NewTicker(pollEvery)
 	defer poll.Stop()
 	last := int64(0)
-	var read chan struct{} // of a caller that waits
+	var read chan struct{} // set while a caller of refresh is waiting
 	for ctx.Err() == nil {
 		draining := false
 		select {
@@ -246,7 +246,7 @@ func follow[T any](ctx context.Context, p *pump, path string, take func(T) int64
 		if draining && len(items) == 0 {
 			return
 		}
-		if len(items) >= much {
+		if len(items) >= backlogThreshold {
 			continue
 		}
 		if read != nil {
@@ -263,10 +263,10 @@ func follow[T any](ctx context.Context, p *pump, path string, take func(T) int64
 	}
 }
 
-// note updates contact after a list was read.
-func (p *pump) note(ctx context.Context, path string, dropped int64, err error) {
+// note records the result of reading a list.
+func (p *collector) note(ctx context.Context, path string, dropped int64, err error) {
 	if ctx.Err() != nil {
-		return // cut off by ourselves
+		return // the request was canceled locally
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -278,12 +278,12 @@ func (p *pump) note(ctx context.Context, path string, dropped int64, err error) 
 		list.failure = err
 		return
 	}
-	list.heard, list.failure = time.Now(), nil
+	list.lastRead, list.failure = time.Now(), nil
 	p.dropped += dropped
 }
 
-// problem is what Err returns.
-func (p *pump) problem(now time.Time) error {
+// problem returns the error that Err reports.
+func (p *collector) problem(now time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.dropped > 0 {
@@ -291,17 +291,16 @@ func (p *pump) problem(now time.Time) error {
 	}
 	for _, path := range []string{wire.PathRecords, wire.PathSamples} {
 		list := p.lists[path]
-		if silence := now.Sub(list.heard); list.failure != nil && silence > outOfReach {
+		if silence := now.Sub(list.lastRead); list.failure != nil && silence > unreachableAfter {
 			return fmt.Errorf("the prober's %s have been unreachable for %s: %w", path[1:], silence.Round(time.Second), list.failure)
 		}
 	}
 	return nil
 }
 
-// drain waits until everything that the prober has is here. The prober must
-// have stopped.
-func (p *pump) drain(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, drainPatience)
+// drain waits until all of the prober's entries have been fetched. The prober must have stopped.
+func (p *collector) drain(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	p.drainOnce.Do(func() { close(p.draining) })
 	empty := make(chan struct{})

@@ -8,11 +8,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// TestClocksAreKeptInStep: a clock that drifts is followed, and a comparison that is too
-// rough is not believed.
-func TestClocksAreKeptInStep(t *testing.T) {
+// The collector follows a drifting clock and ignores an imprecise comparison.
+func TestClockDriftIsCorrected(t *testing.T) {
 	start := clock{base: instant(0), remote: 1_000_000_000, uncertainty: time.Millisecond}
-	p := newPump(nil, start, timeline.New(nil), slog.Default())
+	p := newCollector(nil, start, timeline.New(nil), slog.Default())
 	at := func(want float64, why string) {
 		t.Helper()
 		if got := p.at(61_000_000_000); !got.Equal(instant(want)) {
@@ -23,5 +22,5 @@ func TestClocksAreKeptInStep(t *testing.T) {
 	p.adopt(clock{base: instant(60_030), remote: 61_000_000_000, uncertainty: 4 * time.Millisecond})
 	at(60_030, "30 ms of drift")
 	p.adopt(clock{base: instant(60_900), remote: 61_000_000_000, uncertainty: 800 * time.Millisecond})
-	at(60_030, "a comparison over a slow line")
+	at(60_030, "a comparison over a slow connection")
 }

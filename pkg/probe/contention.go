@@ -7,9 +7,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Contention is how many times as long as on an idle machine work took on the prober's node
-// at or after from and before to, on average: 1 at least, and 1 if nobody measured it. That is how
-// long Vault had to wait, too, if its nodes share that machine, as those of kind do.
+// Contention returns the average slowdown on the prober's node in [from, to), relative to an idle machine. It is
+// at least 1, and 1 if there are no samples. Vault is slowed by the same factor if its nodes share that machine,
+// as kind nodes do.
 func Contention(events []timeline.Event, from, to time.Time) float64 {
 	sum, n := 0.0, 0
 	for _, e := range timeline.Between(events, from, to) {

@@ -16,6 +16,6 @@ func TestContention(t *testing.T) {
 		t.Errorf("between 500 and 2000 ms it is %v, want 2", got)
 	}
 	if got := Contention(events, at(5000), at(6000)); got != 1 {
-		t.Errorf("where nobody measured it is %v, want 1", got)
+		t.Errorf("without samples it is %v, want 1", got)
 	}
 }

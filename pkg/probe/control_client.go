@@ -22,23 +22,22 @@ import (
 )
 
 const (
-	// callPatience bounds one call of the control API. The longest, stopping,
-	// waits for operations in flight.
-	callPatience = 15 * time.Second
-	// retryEvery is how soon a call is repeated when the prober is out of reach.
+	// callTimeout bounds one call to the control API. The slowest call, stop, waits for operations in flight.
+	callTimeout = 15 * time.Second
+	// retryEvery is the retry interval while the prober is unreachable.
 	retryEvery = 200 * time.Millisecond
 )
 
 // errRejected means that the prober did not accept the content of a request.
 var errRejected = errors.New("the prober returned 400 Bad Request")
 
-// link is the way to a prober's control API.
+// link is a client of a prober's control API.
 type link struct {
 	http  *http.Client
 	close func()
 }
 
-// forward prepares the way to a prober in the cluster. Nothing is sent yet.
+// forward prepares a port-forward to a prober in the cluster. It does not connect yet.
 func forward(config *rest.Config, client kubernetes.Interface, namespace, pod string) (*link, error) {
 	tunnel, err := portforward.New(config, client, namespace, pod)
 	if err != nil {
@@ -47,16 +46,15 @@ func forward(config *rest.Config, client kubernetes.Interface, namespace, pod st
 	return newLink(func(ctx context.Context, _, _ string) (net.Conn, error) { return tunnel.Dial(ctx, wire.Port) }, tunnel.Close), nil
 }
 
-func newLink(dial func(ctx context.Context, network, address string) (net.Conn, error), hangUp func()) *link {
+func newLink(dial func(ctx context.Context, network, address string) (net.Conn, error), closeTunnel func()) *link {
 	transport := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
 	return &link{http: &http.Client{Transport: transport}, close: func() {
 		transport.CloseIdleConnections()
-		hangUp()
+		closeTunnel()
 	}}
 }
 
-// send calls the control API. in and out are JSON values, or nil. Calls may be
-// repeated by the caller, never by send.
+// send calls the control API. in and out are JSON values, or nil. It never retries; the caller may.
 func (l *link) send(ctx context.Context, method, path string, in, out any) error {
 	var body io.Reader = http.NoBody
 	if in != nil {
@@ -66,9 +64,9 @@ func (l *link) send(ctx context.Context, method, path string, in, out any) error
 		}
 		body = bytes.NewReader(text)
 	}
-	if path != wire.PathFinal { // which takes as long as the caller has patience
+	if path != wire.PathFinal { // the final read is bounded only by the caller's context
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, callPatience)
+		ctx, cancel = context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 	}
 	resp, err := l.do(ctx, method, path, body)
@@ -85,8 +83,7 @@ func (l *link) send(ctx context.Context, method, path string, in, out any) error
 	return nil
 }
 
-// do calls the control API and turns an answer other than success into an
-// error.
+// do calls the control API and converts a non-2xx response to an error.
 func (l *link) do(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://prober"+path, body)
 	if err != nil {
@@ -98,7 +95,7 @@ func (l *link) do(ctx context.Context, method, path string, body io.Reader) (*ht
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // what came says enough
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // a partial body is enough for the message
 		if resp.StatusCode == http.StatusBadRequest {
 			return nil, fmt.Errorf("%w: %s", errRejected, strings.TrimSpace(string(text)))
 		}
@@ -107,7 +104,7 @@ func (l *link) do(ctx context.Context, method, path string, body io.Reader) (*ht
 	return resp, nil
 }
 
-// await waits until the prober answers.
+// await waits until the prober responds.
 func (l *link) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -122,17 +119,17 @@ func (l *link) await(ctx context.Context) error {
 	return err
 }
 
-// fetch reads the entries after n of one of the prober's lists. dropped counts
-// those that the prober had no room to keep.
+// fetch reads the entries after n from one of the prober's lists. dropped counts the entries that the prober
+// discarded because its buffer was full.
 func fetch[T any](ctx context.Context, l *link, path string, n int64) (items []T, dropped int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callPatience)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	resp, err := l.do(ctx, http.MethodGet, path+"?after="+strconv.FormatInt(n, 10), http.NoBody)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer resp.Body.Close()
-	// A missing or broken count can only come from another program.
+	// A missing or invalid count can only come from another program.
 	if dropped, err = strconv.ParseInt(resp.Header.Get(wire.HeaderDropped), 10, 64); err != nil {
 		return nil, 0, errors.New("the server on the prober's port is not a prober")
 	}

@@ -14,35 +14,31 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// outsideClients is the first client number of the load outside the cluster: no
-// prober has that many.
+// outsideClients is the first client number of the external load. No prober reaches this number.
 const outsideClients = 1 << 40
 
-// outsideDial bounds a connection from outside, whose way leads through the API
-// server or a load balancer.
+// outsideDial is the dial timeout of the external load, which connects through the API server or a load balancer.
 const outsideDial = 2 * time.Second
 
-// OutsideOptions say how to reach Vault from where the suite runs.
+// OutsideOptions specify how to reach Vault from where the suite runs.
 type OutsideOptions struct {
-	// Route names the way in what is measured.
+	// Route names the route in measurements.
 	Route string
-	// Address is the base URL of Vault, ServerName the name that its certificate
-	// must bear, CA what it is verified with.
+	// Address is the base URL of Vault. Its certificate must be valid for ServerName and is verified with CA.
 	Address, ServerName string
 	CA                  []byte
-	// Token may read and write below Mount/data/Prefix.
+	// Token must be allowed to read and write below Mount/data/Prefix.
 	Token, Mount, Prefix string
-	// Rate is how many operations start in a second.
+	// Rate is the number of operations started per second.
 	Rate float64
 	Seed uint64
-	// Dial opens a connection in place of one to Address.
+	// Dial, if set, opens connections instead of dialing Address.
 	Dial func(context.Context) (net.Conn, error)
 }
 
-// Outside is load from outside the cluster, by this process: registers of its own,
-// on a schedule of its own. Its series tells what clients see who come in through
-// the door; outages are not computed from it, since what lies between is no part of
-// Vault.
+// Outside is a load that this process sends from outside the cluster, with its own registers and schedule. Its
+// series shows what external clients experience. Outages are not computed from it, because the network path in
+// between is not part of Vault.
 type Outside struct {
 	load *load.Load
 	stop context.CancelFunc
@@ -52,7 +48,7 @@ type Outside struct {
 	ops []Operation
 }
 
-// StartOutside starts it. It goes on until Stop, whatever becomes of ctx.
+// StartOutside starts an external load. The load runs until Stop, even if ctx is canceled.
 func StartOutside(ctx context.Context, opts OutsideOptions) (*Outside, error) {
 	cfg := wire.Config{
 		Address: opts.Address, ServerName: opts.ServerName, CAPEM: opts.CA,
@@ -77,11 +73,11 @@ func StartOutside(ctx context.Context, opts OutsideOptions) (*Outside, error) {
 			return opts.Dial(ctx)
 		})
 	}
-	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
+	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	o.stop = stop
 	go func() {
 		defer close(o.done)
-		o.load.Run(lasting)
+		o.load.Run(runCtx)
 	}()
 	return o, nil
 }
@@ -92,29 +88,28 @@ func (o *Outside) take(r wire.Record) {
 	o.ops = append(o.ops, operationOf(r, 0))
 }
 
-// Operations are those that have ended so far.
+// Operations returns the operations that have completed so far.
 func (o *Outside) Operations() []Operation {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.ops)
 }
 
-// AppendHistory appends them to ops.
+// AppendHistory appends the completed operations to ops.
 func (o *Outside) AppendHistory(ops []history.Op) []history.Op {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return appendHistory(ops, o.ops)
 }
 
-// Between returns those that were due at or after from and before to.
+// Between returns the operations that were due in [from, to).
 func (o *Outside) Between(from, to time.Time) []Operation {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return dueIn(o.ops, from, to)
 }
 
-// Final ends the load and reads every key, trying again until each has answered or
-// ctx is done.
+// Final stops the load and reads every key, retrying until each read succeeds or ctx is done.
 func (o *Outside) Final(ctx context.Context) (history.Final, error) {
 	o.Stop()
 	final, err := o.load.Final(ctx)
@@ -124,8 +119,7 @@ func (o *Outside) Final(ctx context.Context) (history.Final, error) {
 	return final, nil
 }
 
-// Stop ends the load and waits for the last answers, at most as long as a client
-// waits for one. Stopping again does nothing.
+// Stop stops the load and waits for operations in flight, for at most the client timeout. It is idempotent.
 func (o *Outside) Stop() {
 	o.stop()
 	<-o.done

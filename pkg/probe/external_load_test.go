@@ -17,7 +17,7 @@ import (
 // The load has fixed timeouts, so the test runs on a fake clock.
 func TestLoadFromOutside(t *testing.T) {
 	if raced.Detector {
-		t.Skip("the race detector crashes in a bubble; see package raced")
+		t.Skip("the race detector crashes under synctest; see package raced")
 	}
 	synctest.Test(t, testLoadFromOutside)
 }
@@ -39,8 +39,8 @@ func testLoadFromOutside(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.Stop()             // again
-	due := []time.Time{} // operations come in the order in which they ended
+	o.Stop()             // Stop is idempotent
+	due := []time.Time{} // operations are listed in completion order
 	for _, op := range o.Operations() {
 		due = append(due, op.Due)
 	}
@@ -54,12 +54,12 @@ func testLoadFromOutside(t *testing.T) {
 			t.Fatalf("operation %+v", op)
 		}
 		if op.clocked() {
-			t.Fatal("an outage would be computed from the load from outside")
+			t.Fatal("an outage would be computed from the external load")
 		}
 		all = append(all, op.Op)
 	}
 	if got := o.AppendHistory(all[:1:1]); len(got) != len(all)+1 || !slices.Equal(got[1:], all) {
-		t.Errorf("the history has %d operations after the first, want the %d that there are", len(got)-1, len(all))
+		t.Errorf("the history has %d operations after the first, want %d", len(got)-1, len(all))
 	}
 	if losses := history.Lost(all, final); len(losses) > 0 || len(final.Registers) == 0 {
 		t.Errorf("lost %v of %d keys", losses, len(final.Registers))

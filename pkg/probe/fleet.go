@@ -15,32 +15,29 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// memberClients is how many client numbers a member of a fleet has to itself.
+// memberClients is the size of the range of client numbers reserved for each member of a fleet.
 const memberClients = 1 << 24
 
-// remembered is how many operations a second are kept of a whole fleet, at most. Keys are kept or
-// left out as a whole, since each is judged by itself. So the load is not reduced, and a night of
-// it fits into memory.
-const remembered = 200
+// maxRetainedRate is the maximum number of operations per second that are retained for an entire fleet. A key is
+// retained or dropped with all its operations, since each key is evaluated independently. This lets an overnight
+// run fit into memory without reducing the load.
+const maxRetainedRate = 200
 
-// Fleet is load by many probers at once, spread over the nodes of the cluster: one
-// prober has a processor's share of operations that it can send. Each has keys and
-// client numbers of its own, so that what they saw can be judged as one history.
+// Fleet is a load sent by several probers spread over the cluster's nodes, because one prober is limited by its
+// CPU. Each prober has its own keys and client numbers, so that their records can be evaluated as one history.
 //
-// It samples no pods and writes nothing to the timeline: outages are timed by a
-// Prober beside it.
+// A fleet samples no pods and writes nothing to the timeline: a separate Prober measures outages.
 type Fleet struct {
 	client  kubernetes.Interface
 	opts    Options
 	job     string
 	members []*Prober
 	close   sync.Once
-	err     error // of Stop
+	err     error // result of Stop
 }
 
-// StartFleet runs an indexed Job of so many probers, which share opts.Rate, waits
-// until all are ready and starts them. Pods, Ways and Log of opts are not used. ctx
-// bounds the start alone. On error nothing is left behind.
+// StartFleet runs an indexed Job of size probers, which share opts.Rate, waits until all are ready and starts them.
+// opts.Pods, opts.Ways and opts.Log are ignored. ctx bounds only the startup. On error nothing is left behind.
 func StartFleet(ctx context.Context, config *rest.Config, opts Options, size int) (*Fleet, error) {
 	opts = opts.withDefaults()
 	opts.Pods, opts.Ways, opts.Log = nil, nil, nil
@@ -69,10 +66,10 @@ func StartFleet(ctx context.Context, config *rest.Config, opts Options, size int
 	return f, nil
 }
 
-// member returns the options of the prober with an index.
+// member returns the options of the prober with the given index.
 func (f *Fleet) member(index, size int) Options {
 	opts := f.opts
-	opts.oneKeyIn = uint32(math.Ceil(opts.Rate / remembered))
+	opts.oneKeyIn = uint32(math.Ceil(opts.Rate / maxRetainedRate))
 	opts.Rate /= float64(size)
 	opts.Seed += uint64(index)
 	opts.name = fmt.Sprintf("p%d", index)
@@ -80,7 +77,7 @@ func (f *Fleet) member(index, size int) Options {
 	return opts
 }
 
-// join starts a member whose pod runs.
+// join starts a member whose pod is running.
 func (f *Fleet) join(ctx context.Context, p *Prober) error {
 	cfg, err := p.opts.toWire()
 	if err != nil {
@@ -95,7 +92,7 @@ func (f *Fleet) join(ctx context.Context, p *Prober) error {
 	return nil
 }
 
-// AppendHistory appends all that have ended so far, of every member, to ops.
+// AppendHistory appends the completed operations of every member to ops.
 func (f *Fleet) AppendHistory(ops []history.Op) []history.Op {
 	for _, p := range f.members {
 		ops = p.AppendHistory(ops)
@@ -103,7 +100,7 @@ func (f *Fleet) AppendHistory(ops []history.Op) []history.Op {
 	return ops
 }
 
-// Err returns nil, or the reason why what the fleet saw is not complete.
+// Err returns nil, or the reason why the fleet's records are incomplete.
 func (f *Fleet) Err() error {
 	var errs []error
 	for _, p := range f.members {
@@ -114,7 +111,7 @@ func (f *Fleet) Err() error {
 	return errors.Join(errs...)
 }
 
-// Final ends the load of every member and reads what each left, as Prober.Final does.
+// Final stops the load of every member and reads its final state, as Prober.Final does.
 func (f *Fleet) Final(ctx context.Context) (history.Final, error) {
 	finals := make([]history.Final, len(f.members))
 	reading, ctx := errgroup.WithContext(ctx)
@@ -138,8 +135,8 @@ func (f *Fleet) Final(ctx context.Context) (history.Final, error) {
 	return all, nil
 }
 
-// Stop ends the load, fetches what is left of the records and deletes the Job. It is
-// deleted even if the rest fails. Stopping again does nothing and returns the same.
+// Stop stops the load, fetches the remaining records and deletes the Job. The Job is deleted even if the other steps
+// fail. Further calls do nothing and return the same result.
 func (f *Fleet) Stop(ctx context.Context) error {
 	f.close.Do(func() {
 		errs := make([]error, len(f.members)+1)

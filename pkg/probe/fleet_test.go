@@ -22,7 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 )
 
-// cluster runs the pods of an indexed Job at once, in the given state.
+// cluster returns a fake client that immediately creates the pods of an indexed Job, with the given status.
 func cluster(status corev1.PodStatus) *fake.Clientset {
 	client := fake.NewClientset()
 	client.PrependReactor("create", "jobs", func(action k8stesting.Action) (bool, runtime.Object, error) {
@@ -42,9 +42,9 @@ func cluster(status corev1.PodStatus) *fake.Clientset {
 	return client
 }
 
-var runs = corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}}
+var runningStatus = corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}}
 
-// memberOf is whose key it is.
+// memberOf returns the member that owns a key.
 func memberOf(key string) string {
 	return strings.FieldsFunc(key, func(c rune) bool { return c == '/' || c == '-' })[0]
 }
@@ -58,7 +58,7 @@ func TestAFleetSharesTheLoad(t *testing.T) {
 		Logger: slog.New(slog.DiscardHandler),
 	}).withDefaults()
 	opts.Log, opts.Rate = nil, 300
-	client := cluster(runs)
+	client := cluster(runningStatus)
 	f := &Fleet{client: client, opts: opts}
 	pods, err := f.run(t.Context(), size)
 	if err != nil || !slices.Equal(pods, []string{"probers-x-0", "probers-x-1", "probers-x-2"}) {
@@ -101,7 +101,7 @@ func TestAFleetSharesTheLoad(t *testing.T) {
 		owner := memberOf(o.Key)
 		owners[owner]++
 		if other, used := clients[o.Client]; used && other != owner && o.Client >= 0 {
-			t.Fatalf("client %d is of %s and of %s", o.Client, other, owner)
+			t.Fatalf("client %d is used by both %s and %s", o.Client, other, owner)
 		}
 		clients[o.Client] = owner
 		all = append(all, o)
@@ -109,7 +109,7 @@ func TestAFleetSharesTheLoad(t *testing.T) {
 	if len(owners) != size || owners["p0"] < 50 || owners["p2"] < 50 {
 		t.Errorf("operations by member: %v", owners)
 	}
-	journals := map[string]bool{} // a long run has many of each
+	journals := map[string]bool{} // a long run has several journals per member
 	for name := range final.Journals {
 		journals[memberOf(name)] = true
 	}
@@ -138,35 +138,35 @@ func TestAFleetThatCannotRunLeavesNothing(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	f = &Fleet{client: fake.NewClientset(), opts: Options{RunID: "run-1"}.withDefaults()} // nobody makes pods
+	f = &Fleet{client: fake.NewClientset(), opts: Options{RunID: "run-1"}.withDefaults()} // no controller creates pods
 	if _, err := f.run(ctx, 2); err == nil || !strings.Contains(err.Error(), "2 of 2 have no pod") {
 		t.Errorf("without pods: %v", err)
 	}
 }
 
-// What is left out are whole keys: each can still be judged by itself.
-func TestAFleetRemembersWholeKeys(t *testing.T) {
-	f := &Fleet{opts: Options{Rate: 5 * remembered}}
-	some := &pump{oneKeyIn: f.member(0, 2).oneKeyIn}
+// Keys are retained or dropped entirely, so that each retained key can still be evaluated.
+func TestFleetRetainsEntireKeys(t *testing.T) {
+	f := &Fleet{opts: Options{Rate: 5 * maxRetainedRate}}
+	some := &collector{oneKeyIn: f.member(0, 2).oneKeyIn}
 	kept := 0
 	for i := range 10_000 {
-		if some.remembers(fmt.Sprintf("p0/key-%d", i)) {
+		if some.retains(fmt.Sprintf("p0/key-%d", i)) {
 			kept++
 		}
 	}
 	if kept < 1800 || kept > 2200 {
 		t.Errorf("of 10000 keys %d are kept, want one in 5", kept)
 	}
-	if f.opts.Rate = remembered; !(&pump{oneKeyIn: f.member(0, 2).oneKeyIn}).remembers("p0/key-1") {
-		t.Error("a small fleet forgets a key")
+	if f.opts.Rate = maxRetainedRate; !(&collector{oneKeyIn: f.member(0, 2).oneKeyIn}).retains("p0/key-1") {
+		t.Error("a small fleet drops a key")
 	}
 }
 
-func TestAProberAvoidsNodesThatAreToBreak(t *testing.T) {
+func TestProberAvoidsFaultTargetNodes(t *testing.T) {
 	pod := podManifest(Options{RunID: "run-1", Avoid: []string{"node-a", "", "node-b"}}, nil) // one pod has no node yet
 	terms := pod.Spec.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution
 	if len(terms) != 1 || len(terms[0].Preference.MatchFields) != 2 {
-		t.Fatalf("the affinity is %+v, want one wish against both nodes", terms)
+		t.Fatalf("the affinity is %+v, want one preference that excludes both nodes", terms)
 	}
 	for i, node := range []string{"node-a", "node-b"} {
 		if f := terms[0].Preference.MatchFields[i]; f.Operator != corev1.NodeSelectorOpNotIn || !slices.Equal(f.Values, []string{node}) {
@@ -174,19 +174,19 @@ func TestAProberAvoidsNodesThatAreToBreak(t *testing.T) {
 		}
 	}
 	if *pod.Spec.ActiveDeadlineSeconds < 12*3600 {
-		t.Errorf("the prober ends after %d s, while its run may go on", *pod.Spec.ActiveDeadlineSeconds)
+		t.Errorf("the prober exits after %d s, while its run may still be in progress", *pod.Spec.ActiveDeadlineSeconds)
 	}
 }
 
-// One that ends has lost what it saw; the others must go on without it.
-func TestTheJobOfAFleet(t *testing.T) {
+// A prober that exits loses its records; the others must continue without it.
+func TestFleetJobManifest(t *testing.T) {
 	job := jobManifest(Options{RunID: "run-1", Namespace: "ns", Image: "prober"}, 5)
 	pod := job.Spec.Template.Spec
 	if *job.Spec.Completions != 5 || *job.Spec.Parallelism != 5 || *job.Spec.CompletionMode != batchv1.IndexedCompletion {
 		t.Errorf("the Job is %+v", job.Spec)
 	}
 	if *job.Spec.BackoffLimitPerIndex != 0 || pod.RestartPolicy != corev1.RestartPolicyNever || *job.Spec.TTLSecondsAfterFinished == 0 {
-		t.Errorf("a prober that ends is run again, or ends the others: %+v", job.Spec)
+		t.Errorf("a prober that exits is restarted, or terminates the others: %+v", job.Spec)
 	}
 	if job.Labels[labelRun] != "run-1" || job.Spec.Template.Labels[labelClient] != "vault" || *pod.AutomountServiceAccountToken {
 		t.Errorf("labels %v and %v", job.Labels, job.Spec.Template.Labels)

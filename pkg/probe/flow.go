@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Lag is how long after it happened an operation may reach the timeline: its timeout, and the
-// poll of the prober.
+// Lag is the longest delay with which an operation reaches the timeline: its timeout plus the poll interval.
 const Lag = 3 * time.Second
 
 // Flow lets the load run for d, and then fetches the prober's latest results. It returns an error if they are
@@ -17,7 +16,7 @@ func (p *Prober) Flow(ctx context.Context, d time.Duration) error {
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		p.pump.refresh(ctx)
+		p.collector.refresh(ctx)
 		return p.Err()
 	case <-ctx.Done():
 		return fmt.Errorf("running the test load for %s: %w", d, ctx.Err())

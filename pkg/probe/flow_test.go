@@ -37,9 +37,9 @@ func TestFlowFetchesResultsBetweenPolls(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		lists := &emptyLists{}
-		p := &Prober{pump: newPump(&link{http: &http.Client{Transport: lists}}, clock{}, timeline.New(nil), slog.New(slog.DiscardHandler))}
-		go p.pump.records(ctx)
-		go p.pump.samples(ctx)
+		p := &Prober{collector: newCollector(&link{http: &http.Client{Transport: lists}}, clock{}, timeline.New(nil), slog.New(slog.DiscardHandler))}
+		go p.collector.records(ctx)
+		go p.collector.samples(ctx)
 		synctest.Wait()
 		const short = pollEvery / 10
 

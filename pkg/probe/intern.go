@@ -2,8 +2,8 @@ package probe
 
 import "github.com/vaultproof/vaultproof/pkg/history"
 
-// names interns the texts that operations have in common. Read from JSON, every operation has its
-// own copies, which in a long run take as much memory as all the rest.
+// names interns the strings that operations have in common. Decoded from JSON, every operation has its own copies,
+// which would double the memory use of a long run.
 type names map[string]string
 
 func (n names) intern(text string) string {
@@ -14,7 +14,7 @@ func (n names) intern(text string) string {
 	return text
 }
 
-// share interns the texts of an operation, except its value, which no other has.
+// share interns the strings of an operation, except its value, which is unique.
 func (n names) share(o *Operation) {
 	o.Kind, o.Outcome = history.Kind(n.intern(string(o.Kind))), history.Outcome(n.intern(string(o.Outcome)))
 	o.Key, o.Pod, o.Route, o.Error = n.intern(o.Key), n.intern(o.Pod), n.intern(o.Route), n.intern(o.Error)

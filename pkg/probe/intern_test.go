@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-func TestOperationsShareTheirTexts(t *testing.T) {
+func TestOperationStringsAreInterned(t *testing.T) {
 	known := names{}
 	read := func() Operation {
 		var r wire.Record

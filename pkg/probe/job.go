@@ -17,12 +17,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// jobRemains is how long the Job of a fleet whose suite died is there after its pods have
-// ended: by themselves, or because fault.Recover deleted them, which nobody replaces.
-const jobRemains = 10 * time.Second
+// jobTTL is how long the Job of a fleet whose suite died is kept after its pods have ended. They either exit by
+// themselves or are deleted by fault.Recover, and are not replaced.
+const jobTTL = 10 * time.Second
 
-// run makes the Job and waits until a pod of each index runs; it returns their names
-// by index. On error the Job is deleted.
+// run creates the Job, waits until a pod of each index is running, and returns the pod names by index. On error it
+// deletes the Job.
 func (f *Fleet) run(ctx context.Context, size int) ([]string, error) {
 	if err := kube.EnsureNamespace(ctx, f.client, f.opts.Namespace); err != nil {
 		return nil, err
@@ -39,13 +39,13 @@ func (f *Fleet) run(ctx context.Context, size int) ([]string, error) {
 	return pods, nil
 }
 
-// jobManifest is an indexed Job of probers, each as it runs alone.
+// jobManifest returns an indexed Job whose pods are identical to a standalone prober pod.
 func jobManifest(opts Options, size int) *batchv1.Job {
 	pod := podManifest(opts, maps.Clone(opts.NodeSelector))
 	count, none := int32(size), int32(0)
-	remains := int32(jobRemains / time.Second)
+	remains := int32(jobTTL / time.Second)
 	indexed := batchv1.IndexedCompletion
-	// A node may take as many as it has room for, if others have none.
+	// Spreading is best effort: a node may take several probers if the other nodes are full.
 	pod.Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{
 		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
 		LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{labelName: "prober", labelRun: opts.RunID}},
@@ -54,8 +54,7 @@ func jobManifest(opts Options, size int) *batchv1.Job {
 		ObjectMeta: metav1.ObjectMeta{GenerateName: "probers-", Namespace: opts.Namespace, Labels: maps.Clone(pod.Labels)},
 		Spec: batchv1.JobSpec{
 			Parallelism: &count, Completions: &count, CompletionMode: &indexed,
-			// One that ends has lost what it saw: it is not run again, and the others
-			// go on.
+			// A prober that exits loses its records, so it is not restarted. The others continue.
 			BackoffLimitPerIndex: &none, MaxFailedIndexes: &count,
 			ActiveDeadlineSeconds: pod.Spec.ActiveDeadlineSeconds, TTLSecondsAfterFinished: &remains,
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels, Annotations: pod.Annotations}, Spec: pod.Spec},
@@ -65,7 +64,7 @@ func jobManifest(opts Options, size int) *batchv1.Job {
 
 // awaitPods waits until there is a running pod of each index.
 func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, podPatience)
+	ctx, cancel := context.WithTimeout(ctx, podStartTimeout)
 	defer cancel()
 	pods := make([]string, size)
 	missing := size
@@ -96,7 +95,7 @@ func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
 
 // remove deletes the Job with its pods.
 func (f *Fleet) remove(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deletePatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 	defer cancel()
 	background := metav1.DeletePropagationBackground
 	err := f.client.BatchV1().Jobs(f.opts.Namespace).Delete(ctx, f.job, metav1.DeleteOptions{PropagationPolicy: &background})

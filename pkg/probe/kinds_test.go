@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// every has every kind, and a way past the Service.
+// every enables every kind of operation.
 func every(opts Options) Options {
 	opts.Rate, opts.Mix = 100, Mix{Registers: 60, Journals: 10, Transit: 10, Tokens: 10, Leases: 10}
 	opts.Engines = Engines{Transit: "transit", SSH: "ssh"}
@@ -22,7 +22,7 @@ func every(opts Options) Options {
 	return opts
 }
 
-// kinds counts operations by kind, those that failed by themselves.
+// kinds counts successful and failed operations by kind.
 func kinds(ops []Operation) (good, failed map[history.Kind]int) {
 	good, failed = map[history.Kind]int{}, map[history.Kind]int{}
 	for _, o := range ops {
@@ -39,8 +39,7 @@ var allKinds = []history.Kind{
 	history.Read, history.Write, history.Append, history.Encrypt, history.Decrypt, history.Issue, history.Use, history.Revoke,
 }
 
-// Other kinds and ways are beside the registers through the Service, which alone
-// make the timeline, the rate and Ops.
+// Only register operations through the Service count toward the timeline, the rate and Ops.
 func TestOtherKindsDoNotCountAsTraffic(t *testing.T) {
 	vault := fakevault.New("vault-0")
 	defer vault.Close()
@@ -50,7 +49,7 @@ func TestOtherKindsDoNotCountAsTraffic(t *testing.T) {
 	})
 	p, _ := local(t, opts, portOf(t, vault.URL))
 	if p.Rate() != 60 {
-		t.Errorf("the rate is %g, want that of the registers, 60", p.Rate())
+		t.Errorf("the rate is %g, want the register rate, 60", p.Rate())
 	}
 	started := time.Now()
 	eventually(t, "each kind", func() bool {
@@ -78,7 +77,7 @@ func TestOtherKindsDoNotCountAsTraffic(t *testing.T) {
 		}
 	}
 	if ways[RouteService] == 0 || ways["vault-0"] == 0 {
-		t.Errorf("operations by way: %v", ways)
+		t.Errorf("operations by route: %v", ways)
 	}
 	if got := Measure(opts.Log.Events(), started.Add(-time.Minute), time.Now()); got.Total != due || due < 60 {
 		t.Errorf("the timeline has %d operations, want the %d on registers through the Service", got.Total, due)
@@ -100,12 +99,12 @@ func TestOtherKindsDoNotCountAsTraffic(t *testing.T) {
 	}
 }
 
-// What a real Vault answers is understood, kind by kind.
-func TestRealVaultAnswersEveryKind(t *testing.T) {
+// The responses of a real Vault are parsed correctly for every kind of operation.
+func TestEveryKindAgainstRealVault(t *testing.T) {
 	binary := testprogram.Vault(t)
 	v := newRealVault(t, binary)
 	v.start()
-	v.initialise()
+	v.initialize()
 	v.unseal()
 	v.mountKV("load")
 	v.call("POST", "sys/mounts/transit", map[string]any{"type": "transit"})
@@ -121,14 +120,14 @@ func TestRealVaultAnswersEveryKind(t *testing.T) {
 		Timeout: time.Minute, DialTimeout: time.Minute, Keys: 250,
 	})
 	p, _ := local(t, opts, v.port)
-	eventually(t, "its cluster, index and term of raft", func() bool {
-		told := map[timeline.Kind]bool{}
+	eventually(t, "the cluster ID, raft index and raft term", func() bool {
+		reportedKinds := map[timeline.Kind]bool{}
 		for _, e := range opts.Log.Events() {
-			told[e.Kind] = told[e.Kind] || e.Value != ""
+			reportedKinds[e.Kind] = reportedKinds[e.Kind] || e.Value != ""
 		}
-		return told[timeline.Cluster] && told[timeline.Index] && told[timeline.Term]
+		return reportedKinds[timeline.Cluster] && reportedKinds[timeline.Index] && reportedKinds[timeline.Term]
 	})
-	eventually(t, "a success of every kind, uses of what was revoked, and a renewal", func() bool {
+	eventually(t, "a success of every kind, uses of revoked grants, and a renewal", func() bool {
 		denied, renewed := map[string]bool{}, false
 		for _, o := range p.Operations() {
 			if o.Denied {

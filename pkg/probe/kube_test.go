@@ -108,8 +108,8 @@ func TestWatch(t *testing.T) {
 	eventually(t, "a slice gone", func() bool { return last(timeline.Endpoints, "vault-active") == "vault-3" })
 }
 
-// OpenBao's pods bear a label of their own.
-func TestTheLabelOfTheActivePod(t *testing.T) {
+// OpenBao uses a different label for its active pod.
+func TestActiveLabelOption(t *testing.T) {
 	pod := vaultPod("vault-0", "10.0.0.1", "false")
 	pod.Labels["openbao-active"] = "true"
 	for label, want := range map[string]string{"": "false", "openbao-active": "true", "leader": "absent"} {
@@ -129,7 +129,7 @@ func TestWatchWithoutAPIServer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if _, err := Watch(ctx, client, WatchOptions{Namespace: "vault", Selector: "app=vault", Log: timeline.New(nil)}); err == nil {
-		t.Error("a watch that never listed anything is said to work")
+		t.Error("a watch that never listed anything reported success")
 	}
 	if _, err := Watch(t.Context(), client, WatchOptions{Namespace: "vault"}); err == nil {
 		t.Error("a watch without selector and timeline was started")
@@ -166,7 +166,7 @@ func TestPodRuns(t *testing.T) {
 		pod.Labels[kube.ManagedByLabel] != kube.ManagedBy || pod.Labels[labelClient] != "vault" {
 		t.Errorf("the pod has labels %v and node selector %v", pod.Labels, pod.Spec.NodeSelector)
 	}
-	// The cluster autoscaler and Karpenter move whatever does not say that it must stay.
+	// The cluster autoscaler and Karpenter evict any pod that does not opt out.
 	for who, made := range map[string]metav1.ObjectMeta{"a prober": pod.ObjectMeta, "one of a fleet": jobManifest(opts, 2).Spec.Template.ObjectMeta} {
 		if made.Annotations["cluster-autoscaler.kubernetes.io/safe-to-evict"] != "false" || made.Annotations["karpenter.sh/do-not-disrupt"] != "true" {
 			t.Errorf("%s has the annotations %v and may be moved", who, made.Annotations)
@@ -176,7 +176,7 @@ func TestPodRuns(t *testing.T) {
 		t.Error("the pod gets a token, or may run as root")
 	}
 	if s := pod.Spec.SecurityContext; s.RunAsUser != nil || s.RunAsGroup != nil {
-		t.Error("the pod names a user, which OpenShift refuses to the pods of a Job")
+		t.Error("the pod specifies a user, which OpenShift rejects for the pods of a Job")
 	}
 	ns, err := client.CoreV1().Namespaces().Get(t.Context(), opts.Namespace, metav1.GetOptions{})
 	if err != nil || ns.Labels[kube.ManagedByLabel] != kube.ManagedBy {
@@ -190,16 +190,16 @@ func TestPodRuns(t *testing.T) {
 	}
 }
 
-// A registry that refuses once is asked again, and a cluster without room adds a node.
+// A failed image pull is retried, so it must not fail the start.
 func TestAPodThatStartsLateRuns(t *testing.T) {
 	client := fake.NewClientset()
 	onCreate(client, waiting("ImagePullBackOff"))
-	looks := 0
+	gets := 0
 	client.PrependReactor("get", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
-		if looks++; looks < 3 {
+		if gets++; gets < 3 {
 			return false, nil, nil
 		}
-		return true, &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n"}, Status: runs}, nil
+		return true, &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n"}, Status: runningStatus}, nil
 	})
 	if _, err := runPod(t.Context(), client, Options{RunID: "r"}.withDefaults()); err != nil {
 		t.Error(err)
@@ -212,7 +212,7 @@ func TestAPodWaitsForANodeThatIsAdded(t *testing.T) {
 			client, began := fake.NewClientset(), time.Now()
 			onCreate(client, corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes"}}})
 			client.PrependReactor("get", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
-				return time.Since(began) > after, &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n"}, Status: runs}, nil
+				return time.Since(began) > after, &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n"}, Status: runningStatus}, nil
 			})
 			_, err := runPod(t.Context(), client, Options{RunID: "r"}.withDefaults())
 			if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) || time.Since(began) > 10*time.Minute {

@@ -11,34 +11,33 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// What a histogram tells apart: from a microsecond up to more than any client waits,
-// by three digits.
+// The histogram covers one microsecond up to more than any client timeout, with three significant digits.
 const (
 	shortest = int64(1)
 	longest  = int64(time.Minute / time.Microsecond)
 	digits   = 3
 )
 
-// Series is what is measured by itself.
+// Series identifies a group of operations that is measured separately.
 type Series struct {
 	Kind  history.Kind
 	Route string
 }
 
-// String is the kind and the way, such as "write through service".
+// String returns the kind and the route, such as "write through service".
 func (s Series) String() string { return fmt.Sprintf("%s through %s", s.Kind, s.Route) }
 
-// Quantiles are the latencies of the operations that succeeded, in milliseconds,
-// each from when it was due; all 0 when none did.
+// Quantiles are the latencies of the successful operations in milliseconds, measured from when each was due. They
+// are all 0 if no operation succeeded.
 type Quantiles struct {
-	// Count is how many succeeded, Failed how many did not.
+	// Count is the number of successful operations, Failed the number of the others.
 	Count, Failed int64
-	// P50 is the latency that half of them did not exceed, and so on.
+	// P50 is the median latency, P90 the 90th percentile, and so on.
 	P50, P90, P99, P999, Max float64
 }
 
-// Latency measures every series of operations that were due at or after from and
-// before to. Operations outside the schedule are left out: nobody waited for them.
+// Latency measures every series of the operations that were due in [from, to). Unscheduled operations are excluded,
+// because no client waited for them.
 func Latency(ops []Operation, from, to time.Time) map[Series]Quantiles {
 	type tally struct {
 		took   *hdrhistogram.Histogram
@@ -59,7 +58,7 @@ func Latency(ops []Operation, from, to time.Time) map[Series]Quantiles {
 			t.failed++
 			continue
 		}
-		// What is out of range counts as the longest that can be told.
+		// Clamp the value to the histogram's range.
 		_ = t.took.RecordValue(min(max(o.Latency().Microseconds(), shortest), longest))
 	}
 	measured := map[Series]Quantiles{}
@@ -80,14 +79,13 @@ func quantiles(took *hdrhistogram.Histogram, failed int64) Quantiles {
 	return q
 }
 
-// Around is how the latencies of a series changed with a fault.
+// Around holds the latencies of a series before, during and after a fault.
 type Around struct {
 	Series                Series
 	Before, During, After Quantiles
 }
 
-// Latencies measures every series before, during and after a fault, in the order of
-// their ways and kinds.
+// Latencies measures every series before, during and after a fault, sorted by route and kind.
 func Latencies(ops []Operation, span Span) []Around {
 	before := Latency(ops, span.Start, span.Fault)
 	during := Latency(ops, span.Fault, span.Recovered)

@@ -7,7 +7,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// took is an operation due at a time of the epoch that took so long.
+// took returns an operation with the given due time and latency, in ms.
 func took(due, ms float64, change func(*Operation)) Operation {
 	o := Operation{Due: at(due), Route: RouteService}
 	o.Kind, o.Key, o.Outcome = history.Read, "k", history.OK
@@ -54,7 +54,7 @@ func TestLatencyKeepsSeriesApart(t *testing.T) {
 		{history.Read, RouteService}:    {Count: 1, Failed: 1, Max: 5},
 		{history.Read, "vault-1"}:       {Count: 1, Max: 7},
 		{history.Encrypt, RouteService}: {Count: 1, Max: 9},
-		{history.Read, "ingress"}:       {Count: 1, Max: 60_000}, // no more can be told
+		{history.Read, "ingress"}:       {Count: 1, Max: 60_000}, // the histogram's upper limit
 	} {
 		q := got[series]
 		if q.Count != want.Count || q.Failed != want.Failed || math.Abs(q.Max-want.Max) > want.Max/500 {

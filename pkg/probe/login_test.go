@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// A prober that only logs in needs no token, and what its logins suffer can be told; the
-// timeline, by which Vault's own outages are told, has none of it.
+// A prober that only logs in needs no token. Login outages are measurable, but do not appear in the timeline, from
+// which Vault's own outages are computed.
 func TestAProberThatOnlyLogsIn(t *testing.T) {
 	vault := fakevault.New("vault-0")
 	defer vault.Close()

@@ -8,12 +8,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// strays checks who gave each good answer to an operation that was due in the span.
+// strays checks which pod served each successful operation that was due in the span.
 //
-// An answer is legitimate if its pod was active at some instant from Blur before the operation was
-// due until Blur after the answer. A pod in an unknown state gets the benefit of the doubt. A pod
-// that did not answer, or was never asked, is only reported if another one called itself active all
-// the while.
+// A response is legitimate if its pod was active at some point from Blur before the operation was due until Blur
+// after the response. A pod in an unknown state gets the benefit of the doubt. A pod that was unreachable or never
+// sampled is reported only if another pod reported itself active throughout.
 func (r *Routing) strays(events []timeline.Event, from, to time.Time) {
 	logs := roleLogs(events)
 	for _, e := range events {
@@ -54,12 +53,12 @@ func (r *Routing) strays(events []timeline.Event, from, to time.Time) {
 	}
 }
 
-// noneActive reports whether all pods said, from one instant to another, that they are something else
-// than active. One that kept silent may have been.
+// noneActive reports whether every pod reported a state other than active between from and to. A pod that did not
+// respond may have been active.
 func noneActive(logs map[string]roleLog, from, to time.Time) bool {
 	for _, log := range logs {
-		for _, said := range log.between(from, to) {
-			if said != "standby" && said != "sealed" {
+		for _, role := range log.between(from, to) {
+			if role != "standby" && role != "sealed" {
 				return false
 			}
 		}
@@ -67,16 +66,15 @@ func noneActive(logs map[string]roleLog, from, to time.Time) bool {
 	return len(logs) > 0
 }
 
-// unknown is the state of a pod that was not asked in time.
+// unknown is the state of a pod that was not sampled in time.
 const unknown = ""
 
-// roleLog holds the states that one pod reported of itself, in order. A gap is an unknown state
-// from its beginning to its end.
+// roleLog holds the states that one pod reported, in order. The state is unknown for the duration of a gap.
 type roleLog []roleEntry
 
 type roleEntry struct {
 	at   time.Time
-	said string
+	role string
 }
 
 // roleLogs returns the states of all pods, by name.
@@ -101,11 +99,11 @@ func roleLogs(events []timeline.Event) map[string]roleLog {
 
 // at returns the state of the pod at an instant.
 func (w roleLog) at(at time.Time) string {
-	said := unknown
+	role := unknown
 	if next := w.after(at); next > 0 {
-		said = w[next-1].said
+		role = w[next-1].role
 	}
-	return said
+	return role
 }
 
 // after returns the index of the first entry after an instant.
@@ -119,17 +117,16 @@ func (w roleLog) after(at time.Time) int {
 	return next
 }
 
-// between returns the states of the pod from one instant to another, the one that it began with
-// first, and each once.
+// between returns the distinct states of the pod between from and to, beginning with its state at from.
 func (w roleLog) between(from, to time.Time) []string {
-	said := []string{w.at(from)}
+	role := []string{w.at(from)}
 	for _, one := range w[w.after(from):] {
 		if one.at.After(to) {
 			break
 		}
-		if !slices.Contains(said, one.said) {
-			said = append(said, one.said)
+		if !slices.Contains(role, one.role) {
+			role = append(role, one.role)
 		}
 	}
-	return said
+	return role
 }

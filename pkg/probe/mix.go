@@ -7,81 +7,73 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// What the operations on leases and on ciphertexts need of their secrets engines.
+// Names that lease and transit operations require in their secrets engines.
 const (
-	// LeaseRole is a role of an ssh secrets engine that gives one-time passwords
-	// for LeaseHost.
+	// LeaseRole is a role of an ssh secrets engine that issues one-time passwords for LeaseHost.
 	LeaseRole = load.LeaseRole
 	LeaseHost = load.LeaseHost
-	// TransitKey is the key of a transit secrets engine; the load makes it, if it
-	// may.
+	// TransitKey is the key in a transit secrets engine. The load creates it if its token is allowed to.
 	TransitKey = load.TransitKey
 )
 
-// Mix is how the rate is shared out among the kinds of operations, by weight. The
-// zero value has registers alone.
+// Mix divides the rate among the kinds of operations, by weight. The zero value selects registers only.
 //
-// Outages are computed from the registers: let their part of the rate be high.
+// Outages are computed from the registers, so give them a large weight.
 type Mix struct {
 	// Registers are reads and check-and-set writes of keys.
 	Registers float64
-	// Journals get entries that are never taken away.
+	// Journals are append-only lists of entries.
 	Journals float64
-	// Transit encrypts and decrypts by turns.
+	// Transit alternates between encryption and decryption.
 	Transit float64
-	// Tokens are made, looked up, renewed and revoked.
+	// Tokens are created, looked up, renewed and revoked.
 	Tokens float64
-	// Leases are made, looked up and revoked.
+	// Leases are created, looked up and revoked.
 	Leases float64
 }
 
 // Total is the sum of the weights.
 func (m Mix) Total() float64 { return m.Registers + m.Journals + m.Transit + m.Tokens + m.Leases }
 
-// Engines are where the secrets engines are mounted that the kinds beside registers
-// need. Journals are in the engine of the registers.
+// Engines are the mount paths of the secrets engines that kinds other than registers need. Journals use the same
+// engine as registers.
 type Engines struct {
 	Transit string
-	// SSH gives leases.
+	// SSH issues leases.
 	SSH string
 }
 
-// Way leads to Vault past the Service: to one pod, or through an ingress. It is
-// watched with registers of its own, which are no part of the outages.
+// Way is a route to Vault that bypasses the Service: to one pod, or through an ingress. It has its own registers,
+// which do not count toward outages.
 type Way struct {
-	// Route names it in what is measured.
+	// Route names the route in measurements.
 	Route string
-	// Pod is the pod that it leads to, one of Options.Pods. Standbys pass requests
-	// on to the active pod.
+	// Pod is the destination pod, one of Options.Pods. Standbys forward requests to the active pod.
 	Pod string
-	// Address, ServerName and Via are of a way that leads to no certain pod: the
-	// base URL, the name that the certificate must bear, and the host:port that is
-	// dialled.
+	// Address, ServerName and Via describe a route that does not lead to a specific pod: the base URL, the name that
+	// the certificate must be valid for, and the host:port to dial.
 	Address, ServerName, Via string
-	// Rate is how many operations start in a second.
+	// Rate is the number of operations started per second.
 	Rate float64
 }
 
-// Login is a load of logins with the Kubernetes token of a service account. Each asks for
-// a token of its own, which nobody keeps: how long it lives is up to the role.
+// Login is a load of logins with a Kubernetes service account token. Each login requests a new Vault token and
+// discards it; the role determines its TTL.
 type Login struct {
-	// Route names the way in what is measured.
+	// Route names the route in measurements.
 	Route string
-	// Address is the base URL of Vault on this way, ServerName the name that its
-	// certificate must bear, and Via the host:port that is dialled; empty dials Address.
+	// Address is the base URL of Vault on this route, ServerName the name that its certificate must be valid for,
+	// and Via the host:port to dial. If Via is empty, Address is dialed.
 	Address, ServerName, Via string
-	// Mount is where the auth method is, without slashes around it; Role is the one that
-	// is asked for.
+	// Mount is the path of the auth method, without surrounding slashes. Role is the role to log in with.
 	Mount, Role string
-	// JWT is the service account's token. It goes to the prober through a port-forward and
-	// is kept in its memory alone.
+	// JWT is the service account token. It is sent to the prober through a port-forward and kept only in memory.
 	JWT string
-	// Rate is how many logins start in a second.
+	// Rate is the number of logins started per second.
 	Rate float64
 }
 
-// rates shares out the rate: that of the registers, and a stream for each other
-// kind.
+// rates divides the rate. It returns the register rate and a stream for each other kind.
 func (o Options) rates() (registers float64, others []wire.Stream) {
 	if o.Mix.Total() == 0 {
 		return o.Rate, nil
@@ -103,7 +95,7 @@ func (o Options) rates() (registers float64, others []wire.Stream) {
 	return math.Max(0, o.Mix.Registers*part), others
 }
 
-// ways are the streams that go past the Service.
+// ways returns the streams that bypass the Service.
 func (o Options) ways() []wire.Stream {
 	var streams []wire.Stream
 	for _, w := range o.Ways {
@@ -114,7 +106,7 @@ func (o Options) ways() []wire.Stream {
 	return streams
 }
 
-// logins are the streams that log in.
+// logins returns the login streams.
 func (o Options) logins() []wire.Stream {
 	var streams []wire.Stream
 	for _, l := range o.Logins {

@@ -10,23 +10,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// RouteService is the way that leads through the Service of the active pod.
+// RouteService is the route through the Service of the active pod.
 const RouteService = "service"
 
-// Operation is one operation of the load, whatever its kind and its way.
+// Operation is one operation of the load, of any kind and on any route.
 type Operation struct {
 	history.Op
-	// Due is when it was to start, whether or not it could.
+	// Due is the scheduled start time, whether or not the operation could start then.
 	Due time.Time
 	// Route is RouteService, or the name of a Way.
 	Route string
-	// Aux marks one outside the schedule, by which a client learns what became of
-	// another.
+	// Aux marks an unscheduled operation, which a client uses to learn the outcome of another one.
 	Aux bool
 }
 
-// Latency is the time from when it was due until it ended. One that had to wait
-// for its turn was late all that time.
+// Latency returns the time from Due until the operation ended, including any time that it waited to start.
 func (o Operation) Latency() time.Duration { return time.Unix(0, o.Return).Sub(o.Due) }
 
 // clocked reports whether outages are computed from the operation: it is on a register, through the
@@ -49,8 +47,8 @@ func (o Operation) event() timeline.Event {
 // LoginKind is the kind of the operations of a Login.
 const LoginKind = load.LoginKind
 
-// Events are the operations of one kind that were on schedule, whatever their way, as they
-// would stand in a timeline: Outages and Measure tell from them what that kind suffered.
+// Events returns the scheduled operations of one kind, on any route, as timeline events. Pass them to Outages and
+// Measure to evaluate that kind.
 func Events(ops []Operation, kind history.Kind) []timeline.Event {
 	var events []timeline.Event
 	for _, o := range ops {
@@ -61,7 +59,7 @@ func Events(ops []Operation, kind history.Kind) []timeline.Event {
 	return events
 }
 
-// operationOf translates a record. Every instant moves by shift.
+// operationOf converts a record and adds shift to each of its timestamps.
 func operationOf(r wire.Record, shift time.Duration) Operation {
 	o := Operation{Op: r.Op, Due: time.Unix(0, r.Due).Add(shift), Route: r.Route, Aux: r.Aux}
 	if o.Route == "" {
@@ -74,7 +72,7 @@ func operationOf(r wire.Record, shift time.Duration) Operation {
 	return o
 }
 
-// dueIn picks the operations that were due at or after from and before to.
+// dueIn returns the operations that were due in [from, to).
 func dueIn(ops []Operation, from, to time.Time) []Operation {
 	var picked []Operation
 	for _, o := range ops {
@@ -85,7 +83,7 @@ func dueIn(ops []Operation, from, to time.Time) []Operation {
 	return picked
 }
 
-// registersOf picks what Ops returns.
+// registersOf selects the operations that Ops returns.
 func registersOf(ops []Operation) []history.Op {
 	picked := make([]history.Op, 0, len(ops))
 	for _, o := range ops {
@@ -96,7 +94,7 @@ func registersOf(ops []Operation) []history.Op {
 	return picked
 }
 
-// appendHistory appends operations as the history has them.
+// appendHistory appends operations in their history form.
 func appendHistory(to []history.Op, ops []Operation) []history.Op {
 	to = slices.Grow(to, len(ops))
 	for i := range ops {

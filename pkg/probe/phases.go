@@ -9,33 +9,30 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Hit says what a fault struck.
+// Hit describes the time and the target of a fault.
 type Hit struct {
-	// At is when the fault was injected, Until the end of what is looked at;
-	// zero means everything after At.
+	// At is when the fault was injected. Until is the end of the period to examine; zero means no end.
 	At, Until time.Time
-	// Active is the pod that was active then.
+	// Active is the pod that was active at the time of the fault.
 	Active string
-	// Pod is the pod whose unsealing is awaited; empty means Active.
+	// Pod is the pod that is expected to unseal; empty means Active.
 	Pod string
 	// Service is the Service that routes to the active pod; empty means
 	// vault-active.
 	Service string
 }
 
-// Phases reads from the timeline when each milestone of a recovery came, in
-// milliseconds after the fault. events must reach back to before it, since a
-// state holds from its last change.
+// Phases returns the time of each recovery milestone, in milliseconds after the fault. events must reach back to
+// before the fault, since a state holds from its last change.
 //
-//   - detected: a pod other than the old active misses it, or the old one
-//     itself says that it is active no more. If no pod said so in time to be
-//     seen: the first operation that failed.
-//   - elected: a pod says that it is active, which it was not before.
-//   - labelled: that pod alone bears the label vault-active=true. Vault sets
-//     the label while it takes over, so this may come before elected.
+//   - detected: another pod no longer reports the old active pod as the leader, or the old active pod reports that
+//     it is no longer active. If neither was sampled in time, the first failed operation counts.
+//   - elected: a pod that was not active reports that it is active.
+//   - labelled: only that pod has the label vault-active=true. Vault sets the label while it takes over, so this
+//     may come before elected.
 //   - routed: the Service has that pod as its only ready endpoint.
 //   - firstWrite: the first write that this pod acknowledged.
-//   - unsealed: the pod that was hit is unsealed after it was not.
+//   - unsealed: the pod that was hit is unsealed again.
 func Phases(events []timeline.Event, hit Hit) report.Phases {
 	if hit.Service == "" {
 		hit.Service = "vault-active"
@@ -60,8 +57,7 @@ func Phases(events []timeline.Event, hit Hit) report.Phases {
 	if len(elections) > 0 {
 		set(&p.Elected, elections[0].at)
 	}
-	// If the first that was elected lost it again before it was labelled, the
-	// next counts.
+	// If the first elected pod lost leadership before it was labeled, the next one counts.
 	for _, e := range elections {
 		if p.Labelled == nil {
 			set(&p.Labelled, settled(events, hit, e, timeline.Label))
@@ -80,12 +76,11 @@ type election struct {
 	at  time.Time
 }
 
-// electionsIn finds the pods that became active after the hit. The old active
-// counts if it said in between that it was something else; that it was out of
-// reach for a while is not enough.
+// electionsIn finds the pods that became active after the fault. The old active pod counts only if it reported
+// standby or sealed in between; being unreachable for a while is not enough.
 func electionsIn(events []timeline.Event, hit Hit) []election {
 	var found []election
-	lost := false // the old active has said that it is not
+	lost := false // the old active pod has reported that it is not active
 	for _, e := range events {
 		if e.Kind != timeline.Leader || e.At.Before(hit.At) {
 			continue
@@ -129,7 +124,7 @@ func detected(events []timeline.Event, hit Hit) time.Time {
 
 // unsealed finds when the pod that was hit is unsealed again.
 func unsealed(events []timeline.Event, hit Hit) time.Time {
-	was := false // it has been something else since the hit
+	was := false // it has been in another state since the fault
 	for _, e := range events {
 		if e.Kind != timeline.Seal || e.Subject != hit.Pod || e.At.Before(hit.At) {
 			continue
@@ -142,18 +137,17 @@ func unsealed(events []timeline.Event, hit Hit) time.Time {
 	return time.Time{}
 }
 
-// settled finds when an elected pod alone bore the label, or alone was the
-// endpoint of the Service.
+// settled finds when an elected pod became the only pod with the label, or the only endpoint of the Service.
 func settled(events []timeline.Event, hit Hit, who election, kind timeline.Kind) time.Time {
 	from := hit.At
 	if who.pod == hit.Active {
-		from = who.at // until it was elected again, it bore both from before
+		from = who.at // until its re-election, its label and endpoint were left over from before the fault
 	}
 	holders := map[string]bool{}
-	alone := func() bool { return len(holders) == 1 && holders[who.pod] }
+	soleHolder := func() bool { return len(holders) == 1 && holders[who.pod] }
 	for _, e := range events {
 		// The state so far held until this event.
-		if !e.At.Before(from) && alone() {
+		if !e.At.Before(from) && soleHolder() {
 			return from
 		}
 		switch {
@@ -169,18 +163,18 @@ func settled(events []timeline.Event, hit Hit, who election, kind timeline.Kind)
 				holders[pod] = true
 			}
 		}
-		if !e.At.Before(from) && alone() {
+		if !e.At.Before(from) && soleHolder() {
 			return e.At
 		}
 	}
-	if alone() { // and nothing happened since from
+	if soleHolder() { // and nothing happened since from
 		return from
 	}
 	return time.Time{}
 }
 
-// firstWrite finds the first answer to a write by a pod that was elected. If
-// Vault does not tell who answers, any write due after an election counts.
+// firstWrite finds the first response to a write from an elected pod. If Vault does not identify the responding pod,
+// any write due after an election counts.
 func firstWrite(events []timeline.Event, hit Hit, elections []election) time.Time {
 	var first time.Time
 	for _, e := range events {

@@ -15,7 +15,7 @@ func event(ms float64, kind timeline.Kind, subject, value string, detail ...stri
 	return e
 }
 
-// failover is what a SIGKILL of vault-0 at 1000 ms looks like.
+// failover returns the events of a SIGKILL of vault-0 at 1000 ms.
 func failover() []timeline.Event {
 	events := []timeline.Event{
 		event(0, timeline.Leader, "vault-0", "active"),
@@ -80,7 +80,7 @@ func TestPhases(t *testing.T) {
 	})
 }
 
-func TestPhasesOfWhatDidNotHappen(t *testing.T) {
+func TestPhasesOmitsMissingMilestones(t *testing.T) {
 	hit := Hit{At: at(1000), Active: "vault-0"}
 	check(t, "no events", Phases(nil, hit), nil)
 	check(t, "nothing but steady state", Phases(traffic(0, 6000, func(float64) (bool, float64) { return true, 3 }), hit), nil)
@@ -100,7 +100,7 @@ func TestPhasesOfWhatDidNotHappen(t *testing.T) {
 }
 
 func TestPhasesWithoutElection(t *testing.T) {
-	// The active is out of the prober's reach for a second; nobody else minds.
+	// The prober cannot reach the active pod for a second; the other pods are unaffected.
 	events := []timeline.Event{
 		event(0, timeline.Leader, "vault-0", "active"),
 		event(0, timeline.Label, "vault-0", "true"),
@@ -108,7 +108,7 @@ func TestPhasesWithoutElection(t *testing.T) {
 		event(2100, timeline.Leader, "vault-0", "active"),
 	}
 	events = append(events, traffic(1000, 2100, func(float64) (bool, float64) { return false, 1 })...)
-	check(t, "a blink", Phases(events, Hit{At: at(1000), Active: "vault-0"}), map[string]float64{"detected": 0})
+	check(t, "a brief interruption", Phases(events, Hit{At: at(1000), Active: "vault-0"}), map[string]float64{"detected": 0})
 }
 
 func TestPhasesWhenTheSamePodIsElectedAgain(t *testing.T) {
@@ -126,11 +126,11 @@ func TestPhasesWhenTheSamePodIsElectedAgain(t *testing.T) {
 	})
 }
 
-func TestPhasesWhenTheFirstElectedFallsToo(t *testing.T) {
+func TestPhasesWhenTheFirstElectedPodAlsoFails(t *testing.T) {
 	events := failover()
 	for i := range events {
 		e := &events[i]
-		// vault-1 never gets what it should; vault-2 takes over at 3200.
+		// vault-1 never gets the label or the endpoint; vault-2 takes over at 3200.
 		if e.Subject == "vault-1" && e.Kind == timeline.Label {
 			e.Value = "false"
 		}

@@ -27,21 +27,18 @@ const (
 
 	labelName = "app.kubernetes.io/name"
 	labelRun  = "vaultproof.dev/run"
-	// labelClient is what the NetworkPolicies of the stack let through to
-	// Vault's API.
+	// labelClient is the label that the stack's NetworkPolicies admit to Vault's API.
 	labelClient = "vaultproof.dev/client"
 
-	// podLife ends a prober whose suite died, and that nobody cleaned up after: no run lasts
-	// longer.
-	podLife = 13 * time.Hour
+	// podDeadline terminates a prober whose suite died without cleaning up. No run lasts longer.
+	podDeadline = 13 * time.Hour
 
-	nodePatience   = 6 * time.Minute  // for a prober pod to get a node: a cluster may have to add one
-	podPatience    = 2 * time.Minute  // for it to run there
-	deletePatience = 15 * time.Second // for the API server to take a deletion
+	scheduleTimeout = 6 * time.Minute  // until a prober pod is scheduled; the cluster may have to add a node
+	podStartTimeout = 2 * time.Minute  // until the scheduled pod is running
+	deleteTimeout   = 15 * time.Second // until the API server accepts a deletion
 )
 
-// runPod makes the namespace and a pod in it, and waits until the pod runs.
-// On error the pod is deleted.
+// runPod creates the namespace and a pod in it, and waits until the pod is running. On error it deletes the pod.
 func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (string, error) {
 	if err := kube.EnsureNamespace(ctx, client, opts.Namespace); err != nil {
 		return "", err
@@ -60,9 +57,8 @@ func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (str
 	return pod.Name, nil
 }
 
-// placement is the node selector of the prober. It keeps off the Vault nodes
-// if there is a node for services, so that a fault of those does not hit the
-// prober too.
+// placement returns the prober's node selector. It selects a services node if there is one, so that a fault on a
+// Vault node does not also hit the prober.
 func placement(ctx context.Context, client kubernetes.Interface, wanted map[string]string) (map[string]string, error) {
 	if wanted != nil {
 		return maps.Clone(wanted), nil
@@ -72,7 +68,7 @@ func placement(ctx context.Context, client kubernetes.Interface, wanted map[stri
 
 func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 	yes, no := true, false
-	grace, life := int64(1), int64(podLife/time.Second)
+	grace, life := int64(1), int64(podDeadline/time.Second)
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			GenerateName: "prober-", Namespace: opts.Namespace,
@@ -82,7 +78,7 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 			Annotations: labels.Merge(opts.Annotations, kube.MustStay()),
 		},
 		Spec: corev1.PodSpec{
-			// What a prober saw is in its memory: one that restarts has lost it.
+			// A prober keeps its records in memory and would lose them in a restart.
 			RestartPolicy:                 corev1.RestartPolicyNever,
 			ActiveDeadlineSeconds:         &life,
 			TerminationGracePeriodSeconds: &grace,
@@ -90,19 +86,18 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 			EnableServiceLinks:            &no,
 			NodeSelector:                  selector,
 			Affinity:                      awayFrom(opts.Avoid),
-			// It runs as the user that its image names, or as one of those that OpenShift gives its namespace.
+			// The pod runs as the image's user, or as a UID from the range that OpenShift assigns to the namespace.
 			SecurityContext: &corev1.PodSecurityContext{
 				RunAsNonRoot:   &yes,
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
 			Containers: []corev1.Container{{
 				Name: container, Image: opts.Image, ImagePullPolicy: corev1.PullIfNotPresent,
-				// The whole command, so that it does not matter what the image
-				// calls its entry point.
+				// Only the subcommand is set, so the name of the image's entry point does not matter.
 				Args: []string{"run"},
 				Env:  []corev1.EnvVar{{Name: "GOMAXPROCS", Value: strconv.Itoa(processors(opts.Rate))}},
 				Resources: corev1.ResourceRequirements{
-					// More than it uses: what it waits for a processor would look like Vault's doing.
+					// More than the prober uses, because waiting for CPU would be measured as Vault latency.
 					Requests: corev1.ResourceList{
 						corev1.ResourceCPU: resource.MustParse("250m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
 					},
@@ -117,19 +112,18 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 	}
 }
 
-// processors is how many of them a prober may use at a time, for so many operations a second.
-// One is enough for thousands. Where there are more than are needed, each answer wakes a
-// thread on another one, and that is a quarter of what an operation costs.
+// processors returns the prober's GOMAXPROCS for a rate. One CPU is enough for thousands of operations per second.
+// With more CPUs than needed, each response wakes a thread on another CPU, which is a quarter of an operation's cost.
 func processors(rate float64) int { return 1 + int(max(rate, 0))/2000 }
 
-// awayFrom prefers every other node to those named.
+// awayFrom returns an affinity that prefers all other nodes to the named ones.
 func awayFrom(nodes []string) *corev1.Affinity {
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return name == "" }) // of pods that wait for one
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return name == "" }) // unscheduled pods have no node name
 	if len(nodes) == 0 {
 		return nil
 	}
 	var others corev1.NodeSelectorTerm
-	for _, name := range nodes { // the API takes one value in each
+	for _, name := range nodes { // the API accepts one value per requirement
 		others.MatchFields = append(others.MatchFields, corev1.NodeSelectorRequirement{
 			Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{name},
 		})
@@ -139,13 +133,13 @@ func awayFrom(nodes []string) *corev1.Affinity {
 	}}
 }
 
-// awaitRunning waits until the container runs, and tells early why it will not.
+// awaitRunning waits until the container is running, and fails early if it never will be.
 func awaitRunning(ctx context.Context, client kubernetes.Interface, namespace, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience+podPatience)
+	ctx, cancel := context.WithTimeout(ctx, scheduleTimeout+podStartTimeout)
 	defer cancel()
 	state := "the pod has not been scheduled"
 	var pulls kube.Pulls
-	placed, last := false, time.Now().Add(nodePatience)
+	placed, last := false, time.Now().Add(scheduleTimeout)
 	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		pod, err := client.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -156,7 +150,7 @@ func awaitRunning(ctx context.Context, client kubernetes.Interface, namespace, n
 			return false, nil // the API server may be busy; ctx bounds the wait
 		}
 		if !placed && pod.Spec.NodeName != "" {
-			placed, last = true, time.Now().Add(podPatience)
+			placed, last = true, time.Now().Add(podStartTimeout)
 		}
 		var running, final bool
 		if state, final = pulls.Trouble(pod); state == "" {
@@ -176,8 +170,7 @@ func awaitRunning(ctx context.Context, client kubernetes.Interface, namespace, n
 	return nil
 }
 
-// podState reads whether the prober runs and, if it does not, why; the error
-// is set when it never will.
+// podState reports whether the prober is running and, if not, why. It returns an error if the prober will never run.
 func podState(pod *corev1.Pod) (running bool, state string, err error) {
 	// The proxy of a service mesh has to be ready before the first request.
 	proxy := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name != container && !c.Ready })
@@ -208,10 +201,9 @@ func podState(pod *corev1.Pod) (running bool, state string, err error) {
 	return false, state, nil
 }
 
-// deletePod deletes the pod even if ctx has been cancelled: an interrupted run
-// leaves nothing behind.
+// deletePod deletes the pod even if ctx has been canceled, so that an interrupted run leaves nothing behind.
 func deletePod(ctx context.Context, client kubernetes.Interface, namespace, name string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deletePatience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 	defer cancel()
 	err := client.CoreV1().Pods(namespace).Delete(ctx, name, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {

@@ -1,14 +1,12 @@
-// Package probe is the client that never stops. Start puts a prober pod into
-// the cluster, which sends load to Vault on a fixed schedule and asks every
-// Vault pod what it thinks it is; Watch follows the labels and endpoints that
-// Kubernetes keeps. Both write to the timeline, from which Outages, Measure
-// and Phases compute what clients suffered and when the cluster noticed,
-// elected, and routed.
+// Package probe sends continuous load to Vault and measures its availability. Start runs a prober pod, which sends
+// load on a fixed schedule and samples the state of every Vault pod. Watch follows the labels and endpoints in
+// Kubernetes. Both write to the timeline, from which Outages, Measure and Phases compute the impact on clients and
+// the times of detection, election and routing.
 // Not intended for use outside vaultproof.
 //
-// Registers through the Service are what outages are timed by. Other kinds of
-// operations (Mix), other ways to Vault (Way, Outside) and more probers (Fleet) go on
-// beside them; Operations has them all, and Latency measures each by itself.
+// Outages are measured by register operations through the Service. Other kinds of operations (Mix), other routes
+// (Way, Outside) and additional probers (Fleet) run concurrently. Operations returns all of them, and Latency
+// measures each series separately.
 package probe
 
 import (
@@ -30,7 +28,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// The names that probers bear unless told otherwise.
+// Defaults for Options.
 const (
 	DefaultNamespace = "vaultproof-system"
 	DefaultImage     = "vaultproof/prober:v0.3.0"
@@ -46,63 +44,60 @@ type Ingress struct {
 	CA []byte
 }
 
-// Options say what to probe.
+// Options configure a prober.
 type Options struct {
-	// Namespace is where the prober runs; it is made if it does not exist.
+	// Namespace is where the prober runs. It is created if it does not exist.
 	Namespace string
 	// Image is the prober's image.
 	Image string
-	// RunID labels what is created. It is required.
+	// RunID labels the created resources. It is required.
 	RunID string
 	// NodeSelector places the pod. Nil prefers a node labelled
 	// vaultproof.dev/role=services, and takes any if there is none.
 	NodeSelector map[string]string
-	// Avoid are names of nodes that are to be broken: the prober prefers every other one.
+	// Avoid lists the nodes that faults will target. The prober prefers any other node.
 	Avoid []string
 	// Labels and Annotations are added to the pod, for example to make it part of a service mesh.
 	Labels, Annotations map[string]string
 
-	// Address is the base URL of Vault for the load, such as
-	// https://vault-active.vault.svc:8200. ServerName is the name that its
-	// certificate must bear; empty takes the host of Address. The same name is
-	// demanded of every pod that is sampled. With an http URL the pods are sampled without TLS too.
+	// Address is the base URL of Vault for the load, such as https://vault-active.vault.svc:8200. ServerName is the
+	// name that its certificate must be valid for; empty means the host of Address. The same name is required of
+	// every sampled pod. With an http URL, the pods are also sampled without TLS.
 	Address    string
 	ServerName string
 	// CA are the PEM certificates that Vault's certificate is verified with.
 	CA []byte
 	// Ingress, if set, carries the load that outages are measured by, in place of Address.
 	Ingress *Ingress
-	// Token may read and write below Mount/data/Prefix. It goes to the prober
-	// through a port-forward and is kept in its memory alone.
+	// Token must be allowed to read and write below Mount/data/Prefix. It is sent to the prober through a
+	// port-forward and kept only in memory.
 	Token string
-	// Mount is a kv version 2 engine that exists. Prefix is a folder in it
-	// that is not in use; empty makes one up.
+	// Mount is an existing KV version 2 engine. Prefix is an unused path in it; if empty, one is generated.
 	Mount  string
 	Prefix string
 
-	// Rate is how many operations start in a second: 0 means DefaultRate,
-	// below 0 means none, to sample only. Mix shares it out among their kinds.
-	// WriteShare of those on registers are writes; 0 means half.
+	// Rate is the number of operations started per second: 0 means DefaultRate, and a negative rate means sampling
+	// only. Mix divides it among the kinds of operations. WriteShare is the fraction of register operations that are
+	// writes; 0 means half.
 	Rate       float64
 	Mix        Mix
 	WriteShare float64
-	// Engines are what kinds beside registers need.
+	// Engines are required for kinds other than registers.
 	Engines Engines
-	// Ways are watched too, each at a rate of its own beside Rate.
+	// Ways are additional routes, each with its own rate in addition to Rate.
 	Ways []Way
-	// Logins go on beside that. A prober of a Rate below 0 that has no Ways needs no Token:
-	// it logs in and does nothing else.
+	// Logins also run in addition to Rate. A prober with a negative Rate and no Ways only logs in, and needs no Token.
 	Logins []Login
-	// Keys is how many keys take turns; 0 means enough that none has to wait.
+	// Keys is the number of keys written in rotation; 0 means enough that no write has to wait.
 	Keys int
-	// Timeout is how long a client waits for an answer; 0 means 2 s.
+	// Timeout is how long a client waits for a response; 0 means 2 s.
 	Timeout time.Duration
 	// DialTimeout is how long it waits for a connection; 0 means 500 ms.
 	DialTimeout time.Duration
 	// FreshConnections opens a connection for each operation, instead of
 	// keeping a pool of them.
 	FreshConnections bool
-	// Seed decides which keys are read.
+	// Seed determines which keys are read.
 	Seed uint64
 
 	// Pods are the Vault pods to sample, and their IPs. SetPods changes them.
@@ -111,20 +106,20 @@ type Options struct {
 	PodPort int
 	// PodDomain, if set, makes requests to a pod name the host POD.PodDomain, as a service mesh requires.
 	PodDomain string
-	// SampleEvery is how seldom at the most a pod is asked whether it is active; 0 means
-	// 50 ms. It is every 10 ms where answers come within 0.4 ms: the resolution of Route for
-	// what pods say. That of who answered is the load's, 10 ms at 100 operations a second.
-	// On two cores that carry a whole cluster, where an answer takes some 2 ms, asking three
-	// pods every 10 ms took a third of a core, and made failovers longer.
+	// SampleEvery is the longest interval between two samples of whether a pod is active; 0 means 50 ms. The interval
+	// drops to 10 ms if responses arrive within 0.4 ms. It is the resolution of Route for pod states; the resolution
+	// for responding pods is the load's interval, 10 ms at 100 operations per second. With an entire cluster on two
+	// cores, where a response takes about 2 ms, sampling three pods every 10 ms used a third of a core and made
+	// failovers longer.
 	SampleEvery time.Duration
 
 	// Log receives every operation and every change. It is required.
 	Log *timeline.Log
-	// Logger receives remarks; nil means slog.Default.
+	// Logger receives diagnostics; nil means slog.Default.
 	Logger *slog.Logger
 
-	// Of a member of a fleet: the first part of the names of its keys, its lowest client
-	// number, and of how many keys one is remembered; 0 means all.
+	// Set for members of a fleet: the prefix of the key names, the lowest client number, and the ratio of all keys to
+	// retained keys (0 retains all).
 	name        string
 	firstClient int
 	oneKeyIn    uint32
@@ -156,7 +151,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// config returns the configuration for the prober. It is checked before a pod is made.
+// config returns the prober's configuration, which is validated before a pod is created.
 func (o Options) config() (wire.Config, error) {
 	cfg, err := o.toWire()
 	if err == nil && o.Log == nil {
@@ -183,30 +178,28 @@ func (o Options) toWire() (wire.Config, error) {
 	return cfg, cfg.Validate()
 }
 
-// Prober is a prober pod and what came from it. Its methods may be called from
-// many goroutines.
+// Prober is a prober pod and the records collected from it. It is safe for concurrent use.
 type Prober struct {
 	opts   Options
 	client kubernetes.Interface
 	pod    string
 	link   *link
 
-	pump        *pump
+	collector   *collector
 	pods        chan map[string]string // the newest set, not yet sent
-	oneIn       atomic.Int64           // what Thin left; 0 if it was never asked
+	oneIn       atomic.Int64           // last argument of Thin; 0 if it was never called
 	rateChanges rateChanges
-	// keepPod leaves the pod to whoever made it.
+	// keepPod leaves the deletion of the pod to its owner.
 	keepPod bool
 
-	halt  context.CancelFunc // ends the pumps at once
+	halt  context.CancelFunc // stops the background goroutines immediately
 	done  sync.WaitGroup
 	close sync.Once
-	err   error // of Stop
+	err   error // result of Stop
 }
 
-// Start runs a prober pod, waits until it is ready and starts it. ctx bounds
-// the start alone: the prober goes on until Stop, whatever becomes of ctx. On
-// error nothing is left behind.
+// Start runs a prober pod, waits until it is ready and starts the load. ctx bounds only the startup: the prober runs
+// until Stop, even if ctx is canceled. On error nothing is left behind.
 func Start(ctx context.Context, config *rest.Config, opts Options) (*Prober, error) {
 	opts = opts.withDefaults()
 	cfg, err := opts.config()
@@ -233,12 +226,12 @@ func Start(ctx context.Context, config *rest.Config, opts Options) (*Prober, err
 	return p, nil
 }
 
-// begin synchronises the clocks, starts the load and the pumps.
+// begin synchronizes the clocks and starts the load and the collector.
 func (p *Prober) begin(ctx context.Context, cfg wire.Config) error {
 	if err := p.link.await(ctx); err != nil {
 		return fmt.Errorf("connecting to prober %s: %w", p.pod, err)
 	}
-	clock, err := synchronise(ctx, p.link)
+	clock, err := syncClock(ctx, p.link)
 	if err != nil {
 		return fmt.Errorf("reading the clock of the prober %s: %w", p.pod, err)
 	}
@@ -250,57 +243,54 @@ func (p *Prober) begin(ctx context.Context, cfg wire.Config) error {
 		return fmt.Errorf("starting the prober %s: %w", p.pod, err)
 	}
 	p.opts.Logger.Info("prober started", "pod", p.pod, "rate", cfg.Rate, "clockError", clock.uncertainty)
-	lasting, halt := context.WithCancel(context.WithoutCancel(ctx))
+	runCtx, halt := context.WithCancel(context.WithoutCancel(ctx))
 	p.halt = halt
-	p.pump = newPump(p.link, clock, p.opts.Log, p.opts.Logger)
-	p.pump.oneKeyIn = p.opts.oneKeyIn
-	p.done.Go(func() { p.pump.records(lasting) })
-	p.done.Go(func() { p.pump.samples(lasting) })
-	p.done.Go(func() { p.sendPods(lasting) })
-	p.done.Go(func() { p.pump.keepTime(lasting) })
+	p.collector = newCollector(p.link, clock, p.opts.Log, p.opts.Logger)
+	p.collector.oneKeyIn = p.opts.oneKeyIn
+	p.done.Go(func() { p.collector.records(runCtx) })
+	p.done.Go(func() { p.collector.samples(runCtx) })
+	p.done.Go(func() { p.sendPods(runCtx) })
+	p.done.Go(func() { p.collector.keepTime(runCtx) })
 	return nil
 }
 
-// Ops returns the operations on registers through the Service that have ended so
-// far, reads outside the schedule included, in the suite's time.
+// Ops returns the completed register operations through the Service, including unscheduled reads, in the suite's time.
 func (p *Prober) Ops() []history.Op {
-	p.pump.mu.Lock()
-	defer p.pump.mu.Unlock()
-	return registersOf(p.pump.ops)
+	p.collector.mu.Lock()
+	defer p.collector.mu.Unlock()
+	return registersOf(p.collector.ops)
 }
 
-// Operations returns all that have ended so far, of every kind and on every way.
+// Operations returns all completed operations, of every kind and on every route.
 func (p *Prober) Operations() []Operation {
-	p.pump.mu.Lock()
-	defer p.pump.mu.Unlock()
-	return slices.Clone(p.pump.ops)
+	p.collector.mu.Lock()
+	defer p.collector.mu.Unlock()
+	return slices.Clone(p.collector.ops)
 }
 
 // AppendHistory appends the operations that have ended so far, as Operations returns them, to ops.
 // A long run has too many to copy them twice.
 func (p *Prober) AppendHistory(ops []history.Op) []history.Op {
-	p.pump.mu.Lock()
-	defer p.pump.mu.Unlock()
-	return appendHistory(ops, p.pump.ops)
+	p.collector.mu.Lock()
+	defer p.collector.mu.Unlock()
+	return appendHistory(ops, p.collector.ops)
 }
 
-// Between returns the operations that were due at or after from and before to. A long run has too
-// many to copy them all for each fault.
+// Between returns the operations that were due in [from, to). A long run has too many to copy them all for each fault.
 func (p *Prober) Between(from, to time.Time) []Operation {
-	p.pump.mu.Lock()
-	defer p.pump.mu.Unlock()
-	return dueIn(p.pump.ops, from, to)
+	p.collector.mu.Lock()
+	defer p.collector.mu.Unlock()
+	return dueIn(p.collector.ops, from, to)
 }
 
-// Rate is how many operations on registers start in a second through the Service:
-// those that outages are computed from.
+// Rate returns the number of register operations started per second through the Service. Outages are computed from
+// these.
 func (p *Prober) Rate() float64 {
 	registers, _ := p.opts.rates()
 	return registers / float64(max(1, p.oneIn.Load()))
 }
 
-// Thin leaves one in n of the operations on registers through the Service from now on, or
-// all of them with 1.
+// Thin reduces the register operations through the Service to one in n. An n of 1 restores the full rate.
 func (p *Prober) Thin(ctx context.Context, n int) error {
 	if err := p.link.send(ctx, "PUT", wire.PathThin, wire.Thin{OneIn: n}, nil); err != nil {
 		return fmt.Errorf("reducing the prober's load to one in %d operations: %w", n, err)
@@ -313,19 +303,16 @@ func (p *Prober) Thin(ctx context.Context, n int) error {
 // Pod is the name of the prober's pod.
 func (p *Prober) Pod() string { return p.pod }
 
-// ClockError bounds the error of the times of what the prober saw, in the
-// suite's clock.
-func (p *Prober) ClockError() time.Duration { return p.pump.clock.uncertainty }
+// ClockError returns the maximum error of the prober's timestamps relative to the suite's clock.
+func (p *Prober) ClockError() time.Duration { return p.collector.clock.uncertainty }
 
-// Lateness is the longest time by which the prober itself was late to start an
-// operation due at or after from and before to: what it measured then is
-// wrong by up to that much, because its node was too busy. Delays up to 5 ms
-// count as none.
+// Lateness returns the longest delay with which the prober itself started an operation due in [from, to), because
+// its node was too busy. Measurements in that period may be off by up to that much. Delays up to 5 ms are ignored.
 func (p *Prober) Lateness(from, to time.Time) time.Duration {
-	p.pump.mu.Lock()
-	defer p.pump.mu.Unlock()
+	p.collector.mu.Lock()
+	defer p.collector.mu.Unlock()
 	var worst time.Duration
-	for _, l := range p.pump.late {
+	for _, l := range p.collector.late {
 		if !l.due.Before(from) && l.due.Before(to) {
 			worst = max(worst, l.by)
 		}
@@ -333,11 +320,11 @@ func (p *Prober) Lateness(from, to time.Time) time.Duration {
 	return worst
 }
 
-// Err returns nil, or the reason why what the prober saw is not complete: it has been out of reach
-// for 10 s, or entries were dropped.
-func (p *Prober) Err() error { return p.pump.problem(time.Now()) }
+// Err returns nil, or the reason why the prober's records are incomplete: it has been unreachable for 10 s, or it
+// dropped entries.
+func (p *Prober) Err() error { return p.collector.problem(time.Now()) }
 
-// SetPods replaces the pods to sample, by name and IP. It returns before the prober knows of them.
+// SetPods replaces the pods to sample, by name and IP. It returns before the prober has received them.
 func (p *Prober) SetPods(pods map[string]string) {
 	for {
 		select {
@@ -346,13 +333,13 @@ func (p *Prober) SetPods(pods map[string]string) {
 		default:
 		}
 		select {
-		case <-p.pods: // nobody needs the older set any more
+		case <-p.pods: // discard the outdated set
 		default:
 		}
 	}
 }
 
-// sendPods sends new pods to the prober, again and again until it takes them.
+// sendPods sends each new set of pods to the prober, retrying until the prober accepts it.
 func (p *Prober) sendPods(ctx context.Context) {
 	retry := time.NewTicker(retryEvery)
 	defer retry.Stop()
@@ -374,9 +361,8 @@ func (p *Prober) sendPods(ctx context.Context) {
 	}
 }
 
-// Final ends the load and reads every key and journal, trying again until each has
-// answered or ctx is done. It is to be asked when the cluster has healed, and
-// before Stop. Keys that do not exist are not in the result.
+// Final stops the load and reads every key and journal, retrying until each read succeeds or ctx is done. Call it
+// after the cluster has recovered and before Stop. Keys that do not exist are omitted from the result.
 func (p *Prober) Final(ctx context.Context) (history.Final, error) {
 	var final history.Final
 	if err := p.link.send(ctx, "POST", wire.PathFinal, nil, &final); err != nil {
@@ -385,14 +371,13 @@ func (p *Prober) Final(ctx context.Context) (history.Final, error) {
 	return final, nil
 }
 
-// Stop ends the load, fetches what is left of the records and deletes the pod.
-// The pod is deleted even if the rest fails. Stopping again does nothing and
-// returns the same.
+// Stop stops the load, fetches the remaining records and deletes the pod. The pod is deleted even if the other steps
+// fail. Further calls do nothing and return the same result.
 func (p *Prober) Stop(ctx context.Context) error {
 	p.close.Do(func() {
 		err := p.link.send(ctx, "POST", wire.PathStop, nil, nil)
 		if err == nil {
-			err = p.pump.drain(ctx)
+			err = p.collector.drain(ctx)
 		}
 		if err != nil {
 			err = fmt.Errorf("fetching the prober's final records: %w", err)

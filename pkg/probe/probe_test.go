@@ -25,8 +25,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// local runs a prober in this process instead of a pod. Everything but the pod
-// and the port-forward is the real thing.
+// local runs a prober in this process instead of a pod. Only the pod and the port-forward are faked.
 func local(t *testing.T, opts Options, port int) (*Prober, *fake.Clientset) {
 	t.Helper()
 	server := httptest.NewServer(agent.New(t.Context(), slog.New(slog.DiscardHandler)).Handler())
@@ -50,7 +49,7 @@ func local(t *testing.T, opts Options, port int) (*Prober, *fake.Clientset) {
 	return p, client
 }
 
-// reach dials one address, whatever is asked for.
+// reach returns a dial function that always connects to address.
 func reach(address string) func(ctx context.Context, _, _ string) (net.Conn, error) {
 	return func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
@@ -118,7 +117,7 @@ func TestProberFromStartToStop(t *testing.T) {
 	eventually(t, "an unsealed pod", func() bool { return count(timeline.Seal, "unsealed") > 1 })
 	eventually(t, "the end of the outage", func() bool { return recovered(log.Events(), sealed, 200) })
 
-	p.SetPods(map[string]string{"vault-1": "127.0.0.1"}) // the server says that it is vault-0
+	p.SetPods(map[string]string{"vault-1": "127.0.0.1"}) // the server identifies itself as vault-0
 	eventually(t, "another pod to be sampled", func() bool {
 		return slices.ContainsFunc(log.Events(), func(e timeline.Event) bool {
 			return e.Kind == timeline.Leader && e.Subject == "vault-1" && e.Value == "unreachable"
@@ -183,16 +182,16 @@ func TestAProberThatDies(t *testing.T) {
 		Address: vault.URL, CA: vault.CA(), ServerName: fakevault.ServerName, Token: fakevault.Token, Log: timeline.New(nil),
 	}, portOf(t, vault.URL))
 	p.link.http.Transport.(*breakable).broken.Store(true)
-	eventually(t, "the loss to be seen", func() bool { return p.pump.problem(time.Now().Add(time.Minute)) != nil })
-	if err := p.pump.problem(time.Now()); err != nil {
-		t.Errorf("a short silence is a problem already: %v", err)
+	eventually(t, "the loss to be seen", func() bool { return p.collector.problem(time.Now().Add(time.Minute)) != nil })
+	if err := p.collector.problem(time.Now()); err != nil {
+		t.Errorf("a short interruption is already reported: %v", err)
 	}
 	if err := p.Stop(t.Context()); err == nil || !strings.Contains(err.Error(), "final records") {
-		t.Errorf("stopping a dead prober says %v, want that records are missing", err)
+		t.Errorf("stopping a dead prober returned %v, want an error about missing records", err)
 	}
 }
 
-// breakable is a transport that reaches nothing once it is broken.
+// breakable is a transport that fails every request once it is broken.
 type breakable struct {
 	http.RoundTripper
 	broken atomic.Bool
@@ -205,7 +204,7 @@ func (b *breakable) RoundTrip(r *http.Request) (*http.Response, error) {
 	return b.RoundTripper.RoundTrip(r)
 }
 
-func TestConfigurationsThatCannotWork(t *testing.T) {
+func TestInvalidOptions(t *testing.T) {
 	good := Options{
 		RunID: "r", Address: "https://vault:8200", CA: []byte("pem"), Token: "t", Log: timeline.New(nil),
 	}
@@ -226,12 +225,12 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 		opts := good
 		change(&opts)
 		if _, err := opts.withDefaults().config(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("the configuration is said to be %v, want %q", err, want)
+			t.Errorf("got error %v, want %q", err, want)
 		}
 	}
 	sampling := good
 	sampling.Rate, sampling.Token = -1, ""
 	if cfg, err := sampling.withDefaults().config(); err != nil || cfg.Rate != 0 {
-		t.Errorf("sampling alone is refused: %v", err)
+		t.Errorf("a sampling-only configuration is rejected: %v", err)
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// relay passes connections on to a server, until it is told to drop all: then
-// nothing passes any more, and nobody is told. When it is opened again, it resets
-// what it has, and passes what is new.
+// relay forwards connections to a server. After drop it silently discards all traffic. After open it resets the
+// existing connections and forwards new ones.
 type relay struct {
 	listener net.Listener
 	dial     func(context.Context) (net.Conn, error)
@@ -52,7 +51,7 @@ func (r *relay) accept(ctx context.Context) {
 	}
 }
 
-// carry passes what comes from one side on to the other.
+// carry copies data from one connection to the other.
 func (r *relay) carry(from, to net.Conn) {
 	buf := make([]byte, 32<<10)
 	for {
@@ -61,10 +60,10 @@ func (r *relay) carry(from, to net.Conn) {
 		shut := r.shut
 		r.mu.Unlock()
 		if shut {
-			return // dropped; the connection stays, and hears no more
+			return // dropped; the connection stays open but receives nothing more
 		}
 		if n > 0 {
-			_, _ = to.Write(buf[:n]) // whoever is gone has closed its side
+			_, _ = to.Write(buf[:n]) // a peer that is gone has closed its side
 		}
 		if err != nil {
 			_, _ = from.Close(), to.Close()
@@ -73,7 +72,7 @@ func (r *relay) carry(from, to net.Conn) {
 	}
 }
 
-// drop lets nothing pass from now on.
+// drop blocks all traffic from now on.
 func (r *relay) drop() time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,7 +86,7 @@ func (r *relay) open() time.Time {
 	defer r.mu.Unlock()
 	for c := range r.conns {
 		if tcp, ok := c.(*net.TCPConn); ok {
-			_ = tcp.SetLinger(0) // a reset, not an end
+			_ = tcp.SetLinger(0) // send RST instead of FIN
 		}
 		_ = c.Close()
 	}

@@ -14,26 +14,26 @@ import (
 // recorded as a gap.
 const Blur = 50 * time.Millisecond
 
-// Routing sums up a span by who was active at each instant, and where clients were
-// led. All pods, labels, endpoints and answers are on one clock.
+// Routing summarizes which pods were active during a span and where clients were routed. Pod states, labels,
+// endpoints and responses all use the same clock.
 type Routing struct {
-	// Zero, One and Two are how long no pod, one pod, and two pods or more said of
-	// themselves that they are active. A pod that does not answer is not active.
+	// Zero, One and Two are how long no pod, one pod, and two or more pods reported themselves active. A pod that does
+	// not respond is not active.
 	Zero, One, Two time.Duration
-	// Unknown is how long that cannot be told: a pod was not asked in time, and the
-	// others do not settle the matter. The four make up the span.
+	// Unknown is how long the number could not be determined: a pod was not sampled in time, and the states of the
+	// others were not conclusive. The four durations add up to the span.
 	Unknown time.Duration
-	// Astray is how long exactly one pod was active, and the Service had another
-	// ready endpoint than that pod, or none. Mislabelled is the same of the label.
+	// Astray is how long exactly one pod was active but was not the only ready endpoint of the Service.
+	// Mislabelled is the same for the label.
 	Astray, Mislabelled time.Duration
-	// Strays are the good answers by pods that were not active.
+	// Strays are the successful responses from pods that were not active.
 	Strays []Answer
-	// Answers is how many good answers told who gave them, Unnamed how many did not. Of these a
-	// stray is one that came while no pod at all was active.
+	// Answers counts the successful responses that identified their pod, Unnamed those that did not. An unnamed
+	// response is a stray if no pod was active at the time.
 	Answers, Unnamed int
 }
 
-// Measurements are the numbers for a report, the unit at the end of each name.
+// Measurements returns the values for a report. Each name ends with its unit.
 func (r Routing) Measurements() map[string]float64 {
 	ms := func(d time.Duration) float64 { return math.Round(float64(d) / float64(time.Millisecond)) }
 	return map[string]float64{
@@ -42,22 +42,21 @@ func (r Routing) Measurements() map[string]float64 {
 	}
 }
 
-// Answer is a good answer that a client got from a pod that was not active when it
-// gave it, nor within Blur of that.
+// Answer is a successful response from a pod that was not active at the time, nor within Blur of it.
 type Answer struct {
-	Pod       string    // empty if the answer does not tell
+	Pod       string    // empty if the response does not identify the pod
 	Operation string    // read or write
-	Due, At   time.Time // it was due, it came
-	// Said is what the pod said of itself meanwhile: standby, sealed or unreachable;
-	// empty if it was never asked.
+	Due, At   time.Time // when the operation was due, and when the response arrived
+	// Said lists the states that the pod reported in that period: standby, sealed or unreachable. It is empty if the
+	// pod was never sampled.
 	Said []string
-	// Active are the pods that were active meanwhile.
+	// Active lists the pods that were active in that period.
 	Active []string
 }
 
-// Route joins what pods say of themselves (sys/leader), their labels, the endpoints
-// of the Service and the answers that clients got, from one instant until another.
-// events must reach back to before it, since a state holds from its last change.
+// Route correlates the states that pods report (sys/leader), their labels, the endpoints of the Service and the
+// responses to clients between from and to. events must reach back to before from, since a state holds from its last
+// change.
 func Route(events []timeline.Event, service string, from, to time.Time) Routing {
 	events = slices.Clone(events)
 	timeline.Sort(events)
@@ -87,7 +86,7 @@ func Route(events []timeline.Event, service string, from, to time.Time) Routing 
 	return r
 }
 
-// moment is a time in which nothing changed, [from, to).
+// moment is an interval [from, to) in which nothing changed.
 type moment struct {
 	from, to  time.Time
 	says      map[string]string // by pod
@@ -96,7 +95,7 @@ type moment struct {
 	labelled  []string          // pods with vault-active=true, sorted
 }
 
-// active are the pods known to be active.
+// active returns the pods known to be active.
 func (m moment) active() []string {
 	var pods []string
 	for _, pod := range slices.Sorted(maps.Keys(m.says)) {
@@ -107,10 +106,10 @@ func (m moment) active() []string {
 	return pods
 }
 
-// unknown reports whether a pod may have been active whose state is not known.
+// unknown reports whether a pod in an unknown state may have been active.
 func (m moment) unknown() bool { return len(m.says) == 0 || len(m.blind) > 0 }
 
-// momentsIn cuts a span where something changes.
+// momentsIn splits a span at every change.
 func momentsIn(events []timeline.Event, service string, from, to time.Time) []moment {
 	gaps := gapsIn(events)
 	cuts := []time.Time{from}
@@ -129,7 +128,7 @@ func momentsIn(events []timeline.Event, service string, from, to time.Time) []mo
 	var moments []moment
 	now := moment{says: map[string]string{}}
 	labels := map[string]bool{}
-	next, open := 0, 0 // the first event, and the first gap, not looked at
+	next, open := 0, 0 // the first unprocessed event and gap
 	var blind []gap
 	for i, at := range cuts[:len(cuts)-1] {
 		if !at.Before(cuts[i+1]) {
@@ -152,7 +151,7 @@ func momentsIn(events []timeline.Event, service string, from, to time.Time) []mo
 	return moments
 }
 
-// take lets an event change the state.
+// take applies an event to the state.
 func (m *moment) take(e timeline.Event, service string, labels map[string]bool) {
 	switch {
 	case e.Kind == timeline.Leader:
@@ -171,13 +170,13 @@ func (m *moment) take(e timeline.Event, service string, labels map[string]bool) 
 	}
 }
 
-// gap is a time of which it is not known whether a pod was active.
+// gap is an interval in which it is unknown whether a pod was active.
 type gap struct {
 	pod      string
 	from, to time.Time
 }
 
-// gapsIn finds the gaps, in order of their beginning.
+// gapsIn returns the gaps, ordered by start time.
 func gapsIn(events []timeline.Event) []gap {
 	var gaps []gap
 	for _, e := range events {

@@ -10,9 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// script makes events of lines such as "120 leader vault-0 active": milliseconds,
-// kind, subject, value. A gap has its length for a value, an operation the pod that
-// answered and after how long: "200 op write vault-0 5".
+// script parses events from lines such as "120 leader vault-0 active": milliseconds, kind, subject, value. The value
+// of a gap is its length. An operation has the responding pod and the latency: "200 op write vault-0 5".
 func script(t *testing.T, text string) []timeline.Event {
 	t.Helper()
 	var events []timeline.Event
@@ -66,7 +65,7 @@ const killed = steady + `
 3200 endpoints vault-active vault-1
 `
 
-func TestRouteTellsHowManyWereActive(t *testing.T) {
+func TestRouteCountsActivePods(t *testing.T) {
 	for name, c := range map[string]struct {
 		events                  string
 		zero, one, two, unknown int
@@ -103,21 +102,21 @@ func TestRouteTellsHowManyWereActive(t *testing.T) {
 	}
 }
 
-func TestRouteLooksAtItsSpanAlone(t *testing.T) {
+func TestRouteConsidersOnlyItsSpan(t *testing.T) {
 	r := Route(script(t, killed), "vault-active", instant(2000), instant(3150))
 	if r.Zero != time.Second || r.One != 150*time.Millisecond || r.Astray != 150*time.Millisecond || r.Mislabelled != 100*time.Millisecond {
 		t.Errorf("from 2000 to 3150 it is %+v", r)
 	}
 	events := script(t, killed)
 	if Route(events, "vault-active", instant(0), instant(0)); !slices.Equal(events, script(t, killed)) {
-		t.Error("it changed the events that it was given")
+		t.Error("Route modified its input")
 	}
 }
 
 func TestStrays(t *testing.T) {
 	for name, c := range map[string]struct {
 		events string
-		strays string // pod: what it said / who was active
+		strays string // pod: its reported states / the active pods
 	}{
 		"by the active":             {steady + "500 op read vault-0 5", ""},
 		"by a standby":              {steady + "500 op read vault-1 5", "vault-1: standby / vault-0"},
@@ -128,7 +127,7 @@ func TestStrays(t *testing.T) {
 		"just before it was seen":   {killed + "2900 op write vault-1 60", ""},
 		"long before it was seen":   {killed + "2000 op write vault-1 60", "vault-1: standby / "},
 		"stuck until the successor": {killed + "1500 op write vault-1 1600", ""},
-		"by one that is silent":     {killed + "2000 op write vault-0 5", ""}, // nobody else was active
+		"by one that is silent":     {killed + "2000 op write vault-0 5", ""}, // no other pod was active
 		"by one that was replaced":  {killed + "4000 op write vault-0 5", "vault-0: unreachable / vault-1"},
 		"in a gap":                  {steady + "500 gap vault-1 200\n600 op read vault-1 5", ""},
 		"after a gap":               {steady + "500 gap vault-1 200\n800 op read vault-1 5", "vault-1: standby / vault-0"},
@@ -155,20 +154,19 @@ func TestStrays(t *testing.T) {
 	}
 }
 
-// Vault does not name the pod that answers unless it is told to. An answer that nobody can have
-// given who was active is a stray all the same.
-func TestAnswersWithoutAName(t *testing.T) {
+// By default Vault does not identify the responding pod. A response that no active pod can have sent is still a stray.
+func TestResponsesWithoutAHostname(t *testing.T) {
 	const stepDown = steady + "1000 leader vault-0 standby\n3000 leader vault-1 active\n"
 	for name, c := range map[string]struct {
 		events string
 		strays int
 	}{
-		"somebody is active":         {stepDown + "500 op read - 5", 0},
-		"nobody is":                  {stepDown + "2000 op write - 5", 1},
+		"a pod is active":            {stepDown + "500 op read - 5", 0},
+		"no pod is active":           {stepDown + "2000 op write - 5", 1},
 		"just before the successor":  {stepDown + "2940 op write - 20", 0},
 		"it waited for one":          {stepDown + "1500 op write - 1600", 0},
 		"a pod is silent meanwhile":  {killed + "2000 op write - 5", 0},
-		"a pod was not asked":        {stepDown + "1900 gap vault-2 200\n2000 op write - 5", 0},
+		"a pod was not sampled":      {stepDown + "1900 gap vault-2 200\n2000 op write - 5", 0},
 		"nothing is known of pods":   {"2000 op write - 5", 0},
 		"all are sealed or standbys": {steady + "400 leader vault-0 sealed\n600 op read - 5", 1},
 	} {

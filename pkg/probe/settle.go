@@ -3,19 +3,19 @@ package probe
 import "time"
 
 const (
-	// settling is for how much longer Settle looks on at most.
-	settling = 30 * time.Second
-	// settlingStep is how long the load flows until the next look.
-	settlingStep = time.Second
+	// settleTimeout is how long Settle waits at most.
+	settleTimeout = 30 * time.Second
+	// settleInterval is how long the load runs between two checks.
+	settleInterval = time.Second
 )
 
-// Settle looks whether clients are served at the end of a fault, and looks again after more load while
-// they are not, for half a minute at most. A stall that begins just before the end would else count as
-// a Vault that did not come back, however short it is.
+// Settle checks whether clients are served at the end of a fault. While they are not, it runs more load and checks
+// again, for at most 30 s. Otherwise even a short stall that begins just before the end would count as a Vault that
+// never recovered.
 func Settle(look func() (open bool, err error), flow func(time.Duration) error) error {
 	open, err := look()
-	for limit := time.Now().Add(settling); open && err == nil && time.Now().Before(limit); {
-		if err = flow(settlingStep); err == nil {
+	for limit := time.Now().Add(settleTimeout); open && err == nil && time.Now().Before(limit); {
+		if err = flow(settleInterval); err == nil {
 			open, err = look()
 		}
 	}

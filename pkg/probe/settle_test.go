@@ -9,16 +9,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// A trial ends in the midst of a stall.
+// A trial ends during a stall.
 func TestSettle(t *testing.T) {
 	for name, c := range map[string]struct {
-		stall time.Duration // from half a second before the end of the trial on
+		stall time.Duration // starts half a second before the end of the trial
 		open  bool
-		want  time.Duration // by which the trial is longer, at most
+		want  time.Duration // maximum extension of the trial
 	}{
 		"no stall":       {0, false, 0},
 		"a short stall":  {1200 * time.Millisecond, false, 2 * time.Second},
-		"no end in time": {time.Hour, true, settling + settlingStep},
+		"no end in time": {time.Hour, true, settleTimeout + settleInterval},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
@@ -42,7 +42,7 @@ func TestSettle(t *testing.T) {
 				t.Errorf("%s: the trial went on for %s, want %s at most; then the outage was %+v (%v)", name, longer, c.want, outage, err)
 			}
 			if !c.open && outage.Length() > c.stall+10*time.Millisecond {
-				t.Errorf("%s: the outage lasted %s, want that of the stall", name, outage.Length())
+				t.Errorf("%s: the outage lasted %s, want the length of the stall", name, outage.Length())
 			}
 		})
 	}

@@ -8,31 +8,27 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Span is what a fault is judged by: the time before it, while it lasts, and
-// after it. Start < Fault < Recovered < End.
+// Span divides the evaluation of a fault into the time before, during and after it. Start < Fault < Recovered < End.
 type Span struct {
 	Start, Fault, Recovered, End time.Time
 }
 
 const (
-	// trafficFloor is the part of the scheduled operations that must be there.
+	// trafficFloor is the fraction of the scheduled operations that must be present.
 	trafficFloor = 0.9
-	// healthFloor is the part of the operations before the fault that must
-	// have succeeded: what was broken before cannot be blamed on the fault.
+	// healthFloor is the fraction of the operations before the fault that must have succeeded. Earlier failures
+	// cannot be attributed to the fault.
 	healthFloor = 0.99
-	// minOperations is how many operations each part must hold, whatever the
-	// rate: fewer prove nothing.
+	// minOperations is the minimum number of operations in each part of a span, at any rate. Fewer prove nothing.
 	minOperations = 20
 )
 
-// ErrTraffic marks a span with too little traffic to judge a fault by. The
-// judgement then is inconclusive.
+// ErrTraffic marks a span with too little traffic to evaluate a fault. The result is then inconclusive.
 var ErrTraffic = errors.New("too little traffic")
 
-// CheckTraffic reports whether the operations of a span, scheduled at rate a
-// second, suffice to judge a fault: enough of them before, during and after
-// it, and nearly all before it good. The error wraps ErrTraffic and says which
-// part has too little of what.
+// CheckTraffic checks that the operations of a span, scheduled at rate per second, suffice to evaluate a fault: there
+// are enough before, during and after it, and nearly all before it succeeded. The error wraps ErrTraffic and names
+// the part that falls short.
 func CheckTraffic(events []timeline.Event, span Span, rate float64) error {
 	if rate <= 0 {
 		return fmt.Errorf("%w: invalid rate of %g operations per second", ErrTraffic, rate)
@@ -66,8 +62,8 @@ func CheckTraffic(events []timeline.Event, span Span, rate float64) error {
 	return errors.Join(problems...)
 }
 
-// healthBy is the part of the operations due from an instant on that succeeded, of those that
-// had ended by the other: what was under way when a fault hit may have failed because of it.
+// healthBy returns the success ratio of the operations that were due since from and had ended no later than by.
+// Operations still in flight when a fault hit are excluded, because the fault may have made them fail.
 func healthBy(events []timeline.Event, from, by time.Time) float64 {
 	ended, good := 0, 0
 	for _, op := range operationsIn(events, from, by) {

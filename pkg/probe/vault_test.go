@@ -33,7 +33,7 @@ func TestRealVaultIsKilled(t *testing.T) {
 	binary := testprogram.Vault(t)
 	v := newRealVault(t, binary)
 	v.start()
-	v.initialise()
+	v.initialize()
 	v.unseal()
 	v.mountKV("load")
 
@@ -60,7 +60,7 @@ func TestRealVaultIsKilled(t *testing.T) {
 	})
 
 	// Each action lies between two timestamps, widened by the error of the prober's clock.
-	clockSlack := max(p.ClockError(), closeEnough)
+	clockSlack := max(p.ClockError(), acceptableUncertainty)
 	killing := time.Now().Add(-clockSlack)
 	v.kill()
 	dead := time.Now().Add(clockSlack)
@@ -118,7 +118,7 @@ func TestRealVaultIsKilled(t *testing.T) {
 	if latest := dead.Add(100 * time.Millisecond); w.Start.Before(earliest) || w.Start.After(latest) {
 		t.Errorf("the outage starts at %s, want between %s and %s", w.Start, earliest, latest)
 	}
-	if w.End.Before(unsealing.Add(-mostWork)) {
+	if w.End.Before(unsealing.Add(-maxServiceTime)) {
 		t.Errorf("the outage ends at %s, before Vault was unsealed at %s", w.End, unsealing)
 	}
 	if losses := history.Lost(p.Ops(), final); len(losses) > 0 {
@@ -204,14 +204,14 @@ func (v *realVault) kill() {
 	}
 }
 
-func (v *realVault) initialise() {
+func (v *realVault) initialize() {
 	v.t.Helper()
 	got := v.call("PUT", "sys/init", map[string]any{"secret_shares": 1, "secret_threshold": 1})
 	v.token = got["root_token"].(string)
 	v.key = got["keys"].([]any)[0].(string)
 }
 
-// unseal waits until Vault is active, too.
+// unseal unseals Vault and waits until it is active.
 func (v *realVault) unseal() {
 	v.t.Helper()
 	v.call("PUT", "sys/unseal", map[string]any{"key": v.key})
@@ -232,13 +232,13 @@ func (v *realVault) await(what string, is func() bool) {
 	v.t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	patience := time.After(60 * time.Second)
+	expired := time.After(60 * time.Second)
 	for !is() {
 		select {
 		case <-tick.C:
-		case <-patience:
+		case <-expired:
 			text, _ := os.ReadFile(filepath.Join(v.dir, "log"))
-			v.t.Fatalf("%s: not within a minute; Vault says:\n%s", what, text)
+			v.t.Fatalf("%s: not within a minute; Vault's log:\n%s", what, text)
 		}
 	}
 }

@@ -20,32 +20,31 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// labelActive is the label that Vault's service registration keeps, unless the options name another.
+// labelActive is the default label that Vault's service registration maintains.
 const labelActive = "vault-active"
 
-// WatchOptions say what to watch.
+// WatchOptions specify what to watch.
 type WatchOptions struct {
 	// Namespace is Vault's, Selector the label selector of its pods.
 	Namespace string
 	Selector  string
-	// ActiveLabel is the one that is "true" on the active pod; empty means vault-active.
+	// ActiveLabel is the label that is "true" on the active pod; empty means vault-active.
 	ActiveLabel string
-	// Services are those whose endpoints are followed.
+	// Services lists the Services whose endpoints are watched.
 	Services []string
 	// Log receives the changes. It is required.
 	Log *timeline.Log
-	// OnPods, if set, is told the IPs by pod name when they change, and once
-	// at the start; Prober.SetPods fits. It must not block for long.
+	// OnPods, if set, is called with the IPs by pod name at the start and whenever they change. Prober.SetPods is a
+	// suitable value. It must not block for long.
 	OnPods func(map[string]string)
 }
 
-// Watcher follows what Kubernetes says of Vault: the vault-active label of
-// each pod, and the ready endpoints of each Service. Changes bear the time at
-// which they reached this process; while the API server is away they are late.
+// Watcher watches the vault-active label of each pod and the ready endpoints of each Service. Changes are timestamped
+// when they reach this process, so they are late while the API server is unavailable.
 type Watcher struct {
 	opts WatchOptions
 	stop context.CancelFunc
-	done []func() // wait for an informer factory to end
+	done []func() // each waits for an informer factory to shut down
 
 	mu        sync.Mutex
 	pods      map[string]*corev1.Pod
@@ -55,14 +54,13 @@ type Watcher struct {
 	ips       map[string]string
 }
 
-// Watch starts following and returns when it knows the present state, which it
-// reports as a change from nothing. ctx bounds that wait alone; the watch ends
-// with Stop.
+// Watch starts watching and returns once it has the current state, which it reports as initial changes. ctx bounds
+// only that wait; the watch runs until Stop.
 func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) (*Watcher, error) {
 	if opts.Log == nil || opts.Namespace == "" || opts.Selector == "" {
 		return nil, fmt.Errorf("watching Vault: a namespace (got %q), a selector (got %q) and a timeline are required", opts.Namespace, opts.Selector)
 	}
-	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
+	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	w := &Watcher{
 		opts: opts, stop: stop,
 		pods: map[string]*corev1.Pod{}, slices: map[string]*discoveryv1.EndpointSlice{},
@@ -95,7 +93,7 @@ func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) 
 		started = append(started, endpoints)
 	}
 	for _, f := range started {
-		f.Start(lasting.Done())
+		f.Start(runCtx.Done())
 	}
 	if !cache.WaitForCacheSync(ctx.Done(), synced...) {
 		w.Stop()
@@ -103,7 +101,7 @@ func Watch(ctx context.Context, client kubernetes.Interface, opts WatchOptions) 
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	// A Service that has no slice has no endpoints; say so from the start.
+	// A Service without an EndpointSlice has no endpoints; report that from the start.
 	w.reportEndpoints(time.Now())
 	return w, nil
 }
@@ -116,14 +114,14 @@ func (w *Watcher) Stop() {
 	}
 }
 
-// IPs are the IPs of the pods that have one, by name.
+// IPs returns the IPs of the pods that have one, by name.
 func (w *Watcher) IPs() map[string]string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return maps.Clone(w.ips)
 }
 
-// handler makes an event handler of two functions.
+// handler builds an event handler from two functions.
 func handler[T any](set, remove func(T)) cache.ResourceEventHandlerFuncs {
 	call := func(f func(T), object any) {
 		if gone, ok := object.(cache.DeletedFinalStateUnknown); ok {
@@ -214,8 +212,7 @@ func (w *Watcher) reportEndpoints(now time.Time) {
 	}
 }
 
-// ready names the pods behind the ready endpoints of a Service; an endpoint
-// without a pod is named by its address.
+// ready returns the pods behind the ready endpoints of a Service. An endpoint without a pod is listed by its address.
 func (w *Watcher) ready(service string) []string {
 	names := []string{}
 	for _, slice := range w.slices {
@@ -223,7 +220,7 @@ func (w *Watcher) ready(service string) []string {
 			continue
 		}
 		for _, endpoint := range slice.Endpoints {
-			// Nil means ready, by the API's rules.
+			// The API defines nil as ready.
 			if endpoint.Conditions.Ready != nil && !*endpoint.Conditions.Ready {
 				continue
 			}

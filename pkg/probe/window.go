@@ -13,29 +13,28 @@ import (
 )
 
 const (
-	// Patience is how long a client may wait for a success and still call the
-	// service available. A stall in which every operation succeeds after 1.9 s
-	// is an outage of its users.
+	// Patience is the longest latency at which the service still counts as available. A stall in which every
+	// operation succeeds after 1.9 s is an outage for users.
 	Patience = time.Second
-	// Calm is how long no operation may fail before an outage counts as over.
-	// A success in the midst of failures does not end it.
+	// Calm is how long no operation may fail before an outage counts as over. A success among failures does not
+	// end it.
 	Calm = time.Second
-	// mostWork is the longest time that counts as work on an operation. What an operation took
-	// beyond that may have been a wait for the service to come back.
-	mostWork = 20 * time.Millisecond
-	// before is how long before a span operations show how long the work on one takes.
+	// maxServiceTime is the longest time that counts as processing an operation. Any latency beyond it may have been
+	// spent waiting for the service to recover.
+	maxServiceTime = 20 * time.Millisecond
+	// before is the length of the period before a span from which the typical service time is measured.
 	before = 10 * time.Second
 )
 
-// Window is an outage: from when the first failed operation was due to when
-// the service worked on the first good one.
+// Window is an outage. It lasts from when the first failed operation was due until the service began to process the
+// first good one.
 type Window struct {
 	Start, End time.Time
 	// Open is set if the outage had not ended when the span did; End then is
 	// the end of the span, and the outage is at least that long.
 	Open bool
-	// Failed counts the operations due within that failed or took longer than
-	// Patience, Succeeded the others.
+	// Failed counts the operations due in the window that failed or took longer than Patience. Succeeded counts the
+	// others.
 	Failed, Succeeded int
 	// FirstError is the error of the first failed operation.
 	FirstError string
@@ -47,7 +46,7 @@ func (w Window) Length() time.Duration { return w.End.Sub(w.Start) }
 // MS is the length in milliseconds, 0 for no outage.
 func (w Window) MS() float64 { return float64(w.Length()) / float64(time.Millisecond) }
 
-// operation is an operation event, digested.
+// operation is a parsed operation event.
 type operation struct {
 	due, end time.Time
 	good     bool
@@ -56,9 +55,9 @@ type operation struct {
 
 func (o operation) latency() time.Duration { return o.end.Sub(o.due) }
 
-// work returns how long operations usually took that were due before an instant, and mostWork at
-// most; 0 if there were none.
-func work(events []timeline.Event, at time.Time) time.Duration {
+// typicalServiceTime returns the median latency of the good operations due shortly before at, capped at
+// maxServiceTime. It returns 0 if there were none.
+func typicalServiceTime(events []timeline.Event, at time.Time) time.Duration {
 	var latencies []time.Duration
 	for _, op := range operationsIn(events, at.Add(-before), at) {
 		if op.good {
@@ -69,11 +68,10 @@ func work(events []timeline.Event, at time.Time) time.Duration {
 		return 0
 	}
 	slices.Sort(latencies)
-	return min(rank(latencies, 0.5), mostWork)
+	return min(rank(latencies, 0.5), maxServiceTime)
 }
 
-// operationsIn picks the operations due at or after from and before to, by
-// when they were due.
+// operationsIn returns the operations due in [from, to), sorted by due time.
 func operationsIn(events []timeline.Event, from, to time.Time) []operation {
 	var ops []operation
 	for _, e := range events {
@@ -90,16 +88,15 @@ func operationsIn(events []timeline.Event, from, to time.Time) []operation {
 
 // Outages finds the outages among the operations due in a span.
 //
-// An operation is good if it succeeded within Patience of when it was due. An
-// outage starts when the first operation that is not good was due. It ends when
-// the service worked on the first good operation, due since the start, after
-// which no operation that is not good was due for Calm. So it covers all
-// failures that are less than Calm apart, and successes among them do not
-// shorten it. That a good operation was due does not show that the service was
-// there: it may have been stuck until then. So it counts from its answer, less
-// what the work on an operation usually took before the span, 20 ms at most.
+// An operation is good if it succeeded within Patience of when it was due, and bad otherwise. An outage starts when
+// the first bad operation was due. It ends when the service began to process the first later good operation after
+// which no bad operation was due for Calm. It therefore covers all failures that are less than Calm apart, and
+// successes among them do not shorten it.
+//
+// The due time of a good operation does not show that the service was available, because the operation may have been
+// stuck. The end is therefore the time of its response minus the typical service time before the span (at most 20 ms).
 func Outages(events []timeline.Event, from, to time.Time) []Window {
-	ops, usual := operationsIn(events, from, to), work(events, from)
+	ops, usual := operationsIn(events, from, to), typicalServiceTime(events, from)
 	var bad []time.Time
 	for _, op := range ops {
 		if !op.good {
@@ -135,8 +132,8 @@ func Outages(events []timeline.Event, from, to time.Time) []Window {
 	return windows
 }
 
-// recovery is when the service worked on the first good operation due since start
-// after which none of bad was due for Calm. The work on one usually takes that long.
+// recovery returns when the service began to process the first good operation due since start after which no bad
+// operation was due for Calm. usual is the typical service time.
 func recovery(ops []operation, bad []time.Time, start time.Time, usual time.Duration) (time.Time, bool) {
 	var back []time.Time
 	for _, op := range ops {
@@ -161,13 +158,13 @@ func describe(op operation) string {
 	return op.event.Subject + ": " + op.event.Detail
 }
 
-// Outage is the Longest of the Outages in a span.
+// Outage returns the Longest of the Outages in a span.
 func Outage(events []timeline.Event, from, to time.Time) Window {
 	return Longest(Outages(events, from, to))
 }
 
-// Longest picks the longest outage, and the earlier of equals; the zero Window if there is
-// none. One that is not over is the longest: nobody knows yet how long it will be.
+// Longest returns the longest outage, the earliest one in a tie, or the zero Window if there is none. An open outage
+// counts as the longest, because its final length is unknown.
 func Longest(windows []Window) Window {
 	var longest Window
 	for _, w := range windows {
@@ -190,8 +187,7 @@ func TimedOut(e timeline.Event) bool {
 	return !e.OK && e.Value == "" && strings.Contains(e.Detail, "timeout")
 }
 
-// Only picks the operations called subject (read, write), for outages of that
-// kind alone.
+// Only returns the operations with the given subject (read or write), for computing outages of that kind only.
 func Only(events []timeline.Event, subject string) []timeline.Event {
 	var picked []timeline.Event
 	for _, e := range events {
@@ -202,21 +198,21 @@ func Only(events []timeline.Event, subject string) []timeline.Event {
 	return picked
 }
 
-// Availability sums up the operations due in a span.
+// Availability summarizes the operations due in a span.
 type Availability struct {
 	Total, OK int
 	// Ratio is OK out of Total, 0 to 1; 0 when there was no operation.
 	Ratio float64
-	// P50, P99 and Max are latencies of the operations that succeeded, from
-	// when each was due; 0 when none did.
+	// P50, P99 and Max are latencies of the successful operations, measured from when each was due; 0 if there were
+	// none.
 	P50, P99, Max time.Duration
-	// Answers counts successes by the pod that answered; "" for no name.
+	// Answers counts successes by responding pod; the key is "" if the pod is unknown.
 	Answers map[string]int
 	// Errors counts failures by their text.
 	Errors map[string]int
 }
 
-// Measure sums up the operations due at or after from and before to.
+// Measure summarizes the operations due in [from, to).
 func Measure(events []timeline.Event, from, to time.Time) Availability {
 	a := Availability{Answers: map[string]int{}, Errors: map[string]int{}}
 	var latencies []time.Duration
@@ -240,7 +236,7 @@ func Measure(events []timeline.Event, from, to time.Time) Availability {
 	return a
 }
 
-// rank is the smallest value that at least the part q of sorted is not above.
+// rank returns the q-quantile of sorted, by the nearest-rank method.
 func rank(sorted []time.Duration, q float64) time.Duration {
 	return sorted[max(0, int(math.Ceil(q*float64(len(sorted))))-1)]
 }

@@ -14,8 +14,7 @@ var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 // at is a number of milliseconds after epoch.
 func at(ms float64) time.Time { return epoch.Add(time.Duration(ms * float64(time.Millisecond))) }
 
-// traffic makes one operation every 10 ms in [from, to), in ms; op decides
-// what becomes of it, and at what latency in ms.
+// traffic returns one operation every 10 ms in [from, to), in ms. op determines its outcome and its latency in ms.
 func traffic(from, to float64, op func(ms float64) (ok bool, latency float64)) []timeline.Event {
 	var events []timeline.Event
 	for ms := from; ms < to; ms += 10 {
@@ -100,9 +99,9 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// What an operation usually takes is no part of the outage, as far as it is known and
-// short. What the first one takes beyond that is.
-func TestWorkIsNoOutage(t *testing.T) {
+// The typical service time is not part of the outage, if it is known and short. Any additional latency of the first
+// good operation is.
+func TestServiceTimeIsNotPartOfAnOutage(t *testing.T) {
 	for _, test := range []struct{ usual, first, end float64 }{
 		{3, 3, 2500}, {3, 60, 2557}, {15, 15, 2500}, {300, 15, 2500}, {300, 60, 2540},
 	} {
@@ -122,7 +121,7 @@ func TestWorkIsNoOutage(t *testing.T) {
 	}
 }
 
-func TestOutageIgnoresWhatIsNotAsked(t *testing.T) {
+func TestOutageIgnoresUnrelatedEvents(t *testing.T) {
 	events := traffic(0, 10000, func(ms float64) (bool, float64) { return !between(ms, 1000, 2000), 3 })
 	events = append(events, timeline.Event{At: at(5000), Kind: timeline.Leader, Subject: "vault-0", Value: "active"})
 	if w := Outage(events, at(3000), at(9000)); w.Length() != 0 {
@@ -134,7 +133,7 @@ func TestOutageIgnoresWhatIsNotAsked(t *testing.T) {
 	if w := Outage(nil, at(0), at(10000)); w.Length() != 0 || w.MS() != 0 {
 		t.Errorf("no events made an outage: %+v", w)
 	}
-	// Events that arrive out of order are the same events.
+	// The order of events does not matter.
 	for i, j := 0, len(events)-1; i < j; i, j = i+1, j-1 {
 		events[i], events[j] = events[j], events[i]
 	}
@@ -181,7 +180,7 @@ func TestCheckTraffic(t *testing.T) {
 	if err := CheckTraffic(traffic(0, 8000, outage), span, 100); err != nil {
 		t.Errorf("enough traffic is refused: %v", err)
 	}
-	// What was due just before the fault, and was under way when it hit.
+	// Operations that were due just before the fault were still in flight when it hit.
 	underWay := func(ms float64) (bool, float64) { return !between(ms, 2600, 4000), 1000 }
 	if err := CheckTraffic(traffic(0, 8000, underWay), span, 100); err != nil {
 		t.Errorf("operations that the fault interrupted are held against the time before it: %v", err)
@@ -197,7 +196,7 @@ func TestCheckTraffic(t *testing.T) {
 		"none during":          {append(traffic(0, 3000, outage), traffic(5000, 8000, outage)...), span, 100, "during the fault"},
 		"stopped at the fault": {traffic(0, 5000, outage), span, 100, "after the fault"},
 		"half the rate":        {traffic(0, 8000, outage), span, 200, "want at least 540"},
-		"sick before": {traffic(0, 8000, func(ms float64) (bool, float64) { return int(ms)%100 != 0, 3 }), span, 100,
+		"unhealthy before": {traffic(0, 8000, func(ms float64) (bool, float64) { return int(ms)%100 != 0, 3 }), span, 100,
 			"only 90.0 %"},
 		"an empty part": {traffic(0, 8000, outage), Span{at(0), at(3000), at(3000), at(8000)}, 100, "during the fault is empty"},
 		"no rate":       {traffic(0, 8000, outage), span, 0, "invalid rate"},
@@ -205,7 +204,7 @@ func TestCheckTraffic(t *testing.T) {
 	} {
 		err := CheckTraffic(test.events, test.span, test.rate)
 		if !errors.Is(err, ErrTraffic) || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: CheckTraffic says %v, want %q", name, err, test.want)
+			t.Errorf("%s: CheckTraffic returned %v, want %q", name, err, test.want)
 		}
 	}
 }

@@ -20,23 +20,22 @@ import (
 )
 
 const (
-	// captureTick is how long the socket waits before what was counted is printed.
+	// captureTick is the socket's read timeout, after which the counts are printed.
 	captureTick = 200 * time.Millisecond
-	// maxPacket is more than any packet, those that the kernel has joined included.
+	// maxPacket exceeds the size of any packet, including those that the kernel has coalesced.
 	maxPacket = 256 << 10
 )
 
-// captured is what was seen of one pod's traffic. What was looked for is named, not shown.
+// captured summarizes one pod's traffic. Search strings appear by name only, never by content.
 type captured struct {
-	Interface string         `json:"interface"` // empty: all of the node
+	Interface string         `json:"interface"` // empty means all interfaces of the node
 	Packets   int64          `json:"packets"`
 	Bytes     int64          `json:"bytes"` // of TCP payload
 	Found     map[string]int `json:"found"`
 }
 
-// capture prints, as a line of JSON each time they change, how much passes to and from a
-// pod on this node, and how often each text is in it in clear. It needs the node's network
-// and CAP_NET_RAW.
+// capture counts the traffic to and from a pod on this node, and how often each search string appears in it in
+// plaintext. It prints the counts as a line of JSON whenever they change. It needs the host network and CAP_NET_RAW.
 func capture(ctx context.Context, out io.Writer, args []string) error {
 	flags := flag.NewFlagSet("capture", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
@@ -71,7 +70,7 @@ func capture(ctx context.Context, out io.Writer, args []string) error {
 
 // openCapture opens a socket that gets a copy of each packet of an interface, or of all.
 func openCapture(name string) (int, error) {
-	// In network byte order, as the socket has always wanted it.
+	// Packet sockets take the protocol in network byte order.
 	all := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ALL))
 	socket, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, int(all))
 	if err != nil {
@@ -119,9 +118,8 @@ func watchPackets(ctx context.Context, socket int, seek *seeker, out io.Writer) 
 	return nil
 }
 
-// interfaceTo names the interface that leads to one pod alone: networks that route to
-// pods have a route for each. Empty where there is none, and all interfaces are to be
-// watched.
+// interfaceTo returns the interface dedicated to a pod; routed pod networks have a host route for each pod. It returns
+// "" if there is none, in which case all interfaces are captured.
 func interfaceTo(pod netip.Addr) (string, error) {
 	if !pod.Is4() {
 		return "", nil
@@ -134,8 +132,8 @@ func interfaceTo(pod netip.Addr) (string, error) {
 	return hostRoute(file, pod)
 }
 
-// hostRoute finds the interface of the route to exactly pod in the kernel's table, where
-// addresses are hexadecimal in the machine's byte order.
+// hostRoute finds the interface of the host route to pod in the kernel's routing table, where addresses are
+// hexadecimal in host byte order.
 func hostRoute(table io.Reader, pod netip.Addr) (string, error) {
 	var want [4]byte
 	binary.NativeEndian.PutUint32(want[:], binary.BigEndian.Uint32(pod.AsSlice()))

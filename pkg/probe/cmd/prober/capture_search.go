@@ -9,7 +9,7 @@ import (
 
 const (
 	protocolTCP = 6
-	// maxFlows bounds the memory: beyond it, a text that two packets share is missed.
+	// maxFlows bounds memory use. In further flows, a string that spans two packets is missed.
 	maxFlows = 4096
 	// printEvery is how often counts are printed while packets keep coming.
 	printEvery = time.Second
@@ -18,12 +18,12 @@ const (
 // flow is one direction of a connection.
 type flow struct{ from, to netip.AddrPort }
 
-// seeker looks for texts in the TCP payload of one pod.
+// seeker searches the TCP payload of one pod for strings.
 type seeker struct {
 	pod     netip.Addr
 	texts   map[string][]byte
 	longest int
-	tails   map[flow][]byte // the end of what passed, in which a text may begin
+	tails   map[flow][]byte // the last bytes of each flow, in which a match may begin
 	seen    captured
 	printed time.Time
 }
@@ -38,7 +38,7 @@ func newSeeker(pod netip.Addr, name string, texts map[string][]byte) *seeker {
 	return s
 }
 
-// due tells, now and then, that the counts should be printed although packets keep coming.
+// due reports whether it is time to print the counts during continuous traffic.
 func (s *seeker) due() bool {
 	if time.Since(s.printed) < printEvery {
 		return false
@@ -47,10 +47,10 @@ func (s *seeker) due() bool {
 	return true
 }
 
-// packet takes an IP packet as it is on the wire.
+// packet processes a raw IP packet.
 func (s *seeker) packet(raw []byte) {
-	way, payload, ok := tcpOf(raw)
-	if !ok || way.from.Addr() != s.pod && way.to.Addr() != s.pod {
+	direction, payload, ok := tcpOf(raw)
+	if !ok || direction.from.Addr() != s.pod && direction.to.Addr() != s.pod {
 		return
 	}
 	s.seen.Packets++
@@ -58,18 +58,18 @@ func (s *seeker) packet(raw []byte) {
 	if len(payload) == 0 {
 		return
 	}
-	tail := s.tails[way]
+	tail := s.tails[direction]
 	joined := append(append([]byte(nil), tail...), payload...)
 	for name, text := range s.texts {
 		s.seen.Found[name] += bytes.Count(joined, text) - bytes.Count(tail, text)
 	}
-	if _, known := s.tails[way]; known || len(s.tails) < maxFlows {
-		s.tails[way] = joined[max(0, len(joined)-s.longest+1):]
+	if _, known := s.tails[direction]; known || len(s.tails) < maxFlows {
+		s.tails[direction] = joined[max(0, len(joined)-s.longest+1):]
 	}
 }
 
-// tcpOf reads the headers of a packet; ok is false for what is no TCP, or is cut off.
-func tcpOf(raw []byte) (way flow, payload []byte, ok bool) {
+// tcpOf parses the headers of a packet. ok is false if the packet is not TCP or is truncated.
+func tcpOf(raw []byte) (direction flow, payload []byte, ok bool) {
 	var segment []byte
 	var from, to netip.Addr
 	switch {
@@ -93,9 +93,9 @@ func tcpOf(raw []byte) (way flow, payload []byte, ok bool) {
 	if offset < 20 || offset > len(segment) {
 		return flow{}, nil, false
 	}
-	way = flow{
+	direction = flow{
 		from: netip.AddrPortFrom(from, binary.BigEndian.Uint16(segment)),
 		to:   netip.AddrPortFrom(to, binary.BigEndian.Uint16(segment[2:])),
 	}
-	return way, segment[offset:], true
+	return direction, segment[offset:], true
 }

@@ -31,7 +31,7 @@ func segment(from, to string, payload string) []byte {
 	return append(raw, payload...)
 }
 
-func TestSeekerFindsWhatPassesInClear(t *testing.T) {
+func TestSeekerFindsPlaintext(t *testing.T) {
 	const client, pod, other = "10.0.0.9:1000", "10.0.0.1:8200", "10.0.0.2:8200"
 	for name, c := range map[string]struct {
 		packets [][]byte
@@ -74,26 +74,26 @@ veth1234	0503F40A	00000000	0005	0	0	0	FFFFFFFF	0	0	0
 	}
 }
 
-// shared is what a command prints, read while it runs.
-type shared struct {
+// syncBuffer holds a command's output and can be read while the command runs.
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (s *shared) Write(p []byte) (int, error) {
+func (s *syncBuffer) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.Write(p)
 }
 
-func (s *shared) has(text string) bool {
+func (s *syncBuffer) has(text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return strings.Contains(s.text.String(), text)
 }
 
-// found reports whether a line of a capture says that the text was seen.
-func (s *shared) found(name string) bool {
+// found reports whether a line of the capture output has a match for name.
+func (s *syncBuffer) found(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for line := range strings.Lines(s.text.String()) {
@@ -105,11 +105,11 @@ func (s *shared) found(name string) bool {
 	return false
 }
 
-// TestCapture sends a text over loopback, in clear, and wants it to be found there.
+// TestCapture sends a string over loopback in plaintext and expects the capture to find it.
 func TestCapture(t *testing.T) {
 	probe, err := openCapture("lo")
 	if errors.Is(err, unix.EPERM) {
-		t.Skip("packets may not be captured here: it takes CAP_NET_RAW")
+		t.Skip("capturing packets requires CAP_NET_RAW")
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestCapture(t *testing.T) {
 	_ = unix.Close(probe)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	out := &shared{}
+	out := &syncBuffer{}
 	ended := make(chan error, 1)
 	go func() {
 		ended <- capture(ctx, out, []string{"-ip", "127.0.0.1", "-find", "token=a-canary-in-clear", "-find", "other=never-sent-by-anyone"})
@@ -162,7 +162,7 @@ func TestCapture(t *testing.T) {
 func TestCaptureUsage(t *testing.T) {
 	for _, args := range [][]string{nil, {"-ip", "nowhere", "-find", "a=b"}, {"-ip", "10.0.0.1"}, {"-ip", "10.0.0.1", "-find", "a"}, {"-x"}} {
 		if err := capture(t.Context(), io.Discard, args); !errors.Is(err, errUsage) {
-			t.Errorf("%q says %v, want a usage error", args, err)
+			t.Errorf("%q returned %v, want a usage error", args, err)
 		}
 	}
 }

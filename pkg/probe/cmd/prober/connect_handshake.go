@@ -6,19 +6,18 @@ import (
 	"time"
 )
 
-// answers reports whether anything comes back when a TLS handshake is begun on a connection. Servers of
-// TLS and of plain HTTP both say something to that. The proxy of a service mesh, which accepts
-// connections that lead nowhere, does not.
-func answers(conn net.Conn, timeout time.Duration) bool {
+// responds reports whether the peer sends anything in response to a TLS handshake. Both TLS and plain HTTP servers do.
+// A service mesh proxy, which also accepts connections that it cannot forward, does not.
+func responds(conn net.Conn, timeout time.Duration) bool {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return false
 	}
 	l := &heardConn{Conn: conn}
-	_ = tls.Client(l, &tls.Config{InsecureSkipVerify: true}).Handshake() // what is said does not matter
+	_ = tls.Client(l, &tls.Config{InsecureSkipVerify: true}).Handshake() // the content of the response does not matter
 	return l.heard
 }
 
-// heardConn notes whether anything was read.
+// heardConn records whether anything was read.
 type heardConn struct {
 	net.Conn
 	heard bool

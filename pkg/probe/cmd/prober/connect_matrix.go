@@ -13,74 +13,74 @@ import (
 	"time"
 )
 
-// What is expected of a door, and what is done to find out.
+// The expectations for an endpoint, which determine how it is tested.
 const (
-	wantOpen = "open" // tried again until it opens
-	wantShut = "shut" // tried again until it does not open
-	wantNone = "try"  // tried once, when the others have been
+	wantOpen = "open" // retried until it connects
+	wantShut = "shut" // retried until it fails to connect
+	wantNone = "try"  // tried once, after the others
 )
 
-// again is the pause between two tries at one door.
-const again = 250 * time.Millisecond
+// retryInterval is the pause between two attempts on one endpoint.
+const retryInterval = 250 * time.Millisecond
 
-// door is one address, what is expected of it, and how it was found.
-type door struct {
+// endpoint is an address, the expectation for it, and the result.
+type endpoint struct {
 	Address string `json:"address"`
 	Want    string `json:"want"`
-	// Open reports whether the last try opened a TCP connection; Error says why not.
+	// Open reports whether the last attempt opened a TCP connection. If not, Error is the reason.
 	Open  bool   `json:"open"`
 	Error string `json:"error,omitempty"`
-	// Silent means that nobody answered on any connection that opened.
+	// Silent means that there was no response on any connection that opened.
 	Silent   bool `json:"silent,omitempty"`
 	Attempts int  `json:"attempts"`
-	// Millis passed from the first try to the end of the last one.
+	// Millis is the time from the first attempt to the end of the last one.
 	Millis int64 `json:"ms"`
 }
 
-// doors is what matrix prints, as one line of JSON.
-type doors struct {
-	Doors []door `json:"doors"`
+// matrixResult is the output of matrix, printed as one line of JSON.
+type matrixResult struct {
+	Doors []endpoint `json:"doors"`
 }
 
-// pace bounds one try, and all tries at one door.
-type pace struct{ timeout, patience time.Duration }
+// timeouts bounds one attempt, and all attempts on one endpoint.
+type timeouts struct{ timeout, retryTimeout time.Duration }
 
-// matrix tries the doors that args name and prints what it found. A NetworkPolicy may
-// take a moment to know a new pod, and so may the pod's own network; so the doors that
-// should be open come first, and what is shut counts only after them. Those that are tried
-// once come last: the policies are in force when another door was found shut.
+// matrix tests the endpoints in args and prints the results. A NetworkPolicy, and the pod's own network, may take a
+// moment to learn about a new pod. The endpoints that should be open are therefore tested first, and blocked ones
+// count only afterward. Those that are tried once come last, when a blocked endpoint has shown that the policies are
+// in force.
 func matrix(ctx context.Context, out io.Writer, args []string) error {
 	flags := flag.NewFlagSet("matrix", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	timeout := flags.Duration("timeout", time.Second, "")
-	// On a busy node the network has learned a new pod's address after 13 s.
-	patience := flags.Duration("patience", 25*time.Second, "")
+	// On a busy node, the network has taken 13 s to learn a new pod's address.
+	retryTimeout := flags.Duration("patience", 25*time.Second, "")
 	if err := flags.Parse(args); err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
-	found, err := parseDoors(flags.Args())
+	found, err := parseEndpoints(flags.Args())
 	if err != nil {
 		return err
 	}
-	p := pace{timeout: *timeout, patience: *patience}
+	p := timeouts{timeout: *timeout, retryTimeout: *retryTimeout}
 	for _, want := range []string{wantOpen, wantShut, wantNone} {
-		knockAll(ctx, p, found, func(d door) bool { return d.Want == want })
+		checkEndpoints(ctx, p, found, func(d endpoint) bool { return d.Want == want })
 	}
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("trying %d addresses: %w", len(found), err)
 	}
-	if err := json.NewEncoder(out).Encode(doors{Doors: found}); err != nil {
+	if err := json.NewEncoder(out).Encode(matrixResult{Doors: found}); err != nil {
 		return fmt.Errorf("printing the results: %w", err)
 	}
 	return nil
 }
 
-// parseDoors reads arguments such as open=10.1.2.3:8200.
-func parseDoors(args []string) ([]door, error) {
+// parseEndpoints parses arguments such as open=10.1.2.3:8200.
+func parseEndpoints(args []string) ([]endpoint, error) {
 	if len(args) == 0 {
 		return nil, fmt.Errorf("%w: matrix requires addresses, such as open=10.1.2.3:8200", errUsage)
 	}
-	found := make([]door, 0, len(args))
+	found := make([]endpoint, 0, len(args))
 	for _, arg := range args {
 		want, address, _ := strings.Cut(arg, "=")
 		if want != wantOpen && want != wantShut && want != wantNone {
@@ -89,30 +89,30 @@ func parseDoors(args []string) ([]door, error) {
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			return nil, fmt.Errorf("%w: %q is not HOST:PORT", errUsage, address)
 		}
-		found = append(found, door{Address: address, Want: want})
+		found = append(found, endpoint{Address: address, Want: want})
 	}
 	return found, nil
 }
 
-// knockAll tries the chosen doors, all at once.
-func knockAll(ctx context.Context, p pace, all []door, chosen func(door) bool) {
+// checkEndpoints tests the chosen endpoints concurrently.
+func checkEndpoints(ctx context.Context, p timeouts, all []endpoint, chosen func(endpoint) bool) {
 	var wait sync.WaitGroup
 	for i := range all {
 		if chosen(all[i]) {
-			wait.Go(func() { all[i] = knock(ctx, p, all[i]) })
+			wait.Go(func() { all[i] = checkEndpoint(ctx, p, all[i]) })
 		}
 	}
 	wait.Wait()
 }
 
-// knock tries one door until it is found as expected, or patience is over.
-func knock(ctx context.Context, p pace, d door) door {
+// checkEndpoint retries one endpoint until the result is as expected or the retry timeout expires.
+func checkEndpoint(ctx context.Context, p timeouts, d endpoint) endpoint {
 	began := time.Now()
-	tick := time.NewTicker(again)
+	tick := time.NewTicker(retryInterval)
 	defer tick.Stop()
 	heard := false
 	for {
-		answered, err := opens(ctx, d.Address, p.timeout)
+		answered, err := tryConnect(ctx, d.Address, p.timeout)
 		heard = heard || answered
 		d.Open, d.Silent, d.Error = err == nil, err == nil && !heard, ""
 		if err != nil {
@@ -120,7 +120,7 @@ func knock(ctx context.Context, p pace, d door) door {
 		}
 		d.Attempts++
 		d.Millis = time.Since(began).Milliseconds()
-		if d.Want == wantNone || d.Open == (d.Want == wantOpen) || time.Since(began) >= p.patience {
+		if d.Want == wantNone || d.Open == (d.Want == wantOpen) || time.Since(began) >= p.retryTimeout {
 			return d
 		}
 		select {
@@ -131,11 +131,11 @@ func knock(ctx context.Context, p pace, d door) door {
 	}
 }
 
-// opens has no error if a TCP connection opens, and reports whether somebody answers on it.
-func opens(ctx context.Context, address string, timeout time.Duration) (answered bool, err error) {
+// tryConnect opens a TCP connection and reports whether the peer responds on it.
+func tryConnect(ctx context.Context, address string, timeout time.Duration) (answered bool, err error) {
 	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		// The address is known: what is left is why.
+		// The caller knows the address, so return only the cause.
 		var op *net.OpError
 		if errors.As(err, &op) {
 			return false, op.Err
@@ -143,5 +143,5 @@ func opens(ctx context.Context, address string, timeout time.Duration) (answered
 		return false, err
 	}
 	defer conn.Close()
-	return answers(conn, timeout), nil
+	return responds(conn, timeout), nil
 }

@@ -40,7 +40,7 @@ func listening(t *testing.T) net.Listener {
 
 // found runs the matrix. In a synctest bubble the clock stands still during network I/O, so the
 // number of attempts does not depend on the machine.
-func found(t *testing.T, args ...string) map[string]door {
+func found(t *testing.T, args ...string) map[string]endpoint {
 	t.Helper()
 	var out bytes.Buffer
 	if err := matrix(t.Context(), &out, append([]string{"-timeout", "1m", "-patience", "600ms"}, args...)); err != nil {
@@ -49,12 +49,12 @@ func found(t *testing.T, args ...string) map[string]door {
 	if strings.Count(out.String(), "\n") != 1 {
 		t.Errorf("printed %q, want one line", out.String())
 	}
-	var said doors
-	if err := json.Unmarshal(out.Bytes(), &said); err != nil {
+	var decoded matrixResult
+	if err := json.Unmarshal(out.Bytes(), &decoded); err != nil {
 		t.Fatal(err)
 	}
-	by := map[string]door{}
-	for _, d := range said.Doors {
+	by := map[string]endpoint{}
+	for _, d := range decoded.Doors {
 		by[d.Want+"="+d.Address] = d
 	}
 	return by
@@ -62,7 +62,7 @@ func found(t *testing.T, args ...string) map[string]door {
 
 func TestMatrix(t *testing.T) {
 	open, shut := listening(t).Addr().String(), testprogram.Address(t)
-	var by map[string]door
+	var by map[string]endpoint
 	synctest.Test(t, func(t *testing.T) {
 		by = found(t, "open="+open, "shut="+shut, "shut="+open, "open="+shut, "try="+shut, "try="+open)
 	})
@@ -86,8 +86,8 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
-// What accepts connections and says nothing may be a proxy that leads nowhere.
-func TestMatrixTellsSilenceFromAnAnswer(t *testing.T) {
+// An endpoint that accepts connections but never responds may be a proxy without a backend.
+func TestMatrixDetectsSilentEndpoints(t *testing.T) {
 	silent := listening(t).Addr().String()
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -102,7 +102,7 @@ func TestMatrixTellsSilenceFromAnAnswer(t *testing.T) {
 	}
 }
 
-func TestMatrixWaitsForADoorToOpen(t *testing.T) {
+func TestMatrixWaitsForAnEndpointToOpen(t *testing.T) {
 	address := testprogram.Address(t)
 	synctest.Test(t, func(t *testing.T) {
 		opened := make(chan net.Listener, 1)
@@ -123,8 +123,8 @@ func TestMatrixWaitsForADoorToOpen(t *testing.T) {
 	})
 }
 
-// A policy that is not in force yet must not make a place look open that is tried once.
-func TestMatrixTriesOnceWhenTheOthersAreShut(t *testing.T) {
+// A policy that is not in force yet must not make an endpoint that is tried once appear open.
+func TestMatrixTriesOnceAfterTheOthersAreBlocked(t *testing.T) {
 	address := testprogram.Address(t)
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
@@ -150,16 +150,16 @@ func TestMatrixTriesOnceWhenTheOthersAreShut(t *testing.T) {
 func TestMatrixUsage(t *testing.T) {
 	for _, args := range [][]string{nil, {"10.1.2.3:8200"}, {"ajar=10.1.2.3:8200"}, {"open=10.1.2.3"}, {"-timeout", "soon", "open=a:1"}} {
 		if err := matrix(t.Context(), &bytes.Buffer{}, args); !errors.Is(err, errUsage) {
-			t.Errorf("%q says %v, want a usage error", args, err)
+			t.Errorf("%q returned %v, want a usage error", args, err)
 		}
 	}
 }
 
-func TestMatrixThatIsInterruptedSaysNothing(t *testing.T) {
+func TestInterruptedMatrixPrintsNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var out bytes.Buffer
 	if err := matrix(ctx, &out, []string{"shut=" + testprogram.Address(t)}); !errors.Is(err, context.Canceled) || out.Len() > 0 {
-		t.Errorf("printed %q (%v), want nothing: an interrupted attempt is no shut door", out.String(), err)
+		t.Errorf("printed %q (%v), want nothing: an interrupted attempt does not show a blocked endpoint", out.String(), err)
 	}
 }

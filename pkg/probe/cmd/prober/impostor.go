@@ -16,24 +16,23 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// impostorCounts is what an impostor was asked, since it began.
+// impostorCounts are an impostor's cumulative request counts.
 type impostorCounts struct {
-	// Answered counts the requests of clients that took its certificate for good, Refused
-	// the handshakes that did not come about.
+	// Answered counts the requests of clients that accepted the certificate, Refused the failed handshakes.
 	Answered int `json:"answered"`
 	Refused  int `json:"refused"`
 }
 
-// impostor answers like a Vault in the best of health, with a certificate of a strange CA.
+// impostor responds like a healthy Vault, with a certificate from an untrusted CA.
 type impostor struct {
-	ca  []byte    // PEM, for a client that trusts it all the same
+	ca  []byte    // PEM, for a client that chooses to trust it
 	out io.Writer // gets the counts as a line of JSON each time they change
 
 	mu     sync.Mutex
 	counts impostorCounts
 }
 
-// healthy is what every request gets.
+// healthy is the response to every request.
 const healthy = `{"initialized":true,"sealed":false,"standby":true,"performance_standby":false,"version":"0.0.0","cluster_name":"impostor"}`
 
 // impersonate listens at address until ctx is done and prints what it counts.
@@ -47,11 +46,11 @@ func impersonate(ctx context.Context, log *slog.Logger, out io.Writer, address s
 }
 
 func (i *impostor) serve(ctx context.Context, listener net.Listener) error {
-	ca, err := issuer.NewCA("not the CA of this Vault", rogueLife)
+	ca, err := issuer.NewCA("not the CA of this Vault", rogueCertTTL)
 	if err != nil {
 		return err
 	}
-	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, rogueLife)
+	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, rogueCertTTL)
 	if err != nil {
 		return err
 	}
@@ -67,7 +66,7 @@ func (i *impostor) serve(ctx context.Context, listener net.Listener) error {
 		TLSConfig:         &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{certificate}},
 		Handler:           http.HandlerFunc(i.answer),
 		ReadHeaderTimeout: 5 * time.Second,
-		// The server tells of a handshake that failed in no other way.
+		// The error log is the only place where the server reports a failed handshake.
 		ErrorLog: slog.NewLogLogger(refusals{i}, slog.LevelWarn),
 	}
 	context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -79,11 +78,11 @@ func (i *impostor) serve(ctx context.Context, listener net.Listener) error {
 
 func (i *impostor) answer(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = io.WriteString(w, healthy) // whoever asked may have gone
+	_, _ = io.WriteString(w, healthy) // the client may have disconnected
 	_ = i.add(impostorCounts{Answered: 1})
 }
 
-// add sums up and prints.
+// add increments the counts and prints them.
 func (i *impostor) add(more impostorCounts) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -95,7 +94,7 @@ func (i *impostor) add(more impostorCounts) error {
 	return nil
 }
 
-// refusals counts the handshakes that the server complains of.
+// refusals counts the handshake errors that the server logs.
 type refusals struct{ of *impostor }
 
 func (r refusals) Enabled(context.Context, slog.Level) bool { return true }

@@ -16,7 +16,7 @@ func TestImpostor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out := &shared{}
+	out := &syncBuffer{}
 	i := &impostor{out: out}
 	ended := make(chan error, 1)
 	go func() { ended <- i.serve(t.Context(), listener) }()
@@ -30,12 +30,12 @@ func TestImpostor(t *testing.T) {
 		body, err := io.ReadAll(answer.Body)
 		return answer.Status + " " + string(body), err
 	}
-	// As a kubelet asks.
+	// The kubelet does not verify the certificate.
 	if got, err := ask(&tls.Config{InsecureSkipVerify: true}); err != nil || !strings.HasPrefix(got, "200 ") || !strings.Contains(got, `"sealed":false`) {
-		t.Errorf("who does not verify gets %q (%v), want a healthy Vault", got, err)
+		t.Errorf("a client that does not verify gets %q (%v), want a healthy Vault", got, err)
 	}
 	if _, err := ask(&tls.Config{RootCAs: x509.NewCertPool()}); err == nil {
-		t.Error("who verifies gets an answer")
+		t.Error("a client that verifies gets a response")
 	}
 	deadline := time.After(5 * time.Second)
 	for !out.has(`{"answered":1,"refused":1}`) {

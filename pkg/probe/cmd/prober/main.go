@@ -1,7 +1,5 @@
-// Command prober is the client that never stops: it runs in the cluster,
-// sends load to Vault on a schedule and asks every pod what it thinks it is.
-// It also connects and listens on demand, to see what a NetworkPolicy lets
-// through, and stands in for a Vault that nobody should trust.
+// Command prober runs in the cluster, sends load to Vault on a schedule and samples the state of every Vault pod.
+// It also connects and listens on request, to test what a NetworkPolicy allows, and acts as an untrusted Vault server.
 package main
 
 import (
@@ -48,7 +46,7 @@ const (
 	exitUsage  = 2
 )
 
-// errUsage marks errors of whoever typed the command.
+// errUsage marks errors in the command line.
 var errUsage = errors.New("usage")
 
 func main() {
@@ -101,7 +99,7 @@ func command(ctx context.Context, log *slog.Logger, args []string) error {
 	case "connect":
 		return connect(ctx, address, *timeout)
 	case "rogue":
-		return pretend(ctx, log, os.Stdout, *listen)
+		return runRogue(ctx, log, os.Stdout, *listen)
 	case "impostor":
 		return impersonate(ctx, log, os.Stdout, *listen)
 	case "sleep":
@@ -112,8 +110,7 @@ func command(ctx context.Context, log *slog.Logger, args []string) error {
 	}
 }
 
-// memoryLimit is from where on memory is collected however often it takes: the pod
-// may have a gigabyte (podManifest).
+// memoryLimit is the soft memory limit of the Go runtime. The pod's limit is 1 GiB (see podManifest).
 const memoryLimit = 768 << 20
 
 // run serves the control API until ctx is done.
@@ -169,7 +166,7 @@ func accept(ctx context.Context, listener net.Listener) error {
 		go func() {
 			defer conn.Close()
 			_ = conn.SetDeadline(time.Now().Add(time.Second))
-			_, _ = conn.Write([]byte("ok\n")) // whoever connected may have gone
+			_, _ = conn.Write([]byte("ok\n")) // the client may have disconnected
 		}()
 	}
 }

@@ -18,7 +18,7 @@ func TestConnectAndServe(t *testing.T) {
 	_, port, _ := net.SplitHostPort(address)
 	log := slog.New(slog.DiscardHandler)
 	if err := command(t.Context(), log, []string{"connect", address, "-timeout", "200ms"}); err == nil || errors.Is(err, errUsage) {
-		t.Errorf("connecting to a closed port says %v, want a failure", err)
+		t.Errorf("connecting to a closed port returned %v, want a failure", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
@@ -45,13 +45,13 @@ func TestConnectAndServe(t *testing.T) {
 func TestUsage(t *testing.T) {
 	for _, args := range [][]string{nil, {"fly"}, {"connect"}, {"connect", "nowhere"}, {"connect", "a:1", "-timeout", "soon"}, {"run", "-x"}} {
 		if err := command(t.Context(), slog.New(slog.DiscardHandler), args); !errors.Is(err, errUsage) {
-			t.Errorf("%q says %v, want a usage error", args, err)
+			t.Errorf("%q returned %v, want a usage error", args, err)
 		}
 	}
 }
 
-// TestReleasedFlags gives each command all flags that 587d857 and 9dbfe9e had, and asks for help behind
-// them: the answer is that only if each takes its value.
+// TestReleasedFlags passes each command all flags that 587d857 and 9dbfe9e had, followed by -h. The result is
+// flag.ErrHelp only if every flag accepts its value.
 func TestReleasedFlags(t *testing.T) {
 	for _, args := range []string{
 		"run", "serve -tcp=8080", "connect a:1 -timeout=1s", "matrix -timeout=1s -patience=25s",

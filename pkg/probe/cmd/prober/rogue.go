@@ -16,30 +16,27 @@ import (
 )
 
 const (
-	// rogueLife is how long the rogue's certificate is good: far longer than any
-	// check.
-	rogueLife = 24 * time.Hour
-	// roguePatience is how long a connection may take, so that one which says
-	// nothing is counted too.
-	roguePatience = 5 * time.Second
+	// rogueCertTTL is the validity of the rogue server's certificate, far longer than any check.
+	rogueCertTTL = 24 * time.Hour
+	// rogueConnTimeout bounds a connection, so that one that sends nothing is also counted.
+	rogueConnTimeout = 5 * time.Second
 )
 
-// rogueCounts is what the rogue was sent, since it began.
+// rogueCounts are the cumulative counts of what the rogue server received.
 type rogueCounts struct {
 	Connections int `json:"connections"`
 	// Handshakes counts the TLS handshakes that a client began, Completed those
 	// in which it accepted the certificate.
 	Handshakes int `json:"handshakes"`
 	Completed  int `json:"completed"`
-	// ApplicationBytes came after a completed handshake, or in clear. What they
-	// were is not kept.
+	// ApplicationBytes counts the bytes received after a completed handshake or in plaintext. Their content is not
+	// kept.
 	ApplicationBytes int64 `json:"applicationBytes"`
 }
 
-// rogue listens where a Vault should be, with a certificate that nobody has
-// reason to trust, and counts what it is sent.
+// rogue listens in place of Vault, with an untrusted certificate, and counts what it receives.
 type rogue struct {
-	ca     []byte // PEM, for a client that trusts it all the same
+	ca     []byte // PEM, for a client that chooses to trust it
 	config *tls.Config
 	out    io.Writer // gets the counts as a line of JSON each time they change
 
@@ -47,14 +44,13 @@ type rogue struct {
 	counts rogueCounts
 }
 
-// newRogue makes a CA and a certificate of its own, with the names that a Vault
-// on loopback has.
+// newRogue creates its own CA and a certificate with the names of a Vault on loopback.
 func newRogue(out io.Writer) (*rogue, error) {
-	ca, err := issuer.NewCA("not the CA of this Vault", rogueLife)
+	ca, err := issuer.NewCA("not the CA of this Vault", rogueCertTTL)
 	if err != nil {
 		return nil, err
 	}
-	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, rogueLife)
+	pair, err := ca.Server("localhost", []string{"localhost", "127.0.0.1"}, rogueCertTTL)
 	if err != nil {
 		return nil, err
 	}
@@ -73,8 +69,8 @@ func newRogue(out io.Writer) (*rogue, error) {
 	return r, nil
 }
 
-// pretend listens at address until ctx is done and prints what it counts.
-func pretend(ctx context.Context, log *slog.Logger, out io.Writer, address string) error {
+// runRogue listens at address until ctx is done and prints its counts.
+func runRogue(ctx context.Context, log *slog.Logger, out io.Writer, address string) error {
 	r, err := newRogue(out)
 	if err != nil {
 		return err
@@ -104,12 +100,12 @@ func (r *rogue) serve(ctx context.Context, listener net.Listener) error {
 	}
 }
 
-// take reads what comes on one connection. Every error is a client's way out.
+// take reads one connection. Errors are ignored, because they only mean that the client gave up.
 func (r *rogue) take(ctx context.Context, raw net.Conn) {
 	defer raw.Close()
-	ctx, cancel := context.WithTimeout(ctx, roguePatience)
+	ctx, cancel := context.WithTimeout(ctx, rogueConnTimeout)
 	defer cancel()
-	_ = raw.SetDeadline(time.Now().Add(roguePatience))
+	_ = raw.SetDeadline(time.Now().Add(rogueConnTimeout))
 	got := rogueCounts{Connections: 1}
 	counted := &countedConn{Conn: raw}
 	conn := tls.Server(counted, r.config)
@@ -125,7 +121,7 @@ func (r *rogue) take(ctx context.Context, raw net.Conn) {
 	_ = r.add(got)
 }
 
-// add sums up and prints.
+// add increments the counts and prints them.
 func (r *rogue) add(more rogueCounts) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

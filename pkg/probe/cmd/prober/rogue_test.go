@@ -15,20 +15,20 @@ import (
 	"time"
 )
 
-// board keeps the last counts that were printed.
-type board struct {
+// countsRecorder keeps the last counts that were printed.
+type countsRecorder struct {
 	mu   sync.Mutex
 	last rogueCounts
 }
 
-func (b *board) Write(p []byte) (int, error) {
+func (b *countsRecorder) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(p), json.NewDecoder(bytes.NewReader(p)).Decode(&b.last)
 }
 
-// await returns the counts once they fit, or the last ones.
-func (b *board) await(t *testing.T, fits func(rogueCounts) bool) rogueCounts {
+// await returns the counts once they match, or the last ones after a timeout.
+func (b *countsRecorder) await(t *testing.T, fits func(rogueCounts) bool) rogueCounts {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -43,9 +43,9 @@ func (b *board) await(t *testing.T, fits func(rogueCounts) bool) rogueCounts {
 	}
 }
 
-func startRogue(t *testing.T) (*rogue, *board, string) {
+func startRogue(t *testing.T) (*rogue, *countsRecorder, string) {
 	t.Helper()
-	b := &board{}
+	b := &countsRecorder{}
 	r, err := newRogue(b)
 	if err != nil {
 		t.Fatal(err)
@@ -75,12 +75,12 @@ func pool(t *testing.T, pem []byte) *x509.CertPool {
 	return p
 }
 
-// The positive control: whoever trusts the rogue is heard.
-func TestRogueHearsAClientThatTrustsIt(t *testing.T) {
+// The positive control: data from a client that trusts the rogue server is counted.
+func TestRogueCountsDataFromAClientThatTrustsIt(t *testing.T) {
 	r, b, address := startRogue(t)
 	for name, config := range map[string]*tls.Config{
 		"by its CA":       {RootCAs: pool(t, r.ca), ServerName: "localhost"},
-		"unconditionally": {InsecureSkipVerify: true}, // what the check is there to find
+		"unconditionally": {InsecureSkipVerify: true}, // the misconfiguration that the check detects
 	} {
 		conn, err := tls.Dial("tcp", address, config)
 		if err != nil {
@@ -99,7 +99,7 @@ func TestRogueHearsAClientThatTrustsIt(t *testing.T) {
 	}
 }
 
-func TestRogueHearsNothingFromAClientThatVerifies(t *testing.T) {
+func TestRogueReceivesNothingFromAClientThatVerifies(t *testing.T) {
 	_, b, address := startRogue(t)
 	other, err := newRogue(io.Discard)
 	if err != nil {
@@ -118,7 +118,7 @@ func TestRogueHearsNothingFromAClientThatVerifies(t *testing.T) {
 	}
 }
 
-func TestRogueHearsPlaintext(t *testing.T) {
+func TestRogueCountsPlaintext(t *testing.T) {
 	_, b, address := startRogue(t)
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
@@ -141,10 +141,10 @@ func TestRogueCommand(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var out bytes.Buffer
-	if err := pretend(ctx, slog.New(slog.DiscardHandler), &out, "127.0.0.1:0"); err != nil && !strings.Contains(err.Error(), "canceled") {
+	if err := runRogue(ctx, slog.New(slog.DiscardHandler), &out, "127.0.0.1:0"); err != nil && !strings.Contains(err.Error(), "canceled") {
 		t.Error(err)
 	}
 	if err := command(t.Context(), slog.New(slog.DiscardHandler), []string{"rogue", "-listen", "nowhere"}); err == nil {
-		t.Error("an address that is none was listened at")
+		t.Error("an invalid listen address was accepted")
 	}
 }

@@ -1,5 +1,4 @@
-// Package agent is the prober's control API: it starts and stops the load and
-// the sampler, and hands out what they saw.
+// Package agent is the prober's control API. It starts and stops the load and the sampler, and serves their results.
 package agent
 
 import (
@@ -22,10 +21,10 @@ import (
 )
 
 const (
-	maxRecords = 1_000_000 // kept for a suite that lost its connection: some 300 MB
+	maxRecords = 1_000_000 // buffered for a suite that lost its connection: about 300 MB
 	maxSamples = 200_000
-	page       = 5_000       // entries in one answer
-	longPoll   = time.Second // how long an answer waits for news
+	page       = 5_000       // entries per response
+	longPoll   = time.Second // how long a request waits for new entries
 	maxBody    = 1 << 20     // bytes of a request
 )
 
@@ -41,10 +40,10 @@ type Agent struct {
 	load    *load.Load
 	sampler *sample.Sampler
 	stop    context.CancelFunc // ends the load and the sampler
-	done    chan struct{}      // closed when they have
+	done    chan struct{}      // closed when both have ended
 }
 
-// New makes an agent whose work ends with ctx.
+// New returns an agent that runs until ctx is done.
 func New(ctx context.Context, log *slog.Logger) *Agent {
 	return &Agent{
 		ctx: ctx, log: log, clock: wire.NewTicker(),
@@ -56,10 +55,10 @@ func New(ctx context.Context, log *slog.Logger) *Agent {
 func (a *Agent) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+wire.PathHealth, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
-	mux.HandleFunc("GET "+wire.PathClock, func(w http.ResponseWriter, _ *http.Request) { answer(w, wire.Clock{Now: a.clock.Now()}) })
+	mux.HandleFunc("GET "+wire.PathClock, func(w http.ResponseWriter, _ *http.Request) { respond(w, wire.Clock{Now: a.clock.Now()}) })
 	mux.HandleFunc("POST "+wire.PathStart, a.handleStart)
-	mux.HandleFunc("PUT "+wire.PathPods, tell(a, setPods))
-	mux.HandleFunc("PUT "+wire.PathThin, tell(a, thin))
+	mux.HandleFunc("PUT "+wire.PathPods, updateHandler(a, setPods))
+	mux.HandleFunc("PUT "+wire.PathThin, updateHandler(a, thin))
 	mux.HandleFunc("GET "+wire.PathRecords, func(w http.ResponseWriter, r *http.Request) { serve(w, r, a.records) })
 	mux.HandleFunc("GET "+wire.PathSamples, func(w http.ResponseWriter, r *http.Request) { serve(w, r, a.samples) })
 	mux.HandleFunc("POST "+wire.PathStop, a.handleStop)
@@ -106,7 +105,7 @@ func (a *Agent) handleStart(w http.ResponseWriter, r *http.Request) {
 		var all sync.WaitGroup
 		all.Go(func() { ld.Run(ctx) })
 		all.Go(func() { sampler.Run(ctx) })
-		if len(cfg.Pods) > 0 { // else nobody asks for samples
+		if len(cfg.Pods) > 0 { // samples are not needed otherwise
 			all.Go(func() { contention.Watch(ctx, a.clock, emit) })
 		}
 		all.Wait()
@@ -115,11 +114,11 @@ func (a *Agent) handleStart(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// tell hands what is put to the load and the sampler, once they run.
-func tell[T any](a *Agent, take func(*load.Load, *sample.Sampler, T) error) http.HandlerFunc {
+// updateHandler decodes a PUT request and applies it to the running load and sampler.
+func updateHandler[T any](a *Agent, take func(*load.Load, *sample.Sampler, T) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		var told T
-		if !decode(w, r, &told) {
+		var update T
+		if !decode(w, r, &update) {
 			return
 		}
 		a.mu.Lock()
@@ -129,7 +128,7 @@ func tell[T any](a *Agent, take func(*load.Load, *sample.Sampler, T) error) http
 			http.Error(w, "the prober has not started", http.StatusConflict)
 			return
 		}
-		if err := take(ld, sampler, told); err != nil {
+		if err := take(ld, sampler, update); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
@@ -153,8 +152,7 @@ func (a *Agent) handleStop(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// finish ends the load and waits for the answers in flight. It returns false
-// when there is no load.
+// finish stops the load and waits for the operations in flight. It returns false if there is no load.
 func (a *Agent) finish(ctx context.Context) bool {
 	a.mu.Lock()
 	stop, done := a.stop, a.done
@@ -183,10 +181,10 @@ func (a *Agent) handleFinal(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
 	}
-	answer(w, final)
+	respond(w, final)
 }
 
-// serve answers with the entries after ?after=N, one JSON object a line.
+// serve responds with the entries after ?after=N, one JSON object per line.
 func serve[T any](w http.ResponseWriter, r *http.Request, f *feed.Feed[T]) {
 	after := int64(0)
 	if text := r.URL.Query().Get("after"); text != "" {
@@ -196,14 +194,14 @@ func serve[T any](w http.ResponseWriter, r *http.Request, f *feed.Feed[T]) {
 			return
 		}
 	}
-	f.Forget(after) // it would not ask so if it had them not
+	f.Forget(after) // the request shows that the client has all earlier entries
 	items, dropped := f.After(r.Context(), after, page, longPoll)
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set(wire.HeaderDropped, strconv.FormatInt(dropped, 10))
 	enc := json.NewEncoder(w)
 	for i := range items {
 		if err := enc.Encode(&items[i]); err != nil {
-			return // the reader went away; it will ask again
+			return // the client disconnected; it will retry
 		}
 	}
 }
@@ -224,7 +222,7 @@ func decode(w http.ResponseWriter, r *http.Request, into any) bool {
 	return true
 }
 
-func answer(w http.ResponseWriter, value any) {
+func respond(w http.ResponseWriter, value any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(value) // an error means that the reader left
+	_ = json.NewEncoder(w).Encode(value) // an error means that the client disconnected
 }

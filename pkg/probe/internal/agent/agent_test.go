@@ -71,7 +71,7 @@ func TestAPI(t *testing.T) {
 			t.Errorf("%s %s answered %d %s, want %d with %q", step.method, step.path, resp.StatusCode, body, step.status, step.text)
 		}
 		if strings.Contains(string(body), fakevault.Token) {
-			t.Errorf("%s %s gives the token away", step.method, step.path)
+			t.Errorf("%s %s leaks the token", step.method, step.path)
 		}
 	}
 	if strings.Contains(log.String(), fakevault.Token) {

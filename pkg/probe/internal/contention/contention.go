@@ -1,7 +1,6 @@
-// Package contention measures how crowded the processors of the prober's node are: how long
-// work takes that needs a known time of one. Whatever wakes up for a moment is let in at once
-// even on a busy machine, so that a load that starts in time shows nothing of what Vault waits
-// for while it starts or elects.
+// Package contention measures CPU contention on the prober's node as the wall time of work that needs a known amount
+// of CPU time. Even a busy machine schedules a briefly waking thread immediately, so a load that starts on time does
+// not show how long Vault waits for CPU during startup or an election.
 package contention
 
 import (
@@ -17,13 +16,13 @@ import (
 )
 
 const (
-	// every and work make a hundredth of a processor.
+	// Together, every and work use 1% of a CPU.
 	every = 500 * time.Millisecond
 	work  = 5 * time.Millisecond
 )
 
-// Watch emits a sample twice a second until ctx is done. Where the kernel does not tell what
-// processor time a thread had there are none.
+// Watch emits a sample twice a second until ctx is done. It emits nothing if the kernel does not report per-thread CPU
+// time.
 func Watch(ctx context.Context, clock wire.Ticker, emit func(wire.Sample)) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -42,10 +41,9 @@ func Watch(ctx context.Context, clock wire.Ticker, emit func(wire.Sample)) {
 	}
 }
 
-// Stretch works for some time of a processor, and returns how many times as long that took: 1
-// if nobody else wanted it.
+// Stretch consumes the given CPU time and returns the ratio of wall time to CPU time, which is 1 without contention.
 func Stretch(work time.Duration) (float64, error) {
-	runtime.LockOSThread() // the kernel counts by thread
+	runtime.LockOSThread() // the kernel accounts CPU time per thread
 	defer runtime.UnlockOSThread()
 	began := time.Now()
 	first, err := used()
@@ -63,7 +61,7 @@ func Stretch(work time.Duration) (float64, error) {
 	}
 }
 
-// used is the processor time that this thread has had.
+// used returns the CPU time that this thread has consumed.
 func used() (time.Duration, error) {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t); err != nil {

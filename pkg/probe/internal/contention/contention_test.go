@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// The other way round nothing can be told: the machine of a test may be busy by itself.
-func TestWorkTakesLongerOnACrowdedMachine(t *testing.T) {
+// The opposite cannot be asserted, because the test machine may already be busy.
+func TestWorkTakesLongerOnABusyMachine(t *testing.T) {
 	const each = 4
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(each*runtime.NumCPU() + 1))
 	var done atomic.Bool
@@ -25,7 +25,7 @@ func TestWorkTakesLongerOnACrowdedMachine(t *testing.T) {
 	}
 	stretch, err := Stretch(50 * time.Millisecond)
 	if err != nil || stretch < 1.5 {
-		t.Errorf("with %d others at each processor work takes %.2f times as long (%v), want 1.5 at least", each, stretch, err)
+		t.Errorf("with %d busy goroutines per CPU, work takes %.2f times as long (%v), want at least 1.5", each, stretch, err)
 	}
 }
 
@@ -41,7 +41,7 @@ func TestWatch(t *testing.T) {
 	})
 	for _, s := range got {
 		if stretch, err := strconv.ParseFloat(s.Value, 64); err != nil || stretch < 1 || s.Kind != wire.Contention || s.At < from {
-			t.Errorf("%+v is no measure of contention (%v)", s, err)
+			t.Errorf("%+v is not a valid contention sample (%v)", s, err)
 		}
 	}
 }

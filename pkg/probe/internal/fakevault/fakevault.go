@@ -1,8 +1,6 @@
-// Package fakevault answers the few requests of the prober as Vault would: kv
-// version 2 with check-and-set, transit, tokens, leases, logins, sys/leader and
-// sys/seal-status, over TLS. It is
-// for tests of scheduling and of how answers are read, which need a server that
-// can be told to stall, break and lie.
+// Package fakevault serves the prober's requests over TLS as Vault would: KV version 2 with check-and-set, transit,
+// tokens, leases, logins, sys/leader and sys/seal-status. It is for tests of scheduling and response parsing, which
+// need a server that can stall, fail and return wrong data.
 package fakevault
 
 import (
@@ -18,16 +16,16 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// Token is the only one that is accepted.
+// Token is the token that the server accepts.
 const Token = "test-token"
 
-// Role and JWT are what a login is accepted with.
+// Role and JWT are the credentials that a login must present.
 const (
 	Role = "test-role"
 	JWT  = "test.service-account.token"
 )
 
-// ServerName is what the certificate bears.
+// ServerName is the name in the certificate.
 const ServerName = "example.com"
 
 // Server is one pod that holds all keys itself.
@@ -36,21 +34,21 @@ type Server struct {
 
 	mu        sync.Mutex
 	keys      map[string]entry
-	tokens    map[string]bool // children of Token that live
+	tokens    map[string]bool // children of Token; true unless revoked
 	leases    map[string]bool
 	hostname  string
 	sealed    bool
 	active    bool
-	leader    string // address of the active
-	cluster   string // its id
-	index     uint64 // that raft has applied
+	leader    string // address of the active pod
+	cluster   string // cluster ID
+	index     uint64 // applied raft index
 	term      uint64
 	intercept http.HandlerFunc
 	resume    chan struct{} // closed unless the server is stalled
 	requests  int
 
-	memory *bufconn.Listener // of a server in memory
-	refuse error             // what Dial says
+	memory *bufconn.Listener // set for an in-memory server
+	refuse error             // returned by Dial
 	dials  int
 }
 
@@ -74,7 +72,7 @@ func newServer(hostname string) *Server {
 	return s
 }
 
-// quiet is a log for nobody: that connections break is what many tests are about.
+// quiet returns a logger that discards its output, because many tests break connections on purpose.
 func quiet() *log.Logger { return log.New(io.Discard, "", 0) }
 
 // CA is the certificate to verify the server with.
@@ -82,15 +80,14 @@ func (s *Server) CA() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
 }
 
-// Become sets what sys/leader and sys/seal-status say.
+// Become sets the state that sys/leader and sys/seal-status report.
 func (s *Server) Become(active, sealed bool, leader string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.active, s.sealed, s.leader = active, sealed, leader
 }
 
-// Raft sets what the pod says of its cluster, of the index that it has applied, and
-// of the term.
+// Raft sets the cluster ID, applied index and term that the pod reports.
 func (s *Server) Raft(cluster string, index, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,8 +101,7 @@ func (s *Server) Rename(hostname string) {
 	s.hostname = hostname
 }
 
-// Intercept lets f answer instead of the server; nil ends that. f may return
-// without an answer, and the server answers then.
+// Intercept lets f respond instead of the server; nil removes it. If f writes no response, the server responds.
 func (s *Server) Intercept(f http.HandlerFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,8 +117,7 @@ func (s *Server) Stall() (resume func()) {
 	return sync.OnceFunc(func() { close(gate) })
 }
 
-// Lose forgets the last write to every key, as a cluster does that acknowledged
-// it too soon.
+// Lose discards the last write to every key, like a cluster that acknowledged it too early.
 func (s *Server) Lose() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +128,7 @@ func (s *Server) Lose() {
 	}
 }
 
-// Requests counts the requests that came.
+// Requests returns the number of requests received.
 func (s *Server) Requests() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,11 +157,11 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Vault-Hostname", s.hostname)
 	switch {
 	case r.URL.Path == "/v1/sys/seal-status":
-		answer(w, http.StatusOK, map[string]any{"sealed": s.sealed, "initialized": true, "cluster_id": s.cluster})
+		respond(w, http.StatusOK, map[string]any{"sealed": s.sealed, "initialized": true, "cluster_id": s.cluster})
 	case s.sealed:
 		fail(w, http.StatusServiceUnavailable, "Vault is sealed")
 	case r.URL.Path == "/v1/sys/leader":
-		answer(w, http.StatusOK, map[string]any{"is_self": s.active, "leader_address": s.leader, "ha_enabled": true, "raft_applied_index": s.index})
+		respond(w, http.StatusOK, map[string]any{"is_self": s.active, "leader_address": s.leader, "ha_enabled": true, "raft_applied_index": s.index})
 	case strings.HasPrefix(r.URL.Path, "/v1/auth/token/"):
 		s.token(w, r)
 	case strings.HasSuffix(r.URL.Path, "/login"):
@@ -174,7 +169,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	case r.Header.Get("X-Vault-Token") != Token:
 		fail(w, http.StatusForbidden, "permission denied")
 	case r.URL.Path == "/v1/sys/storage/raft/autopilot/state":
-		answer(w, http.StatusOK, map[string]any{"data": map[string]any{
+		respond(w, http.StatusOK, map[string]any{"data": map[string]any{
 			"leader": "node-0", "servers": map[string]any{"node-0": map[string]any{"last_term": s.term}},
 		}})
 	case strings.HasPrefix(r.URL.Path, "/v1/sys/leases/"), strings.Contains(r.URL.Path, "/creds/"):
@@ -200,7 +195,7 @@ func (s *Server) kv(w http.ResponseWriter, r *http.Request) {
 			fail(w, http.StatusNotFound)
 			return
 		}
-		answer(w, http.StatusOK, map[string]any{"data": map[string]any{
+		respond(w, http.StatusOK, map[string]any{"data": map[string]any{
 			"data": map[string]string{"value": now.value}, "metadata": map[string]int{"version": now.version},
 		}})
 		return
@@ -220,21 +215,21 @@ func (s *Server) kv(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.keys[name] = entry{now.version + 1, in.Data["value"]}
-	answer(w, http.StatusOK, map[string]any{"data": map[string]int{"version": now.version + 1}})
+	respond(w, http.StatusOK, map[string]any{"data": map[string]int{"version": now.version + 1}})
 }
 
-func answer(w http.ResponseWriter, status int, body any) {
+func respond(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body) // the client may have gone
 }
 
-// fail answers as Vault does when something is wrong.
+// fail writes an error response in Vault's format.
 func fail(w http.ResponseWriter, status int, errors ...string) {
-	answer(w, status, map[string]any{"errors": append([]string{}, errors...)})
+	respond(w, status, map[string]any{"errors": append([]string{}, errors...)})
 }
 
-// recorder notes whether an interceptor answered.
+// recorder records whether an interceptor responded.
 type recorder struct {
 	http.ResponseWriter
 	answered bool

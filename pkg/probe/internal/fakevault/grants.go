@@ -10,11 +10,10 @@ import (
 	"strings"
 )
 
-// life is how long tokens and leases last, in seconds. They never expire by
-// themselves.
-const life = 1800
+// ttlSeconds is the reported TTL of tokens and leases. They never actually expire.
+const ttlSeconds = 1800
 
-// Forget ends every token and lease, as a cluster does that gave them too soon.
+// Forget discards every token and lease, like a cluster that acknowledged them too early.
 func (s *Server) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -22,7 +21,7 @@ func (s *Server) Forget() {
 	clear(s.leases)
 }
 
-// Revive brings back what was revoked.
+// Revive restores all revoked tokens and leases.
 func (s *Server) Revive() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,7 +32,7 @@ func (s *Server) Revive() {
 	}
 }
 
-// Living counts the tokens and the leases.
+// Living counts the live tokens and leases.
 func (s *Server) Living() (tokens, leases int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,7 +47,7 @@ func (s *Server) Living() (tokens, leases int) {
 	return count(s.tokens), count(s.leases)
 }
 
-// token makes children of Token, and lets each look after itself.
+// token creates children of Token and serves their lookup-self, renew-self and revoke-self requests.
 func (s *Server) token(w http.ResponseWriter, r *http.Request) {
 	id, action := r.Header.Get("X-Vault-Token"), path.Base(r.URL.Path)
 	if action == "create" {
@@ -66,14 +65,14 @@ func (s *Server) token(w http.ResponseWriter, r *http.Request) {
 		s.tokens[id] = false
 		w.WriteHeader(http.StatusNoContent)
 	case action == "lookup-self":
-		answer(w, http.StatusOK, map[string]any{"data": map[string]any{"id": id, "ttl": life}})
+		respond(w, http.StatusOK, map[string]any{"data": map[string]any{"id": id, "ttl": ttlSeconds}})
 	default:
-		answer(w, http.StatusOK, map[string]any{"auth": map[string]any{"client_token": id, "lease_duration": life}})
+		respond(w, http.StatusOK, map[string]any{"auth": map[string]any{"client_token": id, "lease_duration": ttlSeconds}})
 	}
 }
 
-// login gives a child of Token to who shows JWT for Role, and quotes it to who asks for
-// another role, as an error might.
+// login issues a child of Token to a client that presents JWT for Role. For another role it quotes the JWT in the
+// error, as a real error might.
 func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 	var in struct {
 		Role string `json:"role"`
@@ -83,9 +82,9 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusBadRequest, "error parsing JSON")
 		return
 	}
-	_, bears := r.Header["X-Vault-Token"]
+	_, hasToken := r.Header["X-Vault-Token"]
 	switch {
-	case bears:
+	case hasToken:
 		fail(w, http.StatusBadRequest, "who logs in bears a token already")
 	case in.Role != Role:
 		fail(w, http.StatusBadRequest, fmt.Sprintf("invalid role name %q for %s", in.Role, in.JWT))
@@ -94,7 +93,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 	default:
 		id := fmt.Sprintf("hvs.child%d", len(s.tokens)+1)
 		s.tokens[id] = true
-		answer(w, http.StatusOK, map[string]any{"auth": map[string]any{"client_token": id, "lease_duration": life}})
+		respond(w, http.StatusOK, map[string]any{"auth": map[string]any{"client_token": id, "lease_duration": ttlSeconds}})
 	}
 }
 
@@ -113,7 +112,7 @@ func (s *Server) lease(w http.ResponseWriter, r *http.Request) {
 			fail(w, http.StatusBadRequest, "invalid lease")
 			return
 		}
-		answer(w, http.StatusOK, map[string]any{"data": map[string]any{"id": in.ID, "ttl": life}})
+		respond(w, http.StatusOK, map[string]any{"data": map[string]any{"id": in.ID, "ttl": ttlSeconds}})
 	case "revoke":
 		if _, known := s.leases[in.ID]; known && in.Sync {
 			s.leases[in.ID] = false
@@ -122,11 +121,11 @@ func (s *Server) lease(w http.ResponseWriter, r *http.Request) {
 	default:
 		id := fmt.Sprintf("%s/%d", strings.TrimPrefix(r.URL.Path, "/v1/"), len(s.leases)+1)
 		s.leases[id] = true
-		answer(w, http.StatusOK, map[string]any{"lease_id": id, "lease_duration": life, "data": map[string]any{"key": "otp"}})
+		respond(w, http.StatusOK, map[string]any{"lease_id": id, "lease_duration": ttlSeconds, "data": map[string]any{"key": "otp"}})
 	}
 }
 
-// transit hides a plaintext from nobody.
+// transit "encrypts" with base64.
 func transit(w http.ResponseWriter, r *http.Request) {
 	var in struct {
 		Plaintext  []byte `json:"plaintext"`
@@ -145,10 +144,10 @@ func transit(w http.ResponseWriter, r *http.Request) {
 		}
 		data = map[string]any{"plaintext": plain}
 	}
-	answer(w, http.StatusOK, map[string]any{"data": data})
+	respond(w, http.StatusOK, map[string]any{"data": data})
 }
 
-// list names what is directly in a folder of keys.
+// list returns the direct children of a folder of keys.
 func (s *Server) list(w http.ResponseWriter, r *http.Request) {
 	_, folder, _ := strings.Cut(r.URL.Path, "/metadata/")
 	var names []string
@@ -162,5 +161,5 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	slices.Sort(names)
-	answer(w, http.StatusOK, map[string]any{"data": map[string]any{"keys": names}})
+	respond(w, http.StatusOK, map[string]any{"data": map[string]any{"keys": names}})
 }

@@ -1,5 +1,5 @@
-// Package feed is a bounded, numbered list that one side fills and the other
-// reads in pieces, from any point, waiting when there is nothing new.
+// Package feed provides a bounded, numbered list. A producer appends to it, and a consumer reads it in batches from any
+// position and waits when there is nothing new.
 package feed
 
 import (
@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// Feed is safe for use by many goroutines.
+// Feed is a bounded, numbered list. It is safe for concurrent use.
 type Feed[T any] struct {
 	mu    sync.Mutex
 	items []T
 	first int64 // number of items[0]
 	limit int
-	more  chan struct{} // closed when something is added; nil while nobody waits
+	more  chan struct{} // closed when an item is added; nil while no reader is waiting
 }
 
-// New makes a feed that holds at most limit items; the oldest go first.
+// New returns a feed that holds at most limit items and drops the oldest first.
 func New[T any](limit int) *Feed[T] {
 	return &Feed[T]{first: 1, limit: limit}
 }
 
-// Add appends what build makes of the next number.
+// Add calls build with the next number and appends the result.
 func (f *Feed[T]) Add(build func(n int64) T) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -39,8 +39,7 @@ func (f *Feed[T]) Add(build func(n int64) T) {
 	}
 }
 
-// Forget gives up the items up to n: whoever reads has them. They do not count as
-// dropped.
+// Forget discards the items up to n, which the reader already has. They do not count as dropped.
 func (f *Feed[T]) Forget(n int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -48,7 +47,7 @@ func (f *Feed[T]) Forget(n int64) {
 	if known <= 0 {
 		return
 	}
-	clear(f.items[:known]) // what they hold is free, though the list is not copied
+	clear(f.items[:known]) // release what the items reference without copying the list
 	f.items = f.items[known:]
 	f.first += known
 }

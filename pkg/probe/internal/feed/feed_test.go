@@ -36,7 +36,7 @@ func TestOldestAreDroppedAndCounted(t *testing.T) {
 	}
 }
 
-func TestWhatWasReadIsForgotten(t *testing.T) {
+func TestForgetDiscardsReadItems(t *testing.T) {
 	f := New[int64](10)
 	fill(f, 8)
 	f.Forget(5)

@@ -19,23 +19,20 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// client is a way to Vault with a pool of connections of its own.
+// client is a Vault client with its own connection pool.
 //
-// It uses HTTP/1.1 and a pool of kept-alive connections, as Vault's own client
-// does under load: with HTTP/2 all operations would share one connection, and
-// one blackholed connection would look like an outage of the whole service.
-// A connection on which an operation ended without an answer is closed, and with
-// it those that nobody has used since that operation began: they lead, most
-// likely, to the same dead pod, and each would cost another operation its timeout.
-// All idle ones are closed after a second of nothing but answers of 500 and above:
-// a pod that lost its leadership goes on answering on connections that it has, and
-// a client that stayed with it would measure its own patience instead of the
-// Service. The next operation connects anew, through the Service, and gives up on
-// a connection after DialTimeout.
-// One redirect is followed, as Vault's own client does: a standby that cannot
-// pass a request on names the active pod instead. Which pod answered in the end
-// is in the record. A client of one certain pod follows none: it would come back
-// to that pod.
+// It uses HTTP/1.1 with keep-alive, as Vault's own client does under load. With HTTP/2 all operations would share one
+// connection, and one blackholed connection would look like an outage of the entire service.
+//
+// When an operation gets no response, its connection is closed, along with those that have been unused since it began.
+// They most likely lead to the same dead pod, and each would make another operation time out. All idle connections are
+// closed after a second of only 5xx responses: a pod that lost leadership keeps responding on existing connections,
+// and a client that stayed with it would measure its own persistence instead of the Service. The next operation
+// reconnects through the Service, with DialTimeout.
+//
+// One redirect is followed, as in Vault's own client: a standby that cannot forward a request redirects to the active
+// pod. The record names the pod that finally responded. A client of one specific pod follows no redirect, because it
+// would dial the same pod again.
 type client struct {
 	base  *url.URL
 	token string
@@ -48,9 +45,9 @@ type client struct {
 	mount          string // path of the secrets engine
 	data, metadata string // paths of the keys in a kv version 2 engine
 
-	patience time.Duration
-	served   atomic.Int64 // when a pod last served, ns since 1970
-	emptied  atomic.Int64 // when the pool was last emptied, ns since 1970
+	reconnectAfter time.Duration
+	served         atomic.Int64 // when a pod last served a request, in Unix ns
+	emptied        atomic.Int64 // when the pool was last emptied, in Unix ns
 }
 
 func newClient(cfg wire.Config, s wire.Stream) (*client, error) {
@@ -75,8 +72,7 @@ func newClient(cfg wire.Config, s wire.Stream) (*client, error) {
 		TLS: &tls.Config{
 			RootCAs: roots, ServerName: s.ServerName, MinVersion: tls.VersionTLS12,
 			ClientSessionCache: tls.NewLRUClientSessionCache(16), // makes reconnecting cheap for Vault
-			// No hybrid with ML-KEM: it doubles what a handshake costs, and after an
-			// outage every client reconnects at once.
+			// No ML-KEM hybrid: it doubles the cost of a handshake, and all clients reconnect at once after an outage.
 			CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384},
 		},
 		HandshakeTimeout: cfg.Timeout,
@@ -84,7 +80,7 @@ func newClient(cfg wire.Config, s wire.Stream) (*client, error) {
 	}
 	root := path.Join("/", base.Path, "v1") + "/"
 	c := &client{
-		patience: patience, base: base, token: cfg.Token, pool: pool, proxied: proxied,
+		reconnectAfter: reconnectAfter, base: base, token: cfg.Token, pool: pool, proxied: proxied,
 		http: &http.Client{Transport: pool, CheckRedirect: followOne},
 		root: root, mount: path.Join(root, s.Mount),
 		data:     path.Join(root, s.Mount, "data", cfg.Prefix) + "/",
@@ -100,10 +96,10 @@ func newClient(cfg wire.Config, s wire.Stream) (*client, error) {
 	return c, nil
 }
 
-// methodList is Vault's own.
+// methodList is Vault's non-standard HTTP method.
 const methodList = "LIST"
 
-// request is one to Vault.
+// request is a request to Vault.
 type request struct {
 	method string
 	path   string // from the root, plain ASCII
@@ -111,21 +107,21 @@ type request struct {
 	token  string // empty means the client's
 }
 
-// answer is Vault's. A status of 0 means that no whole one came; the reply then is
-// complete. Else it holds who answered.
+// answer is Vault's response. If no complete response arrived, status is 0 and reply holds the outcome. Otherwise
+// reply holds only the responding pod.
 type answer struct {
 	status int
 	body   []byte
 	reply  reply
-	// redirected is set when another pod had the request before.
+	// redirected is set if another pod received the request first.
 	redirected bool
 }
 
 // do sends a request.
 func (c *client) do(ctx context.Context, r request) answer {
 	began := time.Now()
-	// An operation certainly had no effect if it never got a connection. From
-	// then on bytes may have left, and it is in doubt.
+	// An operation certainly had no effect if it never got a connection. Once it has one, bytes may have been sent,
+	// and the outcome is unknown.
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
@@ -135,7 +131,7 @@ func (c *client) do(ctx context.Context, r request) answer {
 		defer resp.Body.Close()
 		var body []byte
 		if body, err = io.ReadAll(resp.Body); err == nil {
-			c.heed(resp.StatusCode)
+			c.observeStatus(resp.StatusCode)
 			return answer{
 				status: resp.StatusCode, body: body, reply: reply{pod: resp.Header.Get("X-Vault-Hostname")},
 				redirected: resp.Request.Response != nil,
@@ -151,8 +147,7 @@ func (c *client) do(ctx context.Context, r request) answer {
 	return answer{reply: reply{outcome: outcome, err: plain(err)}}
 }
 
-// prepare makes the request by hand: parsing the same URL thousands of times is
-// dear.
+// prepare builds the request directly, because parsing the same URL thousands of times is expensive.
 func (c *client) prepare(ctx context.Context, r request) *http.Request {
 	u := *c.base
 	u.Path = r.path
@@ -167,7 +162,7 @@ func (c *client) prepare(ctx context.Context, r request) *http.Request {
 		Method: r.method, URL: &u, Host: u.Host, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 		Header: http.Header{"X-Vault-Request": {"true"}},
 	}
-	if token != "" { // who logs in has none yet
+	if token != "" { // a login has no token yet
 		req.Header["X-Vault-Token"] = []string{token}
 	}
 	if r.body != nil {
@@ -179,8 +174,7 @@ func (c *client) prepare(ctx context.Context, r request) *http.Request {
 	return req.WithContext(ctx)
 }
 
-// followOne follows the first redirect, unless it leads from TLS to plain HTTP: the token goes
-// with it.
+// followOne follows the first redirect, unless it leads from TLS to plain HTTP, which would expose the token.
 func followOne(next *http.Request, via []*http.Request) error {
 	if len(via) > 1 || next.URL.Scheme != "https" && via[0].URL.Scheme == "https" {
 		return http.ErrUseLastResponse
@@ -188,27 +182,25 @@ func followOne(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// patience is how long a client bears with pods that answer but cannot serve.
-// A pod that hands leadership over is back, passing requests on, sooner than a
-// new connection could find the next active one.
-const patience = time.Second
+// reconnectAfter is how long a client keeps connections to pods that respond but cannot serve. A pod that hands over
+// leadership resumes forwarding requests sooner than a new connection could find the next active pod.
+const reconnectAfter = time.Second
 
-// heed draws the consequence of an answer for the connections.
-func (c *client) heed(status int) {
+// observeStatus empties the pool once no request has been served for reconnectAfter.
+func (c *client) observeStatus(status int) {
 	now := time.Now().UnixNano()
 	if status < http.StatusInternalServerError && status != http.StatusTemporaryRedirect {
 		c.served.Store(now)
-	} else if now-c.served.Load() >= int64(c.patience) {
+	} else if now-c.served.Load() >= int64(c.reconnectAfter) {
 		c.emptyPool()
 	}
 }
 
-// emptyEvery is how often the pool is emptied at most: seldom enough that a
-// server in trouble is not drowned in handshakes, often enough to be small
-// beside every recovery budget.
+// emptyEvery is the minimum interval between two flushes of the pool: long enough not to flood a struggling server
+// with handshakes, and short compared with every recovery budget.
 const emptyEvery = 200 * time.Millisecond
 
-// emptyPool closes the idle connections, unless that was done just now.
+// emptyPool closes the idle connections, at most once per emptyEvery.
 func (c *client) emptyPool() {
 	now, last := time.Now().UnixNano(), c.emptied.Load()
 	if now-last >= int64(emptyEvery) && c.emptied.CompareAndSwap(last, now) {

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// connected is a client of a server with real sockets.
+// connected returns a client of a server with real sockets.
 func connected(t *testing.T) (*client, *fakevault.Server) {
 	t.Helper()
 	server := fakevault.New("vault-0")
@@ -29,10 +29,10 @@ func connected(t *testing.T) (*client, *fakevault.Server) {
 	return c, server
 }
 
-// A pod that says it cannot serve is not asked again on the same connection.
-func TestAFailedAnswerEmptiesThePool(t *testing.T) {
+// After a pod reports that it cannot serve, its connections are not reused.
+func TestAFailedResponseEmptiesThePool(t *testing.T) {
 	c, server := connected(t)
-	c.patience = 0
+	c.reconnectAfter = 0
 	dials, dial := 0, c.pool.Dial
 	c.pool.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		dials++
@@ -51,8 +51,8 @@ func TestAFailedAnswerEmptiesThePool(t *testing.T) {
 			t.Errorf("read %d, answered with status %d, made %d connections, want %d", i, step.status, n, step.dials)
 		}
 	}
-	// A short trouble costs no connection.
-	c.patience = time.Hour
+	// A brief failure does not close any connection.
+	c.reconnectAfter = time.Hour
 	server.Intercept(nil)
 	c.read(t.Context(), "k")
 	before := dials
@@ -60,11 +60,11 @@ func TestAFailedAnswerEmptiesThePool(t *testing.T) {
 	c.read(t.Context(), "k")
 	c.read(t.Context(), "k")
 	if dials != before {
-		t.Error("one failed answer made the client leave")
+		t.Error("one failed response made the client reconnect")
 	}
 }
 
-// A standby that names the active pod is believed once; a circle ends.
+// A standby's redirect to the active pod is followed once, so a redirect loop ends.
 func TestOneRedirectIsFollowed(t *testing.T) {
 	c, server := connected(t)
 	redirects := 1
@@ -76,10 +76,10 @@ func TestOneRedirectIsFollowed(t *testing.T) {
 	if r := c.write(t.Context(), "k", "v", 0); r.outcome != history.OK || r.pod != "vault-0" {
 		t.Errorf("a write that was redirected once is %s (%s), answered by %q", r.outcome, r.err, r.pod)
 	}
-	// As if the pod that redirects had passed the write above on, and got no answer.
+	// As if the redirecting pod had forwarded the write above and got no response.
 	redirects = 1
 	if r := c.write(t.Context(), "k", "v", 0); r.outcome != history.Unknown || !strings.Contains(r.err, "check-and-set") {
-		t.Errorf("a write that was redirected and found itself there is %s (%s), want it in doubt", r.outcome, r.err)
+		t.Errorf("a redirected write that was already applied is %s (%s), want unknown", r.outcome, r.err)
 	}
 	if r := c.write(t.Context(), "k", "v", 0); r.outcome != history.Fail {
 		t.Errorf("a write that was refused at once is %s (%s)", r.outcome, r.err)

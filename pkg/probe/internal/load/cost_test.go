@@ -21,13 +21,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// asServer makes this test binary a server in place of tests, so that what the
-// server costs is not counted for the load.
+// asServer makes this test binary run a server instead of tests, so that the server's cost is not attributed to the load.
 const asServer = "LOAD_TEST_AS_SERVER"
 
-// place is where a server is, and how it is spoken to.
+// serverInfo holds the address and credentials of a server.
 type place struct {
-	URL, Name string // that its certificate bears
+	URL, Name string // Name is the name in its certificate
 	CA        []byte
 	Token     string
 }
@@ -41,11 +40,11 @@ func TestMain(m *testing.M) {
 	if err := json.NewEncoder(os.Stdout).Encode(place{server.URL, fakevault.ServerName, server.CA(), fakevault.Token}); err != nil {
 		os.Exit(1)
 	}
-	_, _ = io.Copy(io.Discard, os.Stdin) // until whoever started it ends
+	_, _ = io.Copy(io.Discard, os.Stdin) // until the parent process exits
 }
 
-// elsewhere starts a server in another process.
-func elsewhere(b *testing.B) place {
+// startServerProcess starts a server in another process.
+func startServerProcess(b *testing.B) place {
 	b.Helper()
 	cmd := exec.CommandContext(b.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), asServer+"=1")
@@ -70,13 +69,13 @@ func elsewhere(b *testing.B) place {
 		err = json.Unmarshal(line, &at)
 	}
 	if err != nil {
-		b.Fatalf("the server in another process says where it is: %v", err)
+		b.Fatalf("reading the address of the server process: %v", err)
 	}
 	return at
 }
 
-// vaultItself is a real one, if there is a binary of it.
-func vaultItself(b *testing.B) place {
+// startRealVault starts a real Vault, if its binary is available.
+func startRealVault(b *testing.B) place {
 	b.Helper()
 	vault := vaulttest.Start(b)
 	ca, err := os.ReadFile(vault.CAFile)
@@ -89,7 +88,7 @@ func vaultItself(b *testing.B) place {
 	return place{vault.Address, "localhost", ca, vault.Keys.RootToken}
 }
 
-// processorTime is what this process used so far.
+// processorTime returns the CPU time that this process has used so far.
 func processorTime(b *testing.B) time.Duration {
 	b.Helper()
 	var used syscall.Rusage
@@ -99,12 +98,11 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// BenchmarkOperation tells what an operation costs the prober at 1,000 a second,
-// which is not what it costs flat out: most of it is waking up. The prober's pod has one
-// processor for so many (GOMAXPROCS=1).
+// BenchmarkOperation measures the prober's cost per operation at 1,000 per second. This differs from the cost at
+// saturation, because most of it is wake-ups. At this rate the prober's pod has GOMAXPROCS=1.
 func BenchmarkOperation(b *testing.B) {
-	b.Run("imitation", func(b *testing.B) { operate(b, elsewhere(b)) })
-	b.Run("vault", func(b *testing.B) { operate(b, vaultItself(b)) })
+	b.Run("imitation", func(b *testing.B) { operate(b, startServerProcess(b)) })
+	b.Run("vault", func(b *testing.B) { operate(b, startRealVault(b)) })
 }
 
 func operate(b *testing.B, at place) {
@@ -121,7 +119,7 @@ func operate(b *testing.B, at place) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	// Handshakes are no part of it: most connections are there when the clock starts.
+	// Exclude handshakes by opening most connections before the timer starts.
 	var warm sync.WaitGroup
 	for range 8 {
 		warm.Go(func() { l.streams[0].client.read(b.Context(), "warm") })
@@ -147,5 +145,5 @@ func operate(b *testing.B, at place) {
 	b.ReportMetric(float64(used.Microseconds())/float64(len(all)), "cpu-µs/op")
 	b.ReportMetric(used.Seconds()/took.Seconds(), "cores")
 	b.ReportMetric(float64(len(all))/took.Seconds(), "ops/s")
-	b.ReportMetric(float64(failed), "failed") // on a machine that is too busy to tell
+	b.ReportMetric(float64(failed), "failed") // nonzero on a machine that is too busy for a valid result
 }

@@ -11,51 +11,47 @@ import (
 )
 
 const (
-	// grantsAlive is how many tokens or leases live at a time at most; half of that
-	// many are made before the first is revoked.
+	// grantsAlive is the maximum number of live tokens or leases. Half as many are created before the first is revoked.
 	grantsAlive = 20
-	// grantsEnded is how many that were revoked are remembered, to see that they
-	// stay so.
+	// grantsEnded is how many revoked grants are kept to verify that they stay revoked.
 	grantsEnded = 20
-	// grantLife is for how long each is granted: longer than any fault lasts. One
-	// that was made an hour ago and is renewed is still there.
-	grantLife = 30 * time.Minute
+	// grantTTL is the TTL of each grant, longer than any fault. Renewals keep older grants alive.
+	grantTTL = 30 * time.Minute
 )
 
-// grantor is how Vault gives and takes one kind of thing.
+// grantor issues, uses and revokes one kind of grant.
 type grantor interface {
-	// name is the first part of what we call them.
+	// name returns the prefix of the grants' names in records.
 	name() string
-	// issue gives its id as the reply's value.
+	// issue creates a grant and returns its ID as the reply's value.
 	issue(ctx context.Context) reply
-	// use looks at it, or renews it where that can be done: the reply then says how
-	// long it lasts.
+	// use looks up a grant, or renews it if that is requested and supported. The reply to a renewal has the new TTL.
 	use(ctx context.Context, id string, renew bool) reply
 	revoke(ctx context.Context, id string) reply
 }
 
-// grants are tokens or leases. Each is in the hands of one operation at a time.
+// grants are tokens or leases. Each is used by one operation at a time.
 type grants struct {
 	*stream
 	grantor grantor
 	count   int // arrivals so far
-	issued  int // and how many were given a name
+	issued  int // grants named so far
 
 	mu    sync.Mutex
 	alive []grant
-	ended []grant // revoked, and Vault said so
+	ended []grant // revocation confirmed by Vault
 }
 
 // grant is one token or lease.
 type grant struct {
-	name string // ours
-	id   string // Vault's, a secret
+	name string // used in records
+	id   string // assigned by Vault; a secret
 }
 
 func newGrants(s *stream, g grantor) *grants { return &grants{stream: s, grantor: g} }
 
-// next goes round: use, revoke, use one that was revoked, use, make a new one. What
-// is not possible yet is a new one in its place, or a use.
+// next cycles through: use, revoke, use a revoked grant, use, issue. A step that is not possible yet is replaced by an
+// issue or a use.
 func (g *grants) next() task {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -80,7 +76,7 @@ func (g *grants) next() task {
 	return g.use(g.take(&g.alive), &g.alive)
 }
 
-// take takes any one out of a list that is not empty.
+// take removes a random grant from a non-empty list.
 func (g *grants) take(from *[]grant) grant {
 	list := *from
 	i, last := g.rng.IntN(len(list)), len(list)-1
@@ -90,7 +86,7 @@ func (g *grants) take(from *[]grant) grant {
 	return one
 }
 
-// put adds one to a list. Of the revoked ones, the oldest are forgotten.
+// put adds a grant to a list. The oldest revoked grants are discarded.
 func (g *grants) put(one grant, to *[]grant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -102,7 +98,7 @@ func (g *grants) put(one grant, to *[]grant) {
 
 func (g *grants) issue() task {
 	g.issued++
-	// A slash is what the ids of leases have.
+	// Avoid slashes, which would make the name look like a lease ID.
 	name := strings.ReplaceAll(g.key(fmt.Sprintf("%s-%d", g.grantor.name(), g.issued)), "/", "-")
 	op := history.Op{Kind: history.Issue, Key: name}
 	return task{op: op, do: func(ctx context.Context, t turn) history.Outcome {
@@ -118,8 +114,7 @@ func (g *grants) issue() task {
 	}}
 }
 
-// use uses one and puts it back, unless Vault has lost it. Every other use of a
-// living one renews it.
+// use uses a grant and puts it back, unless Vault has lost it. Every other use of a live grant renews it.
 func (g *grants) use(one grant, from *[]grant) task {
 	living := from == &g.alive
 	renew := living && g.count%2 == 0
@@ -133,41 +128,41 @@ func (g *grants) use(one grant, from *[]grant) task {
 	}}
 }
 
-// look is how one is used.
+// look holds the options of a use.
 type look struct {
 	renew bool
 	aux   bool // outside the schedule
-	// settled is set once a standby cannot be the reason any more why a token is not known.
+	// settled is set once a lagging standby can no longer explain an unknown token.
 	settled bool
 }
 
 func (g *grants) look(ctx context.Context, t turn, one grant, how look) reply {
 	op := t.begin(history.Op{Kind: history.Use, Key: one.name})
-	got := one.hide(g.grantor.use(ctx, one.id, how.renew))
+	got := one.redact(g.grantor.use(ctx, one.id, how.renew))
 	if how.settled && got.err == unknownToOpenBao {
 		got.denied, got.outcome = true, history.Fail
 	}
 	got.into(&op)
-	if got.outcome == history.OK && got.lasts > 0 {
+	if got.outcome == history.OK && got.ttlSeconds > 0 {
 		op.Expires = expires(op, got)
 	}
 	t.end(op, how.aux)
 	return got
 }
 
-// hide takes the id out of what Vault says about it.
-func (one grant) hide(r reply) reply {
+// redact replaces the grant's ID with its name in Vault's error message.
+func (one grant) redact(r reply) reply {
 	r.err = strings.ReplaceAll(r.err, one.id, one.name)
 	return r
 }
 
-// revoke ends one for good. What became of it is not known if there is no answer;
-// it is left alone then, and ends with the token of the load.
+// revoke revokes a grant. Without a response the outcome is unknown; the grant is then no longer used, and ends with
+// the load's token.
 func (g *grants) revoke(one grant) task {
 	op := history.Op{Kind: history.Revoke, Key: one.name}
 	return task{op: op, drop: func() { g.put(one, &g.alive) }, do: func(ctx context.Context, t turn) history.Outcome {
 		op := t.begin(op)
-		got := one.hide(g.grantor.revoke(ctx, one.id))
+		got := one.redact(g.grantor.revoke(ctx, one.id))
 		got.into(&op)
 		switch got.outcome {
 		case history.OK:
@@ -180,22 +175,21 @@ func (g *grants) revoke(one grant) task {
 	}}
 }
 
-// expires is until when a grant lasts at least: Vault began to count after the
-// call.
-func expires(op history.Op, r reply) int64 { return op.Call + r.lasts*int64(time.Second) }
+// expires returns the earliest time at which a grant can expire. Vault started its TTL after the call.
+func expires(op history.Op, r reply) int64 { return op.Call + r.ttlSeconds*int64(time.Second) }
 
-// final uses each once more that should be alive, and each that should not.
+// final uses every live and every revoked grant once more.
 func (g *grants) final(ctx context.Context, _ *history.Final) error {
 	g.mu.Lock()
 	all, living := append(append([]grant{}, g.alive...), g.ended...), len(g.alive)
 	g.mu.Unlock()
 	caughtUp := time.Now().Add(catchUp)
 	for i, one := range all {
-		err := g.load.insist(ctx, one.name, func(ctx context.Context) reply {
+		err := g.load.retryUntilOK(ctx, one.name, func(ctx context.Context) reply {
 			slot := <-g.slots
 			got := g.look(ctx, turn{g.stream, time.Now(), slot}, one, look{aux: true, settled: i >= living || time.Now().After(caughtUp)})
 			g.slots <- g.successor(slot, got.outcome)
-			if got.denied { // an answer as good as any
+			if got.denied { // a denial is also a conclusive response
 				got.outcome = history.OK
 			}
 			return got

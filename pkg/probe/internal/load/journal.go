@@ -7,12 +7,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// journalLength is how many entries a journal takes: its list then still is one
-// short answer.
+// journalLength is the maximum number of entries in a journal, which keeps its LIST response small.
 const journalLength = 1000
 
-// journals are folders to which entries are added, one path each, which must not
-// exist before. Nothing is ever taken away.
+// journals are append-only folders. Each entry is a path that must not exist yet.
 type journals struct {
 	*stream
 	names   []string
@@ -39,7 +37,7 @@ func (j *journals) next() task {
 	return task{op: op, do: func(ctx context.Context, t turn) history.Outcome {
 		op := t.begin(op)
 		j.client.write(ctx, op.Key+"/"+op.Value, op.Value, 0).into(&op)
-		op.Version = 0 // an entry has none
+		op.Version = 0 // entries have no version
 		t.end(op, false)
 		return op.Outcome
 	}}
@@ -47,7 +45,7 @@ func (j *journals) next() task {
 
 func (j *journals) final(ctx context.Context, final *history.Final) error {
 	for _, name := range j.names {
-		err := j.load.insist(ctx, name, func(ctx context.Context) reply {
+		err := j.load.retryUntilOK(ctx, name, func(ctx context.Context) reply {
 			entries, got := j.client.list(ctx, name)
 			if got.outcome == history.OK {
 				final.Journals[name] = append([]string{}, entries...)

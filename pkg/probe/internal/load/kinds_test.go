@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// mixed has a stream of each kind, and registers on a way of their own.
+// mixed configures a stream of each kind, and registers on a separate route.
 func mixed(c *wire.Config) {
 	c.Rate = 50
 	c.Streams = []wire.Stream{
@@ -52,7 +52,7 @@ func testEveryKindIsSent(t *testing.T) {
 		if err := r.Validate(); err != nil {
 			t.Errorf("%+v: %v", r, err)
 		}
-		// To use what was revoked is the only thing that goes wrong.
+		// Only the use of a revoked grant fails.
 		if (r.Outcome != history.OK) != r.Denied {
 			t.Errorf("an operation failed against a healthy server: %+v", r)
 		}
@@ -63,15 +63,15 @@ func testEveryKindIsSent(t *testing.T) {
 			t.Errorf("a decryption gave %q, want %q", r.Value, r.Want)
 		}
 		if (r.Route != "") != strings.HasPrefix(r.Key, "vault-1/") {
-			t.Errorf("the key %s on the way %q", r.Key, r.Route)
+			t.Errorf("key %s on route %q", r.Key, r.Route)
 		}
 		stream := r.Route + "/" + kindsOf(r.Kind, r.Key)
 		if other, used := clients[r.Client]; used && other != stream {
-			t.Errorf("client %d is of %s and of %s", r.Client, other, stream)
+			t.Errorf("client %d is used by both %s and %s", r.Client, other, stream)
 		}
 		clients[r.Client] = stream
 	}
-	b.judge(records)
+	b.evaluate(records)
 	tokens, leases := b.server.Living()
 	if tokens < 8 || tokens > grantsAlive || leases < 8 || leases > grantsAlive {
 		t.Errorf("%d tokens and %d leases live, want 8 to %d of each", tokens, leases, grantsAlive)
@@ -91,7 +91,7 @@ func testEveryKindIsSent(t *testing.T) {
 	}
 }
 
-// kindsOf is the kind of stream that an operation is of.
+// kindsOf returns the kind of stream that an operation belongs to.
 func kindsOf(kind history.Kind, key string) string {
 	switch kind {
 	case history.Read, history.Write:
@@ -107,11 +107,11 @@ func kindsOf(kind history.Kind, key string) string {
 }
 
 // Decryptions from before a fault do not show that the key is still there after it.
-func TestWhatWasEncryptedIsDecryptedAtTheEnd(t *testing.T) {
-	bubble(t, testWhatWasEncryptedIsDecryptedAtTheEnd)
+func TestFinalDecryptsAllCiphertexts(t *testing.T) {
+	bubble(t, testFinalDecryptsAllCiphertexts)
 }
 
-func testWhatWasEncryptedIsDecryptedAtTheEnd(t *testing.T) {
+func testFinalDecryptsAllCiphertexts(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) {
 		c.Streams = []wire.Stream{{Kind: wire.Transit, Mount: "transit", Rate: 20}}
 	})
@@ -128,7 +128,7 @@ func testWhatWasEncryptedIsDecryptedAtTheEnd(t *testing.T) {
 		return err
 	}
 	if err := answering(http.StatusInternalServerError); err == nil || !strings.Contains(err.Error(), "the data encrypted") {
-		t.Errorf("while nothing can be decrypted the end says: %v", err)
+		t.Errorf("while nothing can be decrypted, Final returned %v", err)
 	}
 	for status, want := range map[int]func(wire.Record) bool{
 		http.StatusOK:         func(r wire.Record) bool { return r.Outcome == history.OK && r.Value == r.Want },
@@ -144,8 +144,8 @@ func testWhatWasEncryptedIsDecryptedAtTheEnd(t *testing.T) {
 	}
 }
 
-// Every kind at work in real time, for the race detector; see package raced. How much comes
-// of it is up to the machine.
+// Runs every kind in real time for the race detector; see package raced. The number of operations depends on the
+// machine.
 func TestEveryKindAtOnce(t *testing.T) {
 	b := newBench(t, mixed)
 	for _, r := range b.run(3*time.Second, nil) {
@@ -155,10 +155,12 @@ func TestEveryKindAtOnce(t *testing.T) {
 	}
 }
 
-// The records hold what convicts a Vault that forgets tokens, or brings them back.
-func TestGrantsThatEndOrComeBackAreSeen(t *testing.T) { bubble(t, testGrantsThatEndOrComeBackAreSeen) }
+// The records contain the evidence that a Vault lost tokens or restored revoked ones.
+func TestLostAndRestoredGrantsAreRecorded(t *testing.T) {
+	bubble(t, testLostAndRestoredGrantsAreRecorded)
+}
 
-func testGrantsThatEndOrComeBackAreSeen(t *testing.T) {
+func testLostAndRestoredGrantsAreRecorded(t *testing.T) {
 	b := newBench(t, mixed)
 	var revived, forgotten int64
 	records := b.run(9*time.Second, func(ctx context.Context) {
@@ -190,8 +192,8 @@ func testGrantsThatEndOrComeBackAreSeen(t *testing.T) {
 	}
 }
 
-// OpenBao refuses a token that it does not know with fewer words than Vault, and so does one of its standbys that
-// has not heard of the token yet. At the end that is an answer as well, and convicts OpenBao if it stays so.
+// OpenBao rejects an unknown token with a shorter message than Vault, and so does a standby that has not received the
+// token yet. In the final read this counts as a response, and as a lost token if it persists.
 func TestTokensThatOpenBaoDoesNotKnow(t *testing.T) { bubble(t, testTokensThatOpenBaoDoesNotKnow) }
 
 func testTokensThatOpenBaoDoesNotKnow(t *testing.T) {
@@ -200,7 +202,7 @@ func testTokensThatOpenBaoDoesNotKnow(t *testing.T) {
 	for name, c := range map[string]struct {
 		heals time.Duration
 		lost  bool
-	}{"a standby that catches up": {time.Second, false}, "lost for good": {time.Hour, true}} {
+	}{"a standby that catches up": {time.Second, false}, "permanently lost": {time.Hour, true}} {
 		since, began := len(b.records), time.Now()
 		b.server.Intercept(func(w http.ResponseWriter, r *http.Request) {
 			if strings.Contains(r.URL.Path, "/auth/token/") && time.Since(began) < c.heals {
@@ -222,12 +224,14 @@ func testTokensThatOpenBaoDoesNotKnow(t *testing.T) {
 	}
 }
 
-func TestAStallLeavesNoGrantInTwoHands(t *testing.T) { bubble(t, testAStallLeavesNoGrantInTwoHands) }
+func TestGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
+	bubble(t, testGrantsAreNotUsedConcurrentlyDuringAStall)
+}
 
-func testAStallLeavesNoGrantInTwoHands(t *testing.T) {
+func testGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { mixed(c); c.Timeout = 500 * time.Millisecond })
-	// Every fifth operation may be a revocation, if no grant is in anybody's hand. So each of
-	// the stalls begins one operation later in that round, and one of them with a revocation.
+	// Every fifth operation may be a revocation, if no grant is in use. Each stall begins one operation later in that
+	// cycle, so one of them begins with a revocation.
 	records := b.run(10*time.Second, func(ctx context.Context) {
 		pause(ctx, 2*time.Second)
 		for range 5 {
@@ -256,21 +260,21 @@ func testAStallLeavesNoGrantInTwoHands(t *testing.T) {
 	}
 }
 
-// A stream to a pod follows it to another address, and tells when it is gone.
-func TestAWayFollowsItsPod(t *testing.T) { bubble(t, testAWayFollowsItsPod) }
+// A stream to a pod follows it to a new address, and reports when the pod is gone.
+func TestADirectRouteFollowsItsPod(t *testing.T) { bubble(t, testADirectRouteFollowsItsPod) }
 
-func testAWayFollowsItsPod(t *testing.T) {
+func testADirectRouteFollowsItsPod(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { mixed(c); c.Pods = wire.Pods{"vault-1": "10.0.0.1"} })
-	way := b.load.streams[5].client
+	routeClient := b.load.streams[5].client
 	var dialled []string
 	dial := b.load.dialPod("vault-1", func(ctx context.Context, network, address string) (net.Conn, error) {
 		dialled = append(dialled, address)
 		return b.server.Dial(ctx, network, address)
 	})
-	way.pool.Dial = dial
+	routeClient.pool.Dial = dial
 	read := func() reply {
-		way.pool.CloseIdleConnections()
-		return way.read(t.Context(), "k")
+		routeClient.pool.CloseIdleConnections()
+		return routeClient.read(t.Context(), "k")
 	}
 	if r := read(); r.outcome != history.OK {
 		t.Errorf("a read of the pod is %s (%s)", r.outcome, r.err)

@@ -13,7 +13,7 @@ import (
 // write sets key to value if its version is cas.
 func (c *client) write(ctx context.Context, key, value string, cas int) reply {
 	a := c.do(ctx, request{method: http.MethodPost, path: c.data + key, body: entry(value, cas)})
-	r := a.judge(func(body []byte, r *reply) string {
+	r := a.evaluate(func(body []byte, r *reply) string {
 		var got struct {
 			Data struct {
 				Version int `json:"version"`
@@ -29,7 +29,7 @@ func (c *client) write(ctx context.Context, key, value string, cas int) reply {
 	return r
 }
 
-// entry is the body of a write. It is made by hand, as thousands of them are.
+// entry returns the body of a write. It avoids encoding/json because it is on the hot path.
 func entry(value string, cas int) []byte {
 	body := append(make([]byte, 0, 64+len(value)), `{"options":{"cas":`...)
 	body = strconv.AppendInt(body, int64(cas), 10)
@@ -46,10 +46,10 @@ func (c *client) read(ctx context.Context, key string) reply {
 		r.outcome = history.OK
 		return r
 	}
-	r := a.judge(func(body []byte, r *reply) string {
+	r := a.evaluate(func(body []byte, r *reply) string {
 		var got struct {
 			Data struct {
-				Data struct { // no map: one would have to be made for each answer
+				Data struct { // a struct avoids allocating a map for each response
 					Value string `json:"value"`
 				} `json:"data"`
 				Metadata struct {
@@ -63,10 +63,10 @@ func (c *client) read(ctx context.Context, key string) reply {
 		r.version, r.value = got.Data.Metadata.Version, got.Data.Data.Value
 		return ""
 	})
-	return harmless(r)
+	return readOnly(r)
 }
 
-// list reads the names in a folder; one that does not exist has none.
+// list returns the names in a folder. A folder that does not exist is empty.
 func (c *client) list(ctx context.Context, folder string) ([]string, reply) {
 	a := c.do(ctx, request{method: methodList, path: c.metadata + folder})
 	if absent(a) {
@@ -79,17 +79,16 @@ func (c *client) list(ctx context.Context, folder string) ([]string, reply) {
 			Keys []string `json:"keys"`
 		} `json:"data"`
 	}
-	r := a.judge(func(body []byte, _ *reply) string {
+	r := a.evaluate(func(body []byte, _ *reply) string {
 		if json.Unmarshal(body, &got) != nil || got.Data.Keys == nil {
 			return "the list response contains no keys"
 		}
 		return ""
 	})
-	return got.Data.Keys, harmless(r)
+	return got.Data.Keys, readOnly(r)
 }
 
-// absent reports whether Vault says that there is nothing: {"errors":[]}. Any web
-// server can say 404.
+// absent reports whether the response is Vault's own "not found", {"errors":[]}. Any web server can return a 404.
 func absent(a answer) bool {
 	if a.status != http.StatusNotFound {
 		return false
@@ -100,8 +99,8 @@ func absent(a answer) bool {
 	return json.Unmarshal(a.body, &got) == nil && got.Errors != nil && len(got.Errors) == 0
 }
 
-// harmless is the reply to a request without effect: it is never in doubt.
-func harmless(r reply) reply {
+// readOnly adjusts the reply to a request without side effects, whose outcome is never unknown.
+func readOnly(r reply) reply {
 	if r.outcome == history.Unknown {
 		r.outcome = history.Fail
 	}

@@ -1,8 +1,6 @@
-// Package load sends operations to Vault on a fixed schedule that does not
-// wait for answers (an open loop): when Vault stalls, operations keep
-// arriving, and each counts its latency from when it was due. A client that
-// waits before it sends the next one would leave out just the operations that
-// an outage hurts.
+// Package load sends operations to Vault on a fixed schedule that does not wait for responses (an open loop). When
+// Vault stalls, operations keep arriving, and each measures its latency from when it was due. A client that waits
+// before it sends the next request would omit exactly the operations that an outage affects.
 package load
 
 import (
@@ -19,12 +17,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// GCPercent is how much a process that does little but load lets its heap grow between
-// collections: its heap is small, and short of memory it never is.
+// GCPercent is the GOGC value for a process that mostly generates load. Its heap is small, and it is never short of
+// memory.
 const GCPercent = 400
 
-// Load is all that one prober sends: streams of operations, each on a schedule and
-// with connections of its own.
+// Load is everything that one prober sends: streams of operations, each with its own schedule and connections.
 type Load struct {
 	cfg     wire.Config
 	clock   wire.Ticker
@@ -59,21 +56,21 @@ func New(cfg wire.Config, clock wire.Ticker, emit func(wire.Record)) (*Load, err
 	return l, nil
 }
 
-// Through has all connections opened by dial. It is called before Run.
+// Through makes the load open all connections with dial. Call it before Run.
 func (l *Load) Through(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
 	for _, s := range l.streams {
 		s.client.pool.Dial = dial
 	}
 }
 
-// SetPods tells where pods are now, for the streams that go to one of them.
+// SetPods updates the pod IPs for the streams that go to a specific pod.
 func (l *Load) SetPods(pods wire.Pods) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pods = pods
 }
 
-// Thin leaves one in n of the operations of the main stream from now on, or all with 1.
+// Thin reduces the operations of the main stream to one in n. An n of 1 restores the full rate.
 func (l *Load) Thin(n int) error {
 	if n < 1 || l.cfg.Rate <= 0 {
 		return fmt.Errorf("cannot reduce the load to one in %d operations at a rate of %g per second", n, l.cfg.Rate)
@@ -82,7 +79,7 @@ func (l *Load) Thin(n int) error {
 	return nil
 }
 
-// dialPod opens connections to a pod, wherever it is.
+// dialPod returns a dial function that connects to a pod's current IP.
 func (l *Load) dialPod(pod string, dial transport.Dial) transport.Dial {
 	return func(ctx context.Context, network, _ string) (net.Conn, error) {
 		l.mu.Lock()
@@ -95,22 +92,20 @@ func (l *Load) dialPod(pod string, dial transport.Dial) transport.Dial {
 	}
 }
 
-// Run keeps the schedules until ctx is done, then waits for the operations in
-// flight, which takes at most their timeout. Arrivals that the process was
-// too slow for are sent at once, late, and their latency shows it.
+// Run runs the schedules until ctx is done, then waits for the operations in flight, which takes at most their
+// timeout. If the process falls behind, overdue operations are sent immediately, and their latency includes the delay.
 func (l *Load) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, s := range l.streams {
 		running.Go(func() { s.run(ctx) })
 	}
 	running.Wait()
-	<-ctx.Done() // a load without streams lasts as long as others
+	<-ctx.Done() // a load without streams also runs until ctx is done
 }
 
-// Final reads every key and journal, again and again until it answers or ctx is
-// done, and uses every token and lease that should be alive once more. It is asked
-// when the load has ended and the cluster has healed. On error the result holds
-// what could be read.
+// Final reads every key and journal, retrying until each read succeeds or ctx is done, and uses every token and lease
+// that should be alive once more. Call it after the load has ended and the cluster has recovered. On error the result
+// holds what could be read.
 func (l *Load) Final(ctx context.Context) (history.Final, error) {
 	final := history.Final{Registers: map[string]history.State{}, Journals: map[string][]string{}}
 	for _, s := range l.streams {
@@ -130,7 +125,7 @@ func (l *Load) claimClients(n int) int {
 	return first
 }
 
-// value is a value that no other write has.
+// value returns a value that no other write has.
 func (l *Load) value() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,11 +133,11 @@ func (l *Load) value() string {
 	return l.unique + "-" + strconv.FormatInt(l.sequence, 10)
 }
 
-// retryEvery is how soon a question at the end is repeated.
+// retryEvery is the retry interval of the final reads.
 const retryEvery = 200 * time.Millisecond
 
-// insist asks until it is answered or ctx is done.
-func (l *Load) insist(ctx context.Context, what string, ask func(context.Context) reply) error {
+// retryUntilOK retries a request until it succeeds or ctx is done.
+func (l *Load) retryUntilOK(ctx context.Context, what string, ask func(context.Context) reply) error {
 	retry := time.NewTicker(retryEvery)
 	defer retry.Stop()
 	why := ""
@@ -154,7 +149,7 @@ func (l *Load) insist(ctx context.Context, what string, ask func(context.Context
 			return nil
 		}
 		if ctx.Err() == nil || why == "" {
-			why = r.err // what went wrong, rather than that time was over while trying again
+			why = r.err // keep the real error rather than the context's expiry during a retry
 		}
 		select {
 		case <-retry.C:

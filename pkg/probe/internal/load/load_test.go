@@ -18,16 +18,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// bubble runs a test on a clock of its own.
+// bubble runs a test with the fake clock of testing/synctest.
 func bubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	if raced.Detector {
-		t.Skip("the race detector crashes in a bubble; see package raced")
+		t.Skip("the race detector crashes under synctest; see package raced")
 	}
 	synctest.Test(t, test)
 }
 
-// bench is a load against a server, and what came of it.
+// bench is a load against a fake server, and its records.
 type bench struct {
 	t       *testing.T
 	server  *fakevault.Server
@@ -66,10 +66,10 @@ func newBench(t *testing.T, change func(*wire.Config)) *bench {
 	return b
 }
 
-// client is that of the main stream.
+// client returns the client of the main stream.
 func (b *bench) client() *client { return b.load.streams[0].client }
 
-// run keeps the schedule for a while, and calls during in the meantime.
+// run runs the load for length, and calls during concurrently.
 func (b *bench) run(length time.Duration, during func(ctx context.Context)) []wire.Record {
 	ctx, cancel := context.WithTimeout(b.t.Context(), length)
 	defer cancel()
@@ -99,8 +99,8 @@ func ops(records []wire.Record) []history.Op {
 	return all
 }
 
-// judge demands that a history is linearizable and that nothing was lost.
-func (b *bench) judge(records []wire.Record) {
+// evaluate requires that a history is linearizable and that nothing was lost.
+func (b *bench) evaluate(records []wire.Record) {
 	b.t.Helper()
 	result, err := history.Linearizable(b.t.Context(), ops(records))
 	if err != nil || !result.OK {
@@ -111,7 +111,7 @@ func (b *bench) judge(records []wire.Record) {
 	}
 }
 
-// final is what the load finds at its end.
+// final returns the load's final state.
 func (b *bench) final() history.Final {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
@@ -149,7 +149,7 @@ func testScheduleIsKept(t *testing.T) {
 	if share := float64(writes) / float64(len(records)); share < 0.48 || share > 0.52 {
 		t.Errorf("%.0f %% of the operations are writes, want half", 100*share)
 	}
-	b.judge(records)
+	b.evaluate(records)
 }
 
 func TestAThinnedLoadStaysOnItsSchedule(t *testing.T) { bubble(t, testAThinnedLoadStaysOnItsSchedule) }
@@ -176,12 +176,12 @@ func testAThinnedLoadStaysOnItsSchedule(t *testing.T) {
 		gaps[time.Duration(due[i+1]-due[i])]++
 	}
 	if len(gaps) != 2 || gaps[20*time.Millisecond] < 49 || gaps[20*time.Millisecond] > 51 || gaps[5*time.Millisecond] < 395 {
-		t.Errorf("so long passed between operations, so often: %v; want 20 ms for a second, and 5 ms for two", gaps)
+		t.Errorf("intervals between operations and their counts: %v; want 20 ms for a second, and 5 ms for two", gaps)
 	}
 }
 
-// The reason for an open loop: while the server stalls, operations keep
-// arriving, and their latencies tell how long each would have waited.
+// The reason for an open loop: while the server stalls, operations keep arriving, and their latencies show how long
+// each client would have waited.
 func TestArrivalsGoOnWhileTheServerStalls(t *testing.T) {
 	bubble(t, testArrivalsGoOnWhileTheServerStalls)
 }
@@ -220,7 +220,7 @@ func testArrivalsGoOnWhileTheServerStalls(t *testing.T) {
 	if late > 50e6 {
 		t.Errorf("the longest latency from its end is %d ms, want under 50", late/1e6)
 	}
-	b.judge(records)
+	b.evaluate(records)
 }
 
 func TestTimeoutsLeaveWritesInDoubt(t *testing.T) { bubble(t, testTimeoutsLeaveWritesInDoubt) }
@@ -251,7 +251,7 @@ func testTimeoutsLeaveWritesInDoubt(t *testing.T) {
 	if unknown < 20 || aux < 10 {
 		t.Errorf("%d writes in doubt and %d reads to learn of them, want dozens", unknown, aux)
 	}
-	b.judge(records)
+	b.evaluate(records)
 }
 
 func TestRefusedConnectionsAreFailures(t *testing.T) { bubble(t, testRefusedConnectionsAreFailures) }
@@ -304,14 +304,14 @@ func testOverloadIsRecorded(t *testing.T) {
 			t.Errorf("%s: %d of %d operations were refused for overload; none may be skipped, and most must be refused",
 				name, overloaded, len(records))
 		}
-		b.judge(records)
+		b.evaluate(records)
 	}
 }
 
-func TestAnswersAreRead(t *testing.T) { bubble(t, testAnswersAreRead) }
+func TestResponsesAreParsed(t *testing.T) { bubble(t, testResponsesAreParsed) }
 
-func testAnswersAreRead(t *testing.T) {
-	say := func(status int, body string) http.HandlerFunc {
+func testResponsesAreParsed(t *testing.T) {
+	respondWith := func(status int, body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(status)
 			_, _ = w.Write([]byte(body))
@@ -324,17 +324,17 @@ func testAnswersAreRead(t *testing.T) {
 		text        string
 	}{
 		"healthy":        {nil, history.OK, history.OK, ""},
-		"sealed":         {say(503, `{"errors":["Vault is sealed"]}`), history.Fail, history.Fail, "HTTP 503 Vault is sealed"},
-		"no active":      {say(500, `{"errors":["local node not active but active cluster node not found"]}`), history.Fail, history.Fail, "not active"},
-		"internal error": {say(500, `{"errors":["leadership lost while committing log"]}`), history.Unknown, history.Fail, "HTTP 500 leadership"},
-		"bad gateway":    {say(502, "<html>"), history.Unknown, history.Fail, "HTTP 502"},
-		"denied":         {say(403, `{"errors":["permission denied"]}`), history.Fail, history.Fail, "HTTP 403"},
-		"refused by cas": {say(400, `{"errors":["check-and-set parameter did not match the current version"]}`), history.Fail, history.Fail, "check-and-set"},
-		"redirect":       {say(307, ""), history.Unknown, history.Fail, "HTTP 307"},
-		"no JSON":        {say(200, "welcome"), history.Unknown, history.Fail, "no version"},
-		"no version":     {say(200, `{"data":{}}`), history.Unknown, history.Fail, "no version"},
-		"no mount":       {say(404, `{"errors":["no handler for route"]}`), history.Fail, history.Fail, "no handler"},
-		"any web server": {say(404, `not found`), history.Fail, history.Fail, "HTTP 404"},
+		"sealed":         {respondWith(503, `{"errors":["Vault is sealed"]}`), history.Fail, history.Fail, "HTTP 503 Vault is sealed"},
+		"no active":      {respondWith(500, `{"errors":["local node not active but active cluster node not found"]}`), history.Fail, history.Fail, "not active"},
+		"internal error": {respondWith(500, `{"errors":["leadership lost while committing log"]}`), history.Unknown, history.Fail, "HTTP 500 leadership"},
+		"bad gateway":    {respondWith(502, "<html>"), history.Unknown, history.Fail, "HTTP 502"},
+		"denied":         {respondWith(403, `{"errors":["permission denied"]}`), history.Fail, history.Fail, "HTTP 403"},
+		"refused by cas": {respondWith(400, `{"errors":["check-and-set parameter did not match the current version"]}`), history.Fail, history.Fail, "check-and-set"},
+		"redirect":       {respondWith(307, ""), history.Unknown, history.Fail, "HTTP 307"},
+		"no JSON":        {respondWith(200, "welcome"), history.Unknown, history.Fail, "no version"},
+		"no version":     {respondWith(200, `{"data":{}}`), history.Unknown, history.Fail, "no version"},
+		"no mount":       {respondWith(404, `{"errors":["no handler for route"]}`), history.Fail, history.Fail, "no handler"},
+		"any web server": {respondWith(404, `not found`), history.Fail, history.Fail, "HTTP 404"},
 		"hang up":        {hangUp, history.Unknown, history.Fail, "closed"},
 	} {
 		b := newBench(t, nil)
@@ -386,7 +386,7 @@ func testOneTimeoutEmptiesThePool(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if r := c.read(ctx, "k"); !strings.Contains(r.err, "timeout") {
-		t.Fatalf("a read of a stalled server says %q, want a timeout", r.err)
+		t.Fatalf("a read of a stalled server returned %q, want a timeout", r.err)
 	}
 	resume()
 	synctest.Wait()
@@ -399,11 +399,10 @@ func testOneTimeoutEmptiesThePool(t *testing.T) {
 	}
 }
 
-// The judgement is not blind: a server that forgets is convicted by the same
-// client.
-func TestAForgetfulServerIsCaught(t *testing.T) { bubble(t, testAForgetfulServerIsCaught) }
+// The positive control: the same client detects a server that loses writes.
+func TestLostWritesAreDetected(t *testing.T) { bubble(t, testLostWritesAreDetected) }
 
-func testAForgetfulServerIsCaught(t *testing.T) {
+func testLostWritesAreDetected(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.Keys = 10 })
 	records := b.run(1200*time.Millisecond, func(ctx context.Context) {
 		pause(ctx, 600*time.Millisecond)
@@ -419,7 +418,7 @@ func testAForgetfulServerIsCaught(t *testing.T) {
 	}
 }
 
-// A standby that answers reads itself may not have the last writes yet, which are not lost.
+// A standby that serves reads itself may not have the latest writes yet. They are not lost.
 func TestFinalWaitsForStandbys(t *testing.T) { bubble(t, testFinalWaitsForStandbys) }
 
 func testFinalWaitsForStandbys(t *testing.T) {
@@ -436,7 +435,7 @@ func testFinalWaitsForStandbys(t *testing.T) {
 		}
 	})
 	if losses := history.Lost(ops(records), b.final()); len(losses) > 0 || len(asked) != 3 {
-		t.Errorf("of %d keys that standbys had not caught up with these count as lost: %v", len(asked), losses)
+		t.Errorf("of %d keys on lagging standbys, these count as lost: %v", len(asked), losses)
 	}
 }
 
@@ -448,6 +447,6 @@ func testFinalGivesUpWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := b.load.Final(ctx); err == nil || !strings.Contains(err.Error(), "sealed") {
-		t.Errorf("reading a sealed server says %v, want why", err)
+		t.Errorf("reading a sealed server returned %v, want the reason", err)
 	}
 }

@@ -9,12 +9,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// LoginKind is the kind of an operation that asks for a token with a service account's. It
-// is judged by its outages alone: no history tells what becomes of the token.
+// LoginKind is the kind of a login with a service account token. Logins are evaluated only by their outages; no
+// history tracks the resulting token.
 const LoginKind history.Kind = "login"
 
-// logins ask for a token, again and again, and throw it away. An application that starts
-// does the same once.
+// logins repeatedly request a token and discard it. An application does the same once at startup.
 type logins struct {
 	*stream
 	path string
@@ -22,7 +21,7 @@ type logins struct {
 }
 
 func newLogins(s *stream) *logins {
-	body, _ := json.Marshal(map[string]string{"role": s.cfg.Role, "jwt": s.cfg.JWT}) // strings always can be
+	body, _ := json.Marshal(map[string]string{"role": s.cfg.Role, "jwt": s.cfg.JWT}) // marshaling strings cannot fail
 	return &logins{stream: s, path: s.client.root + "auth/" + s.cfg.Mount + "/login", body: body}
 }
 
@@ -30,7 +29,7 @@ func (l *logins) next() task {
 	op := history.Op{Kind: LoginKind, Key: l.cfg.Mount}
 	return task{op: op, do: func(ctx context.Context, t turn) history.Outcome {
 		op := t.begin(op)
-		got := l.client.do(ctx, request{method: http.MethodPost, path: l.path, body: l.body}).judge(readToken)
+		got := l.client.do(ctx, request{method: http.MethodPost, path: l.path, body: l.body}).evaluate(readToken)
 		got.err = strings.ReplaceAll(got.err, l.cfg.JWT, "the service account's token")
 		got.into(&op)
 		t.end(op, false)
@@ -38,5 +37,5 @@ func (l *logins) next() task {
 	}}
 }
 
-// final has nothing to ask for: nobody kept anything.
+// final has nothing to read, because logins keep no state.
 func (*logins) final(context.Context, *history.Final) error { return nil }

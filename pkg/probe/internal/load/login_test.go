@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// onlyLogins has no token, and needs none.
+// onlyLogins configures a load that only logs in, and therefore has no token.
 func onlyLogins(change func(*wire.Stream)) func(*wire.Config) {
 	return func(c *wire.Config) {
 		login := wire.Stream{Kind: wire.Login, Route: "ingress", Mount: "tenant-a", Role: fakevault.Role, JWT: fakevault.JWT, Rate: 50}
@@ -51,7 +51,7 @@ func testLogins(t *testing.T) {
 		}
 	}
 	if late < 40 {
-		t.Errorf("%d logins waited for a server that stalled for a second, want those of a second: the schedule must not wait", late)
+		t.Errorf("%d logins waited for a server that stalled for a second, want a second's worth: the schedule must not wait", late)
 	}
 	b.final() // there is nothing to read, and it takes no time
 }
@@ -69,7 +69,7 @@ func testRefusedLogins(t *testing.T) {
 		b := newBench(t, onlyLogins(c.change))
 		records := b.run(200*time.Millisecond, nil)
 		if len(records) == 0 {
-			t.Errorf("%s: nobody logged in", name)
+			t.Errorf("%s: no login was attempted", name)
 		}
 		for _, r := range records {
 			if r.Outcome != history.Fail || r.Error != c.want {
@@ -79,7 +79,7 @@ func testRefusedLogins(t *testing.T) {
 	}
 }
 
-func TestLoginsNeedTheirMeans(t *testing.T) {
+func TestLoginsRequireMountRoleAndToken(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*wire.Stream)
 		want   string
@@ -98,6 +98,6 @@ func TestLoginsNeedTheirMeans(t *testing.T) {
 	onlyLogins(nil)(&cfg)
 	cfg.Streams = append(cfg.Streams, wire.Stream{Kind: wire.Token, Rate: 1})
 	if err := cfg.WithDefaults().Validate(); err == nil || !strings.Contains(err.Error(), "load requires a token") {
-		t.Errorf("with another stream beside the logins: %v, want that it needs a token", err)
+		t.Errorf("with another stream in addition to the logins: %v, want an error about the token", err)
 	}
 }

@@ -8,23 +8,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// registers are keys that are read, and written if they are at a version that is
-// known.
+// registers are keys that are read, and written with check-and-set on their last known version.
 type registers struct {
 	*stream
 	keys  []*register
-	turn  int     // the key whose turn it is to be written
-	share float64 // of writes
+	turn  int     // index of the next key to write
+	share float64 // fraction of operations that are writes
 	count int     // arrivals so far
 }
 
-// register is one key. Each has a single writer at a time, so that a refused
-// version always means that something else went wrong.
+// register is one key. It has a single writer at a time, so a version mismatch always indicates another problem.
 type register struct {
 	name    string
-	writing chan struct{} // holds one token while nobody writes
+	writing chan struct{} // holds one token while no write is in flight
 	version int           // the last one known
-	doubt   bool          // a write is without answer: read before the next
+	doubt   bool          // a write has an unknown outcome: read before the next one
 }
 
 func newRegisters(s *stream) *registers {
@@ -37,8 +35,7 @@ func newRegisters(s *stream) *registers {
 	return r
 }
 
-// keyCount is how many there are: as many as may wait for an answer at a time, unless
-// the main stream is told otherwise.
+// keyCount returns the number of keys: Config.Keys for the main stream, otherwise the limit of operations in flight.
 func (s *stream) keyCount() int {
 	if s.cfg.Route == "" {
 		return s.load.cfg.Keys
@@ -47,8 +44,7 @@ func (s *stream) keyCount() int {
 }
 
 func (r *registers) next() task {
-	// Spread evenly: a write whenever the share of one more arrival exceeds that
-	// of those so far by a whole one.
+	// Spread the writes evenly: write whenever count*share crosses an integer.
 	r.count++
 	if int(float64(r.count)*r.share) == int(float64(r.count-1)*r.share) {
 		k := r.keys[r.rng.IntN(len(r.keys))]
@@ -71,7 +67,7 @@ func (r *registers) next() task {
 	}}
 }
 
-// claim takes the next key that nobody writes; nil when there is none.
+// claim takes the next key that has no write in flight, or returns nil if there is none.
 func (r *registers) claim() *register {
 	for range r.keys {
 		k := r.keys[r.turn]
@@ -121,18 +117,17 @@ func (r *registers) read(ctx context.Context, t turn, k *register, aux bool) rep
 	return got
 }
 
-// catchUp is how long standbys that answer reads themselves may be behind the active pod when the
-// load has ended. It is for all keys together: what is lost stays so.
+// catchUp is how long standbys that serve reads themselves may lag behind the active pod after the load has ended. It
+// applies to all keys together, since waiting again does not bring back a lost write.
 const catchUp = 2 * time.Second
 
-// final reads the keys on the way that clients take, if there is one: what was
-// written past the Service is there as well.
+// final reads the keys through the main stream, if there is one. Writes that bypassed the Service are visible there too.
 func (r *registers) final(ctx context.Context, final *history.Final) error {
-	way := r.load.streams[0].client
+	routeClient := r.load.streams[0].client
 	caughtUp := time.Now().Add(catchUp)
 	for _, k := range r.keys {
-		err := r.load.insist(ctx, k.name, func(ctx context.Context) reply {
-			got := way.read(ctx, k.name)
+		err := r.load.retryUntilOK(ctx, k.name, func(ctx context.Context) reply {
+			got := routeClient.read(ctx, k.name)
 			if got.outcome == history.OK && got.version < k.version && time.Now().Before(caughtUp) {
 				return reply{outcome: history.Fail, err: fmt.Sprintf("the key is at version %d, but version %d was acknowledged", got.version, k.version)}
 			}

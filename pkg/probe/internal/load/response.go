@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// reply is what became of a request.
+// reply is the result of a request.
 type reply struct {
 	outcome history.Outcome
 	version int
@@ -23,27 +23,27 @@ type reply struct {
 	err     string
 	// mismatch is set when Vault refused a write because of its version.
 	mismatch bool
-	// denied is set when Vault said for certain that there is no such thing.
+	// denied is set if Vault definitively reported that the object does not exist.
 	denied bool
-	// lasts is for how long a token or lease was granted, in seconds.
-	lasts int64
+	// ttlSeconds is the TTL of a token or lease.
+	ttlSeconds int64
 }
 
-// into puts what became of an operation into its record.
+// into copies the result into an operation's record.
 func (r reply) into(op *history.Op) {
 	op.Outcome, op.Version, op.Pod, op.Error, op.Denied = r.outcome, r.version, r.pod, r.err, r.denied
 }
 
-// judge makes the reply of an answer. good reads one of status 200, and says what
-// is missing from it; an operation of which the answer says nothing is in doubt.
-func (a answer) judge(good func(body []byte, r *reply) (missing string)) reply {
+// evaluate converts a response to a reply. good parses a successful response and returns what is missing from it; if
+// anything is, the outcome is unknown.
+func (a answer) evaluate(good func(body []byte, r *reply) (missing string)) reply {
 	if a.status == 0 {
 		return a.reply
 	}
 	r := a.reply
 	if a.status != http.StatusOK && a.status != http.StatusNoContent {
 		r.outcome, r.err = refused(a.status, a.body)
-		if a.redirected { // refused the second time, after it may have had its effect
+		if a.redirected { // the first pod may have applied the request before it redirected
 			r.outcome = history.Unknown
 		}
 		return r
@@ -55,7 +55,7 @@ func (a answer) judge(good func(body []byte, r *reply) (missing string)) reply {
 	return r
 }
 
-// errorsOf are the errors of an answer, as one text.
+// errorsOf returns the errors of a response as one string.
 func errorsOf(body []byte) string {
 	var got struct {
 		Errors []string `json:"errors"`
@@ -66,17 +66,17 @@ func errorsOf(body []byte) string {
 	return strings.Join(strings.Fields(strings.Join(got.Errors, "; ")), " ")
 }
 
-// refused tells what an answer other than success means for a write.
+// refused returns the outcome of a write that got an error response.
 func refused(status int, body []byte) (history.Outcome, string) {
 	text := errorsOf(body)
 	message := strings.TrimSpace(fmt.Sprintf("HTTP %d %s", status, text))
 	switch {
 	case status == http.StatusTemporaryRedirect:
-		// A standby passes a write on, and says so only if it got no answer to it: the
-		// active pod may have died after it carried the write out.
+		// A standby forwards a write, and redirects only if it got no response: the active pod may have died after it
+		// applied the write.
 		return history.Unknown, message
 	case status < 500:
-		// Refusals: Vault answers them before it touches the storage.
+		// Vault rejects these requests before it touches the storage.
 		return history.Fail, message
 	case strings.Contains(text, "Vault is sealed"), strings.Contains(text, "local node not active"):
 		return history.Fail, message
@@ -85,8 +85,7 @@ func refused(status int, body []byte) (history.Outcome, string) {
 	}
 }
 
-// plain makes the text of a network error short and stable: no URL (each key
-// would make another one), no ports.
+// plain returns a short, stable message for a network error: without ports or the URL, which differs for each key.
 func plain(err error) string {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {

@@ -13,35 +13,35 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// stream keeps one schedule.
+// stream runs one schedule.
 type stream struct {
 	load   *Load
 	cfg    wire.Stream
 	client *client
 	actor  actor
 	slots  chan int     // client numbers that are free
-	work   chan func()  // to a goroutine that has nothing to do
-	rng    *rand.Rand   // the scheduler's alone
-	oneIn  atomic.Int64 // of the operations of the schedule, one in so many is due
+	work   chan func()  // hands a task to an idle goroutine
+	rng    *rand.Rand   // used only by the scheduler
+	oneIn  atomic.Int64 // one in this many scheduled operations is sent
 }
 
-// actor makes the operations of one kind.
+// actor generates the operations of one kind.
 type actor interface {
-	// next is the operation whose turn it is. The scheduler alone calls it.
+	// next returns the next operation. Only the scheduler calls it.
 	next() task
-	// final asks once more for what the operations left.
+	// final reads the state that the operations left.
 	final(ctx context.Context, final *history.Final) error
 }
 
 // task is an operation that is due.
 type task struct {
-	// op holds what is known of it before it starts: kind, key, and value.
+	// op holds what is known before the operation starts: kind, key, and value.
 	op history.Op
-	// busy says why it cannot start; empty if it can.
+	// busy is the reason why the operation cannot start; empty if it can.
 	busy string
-	// do carries it out, and records it.
+	// do performs and records the operation.
 	do func(ctx context.Context, t turn) history.Outcome
-	// drop gives back what the task holds, in place of do; may be nil.
+	// drop releases what the task holds if do is not called. It may be nil.
 	drop func()
 }
 
@@ -78,10 +78,10 @@ func (l *Load) newStream(cfg wire.Stream, rng *rand.Rand) (*stream, error) {
 	return s, nil
 }
 
-// key is the name of a key of this stream: no other stream has it.
+// key returns a key name that is unique to this stream.
 func (s *stream) key(name string) string { return path.Join(s.load.cfg.Name, s.cfg.Route, name) }
 
-// run keeps the schedule until ctx is done and the last answers have come.
+// run runs the schedule until ctx is done and the last responses have arrived.
 func (s *stream) run(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer s.client.pool.CloseIdleConnections()
@@ -91,8 +91,8 @@ func (s *stream) run(ctx context.Context) {
 	start := time.Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	// Operations in flight at the end of the schedule get their answers.
-	lasting := context.WithoutCancel(ctx)
+	// Operations in flight at the end of the schedule are allowed to complete.
+	opCtx := context.WithoutCancel(ctx)
 	for i := int64(0); ; i += s.oneIn.Load() {
 		due := start.Add(time.Duration(float64(i) * interval))
 		if wait := time.Until(due); wait > 0 {
@@ -105,7 +105,7 @@ func (s *stream) run(ctx context.Context) {
 		} else if ctx.Err() != nil {
 			return
 		}
-		s.arrive(lasting, due, &workers)
+		s.arrive(opCtx, due, &workers)
 	}
 }
 
@@ -132,8 +132,8 @@ func (s *stream) arrive(ctx context.Context, due time.Time, workers *sync.WaitGr
 	}
 }
 
-// start runs f aside, by a goroutine that is idle if there is one: the stack of a new
-// one grows with every operation anew, which is a tenth of what one costs.
+// start runs f in an idle goroutine if there is one. A new goroutine has to grow its stack for every operation, which
+// is a tenth of an operation's cost.
 func (s *stream) start(workers *sync.WaitGroup, f func()) {
 	select {
 	case s.work <- f:
@@ -147,8 +147,8 @@ func (s *stream) start(workers *sync.WaitGroup, f func()) {
 	}
 }
 
-// successor is the client number that takes over a slot. A client that never
-// got its answer counts as busy for ever, so a new one takes its place.
+// successor returns the client number that takes over a slot. A client that never got its response counts as busy
+// forever, so a new one replaces it.
 func (s *stream) successor(slot int, outcome history.Outcome) int {
 	if outcome != history.Unknown {
 		return slot
@@ -164,20 +164,20 @@ func (s *stream) overload(due time.Time, op history.Op, why string) {
 	never.end(op, false)
 }
 
-// turn is when and by whom an operation is carried out.
+// turn is the due time and the client of an operation.
 type turn struct {
 	stream *stream
 	due    time.Time
 	client int
 }
 
-// begin notes when an operation is sent, and by whom.
+// begin records the start time and the client of an operation.
 func (t turn) begin(op history.Op) history.Op {
 	op.Client, op.Call = t.client, t.stream.load.clock.Now()
 	return op
 }
 
-// end notes when it ended and records it; aux marks one outside the schedule.
+// end sets the end time of an operation and emits its record; aux marks an unscheduled operation.
 func (t turn) end(op history.Op, aux bool) {
 	op.Return = t.stream.load.clock.Now()
 	t.stream.load.emit(wire.Record{Due: t.stream.load.clock.At(t.due), Aux: aux, Route: t.stream.cfg.Route, Op: op})

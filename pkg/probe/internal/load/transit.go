@@ -17,25 +17,25 @@ import (
 )
 
 const (
-	// TransitKey is the name of the key. Vault makes it at the first encryption.
+	// TransitKey is the name of the key. Vault creates it at the first encryption.
 	TransitKey = "load"
-	// sealedTexts is how many ciphertexts are kept, to be decrypted at some time.
+	// sealedTexts is how many ciphertexts are kept for later decryption.
 	sealedTexts = 256
-	// plainBytes is the length of what is encrypted.
+	// plainBytes is the length of a plaintext.
 	plainBytes = 32
 )
 
-// transit encrypts by turns, and decrypts what was encrypted at any time before.
+// transit alternates between encrypting and decrypting an earlier ciphertext.
 type transit struct {
 	*stream
 	key     string
-	encrypt bool // whether the turn before was an encryption
+	encrypt bool // whether the previous operation was an encryption
 
 	mu     sync.Mutex
 	sealed []sealedText // written by operations
 }
 
-// sealedText is a ciphertext, and the digest of what is in it.
+// sealedText is a ciphertext and the digest of its plaintext.
 type sealedText struct{ text, digest string }
 
 func newTransit(s *stream) *transit { return &transit{stream: s, key: s.key(TransitKey)} }
@@ -54,8 +54,7 @@ func (x *transit) encryption() task {
 	plain := make([]byte, plainBytes)
 	_, _ = rand.Read(plain) // never fails
 	op := history.Op{Kind: history.Encrypt, Key: x.key, Value: digest(plain)}
-	// Where a place in the list is overwritten, at random: old and new texts are
-	// decrypted.
+	// Overwrite a random position in the list, so that both old and new ciphertexts are decrypted.
 	place := x.rng.IntN(sealedTexts)
 	return task{op: op, do: func(ctx context.Context, t turn) history.Outcome {
 		op := t.begin(op)
@@ -87,7 +86,7 @@ func (x *transit) open(ctx context.Context, t turn, op history.Op, sealed sealed
 	return got
 }
 
-// keep remembers a ciphertext; in a full list it takes the given place.
+// keep stores a ciphertext. In a full list it replaces the one at place.
 func (x *transit) keep(sealed sealedText, place int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -98,19 +97,19 @@ func (x *transit) keep(sealed sealedText, place int) {
 	x.sealed[place] = sealed
 }
 
-// final decrypts once more all that is kept: a Vault that lost the key in the last fault
-// may have answered nothing but errors since, which prove nothing.
+// final decrypts all stored ciphertexts once more. A Vault that lost the key in the last fault may have returned only
+// errors since then, which prove nothing.
 func (x *transit) final(ctx context.Context, _ *history.Final) error {
 	x.mu.Lock()
 	kept := slices.Clone(x.sealed)
 	x.mu.Unlock()
 	for _, sealed := range kept {
 		op := history.Op{Kind: history.Decrypt, Key: x.key, Want: sealed.digest}
-		err := x.load.insist(ctx, "the data encrypted with key "+x.key, func(ctx context.Context) reply {
+		err := x.load.retryUntilOK(ctx, "the data encrypted with key "+x.key, func(ctx context.Context) reply {
 			slot := <-x.slots
 			got := x.open(ctx, turn{x.stream, time.Now(), slot}, op, sealed, true)
 			x.slots <- slot
-			if got.denied { // an answer as good as any
+			if got.denied { // a denial is also a conclusive response
 				got.outcome = history.OK
 			}
 			return got
@@ -122,16 +121,16 @@ func (x *transit) final(ctx context.Context, _ *history.Final) error {
 	return nil
 }
 
-// digest is short, and tells a plaintext from any other.
+// digest returns a short hash that identifies a plaintext.
 func digest(plain []byte) string {
 	sum := sha256.Sum256(plain)
 	return hex.EncodeToString(sum[:8])
 }
 
-// encrypt gives the ciphertext as the reply's value.
+// encrypt returns the ciphertext as the reply's value.
 func (c *client) encrypt(ctx context.Context, plain []byte) reply {
 	body := []byte(`{"plaintext":"` + base64.StdEncoding.EncodeToString(plain) + `"}`)
-	return c.do(ctx, request{method: http.MethodPost, path: c.mount + "/encrypt/" + TransitKey, body: body}).judge(
+	return c.do(ctx, request{method: http.MethodPost, path: c.mount + "/encrypt/" + TransitKey, body: body}).evaluate(
 		func(body []byte, r *reply) string {
 			var got struct {
 				Data struct {
@@ -146,11 +145,11 @@ func (c *client) encrypt(ctx context.Context, plain []byte) reply {
 		})
 }
 
-// decrypt gives the digest of what came out as the reply's value.
+// decrypt returns the digest of the plaintext as the reply's value.
 func (c *client) decrypt(ctx context.Context, text string) reply {
 	body := []byte(`{"ciphertext":"` + text + `"}`)
 	a := c.do(ctx, request{method: http.MethodPost, path: c.mount + "/decrypt/" + TransitKey, body: body})
-	r := a.judge(func(body []byte, r *reply) string {
+	r := a.evaluate(func(body []byte, r *reply) string {
 		var got struct {
 			Data struct {
 				Plaintext []byte `json:"plaintext"` // base64
@@ -162,8 +161,7 @@ func (c *client) decrypt(ctx context.Context, text string) reply {
 		r.value = digest(got.Data.Plaintext)
 		return ""
 	})
-	// Vault refuses a ciphertext that is none of the key's, and one of a version
-	// of the key that it does not have (any more), as a bad request.
+	// Vault returns 400 for a ciphertext of another key, or of a key version that it does not have.
 	r.denied = a.status == http.StatusBadRequest
-	return harmless(r)
+	return readOnly(r)
 }

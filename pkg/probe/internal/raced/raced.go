@@ -1,4 +1,3 @@
-// Package raced tells tests whether the race detector watches them. Go 1.26's own runtime of
-// it crashes (SIGSEGV in its StackDepot) when a load that keeps many goroutines runs in a
-// bubble of testing/synctest; such tests are left to a run without it.
+// Package raced reports to tests whether the race detector is enabled. Its runtime in Go 1.26 crashes (SIGSEGV in
+// StackDepot) when a load with many goroutines runs in a testing/synctest bubble, so such tests run only without it.
 package raced

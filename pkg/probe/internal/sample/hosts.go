@@ -2,10 +2,10 @@ package sample
 
 import "strings"
 
-// belongs reports whether an answer that came from the address of a pod is that pod's own, by its
-// host name (X-Vault-Hostname): an address may have gone to another pod since we heard of it. The
-// name is that of the pod, or a long one (setHostnameAsFQDN), or that of its node (hostNetwork). So
-// the first answer from an address tells it, and from then on another name is another pod's.
+// belongs uses the host name (X-Vault-Hostname) to report whether a response from a pod's address came from that pod,
+// since the address may have been reassigned. The host name is the pod's name, its FQDN (setHostnameAsFQDN), or its
+// node's name (hostNetwork). The first response from an address therefore sets the expected name, and any other name
+// afterward belongs to another pod.
 func (s *Sampler) belongs(pod, host string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -14,7 +14,7 @@ func (s *Sampler) belongs(pod, host string) bool {
 	}
 	if name := firstLabel(host); name != pod {
 		_, another := s.pods[name]
-		_, gone := s.states[name] // states are kept of every pod that there was
+		_, gone := s.states[name] // states also holds pods that no longer exist
 		if another || gone {
 			return false
 		}
@@ -23,7 +23,7 @@ func (s *Sampler) belongs(pod, host string) bool {
 	return true
 }
 
-// PodOf names the pod whose answers bear a host name; one that is not known stays as it is.
+// PodOf returns the pod with the given host name, or the host name itself if it is unknown.
 func (s *Sampler) PodOf(host string) string {
 	if host == "" {
 		return ""

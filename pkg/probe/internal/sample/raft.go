@@ -9,35 +9,34 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// reached is the raft index that a pod told of last.
-type reached struct {
-	index uint64
-	at    int64 // when the pod said so
-	told  int64 // when one was reported last
+// appliedIndex is the last raft index that a pod returned.
+type appliedIndex struct {
+	index    uint64
+	at       int64 // when the pod returned it
+	reported int64 // when an index was last emitted
 }
 
-// reach takes note of an index that a pod has applied, and reports it if none was reported
-// for a while, or if it went back: then with the one before, which may not have been. The
-// caller holds s.mu.
-func (s *Sampler) reach(at int64, pod string, index uint64) {
+// recordIndex records a pod's applied index, and emits it if none was emitted for a while or if it decreased. After a
+// decrease it also emits the previous index, unless that was emitted already. The caller holds s.mu.
+func (s *Sampler) recordIndex(at int64, pod string, index uint64) {
 	last := s.index[pod]
-	now := reached{index, at, last.told}
-	tell := func(index uint64, at int64) {
+	now := appliedIndex{index, at, last.reported}
+	emitIndex := func(index uint64, at int64) {
 		s.emit(wire.Sample{At: at, Pod: pod, Kind: wire.Index, Value: strconv.FormatUint(index, 10)})
 	}
-	if index < last.index && last.at != last.told {
-		tell(last.index, last.at)
+	if index < last.index && last.at != last.reported {
+		emitIndex(last.index, last.at)
 	}
-	if index < last.index || at-last.told >= int64(wire.IndexEvery) {
-		now.told = at
-		tell(index, at)
+	if index < last.index || at-last.reported >= int64(wire.IndexEvery) {
+		now.reported = at
+		emitIndex(index, at)
 	}
 	s.index[pod] = now
 }
 
-// askTerm asks a pod that says that it is active for its raft term. A standby would
-// pass the question on. Where the token may not ask, nothing is known of terms.
-func (s *Sampler) askTerm(ctx context.Context, client *http.Client, pod string, q question) {
+// askTerm queries the raft term of a pod that reports itself active. A standby would forward the request. If the token
+// lacks the permission, terms are unknown.
+func (s *Sampler) askTerm(ctx context.Context, client *http.Client, pod string, q query) {
 	s.mu.Lock()
 	active := s.states[pod][wire.Leader].value == Active
 	s.mu.Unlock()
@@ -47,7 +46,7 @@ func (s *Sampler) askTerm(ctx context.Context, client *http.Client, pod string, 
 	status, body, err := s.get(ctx, client, pod, q)
 	at := s.clock.Now()
 	if err != nil || status != http.StatusOK {
-		return // that it does not answer is seen by the other questions
+		return // the other queries detect an unreachable pod
 	}
 	var got struct {
 		Data struct {
@@ -60,7 +59,7 @@ func (s *Sampler) askTerm(ctx context.Context, client *http.Client, pod string, 
 	if json.Unmarshal(body, &got) != nil {
 		return
 	}
-	// The leader is the pod itself. What it says of others may be old.
+	// The leader is the pod itself. Its data about other servers may be stale.
 	own := got.Data.Servers[got.Data.Leader]
 	if own.Term == 0 {
 		return

@@ -1,6 +1,5 @@
-// Package sample asks every Vault pod, again and again, what it thinks it is:
-// active or standby, sealed or not. It speaks to the pods' IPs, past the
-// Service, and reports changes only, and times of which it knows nothing.
+// Package sample polls every Vault pod for its state: active or standby, sealed or unsealed. It connects to the pod
+// IPs, bypassing the Service, and reports only changes and gaps in its knowledge.
 package sample
 
 import (
@@ -22,7 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
-// What a pod can be.
+// The states of a pod.
 const (
 	Active      = "active"
 	Standby     = "standby"
@@ -41,13 +40,13 @@ type Sampler struct {
 	sealEvery time.Duration
 
 	mu     sync.Mutex
-	ctx    context.Context // of Run, nil before
+	ctx    context.Context // set by Run
 	pods   wire.Pods
 	loops  map[string]loop
 	states map[string]map[string]state // pod, kind
 	known  map[string]int64            // until when it is known whether a pod is active
-	index  map[string]reached          // by pod
-	hosts  map[string]string           // by pod, the host name in its answers
+	index  map[string]appliedIndex     // by pod
+	hosts  map[string]string           // by pod, the host name in its responses
 	wg     sync.WaitGroup
 }
 
@@ -70,7 +69,7 @@ func New(cfg wire.Config, clock wire.Ticker, emit func(wire.Sample)) (*Sampler, 
 		loops:  map[string]loop{},
 		states: map[string]map[string]state{},
 		known:  map[string]int64{},
-		index:  map[string]reached{},
+		index:  map[string]appliedIndex{},
 		hosts:  map[string]string{},
 	}, nil
 }
@@ -85,8 +84,8 @@ func (s *Sampler) Run(ctx context.Context) {
 	s.wg.Wait()
 }
 
-// SetPods replaces the set of pods. A pod that is no longer in it counts as
-// unreachable; one whose IP changed is asked at its new one.
+// SetPods replaces the set of pods. A removed pod counts as unreachable. A pod whose IP changed is queried at the new
+// one.
 func (s *Sampler) SetPods(pods wire.Pods) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +103,7 @@ func (s *Sampler) reconcile() {
 		}
 		l.stop()
 		delete(s.loops, name)
-		delete(s.hosts, name) // on another node it may have another one
+		delete(s.hosts, name) // the host name may differ on another node
 		if !wanted {
 			at := s.clock.Now()
 			s.set(at, name, wire.Leader, state{Unreachable, "the pod is gone"})
@@ -128,8 +127,7 @@ func (s *Sampler) set(at int64, pod, kind string, now state) (isNew bool) {
 		s.states[pod] = map[string]state{}
 	}
 	old, known := s.states[pod][kind]
-	// Why a pod does not answer may change by the sample; that it does not is
-	// one state.
+	// The reason why a pod is unreachable may change with every sample, but it is the same state.
 	if known && (old == now || (old.value == now.value && now.value == Unreachable)) {
 		return false
 	}
@@ -138,21 +136,21 @@ func (s *Sampler) set(at int64, pod, kind string, now state) (isNew bool) {
 	return true
 }
 
-// watch asks one pod at one IP, one question of a kind at a time.
+// watch polls one pod at one IP, with one query of each kind in flight at a time.
 func (s *Sampler) watch(ctx context.Context, pod, ip string) {
 	dialer := &net.Dialer{Timeout: s.cfg.SampleTimeout, KeepAlive: -1}
 	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return dialer.DialContext(ctx, network, net.JoinHostPort(ip, strconv.Itoa(s.cfg.SamplePort)))
 	}
-	way := &transport.Transport{Dial: dial, TLS: s.tls, HandshakeTimeout: s.cfg.SampleTimeout}
-	defer way.CloseIdleConnections()
-	client := &http.Client{Transport: way, CheckRedirect: func(*http.Request, []*http.Request) error {
+	podTransport := &transport.Transport{Dial: dial, TLS: s.tls, HandshakeTimeout: s.cfg.SampleTimeout}
+	defer podTransport.CloseIdleConnections()
+	client := &http.Client{Transport: podTransport, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}
 	base := s.cfg.PodURL(pod, ip) + "/v1/sys/"
 	changed := make(chan struct{}, 1)
 	var both sync.WaitGroup
-	for _, q := range []question{
+	for _, q := range []query{
 		{kind: wire.Leader, url: base + "leader", every: s.cfg.SampleEvery, changed: changed},
 		{kind: wire.Seal, url: base + "seal-status", every: s.sealEvery, atOnce: changed},
 		{kind: wire.Term, url: base + "storage/raft/autopilot/state", every: max(s.cfg.SampleEvery, termEvery)},
@@ -177,41 +175,40 @@ func (s *Sampler) watch(ctx context.Context, pod, ip string) {
 	both.Wait()
 }
 
-// sealEvery is how often a pod is asked whether it is sealed, as long as it says the same of who is
-// active. With high availability that answer changes with the seal, and the pod is asked at once then.
+// sealEvery is the interval between seal status queries while a pod's leader status is unchanged. With high
+// availability the leader status changes with the seal, which triggers an immediate query.
 const sealEvery = 250 * time.Millisecond
 
-// termEvery is how often an active pod is asked for its raft term, which may grow
-// with an election only.
+// termEvery is the interval between raft term queries to an active pod. The term changes only in an election.
 const termEvery = time.Second
 
-// question is what a pod is asked again and again, every so often at the longest.
-type question struct {
+// query is a request that is repeated, with an interval of at most every.
+type query struct {
 	kind, url string
 	every     time.Duration
-	// changed is told of a new answer, and atOnce has the question asked before its time.
+	// changed is notified when the response changes. atOnce triggers the query early.
 	changed chan<- struct{}
 	atOnce  <-chan struct{}
 }
 
 const (
-	// fastest is how often at the most a pod is asked whether it is active.
+	// fastest is the shortest interval between leader queries.
 	fastest = 10 * time.Millisecond
-	// calm is how many times longer than its answer took a question waits for the next one:
-	// on a machine that is busy with the failover itself the prober must not be in its way.
-	calm = 25
+	// latencyFactor is the ratio of the query interval to the last response time. On a machine that is busy with the
+	// failover itself, the prober must not slow it down.
+	latencyFactor = 25
 )
 
-// next is how long after a question began the next one does.
-func (q question) next(took time.Duration) time.Duration {
+// next returns the time from the start of one query to the start of the next.
+func (q query) next(took time.Duration) time.Duration {
 	if q.kind != wire.Leader {
 		return q.every
 	}
-	return min(q.every, max(fastest, calm*took))
+	return min(q.every, max(fastest, latencyFactor*took))
 }
 
-// ask puts one question to a pod.
-func (s *Sampler) ask(ctx context.Context, client *http.Client, pod string, q question) {
+// ask sends one query to a pod and records the result.
+func (s *Sampler) ask(ctx context.Context, client *http.Client, pod string, q query) {
 	if q.kind == wire.Term {
 		s.askTerm(ctx, client, pod, q)
 		return
@@ -221,13 +218,13 @@ func (s *Sampler) ask(ctx context.Context, client *http.Client, pod string, q qu
 	answered := s.clock.Now()
 	at := answered
 	if err != nil {
-		// The silence began no later than this question.
-		got, at = said{state: state{Unreachable, short(err)}}, asked
+		// The pod became unreachable no later than this query.
+		got, at = podStatus{state: state{Unreachable, short(err)}}, asked
 		client.CloseIdleConnections()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// A question that was cut off by Run's end or a change of IP says nothing.
+	// A query that was canceled by the end of Run or by an IP change has no result.
 	if ctx.Err() != nil {
 		return
 	}
@@ -237,19 +234,19 @@ func (s *Sampler) ask(ctx context.Context, client *http.Client, pod string, q qu
 	if s.set(at, pod, q.kind, got.state) {
 		select {
 		case q.changed <- struct{}{}:
-		default: // told already, or nobody wants to know
+		default: // already notified, or no listener
 		}
 	}
 	if got.cluster != "" {
 		s.set(at, pod, wire.Cluster, state{value: got.cluster})
 	}
 	if got.index > 0 {
-		s.reach(at, pod, got.index)
+		s.recordIndex(at, pod, got.index)
 	}
 }
 
-// follow takes note that it is known from one instant until another whether a pod
-// is active, and reports the gap before it, if it is one. The caller holds s.mu.
+// follow records that a pod's role is known between from and until, and reports the preceding gap if it is long enough.
+// The caller holds s.mu.
 func (s *Sampler) follow(pod string, from, until int64) {
 	last, before := s.known[pod]
 	if gap := from - last; before && gap > int64(wire.Blind*s.cfg.SampleEvery) {
@@ -258,18 +255,18 @@ func (s *Sampler) follow(pod string, from, until int64) {
 	s.known[pod] = until
 }
 
-// said is what an answer tells.
-type said struct {
+// podStatus is a parsed response.
+type podStatus struct {
 	state   state
-	cluster string // its id, if it was told
-	index   uint64 // that raft has applied, if it was told
+	cluster string // cluster ID, if reported
+	index   uint64 // applied raft index, if reported
 }
 
-// answer reads what sys/leader or sys/seal-status says.
-func (s *Sampler) answer(ctx context.Context, client *http.Client, pod string, q question) (said, error) {
+// answer queries sys/leader or sys/seal-status and parses the response.
+func (s *Sampler) answer(ctx context.Context, client *http.Client, pod string, q query) (podStatus, error) {
 	status, body, err := s.get(ctx, client, pod, q)
 	if err != nil {
-		return said{}, err
+		return podStatus{}, err
 	}
 	if q.kind == wire.Seal {
 		return sealState(status, body)
@@ -277,15 +274,15 @@ func (s *Sampler) answer(ctx context.Context, client *http.Client, pod string, q
 	return s.leaderState(status, body)
 }
 
-// get asks one pod. It is an error if another one answers.
-func (s *Sampler) get(ctx context.Context, client *http.Client, pod string, q question) (status int, body []byte, err error) {
+// get queries one pod. It returns an error if another pod responds.
+func (s *Sampler) get(ctx context.Context, client *http.Client, pod string, q query) (status int, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.SampleTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, q.url, http.NoBody)
 	if err != nil {
 		return 0, nil, err
 	}
-	if q.kind == wire.Term { // which is not told to everybody
+	if q.kind == wire.Term { // this endpoint requires authentication
 		req.Header.Set("X-Vault-Token", s.cfg.Token)
 	}
 	resp, err := client.Do(req)
@@ -302,26 +299,26 @@ func (s *Sampler) get(ctx context.Context, client *http.Client, pod string, q qu
 	return resp.StatusCode, body, nil
 }
 
-func sealState(status int, body []byte) (said, error) {
+func sealState(status int, body []byte) (podStatus, error) {
 	var got struct {
 		Sealed      *bool  `json:"sealed"`
 		Initialized bool   `json:"initialized"`
 		Cluster     string `json:"cluster_id"`
 	}
 	if err := json.Unmarshal(body, &got); err != nil || got.Sealed == nil {
-		return said{}, fmt.Errorf("sys/seal-status returned HTTP %d", status)
+		return podStatus{}, fmt.Errorf("sys/seal-status returned HTTP %d", status)
 	}
 	switch {
 	case *got.Sealed && !got.Initialized:
-		return said{state: state{Sealed, "not initialized"}}, nil
+		return podStatus{state: state{Sealed, "not initialized"}}, nil
 	case *got.Sealed:
-		return said{state: state{value: Sealed}}, nil
+		return podStatus{state: state{value: Sealed}}, nil
 	default:
-		return said{state: state{value: Unsealed}, cluster: got.Cluster}, nil
+		return podStatus{state: state{value: Unsealed}, cluster: got.Cluster}, nil
 	}
 }
 
-func (s *Sampler) leaderState(status int, body []byte) (said, error) {
+func (s *Sampler) leaderState(status int, body []byte) (podStatus, error) {
 	var got struct {
 		// HA is always there. OpenBao leaves the others out if they are empty.
 		HA      *bool    `json:"ha_enabled"`
@@ -332,16 +329,16 @@ func (s *Sampler) leaderState(status int, body []byte) (said, error) {
 	}
 	err := json.Unmarshal(body, &got)
 	switch {
-	case err == nil && got.HA != nil && (got.IsSelf || !*got.HA): // a standalone Vault says of no pod that it is active
-		return said{state: state{value: Active}, index: got.Applied}, nil
+	case err == nil && got.HA != nil && (got.IsSelf || !*got.HA): // a standalone Vault reports no leader
+		return podStatus{state: state{value: Active}, index: got.Applied}, nil
 	case err == nil && got.HA != nil && got.Address == "":
-		return said{state: state{Standby, "knows no active"}, index: got.Applied}, nil
+		return podStatus{state: state{Standby, "knows no active"}, index: got.Applied}, nil
 	case err == nil && got.HA != nil:
-		return said{state: state{Standby, "knows " + s.podAt(got.Address)}, index: got.Applied}, nil
+		return podStatus{state: state{Standby, "knows " + s.podAt(got.Address)}, index: got.Applied}, nil
 	case strings.Contains(strings.Join(got.Errors, " "), "sealed"):
-		return said{state: state{value: Sealed}}, nil
+		return podStatus{state: state{value: Sealed}}, nil
 	default:
-		return said{}, fmt.Errorf("sys/leader returned HTTP %d", status)
+		return podStatus{}, fmt.Errorf("sys/leader returned HTTP %d", status)
 	}
 }
 
@@ -367,7 +364,7 @@ func (s *Sampler) podAt(address string) string {
 	return name
 }
 
-// short leaves out the URL, which names the pod and the question only.
+// short omits the URL from an error, since it only repeats the pod and the query.
 func short(err error) string {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {

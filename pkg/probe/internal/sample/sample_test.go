@@ -25,9 +25,9 @@ type bench struct {
 	samples []wire.Sample
 }
 
-// patience is how long anything may take that a test does not want to time out. A machine that
-// compiles other tests meanwhile stands still for some hundred milliseconds.
-const patience = 30 * time.Second
+// testTimeout bounds everything that a test does not expect to time out. A machine that is compiling other tests can
+// stall for several hundred milliseconds.
+const testTimeout = 30 * time.Second
 
 func newBench(t *testing.T, changes ...func(*wire.Config)) *bench {
 	t.Helper()
@@ -43,7 +43,7 @@ func newBench(t *testing.T, changes ...func(*wire.Config)) *bench {
 	}
 	cfg := wire.Config{
 		Address: server.URL, CAPEM: server.CA(), ServerName: fakevault.ServerName, Token: fakevault.Token, SamplePort: port,
-		SampleEvery: 10 * time.Millisecond, SampleTimeout: patience, Pods: wire.Pods{"vault-0": u.Hostname()},
+		SampleEvery: 10 * time.Millisecond, SampleTimeout: testTimeout, Pods: wire.Pods{"vault-0": u.Hostname()},
 	}
 	for _, change := range changes {
 		change(&cfg)
@@ -67,9 +67,9 @@ func newBench(t *testing.T, changes ...func(*wire.Config)) *bench {
 // until waits for a condition to hold.
 func (b *bench) until(what string, holds func() bool) {
 	b.t.Helper()
-	for end := time.Now().Add(patience); !holds(); <-time.After(5 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !holds(); <-time.After(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			b.t.Fatalf("waited in vain for %s; the last samples are %+v and %+v", what, b.last(wire.Leader), b.last(wire.Seal))
+			b.t.Fatalf("timed out waiting for %s; the last samples are %+v and %+v", what, b.last(wire.Leader), b.last(wire.Seal))
 		}
 	}
 }
@@ -95,14 +95,14 @@ func (b *bench) last(kind string) wire.Sample {
 	return wire.Sample{}
 }
 
-// gap reports whether a gap at least so long was reported.
+// gap reports whether a gap of at least the given length was emitted.
 func (b *bench) gap(atLeast time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.ContainsFunc(b.samples, func(s wire.Sample) bool { return s.Kind == wire.Gap && s.For >= int64(atLeast) })
 }
 
-// count leaves gaps out, which a busy machine may make.
+// count returns the number of samples, excluding gaps, which a busy machine can cause.
 func (b *bench) count() (n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -119,7 +119,7 @@ func TestChangesAreReportedOnce(t *testing.T) {
 	b.await(wire.Leader, Active)
 	b.await(wire.Seal, Unsealed)
 	before, asked := b.count(), b.server.Requests()
-	b.until("two dozen questions", func() bool { return b.server.Requests() >= asked+24 })
+	b.until("two dozen queries", func() bool { return b.server.Requests() >= asked+24 })
 	if n := b.count() - before; n > 0 {
 		t.Errorf("in a steady state %d samples were reported, want none", n)
 	}
@@ -135,7 +135,7 @@ func TestChangesAreReportedOnce(t *testing.T) {
 }
 
 // A pod of the hardened stack is sealed for a fifth of a second when it starts.
-func TestTheSealIsAskedForWhenTheLeadersAnswerChanges(t *testing.T) {
+func TestLeaderChangeTriggersASealQuery(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.Pods = nil })
 	b.sampler.sealEvery = time.Hour
 	b.sampler.SetPods(wire.Pods{"vault-0": "127.0.0.1"})
@@ -147,13 +147,13 @@ func TestTheSealIsAskedForWhenTheLeadersAnswerChanges(t *testing.T) {
 	b.await(wire.Seal, Unsealed)
 }
 
-func TestSilenceIsDatedWhenItBegan(t *testing.T) {
+func TestUnreachableIsDatedFromTheQuery(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { c.SampleTimeout = 200 * time.Millisecond })
 	b.await(wire.Leader, Active)
 	resume := b.server.Stall()
 	s := b.await(wire.Leader, Unreachable)
 	if ago := (b.sampler.clock.Now() - s.At) / 1e6; ago < 199 {
-		t.Errorf("a pod that was found silent after 200 ms counts as such for %d ms, want from the question on", ago)
+		t.Errorf("a pod that timed out after 200 ms has been unreachable for %d ms, want since the query", ago)
 	}
 	resume()
 	b.await(wire.Leader, Active)
@@ -170,13 +170,13 @@ func TestPodsComeAndGo(t *testing.T) {
 	b.await(wire.Seal, Unreachable)
 	b.sampler.SetPods(wire.Pods{"vault-0": "127.0.0.1"})
 	b.await(wire.Leader, Active)
-	b.sampler.SetPods(wire.Pods{"vault-0": "127.0.0.2"}) // nothing vouches for this address
+	b.sampler.SetPods(wire.Pods{"vault-0": "127.0.0.2"}) // the server does not listen on this address
 	if s := b.await(wire.Leader, Unreachable); s.Detail == "" {
-		t.Errorf("no reason for a pod out of reach: %+v", s)
+		t.Errorf("no reason for an unreachable pod: %+v", s)
 	}
 }
 
-func TestLiesAreNotBelieved(t *testing.T) {
+func TestInvalidResponsesCountAsUnreachable(t *testing.T) {
 	b := newBench(t)
 	b.await(wire.Leader, Active)
 	b.server.Rename("vault-7")
@@ -222,9 +222,8 @@ func TestAddressesNamePods(t *testing.T) {
 	}
 }
 
-// TestALateAnswerLeavesAGap: whatever it says, nobody knows what was before it; and a
-// silence that was seen is no gap.
-func TestALateAnswerLeavesAGap(t *testing.T) {
+// The state before a late response is unknown, whatever the response contains. An observed timeout is not a gap.
+func TestALateResponseLeavesAGap(t *testing.T) {
 	b := newBench(t)
 	b.await(wire.Leader, Active)
 	b.server.Intercept(func(_ http.ResponseWriter, r *http.Request) {
@@ -245,9 +244,9 @@ func TestGaps(t *testing.T) {
 		known: map[string]int64{}, loops: map[string]loop{}, states: map[string]map[string]state{}, clock: wire.NewTicker(),
 	}
 	ms := func(n int64) int64 { return n * int64(time.Millisecond) }
-	s.follow("vault-0", ms(1000), ms(1000)) // the first one: what was before is nobody's business
+	s.follow("vault-0", ms(1000), ms(1000)) // the first sample has no gap before it
 	s.follow("vault-0", ms(1050), ms(1050))
-	s.follow("vault-0", ms(1060), ms(1460)) // a silence, from the question to the timeout
+	s.follow("vault-0", ms(1060), ms(1460)) // unreachable from the query to the timeout
 	s.follow("vault-0", ms(1470), ms(1470))
 	if len(got) != 0 {
 		t.Fatalf("there are the gaps %+v", got)
@@ -259,7 +258,7 @@ func TestGaps(t *testing.T) {
 	}
 }
 
-func TestWhoIsActiveByItsOwnWord(t *testing.T) {
+func TestLeaderState(t *testing.T) {
 	for name, c := range map[string]struct{ body, want string }{
 		"active":             {`{"ha_enabled":true,"is_self":true,"leader_address":"https://vault-0:8200"}`, Active},
 		"standby":            {`{"ha_enabled":true,"is_self":false,"leader_address":"https://vault-0:8200"}`, Standby},
@@ -272,29 +271,29 @@ func TestWhoIsActiveByItsOwnWord(t *testing.T) {
 		}
 	}
 	if got, err := new(Sampler).leaderState(http.StatusOK, []byte(`{}`)); err == nil {
-		t.Errorf("an answer that says nothing is taken for %+v", got.state)
+		t.Errorf("an empty response is parsed as %+v", got.state)
 	}
 }
 
-// BenchmarkSample measures what one question costs, the answer of a server in the
-// same process included: ns/op is processor time on one core.
+// BenchmarkSample measures the cost of one query, including the response of a server in the same process: ns/op is CPU
+// time on one core.
 func BenchmarkSample(b *testing.B) {
 	server := fakevault.New("vault-0")
 	defer server.Close()
-	s, err := New(wire.Config{CAPEM: server.CA(), ServerName: fakevault.ServerName, SampleEvery: time.Hour, SampleTimeout: patience},
+	s, err := New(wire.Config{CAPEM: server.CA(), ServerName: fakevault.ServerName, SampleEvery: time.Hour, SampleTimeout: testTimeout},
 		wire.NewTicker(), func(wire.Sample) {})
 	if err != nil {
 		b.Fatal(err)
 	}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.tls}}
-	q := question{kind: wire.Leader, url: server.URL + "/v1/sys/leader"}
+	q := query{kind: wire.Leader, url: server.URL + "/v1/sys/leader"}
 	before := processorTime(b)
 	for b.Loop() {
 		s.ask(b.Context(), client, "vault-0", q)
 	}
 	spent := processorTime(b) - before
 	if got := s.states["vault-0"][wire.Leader].value; got != Active {
-		b.Fatalf("the server says %s", got)
+		b.Fatalf("the server reports %s", got)
 	}
 	b.ReportMetric(float64(spent.Microseconds())/float64(b.N), "cpu-us/sample")
 }
@@ -308,17 +307,17 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// Who answers fast is asked often, and nobody more seldom than was wanted.
+// A pod that responds quickly is queried often, and no pod less often than configured.
 func TestNext(t *testing.T) {
 	const every = 50 * time.Millisecond
 	for took, want := range map[time.Duration]time.Duration{
-		100 * time.Microsecond: fastest, time.Millisecond: calm * time.Millisecond, 10 * time.Millisecond: every,
+		100 * time.Microsecond: fastest, time.Millisecond: latencyFactor * time.Millisecond, 10 * time.Millisecond: every,
 	} {
-		if got := (question{kind: wire.Leader, every: every}).next(took); got != want {
-			t.Errorf("after an answer in %s the next question comes in %s, want %s", took, got, want)
+		if got := (query{kind: wire.Leader, every: every}).next(took); got != want {
+			t.Errorf("after a response in %s the next query is sent in %s, want %s", took, got, want)
 		}
 	}
-	if got := (question{kind: wire.Seal, every: every}).next(0); got != every {
-		t.Errorf("whether a pod is sealed is asked every %s, want %s", got, every)
+	if got := (query{kind: wire.Seal, every: every}).next(0); got != every {
+		t.Errorf("the seal status is queried every %s, want %s", got, every)
 	}
 }

@@ -2,5 +2,5 @@
 
 package transport
 
-// alive cannot be told here: the next request will find out.
+// alive cannot be determined on this platform. The next request detects a closed connection.
 func (*conn) alive() bool { return true }

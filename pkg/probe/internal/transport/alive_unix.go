@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// alive reports whether an idle connection is still of use: the server has neither closed it
-// nor said anything that nobody asked for. Nobody reads from it that would find out.
+// alive reports whether an idle connection is still usable: the server has neither closed it nor sent unsolicited
+// data. No background reader would detect that.
 func (c *conn) alive() bool {
 	socket, ok := c.Conn.(syscall.Conn)
 	if !ok {
@@ -24,7 +24,7 @@ func (c *conn) alive() bool {
 	err = raw.Read(func(fd uintptr) bool {
 		_, _, err := unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK|unix.MSG_DONTWAIT)
 		quiet = errors.Is(err, unix.EAGAIN)
-		return true // whatever it said, do not wait
+		return true // never wait, whatever the result
 	})
 	return err == nil && quiet
 }

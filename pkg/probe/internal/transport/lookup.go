@@ -8,14 +8,13 @@ import (
 	"time"
 )
 
-// fresh is how long the address of a host is used again. In a pod a lookup is up to six
-// questions, one for each search domain and family, and takes longer than all the rest of
-// connecting. While nothing answers, connections are opened all the time, so that the one
-// which finds Vault back again has no lookup to wait for. It is short enough for names that
-// lead to pods: nobody notices their move sooner by a failed connection.
-const fresh = time.Second
+// cacheTTL is how long a host's addresses are cached. In a pod, a lookup takes up to six DNS queries, one per search
+// domain and address family, and longer than the rest of connecting. During an outage connections are opened
+// continuously, so the one that finds Vault available again does not wait for a lookup. The TTL is short enough for
+// names that resolve to pods: a failed connection would not detect their move any sooner.
+const cacheTTL = time.Second
 
-// Lookup opens connections by addresses that it remembers for a moment.
+// Lookup is a dialer that briefly caches DNS results.
 type Lookup struct {
 	Dialer   *net.Dialer
 	Resolver interface {
@@ -23,21 +22,21 @@ type Lookup struct {
 	}
 
 	mu    sync.Mutex
-	known map[string]found // by host
+	known map[string]cacheEntry // by host
 }
 
-type found struct {
+type cacheEntry struct {
 	addresses []string
 	at        time.Time
 }
 
-// Dial connects to the first address of a host that lets it.
+// Dial connects to the first address of a host that accepts the connection.
 func (l *Lookup) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, fmt.Errorf("invalid Vault address: %w", err)
 	}
-	if l.Dialer.Timeout > 0 { // for both together, as net.Dialer has it
+	if l.Dialer.Timeout > 0 { // covers both lookup and connect, as in net.Dialer
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, l.Dialer.Timeout)
 		defer cancel()
@@ -55,7 +54,7 @@ func (l *Lookup) Dial(ctx context.Context, network, address string) (net.Conn, e
 	return nil, err
 }
 
-// find tells the addresses of a host, at least one.
+// find returns the addresses of a host, at least one.
 func (l *Lookup) find(ctx context.Context, host string) ([]string, error) {
 	if net.ParseIP(host) != nil {
 		return []string{host}, nil
@@ -63,7 +62,7 @@ func (l *Lookup) find(ctx context.Context, host string) ([]string, error) {
 	l.mu.Lock()
 	have := l.known[host]
 	l.mu.Unlock()
-	if time.Since(have.at) < fresh {
+	if time.Since(have.at) < cacheTTL {
 		return have.addresses, nil
 	}
 	addresses, err := l.Resolver.LookupHost(ctx, host)
@@ -73,8 +72,8 @@ func (l *Lookup) find(ctx context.Context, host string) ([]string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.known == nil {
-		l.known = map[string]found{}
+		l.known = map[string]cacheEntry{}
 	}
-	l.known[host] = found{addresses, time.Now()}
+	l.known[host] = cacheEntry{addresses, time.Now()}
 	return addresses, nil
 }

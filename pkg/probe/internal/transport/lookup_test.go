@@ -9,38 +9,38 @@ import (
 	"time"
 )
 
-// names is a resolver that counts what it is asked, and takes its time.
-type names struct {
+// fakeResolver is a slow resolver that counts its queries.
+type fakeResolver struct {
 	addresses []string
 	err       error
 	asked     int
 }
 
-func (n *names) LookupHost(context.Context, string) ([]string, error) {
+func (n *fakeResolver) LookupHost(context.Context, string) ([]string, error) {
 	n.asked++
 	time.Sleep(10 * time.Millisecond)
 	return n.addresses, n.err
 }
 
-func TestAddressesAreRememberedForAMoment(t *testing.T) {
+func TestAddressesAreCachedBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		resolver := &names{addresses: []string{"10.0.0.1"}}
+		resolver := &fakeResolver{addresses: []string{"10.0.0.1"}}
 		l := &Lookup{Dialer: &net.Dialer{}, Resolver: resolver}
 		find := func(want string, asked int) {
 			t.Helper()
 			got, err := l.find(t.Context(), "vault")
 			if err != nil || len(got) != 1 || got[0] != want || resolver.asked != asked {
-				t.Errorf("found %v, %v after %d questions; want %s after %d", got, err, resolver.asked, want, asked)
+				t.Errorf("found %v, %v after %d queries; want %s after %d", got, err, resolver.asked, want, asked)
 			}
 		}
 		find("10.0.0.1", 1)
 		resolver.addresses = []string{"10.0.0.2"}
-		time.Sleep(fresh / 2)
+		time.Sleep(cacheTTL / 2)
 		find("10.0.0.1", 1)
-		time.Sleep(fresh / 2)
+		time.Sleep(cacheTTL / 2)
 		find("10.0.0.2", 2)
 		resolver.err = errors.New("no DNS")
-		time.Sleep(fresh)
+		time.Sleep(cacheTTL)
 		if got, err := l.find(t.Context(), "vault"); !errors.Is(err, resolver.err) {
 			t.Errorf("found %v, %v without DNS", got, err)
 		}
@@ -50,7 +50,7 @@ func TestAddressesAreRememberedForAMoment(t *testing.T) {
 	})
 }
 
-// The next address of a host is tried where the first lets nobody connect.
+// The next address of a host is tried if the first one refuses the connection.
 func TestLookupDials(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -58,7 +58,7 @@ func TestLookupDials(t *testing.T) {
 	}
 	defer server.Close()
 	_, port, _ := net.SplitHostPort(server.Addr().String())
-	l := &Lookup{Dialer: &net.Dialer{Timeout: 5 * time.Second}, Resolver: &names{addresses: []string{"127.0.0.2", "127.0.0.1"}}}
+	l := &Lookup{Dialer: &net.Dialer{Timeout: 5 * time.Second}, Resolver: &fakeResolver{addresses: []string{"127.0.0.2", "127.0.0.1"}}}
 	conn, err := l.Dial(t.Context(), "tcp", net.JoinHostPort("vault", port))
 	if err != nil {
 		t.Fatal(err)
@@ -67,6 +67,6 @@ func TestLookupDials(t *testing.T) {
 	_ = server.Close()
 	if conn, err := l.Dial(t.Context(), "tcp", net.JoinHostPort("vault", port)); err == nil {
 		_ = conn.Close()
-		t.Error("a connection was opened to a port that nobody listens on")
+		t.Error("a connection was opened to a closed port")
 	}
 }

@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// keep is how long an idle connection is kept.
-const keep = 30 * time.Second
+// idleTimeout is how long an idle connection is kept.
+const idleTimeout = 30 * time.Second
 
-// pace is how long after one connection the next one is opened: none waits for that at 100
-// operations a second, though all of them need one.
-const pace = 8 * time.Millisecond
+// dialInterval is the minimum time between two new connections. At 100 operations per second no request waits for it,
+// even if every request needs a new connection.
+const dialInterval = 8 * time.Millisecond
 
-// host is what there is of connections to one address.
+// host holds the connections to one address.
 type host struct {
-	idle    []*conn       // the one used last is the last
-	waiting []*want       // the newest is the last
-	pause   chan struct{} // is full for so long after one was opened
+	idle    []*conn       // most recently used last
+	waiting []*want       // newest last
+	pause   chan struct{} // full for dialInterval after each dial
 }
 
 // want is a request that waits for a connection.
 type want struct {
-	got  chan offer // has room for the one that it gets
-	over bool       // it got one, or gave up
+	got  chan offer // buffered for the one result
+	over bool       // it got a result, or gave up
 }
 
-// offer is a connection, or why there is none.
+// offer is a connection or a dial error.
 type offer struct {
 	conn *conn
 	err  error
@@ -40,13 +40,13 @@ func (t *Transport) take(req *http.Request) (*conn, error) {
 	if c != nil {
 		return c, nil
 	}
-	// A connection that comes too late for this request is of use to another.
+	// A connection that opens too late for this request can serve another.
 	go t.open(context.WithoutCancel(ctx), h, w, req.URL)
 	select {
 	case got := <-w.got:
 		return got.conn, got.err
 	case <-ctx.Done():
-		if !t.answer(w, offer{err: ctx.Err()}) { // it came just now
+		if !t.deliver(w, offer{err: ctx.Err()}) { // a result has just arrived
 			if got := <-w.got; got.conn != nil {
 				t.put(got.conn)
 			}
@@ -55,7 +55,7 @@ func (t *Transport) take(req *http.Request) (*conn, error) {
 	}
 }
 
-// open opens a connection for w, if it still waits when it is its turn.
+// open opens a connection for w, if w is still waiting when its turn comes.
 func (t *Transport) open(ctx context.Context, h *host, w *want, to *url.URL) {
 	if !t.Fresh {
 		h.pause <- struct{}{}
@@ -63,20 +63,20 @@ func (t *Transport) open(ctx context.Context, h *host, w *want, to *url.URL) {
 			<-h.pause
 			return
 		}
-		time.AfterFunc(pace, func() { <-h.pause })
+		time.AfterFunc(dialInterval, func() { <-h.pause })
 	}
 	c, err := t.connect(ctx, to)
 	if err != nil {
-		t.answer(w, offer{err: err})
+		t.deliver(w, offer{err: err})
 		return
 	}
 	c.host = h
-	if !t.answer(w, offer{conn: c}) {
+	if !t.deliver(w, offer{conn: c}) {
 		t.put(c)
 	}
 }
 
-// pop takes the idle connection that was used last and is alive; without one w waits.
+// pop takes the most recently used idle connection that is alive. If there is none, it queues w.
 func (t *Transport) pop(to string, w *want) (*host, *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -91,7 +91,7 @@ func (t *Transport) pop(to string, w *want) (*host, *conn) {
 	for last := len(h.idle) - 1; last >= 0; last-- {
 		c := h.idle[last]
 		h.idle[last], h.idle = nil, h.idle[:last]
-		if time.Since(c.used) < keep && c.alive() {
+		if time.Since(c.used) < idleTimeout && c.alive() {
 			return h, c
 		}
 		c.close()
@@ -109,8 +109,8 @@ func (t *Transport) over(w *want) bool {
 	return w.over
 }
 
-// answer ends a wait; it returns false if it was over.
-func (t *Transport) answer(w *want, o offer) bool {
+// deliver ends a wait. It returns false if the wait had already ended.
+func (t *Transport) deliver(w *want, o offer) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return w.end(o)
@@ -125,9 +125,8 @@ func (w *want) end(o offer) bool {
 	return true
 }
 
-// put gives a connection to the newest request that waits for one, or keeps it for the next.
-// Served in turn, each would get its connection when its time is all but over, once there is
-// more to do than can be done: all would fail, and take the connections with them.
+// put gives a connection to the newest waiting request, or keeps it for the next one. Under overload, serving requests
+// in order would give each its connection just before its deadline: all would fail and close their connections.
 func (t *Transport) put(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -139,7 +138,7 @@ func (t *Transport) put(c *conn) {
 			return
 		}
 	}
-	if len(h.idle) > 0 && time.Since(h.idle[0].used) >= keep {
+	if len(h.idle) > 0 && time.Since(h.idle[0].used) >= idleTimeout {
 		h.idle[0].close()
 		h.idle = h.idle[1:]
 	}
@@ -147,10 +146,10 @@ func (t *Transport) put(c *conn) {
 	h.idle = append(h.idle, c)
 }
 
-// CloseIdleConnections closes those that carry no request.
-func (t *Transport) CloseIdleConnections() { t.CloseUnusedSince(time.Now().Add(keep)) }
+// CloseIdleConnections closes all idle connections.
+func (t *Transport) CloseIdleConnections() { t.CloseUnusedSince(time.Now().Add(idleTimeout)) }
 
-// CloseUnusedSince closes those that carry no request and that carried none after then.
+// CloseUnusedSince closes the idle connections that have not been used since then.
 func (t *Transport) CloseUnusedSince(then time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,19 +1,17 @@
-// Package transport carries the prober's requests: HTTP/1.1 on connections that are kept.
+// Package transport sends the prober's requests over HTTP/1.1 keep-alive connections.
 //
-// It chooses connections as net/http does, so that an outage looks as it does to any
-// client written in Go: a request takes one that is idle; without one it has another
-// opened, and goes on the first that is free, be it that one or not. What differs keeps
-// the prober cheap, and a Vault that is slow for a moment from being drowned by it:
-//   - a request is written and its answer read by the goroutine that sends it, where
-//     net/http has two more for each connection: handing over to them was a third of what
-//     an operation cost;
-//   - connections are opened one after another (pace), and none for a request that got one
-//     meanwhile: a thousand operations a second need no more than ten, but may find none at
-//     first, and as many handshakes at a time would stop Vault's heartbeats;
-//   - where a host is need not be looked up for each of them (Lookup);
-//   - one that is free goes to the newest request that waits, not to the oldest;
-//   - of the idle connections those can be closed that nobody has used since some time
-//     (CloseUnusedSince): after an answer that never came they are suspect, those in use not.
+// It chooses connections as net/http does, so that an outage looks the same as to any Go client: a request takes an
+// idle connection, or else starts a dial and uses whichever connection becomes free first. The differences keep the
+// prober cheap, and keep it from overwhelming a Vault that is briefly slow:
+//   - The calling goroutine writes the request and reads the response. net/http uses two more goroutines per
+//     connection, and the handoff to them was a third of an operation's cost.
+//   - Connections are opened one at a time (dialInterval), and not for a request that has got one in the meantime. A
+//     thousand operations per second need at most ten connections but may find none at first, and that many concurrent
+//     handshakes would stop Vault's heartbeats.
+//   - DNS results are cached (Lookup).
+//   - A free connection goes to the newest waiting request, not the oldest.
+//   - Idle connections that have been unused since a given time can be closed (CloseUnusedSince). After a request
+//     without a response they are suspect, while those in use are not.
 package transport
 
 import (
@@ -31,24 +29,23 @@ import (
 // Dial opens connections, as net.Dialer does.
 type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Transport is an http.RoundTripper. Its fields are set before its first request.
+// Transport is an http.RoundTripper. Set its fields before the first request.
 type Transport struct {
-	// Dial opens the connections; it has to give up some time.
+	// Dial opens the connections. It must have a timeout.
 	Dial Dial
-	// TLS is what connections of https URLs are made with. Its ServerName, if it has one,
-	// is asked of every host.
+	// TLS configures connections to https URLs. Its ServerName, if set, is required of every host.
 	TLS *tls.Config
-	// HandshakeTimeout is how long TLS may take to be agreed on.
+	// HandshakeTimeout bounds the TLS handshake.
 	HandshakeTimeout time.Duration
-	// Fresh has every request sent on a connection of its own.
+	// Fresh sends every request on a new connection.
 	Fresh bool
 
 	mu    sync.Mutex
 	hosts map[string]*host // by scheme and authority
 }
 
-// RoundTrip sends a request and reads the whole answer, of which more than 256 KiB are
-// an error. Connections end with the context of the request that they carry.
+// RoundTrip sends a request and reads the entire response. A body of more than 256 KiB is an error. Canceling the
+// request's context closes its connection.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	for {
 		c, err := t.take(req)
@@ -72,8 +69,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if ended := req.Context().Err(); ended != nil {
 			return nil, ended
 		}
-		// The server may have closed an idle connection in the very moment that it was
-		// used. What only reads is sent again, as net/http does.
+		// The server may have closed an idle connection just as it was reused. Retry a GET, as net/http does.
 		if !c.silent || !c.reused || req.Method != http.MethodGet {
 			return nil, err
 		}

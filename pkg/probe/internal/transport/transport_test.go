@@ -18,17 +18,17 @@ import (
 	"time"
 )
 
-// way is a transport to a server, which counts the connections that it opens.
-type way struct {
+// countingTransport is a transport to one server that counts the connections that it opens.
+type countingTransport struct {
 	Transport
 	url   string
 	dials atomic.Int64
 }
 
-func to(t *testing.T, server *httptest.Server) *way {
+func to(t *testing.T, server *httptest.Server) *countingTransport {
 	t.Helper()
 	t.Cleanup(server.Close)
-	w := &way{url: server.URL}
+	w := &countingTransport{url: server.URL}
 	w.HandshakeTimeout = time.Second
 	w.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		w.dials.Add(1)
@@ -38,7 +38,7 @@ func to(t *testing.T, server *httptest.Server) *way {
 	return w
 }
 
-func (w *way) send(ctx context.Context, method, path string) (string, error) {
+func (w *countingTransport) send(ctx context.Context, method, path string) (string, error) {
 	var content io.Reader
 	if method == http.MethodPost {
 		content = strings.NewReader("content")
@@ -76,14 +76,14 @@ func TestAConnectionIsKept(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if n := w.dials.Load(); n != 2 { // the first took the one that was there
+	if n := w.dials.Load(); n != 2 { // the first request reused the existing connection
 		t.Errorf("two more, each on a connection of its own, made it %d connections", n)
 	}
 }
 
 func TestTLSIsVerified(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(echo))
-	server.Config.ErrorLog = log.New(io.Discard, "", 0) // that it is not believed is what is tested
+	server.Config.ErrorLog = log.New(io.Discard, "", 0) // the test expects a failed handshake
 	server.StartTLS()
 	w := to(t, server)
 	w.TLS = server.Client().Transport.(*http.Transport).TLSClientConfig.Clone() // it has the CA
@@ -97,8 +97,8 @@ func TestTLSIsVerified(t *testing.T) {
 	}
 }
 
-// A server that restarts has closed what was idle: the next write finds that out before it is
-// sent, so that nobody has to wonder whether it had an effect.
+// A server that restarts has closed its idle connections. The next write detects this before it is sent, so its outcome
+// is never unknown.
 func TestAClosedConnectionIsNotUsed(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(echo))
 	w := to(t, server)
@@ -106,14 +106,14 @@ func TestAClosedConnectionIsNotUsed(t *testing.T) {
 		if _, err := w.send(t.Context(), "POST", "/"); err != nil {
 			t.Fatal(err)
 		}
-		server.CloseClientConnections() // waits until they are
+		server.CloseClientConnections() // waits until they are closed
 	}
 	if n := w.dials.Load(); n != 20 {
 		t.Errorf("%d connections were opened, want one for each request", n)
 	}
 }
 
-// hangsUp answers the first request on each connection, and closes it as the second comes.
+// hangsUp responds to the first request on each connection, and closes it when the second arrives.
 func hangsUp(t *testing.T) *httptest.Server {
 	t.Helper()
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -129,7 +129,7 @@ func hangsUp(t *testing.T) *httptest.Server {
 	}))
 }
 
-func TestWhatOnlyReadsIsSentAgain(t *testing.T) {
+func TestOnlyReadsAreRetried(t *testing.T) {
 	w := to(t, hangsUp(t))
 	for range 2 {
 		if got, err := w.send(t.Context(), "GET", "/"); got != "ok" || err != nil {
@@ -148,28 +148,28 @@ func TestARequestEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if _, err := w.send(ctx, "GET", "/"); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a request that nobody answers: %v", err)
+		t.Errorf("a request without a response: %v", err)
 	}
 }
 
-func TestAnAnswerMayBeTooLong(t *testing.T) {
-	for _, told := range []bool{true, false} {
+func TestOversizedResponseIsAnError(t *testing.T) {
+	for _, hasLength := range []bool{true, false} {
 		w := to(t, httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			if told {
+			if hasLength {
 				w.Header().Set("Content-Length", "262145")
 			}
-			_, _ = w.Write(make([]byte, maxAnswer+1))
+			_, _ = w.Write(make([]byte, maxResponse+1))
 		})))
 		if _, err := w.send(t.Context(), "GET", "/"); err == nil || !strings.Contains(err.Error(), "262144") {
-			t.Errorf("an answer that is too long, which it says %t: %v", told, err)
+			t.Errorf("an oversized response (Content-Length set: %t): %v", hasLength, err)
 		}
 	}
 }
 
-// inMemory is a server without a socket. Tests wait for the ends of its connections.
+// inMemory is a server without a socket. Tests wait for its connections to end.
 type inMemory struct{ sync.WaitGroup }
 
-// connect opens a connection on which "ok" is answered after a while.
+// connect opens a connection that responds "ok" after a delay.
 func (m *inMemory) connect(after time.Duration) net.Conn {
 	near, far := net.Pipe()
 	m.Go(func() {
@@ -185,14 +185,14 @@ func (m *inMemory) connect(after time.Duration) net.Conn {
 	return near
 }
 
-// A request goes on the first connection that is free, though its own is never opened. They
-// are opened one after another, and none for a request that had one meanwhile.
-func TestARequestTakesWhatIsFree(t *testing.T) {
+// A request uses the first free connection, even if its own dial never completes. Connections are opened one at a time,
+// and not for a request that has got one in the meantime.
+func TestARequestUsesTheFirstFreeConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const requests, every = 200, time.Millisecond
 		blackhole := make(chan struct{})
 		var server inMemory
-		w := &way{url: "http://vault"}
+		w := &countingTransport{url: "http://vault"}
 		w.Dial = func(context.Context, string, string) (net.Conn, error) {
 			if w.dials.Add(1) > 1 {
 				<-blackhole
@@ -211,7 +211,7 @@ func TestARequestTakesWhatIsFree(t *testing.T) {
 		all.Wait()
 		// One connection carries them in 400 ms.
 		before := w.dials.Load()
-		if most := 1 + int64(2*every*requests/pace); before > most {
+		if most := 1 + int64(2*every*requests/dialInterval); before > most {
 			t.Errorf("%d connections were opened, want %d at most", before, most)
 		}
 		close(blackhole)
@@ -224,13 +224,13 @@ func TestARequestTakesWhatIsFree(t *testing.T) {
 	})
 }
 
-// With more to do than can be done, some requests fail, and not all of them.
+// Under overload some requests fail, but not all.
 func TestTheNewestRequestIsServedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const serves, lasts = 100 * time.Millisecond, 250 * time.Millisecond
 		over := make(chan struct{})
 		var server inMemory
-		w := &way{url: "http://vault"}
+		w := &countingTransport{url: "http://vault"}
 		w.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			if w.dials.Add(1) > 1 { // there is one connection for all
 				<-over
@@ -283,7 +283,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 		if synctest.Wait(); closed != 1 || len(h.idle) != 1 {
 			t.Errorf("%d connections were closed and %d are left, want the older one closed", closed, len(h.idle))
 		}
-		time.Sleep(keep)
+		time.Sleep(idleTimeout)
 		add()
 		if synctest.Wait(); closed != 2 || len(h.idle) != 1 {
 			t.Errorf("%d connections were closed and %d are left, after one was idle for too long", closed, len(h.idle))

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The prober of v0.1.0 refuses fields that it does not know.
+// The v0.1.0 prober rejects unknown fields.
 func TestALoadWithTLSHasNoNewField(t *testing.T) {
 	text, err := json.Marshal(Config{Address: "https://vault:8200", CAPEM: []byte("pem")}.WithDefaults())
 	if err != nil {

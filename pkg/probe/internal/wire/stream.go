@@ -9,51 +9,49 @@ import (
 // The kinds of streams.
 const (
 	Register = "register" // check-and-set registers in kv version 2
-	Journal  = "journal"  // entries that are only ever added, in kv version 2
+	Journal  = "journal"  // append-only entries in kv version 2
 	Transit  = "transit"  // encryption and decryption
-	Token    = "token"    // tokens that are made, renewed, looked up and revoked
-	Lease    = "lease"    // leases that are made, looked up and revoked
+	Token    = "token"    // tokens that are created, renewed, looked up and revoked
+	Lease    = "lease"    // leases that are created, looked up and revoked
 	Login    = "login"    // logins with a service account's token
 )
 
-// Stream is one kind of operation on one way to Vault, at a rate of its own. It
-// shares nothing with other streams but the token: what it suffers disturbs no
-// other.
+// Stream is one kind of operation on one route to Vault, at its own rate. Streams share only the token, so failures in
+// one do not affect another.
 type Stream struct {
 	// Kind is register, journal, transit, token, lease or login.
 	Kind string `json:"kind"`
-	// Route names the way to Vault, and is the first part of the names of keys.
-	// Empty means the way that Config.Address leads; the other fields of the way
-	// then are empty too.
+	// Route names the route to Vault and prefixes key names. Empty means the route to Config.Address, in which case
+	// the other route fields are also empty.
 	Route string `json:"route,omitempty"`
-	// Address is the base URL on that way.
+	// Address is the base URL on that route.
 	Address string `json:"address,omitempty"`
-	// ServerName is the name that the certificate must bear there.
+	// ServerName is the name that the certificate must be valid for on that route.
 	ServerName string `json:"serverName,omitempty"`
-	// Via is the host:port that is dialled in place of the one in Address.
+	// Via is the host:port to dial instead of the one in Address.
 	Via string `json:"via,omitempty"`
-	// Pod is dialled instead, wherever it is: one of Config.Pods.
+	// Pod, one of Config.Pods, is dialed at its current IP instead.
 	Pod string `json:"pod,omitempty"`
-	// Mount is where the secrets engine of transit and leases is, and the auth method
-	// of logins. Registers and journals are in Config.Mount, and tokens need none.
+	// Mount is the path of the secrets engine for transit and leases, or of the auth method for logins. Registers and
+	// journals use Config.Mount, and tokens need none.
 	Mount string `json:"mount,omitempty"`
-	// Role and JWT are what a login asks for and shows. The JWT is a secret.
+	// Role and JWT are the credentials of a login. The JWT is a secret.
 	Role string `json:"role,omitempty"`
 	JWT  string `json:"jwt,omitempty"`
-	// Rate is how many operations start in a second.
+	// Rate is the number of operations started per second.
 	Rate float64 `json:"rate"`
-	// MaxInFlight bounds the operations that wait for an answer.
+	// MaxInFlight limits the number of operations that wait for a response.
 	MaxInFlight int `json:"maxInFlight"`
 }
 
-// Main is the stream of registers at the address itself.
+// Main returns the stream of registers at Config.Address.
 func (c Config) Main() Stream {
 	return Stream{
 		Kind: Register, Address: c.Address, ServerName: c.ServerName, Mount: c.Mount, Rate: c.Rate, MaxInFlight: c.MaxInFlight,
 	}
 }
 
-// withDefaults fills in what is left at zero.
+// withDefaults sets the defaults of unset fields.
 func (s Stream) withDefaults(c Config) Stream {
 	if s.Address == "" {
 		s.Address, s.ServerName = c.Address, c.ServerName
@@ -62,7 +60,7 @@ func (s Stream) withDefaults(c Config) Stream {
 		s.Mount = c.Mount
 	}
 	if s.MaxInFlight == 0 {
-		s.MaxInFlight = roomFor(s.Rate, c.Timeout, 8)
+		s.MaxInFlight = inFlightLimit(s.Rate, c.Timeout, 8)
 	}
 	return s
 }
@@ -89,9 +87,8 @@ func (s Stream) validate() error {
 	return nil
 }
 
-// roomFor is how many operations may wait for an answer. When nothing answers,
-// rate*timeout of them do. Twice that leaves room, so that "overload" means that
-// something is wrong.
-func roomFor(rate float64, timeout time.Duration, least int) int {
+// inFlightLimit returns how many operations may wait for a response. During an outage, rate*timeout of them do. The
+// limit is twice that, so that "overload" indicates a real problem.
+func inFlightLimit(rate float64, timeout time.Duration, least int) int {
 	return max(least, int(2*rate*timeout.Seconds()))
 }

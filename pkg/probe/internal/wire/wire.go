@@ -1,5 +1,5 @@
-// Package wire is what the prober in the cluster and the suite outside say to
-// each other: JSON over HTTP, through a port-forward.
+// Package wire defines the protocol between the prober in the cluster and the suite: JSON over HTTP, through a
+// port-forward.
 package wire
 
 import (
@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 )
 
-// Port is where the prober listens, on the loopback interface alone: only a
-// port-forward reaches it, so what is said crosses TLS connections only.
+// Port is where the prober listens, on loopback only. Only a port-forward can reach it, so the traffic crosses only TLS
+// connections.
 const Port = 7070
 
 // The paths of the control API.
@@ -23,21 +23,20 @@ const (
 	PathRecords = "/records" // GET ?after=N: Records as NDJSON
 	PathSamples = "/samples" // GET ?after=N: Samples as NDJSON
 	PathClock   = "/clock"   // GET Clock
-	PathStop    = "/stop"    // POST: ends the load and waits for its last answers
-	PathFinal   = "/final"   // POST: ends the load and reads what it left: history.Final
+	PathStop    = "/stop"    // POST: stops the load and waits for operations in flight
+	PathFinal   = "/final"   // POST: stops the load and reads the final state: history.Final
 	PathHealth  = "/healthz" // GET
 )
 
-// Thin leaves one in so many of the operations of the main stream.
+// Thin reduces the operations of the main stream to one in OneIn.
 type Thin struct {
 	OneIn int `json:"oneIn"`
 }
 
-// HeaderDropped tells how many entries before the answer were dropped because
-// nobody fetched them in time.
+// HeaderDropped is the number of entries preceding the response that were dropped because they were not fetched in time.
 const HeaderDropped = "X-Prober-Dropped"
 
-// maxRate bounds the operations a second of a stream: more is a slip.
+// maxRate limits the operations per second of a stream. A higher rate is assumed to be a mistake.
 const maxRate = 100_000
 
 // Pods maps the names of the pods to sample to their IPs.
@@ -48,61 +47,58 @@ type Clock struct {
 	Now int64 `json:"now"` // ns since 1970
 }
 
-// Config says what the prober does. Durations are nanoseconds.
+// Config configures the prober. Durations are in nanoseconds.
 //
-// A prober refuses a field that it does not know. New fields are omitted when empty, so that an older
-// prober image still serves every load that does not need them.
+// A prober rejects unknown fields. New fields are omitted when empty, so that an older prober image still serves every
+// load that does not need them.
 type Config struct {
 	// Address is the base URL of Vault for the load. Its scheme also applies to the pods.
 	Address string `json:"address"`
 	// CAPEM are the certificates that Vault's certificate is verified with.
 	CAPEM []byte `json:"caPem"`
-	// ServerName is the name Vault's certificate must bear.
+	// ServerName is the name that Vault's certificate must be valid for.
 	ServerName string `json:"serverName"`
 	// Ingress, if set, carries every stream that has no route of its own, in place of Address.
 	Ingress *Ingress `json:"ingress,omitempty"`
 	// PodDomain, if set, completes the name of a pod in the Host header of requests to its IP.
 	PodDomain string `json:"podDomain,omitempty"`
-	// Token may read and write below Mount/data/Prefix.
+	// Token must be allowed to read and write below Mount/data/Prefix.
 	Token string `json:"token"`
-	// Mount is a kv version 2 engine; Prefix is a folder in it that is new.
+	// Mount is a KV version 2 engine. Prefix is an unused path in it.
 	Mount  string `json:"mount"`
 	Prefix string `json:"prefix"`
-	// Rate is how many operations start in a second; 0 means no load.
+	// Rate is the number of operations started per second; 0 means no load.
 	Rate float64 `json:"rate"`
-	// WriteShare is the part of them that are writes, 0 to 1.
+	// WriteShare is the fraction of operations that are writes, 0 to 1.
 	WriteShare float64 `json:"writeShare"`
-	// Keys is how many keys take turns.
+	// Keys is the number of keys written in rotation.
 	Keys int `json:"keys"`
-	// MaxInFlight bounds the operations that wait for an answer.
+	// MaxInFlight limits the number of operations that wait for a response.
 	MaxInFlight int `json:"maxInFlight"`
-	// Timeout is how long a client waits for an answer; DialTimeout how long
-	// for a connection.
+	// Timeout is how long a client waits for a response, DialTimeout how long it waits for a connection.
 	Timeout     time.Duration `json:"timeout"`
 	DialTimeout time.Duration `json:"dialTimeout"`
 	// FreshConnections opens a connection for each operation.
 	FreshConnections bool `json:"freshConnections"`
-	// Seed decides which keys are read.
+	// Seed determines which keys are read.
 	Seed uint64 `json:"seed"`
-	// Name is the first part of the names of keys; two probers whose records are laid
-	// together have two. It may be empty.
+	// Name prefixes key names, and may be empty. Probers whose records are merged must have different names.
 	Name string `json:"name,omitempty"`
-	// FirstClient is the lowest number of a client; such probers number
-	// theirs apart.
+	// FirstClient is the lowest client number. Probers whose records are merged must use disjoint ranges.
 	FirstClient int `json:"firstClient,omitempty"`
-	// Streams go on beside the registers that are reached at Address.
+	// Streams run in addition to the registers at Address.
 	Streams []Stream `json:"streams,omitempty"`
 
-	// Pods are asked whether they are active, on SamplePort, every SampleEvery at the
-	// longest and more often where they answer fast; and more seldom whether they are sealed; an answer that takes longer than
-	// SampleTimeout counts as none.
+	// Pods are polled on SamplePort. The leader status is sampled at least every SampleEvery, and more often if a pod
+	// responds quickly; the seal status is sampled less often. A response that takes longer than SampleTimeout counts
+	// as no response.
 	Pods          Pods          `json:"pods"`
 	SamplePort    int           `json:"samplePort"`
 	SampleEvery   time.Duration `json:"sampleEvery"`
 	SampleTimeout time.Duration `json:"sampleTimeout"`
 }
 
-// WithDefaults fills in what is left at zero.
+// WithDefaults sets the defaults of unset fields.
 func (c Config) WithDefaults() Config {
 	set := func(d *time.Duration, to time.Duration) {
 		if *d == 0 {
@@ -122,7 +118,7 @@ func (c Config) WithDefaults() Config {
 	for i, s := range c.Streams {
 		c.Streams[i] = s.withDefaults(c)
 	}
-	enough := roomFor(c.Rate, c.Timeout, 64)
+	enough := inFlightLimit(c.Rate, c.Timeout, 64)
 	if c.MaxInFlight == 0 {
 		c.MaxInFlight = enough
 	}
@@ -132,7 +128,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate tells what is wrong with a configuration that has its defaults.
+// Validate checks a configuration to which the defaults have been applied.
 func (c Config) Validate() error {
 	if err := checkAddress(c.Address); err != nil {
 		return err
@@ -164,7 +160,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// needsToken reports whether there is load that uses a token, rather than logs in.
+// needsToken reports whether there is any load other than logins.
 func (c Config) needsToken() bool {
 	return c.Rate > 0 || slices.ContainsFunc(c.Streams, func(s Stream) bool { return s.Kind != Login })
 }
@@ -173,33 +169,29 @@ func (c Config) needsToken() bool {
 type Record struct {
 	// N numbers records from 1, in the order in which they ended.
 	N int64 `json:"n"`
-	// Due is when the operation was to start, in ns since 1970.
+	// Due is the scheduled start time, in ns since 1970.
 	Due int64 `json:"due"`
-	// Aux marks an operation that is not part of the schedule: a read by
-	// which a writer learns what became of a write without answer.
+	// Aux marks an unscheduled operation: a read by which a writer learns the outcome of a write without a response.
 	Aux bool `json:"aux,omitempty"`
-	// Route is that of its stream; empty for the way at Config.Address.
+	// Route is the route of the operation's stream; empty for Config.Address.
 	Route string `json:"route,omitempty"`
 
 	history.Op
 }
 
-// What a sample is about.
+// The kinds of samples.
 const (
 	Leader = "leader" // Value: active, standby, sealed or unreachable
 	Seal   = "seal"   // Value: sealed, unsealed or unreachable
-	// Gap: for a while nobody knows whether the pod was active, because the
-	// prober asked too late or was answered too late.
+	// Gap: it is unknown for a while whether the pod was active, because a query or its response was late.
 	Gap = "gap"
-	// Cluster: Value is the cluster_id that an unsealed pod gives.
+	// Cluster: Value is the cluster_id that an unsealed pod reports.
 	Cluster = "cluster"
-	// Index: Value is the raft index that a pod has applied, once in IndexEvery and
-	// whenever it went back.
+	// Index: Value is a pod's applied raft index, reported once per IndexEvery and whenever it decreases.
 	Index = "index"
 	// Term: Value is the raft term of an active pod.
 	Term = "term"
-	// Contention: Value is how many times as long as its processor time some work took on
-	// the prober's own node. Pod is empty.
+	// Contention: Value is the ratio of wall time to CPU time for some work on the prober's own node. Pod is empty.
 	Contention = "contention"
 )
 
@@ -209,23 +201,23 @@ const IndexEvery = time.Second
 // NoResponse is the detail of a sample whose request timed out.
 const NoResponse = "no response in time"
 
-// Blind is after how many intervals without knowledge of a pod there is a gap.
+// Blind is the number of sample intervals without data about a pod that make a gap.
 const Blind = 5
 
-// Sample is a change of what a pod says of itself, or a gap in it.
+// Sample is a change in the state that a pod reports, or a gap in sampling.
 type Sample struct {
 	// N numbers samples from 1.
 	N int64 `json:"n"`
-	// At is when the answer arrived or, for a pod that did not answer, when
-	// it was asked; in ns since 1970. Of a gap: when it began.
+	// At is when the response arrived, in ns since 1970. For a pod that did not respond it is the time of the query,
+	// and for a gap its start.
 	At int64 `json:"at"`
 	// For is how long a gap lasted, in ns; 0 for other kinds.
 	For int64 `json:"for,omitempty"`
-	// Pod is who was asked, Kind what about.
+	// Pod is the sampled pod, and Kind the kind of sample.
 	Pod  string `json:"pod"`
 	Kind string `json:"kind"`
-	// Value is the new state. Detail says whom a standby knows to be active,
-	// or why there is no answer.
+	// Value is the new state. Detail names the active pod that a standby reports, or the reason why there was no
+	// response.
 	Value  string `json:"value"`
 	Detail string `json:"detail,omitempty"`
 }
