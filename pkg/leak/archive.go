@@ -13,31 +13,30 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// maxWindow is how much memory a zstd stream may ask for, in bytes: four times what
-// its levels up to 19 do.
+// maxWindow is the largest zstd window that is accepted, in bytes: four times what levels up to 19 use.
 const maxWindow = 32 << 20
 
-// errTooLarge means that a container is one, and needs more memory than it gets.
+// errTooLarge means that a container is valid but needs more memory than is allowed.
 var errTooLarge = errors.New("needs too much memory")
 
-// maxHeader is how long the header of a gzip member or a file in a zip archive may
-// be, in bytes. Random bytes that look like its beginning go on for longer.
+// maxHeader is the maximum header length of a gzip member or a zip entry, in bytes. Random bytes that look like the
+// start of one usually imply a longer header.
 const maxHeader = 4 << 10
 
-// What opens a container is used again: most are small, and take less time than to make it.
+// Decoders are pooled, because most containers are small and take less time to decode than a decoder takes to create.
 var (
 	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
 	zipReaders  = sync.Pool{New: func() any { return flate.NewReader(nil) }}
 	zstdReaders = sync.Pool{New: func() any {
 		r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
 		if err != nil {
-			panic(err) // of the options above
+			panic(err) // the options above are invalid
 		}
 		return r
 	}}
 )
 
-// openGzip opens one member of a gzip file; the next one has its own beginning.
+// openGzip opens one member of a gzip file. The next member is found by its own signature.
 func openGzip(t tap) (content, error) {
 	bounded := &header{tap: t, left: maxHeader}
 	r := gzipReaders.Get().(*gzip.Reader)
@@ -50,7 +49,7 @@ func openGzip(t tap) (content, error) {
 	return content{Reader: r, name: "gzip", compressed: true, close: func() { gzipReaders.Put(r) }}, nil
 }
 
-// header is a tap of which a bounded number of bytes can be read.
+// header is a tap with a limit on the number of bytes read.
 type header struct {
 	tap
 	left int
@@ -88,15 +87,14 @@ func openZstd(t tap) (content, error) {
 	}}, nil
 }
 
-// onlyReader hides all but Read, of which zstd takes just what it needs.
+// onlyReader hides all methods but Read, so that zstd reads only what it needs.
 type onlyReader struct{ io.Reader }
 
-// maxBlock is how long a block of zstd may be, in bytes (RFC 8878, 3.1.1.2.4).
+// maxBlock is the maximum size of a zstd block, in bytes (RFC 8878, 3.1.1.2.4).
 const maxBlock = 128 << 10
 
-// beginsFrame reports whether a frame of zstd begins here, with a block that may be whole. Random bytes that
-// look like the beginning of a frame seldom go on so: in an HMAC, of which an audit log has millions, there is
-// no room for the block.
+// beginsFrame reports whether a zstd frame with a plausible first block begins here. Random bytes that match the magic
+// number rarely pass: an HMAC, of which an audit log has millions, is too short to hold the block.
 func (t tap) beginsFrame() bool {
 	text := t.peek()
 	var h zstd.Header
@@ -107,10 +105,10 @@ func (t tap) beginsFrame() bool {
 	return t.err == nil || h.HeaderSize+blockHeader+h.FirstBlock.CompressedSize <= len(text)
 }
 
-// zstdReader tells a stream that is too large from what is none.
+// zstdReader distinguishes a stream that is too large from data that is not zstd.
 type zstdReader struct {
 	*zstd.Decoder
-	framed bool // it is one, by its first bytes
+	framed bool // the first bytes are a valid frame
 }
 
 // Read implements io.Reader.
@@ -122,7 +120,7 @@ func (z zstdReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// The fields of the header of a file in a zip archive, and methods (APPNOTE 4.3.7).
+// Sizes, field offsets and methods of a zip local file header (APPNOTE 4.3.7).
 const (
 	zipHeader  = 30
 	zipMethod  = 8
@@ -131,8 +129,7 @@ const (
 	zipDeflate = 8
 )
 
-// openZip opens one file of a zip archive. One that is stored needs no opening:
-// its bytes were searched already.
+// openZip opens one file of a zip archive. It skips an uncompressed file, whose bytes were already searched.
 func openZip(t tap) (content, error) {
 	var fields [zipHeader]byte
 	if _, err := io.ReadFull(t, fields[:]); err != nil {

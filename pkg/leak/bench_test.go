@@ -21,12 +21,10 @@ const benchNeedles = 500
 // benchSize is how long the benchmark's file is, in bytes.
 const benchSize = 128 << 20
 
-// BenchmarkBesideGrep searches one file, a log without secrets, for the same
-// needles: here in all their encodings and in what is compressed, and with
-// grep -F -f and rg -F -f as they are. Each reads the file from the page cache,
-// on one core. -bench prints MB/s of processor time; RG names another ripgrep
-// than the one on the path.
-func BenchmarkBesideGrep(b *testing.B) {
+// BenchmarkAgainstGrep searches one file, a log without secrets, for the same needles: with this scanner, in all
+// encodings and in compressed data, and with grep -F -f and rg -F -f, raw only. Each reads the file from the page
+// cache, on one core. The benchmark reports MB per second of CPU time. Set RG to use a ripgrep that is not on PATH.
+func BenchmarkAgainstGrep(b *testing.B) {
 	dir := b.TempDir()
 	path := filepath.Join(dir, "log")
 	needles, list := benchSecrets()
@@ -58,7 +56,7 @@ func BenchmarkBesideGrep(b *testing.B) {
 	})
 }
 
-// benchSecrets are tokens and shares, with a list of them for grep.
+// benchSecrets returns tokens and key shares, and a list of them for grep.
 func benchSecrets() ([]Needle, []byte) {
 	random := rand.NewChaCha8([32]byte{1})
 	var needles []Needle
@@ -76,7 +74,7 @@ func benchSecrets() ([]Needle, []byte) {
 	return needles, list.Bytes()
 }
 
-// benchLog is a log as Vault and its sidecar write it.
+// benchLog returns a log in the format of Vault and its sidecar.
 func benchLog(size int) []byte {
 	random := rand.New(rand.NewPCG(1, 2))
 	words := strings.Fields("core vault is unsealed listener started request path auth token lookup self remote address raft storage applied index heartbeat timeout reached election pod namespace default")
@@ -107,7 +105,7 @@ func benchScanner(b *testing.B, s *Scanner, path string) {
 	rate(b, processorTime(b)-before)
 }
 
-// processorTime is what this process has used so far.
+// processorTime returns the CPU time that this process has used so far.
 func processorTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
@@ -116,8 +114,8 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// benchCommand runs a program that is to find nothing (exit code 1), and counts
-// the processor time that it took: its start is not left out, but small.
+// benchCommand runs a program that must find nothing (exit code 1) and measures its CPU time, which includes its small
+// startup cost.
 func benchCommand(b *testing.B, name string, args ...string) {
 	if _, err := exec.LookPath(name); err != nil {
 		b.Skipf("%s is not on this machine", name)
@@ -136,7 +134,7 @@ func benchCommand(b *testing.B, name string, args ...string) {
 	rate(b, used)
 }
 
-// rate reports bytes for each second of a core, as the last of the metrics.
+// rate reports the throughput per second of CPU time, as the last metric.
 func rate(b *testing.B, used time.Duration) {
 	b.ReportMetric(float64(benchSize)*float64(b.N)/used.Seconds()/1e6, "MB/s-core")
 }

@@ -10,26 +10,25 @@ import (
 // finder looks for the beginning of one kind of container.
 type finder struct {
 	*kind
-	next  int  // in the layer's buffer: before it, from looked on, there is none
-	found bool // there is one at next
+	next  int  // position in the layer's buffer; no container begins between looked and next
+	found bool // a container begins at next
 }
 
 // kind is one kind of container.
 type kind struct {
 	name string
-	// find returns the first beginning in text[from:limit], or limit. It may look
-	// at what follows limit.
+	// find returns the start of the first container in text[from:limit], or limit. It may read beyond limit.
 	find func(text []byte, from, limit int) int
-	// open returns a reader of the content. The tap stands at the beginning.
+	// open returns a reader of the content. The tap is positioned at the start of the container.
 	open func(t tap) (content, error)
 }
 
-// content is what is in a container.
+// content is the decoded content of a container.
 type content struct {
 	io.Reader
-	name  string // what the container turned out to be
+	name  string // the detected container type
 	close func()
-	// compressed content counts against the limit of expansion.
+	// compressed content counts against the expansion limit.
 	compressed bool
 }
 
@@ -59,7 +58,7 @@ func signature(magic string) func([]byte, int, int) int {
 	}
 }
 
-// look opens every container in what was read.
+// look opens every container in the buffered data.
 func (l *layer) look() {
 	for {
 		limit := len(l.buffer)
@@ -78,8 +77,7 @@ func (l *layer) look() {
 	}
 }
 
-// first finds the first container from looked on. What each finder found is kept,
-// so that no byte is looked at twice.
+// first finds the first container at or after looked. Each finder's result is cached, so that it examines no byte twice.
 func (l *layer) first(limit int) (int, *kind) {
 	at, kind := limit, (*kind)(nil)
 	for i := range l.finders {
@@ -101,7 +99,7 @@ func (l *layer) first(limit int) (int, *kind) {
 // errExpanded ends the content of a container that is too large.
 var errExpanded = errors.New("expands too far")
 
-// open searches the container of a kind at looked, and leaves looked behind it.
+// open searches the container at looked, and advances looked past it.
 func (l *layer) open(k *kind) {
 	start := l.base + int64(l.looked)
 	l.mark = l.looked
@@ -117,15 +115,15 @@ func (l *layer) open(k *kind) {
 	}
 	switch {
 	case err == nil && l.base+int64(l.looked) > start:
-	case l.mark >= 0: // what was none after all may hold one, or be followed by one
+	case l.mark >= 0: // a false match may contain a real container, or be followed by one
 		l.looked = l.mark + 1
-	default: // it was one, and ended in a way that its decoder does not know
+	default: // a real container whose end the decoder did not recognize
 		l.looked = max(l.looked-behind, 0)
 	}
 	l.mark = -1
 }
 
-// descend searches what is in a container.
+// descend searches the content of a container.
 func (l *layer) descend(inner content, start int64) error {
 	if inner.close != nil {
 		defer inner.close()
@@ -154,7 +152,7 @@ func (l *layer) unseen(start int64, why string) {
 	l.add(Finding{Encoding: why, Within: l.within, Offset: l.place(int(start - l.base))})
 }
 
-// metered counts what comes out of compressed parts.
+// metered counts decompressed bytes against the expansion limit.
 type metered struct {
 	io.Reader
 	pass *search
@@ -164,7 +162,7 @@ type metered struct {
 func (m *metered) Read(p []byte) (int, error) {
 	left := m.pass.limits.Expanded - m.pass.expanded
 	if left <= 0 {
-		// Exactly at the limit the content may be at its end as well.
+		// The content may end exactly at the limit.
 		if n, err := m.Reader.Read(p[:1]); n == 0 && err != nil {
 			return 0, err
 		}

@@ -24,7 +24,7 @@ func pack(t *testing.T, b []byte, steps ...func([]byte) ([]byte, error)) []byte 
 	return packed
 }
 
-// endless gives a byte again and again.
+// endless is a reader that repeats one byte forever.
 type endless byte
 
 func (e endless) Read(p []byte) (int, error) {
@@ -76,7 +76,7 @@ func TestDepthIsLimited(t *testing.T) {
 	}
 }
 
-func TestZstdThatAsksForTooMuchMemory(t *testing.T) {
+func TestZstdWindowTooLarge(t *testing.T) {
 	// A frame with a window of 1 GiB (RFC 8878, 3.1.1.1.2) and a raw block.
 	frame := []byte{0x28, 0xb5, 0x2f, 0xfd, 0x00, 20 << 3, 0x29, 0, 0, 'h', 'e', 'l', 'l', 'o'}
 	found := newScanner(t).ScanBytes(append([]byte("x"), frame...))
@@ -85,13 +85,13 @@ func TestZstdThatAsksForTooMuchMemory(t *testing.T) {
 	}
 }
 
-// Four bytes of the HMACs in an audit log are those of zstd some day.
-func TestRandomBytesAreNoZstd(t *testing.T) {
+// Sooner or later, four bytes of an HMAC in an audit log match the zstd magic number.
+func TestRandomBytesAreNotZstd(t *testing.T) {
 	begin := "\x28\xb5\x2f\xfd\x00\xa0"
 	for name, text := range map[string]string{
-		"an HMAC":            `"hmac-sha256:` + hex.EncodeToString([]byte(begin+"\x6c\x51\x02 and twenty more bytes.")) + `"`,
-		"what is encrypted":  begin + "\xfc\xff\x7f" + strings.Repeat("\x00\x01", chunk),
-		"a type of no block": begin + "\x2e\x00\x00" + strings.Repeat("\x00\x01", chunk),
+		"an HMAC":               `"hmac-sha256:` + hex.EncodeToString([]byte(begin+"\x6c\x51\x02 and twenty more bytes.")) + `"`,
+		"encrypted data":        begin + "\xfc\xff\x7f" + strings.Repeat("\x00\x01", chunk),
+		"an invalid block type": begin + "\x2e\x00\x00" + strings.Repeat("\x00\x01", chunk),
 	} {
 		if found := newScanner(t).ScanBytes([]byte(text)); len(found) > 0 {
 			t.Errorf("%s: found %v", name, found)
@@ -99,7 +99,7 @@ func TestRandomBytesAreNoZstd(t *testing.T) {
 	}
 }
 
-// The memory for a search does not grow with what is searched.
+// The memory use of a search does not grow with its input.
 func TestMemoryIsConstant(t *testing.T) {
 	s := newScanner(t)
 	var packed bytes.Buffer
@@ -127,7 +127,7 @@ func TestMemoryIsConstant(t *testing.T) {
 	}
 }
 
-// watchedReader notes the most memory that is in use when it is read from.
+// watchedReader records the peak heap use at the times it is read.
 type watchedReader struct {
 	io.Reader
 	reads      int
@@ -137,7 +137,7 @@ type watchedReader struct {
 func (w *watchedReader) Read(p []byte) (int, error) {
 	if w.reads%100 == 0 {
 		var stats runtime.MemStats
-		runtime.GC() // what is no longer in use does not count
+		runtime.GC() // garbage does not count
 		runtime.ReadMemStats(&stats)
 		if w.reads == 0 {
 			w.from = stats.HeapAlloc
@@ -148,7 +148,7 @@ func (w *watchedReader) Read(p []byte) (int, error) {
 	return w.Reader.Read(p)
 }
 
-// Containers are found wherever they begin and end, and what follows them too.
+// Containers, and the data after them, are found wherever the reads split them.
 func TestContainersAcrossReads(t *testing.T) {
 	s := newScanner(t)
 	secret := []byte("token=hvs.CAESIHexampleexample")
@@ -164,9 +164,8 @@ func TestContainersAcrossReads(t *testing.T) {
 	}
 }
 
-// What looks like the beginning of a container, and reads on for long, does not hide
-// the one that follows, wherever the reads end.
-func TestContainersAfterAFalseBeginningAcrossReads(t *testing.T) {
+// A false container header that consumes a lot of data does not hide the next container, wherever the reads end.
+func TestContainersAfterAFalseHeaderAcrossReads(t *testing.T) {
 	s := newScanner(t)
 	secret := pack(t, []byte("token=hvs.CAESIHexampleexample"), gzipped)
 	dots := bytes.Repeat([]byte(". "), 2*chunk)
@@ -186,7 +185,7 @@ func TestContainersAfterAFalseBeginningAcrossReads(t *testing.T) {
 	}
 }
 
-func TestContainersAfterWhatOnlyLooksLikeOne(t *testing.T) {
+func TestContainersAfterAFalseMatch(t *testing.T) {
 	s := newScanner(t)
 	secret := pack(t, []byte("token=hvs.CAESIHexampleexample"), gzipped)
 	for name, before := range map[string]string{
@@ -207,7 +206,7 @@ func TestContainersAfterWhatOnlyLooksLikeOne(t *testing.T) {
 	}
 }
 
-// A byte of a length before a base64 text may look like a character of it.
+// A length byte before base64 text may itself look like a base64 character.
 func TestBase64AfterCharacters(t *testing.T) {
 	s := newScanner(t)
 	for _, content := range [][]byte{
@@ -247,8 +246,7 @@ func TestZipWithSeveralFiles(t *testing.T) {
 	}
 }
 
-// FuzzScan shows that no input stops the search, neither by a panic nor so that a
-// secret before or after it is missed.
+// FuzzScan checks that no input causes a panic or hides a secret before or after it.
 func FuzzScan(f *testing.F) {
 	s, err := NewLimited(Limits{Expanded: 1 << 20, Depth: 4}, Needle{Name: "share-0", Value: share()})
 	if err != nil {
@@ -273,7 +271,7 @@ func FuzzScan(f *testing.F) {
 			t.Errorf("a secret as %s before %q was missed", form.name, b)
 		}
 		if redacted := s.Redact(slices.Concat(b, form.text, b)); len(s.index.all(redacted)) > 0 {
-			t.Errorf("%q holds a secret still", redacted)
+			t.Errorf("%q still contains a secret", redacted)
 		}
 	})
 }

@@ -11,8 +11,7 @@ import (
 	"testing"
 )
 
-// encodings spells a value in every way that the scanner knows, by other means
-// than its own.
+// encodings returns a value in every encoding that the scanner supports, produced independently of the scanner's code.
 func encodings(value []byte) map[string]string {
 	std := base64.StdEncoding.EncodeToString(value)
 	lower, upper := hex.EncodeToString(value), strings.ToUpper(hex.EncodeToString(value))
@@ -55,7 +54,7 @@ func ints(value []byte) []int {
 	return list
 }
 
-// special is a share whose base64 has both special characters, early and late.
+// special returns a key share whose base64 contains both special characters, near its start and near its end.
 func special() []byte {
 	value := share()
 	copy(value[3:], "\xfb\xef\xff\xbf")
@@ -92,15 +91,15 @@ func TestFindsEveryEncodingInEveryPacking(t *testing.T) {
 					t.Errorf("%s as %s in %s was not found", needle, encoding, p.name)
 				}
 				if p.name == "plain text" && hasNeedle(other.ScanBytes(packed), needle) {
-					t.Errorf("%s as %s was found by one who looks for another secret", needle, encoding)
+					t.Errorf("%s as %s was found by a scanner for another secret", needle, encoding)
 				}
 			}
 		}
 	}
 }
 
-// Every part of a form that comes to MinNeedle bytes of the secret is found,
-// wherever it begins, and no shorter part of the raw secret.
+// Every part of a form that covers MinNeedle bytes of the secret is found, wherever it begins. No shorter part of the
+// raw secret is.
 func TestFindsEveryWindow(t *testing.T) {
 	s := newScanner(t)
 	for needle, forms := range s.forms[:s.control] {
@@ -123,7 +122,7 @@ func TestFindsEveryWindow(t *testing.T) {
 	}
 }
 
-// A window is as long as what MinNeedle bytes come to, in the form's longest case.
+// A window is the longest encoded length of MinNeedle bytes in that form.
 func TestWindows(t *testing.T) {
 	want := map[string]int{"raw": 12, "hex": 24, "hex with colons": 35, "hex of Go's %#v": 70, "base64": 15, "base64 of hex": 31, "base64 of base64": 19}
 	for _, f := range forms(share()) {

@@ -10,32 +10,29 @@ import (
 	"unicode/utf8"
 )
 
-// form is one way in which a needle may be written.
+// form is one encoding of a needle.
 type form struct {
 	name string
 	text []byte
-	// secret is where in text the secret begins. What is before it, like "hvs.",
-	// is the same in all secrets of the kind.
+	// secret is the offset in text where the secret part begins. The prefix before it, such as "hvs.", is the same in
+	// all secrets of the kind.
 	secret int
-	// common is from where to where in text all secrets of the kind are alike once more.
+	// common is a further range of text that is the same in all secrets of the kind.
 	common [2]int
-	// window is the length of a part of text that has at least MinNeedle bytes of the
-	// needle wherever it begins: such a part counts as the secret.
+	// window is the length at which any substring of text covers at least MinNeedle bytes of the needle. Such a
+	// substring counts as the secret.
 	window int
 }
 
-// publicPrefix is what tokens of one kind begin with: Vault's with their kind and
-// the first bytes of a protobuf message, a JWT with its header and claims, of
-// which only the signature is secret.
+// publicPrefix matches the prefix that all tokens of a kind share: the type and the first protobuf bytes of a Vault
+// token, or the header and claims of a JWT, whose only secret part is the signature.
 var publicPrefix = regexp.MustCompile(`^(?:hv[sbr]\.(?:CAESI)?|[sbr]\.|eyJ[\w-]+\.[\w-]+\.)`)
 
-// insideToken is what Vault's service tokens since version 1.10 have in common after
-// their HMAC: there the message in them goes on with another one, whose text begins
-// with "hvs.". Only the two lengths differ, with namespace and edition.
+// insideToken matches what Vault's service tokens have in common after their HMAC, since version 1.10: the start of a
+// nested message whose text begins with "hvs.". Only the two lengths vary, by namespace and edition.
 var insideToken = regexp.MustCompile(`^hvs\.CAESI[\w-]{43}(G[\w-]{2}K[\w-]{2}h2cy[4-7])`)
 
-// forms lists the ways in which a secret is known to leak. Equal forms are
-// listed once, under the simplest name.
+// forms lists the encodings in which a secret is known to leak. Identical forms are listed once, under the simplest name.
 func forms(value []byte) []form {
 	raw := form{name: "raw", text: bytes.Clone(value), window: MinNeedle}
 	if public := publicPrefix.FindIndex(value); public != nil && len(value)-public[1] >= MinNeedle {
@@ -76,7 +73,7 @@ func forms(value []byte) []form {
 	return unique(list)
 }
 
-// escaped gives f as it stands in a URL, once and twice escaped, and in JSON.
+// escaped returns f URL-escaped once and twice, and JSON-escaped.
 func escaped(f form) []form {
 	var list []form
 	for _, style := range []struct{ format, special string }{
@@ -91,8 +88,7 @@ func escaped(f form) []form {
 	return append(list, jsonEscaped(f)...)
 }
 
-// jsonEscaped gives f in a JSON string, the way that various encoders escape the
-// two special characters of base64.
+// jsonEscaped returns f as in a JSON string, in each of the ways that encoders escape the two special base64 characters.
 func jsonEscaped(f form) []form {
 	var list []form
 	for _, replace := range []*strings.Replacer{
@@ -117,18 +113,18 @@ func jsonEscaped(f form) []form {
 	return list
 }
 
-// unit is how some bytes of a value are spelled.
+// unit is the encoding of some bytes of a value.
 type unit struct {
 	text string
-	of   int // how many bytes of the value
+	of   int // number of bytes of the value
 }
 
-// spelled is f written as units with a separator between them.
+// spelled returns f encoded as units with a separator between them.
 func (f form) spelled(name string, units []unit, separator string) form {
 	spelled := form{name: name, secret: -1}
 	at := 0
-	// The window slides over the units: from is its first one, of counts the
-	// bytes of the value within it, and size its length when written.
+	// The window slides over the units: from is its first unit, of the number of value bytes in it, and size its
+	// encoded length.
 	from, of, size := 0, 0, 0
 	for i, u := range units {
 		if i > 0 {
@@ -160,8 +156,8 @@ func (f form) spelled(name string, units []unit, separator string) form {
 	return spelled
 }
 
-// base64 returns, in both alphabets, the characters that f alone decides if it stands at a position
-// of the given remainder modulo 3 in what was encoded.
+// base64 returns, in both alphabets, the characters that depend only on f when f is encoded at an offset of shift
+// modulo 3.
 func (f form) base64(shift int) []form {
 	padded := append(make([]byte, shift), f.text...)
 	from, to := (shift*8+5)/6, len(padded)*8/6
@@ -176,7 +172,7 @@ func (f form) base64(shift int) []form {
 			text:   []byte(alphabet.EncodeToString(padded))[from:to],
 			secret: ((shift+f.secret)*8+5)/6 - from,
 			common: [2]int{(shift+f.common[0])*8/6 - from, ((shift+f.common[1])*8+5)/6 - from},
-			window: (f.window*8 - 4) / 6, // up to 4 bits at its ends are shared with neighbours
+			window: (f.window*8 - 4) / 6, // up to 4 bits at its ends are shared with adjacent bytes
 		})
 		name = strings.Replace(name, "base64", "base64url", 1)
 	}
@@ -191,7 +187,7 @@ func bytewise(value []byte, format string) []unit {
 	return units
 }
 
-// goQuoted spells value as strconv.Quote does, with the given backslash.
+// goQuoted encodes value as strconv.Quote does, with the given backslash.
 func goQuoted(value []byte, backslash string) []unit {
 	var units []unit
 	for len(value) > 0 {
@@ -204,7 +200,7 @@ func goQuoted(value []byte, backslash string) []unit {
 	return units
 }
 
-// jsonQuoted spells each byte as a character of a JSON string.
+// jsonQuoted encodes each byte as a character of a JSON string.
 func jsonQuoted(value []byte) []unit {
 	units := bytewise(value, "%c")
 	for i, b := range value {
@@ -218,9 +214,8 @@ func jsonQuoted(value []byte) []unit {
 	return units
 }
 
-// urlEscaped spells what a URL does not take as it is in the given format. Of the
-// characters of base64 only the special ones are escaped: the path of a URL may
-// hold a plus.
+// urlEscaped escapes the bytes that are not safe in a URL, in the given format. Of "+" and "/", only those in special
+// are escaped, because a URL path may contain a plus.
 func urlEscaped(text []byte, format, special string) []unit {
 	units := make([]unit, len(text))
 	for i, b := range text {
@@ -236,7 +231,7 @@ func urlEscaped(text []byte, format, special string) []unit {
 	return units
 }
 
-// unique drops forms that are equal to an earlier one or too short to tell.
+// unique drops forms that equal an earlier one or are too short to identify the secret.
 func unique(list []form) []form {
 	seen := map[string]bool{}
 	var kept []form

@@ -8,19 +8,17 @@ import (
 	"slices"
 )
 
-// The search rests on grams: pieces of 8 bytes of the forms. The text is looked
-// at in steps of 5 bytes only, and in each step one multiplication and one bit of
-// a table that fits into a core's cache tell whether a gram of any form may be
-// there. Every window of a form is at least 12 bytes long, so some step falls on
-// a gram that lies within it. From a gram that is there the match is extended to
-// both sides, which finds whole forms and cut ones alike.
+// The search is based on grams, which are 8-byte substrings of the forms. The text is sampled every 5 bytes. At each
+// step, one multiplication and a lookup in a bit table that fits into a core's cache determine whether a gram of any
+// form may be there. Every window of a form is at least 12 bytes long, so some step falls on a gram inside it. A
+// matching gram is extended in both directions, which finds complete and truncated forms alike.
 const (
 	gram = 8
 	step = MinNeedle - gram + 1
 	mix  = 0x9E3779B97F4A7C15 // 2^64 divided by the golden ratio: spreads all bits upwards
 )
 
-// maxTable bounds the table of bits, in bits: 1 MiB, what a core's second cache holds.
+// maxTable is log2 of the maximum size of the bit table: 1 MiB, which fits into a core's L2 cache.
 const maxTable = 23
 
 // index finds grams of forms.
@@ -33,23 +31,22 @@ type index struct {
 	entries []entry
 }
 
-// indexed is a form and the number of the needle that it is of.
+// indexed is a form and the index of its needle.
 type indexed struct {
 	form
 	needle int
 }
 
-// slot is one place of a hash table with open addressing: the entries of one gram
-// are entries[first:first+count].
+// slot is one slot of an open-addressing hash table. The entries of its gram are entries[first:first+count].
 type slot struct {
 	gram         uint64
 	first, count uint32
 }
 
-// entry says where in which form a gram is.
+// entry locates a gram within a form.
 type entry struct{ form, at uint32 }
 
-// match is a form, or enough of it, in a text from start to end.
+// match is an occurrence of a form, or of a long enough part of it, in text[start:end].
 type match struct {
 	needle, form int
 	start, end   int
@@ -65,7 +62,7 @@ func newIndex(needles [][]form) *index {
 	var all []placed
 	for needle, forms := range needles {
 		for _, f := range forms {
-			// The windows of a long form hold several steps; one that hits is enough.
+			// The window of a long form spans several steps, and one hit is enough.
 			block := step * ((f.window - gram + 1) / step)
 			for at := f.secret; at+gram <= len(f.text); at++ {
 				if (at-f.secret)%block < step {
@@ -81,7 +78,7 @@ func newIndex(needles [][]form) *index {
 	// The upper bits of a gram's hash choose a word, the next 12 two bits in it.
 	x.shift = 64 - uint(width-6) - 12
 	x.bits = make([]uint64, 1<<(width-6))
-	x.slots = make([]slot, 1<<bits.Len(uint(len(all)+len(all)/4))) // a place in five is free at least
+	x.slots = make([]slot, 1<<bits.Len(uint(len(all)+len(all)/4))) // at least one slot in five is free
 	for _, p := range all {
 		s := x.slot(p.gram)
 		if s.gram = p.gram; s.count == 0 {
@@ -90,7 +87,7 @@ func newIndex(needles [][]form) *index {
 		}
 		s.count++
 	}
-	// Each gram has its entries in a row. While they are filled in, first is the next free one.
+	// The entries of a gram are contiguous. While they are filled in, first is the next free one.
 	x.entries = make([]entry, len(all))
 	next := uint32(0)
 	for i := range x.slots {
@@ -108,11 +105,10 @@ func newIndex(needles [][]form) *index {
 	return x
 }
 
-// slot returns the place of a gram, which is empty (count 0) if it is in no form.
+// slot returns the slot of a gram, which is empty (count 0) if no form contains the gram.
 func (x *index) slot(g uint64) *slot {
 	mask := uint64(len(x.slots) - 1)
-	// Other bits than those which chose the bit in the table, so that what passed
-	// there by chance is spread here.
+	// Use different hash bits than the bit table, so that its false positives are spread out here.
 	i := (g ^ g>>29) * mix >> 20 & mask
 	for x.slots[i].count > 0 && x.slots[i].gram != g {
 		i = (i + 1) & mask
@@ -120,9 +116,8 @@ func (x *index) slot(g uint64) *slot {
 	return &x.slots[i]
 }
 
-// next returns the first step from i on, below limit, at which there may be a
-// gram; or the first step at or after limit. text has to be readable up to
-// limit+7.
+// next returns the first step in [i, limit) at which there may be a gram, or else the first step at or after limit.
+// text must be readable up to limit+7.
 func (x *index) next(text []byte, i, limit int) int {
 	table, shift := x.bits, x.shift
 	test := func(i int) uint64 {
@@ -144,16 +139,16 @@ func (x *index) next(text []byte, i, limit int) int {
 	return i
 }
 
-// matches appends to found what is around the gram at i of text: of each needle
-// the longest match, and of equally long ones the simplest form.
+// matches appends the matches around the gram at text[i] to found: the longest one for each needle, and the simplest
+// form in a tie.
 func (x *index) matches(found []match, text []byte, i int) []match {
 	s := x.slot(binary.LittleEndian.Uint64(text[i:]))
 	old := len(found)
 next:
 	for _, e := range x.entries[s.first : s.first+s.count] {
 		f := &x.forms[e.form]
-		from := int(e.at) - alikeBefore(f.text[:e.at], text[:i])
-		to := int(e.at) + gram + alikeAfter(f.text[int(e.at)+gram:], text[i+gram:])
+		from := int(e.at) - commonSuffixLen(f.text[:e.at], text[:i])
+		to := int(e.at) + gram + commonPrefixLen(f.text[int(e.at)+gram:], text[i+gram:])
 		common := max(0, min(to, f.common[1])-max(from, f.common[0]))
 		if to-max(from, f.secret)-common < f.window {
 			continue
@@ -175,9 +170,9 @@ next:
 	return found
 }
 
-// alikeAfter returns how many bytes a and b have in common at their beginning. It compares ever
-// longer parts, and halves the one that differs: what is around a gram is the secret, mostly.
-func alikeAfter(a, b []byte) int {
+// commonPrefixLen returns the length of the common prefix of a and b. It compares exponentially growing parts and
+// bisects the one that differs, because the text around a matching gram is usually the secret.
+func commonPrefixLen(a, b []byte) int {
 	same, size := 0, min(len(a), len(b))
 	for width := gram; same < size; width *= 2 {
 		end := min(same+width, size)
@@ -197,8 +192,8 @@ func alikeAfter(a, b []byte) int {
 	return same
 }
 
-// alikeBefore returns how many bytes a and b have in common at their end.
-func alikeBefore(a, b []byte) int {
+// commonSuffixLen returns the length of the common suffix of a and b.
+func commonSuffixLen(a, b []byte) int {
 	size := min(len(a), len(b))
 	a, b = a[len(a)-size:], b[len(b)-size:]
 	same := 0
@@ -220,7 +215,7 @@ func alikeBefore(a, b []byte) int {
 	return same
 }
 
-// all returns every match in text, by its start.
+// all returns every match in text, sorted by start.
 func (x *index) all(text []byte) []match {
 	var found []match
 	limit := len(text) - gram + 1

@@ -10,33 +10,31 @@ import (
 )
 
 const (
-	// chunk is how much is read at once, in bytes: what stays in a core's cache. As
-	// much is kept of a container, for the case that it turns out to be none.
+	// chunk is the read size in bytes, which fits into a core's cache. The same amount of a container is retained in
+	// case it turns out to be a false match.
 	chunk = 128 << 10
-	// little is how much is read at first, in bytes: most containers hold no more.
-	little = 16 << 10
-	// behind is how much is kept before looked: some decoders read a little more
-	// than their own.
+	// initialBuffer is the initial buffer size in bytes. Most containers hold no more.
+	initialBuffer = 16 << 10
+	// behind is how many bytes are retained before looked, because some decoders read slightly past their input.
 	behind = 16
-	// lookahead is how many bytes after a container's beginning are there when it
-	// is judged.
+	// lookahead is how many bytes after the start of a container are buffered when it is examined.
 	lookahead = 256
-	// maxIdle is how often a reader may return nothing.
+	// maxIdle is how many consecutive empty reads are tolerated.
 	maxIdle = 100
 )
 
-// search is one pass over one input, with all that is opened in it.
+// search is one pass over one input, including all containers in it.
 type search struct {
 	*Scanner
 	found    []Finding
 	seen     map[key]bool
-	expanded int64             // bytes that came out of compressed parts
-	free     []*layer          // that were released
-	sighted  map[sighting]bool // what was seen whole, where the positive control asks for it
+	expanded int64             // decompressed bytes so far
+	free     []*layer          // released layers, for reuse
+	sighted  map[sighting]bool // complete matches, recorded for the positive control; may be nil
 	shapes   *[]Shape          // collects the shapes; nil if the pass ignores them
 }
 
-// key tells findings apart of which only the first is kept.
+// key deduplicates findings: only the first with each key is kept.
 type key struct {
 	needle, encoding, within string
 	truncated                bool
@@ -50,8 +48,8 @@ func (s *search) add(f Finding) {
 	}
 }
 
-// scan is Scan with the findings of the positive control. It notes what was seen
-// whole in sighted, unless that is nil.
+// scan is like Scan, but includes the findings of the positive control. It records complete matches in sighted, unless
+// that is nil.
 func (s *Scanner) scan(r io.Reader, sighted map[sighting]bool) ([]Finding, error) {
 	return (&search{Scanner: s, seen: map[key]bool{}, sighted: sighted}).read(r)
 }
@@ -72,31 +70,30 @@ func (s *search) read(r io.Reader) ([]Finding, error) {
 	return s.found, nil
 }
 
-// layer is one stream of bytes: the input, or what comes out of a container in
-// it. It searches the bytes as it reads them, and behind that it looks for
-// containers. A container is opened on the spot: its decoder reads on from this
-// layer, so that only one buffer for each level is needed.
+// layer is one stream of bytes: the input, or the content of a container in it. It searches the bytes as it reads them,
+// and then looks for containers. A container is opened in place: its decoder continues reading from this layer, so each
+// nesting level needs only one buffer.
 type layer struct {
 	*search
 	source io.Reader
-	within string // names the containers around, empty for the input
-	origin int64  // in the input, of the outermost container
+	within string // names the enclosing containers; empty for the input
+	origin int64  // offset of the outermost container in the input
 	depth  int
 
-	buffer  []byte // what is in memory
-	base    int64  // the offset of the buffer's beginning
-	sampled int    // the next step of the search, in buffer
-	shaped  int    // up to here shapes were searched for, in buffer
-	looked  int    // up to here containers were looked for, in buffer
-	mark    int    // in buffer: where the container that is read begins; -1 if that is gone
-	err     error  // why there is no more to read
+	buffer  []byte
+	base    int64 // offset of the buffer in the stream
+	sampled int   // the next step of the search, in buffer
+	shaped  int   // up to here shapes were searched for, in buffer
+	looked  int   // up to here containers were looked for, in buffer
+	mark    int   // start of the current container in buffer; -1 if it is no longer buffered
+	err     error // why there is no more to read
 	finders []finder
 	last    []match // the latest match of each needle that was seen
-	matches []match // kept to be used again
+	matches []match // scratch space
 }
 
-// layers of earlier searches are used again, and so are those of this one that were
-// released: most containers are small.
+// layers pools the layers of earlier searches, because most containers are small. A search also reuses its own released
+// layers.
 var layers = sync.Pool{New: func() any { return new(layer) }}
 
 func newLayer(pass *search, source io.Reader) *layer {
@@ -108,7 +105,7 @@ func newLayer(pass *search, source io.Reader) *layer {
 	}
 	buffer := l.buffer
 	if cap(buffer) == 0 {
-		buffer = make([]byte, 0, little)
+		buffer = make([]byte, 0, initialBuffer)
 	}
 	*l = layer{
 		search: pass, source: source, buffer: buffer[:0], mark: -1,
@@ -117,7 +114,7 @@ func newLayer(pass *search, source io.Reader) *layer {
 	return l
 }
 
-// size is how long the buffer becomes if the source is not shorter.
+// size returns the full size of the buffer, which it reaches unless the source is shorter.
 func (l *layer) size() int { return 2*chunk + 2*(l.index.longest+gram) + lookahead }
 
 func (l *layer) release() {
@@ -139,12 +136,12 @@ func (l *layer) run() error {
 	return l.err
 }
 
-// fill reads on and searches what is new. It is false if there was nothing left.
+// fill reads more data and searches it. It returns false if there was nothing left.
 func (l *layer) fill() bool {
 	if l.err != nil {
 		return false
 	}
-	// What a match may reach back to stays, and what may be looked at again.
+	// Retain the bytes that a match may extend back to, and those that may be examined again.
 	if l.looked-l.mark > chunk {
 		l.mark = -1
 	}
@@ -188,7 +185,7 @@ func (l *layer) fill() bool {
 	return len(l.buffer) > before || l.err == nil
 }
 
-// sample searches as far as a match could be extended to its whole length.
+// sample searches the buffer up to the last position at which a match could be extended to its full length.
 func (l *layer) sample() {
 	limit := len(l.buffer) - gram + 1
 	if l.err == nil {
@@ -207,7 +204,7 @@ func (l *layer) sample() {
 	}
 }
 
-// report makes a finding of a match, unless it is a part of the one before.
+// report converts a match to a finding, unless it is part of the previous match.
 func (l *layer) report(m match) {
 	if l.sighted != nil && !m.truncated {
 		l.sighted[sighting{m.needle, m.form, l.within}] = true
@@ -235,7 +232,7 @@ func (l *layer) place(i int) int64 {
 	return l.base + int64(i)
 }
 
-// tap reads on from where a layer looks for containers.
+// tap reads from a layer, starting at the position where it looks for containers.
 type tap struct{ *layer }
 
 // Read implements io.Reader.
@@ -246,7 +243,7 @@ func (t tap) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// ReadByte implements io.ByteReader: with it, flate reads no byte too much.
+// ReadByte implements io.ByteReader, which keeps flate from reading ahead.
 func (t tap) ReadByte() (byte, error) {
 	rest, err := t.rest()
 	if err != nil {
@@ -266,8 +263,7 @@ func (t tap) rest() ([]byte, error) {
 	return t.buffer[t.looked:], nil
 }
 
-// peek returns what can be read without moving on: at least lookahead bytes if
-// there are as many.
+// peek returns the buffered data without advancing: at least lookahead bytes, if the stream has that many.
 func (t tap) peek() []byte {
 	for len(t.buffer)-t.looked < lookahead && t.fill() {
 	}

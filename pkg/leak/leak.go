@@ -1,13 +1,11 @@
 // Package leak finds secrets in bytes.
 // Not intended for use outside vaultproof.
 //
-// A secret seldom leaks as it is: it leaks as the base64 of a Kubernetes
-// Secret, as hex in a Vault error, as a URL-escaped query parameter, cut off at
-// the end of a line, or in a compressed log. A Scanner knows every such form of
-// the needles it was given, looks into what is encoded or compressed, and
-// streams over input of any size in constant memory. It proves itself with
-// SelfTest before its silence counts. [Scanner.Recognize] also finds unseal keys
-// and root tokens whose values are unknown, by their shape.
+// A secret rarely leaks in its raw form. It leaks as the base64 of a Kubernetes Secret, as hex in a Vault error, as a
+// URL-escaped query parameter, truncated at the end of a line, or in a compressed log. A Scanner matches all these
+// forms of its needles, decodes encoded and compressed data, and streams input of any size in constant memory. Run
+// SelfTest before trusting a scan without findings. [Scanner.Recognize] also finds unseal keys and root tokens whose
+// values are unknown, by their shape.
 package leak
 
 import (
@@ -24,9 +22,8 @@ import (
 // is searched for. A shorter one would be found by chance.
 const MinNeedle = 12
 
-// Needle is one secret to look for. Name is what findings and messages say
-// instead of the value. The value has to be random but for what all tokens of a
-// kind have in common: any MinNeedle other bytes of it count as a leak.
+// Needle is one secret to search for. Findings and messages show Name instead of the value. The value must be random,
+// except for what all tokens of a kind have in common: any other MinNeedle consecutive bytes of it count as a leak.
 type Needle struct {
 	Name  string
 	Value []byte
@@ -34,25 +31,24 @@ type Needle struct {
 	Kind Kind
 }
 
-// Finding is one place where a needle was seen, or a part of the input that
-// could not be looked into (then Needle is empty and Encoding says why).
+// Finding is an occurrence of a needle, or a part of the input that could not be searched. In the latter case Needle is
+// empty and Encoding is the reason.
 type Finding struct {
-	// Place is the input, where a collection of them is searched.
+	// Place names the input, when several inputs are searched.
 	Place string
 	// Needle is the name of the secret.
 	Needle string
-	// Encoding is how it is written there.
+	// Encoding is the encoding in which the secret was found.
 	Encoding string
 	// Truncated means that only a part of the secret is there.
 	Truncated bool
-	// Within names what had to be opened, from the inside out: "gzip in base64".
+	// Within names the enclosing containers, from the inside out: "gzip in base64".
 	Within string
-	// Offset counts bytes from the start of the input, to the secret or to the
-	// outermost of what had to be opened.
+	// Offset is the byte offset in the input of the secret, or of its outermost container.
 	Offset int64
 }
 
-// String names the finding without showing the secret.
+// String describes the finding without revealing the secret.
 func (f Finding) String() string {
 	var words bytes.Buffer
 	switch {
@@ -73,8 +69,8 @@ func (f Finding) String() string {
 	return words.String()
 }
 
-// Limits bound what is opened. What they keep out is a finding of its own, so
-// that it is never taken for clean.
+// Limits bound the decoding of containers. Data beyond a limit is reported as a finding, so that it is never mistaken
+// for clean.
 type Limits struct {
 	// Expanded is how many bytes all compressed parts of one input may expand to.
 	Expanded int64
@@ -82,14 +78,14 @@ type Limits struct {
 	Depth int
 }
 
-// DefaultLimits let whole disks of a cluster through and end a bomb in seconds.
+// DefaultLimits allow entire cluster disks, and stop a decompression bomb within seconds.
 var DefaultLimits = Limits{Expanded: 4 << 30, Depth: 16}
 
 // Scanner looks for a fixed set of needles in all their encodings. It is safe
 // for use by several goroutines.
 type Scanner struct {
 	needles []Needle
-	control int // the place in needles of the one for the positive control
+	control int // index of the positive control in needles
 	forms   [][]form
 	index   *index
 	limits  Limits
@@ -98,11 +94,11 @@ type Scanner struct {
 	makeControl func() control
 }
 
-// New compiles a scanner. Needles without a name or shorter than MinNeedle are
-// refused: a scanner that cannot find what it was given must not stay silent.
+// New compiles a scanner. It rejects needles that have no name or are shorter than MinNeedle, so that it never silently
+// fails to search for one.
 func New(needles ...Needle) (*Scanner, error) { return NewLimited(DefaultLimits, needles...) }
 
-// NewLimited is New with other limits than the default.
+// NewLimited is like New, with custom limits.
 func NewLimited(limits Limits, needles ...Needle) (*Scanner, error) {
 	if limits.Depth < 1 || limits.Expanded < 1 {
 		return nil, fmt.Errorf("invalid scanner limits (depth %d, %d bytes): both must be positive", limits.Depth, limits.Expanded)
@@ -115,7 +111,7 @@ func NewLimited(limits Limits, needles ...Needle) (*Scanner, error) {
 			return nil, fmt.Errorf("secret %s has %d bytes, but the search requires at least %d", n.Name, len(n.Value), MinNeedle)
 		}
 	}
-	value := make([]byte, 33) // as long as a share
+	value := make([]byte, 33) // the length of a key share
 	if _, err := rand.Read(value); err != nil {
 		return nil, fmt.Errorf("generating the positive control: %w", err)
 	}
@@ -131,11 +127,11 @@ func NewLimited(limits Limits, needles ...Needle) (*Scanner, error) {
 	return s, nil
 }
 
-// Needles tells how many secrets the scanner looks for.
+// Needles returns the number of secrets that the scanner searches for.
 func (s *Scanner) Needles() int { return s.control }
 
-// Scan reads r to its end and returns every finding in order of its place: the
-// first one of each needle, encoding and kind of container.
+// Scan reads r to its end and returns the findings, ordered by offset. It keeps the first finding for each needle,
+// encoding and kind of container.
 func (s *Scanner) Scan(r io.Reader) ([]Finding, error) {
 	found, err := s.scan(r, nil)
 	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Needle == s.needles[s.control].Name })
@@ -148,9 +144,9 @@ func (s *Scanner) ScanBytes(b []byte) []Finding {
 	return found
 }
 
-// Redact returns b with every encoding of every needle, and every part of one
-// that would count as a finding, replaced by the needle's name in brackets. What
-// is in a compressed part of b stays: ScanBytes tells. b itself is left as it is.
+// Redact returns b with every encoding of every needle, and every part of one that would count as a finding, replaced by
+// the needle's name in brackets. It does not redact compressed parts; use ScanBytes to detect secrets there. It does not
+// modify b.
 func (s *Scanner) Redact(b []byte) []byte {
 	var clean []byte
 	done := 0

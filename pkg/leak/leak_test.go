@@ -72,7 +72,7 @@ func TestRedactLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestRefusesWhatItCannotFind(t *testing.T) {
+func TestRejectsInvalidNeedlesAndLimits(t *testing.T) {
 	if _, err := New(Needle{Name: "short", Value: []byte("abc")}); err == nil {
 		t.Error("a needle of 3 bytes was accepted")
 	}
@@ -98,24 +98,24 @@ func hasNeedle(found []Finding, name string) bool {
 	return slices.ContainsFunc(found, func(f Finding) bool { return f.Needle == name })
 }
 
-func TestFindingSaysEverythingButTheSecret(t *testing.T) {
+func TestFindingString(t *testing.T) {
 	f := Finding{Place: "the log of vault-0/vault", Needle: "share-0", Encoding: "hex", Truncated: true, Within: "gzip in base64", Offset: 12}
 	if got, want := f.String(), "share-0 (hex, truncated) in gzip in base64 at byte 12 of the log of vault-0/vault"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
-// A byte may take six characters in JSON: twelve of them are two bytes, which any value may have.
-func TestTwoBytesAreNoLeak(t *testing.T) {
+// A byte may take six characters in JSON. Twelve characters are then only two bytes, which any value may contain.
+func TestTwoBytesAreNotALeak(t *testing.T) {
 	s := newScanner(t)
 	if found, err := s.Scan(strings.NewReader(`"\u0001\u0085\u008c\u0001"`)); err != nil || len(found) > 0 {
 		t.Errorf("found %v, error %v", found, err)
 	}
 }
 
-// What all tokens of a kind begin with is no secret: neither the beginning of a
-// Vault token nor the header and claims of a JWT.
-func TestPublicBeginningIsNoLeak(t *testing.T) {
+// The prefix that all tokens of a kind share is not secret: neither that of a Vault token nor the header and claims of a
+// JWT.
+func TestPublicPrefixIsNotALeak(t *testing.T) {
 	claims := "eyJhbGciOiJSUzI1NiIsImtpZCI6Ii0ifQ.eyJpc3MiOiJodHRwczovL2t1YmVybmV0ZXMuZGVmYXVsdC5zdmMifQ."
 	s, err := New(
 		Needle{Name: "reviewer", Value: []byte(claims + "c2lnbmF0dXJlLW9mLW9uZQ")},
@@ -140,7 +140,7 @@ func TestPublicBeginningIsNoLeak(t *testing.T) {
 	}
 }
 
-// serviceToken makes up a token as Vault gives them since version 1.10 (vault/tokens/token.proto).
+// serviceToken generates a token in the format of Vault 1.10 and later (vault/tokens/token.proto).
 func serviceToken(random *rand.Rand) string {
 	const letters = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 	inner, hmac := []byte("hvs."), make([]byte, 32)
@@ -157,8 +157,8 @@ func serviceToken(random *rand.Rand) string {
 	return "hvs." + base64.RawURLEncoding.EncodeToString(signed)
 }
 
-// All service tokens have eleven characters in their middle in common.
-func TestAnotherServiceTokenIsNoLeak(t *testing.T) {
+// All service tokens share eleven characters in the middle.
+func TestAnotherServiceTokenIsNotALeak(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	token := serviceToken(random)
 	middle := strings.Index(token, "Gh4KHGh2cy5")
@@ -184,7 +184,7 @@ func TestAnotherServiceTokenIsNoLeak(t *testing.T) {
 			}
 		}
 	}
-	// What is cut off is found by as many other characters as of any secret.
+	// A truncated token needs as many non-shared characters to match as any other secret.
 	for part, want := range map[string]int{
 		token[middle-MinNeedle : middle]: 1, token[middle-4 : middle+11+8]: 1, token[middle+11:][:MinNeedle]: 1,
 		token[middle-4 : middle+11+7]: 0,
@@ -195,7 +195,7 @@ func TestAnotherServiceTokenIsNoLeak(t *testing.T) {
 	}
 }
 
-func TestScannerServesSeveralAtOnce(t *testing.T) {
+func TestConcurrentScans(t *testing.T) {
 	s := newScanner(t)
 	var wait sync.WaitGroup
 	for i := range 8 {

@@ -16,14 +16,13 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// packing is a way in which the positive control hides its needle. Within is what
-// a finding says of it.
+// packing is a way in which the positive control wraps its needle. within is the expected Finding.Within.
 type packing struct {
 	name, within string
 	pack         func([]byte) ([]byte, error)
 }
 
-// packings are all that a scanner has to see through.
+// packings are all the containers that a scanner must decode.
 var packings = []packing{
 	{"plain text", "", func(b []byte) ([]byte, error) { return b, nil }},
 	{"protobuf", "", protobuf},
@@ -33,19 +32,19 @@ var packings = []packing{
 	{"gzip", "gzip", gzipped},
 	{"zstd", "zstd", zstandard},
 	{"hex", "hex", func(b []byte) ([]byte, error) { return hex.AppendEncode(nil, b), nil }},
-	{"base64", "base64", based(base64.StdEncoding)},
-	{"base64url", "base64", based(base64.RawURLEncoding)},
-	{"PEM", "base64", then(based(base64.StdEncoding), wrapped(64, "\n"))},
-	{"YAML", "base64", then(based(base64.StdEncoding), wrapped(76, "\n    "))},
-	{"PEM in JSON", "base64", then(based(base64.StdEncoding), wrapped(64, `\n`))},
-	{"hex dump", "hex", then(based(hexAlphabet{}), wrapped(60, "\n"))},
+	{"base64", "base64", encodedWith(base64.StdEncoding)},
+	{"base64url", "base64", encodedWith(base64.RawURLEncoding)},
+	{"PEM", "base64", then(encodedWith(base64.StdEncoding), wrapped(64, "\n"))},
+	{"YAML", "base64", then(encodedWith(base64.StdEncoding), wrapped(76, "\n    "))},
+	{"PEM in JSON", "base64", then(encodedWith(base64.StdEncoding), wrapped(64, `\n`))},
+	{"hex dump", "hex", then(encodedWith(hexAlphabet{}), wrapped(60, "\n"))},
 	{"tar in gzip", "gzip", then(tarred, gzipped)},
 	{"gzip in tar in zstd", "gzip in zstd", then(gzipped, tarred, zstandard)},
-	{"Helm release in etcd", "gzip in base64", then(gzipped, based(base64.StdEncoding), protobuf)},
-	{"Helm release in JSON", "gzip in base64 in base64", then(gzipped, based(base64.StdEncoding), based(base64.StdEncoding))},
-	{"gzip in escaped JSON", "gzip in base64", then(gzipped, based(base64.StdEncoding), replaced("/", `\/`, "+", `\u002b`))},
-	{"gzip in a URL", "gzip in base64", then(gzipped, based(base64.StdEncoding), replaced("/", "%2F", "+", "%2B", "=", "%3D"))},
-	{"gzip in a URL, escaped twice", "gzip in base64", then(gzipped, based(base64.StdEncoding), replaced("/", "%252F", "+", "%252B", "=", "%253D"))},
+	{"Helm release in etcd", "gzip in base64", then(gzipped, encodedWith(base64.StdEncoding), protobuf)},
+	{"Helm release in JSON", "gzip in base64 in base64", then(gzipped, encodedWith(base64.StdEncoding), encodedWith(base64.StdEncoding))},
+	{"gzip in escaped JSON", "gzip in base64", then(gzipped, encodedWith(base64.StdEncoding), replaced("/", `\/`, "+", `\u002b`))},
+	{"gzip in a URL", "gzip in base64", then(gzipped, encodedWith(base64.StdEncoding), replaced("/", "%2F", "+", "%2B", "=", "%3D"))},
+	{"gzip in a URL, escaped twice", "gzip in base64", then(gzipped, encodedWith(base64.StdEncoding), replaced("/", "%252F", "+", "%252B", "=", "%253D"))},
 }
 
 func then(steps ...func([]byte) ([]byte, error)) func([]byte) ([]byte, error) {
@@ -64,7 +63,7 @@ type hexAlphabet struct{}
 
 func (hexAlphabet) EncodeToString(b []byte) string { return hex.EncodeToString(b) }
 
-func based(alphabet interface{ EncodeToString([]byte) string }) func([]byte) ([]byte, error) {
+func encodedWith(alphabet interface{ EncodeToString([]byte) string }) func([]byte) ([]byte, error) {
 	return func(b []byte) ([]byte, error) { return []byte(alphabet.EncodeToString(b)), nil }
 }
 
@@ -85,7 +84,7 @@ func wrap(b []byte, width int, separator string) []byte {
 	return append(out, b...)
 }
 
-// protobuf is a message with two fields, as etcd keeps objects.
+// protobuf wraps b in a message with two fields, as etcd stores objects.
 func protobuf(b []byte) ([]byte, error) {
 	out := protowire.AppendTag(nil, 1, protowire.BytesType)
 	out = protowire.AppendString(out, "/registry/secrets/vault/release")
@@ -93,13 +92,13 @@ func protobuf(b []byte) ([]byte, error) {
 	return protowire.AppendBytes(out, b), nil
 }
 
-// What compresses is used again, for it takes some megabytes of memory.
+// Compressors are pooled, because each takes several megabytes of memory.
 var (
 	gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 	zstdWriters = sync.Pool{New: func() any {
 		w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 		if err != nil {
-			panic(err) // of the option above
+			panic(err) // the option above is invalid
 		}
 		return w
 	}}
@@ -110,7 +109,7 @@ func gzipped(b []byte) ([]byte, error) {
 	w := gzipWriters.Get().(*gzip.Writer)
 	defer gzipWriters.Put(w)
 	w.Reset(&out)
-	return closed(&out, w, b)
+	return writeAndClose(&out, w, b)
 }
 
 func zstandard(b []byte) ([]byte, error) {
@@ -118,10 +117,10 @@ func zstandard(b []byte) ([]byte, error) {
 	w := zstdWriters.Get().(*zstd.Encoder)
 	defer zstdWriters.Put(w)
 	w.Reset(&out)
-	return closed(&out, w, b)
+	return writeAndClose(&out, w, b)
 }
 
-func closed(out *bytes.Buffer, w io.WriteCloser, b []byte) ([]byte, error) {
+func writeAndClose(out *bytes.Buffer, w io.WriteCloser, b []byte) ([]byte, error) {
 	if _, err := w.Write(b); err != nil {
 		return nil, fmt.Errorf("compressing: %w", err)
 	}
@@ -137,7 +136,7 @@ func tarred(b []byte) ([]byte, error) {
 	if err := w.WriteHeader(&tar.Header{Name: "control.txt", Mode: 0o600, Size: int64(len(b))}); err != nil {
 		return nil, fmt.Errorf("writing a tar archive: %w", err)
 	}
-	return closed(&out, w, b)
+	return writeAndClose(&out, w, b)
 }
 
 func zipped(b []byte, method uint16) ([]byte, error) {

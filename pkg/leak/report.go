@@ -7,30 +7,30 @@ import (
 	"time"
 )
 
-// Report is what a search of many places came to.
+// Report is the result of searching several places.
 type Report struct {
 	Started, Ended time.Time
 	// Needles is how many secrets were searched for.
 	Needles int
-	// Places are all that were to be searched, in the order of the search.
+	// Places lists all places that were to be searched, in search order.
 	Places []Place
-	// Findings are of all places.
+	// Findings holds the findings of all places.
 	Findings []Finding
 }
 
-// Place is one input, or one kind of input that could not be had.
+// Place is one input, or one kind of input that was not accessible.
 type Place struct {
 	Name string
 	// Bytes is how much was searched.
 	Bytes int64
-	// Unseen says why the place, or a part of it, was not searched.
+	// Unseen is the reason why the place, or a part of it, was not searched.
 	Unseen string
-	// Control says that a secret planted there for the purpose was found.
+	// Control reports whether the positive control planted there was found.
 	Control bool
 }
 
-// Err is nil if nothing was found. A place that was not searched is no error: it
-// is for the caller to say which have to be.
+// Err returns nil if nothing was found. A place that was not searched is not an error: the caller decides which places
+// are required.
 func (r Report) Err() error {
 	errs := make([]error, len(r.Findings))
 	for i, f := range r.Findings {
@@ -39,7 +39,7 @@ func (r Report) Err() error {
 	return errors.Join(errs...)
 }
 
-// Bytes is how much was searched in all.
+// Bytes returns the total number of bytes searched.
 func (r Report) Bytes() int64 {
 	var sum int64
 	for _, p := range r.Places {
@@ -48,8 +48,7 @@ func (r Report) Bytes() int64 {
 	return sum
 }
 
-// String is the report for a person: findings, what was not searched, and a
-// summary.
+// String formats the report for display: the findings, the places that were not searched, and a summary.
 func (r Report) String() string {
 	var text strings.Builder
 	for _, f := range r.Findings {

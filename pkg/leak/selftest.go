@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// sighting is a form of a needle that was found whole, and the kind of container it was in.
+// sighting is a complete match of a form of a needle, and the kind of container that it was in.
 type sighting struct {
 	needle, form int
 	within       string
@@ -17,9 +17,8 @@ type sighting struct {
 // narrow is the width of the lines to which the control wraps a form.
 const narrow = 16
 
-// SelfTest is the positive control: the scanner has to find every encoding of
-// every needle between other text, parts of them as well, and every encoding of a
-// needle of its own in everything that it opens. It fails if one is missed.
+// SelfTest is the positive control. The scanner must find every encoding of every needle in surrounding text, both
+// complete and truncated, and every encoding of its own control needle in every supported container.
 func (s *Scanner) SelfTest() error {
 	if s.control == 0 {
 		return errors.New("the scanner has no secrets to search for")
@@ -34,7 +33,7 @@ func (s *Scanner) SelfTest() error {
 	}
 	for needle := range s.needles {
 		for _, f := range s.forms[needle] {
-			// Further on there may be what all tokens have in common.
+			// Use the first window: later ones may include what all tokens have in common.
 			if !s.sees(needle, f.text[f.secret:f.secret+f.window]) {
 				return fmt.Errorf("the scanner missed a part of %s planted as %s", s.needles[needle].Name, f.name)
 			}
@@ -47,9 +46,8 @@ func (s *Scanner) SelfTest() error {
 	return s.expect(bytes.NewReader(control.text), control.wanted)
 }
 
-// ScanPlace is Scan with a positive control: on the same way and before the bytes
-// of r, everything that SelfTest hides is searched for, and what is missed is an
-// error. It returns how many bytes r had.
+// ScanPlace is like Scan, with a positive control: it prepends the text that SelfTest plants to r, and returns an error
+// if any of it is missed. It also returns the size of r.
 func (s *Scanner) ScanPlace(place string, r io.Reader) (found []Finding, size int64, err error) {
 	control, err := s.planted()
 	if err != nil {
@@ -72,7 +70,7 @@ func (s *Scanner) ScanPlace(place string, r io.Reader) (found []Finding, size in
 	return found, counted.size, nil
 }
 
-// counter counts what is read.
+// counter counts the bytes read.
 type counter struct {
 	io.Reader
 	size int64
@@ -85,12 +83,12 @@ func (c *counter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// sees reports whether text alone is enough to find a needle.
+// sees reports whether text contains a match for a needle.
 func (s *Scanner) sees(needle int, text []byte) bool {
 	return slices.ContainsFunc(s.index.all(text), func(m match) bool { return m.needle == needle })
 }
 
-// expect returns an error unless a search of r finds all that is wanted.
+// expect returns an error unless a search of r finds every wanted sighting.
 func (s *Scanner) expect(r io.Reader, wanted []sighting) error {
 	seen := map[sighting]bool{}
 	if _, err := s.scan(r, seen); err != nil {
@@ -124,23 +122,22 @@ func (s *Scanner) plant(w *bytes.Buffer, needle int) []sighting {
 	return planted
 }
 
-// control is text in which every encoding of a needle is hidden in everything that
-// a scanner opens, and what a search has to see of it.
+// control is text that contains every encoding of a needle in every supported container, and the sightings that a search
+// of it must produce.
 type control struct {
 	text   []byte
 	wanted []sighting
 	err    error
 }
 
-// planted returns the control, which is made when it is first asked for.
+// planted returns the control, which is built on first use.
 func (s *Scanner) planted() (control, error) {
 	c := s.makeControl()
 	return c, c.err
 }
 
-// Plant hides a value in all encodings in everything that a scanner opens. Who
-// puts that in a place, and searches the place for the value, has to find as much
-// there as in the planted bytes.
+// Plant returns a value in all encodings, wrapped in every supported container. A caller that stores the result in a
+// place and searches that place for the value must get the same findings as in the returned bytes.
 func Plant(value []byte) ([]byte, error) {
 	s, err := New(Needle{Name: "planted", Value: value})
 	if err != nil {
@@ -150,7 +147,7 @@ func Plant(value []byte) ([]byte, error) {
 	return c.text, c.err
 }
 
-// hide makes a control of the given needle.
+// hide builds a control for the given needle.
 func (s *Scanner) hide(needle int) control {
 	var text, all bytes.Buffer
 	var c control

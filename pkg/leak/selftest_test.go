@@ -9,7 +9,7 @@ import (
 	"testing/iotest"
 )
 
-// The needle of the control is another one each time.
+// The control needle is different each time.
 func TestSelfTestPasses(t *testing.T) {
 	for range 3 {
 		if err := newScanner(t).SelfTest(); err != nil {
@@ -18,8 +18,8 @@ func TestSelfTestPasses(t *testing.T) {
 	}
 }
 
-// A scanner that lost any single form fails its control.
-func TestControlMissesEveryLostForm(t *testing.T) {
+// A scanner that lacks any single form fails its control.
+func TestControlDetectsEveryMissingForm(t *testing.T) {
 	s := newScanner(t)
 	var text bytes.Buffer
 	wanted := slices.Concat(s.plant(&text, 0), s.plant(&text, 1))
@@ -38,9 +38,8 @@ func TestControlMissesEveryLostForm(t *testing.T) {
 	}
 }
 
-// A scanner that opens one kind of container less fails its control, and so does
-// one whose decoder ends too early.
-func TestControlMissesEveryLostContainer(t *testing.T) {
+// A scanner that lacks one kind of container fails its control, and so does one whose decoder ends too early.
+func TestControlDetectsEveryMissingContainer(t *testing.T) {
 	s := newScanner(t)
 	for i, k := range allKinds {
 		for fault, open := range map[string]func(tap) (content, error){
@@ -62,7 +61,7 @@ func TestControlMissesEveryLostContainer(t *testing.T) {
 	}
 }
 
-// Every packing is needed: what finds it is not what finds another.
+// The control contains every packing.
 func TestControlHoldsEveryPacking(t *testing.T) {
 	s := newScanner(t)
 	control, err := s.planted()
@@ -75,7 +74,7 @@ func TestControlHoldsEveryPacking(t *testing.T) {
 			t.Errorf("nothing is planted in %s", p.name)
 		}
 	}
-	// A bit that falls over in the middle of a compressed plant is noticed.
+	// Flipped bits in the middle of the compressed control are detected.
 	at := bytes.Index(control.text, []byte("planted in zstd: "))
 	damaged := bytes.Clone(control.text)
 	for i := range 200 {

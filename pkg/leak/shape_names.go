@@ -12,7 +12,7 @@ const longestKeyList = 4 << 10
 var (
 	// keyName matches names such as UNSEAL_KEY, unsealKey1 and vault-recovery-0.
 	keyName = regexp.MustCompile(`(unseal|recovery)(?:[_.-]?(?:key|share)|[_.-]?\d+$|$)`)
-	// numberedName matches names that leave it to the object's name to state what they hold, such as key1.
+	// numberedName matches generic names such as key1, whose meaning follows from the object's name.
 	numberedName = regexp.MustCompile(`^(?:vault[_.-]?)?(?:keys?|shares?|value)?[_.-]?\d*$`)
 	keyWord      = regexp.MustCompile(`unseal|recovery`)
 	productWord  = regexp.MustCompile(`vault|bao`)
@@ -21,7 +21,7 @@ var (
 	onlyToken    = regexp.MustCompile(`^` + tokenText + `$`)
 )
 
-// namedShapes recognizes a value that is only a token or a list of keys, by its name and that of its owner.
+// namedShapes recognizes a value that is only a token or a list of keys, by its name and its owner's name.
 func namedShapes(owner, name string, value []byte) []Shape {
 	if len(value) > longestKeyList {
 		return nil

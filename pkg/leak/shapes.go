@@ -38,7 +38,7 @@ type Shape struct {
 }
 
 // Recognize is like [Scanner.ScanBytes], and also returns the strongest shape of each kind in the value, including its
-// encoded and compressed parts. name is that of the value, such as an environment variable, and owner that of the
+// encoded and compressed parts. name is the value's name, such as an environment variable, and owner is the name of the
 // object that holds it. The scanner does not need any needles.
 func (s *Scanner) Recognize(owner, name string, value []byte) ([]Finding, []Shape) {
 	shapes := namedShapes(owner, name, value)
@@ -63,7 +63,7 @@ const (
 	// longestShape is how far a label and its secret may extend, in bytes.
 	longestShape = 320
 
-	// separator is what stands between a label and its value in text, YAML, JSON, escaped JSON and terminal output.
+	// separator matches the text between a label and its value in text, YAML, JSON, escaped JSON and terminal output.
 	separator = `(?:[\s"':=\[|>-]|\\+[nrt"]|(?:\x1b|\\u001b)\[\d*m)+`
 	// assigned also allows for the name and value fields of an environment variable in a manifest.
 	assigned  = separator + `(?:(?:,` + separator + `)?value` + separator + `)?`

@@ -5,18 +5,16 @@ import (
 	"io"
 )
 
-// minRun is how long a run of base64 or hex has to be to be decoded, in
-// characters. Shorter ones cannot hold a compressed secret, and what they hold as
-// it is has a form of its own.
+// minRun is the minimum length at which a run of base64 or hex is decoded, in characters. Shorter runs cannot hold a
+// compressed secret, and an uncompressed secret in them is matched by one of its forms.
 const minRun = 40
 
 const (
-	outside = 0xff // no character of base64
-	escape  = 0xfe // begins an escape, of JSON or of a URL
+	outside = 0xff // not a base64 character
+	escape  = 0xfe // begins a JSON or URL escape
 )
 
-// sextets gives the value of a character of base64 in either alphabet, and
-// hexits that of a hex digit.
+// sextets maps a base64 character of either alphabet to its value, and hexits does the same for a hex digit.
 var sextets, hexits = func() (six, four [256]byte) {
 	for i := range six {
 		six[i], four[i] = outside, outside
@@ -34,11 +32,11 @@ var sextets, hexits = func() (six, four [256]byte) {
 	return six, four
 }()
 
-// findRun finds minRun characters of base64 in a row, escapes counted in.
+// findRun finds minRun consecutive base64 characters, including escapes.
 func findRun(text []byte, from, limit int) int {
 next:
 	for from < limit && from+minRun <= len(text) {
-		// From its end: text that is none is left after a few characters.
+		// Scan backward, so that other text is skipped after a few characters.
 		for i := from + minRun - 1; i >= from; i-- {
 			if sextets[text[i]] == outside {
 				from = i + 1
@@ -50,11 +48,10 @@ next:
 	return limit
 }
 
-// openRun decodes a run as hex, if it begins with nothing but hex digits, or else
-// as base64.
+// openRun decodes a run as hex if it begins with only hex digits, and as base64 otherwise.
 func openRun(t tap) (content, error) {
 	head := beginning(t.peek())
-	// Where escapes make up most of it, too little is left to hold anything.
+	// A run that consists mostly of escapes is too short to hold a secret.
 	if len(head) < minRun/2 {
 		return content{}, nil
 	}
@@ -87,8 +84,8 @@ func beginning(text []byte) []byte {
 	return head
 }
 
-// phase tells how many characters are before the base64 proper, by what it would
-// decode to: a byte of a length, in protobuf, may look like a character of it.
+// phase returns the number of characters before the actual base64 text, based on what each offset would decode to. A
+// protobuf length byte may look like a base64 character.
 func phase(head []byte) int {
 	for skip := range 4 {
 		begin := decodeHead(head[skip:])
@@ -123,13 +120,13 @@ func decodeHead(head []byte) []byte {
 	return out
 }
 
-// run decodes base64 or hex up to the first character that is none. It passes over
-// line breaks within, and over indentation, and understands escaped characters.
+// run decodes base64 or hex up to the first invalid character. It skips line breaks and indentation, and decodes escaped
+// characters.
 type run struct {
 	tap
 	values *[256]byte
-	width  uint // bits of a character
-	skip   int  // characters before the first one
+	width  uint // bits per character
+	skip   int  // leading characters to skip
 	line   int  // characters since the last line break
 	bits   uint
 	n      uint // how many bits are pending
@@ -147,7 +144,7 @@ func (r *run) Read(p []byte) (int, error) {
 		if done == len(p) {
 			break
 		}
-		// What stopped it is the end of the buffer, a line break or an escape.
+		// decode stopped at the end of the buffer, a line break or an escape.
 		c, ok := r.character()
 		if !ok {
 			r.ended = true
@@ -162,8 +159,8 @@ func (r *run) Read(p []byte) (int, error) {
 	return done, nil
 }
 
-// decode writes to p what plain characters at the beginning of text come to. It
-// returns how many bytes it wrote, and how many characters it took.
+// decode decodes the unescaped characters at the start of text into p. It returns the number of bytes written and the
+// number of characters consumed.
 func (r *run) decode(p, text []byte) (done, used int) {
 	values, width, skip, bits, n := r.values, r.width, r.skip, r.bits, r.n
 	for _, c := range text {
@@ -201,7 +198,7 @@ func (r *run) character() (byte, bool) {
 			return c, true
 		}
 		if r.values[c] == outside {
-			// Lines of other lengths are texts of their own, each at its own phase.
+			// A line whose length is not a multiple of 4 ends the run; the next line has its own phase.
 			if c != '\n' && c != '\r' || r.line%4 != 0 || !r.passBreak() {
 				return 0, false
 			}
@@ -222,18 +219,18 @@ func (r *run) character() (byte, bool) {
 	}
 }
 
-// passSpaces passes over the indentation after an escaped line break.
+// passSpaces skips the indentation after an escaped line break.
 func (r *run) passSpaces() {
 	for rest := r.peek(); len(rest) > 0 && rest[0] == ' '; rest = r.peek() {
 		r.looked++
 	}
 }
 
-// maxIndent is how far lines may be indented, with the break itself.
+// maxIndent is the maximum indentation of a line, including the line break.
 const maxIndent = 64
 
-// passBreak passes over a line break and the indentation of the next line. It is
-// false, and nothing is passed over, if what follows is no character.
+// passBreak skips a line break and the indentation of the next line. If no valid character follows, it skips nothing and
+// returns false.
 func (r *run) passBreak() bool {
 	ahead := r.peek()
 	indent := len(ahead) - len(bytes.TrimLeft(ahead, "\r\n\t "))
@@ -245,8 +242,8 @@ func (r *run) passBreak() bool {
 	return true
 }
 
-// unescape reads an escaped character of JSON (\/, \u002b, \n) or of a URL (%2B,
-// %252B) at the beginning of text, and tells its length there, 0 if it is none.
+// unescape decodes a JSON escape (\/, \u002b, \n) or a URL escape (%2B, %252B) at the start of text. size is its length,
+// or 0 if there is no escape.
 func unescape(text []byte) (plain byte, size int) {
 	switch {
 	case len(text) >= 2 && text[0] == '\\' && text[1] == '/':
@@ -265,7 +262,7 @@ func unescape(text []byte) (plain byte, size int) {
 	return 0, 0
 }
 
-// hexByte is 0, which is no character of base64, if text is no hex.
+// hexByte decodes two hex digits. If text is not hex it returns 0, which is not a base64 character.
 func hexByte(text []byte) byte {
 	high, low := hexits[text[0]], hexits[text[1]]
 	if high > 15 || low > 15 {

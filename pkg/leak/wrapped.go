@@ -5,15 +5,14 @@ import (
 	"io"
 )
 
-// minLine is the shortest line that something may be wrapped to, in characters.
+// minLine is the shortest supported wrapping width, in characters.
 const minLine = 4
 
-// findWrapped finds two lines, each of one word, of which the second is not the
-// longer: something wrapped to narrow lines. What is wrapped to lines of minRun or
-// more needs no joining: a part of a secret that is long enough is on one of them.
+// findWrapped finds text wrapped to narrow lines: two lines of one word each, of which the second is no longer than the
+// first. Lines of minRun or more characters need no joining, because one of them holds a long enough part of a secret.
 func findWrapped(text []byte, from, limit int) int {
 	for from < limit {
-		// Up to lookahead after limit the text is there, so that a short line is whole.
+		// The text extends lookahead bytes beyond limit, so a short line is complete.
 		length := bytes.IndexByte(text[from:min(limit+lookahead, len(text))], '\n')
 		if length < 0 {
 			length = len(text) - from
@@ -30,8 +29,8 @@ func findWrapped(text []byte, from, limit int) int {
 	return limit
 }
 
-// word returns the word that the first line of text consists of, and what follows
-// the line. It is empty if there is another word in the line, or if it is long.
+// word returns the only word on the first line of text, and the text after that line. It returns nil if the line has
+// another word or the word is long.
 func word(text []byte) (only, after []byte) {
 	start := 0
 	for start < len(text) && (text[start] == ' ' || text[start] == '\t') {
@@ -60,8 +59,7 @@ func openWrapped(t tap) (content, error) {
 	return content{Reader: &joined{tap: t}, name: "wrapped lines"}, nil
 }
 
-// joined reads lines of one word as one word, as long as they are of one length;
-// the last one may be shorter.
+// joined concatenates one-word lines of equal length. The last line may be shorter.
 type joined struct {
 	tap
 	width int // of the lines
@@ -82,7 +80,7 @@ func (j *joined) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// advance takes the next line, if it goes on with what was wrapped.
+// advance reads the next line, if it continues the wrapped text.
 func (j *joined) advance() {
 	ahead := j.peek()
 	ahead = ahead[:min(lookahead, len(ahead))]

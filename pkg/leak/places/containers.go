@@ -14,32 +14,31 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// containersPlace is what the report calls what is in Vault's containers.
+// containersPlace is the report's name for the contents of Vault's containers.
 const containersPlace = "processes and files of Vault's containers"
 
-// insideTimeout bounds one look into one container.
-const insideTimeout = 60 * time.Second
+// execTimeout bounds one script in one container.
+const execTimeout = 60 * time.Second
 
-// container is one that can be looked into.
+// container identifies a container to inspect.
 type container struct{ namespace, pod, name string }
 
 func (c container) String() string { return c.namespace + "/" + c.pod + "/" + c.name }
 
-// inside runs a shell script in a container and copies what it prints.
-type inside func(ctx context.Context, in container, script string, out io.Writer) error
+// execFunc runs a shell script in a container and copies its output.
+type execFunc func(ctx context.Context, in container, script string, out io.Writer) error
 
 const (
-	// processesScript prints environment, command line and open files of all processes that
-	// a container sees. The first is the one that matters; the others come and go.
+	// processesScript prints the environment, command line and open files of all processes visible in a container.
+	// Only PID 1 must be readable; the others come and go.
 	processesScript = `cat /proc/1/environ /proc/1/cmdline || exit 1
 for dir in /proc/[0-9]*; do cat "$dir/environ" "$dir/cmdline"; ls -l "$dir/fd"; done 2>/dev/null
 exit 0`
 
-	// filesScript prints what was written since the pod began and is in no volume: a token
-	// that "vault login" left, a shell's history, a snapshot. Before each file it prints its
-	// size, a space, its name and a zero byte. The images on UBI have neither find nor tar. The
-	// kubelet makes /etc/hostname when it makes the pod. What the user of the container cannot
-	// read it has not written. A file that shrinks meanwhile is filled up with zeros.
+	// filesScript prints the files outside volumes that were written since the pod started: a token left by "vault
+	// login", a shell history, a snapshot. Each file is preceded by its size, a space, its name and a zero byte.
+	// UBI-based images have neither find nor tar. The kubelet creates /etc/hostname when it creates the pod. A file that
+	// the container's user cannot read was not written by that user. A file that shrinks meanwhile is padded with zeros.
 	filesScript = `[ -e /etc/hostname ] || { echo "there is no /etc/hostname, which is as old as the pod" >&2; exit 1; }
 mounts=:$(while read -r _ _ _ _ at _; do printf '%s:' "$at"; done </proc/self/mountinfo) || exit 1
 show() {
@@ -64,10 +63,10 @@ for root in "${home:-/tmp}" /dev/shm /tmp ""; do
 done`
 )
 
-// containers are Vault's own, in every pod, and the planted one. A sidecar seldom has a
-// shell to look with; what ours keeps in memory is searched in the lab.
+// containers searches the Vault container of every pod, and the planted container. Sidecars rarely have a shell; the
+// memory of the bootstrap sidecar is searched in the lab.
 func containers(opts Options, planted *control) Source {
-	look := opts.inside
+	look := opts.execFunc
 	if look == nil {
 		look = byExec(opts.Target)
 	}
@@ -104,7 +103,7 @@ func vaultContainers(ctx context.Context, t *target.Target) ([]container, error)
 	return all, nil
 }
 
-// filesOf begins the name of a file in a container.
+// filesOf returns the name prefix of the files in a container.
 func filesOf(c container) string { return "the files of " + c.String() + ": " }
 
 // eachFile visits the files that filesScript prints.
@@ -130,9 +129,9 @@ func eachFile(printed io.Reader, prefix string, visit Visit) error {
 	}
 }
 
-// stream hands what a script prints to whoever reads it to its end.
-func (i inside) stream(ctx context.Context, in container, script string, read func(io.Reader) error) error {
-	ctx, cancel := context.WithTimeout(ctx, insideTimeout)
+// stream runs a script and passes its output to read.
+func (i execFunc) stream(ctx context.Context, in container, script string, read func(io.Reader) error) error {
+	ctx, cancel := context.WithTimeout(ctx, execTimeout)
 	defer cancel()
 	out, printed := io.Pipe()
 	ended := make(chan error, 1)
@@ -142,15 +141,15 @@ func (i inside) stream(ctx context.Context, in container, script string, read fu
 		ended <- err
 	}()
 	err := read(out)
-	out.Close() // ends a script that is not read to its end
+	out.Close() // ends the script if its output was not fully read
 	if scriptErr := <-ended; scriptErr != nil && !errors.Is(scriptErr, io.ErrClosedPipe) {
 		return fmt.Errorf("inspecting container %s: %w", in, scriptErr)
 	}
 	return err
 }
 
-// byExec runs scripts by the API server.
-func byExec(t *target.Target) inside {
+// byExec runs scripts through the API server's exec subresource.
+func byExec(t *target.Target) execFunc {
 	return func(ctx context.Context, in container, script string, out io.Writer) error {
 		return kube.Command{
 			Namespace: in.namespace, Pod: in.pod, Container: in.name, Args: []string{"/bin/sh", "-c", script},

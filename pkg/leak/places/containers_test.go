@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// here runs a script on this machine.
-func here(t *testing.T, script string, environment ...string) (string, error) {
+// runLocally runs a script on this machine.
+func runLocally(t *testing.T, script string, environment ...string) (string, error) {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), "/bin/sh", "-c", script)
 	command.Env = append(os.Environ(), environment...)
@@ -24,13 +24,13 @@ func here(t *testing.T, script string, environment ...string) (string, error) {
 
 func TestProcessesScript(t *testing.T) {
 	mine := strings.NewReplacer("/proc/1/", "/proc/self/", "/proc/[0-9]*", "/proc/self").Replace(processesScript)
-	out, err := here(t, mine, "CONTROL="+token)
+	out, err := runLocally(t, mine, "CONTROL="+token)
 	if err != nil || !strings.Contains(out, "CONTROL="+token) || !strings.Contains(out, "->") {
-		t.Errorf("it says %.200q (%v), want environment and open files", out, err)
+		t.Errorf("got %.200q (%v), want the environment and open files", out, err)
 	}
-	// A process whose environment cannot be read is not one that has none.
-	if _, err := here(t, strings.ReplaceAll(mine, "/proc/self/environ", "/nowhere/environ")); err == nil {
-		t.Error("an environment that cannot be read is no error")
+	// An unreadable environment must not be mistaken for an empty one.
+	if _, err := runLocally(t, strings.ReplaceAll(mine, "/proc/self/environ", "/nowhere/environ")); err == nil {
+		t.Error("an unreadable environment did not cause an error")
 	}
 }
 
@@ -65,7 +65,7 @@ func TestFilesScript(t *testing.T) {
 	mine := strings.NewReplacer("/etc/hostname", "'"+began+"'", "/proc/self/mountinfo", "'"+mounts+"'", `/dev/shm /tmp ""`, "'"+dir+"'").Replace(filesScript)
 	run := func() map[string]string {
 		t.Helper()
-		out, err := here(t, mine, "HOME="+dir+"/home/", "PATH="+programs)
+		out, err := runLocally(t, mine, "HOME="+dir+"/home/", "PATH="+programs)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestFilesScript(t *testing.T) {
 		return found
 	}
 	if found := run(); len(found) > 0 {
-		t.Errorf("nothing was written, and it says %q", found)
+		t.Errorf("nothing was written, but the script found %q", found)
 	}
 	want := map[string]string{
 		write("home/.vault-token", token, time.Hour): token, write("a b/..c/d\n1 e", "5 f\x00\n", time.Hour): "5 f\x00\n", write("empty", "", time.Hour): "",
@@ -96,7 +96,7 @@ func TestFilesScript(t *testing.T) {
 	}
 }
 
-// What another program than the script prints is no list of files.
+// Output from another program is not parsed as a list of files.
 func TestFilesThatCannotBeRead(t *testing.T) {
 	for _, printed := range []string{"a message", "x /tmp/y\x00", "3"} {
 		if err := eachFile(strings.NewReader(printed), "", func(string, io.Reader) error { return nil }); err == nil {
@@ -105,7 +105,7 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// What the script could not do is told, whatever came of the rest.
+// A script failure is reported, whatever the reader's result.
 func TestStream(t *testing.T) {
 	broken := errors.New("exit code 1")
 	for name, c := range map[string]struct {
@@ -118,7 +118,7 @@ func TestStream(t *testing.T) {
 		"a failed script":  {broken, func(r io.Reader) error { _, err := io.Copy(io.Discard, r); return err }, "inspecting container vault/vault-0/vault: exit code 1"},
 		"a reader's error": {nil, func(io.Reader) error { return broken }, "exit code 1"},
 	} {
-		script := inside(func(_ context.Context, _ container, _ string, out io.Writer) error {
+		script := execFunc(func(_ context.Context, _ container, _ string, out io.Writer) error {
 			_, err := out.Write(make([]byte, 8<<10))
 			return errors.Join(err, c.script)
 		})

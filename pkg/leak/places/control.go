@@ -24,27 +24,26 @@ import (
 )
 
 const (
-	// restartTimeout bounds how long the planted pod may take until its container
-	// runs for the second time; Kubernetes itself waits 10 s before that.
+	// restartTimeout bounds the wait for the planted container's second start. Kubernetes itself waits 10 s before it.
 	restartTimeout = 90 * time.Second
 	removeTimeout  = 30 * time.Second
 	controlPoll    = 250 * time.Millisecond
-	// controlLife is how long a search may take. Kubernetes then ends the pod of one that was killed.
+	// controlLife is the maximum duration of a search. After it, Kubernetes terminates the pod of a killed search.
 	controlLife = time.Hour
-	controlUser = 65534 // nobody
+	controlUser = 65534 // the conventional unprivileged UID
 
 	controlContainer = "control"
-	controlFile      = "/dev/shm/control" // where every user of a container may write
+	controlFile      = "/dev/shm/control" // writable by every user of a container
 )
 
-// control is a secret of the search's own, planted in places of the cluster.
+// control is a secret that the search generates and plants in several places of the cluster.
 type control struct {
 	needle leak.Needle
-	text   []byte // the needle in all encodings, in all that the scanner opens
+	text   []byte // the needle in all encodings and all supported containers
 	target *target.Target
 	client kubernetes.Interface
-	name   string // of everything that is planted
-	// onDisks means that it has to be found on a node's disk too.
+	name   string // name of every planted object
+	// onDisks means that it must also be found on a node's disk.
 	onDisks bool
 }
 
@@ -72,9 +71,8 @@ func (c *control) meta() metav1.ObjectMeta {
 	}
 }
 
-// plant puts the control into a Secret, a ConfigMap, an event, and a pod that has it in its
-// environment and in a file, and says it in its log and in its termination message, and waits
-// until the pod's container has a previous log.
+// plant puts the control into a Secret, a ConfigMap, an event and a pod. The pod has it in its environment and in a file,
+// and writes it to its log and its termination message. plant waits until the pod's container has a previous log.
 func (c *control) plant(ctx context.Context) error {
 	core := c.client.CoreV1()
 	namespace := c.target.Namespace
@@ -86,7 +84,7 @@ func (c *control) plant(ctx context.Context) error {
 	if pod, err = kube.CreatePod(ctx, core.Pods(namespace), pod, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("planting the positive control in a pod: %w", err)
 	}
-	// A search that is killed removes nothing. Kubernetes removes what belongs to the pod with it.
+	// A killed search cannot clean up, so let Kubernetes garbage-collect the objects with the pod.
 	owned := c.meta()
 	owned.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}}
 	secret := &corev1.Secret{ObjectMeta: owned, Data: map[string][]byte{"all": c.text}}
@@ -97,7 +95,7 @@ func (c *control) plant(ctx context.Context) error {
 	if _, err := core.ConfigMaps(namespace).Create(ctx, config, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("planting the positive control in a ConfigMap: %w", err)
 	}
-	event := &corev1.Event{ // which Kubernetes removes after an hour
+	event := &corev1.Event{ // Kubernetes removes events after an hour
 		ObjectMeta: c.meta(), Type: corev1.EventTypeNormal, Reason: "LeakControl", Message: value,
 		InvolvedObject: corev1.ObjectReference{Kind: "Secret", Namespace: namespace, Name: c.name},
 	}
@@ -107,17 +105,16 @@ func (c *control) plant(ctx context.Context) error {
 	return c.awaitRestart(ctx)
 }
 
-// sayTwice prints the control, ends, and prints it again when the container runs for the second
-// time. That run lasts, because of a container that ends again and again the kubelet removes the
-// logs.
-const sayTwice = `printf '%s' "$CONTROL" > ` + controlFile + `
+// controlScript prints the control, exits, and prints it again on the container's second run. That run keeps running,
+// because the kubelet removes the logs of a container that exits repeatedly.
+const controlScript = `printf '%s' "$CONTROL" > ` + controlFile + `
 printf '%s\n' "$CONTROL"
 [ ! -e /said/once ] || exec sleep 3600
 printf '%s' "$CONTROL" > /dev/termination-log
 : > /said/once
 exit 1`
 
-// pod says the control in two lives. It runs the image of Vault, which is on the nodes.
+// pod returns a pod that prints the control in two runs. It uses Vault's image, which is already on the nodes.
 func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 	vault, err := c.target.Template(ctx)
 	if err != nil {
@@ -143,7 +140,7 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 			Volumes: []corev1.Volume{{Name: "said", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 			Containers: []corev1.Container{{
 				Name: controlContainer, Image: template.Containers[i].Image, ImagePullPolicy: corev1.PullIfNotPresent,
-				Command:      []string{"/bin/sh", "-c", sayTwice},
+				Command:      []string{"/bin/sh", "-c", controlScript},
 				Env:          []corev1.EnvVar{{Name: "CONTROL", Value: string(c.needle.Value)}},
 				VolumeMounts: []corev1.VolumeMount{{Name: "said", MountPath: "/said"}},
 				SecurityContext: &corev1.SecurityContext{
@@ -155,7 +152,7 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 	}, nil
 }
 
-// awaitRestart waits until the planted container runs the second time.
+// awaitRestart waits until the planted container is running for the second time.
 func (c *control) awaitRestart(ctx context.Context) error {
 	state := "the pod does not exist"
 	err := wait.PollUntilContextTimeout(ctx, controlPoll, restartTimeout, true, func(ctx context.Context) (bool, error) {
@@ -181,7 +178,7 @@ func (c *control) awaitRestart(ctx context.Context) error {
 	return nil
 }
 
-// remove takes away what was planted.
+// remove deletes the planted objects.
 func (c *control) remove(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
@@ -196,13 +193,12 @@ func (c *control) remove(ctx context.Context) {
 	}
 }
 
-// ErrControl means that the search did not find what it had planted itself, so that
-// finding nothing shows nothing.
+// ErrControl means that the search did not find its own planted secret, so the absence of findings proves nothing.
 var ErrControl = errors.New("the search did not find its positive control")
 
-// judge removes the control's findings from the report, and returns an error if one is missing. On
-// a disk the control is in etcd's files or in a log, wherever the pod ran.
-func (c *control) judge(report *leak.Report) error {
+// evaluate removes the control's findings from the report, and returns an error if one is missing. On a disk, the control
+// is in etcd's files or in a log on the node where the pod ran.
+func (c *control) evaluate(report *leak.Report) error {
 	seen := map[string][]leak.Finding{}
 	report.Findings = slices.DeleteFunc(report.Findings, func(f leak.Finding) bool {
 		if f.Needle != c.needle.Name {
@@ -250,8 +246,7 @@ func (c *control) judge(report *leak.Report) error {
 	return nil
 }
 
-// complete fails if an encoding that is wanted, since it is in the planted text, was not
-// found in an object that holds this text as base64.
+// complete returns an error if an encoding in the planted text was not found in an object that holds the text as base64.
 func complete(item string, seen, wanted []leak.Finding) error {
 	for _, want := range wanted {
 		if !slices.ContainsFunc(seen, func(f leak.Finding) bool {

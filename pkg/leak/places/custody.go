@@ -17,11 +17,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// custodian is a custody that can be asked for more than its secrets.
+// custodian is a key store that exposes its Secret Manager client.
 type custodian interface{ API() *secretmanager.Client }
 
-// records returns what custody has of the target's secrets beside their payloads: names, labels,
-// annotations, and the list of versions. None of that is guarded like a payload.
+// records searches the key store's metadata of the target's secrets: names, labels, annotations, and the list of
+// versions. None of it is protected like a payload.
 func records(custody custodian, t *target.Target) Source {
 	return Source{Name: "key store metadata", Each: func(ctx context.Context, visit Visit) error {
 		all := custody.API().ListSecrets(ctx, &secretmanagerpb.ListSecretsRequest{Parent: "projects/" + t.CustodyProject})
@@ -48,7 +48,7 @@ func records(custody custodian, t *target.Target) Source {
 	}}
 }
 
-// recordOf is one secret with its versions, as JSON.
+// recordOf returns one secret with its versions, as JSON.
 func recordOf(ctx context.Context, api *secretmanager.Client, secret *secretmanagerpb.Secret) ([]byte, error) {
 	messages := []proto.Message{secret}
 	versions := api.ListSecretVersions(ctx, &secretmanagerpb.ListSecretVersionsRequest{Parent: secret.GetName()})

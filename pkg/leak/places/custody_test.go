@@ -21,38 +21,38 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// keeper is a custody with a few secrets.
-type keeper struct {
+// fakeKeyStore is a key store with a few secrets.
+type fakeKeyStore struct {
 	secretmanagerpb.UnimplementedSecretManagerServiceServer
 	secrets []*secretmanagerpb.Secret
-	refuse  error // to list versions
+	refuse  error // returned when versions are listed
 
 	api *secretmanager.Client
 }
 
-func (k *keeper) API() *secretmanager.Client { return k.api }
+func (k *fakeKeyStore) API() *secretmanager.Client { return k.api }
 
-func (k *keeper) ListSecrets(_ context.Context, r *secretmanagerpb.ListSecretsRequest) (*secretmanagerpb.ListSecretsResponse, error) {
+func (k *fakeKeyStore) ListSecrets(_ context.Context, r *secretmanagerpb.ListSecretsRequest) (*secretmanagerpb.ListSecretsResponse, error) {
 	if r.GetParent() != "projects/p" {
 		return nil, status.Error(codes.NotFound, r.GetParent())
 	}
 	return &secretmanagerpb.ListSecretsResponse{Secrets: k.secrets}, nil
 }
 
-func (k *keeper) ListSecretVersions(_ context.Context, r *secretmanagerpb.ListSecretVersionsRequest) (*secretmanagerpb.ListSecretVersionsResponse, error) {
+func (k *fakeKeyStore) ListSecretVersions(_ context.Context, r *secretmanagerpb.ListSecretVersionsRequest) (*secretmanagerpb.ListSecretVersionsResponse, error) {
 	return &secretmanagerpb.ListSecretVersionsResponse{Versions: []*secretmanagerpb.SecretVersion{{Name: r.GetParent() + "/versions/1"}}}, k.refuse
 }
 
 // custodyOf serves secrets, each with annotations.
-func custodyOf(t *testing.T, annotations map[string]map[string]string) *keeper {
+func custodyOf(t *testing.T, annotations map[string]map[string]string) *fakeKeyStore {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &keeper{}
-	for name, said := range annotations {
-		k.secrets = append(k.secrets, &secretmanagerpb.Secret{Name: "projects/p/secrets/" + name, Annotations: said})
+	k := &fakeKeyStore{}
+	for name, values := range annotations {
+		k.secrets = append(k.secrets, &secretmanagerpb.Secret{Name: "projects/p/secrets/" + name, Annotations: values})
 	}
 	server := grpc.NewServer()
 	secretmanagerpb.RegisterSecretManagerServiceServer(server, k)
@@ -69,7 +69,7 @@ func custodyOf(t *testing.T, annotations map[string]map[string]string) *keeper {
 	return k
 }
 
-func TestRecordsOfCustody(t *testing.T) {
+func TestKeyStoreMetadata(t *testing.T) {
 	k := custodyOf(t, map[string]map[string]string{
 		"vault-root-token": {"note": "was " + token}, "vault-unseal-share-0": nil, "another-root-token": {"note": token},
 	})
@@ -100,7 +100,7 @@ func TestRecordsOfCustody(t *testing.T) {
 	}
 	stop := errors.New("that is enough")
 	if err := records(k, vault).Each(t.Context(), func(string, io.Reader) error { return stop }); !errors.Is(err, stop) {
-		t.Errorf("%v, want what the visit said", err)
+		t.Errorf("%v, want the error from visit", err)
 	}
 	k.refuse = status.Error(codes.PermissionDenied, "secretmanager.versions.list")
 	if err := records(k, vault).Each(t.Context(), visit); err == nil || !strings.Contains(err.Error(), "secretmanager.versions.list") {

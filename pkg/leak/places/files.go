@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// files are those of a directory. Symbolic links are not followed.
+// files searches the files in a directory. Symbolic links are not followed.
 func files(dir string) Source {
 	return Source{Name: "files in " + dir, Each: func(ctx context.Context, visit Visit) error {
 		var errs []error
@@ -40,30 +40,28 @@ func files(dir string) Source {
 
 // Disks gives access to the disks of nodes.
 type Disks interface {
-	// Archive streams a tar archive of the given files and directories of a node.
-	// Those that do not exist are left out, and so is what is not on the disk, like
-	// /proc. Of a directory of a container runtime's snapshots, only what containers wrote
-	// has to be in it. Closing the stream early ends it.
+	// Archive streams a tar archive of the given files and directories of a node. It omits paths that do not exist or
+	// are not on disk, such as /proc. For a container runtime's snapshot directory, it only needs to include what
+	// containers wrote. Closing the stream early aborts it.
 	Archive(ctx context.Context, node string, paths ...string) (io.ReadCloser, error)
 }
 
-// DefaultPaths are where a node keeps what passed through it: etcd's database and
-// its write-ahead log, logs of containers and of the API server's audit with the
-// rotated ones, volumes of pods, what containers wrote outside of volumes, core dumps, and
-// what an admin who logged in there left, such as a shell's history.
+// DefaultPaths are where a node stores data that passed through it: etcd's database and write-ahead log, current and
+// rotated container logs and API server audit logs, pod volumes, container writable layers, core dumps, and files left
+// by an administrator who logged in, such as a shell history.
 var DefaultPaths = []string{
 	"/var/lib/etcd", "/var/log", "/var/lib/kubelet/pods",
 	"/var/local-path-provisioner", "/opt/local-path-provisioner", "/var/lib/systemd/coredump",
 	"/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots", "/root", "/home",
 }
 
-// DisksPlace is what the report calls the disks of the nodes.
+// DisksPlace is the report's name for the disks of the nodes.
 const DisksPlace = "disks of the nodes"
 
-// nodePrefix begins the name of what is on a node's disk.
+// nodePrefix is the name prefix of files on a node's disk.
 const nodePrefix = "node "
 
-// disks are those of all nodes.
+// disks searches the disks of all nodes.
 func disks(client kubernetes.Interface, opts Options) []Source {
 	if opts.Disks == nil {
 		return []Source{{Name: DisksPlace, Each: func(context.Context, Visit) error {
@@ -112,7 +110,7 @@ func eachEntry(archive io.Reader, prefix string, visit Visit) error {
 		if err != nil {
 			return fmt.Errorf("reading the archive: %w", err)
 		}
-		// Files with holes have a type of their own.
+		// Sparse files have their own type.
 		if header.Typeflag != tar.TypeReg && header.Typeflag != tar.TypeGNUSparse {
 			continue
 		}

@@ -10,8 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// logs are those of all containers of all pods, of their present and their
-// previous life, init containers included.
+// logs searches the current and previous logs of all containers of all pods, including init containers.
 func logs(client kubernetes.Interface) Source {
 	return Source{Name: "container logs", Each: func(ctx context.Context, visit Visit) error {
 		all, err := pods(ctx, client)
@@ -39,14 +38,13 @@ func eachLog(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod, 
 		if previous {
 			item = "the previous log of" + item[len("the log of"):]
 		}
-		// Before its first start a container has no log, and before its second one no
-		// previous one.
+		// A container has no log before its first start, and no previous log before its second.
 		if previous && c.RestartCount == 0 || !previous && c.RestartCount == 0 && c.ContainerID == "" {
 			continue
 		}
 		stream, err := client.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &corev1.PodLogOptions{Container: c.Name, Previous: previous}).Stream(ctx)
-		// The pod went away meanwhile; or the kubelet has removed the previous container,
-		// with its log, as it does when a node was off.
+		// The pod has been deleted, or the kubelet has removed the previous container and its log, as it does after a node
+		// was powered off.
 		if apierrors.IsNotFound(err) || previous && apierrors.IsBadRequest(err) {
 			continue
 		}
@@ -54,7 +52,7 @@ func eachLog(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod, 
 			return fmt.Errorf("opening %s: %w", item, err)
 		}
 		err = visit(item, stream)
-		_ = stream.Close() // what was read was read
+		_ = stream.Close() // a close error does not affect what was read
 		if err != nil {
 			return err
 		}

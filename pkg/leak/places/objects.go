@@ -17,8 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// objects are all objects of all API groups, as the API server gives them, with
-// managedFields and annotations.
+// objects searches all objects of all API groups as the API server returns them, including managedFields and annotations.
 func objects(client kubernetes.Interface) Source {
 	return Source{Name: "Kubernetes objects", Each: func(ctx context.Context, visit Visit) error {
 		return kube.Each(ctx, client, func(of schema.GroupVersionResource, object json.RawMessage) error {
@@ -39,7 +38,7 @@ func nameOf(of schema.GroupVersionResource, item json.RawMessage) string {
 	return name + object.Name
 }
 
-// statuses are those of all containers of a pod.
+// statuses returns the statuses of all containers of a pod.
 func statuses(pod *corev1.Pod) []corev1.ContainerStatus {
 	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses, pod.Status.EphemeralContainerStatuses)
 }
@@ -55,7 +54,7 @@ func pods(ctx context.Context, client kubernetes.Interface) ([]corev1.Pod, error
 	return list.Items, nil
 }
 
-// terminations are the last words of containers.
+// terminations searches the termination messages of containers.
 func terminations(client kubernetes.Interface) Source {
 	return Source{Name: "termination messages", Each: func(ctx context.Context, visit Visit) error {
 		all, err := pods(ctx, client)

@@ -1,8 +1,6 @@
-// Package places searches every place of a running target for its secrets: all
-// objects of all API groups, the logs of all containers, termination messages,
-// processes and files in Vault's own containers, what custody says of its secrets, the
-// files of runs and, where somebody gives access to them, the disks of nodes with etcd's
-// files among them.
+// Package places searches a running target for its secrets: all objects of all API groups, the logs of all containers,
+// termination messages, processes and files in Vault's containers, key store metadata, run artifacts and, if the caller
+// provides access, the disks of nodes, including etcd's files.
 // Not intended for use outside vaultproof.
 package places
 
@@ -23,43 +21,41 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Options say where to search for what.
+// Options specify what to search for and where.
 type Options struct {
-	// Target is the Vault whose secrets are searched for, in its whole cluster.
+	// Target is the Vault whose secrets are searched for, across its entire cluster.
 	Target *target.Target
-	// Needles are searched for besides those that custody holds.
+	// Needles are searched for in addition to the secrets in the key store.
 	Needles []leak.Needle
-	// Dirs are directories of files, like that of the runs' artifacts.
+	// Dirs are directories to search, such as the artifacts directory.
 	Dirs []string
-	// Disks gives the disks of nodes; nil means that nobody does.
+	// Disks provides access to the disks of nodes; nil means no access.
 	Disks Disks
-	// Paths on the nodes' disks; DefaultPaths if there are none.
+	// Paths to search on the nodes' disks; empty means DefaultPaths.
 	Paths []string
 	// Sources are further places.
 	Sources []Source
-	// Plant has a secret of the search's own put into objects, an event, and the
-	// log and the termination message of a pod, and taken away in the end. What is
-	// not found of it fails the search, on the nodes' disks too if DefaultPaths are
-	// searched there: ErrControl.
+	// Plant puts a generated secret into objects, an event, and the log and termination message of a pod, and removes it
+	// afterward. If it is not found in each of them, or on the nodes' disks when DefaultPaths are searched there, the
+	// search fails with ErrControl.
 	Plant bool
 
-	inside inside // how containers are looked into; by the API server's exec if nil
+	execFunc execFunc // runs scripts in containers; nil means exec through the API server
 }
 
 // Source is one kind of place.
 type Source struct {
 	Name string
-	// Each calls visit with every item. An error of visit has to be returned; any
-	// other one means that a part of the place was not searched.
+	// Each calls visit with every item. It must return an error from visit. Any other error means that a part of the
+	// place was not searched.
 	Each func(ctx context.Context, visit Visit) error
 }
 
-// Visit searches one item. Its name is what findings say: "secrets/vault/tls".
+// Visit searches one item. The item's name appears in findings: "secrets/vault/tls".
 type Visit func(item string, content io.Reader) error
 
-// Scan searches all places. What cannot be searched is in the report with the
-// reason; an error means that the report cannot be relied on, because the scanner
-// missed what was planted, or that nothing could be done at all.
+// Scan searches all places. The report lists those that could not be searched, with the reason. An error means that the
+// search could not run, or that the report is unreliable because the scanner missed its positive control.
 func Scan(ctx context.Context, opts Options) (leak.Report, error) {
 	report := leak.Report{Started: time.Now()}
 	needles, err := secrets(ctx, opts)
@@ -98,12 +94,12 @@ func Scan(ctx context.Context, opts Options) (leak.Report, error) {
 	}
 	report.Ended = time.Now()
 	if planted != nil {
-		return report, planted.judge(&report)
+		return report, planted.evaluate(&report)
 	}
 	return report, nil
 }
 
-// secrets are all that is searched for.
+// secrets returns all needles to search for.
 func secrets(ctx context.Context, opts Options) ([]leak.Needle, error) {
 	if opts.Target == nil {
 		return nil, errors.New("a target is required to search for secrets")
@@ -116,7 +112,7 @@ func secrets(ctx context.Context, opts Options) ([]leak.Needle, error) {
 	return append(needles, inCustody...), nil
 }
 
-// sources are all places, those that cannot be searched included. planted may be nil.
+// sources returns all places, including those that cannot be searched. planted may be nil.
 func sources(opts Options, planted *control) ([]Source, error) {
 	config := kube.Fast(rest.CopyConfig(opts.Target.Config))
 	client, err := kubernetes.NewForConfig(config)
@@ -133,12 +129,11 @@ func sources(opts Options, planted *control) ([]Source, error) {
 	return append(append(list, disks(client, opts)...), opts.Sources...), nil
 }
 
-// search goes through one kind of place. The first item is searched with the
-// positive control before it.
+// search searches one kind of place. The positive control is prepended to the first item.
 func search(ctx context.Context, report *leak.Report, scanner *leak.Scanner, s Source) error {
 	place := leak.Place{Name: s.Name}
 	started, before := time.Now(), len(report.Findings)
-	var failed error // of the scanner, not of the place
+	var failed error // a scanner error, as opposed to an error reading the place
 	var missing []error
 	controlled := false
 	err := s.Each(ctx, func(item string, content io.Reader) error {
@@ -181,7 +176,7 @@ func search(ctx context.Context, report *leak.Report, scanner *leak.Scanner, s S
 	return nil
 }
 
-// counter counts what is read, and keeps the error of reading.
+// counter counts the bytes read and records a read error.
 type counter struct {
 	io.Reader
 	size int64

@@ -33,17 +33,17 @@ const token = "hvs.CAESIHp3Zr9kQ2mXw7Lc1TnVb8sYd5Gf"
 
 type object = map[string]any
 
-// cluster answers like an API server with a few objects.
+// cluster is a fake API server with a few objects.
 type cluster struct {
-	mu      sync.Mutex
-	objects map[string][]object // by path of the list
-	logs    map[string]string   // by path of the pod and query
-	refused string              // a path that is forbidden
-	goneLog string              // path of a log whose previous one is removed
-	lost    string              // the name of a kind of object that is not stored
-	left    map[string]string   // files that somebody left in Vault's container
-	written map[string]string   // files of the planted one
-	deaf    bool                // nobody may run a command in a container
+	mu            sync.Mutex
+	objects       map[string][]object // by path of the list
+	logs          map[string]string   // by path of the pod and query
+	refused       string              // a path that is forbidden
+	goneLog       string              // path of a log whose previous log has been removed
+	lost          string              // the name of a kind of object that is not stored
+	left          map[string]string   // files left in Vault's container
+	written       map[string]string   // files in the planted container
+	execForbidden bool                // exec is forbidden
 }
 
 func newCluster() *cluster {
@@ -114,7 +114,7 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// object lists, gives, stores and deletes objects.
+// object lists, gets, creates and deletes objects.
 func (c *cluster) object(w http.ResponseWriter, r *http.Request, reply func(int, object), status func(int, string)) {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	name := ""
@@ -156,7 +156,7 @@ func (c *cluster) object(w http.ResponseWriter, r *http.Request, reply func(int,
 		}
 		status(404, "NotFound")
 	default:
-		// One object a page.
+		// One object per page.
 		from := len(r.URL.Query().Get("continue"))
 		metadata := object{}
 		if r.URL.Query().Get("limit") != "" && from+1 < len(all) {
@@ -172,7 +172,7 @@ func (c *cluster) object(w http.ResponseWriter, r *http.Request, reply func(int,
 	}
 }
 
-// started has a pod say its control, as a kubelet would.
+// started simulates the kubelet running a pod that prints its control.
 func (c *cluster) started(list string, o object) object {
 	if list != "/api/v1/pods" {
 		return o
@@ -191,11 +191,11 @@ func (c *cluster) started(list string, o object) object {
 	return o
 }
 
-// inside prints what a container of the cluster would say of itself.
-func (c *cluster) inside(_ context.Context, in container, script string, out io.Writer) error {
+// execFunc prints what the script would print in a container of the cluster.
+func (c *cluster) execFunc(_ context.Context, in container, script string, out io.Writer) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.deaf {
+	if c.execForbidden {
 		return errors.New("pods/exec is forbidden")
 	}
 	if script == filesScript {
@@ -210,7 +210,7 @@ func (c *cluster) inside(_ context.Context, in container, script string, out io.
 	}
 	for _, pod := range c.objects["/api/v1/pods"] {
 		if pod["metadata"].(object)["name"] == in.pod {
-			return json.NewEncoder(out).Encode(pod["spec"]) // its environment is in there
+			return json.NewEncoder(out).Encode(pod["spec"]) // includes its environment
 		}
 	}
 	return fmt.Errorf("there is no pod %s", in.pod)
@@ -226,9 +226,9 @@ func (c *cluster) options(t *testing.T) Options {
 		t.Fatal(err)
 	}
 	return Options{
-		Target:  &target.Target{Config: config, Client: client, Namespace: "vault", StatefulSet: "vault", Container: "vault", Selector: labels.Everything()},
-		Needles: []leak.Needle{{Name: "root-token", Value: []byte(token)}},
-		inside:  c.inside,
+		Target:   &target.Target{Config: config, Client: client, Namespace: "vault", StatefulSet: "vault", Container: "vault", Selector: labels.Everything()},
+		Needles:  []leak.Needle{{Name: "root-token", Value: []byte(token)}},
+		execFunc: c.execFunc,
 	}
 }
 
@@ -300,7 +300,7 @@ func TestCleanTargetHasNoFinding(t *testing.T) {
 	}
 }
 
-// Every place is searched: a secret in it alone is found, and said to be there.
+// Every place is searched: a secret that is only there is found and attributed to it.
 func TestFindsASecretInEveryPlace(t *testing.T) {
 	encoded := base64.StdEncoding.EncodeToString([]byte(token))
 	release := base64.StdEncoding.EncodeToString([]byte(base64.StdEncoding.EncodeToString(gzipped(t, "token: "+token))))
@@ -336,7 +336,7 @@ func TestFindsASecretInEveryPlace(t *testing.T) {
 			pod["spec"] = object{"env": "VAULT_TOKEN=" + token}
 			c.objects["/api/v1/pods"] = []object{pod}
 		}, "of the processes of vault/vault-0/vault"},
-		"what a login left": {func(c *cluster, _ *Options) {
+		"a token left by a login": {func(c *cluster, _ *Options) {
 			c.left = map[string]string{"/home/vault/.ash_history": "vault status", "/home/vault/.vault-token": token}
 		}, "of the files of vault/vault-0/vault: /home/vault/.vault-token"},
 		"a file of the run": {func(_ *cluster, opts *Options) {
@@ -372,13 +372,13 @@ func TestFindsASecretInEveryPlace(t *testing.T) {
 			t.Errorf("%s: %v, want something %s", name, err, c.want)
 		}
 		if strings.Contains(report.String(), token) || !strings.Contains(report.String(), "FOUND root-token") {
-			t.Errorf("%s: the report says %q", name, report)
+			t.Errorf("%s: the report is %q", name, report)
 		}
 	}
 }
 
-// What cannot be searched is told, and the rest is searched all the same.
-func TestSaysWhatWasNotSearched(t *testing.T) {
+// Places that cannot be searched are reported, and the rest are still searched.
+func TestReportsUnsearchedPlaces(t *testing.T) {
 	broken := errors.New("the disk is gone")
 	for name, c := range map[string]struct {
 		put         func(c *cluster, opts *Options)
@@ -389,10 +389,10 @@ func TestSaysWhatWasNotSearched(t *testing.T) {
 		"forbidden pods":    {func(c *cluster, _ *Options) { c.refused = "/api/v1/pods" }, "container logs", "listing the pods"},
 		"a forbidden log": {func(c *cluster, _ *Options) { c.refused = "/api/v1/namespaces/vault/pods/vault-0/log" },
 			"container logs", "opening the log of vault/vault-0/vault"},
-		"no way into containers": {func(c *cluster, _ *Options) { c.deaf = true }, containersPlace, "inspecting container vault/vault-0/vault: pods/exec is forbidden"},
-		"no directory":           {func(_ *cluster, opts *Options) { opts.Dirs = []string{"/nowhere"} }, "files in /nowhere", "no such file"},
-		"no disks":               {func(*cluster, *Options) {}, "disks of the nodes", "no access to the nodes"},
-		"a dead disk":            {func(_ *cluster, opts *Options) { opts.Disks = disk{err: broken} }, "disks of the nodes", "node-1: the disk is gone"},
+		"forbidden exec": {func(c *cluster, _ *Options) { c.execForbidden = true }, containersPlace, "inspecting container vault/vault-0/vault: pods/exec is forbidden"},
+		"no directory":   {func(_ *cluster, opts *Options) { opts.Dirs = []string{"/nowhere"} }, "files in /nowhere", "no such file"},
+		"no disks":       {func(*cluster, *Options) {}, "disks of the nodes", "no access to the nodes"},
+		"a dead disk":    {func(_ *cluster, opts *Options) { opts.Disks = disk{err: broken} }, "disks of the nodes", "node-1: the disk is gone"},
 		"a place that breaks off": {func(_ *cluster, opts *Options) {
 			opts.Sources = []Source{{Name: "capture", Each: func(_ context.Context, visit Visit) error {
 				return visit("the capture", iotest.ErrReader(broken))
@@ -409,20 +409,20 @@ func TestSaysWhatWasNotSearched(t *testing.T) {
 			t.Fatal(err)
 		}
 		if report.Err() == nil {
-			t.Errorf("%s: what could be searched was not", name)
+			t.Errorf("%s: the accessible places were not searched", name)
 		}
 		found := false
 		for _, p := range report.Places {
 			found = found || p.Name == c.place && strings.Contains(p.Unseen, c.want)
 		}
 		if !found || !strings.Contains(report.String(), "not searched: "+c.place) {
-			t.Errorf("%s: the report says %q, want %s: %s", name, report, c.place, c.want)
+			t.Errorf("%s: the report is %q, want %s: %s", name, report, c.place, c.want)
 		}
 	}
 }
 
 // The kubelet removes a previous container, with its log, when a node was off.
-func TestAPreviousLogThatIsGoneIsNoGap(t *testing.T) {
+func TestARemovedPreviousLogIsNotAGap(t *testing.T) {
 	c := newCluster()
 	c.goneLog = "/api/v1/namespaces/vault/pods/vault-0/log"
 	opts := c.options(t)
@@ -438,7 +438,7 @@ func TestAPreviousLogThatIsGoneIsNoGap(t *testing.T) {
 	}
 }
 
-// A kind of place from which the planted secret does not come back fails the search.
+// The search fails if the planted secret is not found in one kind of place.
 func TestPlantedSecretHasToBeFound(t *testing.T) {
 	for _, lost := range []string{"secrets", "configmaps", "events"} {
 		c := newCluster()
@@ -475,8 +475,8 @@ func TestPlantedSecretHasToBeFound(t *testing.T) {
 	}
 }
 
-// A run of the suites that starts meanwhile takes a pod of a run without a claim for remains.
-func TestThePlantedPodSaysThatItIsNeeded(t *testing.T) {
+// A run that starts concurrently treats another run's pod as a leftover unless it is marked as needed.
+func TestThePlantedPodIsMarkedAsNeeded(t *testing.T) {
 	opts := newCluster().options(t)
 	planted, err := newControl(opts)
 	if err != nil {
@@ -488,8 +488,8 @@ func TestThePlantedPodSaysThatItIsNeeded(t *testing.T) {
 	}
 }
 
-// What a search that was killed has planted is to go with its pod.
-func TestWhatIsPlantedBelongsToItsPod(t *testing.T) {
+// Objects planted by a killed search must be garbage-collected with its pod.
+func TestPlantedObjectsAreOwnedByThePod(t *testing.T) {
 	c := newCluster()
 	opts := c.options(t)
 	opts.Plant = true
