@@ -2,8 +2,7 @@ package history
 
 import "fmt"
 
-// Undecryptable finds what was encrypted and did not come back: another
-// plaintext came out, or Vault said for certain that it cannot be decrypted.
+// Undecryptable finds decryptions that returned the wrong plaintext, or that Vault definitively rejected.
 func Undecryptable(ops []Op) []Finding {
 	var found []Finding
 	for i := range ops {

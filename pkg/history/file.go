@@ -13,8 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
 )
 
-// Save writes operations as newline-delimited JSON to path. The file appears
-// whole or not at all.
+// Save atomically writes operations to path as newline-delimited JSON.
 func Save(path string, ops []Op) error {
 	err := wholefile.Write(path, func(w io.Writer) error {
 		enc := json.NewEncoder(w)
@@ -31,8 +30,7 @@ func Save(path string, ops []Op) error {
 	return nil
 }
 
-// SaveFinal writes what the load found at its end to path. The file appears
-// whole or not at all.
+// SaveFinal atomically writes the load's final state to path.
 func SaveFinal(path string, final Final) error {
 	err := wholefile.Write(path, func(w io.Writer) error { return json.NewEncoder(w).Encode(final) })
 	if err != nil {
@@ -42,26 +40,24 @@ func SaveFinal(path string, final Final) error {
 }
 
 const (
-	// mostOps is the limit of a history: a thousand operations a second for half a day. To judge
-	// it takes some ten GB of memory.
-	mostOps = 50_000_000
-	// shortestOp is fewer bytes than any line with an operation has.
+	// maxOps limits the size of a history: a thousand operations per second for half a day. Evaluating that many takes
+	// about 10 GB of memory.
+	maxOps = 50_000_000
+	// shortestOp is a lower bound on the length of a line with an operation, in bytes.
 	shortestOp = 40
-	// largestFinal is the limit of the final state, which has the entries of all journals.
+	// largestFinal limits the size of the final state, which includes the entries of all journals.
 	largestFinal = 2 << 30
 )
 
-// Load reads what Save wrote. A line that is no operation is an error that
-// names the line: judging half a history would prove nothing. So is a history
-// of more than 50 million operations, before any of them is read.
+// Load reads what Save wrote. An invalid line is an error that names the line, because evaluating a partial history would
+// prove nothing. A history of more than 50 million operations is rejected before any of them is parsed.
 func Load(path string) ([]Op, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("loading the history: %w", err)
 	}
 	defer f.Close()
-	// Lines are counted first: a list of a million operations that grows as it
-	// is read takes more than twice its memory.
+	// Count the lines first: growing a slice of a million operations while reading more than doubles the memory use.
 	count, err := countOps(f)
 	if err == nil {
 		err = checkCount(count)
@@ -86,15 +82,15 @@ func Load(path string) ([]Op, error) {
 	return ops, nil
 }
 
-// checkCount refuses more operations than can be judged.
+// checkCount rejects a history that is too large to evaluate.
 func checkCount(ops int) error {
-	if ops > mostOps {
-		return fmt.Errorf("the history exceeds the limit of %d million operations: use a shorter run or less load", mostOps/1_000_000)
+	if ops > maxOps {
+		return fmt.Errorf("the history exceeds the limit of %d million operations: use a shorter run or less load", maxOps/1_000_000)
 	}
 	return nil
 }
 
-// parse reads one line. Its error goes on from the words "line 3".
+// parse parses one line. Its error is worded to follow a prefix such as "line 3".
 func parse(line bounded.Line) (Op, error) {
 	var op Op
 	if err := line.Err(); err != nil {
@@ -106,7 +102,7 @@ func parse(line bounded.Line) (Op, error) {
 	if err := op.Validate(); err != nil {
 		return op, fmt.Errorf("is invalid: %w", err)
 	}
-	// One copy of the words that come again and again.
+	// Intern the strings that repeat.
 	op.Kind, op.Outcome = unique.Make(op.Kind).Value(), unique.Make(op.Outcome).Value()
 	op.Key, op.Pod, op.Error = unique.Make(op.Key).Value(), unique.Make(op.Pod).Value(), unique.Make(op.Error).Value()
 	return op, nil
@@ -125,8 +121,7 @@ func LoadFinal(path string) (Final, error) {
 	return final, nil
 }
 
-// countOps returns how many operations f has at most, by its lines and its size, and goes back to
-// its beginning.
+// countOps returns an upper bound on the operations in f, from its line count and size, and rewinds f.
 func countOps(f *os.File) (int, error) {
 	lines, size := 1, 0
 	buf := make([]byte, 1<<16)

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// Finding is one broken promise, other than the loss of an acknowledged write.
+// Finding is one violated guarantee, other than the loss of an acknowledged write.
 type Finding struct {
-	// Key is what it is about: a key, journal, transit key, token, lease or pod.
+	// Key is the affected key, journal, transit key, token, lease or pod.
 	Key string
-	// At is when it showed.
+	// At is when the violation was observed.
 	At time.Time
-	// Text says what was seen and what was wanted.
+	// Text describes what was observed and what was expected.
 	Text string
 }
 
-// String is the text.
+// String returns the text.
 func (f Finding) String() string { return f.Text }
 
 func sortFindings(found []Finding) []Finding {
@@ -26,7 +26,7 @@ func sortFindings(found []Finding) []Finding {
 	return found
 }
 
-// byKey sorts the positions of the operations to keep by their key, in order.
+// byKey groups the positions of the selected operations by key, preserving their order.
 func byKey(ops []Op, keep func(Op) bool) map[string][]int32 {
 	groups := map[string][]int32{}
 	for i := range ops {
@@ -37,13 +37,13 @@ func byKey(ops []Op, keep func(Op) bool) map[string][]int32 {
 	return groups
 }
 
-// instant is a time of the history.
+// instant converts a history timestamp.
 func instant(ns int64) time.Time { return time.Unix(0, ns) }
 
-// clock makes an instant fit for a message.
+// clock formats a timestamp for a message.
 func clock(ns int64) string { return instant(ns).UTC().Format("15:04:05.000") }
 
-// gap makes a distance in nanoseconds fit for a message.
+// gap rounds a duration in nanoseconds for a message.
 func gap(ns int64) time.Duration {
 	d := time.Duration(ns)
 	if d < 10*time.Millisecond {

@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// An operation that is taken is the same when it is saved and read again.
+// An accepted operation is unchanged by a round trip.
 func FuzzOperation(f *testing.F) {
 	f.Add([]byte(`{"client":1,"kind":"write","key":"k","value":"v","cas":1,"version":2,"call":3,"return":4,"outcome":"ok","pod":"vault-0"}`))
 	f.Add([]byte(`{"kind":"use","key":"token-17","call":3,"return":4,"expires":9223372036854775807,"outcome":"fail","denied":true}`))
@@ -33,7 +33,7 @@ func FuzzOperation(f *testing.F) {
 	})
 }
 
-func TestHistoriesWithoutMeasure(t *testing.T) {
+func TestOversizedHistories(t *testing.T) {
 	path := filepath.Join(t.TempDir(), File)
 	write := func(text string) {
 		t.Helper()
@@ -49,7 +49,7 @@ func TestHistoriesWithoutMeasure(t *testing.T) {
 	if _, err := Load(path); err == nil || !strings.Contains(err.Error(), "line 2 exceeds the line length limit of 1 MiB") {
 		t.Errorf("a line of 2 MiB: %v", err)
 	}
-	if err := checkCount(mostOps + 1); err == nil || !strings.Contains(err.Error(), "50 million operations") {
+	if err := checkCount(maxOps + 1); err == nil || !strings.Contains(err.Error(), "50 million operations") {
 		t.Errorf("a history of weeks: %v", err)
 	}
 }

@@ -6,10 +6,9 @@ import (
 	"slices"
 )
 
-// Gone finds tokens and leases that were lost before their time: Vault had
-// acknowledged the Issue, and said for certain that they do not exist, before
-// they expired and before anybody called to revoke them. A renewal that is OK
-// moves the expiry; it never brings it forward.
+// Gone finds tokens and leases that were lost early: Vault acknowledged the Issue, and then definitively reported them
+// missing before they expired and before any Revoke was called. A successful renewal extends the expiry and never
+// shortens it.
 func Gone(ops []Op) []Finding {
 	var found []Finding
 	for _, g := range grants(ops) {
@@ -38,8 +37,8 @@ func Gone(ops []Op) []Finding {
 	return sortFindings(found)
 }
 
-// Undead finds tokens and leases that live on though Vault acknowledged that
-// they are revoked: a Use that was called after that is OK.
+// Undead finds tokens and leases that survived their revocation: a Use that was called after Vault acknowledged the
+// Revoke succeeded.
 func Undead(ops []Op) []Finding {
 	var found []Finding
 	for _, g := range grants(ops) {
@@ -60,7 +59,7 @@ func Undead(ops []Op) []Finding {
 	return sortFindings(found)
 }
 
-// grants are the operations on each token and lease, by when they ended.
+// grants returns the operations on each token and lease, sorted by end time.
 func grants(ops []Op) [][]*Op {
 	var all [][]*Op
 	for _, positions := range byKey(ops, func(op Op) bool { return op.Kind == Issue || op.Kind == Use || op.Kind == Revoke }) {

@@ -25,7 +25,7 @@ func denied(from, to int64) Op {
 	return op
 }
 
-func TestGoneBeforeItsTime(t *testing.T) {
+func TestGone(t *testing.T) {
 	const gone = "token-1, issued by vault-0 at 00:00:00.001, was reported missing by vault-1"
 	for name, c := range map[string]struct {
 		ops  []Op
@@ -35,7 +35,7 @@ func TestGoneBeforeItsTime(t *testing.T) {
 		"denied while it lasts":            {[]Op{issued(0, 1, 100), denied(10, 11)}, gone + " at 00:00:00.011, 89ms before its expiry: bad token"},
 		"denied once it expired":           {[]Op{issued(0, 1, 100), denied(99, 101)}, ""},
 		"denied, renewed before":           {[]Op{issued(0, 1, 100), renewed(50, 51, 150, OK), denied(110, 111)}, gone},
-		"a renewal in doubt counts not":    {[]Op{issued(0, 1, 100), renewed(50, 51, 150, Unknown), denied(110, 111)}, ""},
+		"a renewal in doubt is ignored":    {[]Op{issued(0, 1, 100), renewed(50, 51, 150, Unknown), denied(110, 111)}, ""},
 		"a lookup leaves the expiry alone": {[]Op{issued(0, 1, 100), on(Use, 10, 11, OK), denied(20, 21)}, gone},
 		"denied after a revoke":            {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), denied(10, 11)}, ""},
 		"denied during a revoke":           {[]Op{issued(0, 1, 100), on(Revoke, 10, 20, Unknown), denied(9, 11)}, ""},
@@ -75,11 +75,11 @@ func TestUndecryptable(t *testing.T) {
 		op   Op
 		want string
 	}{
-		"right":              {decrypt("d1", OK), ""},
-		"wrong":              {decrypt("d2", OK), "was decrypted by vault-1 at 00:00:00.011 to digest d2, want d1"},
-		"no answer":          {decrypt("", Unknown), ""},
-		"failed for a while": {decrypt("", Fail), ""},
-		"refused for good":   {refused, "could not be decrypted by vault-1 at 00:00:00.011: HTTP 400"},
+		"right":                {decrypt("d1", OK), ""},
+		"wrong":                {decrypt("d2", OK), "was decrypted by vault-1 at 00:00:00.011 to digest d2, want d1"},
+		"no answer":            {decrypt("", Unknown), ""},
+		"failed for a while":   {decrypt("", Fail), ""},
+		"definitively refused": {refused, "could not be decrypted by vault-1 at 00:00:00.011: HTTP 400"},
 	} {
 		checkFinding(t, name, Undecryptable([]Op{c.op}), c.want)
 	}

@@ -47,7 +47,7 @@ func TestSaveAndLoad(t *testing.T) {
 	}
 	entries, err := os.ReadDir(filepath.Dir(path))
 	if err != nil || len(entries) != 1 {
-		t.Errorf("saving left %d files behind (%v), want the history alone", len(entries), err)
+		t.Errorf("saving left %d files behind (%v), want only the history", len(entries), err)
 	}
 	state := Final{Rate: 100, Registers: map[string]State{"k": {2, "b"}}, Journals: map[string][]string{"j": {"e1"}}}
 	if err := SaveFinal(path, state); err != nil {
@@ -85,7 +85,7 @@ func TestLoadRefusesBrokenHistories(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := Load(path); err == nil || !strings.Contains(err.Error(), "line") {
-			t.Errorf("%s: Load says %v, want an error that names the line", name, err)
+			t.Errorf("%s: Load returned %v, want an error that names the line", name, err)
 		} else if strings.Contains(err.Error(), "CAESIJ") {
 			t.Errorf("%s: the error quotes the token: %v", name, err)
 		}

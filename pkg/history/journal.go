@@ -29,10 +29,9 @@ func lostEntries(ops []Op, journals map[string][]string) []Loss {
 	return losses
 }
 
-// Invented finds entries of journals that no client can have put there: nobody
-// appended them, or the append was refused, or they are there twice. An entry
-// whose append ended Unknown may be there or not. An error means that the
-// history is unfit to be judged: two appends have the same value.
+// Invented finds journal entries that no client can have written: they were never appended, their append was rejected, or
+// they appear twice. An entry whose append ended Unknown may or may not be present. An error means that the history
+// cannot be evaluated, because two appends have the same value.
 func Invented(ops []Op, journals map[string][]string) ([]Finding, error) {
 	appends := byKey(ops, func(op Op) bool { return op.Kind == Append })
 	var found []Finding

@@ -15,13 +15,13 @@ func TestJournals(t *testing.T) {
 		journals       map[string][]string
 		lost, invented string // part of the only one; empty for none
 	}{
-		"all there":           {map[string][]string{"journal-0": {"b", "a"}}, "", ""},
-		"the doubtful too":    {map[string][]string{"journal-0": {"b", "doubtful", "a"}}, "", ""},
-		"one lost":            {map[string][]string{"journal-0": {"a"}}, "journal-0, entry b: acknowledged by vault-0, but missing from the 1 journal entries", ""},
-		"one of nobody":       {map[string][]string{"journal-0": {"a", "b", "z"}}, "", `contains entry "z", which no client appended`},
-		"one refused":         {map[string][]string{"journal-0": {"a", "b", "refused"}}, "", "although the append was rejected at 00:00:00.002 (HTTP 400)"},
-		"one twice":           {map[string][]string{"journal-0": {"a", "b", "b"}}, "", `contains entry "b" more than once`},
-		"a journal of nobody": {map[string][]string{"journal-0": {"a", "b"}, "journal-9": {"x"}}, "", "journal journal-9 contains"},
+		"all there":          {map[string][]string{"journal-0": {"b", "a"}}, "", ""},
+		"the doubtful too":   {map[string][]string{"journal-0": {"b", "doubtful", "a"}}, "", ""},
+		"one lost":           {map[string][]string{"journal-0": {"a"}}, "journal-0, entry b: acknowledged by vault-0, but missing from the 1 journal entries", ""},
+		"one never appended": {map[string][]string{"journal-0": {"a", "b", "z"}}, "", `contains entry "z", which no client appended`},
+		"one refused":        {map[string][]string{"journal-0": {"a", "b", "refused"}}, "", "although the append was rejected at 00:00:00.002 (HTTP 400)"},
+		"one twice":          {map[string][]string{"journal-0": {"a", "b", "b"}}, "", `contains entry "b" more than once`},
+		"an unknown journal": {map[string][]string{"journal-0": {"a", "b"}, "journal-9": {"x"}}, "", "journal journal-9 contains"},
 	} {
 		losses := Lost(ops, Final{Journals: c.journals})
 		if c.lost == "" && len(losses) != 0 || c.lost != "" && (len(losses) != 1 || !strings.Contains(losses[0].String(), c.lost)) {
@@ -37,11 +37,11 @@ func TestJournals(t *testing.T) {
 		t.Errorf("without a journal: %v, want both acknowledged entries, with their time", losses)
 	}
 	if _, err := Invented(append(ops, entry("a", OK)), map[string][]string{"journal-0": nil}); err == nil {
-		t.Error("two appends of one value were judged")
+		t.Error("two appends of one value were accepted")
 	}
 }
 
-// checkFinding wants exactly one finding with a text, or none if it is empty.
+// checkFinding expects exactly one finding that contains want, or none if want is empty.
 func checkFinding(t *testing.T, name string, found []Finding, want string) {
 	t.Helper()
 	if want == "" && len(found) != 0 || want != "" && (len(found) != 1 || !strings.Contains(found[0].String(), want)) {

@@ -14,52 +14,46 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Verdict is the outcome of a judgement.
+// Verdict is the outcome of a linearizability check.
 type Verdict string
 
 // The verdicts.
 const (
-	// Linearizable: there is an order of the operations that explains every
-	// answer.
+	// IsLinearizable: an order of the operations explains every response.
 	IsLinearizable Verdict = "linearizable"
-	// Violation: there is none.
+	// Violation: no such order exists.
 	Violation Verdict = "violation"
 	// Undecided: the time ran out. It is not a pass.
 	Undecided Verdict = "unknown"
 )
 
-// Result is the judgement of a history.
+// Result is the result of checking a history.
 type Result struct {
-	// OK is true for IsLinearizable alone.
+	// OK is true only for IsLinearizable.
 	OK      bool
 	Verdict Verdict
-	// Key is the first key, by name, that broke the model or, when none did,
-	// the first that could not be decided.
+	// Key is the first key, by name, that violates the model or, if none does, the first that is undecided.
 	Key string
-	// Info says what was found, in one sentence.
+	// Info describes the result in one sentence.
 	Info string
-	// Keys, Ops count what was judged; Unknown how many of Ops have an
-	// unknown outcome.
+	// Keys and Ops count what was checked. Unknown counts the Ops with an unknown outcome.
 	Keys, Ops, Unknown int
 
 	failed porcupine.LinearizationInfo
-	before int // the version before what failed
+	before int // the key's version before the failed segment
 }
 
-// keyPatience is the longest that one key may take when ctx has no deadline.
-const keyPatience = 5 * time.Minute
+// keyTimeout bounds the check of one segment of a key. An earlier deadline of ctx takes precedence.
+const keyTimeout = 5 * time.Minute
 
-// Linearizable judges every key that was read and written as a compare-and-set
-// register that does not exist at first. Operations that failed, and reads
-// without an answer, say nothing and are left out; a write with an unknown
-// outcome may take effect at any time after its call, for ever, or never.
+// Linearizable checks every key that was read and written as a compare-and-set register that initially does not exist.
+// Failed operations and reads without a response carry no information and are excluded. A write with an unknown outcome
+// may take effect at any time after its call, or never.
 //
-// Keys are judged one by one and in segments, so that memory does not grow
-// with the length of a history, but with how much of it happened at once.
+// Keys are checked separately and in segments, so memory use grows with the concurrency of a history, not its length.
 //
-// The deadline of ctx bounds the judgement: what is not decided by then is
-// Undecided. An error means that the history itself is unfit to be judged; an
-// empty one is, since it would prove nothing.
+// The deadline of ctx bounds the check: keys that are not decided by then are Undecided. An error means that the history
+// itself cannot be evaluated. That includes an empty history, which would prove nothing.
 func Linearizable(ctx context.Context, ops []Op) (Result, error) {
 	if err := validate(ops); err != nil {
 		return Result{}, err
@@ -82,7 +76,7 @@ func Linearizable(ctx context.Context, ops []Op) (Result, error) {
 			if err := distinct(ops, registers[name]); err != nil {
 				return err
 			}
-			r := judgeKey(ctx, ops, registers[name])
+			r := checkKey(ctx, ops, registers[name])
 			mu.Lock()
 			defer mu.Unlock()
 			result.Ops += r.ops
@@ -109,17 +103,17 @@ func Linearizable(ctx context.Context, ops []Op) (Result, error) {
 	return result, nil
 }
 
-// keyResult is the judgement of one key.
+// keyResult is the result for one key.
 type keyResult struct {
 	verdict Verdict
-	// ops counts the operations judged, unknown those of unknown outcome.
+	// ops counts the checked operations, unknown those with an unknown outcome.
 	ops, unknown int
-	broken       segment // what is not linearizable
+	broken       segment // the segment that is not linearizable
 	suspicion    string  // where the reader should look first
 }
 
-// judgeKey judges the operations at the given positions, which are of one key.
-func judgeKey(ctx context.Context, ops []Op, positions []int32) keyResult {
+// checkKey checks the operations at the given positions, which all belong to one key.
+func checkKey(ctx context.Context, ops []Op, positions []int32) keyResult {
 	own := make([]Op, len(positions))
 	for i, p := range positions {
 		own[i] = ops[p]
@@ -132,12 +126,12 @@ func judgeKey(ctx context.Context, ops []Op, positions []int32) keyResult {
 		}
 	}
 	for _, s := range segments(bounds(own)) {
-		patience, ok := remaining(ctx)
+		timeout, ok := remaining(ctx)
 		if !ok {
 			r.verdict = Undecided
 			return r
 		}
-		r.verdict = verdictOf(porcupine.CheckOperationsTimeout(registerAt(s.before), operations(s.ops), patience))
+		r.verdict = verdictOf(porcupine.CheckOperationsTimeout(registerAt(s.before), operations(s.ops), timeout))
 		if r.verdict != IsLinearizable {
 			r.broken, r.suspicion = s, suspect(own)
 			return r
@@ -162,23 +156,23 @@ func (r *Result) explain(ctx context.Context, name string, bad map[string]keyRes
 	}
 	r.Info = fmt.Sprintf("%d of %d keys are not linearizable; the first is %s (%d operations): %s",
 		count, r.Keys, name, first.ops, first.suspicion)
-	// A second pass over the part that broke gathers what the picture needs.
-	if patience, ok := remaining(ctx); ok {
+	// A second pass over the failed segment collects the data for the visualization.
+	if timeout, ok := remaining(ctx); ok {
 		r.before = first.broken.before
-		_, r.failed = porcupine.CheckOperationsVerbose(registerAt(first.broken.before), operations(first.broken.ops), patience)
+		_, r.failed = porcupine.CheckOperationsVerbose(registerAt(first.broken.before), operations(first.broken.ops), timeout)
 	}
 }
 
-// remaining is how long a key may take; false when the time is up.
+// remaining returns the timeout for the next check, or false if the time is up.
 func remaining(ctx context.Context) (time.Duration, bool) {
 	if ctx.Err() != nil {
 		return 0, false
 	}
-	patience := keyPatience
+	timeout := keyTimeout
 	if deadline, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(deadline))
+		timeout = min(timeout, time.Until(deadline))
 	}
-	return patience, patience > 0 // porcupine takes 0 for "for ever"
+	return timeout, timeout > 0 // porcupine treats 0 as no timeout
 }
 
 func verdictOf(r porcupine.CheckResult) Verdict {
@@ -192,7 +186,7 @@ func verdictOf(r porcupine.CheckResult) Verdict {
 	}
 }
 
-// validate makes sure that operations can be judged.
+// validate checks that every operation is valid.
 func validate(ops []Op) error {
 	for i := range ops {
 		if err := ops[i].Validate(); err != nil {
@@ -202,8 +196,8 @@ func validate(ops []Op) error {
 	return nil
 }
 
-// distinct makes sure that no two of the operations at the given positions write
-// the same value: what is read has to tell who wrote it.
+// distinct checks that no two of the operations at the given positions write the same value, because a value that is read
+// must identify its write.
 func distinct(ops []Op, positions []int32) error {
 	writers := map[string]int32{}
 	for _, p := range positions {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func judge(t *testing.T, ops []Op) Result {
+func evaluate(t *testing.T, ops []Op) Result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -49,7 +49,7 @@ func TestLinearizable(t *testing.T) {
 		"read before its write":              {[]Op{read("a", 1, 0, 1), write("a", 0, 1, 2, 3, OK)}, false},
 		"reads without answer prove nothing": {with(Op{Kind: Read, Key: "k", Outcome: Unknown, Version: 1, Value: "a", Call: 20, Return: 21}), true},
 	} {
-		result := judge(t, test.ops)
+		result := evaluate(t, test.ops)
 		if result.OK != test.want {
 			t.Errorf("%s: OK is %v, want %v: %s", name, result.OK, test.want, result.Info)
 		}
@@ -63,10 +63,10 @@ func TestViolationNamesKeyAndPods(t *testing.T) {
 	ops := []Op{write("a", 0, 1, 0, 1, OK), write("b", 1, 2, 2, 3, OK), read("a", 1, 10, 11)}
 	good := write("x", 0, 1, 0, 1, OK)
 	good.Key = "innocent"
-	result := judge(t, append(ops, good))
+	result := evaluate(t, append(ops, good))
 	for _, want := range []string{"1 of 2 keys", "k (3 operations)", "vault-1 returned version 1", "version 2", "vault-0"} {
 		if !strings.Contains(result.Info, want) {
-			t.Errorf("the verdict is %q, it does not say %q", result.Info, want)
+			t.Errorf("the verdict is %q, want it to contain %q", result.Info, want)
 		}
 	}
 	path := filepath.Join(t.TempDir(), "k.html")
@@ -77,12 +77,12 @@ func TestViolationNamesKeyAndPods(t *testing.T) {
 	if err != nil || !strings.Contains(string(page), "served by vault-1") {
 		t.Errorf("the picture does not name the pod that answered (%v)", err)
 	}
-	if err := judge(t, ops[:1]).Visualize(path); err == nil {
+	if err := evaluate(t, ops[:1]).Visualize(path); err == nil {
 		t.Error("a good history was drawn as a violation")
 	}
 }
 
-func TestUnfitHistories(t *testing.T) {
+func TestInvalidHistories(t *testing.T) {
 	for name, ops := range map[string][]Op{
 		"empty":            nil,
 		"no answers":       {write("a", 0, 0, 0, 1, Fail)},
@@ -90,22 +90,22 @@ func TestUnfitHistories(t *testing.T) {
 		"invalid":          {{Kind: "scan", Key: "k", Outcome: OK}},
 	} {
 		if result, err := Linearizable(t.Context(), ops); err == nil || result.OK {
-			t.Errorf("%s: judged %+v, want an error", name, result)
+			t.Errorf("%s: got %+v, want an error", name, result)
 		}
 	}
 }
 
-func TestNoTimeIsUndecided(t *testing.T) {
+func TestExpiredContextIsUndecided(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	result, err := Linearizable(ctx, []Op{write("a", 0, 1, 0, 1, OK)})
 	if err != nil || result.OK || result.Verdict != Undecided || result.Key != "k" {
-		t.Errorf("judged %+v, %v without time; want undecided on k", result, err)
+		t.Errorf("got %+v, %v with an expired context; want undecided on k", result, err)
 	}
 }
 
-// simulate runs clients against a perfect register and gives the history.
-// A fiftieth of the writes end unknown: half of those took place.
+// simulate runs clients against a perfect register and returns the history. One write in 50 has an unknown outcome, and
+// half of those took effect.
 func simulate(n, keys int, seed uint64) ([]Op, map[string]State) {
 	rng := rand.New(rand.NewPCG(seed, seed))
 	state := map[string]State{}
@@ -140,7 +140,7 @@ func simulate(n, keys int, seed uint64) ([]Op, map[string]State) {
 func TestSimulatedHistories(t *testing.T) {
 	for seed := range uint64(5) {
 		ops, final := simulate(5000, 40, seed)
-		if result := judge(t, ops); !result.OK {
+		if result := evaluate(t, ops); !result.OK {
 			t.Fatalf("seed %d: a good history is %s: %s", seed, result.Verdict, result.Info)
 		}
 		if losses := Lost(ops, Final{Registers: final}); len(losses) != 0 {
@@ -153,7 +153,7 @@ func TestSimulatedHistories(t *testing.T) {
 				break
 			}
 		}
-		if result := judge(t, ops); result.Verdict != Violation {
+		if result := evaluate(t, ops); result.Verdict != Violation {
 			t.Fatalf("seed %d: a stale read is %s", seed, result.Verdict)
 		}
 	}

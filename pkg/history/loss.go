@@ -8,19 +8,19 @@ import (
 	"time"
 )
 
-// Loss is an acknowledged write, or entry of a journal, that is no longer there.
+// Loss is an acknowledged write or journal entry that no longer exists.
 type Loss struct {
 	Key string `json:"key"`
 	// At is when it was acknowledged.
 	At time.Time `json:"at"`
-	// Version and Value are those that were acknowledged; an entry has no version.
+	// Version and Value are the acknowledged version and value. A journal entry has no version.
 	Version int    `json:"version"`
 	Value   string `json:"value"`
-	// Reason is what was found in its place.
+	// Reason describes what was found instead.
 	Reason string `json:"reason"`
 }
 
-// String says what was lost and what was found.
+// String describes what was lost and what was found.
 func (l Loss) String() string {
 	if l.Version == 0 && l.Value != "" {
 		return fmt.Sprintf("%s, entry %s: %s", l.Key, l.Value, l.Reason)
@@ -28,18 +28,16 @@ func (l Loss) String() string {
 	return fmt.Sprintf("key %s, version %d: %s", l.Key, l.Version, l.Reason)
 }
 
-// Lost finds acknowledged writes and entries of journals that are no longer
-// there. final is what every key and journal held after the cluster healed; one
-// that is missing from it counts as not readable. Every acknowledged entry must
-// be in its journal. It checks, for each key:
+// Lost finds acknowledged writes and journal entries that no longer exist. final is the content of every key and journal
+// after the cluster recovered; one that is missing from it counts as unreadable. Every acknowledged entry must be in its
+// journal. For each key, Lost checks that:
 //   - no version was acknowledged to two writes;
 //   - the last version is not below the highest that was acknowledged;
 //   - if it is that version, the value is the one acknowledged with it;
 //   - if it is above, an unacknowledged write of the history accounts for it.
 //
-// The result is ordered by key, version and time; none means nothing was lost.
-// It never says more than it knows: writes below the highest acknowledged
-// version are covered by [Linearizable], because versions only grow one by one.
+// The result is ordered by key, version and time, and is empty if nothing was lost. It does not report on writes below
+// the highest acknowledged version: [Linearizable] covers those, because versions only grow in steps of one.
 func Lost(ops []Op, final Final) []Loss {
 	var losses []Loss
 	written := byKey(ops, func(op Op) bool { return op.Kind == Write && op.Outcome != Fail })
@@ -54,12 +52,11 @@ func Lost(ops []Op, final Final) []Loss {
 	return losses
 }
 
-// lostOf judges the writes to one key, and what it held at the end, if it could
-// be read.
+// lostOf compares the writes to one key with its final state. found reports whether that state could be read.
 func lostOf(ops []Op, writes []int32, state State, found bool) []Loss {
 	var losses []Loss
 	acked := map[int]*Op{}        // by version
-	doubtful := map[string]bool{} // values whose fate is not known
+	doubtful := map[string]bool{} // values of writes with an unknown outcome
 	var top *Op                   // acknowledged with the highest version
 	lose := func(op *Op, format string, args ...any) {
 		losses = append(losses, Loss{Key: op.Key, At: instant(op.Return), Version: op.Version, Value: op.Value, Reason: fmt.Sprintf(format, args...)})
@@ -83,7 +80,7 @@ func lostOf(ops []Op, writes []int32, state State, found bool) []Loss {
 		}
 	}
 	switch {
-	case top == nil: // nothing was promised
+	case top == nil: // no write was acknowledged
 	case !found:
 		lose(top, "%q was acknowledged by %s, but the key could not be read at the end", top.Value, podName(top.Pod))
 	case state.Version < top.Version:

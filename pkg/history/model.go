@@ -10,7 +10,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// call and answer are what the model sees of an operation.
+// call and answer are the model's input and output for an operation.
 type call struct {
 	kind  Kind
 	value string
@@ -24,9 +24,8 @@ type answer struct {
 	pod     string
 }
 
-// registerAt is the sequential specification of one key of a kv v2 engine
-// written with check-and-set, which is at a version when the first operation is
-// called. If it exists then, that operation is a write.
+// registerAt returns the sequential specification of one KV v2 key written with check-and-set, starting at the given
+// version. If the key already exists, the first operation must be a write.
 func registerAt(version int) porcupine.Model {
 	model := register
 	model.Init = func() any { return State{Version: version} }
@@ -41,10 +40,9 @@ var register = porcupine.Model{
 		}
 		next := State{Version: in.cas + 1, Value: in.value}
 		if !out.known {
-			// It takes effect if the version fits where the search places it,
-			// else it is refused. It may always be placed at the end, where
-			// nothing depends on it, so "it never happened" needs no case of
-			// its own.
+			// The write takes effect if the version matches at the point where the search places it, and is rejected
+			// otherwise. It can always be placed at the end, where nothing depends on it, so "it never happened" needs no
+			// separate case.
 			if s.Version == in.cas {
 				return true, next
 			}
@@ -107,9 +105,8 @@ func operations(ops []Op) []porcupine.Operation {
 	return out
 }
 
-// rowsOf gives operations, sorted by their calls, the lowest row of the picture that
-// is free: hundreds of clients take turns on a key, and one row each would
-// bury what matters.
+// rowsOf assigns each operation, in call order, the lowest free row of the visualization. Hundreds of clients use each
+// key, and one row per client would hide what matters.
 func rowsOf(ops []Op) []int {
 	var free []int64 // when a row becomes free
 	rows := make([]int, len(ops))
@@ -125,8 +122,8 @@ func rowsOf(ops []Op) []int {
 	return rows
 }
 
-// suspect points at the first plain contradiction in the settled history of one
-// key. The judgement does not rest on it; it saves the reader the search.
+// suspect describes the first obvious contradiction in the settled history of one key. It only helps the reader; the
+// verdict does not depend on it.
 func suspect(ops []Op) string {
 	values := map[int]Op{}
 	for _, op := range ops {
@@ -141,7 +138,7 @@ func suspect(ops []Op) string {
 	}
 	byReturn := slices.Clone(ops)
 	slices.SortStableFunc(byReturn, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
-	var newest Op // highest version known before the call at hand
+	var newest Op // highest version known before the current call
 	next := 0
 	for _, op := range ops {
 		for ; next < len(byReturn) && byReturn[next].Return < op.Call; next++ {
@@ -161,8 +158,8 @@ func suspect(ops []Op) string {
 	return "no ordering of the operations is consistent with all responses"
 }
 
-// Visualize draws the key that broke the model as a self-contained HTML page.
-// It is an error to ask for a picture of a history without a violation.
+// Visualize writes a self-contained HTML page for the key that violates the model. It returns an error if the history has
+// no violation.
 func (r Result) Visualize(path string) error {
 	if r.Verdict != Violation {
 		return errors.New("cannot visualize the history: no key violates linearizability")

@@ -1,22 +1,19 @@
-// Package history holds the operations that clients saw and judges them:
-// whether an acknowledged write or journal entry was lost, whether every key
-// behaved as one linearizable compare-and-set register, whether what was
-// encrypted came back, and whether tokens and leases lived as long as promised
-// and no longer, although the cluster was broken underneath.
+// Package history stores the operations that clients observed and checks them for violations under faults: whether an
+// acknowledged write or journal entry was lost, whether every key behaved as one linearizable compare-and-set register,
+// whether encrypted data could be decrypted, and whether tokens and leases were valid exactly as long as promised.
 // Not intended for use outside vaultproof.
 //
-// A history is saved before it is judged, so that a judgement can be repeated
-// without the cluster.
+// A history is saved before it is evaluated, so that the evaluation can be repeated without the cluster.
 package history
 
 // The names of the files in the directory of a run.
 const (
 	File        = "history.ndjson" // every operation
-	FinalFile   = "final.json"     // what was there at the end
-	PictureFile = "violation.html" // a key that has no linear order
+	FinalFile   = "final.json"     // the final state
+	PictureFile = "violation.html" // a key that is not linearizable
 )
 
-// Kind is what an operation does to its key.
+// Kind is the type of an operation.
 type Kind string
 
 // The kinds of operations.
@@ -25,30 +22,27 @@ const (
 	Read Kind = "read"
 	// Write sets a key to Value if its version is CAS.
 	Write Kind = "write"
-	// Append adds Value, an entry that no other append has, to the journal Key.
-	// The journal is read back as a set when the load has ended: [Final].
+	// Append adds Value, a unique entry, to the journal Key. The journal is read back as a set after the load has ended;
+	// see [Final].
 	Append Kind = "append"
 	// Encrypt encrypts a plaintext, of which Value is a short digest, with the
 	// transit key Key.
 	Encrypt Kind = "encrypt"
-	// Decrypt decrypts what an Encrypt that was OK gave. Want is the digest of
-	// what was put in, Value that of what came out.
+	// Decrypt decrypts the result of a successful Encrypt. Want is the digest of the original plaintext, and Value the
+	// digest of the result.
 	Decrypt Kind = "decrypt"
-	// Issue asks for a token or a lease, which lasts at least until Expires.
+	// Issue requests a token or a lease, which is valid at least until Expires.
 	Issue Kind = "issue"
-	// Use looks a token or lease up, or renews it; a renewal that is OK tells
-	// in Expires until when it lasts now, a lookup leaves it at 0.
+	// Use looks up or renews a token or lease. A successful renewal sets Expires to the new expiry; a lookup leaves it 0.
 	Use Kind = "use"
-	// Revoke ends a token or lease. It is OK only if Vault said that it is done:
-	// a lease is revoked with sync.
+	// Revoke revokes a token or lease. It is OK only if Vault confirmed the revocation, so leases are revoked with sync.
 	Revoke Kind = "revoke"
 )
 
-// Outcome is what a client knows about an operation when it ends.
+// Outcome is the result of an operation as far as its client knows.
 type Outcome string
 
-// The outcomes. A doubtful case is always Unknown: a Fail that took place
-// after all would turn into a false accusation.
+// The outcomes. A doubtful case is always Unknown, because a Fail that took effect after all would cause a false violation.
 const (
 	// OK: Vault acknowledged the operation.
 	OK Outcome = "ok"
@@ -63,60 +57,57 @@ type Op struct {
 	// Client numbers sequential clients: two operations of one client never
 	// overlap. A client whose operation ended Unknown issues no more.
 	Client int `json:"client"`
-	// Kind is what was done.
+	// Kind is the type of the operation.
 	Kind Kind `json:"kind"`
-	// Key names the register, the journal or the transit key. A token or lease
-	// is named by a number of our own (token-17, lease-4), never by itself.
+	// Key names the register, the journal or the transit key. A token or lease has a generated name (token-17, lease-4),
+	// never its real ID.
 	Key string `json:"key"`
-	// Value is what was written or appended, or what was read or decrypted (its
-	// digest); every write and append of a history has a value of its own. A
-	// read of a key that does not exist has none.
+	// Value is the value that was written, appended or read, or the digest of a plaintext. Every write and append in a
+	// history has a unique value. It is empty for a read of a key that does not exist.
 	Value string `json:"value,omitempty"`
-	// Want is the digest that a Decrypt has to give.
+	// Want is the digest that a Decrypt must produce.
 	Want string `json:"want,omitempty"`
-	// CAS is the version that a write demands; 0 means "must not exist".
+	// CAS is the version that a write requires; 0 means "must not exist".
 	CAS int `json:"cas,omitempty"`
-	// Version is the version Vault gave to a write, or the one that was read.
-	// It is 0 for a key that does not exist, and for a write without answer.
+	// Version is the version that Vault assigned to a write, or the version that was read. It is 0 for a key that does
+	// not exist, and for a write without a response.
 	Version int `json:"version,omitempty"`
 	// Call and Return bound the operation, in nanoseconds of one clock.
 	Call   int64 `json:"call"`
 	Return int64 `json:"return"`
-	// Expires is until when a token or lease lasts at least, in the same clock:
-	// what Vault granted, counted from the call, since Vault's own count began
-	// no earlier.
+	// Expires is the earliest expiry of a token or lease, on the same clock. It is the granted TTL counted from the call,
+	// since Vault started counting no earlier.
 	Expires int64 `json:"expires,omitempty"`
 	// Outcome is ok, fail or unknown.
 	Outcome Outcome `json:"outcome"`
-	// Denied marks a Use that failed because Vault said for certain that there
-	// is no such token or lease, or a Decrypt that failed because it said for
-	// certain that this cannot be decrypted. A sealed, unreachable or
-	// overloaded Vault says nothing of the kind.
+	// Denied marks a Use that failed because Vault definitively reported that the token or lease does not exist, or a
+	// Decrypt whose ciphertext Vault definitively rejected. Errors from a sealed, unreachable or overloaded Vault are not
+	// denials.
 	Denied bool `json:"denied,omitempty"`
-	// Pod is the pod that answered, empty when none did.
+	// Pod is the pod that responded, empty if none did.
 	Pod string `json:"pod,omitempty"`
 	// Error is why an operation is not OK. It never holds a secret.
 	Error string `json:"error,omitempty"`
 }
 
-// State is the last state of a key, read after the cluster has healed.
+// State is the final state of a key, read after the cluster has recovered.
 type State struct {
 	Version int    `json:"version"`
 	Value   string `json:"value"`
 }
 
-// Final is what the load found when it had ended and the cluster had healed.
-// A key or journal that is missing could not be read.
+// Final is the state that the load read after it had ended and the cluster had recovered. A missing key or journal could
+// not be read.
 type Final struct {
-	// Rate is how many operations the load was to start in a second.
+	// Rate is the configured number of operations per second.
 	Rate float64 `json:"rate,omitempty"`
 	// Registers are the last states of the keys that were read and written.
 	Registers map[string]State `json:"registers,omitempty"`
 	// Journals are the entries of each journal, in any order.
 	Journals map[string][]string `json:"journals,omitempty"`
-	// Storage keeps Vault's data, by its name in Vault's configuration; empty if that is not known.
+	// Storage is the type of the storage backend, as in Vault's configuration; empty if unknown.
 	Storage string `json:"storage,omitempty"`
-	// OldReads says whose reads may be old by design; empty means nobody's.
+	// OldReads specifies which pods may serve stale reads by design; empty means none.
 	OldReads OldReads `json:"oldReads,omitempty"`
 	// Operations is the number of operations in the stored history; 0 in runs that did not record it.
 	Operations int `json:"operations,omitempty"`

@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Clusters reports whether all pods were of one cluster over the whole run, by
-// the cluster_id that each gave. seen is how many answers tell one.
+// Clusters returns a finding if the pods reported more than one cluster_id during the run. seen is the number of events
+// with a cluster_id.
 func Clusters(events []timeline.Event) (found []Finding, seen int) {
 	first := map[string]timeline.Event{} // by cluster_id
 	for _, e := range events {
@@ -28,27 +28,26 @@ func Clusters(events []timeline.Event) (found []Finding, seen int) {
 		return nil, seen
 	}
 	ids := slices.SortedFunc(maps.Values(first), func(a, b timeline.Event) int { return a.At.Compare(b.At) })
-	var told []string
+	var descriptions []string
 	for _, e := range ids {
-		told = append(told, fmt.Sprintf("%s reported by %s since %s", e.Value, e.Subject, clock(e.At.UnixNano())))
+		descriptions = append(descriptions, fmt.Sprintf("%s reported by %s since %s", e.Value, e.Subject, clock(e.At.UnixNano())))
 	}
 	return []Finding{{Key: ids[1].Subject, At: ids[1].At, Text: fmt.Sprintf(
-		"the pods reported %d cluster IDs, want one for the whole run: %s", len(ids), strings.Join(told, ", "))}}, seen
+		"the pods reported %d cluster IDs, want one for the whole run: %s", len(ids), strings.Join(descriptions, ", "))}}, seen
 }
 
-// Indexes finds pods whose raft index went back: an entry that was applied was
-// taken away again. seen is how many events tell an index.
+// Indexes finds pods whose raft index decreased, which means that an applied entry was lost. seen is the number of events
+// with an index.
 //
-// A Vault that has just taken a snapshot tells the index of that until it applies the next
-// entries (witnessSnapshot in physical/raft/fsm.go), so a step back counts only where the pod
-// was sealed, gone or in another role in between. No process takes back what it has applied.
+// A Vault that has just taken a snapshot reports the snapshot's index until it applies the next entries (witnessSnapshot
+// in physical/raft/fsm.go). A decrease therefore counts only if the pod was sealed, gone or in another role in between. A
+// running process never reverts what it has applied.
 func Indexes(events []timeline.Event) (found []Finding, seen int) {
 	found, seen = backward(events, timeline.Index, "the applied Raft index of %s decreased from %d (%s) to %d (%s)")
 	return slices.DeleteFunc(found, func(f Finding) bool { return !changedBefore(events, f) }), seen
 }
 
-// changedBefore reports whether the state of a pod changed between the index that it told last
-// and the lower one.
+// changedBefore reports whether the state of a pod changed between its previous index and the lower one.
 func changedBefore(events []timeline.Event, back Finding) bool {
 	var last, changed time.Time
 	for _, e := range events {
@@ -70,13 +69,13 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
-// Terms finds pods whose raft term went back. seen is how many events tell one.
+// Terms finds pods whose raft term decreased. seen is the number of events with a term.
 func Terms(events []timeline.Event) (found []Finding, seen int) {
 	return backward(events, timeline.Term, "the Raft term of %s decreased from %d (%s) to %d (%s)")
 }
 
-// backward finds numbers of a kind that are lower than one of the same subject
-// before. A value that is no number tells nothing.
+// backward finds values of a kind that are lower than the previous value for the same subject. It ignores values that are
+// not numbers.
 func backward(events []timeline.Event, kind timeline.Kind, text string) (found []Finding, seen int) {
 	type height struct {
 		number uint64
@@ -95,14 +94,13 @@ func backward(events []timeline.Event, kind timeline.Kind, text string) (found [
 			found = append(found, Finding{Key: e.Subject, At: e.At,
 				Text: fmt.Sprintf(text, e.Subject, before.number, clock(before.at), n, clock(now.at))})
 		}
-		// From here on it is measured by where it is now: one step back is one
-		// finding.
+		// Compare later values with this one, so that one decrease is one finding.
 		last[e.Subject] = now
 	}
 	return sortFindings(found), seen
 }
 
-// inOrder are the events of a kind, by time.
+// inOrder returns the events of a kind, sorted by time.
 func inOrder(events []timeline.Event, kind timeline.Kind) []timeline.Event {
 	var own []timeline.Event
 	for _, e := range events {

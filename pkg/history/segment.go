@@ -6,20 +6,20 @@ import (
 	"slices"
 )
 
-// stretchLength is how many operations of a key are judged at a time, if they
-// can be parted there. The memory of the search grows with its square.
-const stretchLength = 500
+// segmentLength is how many operations of a key are checked at a time, if the history can be split there. The memory use
+// of the search grows with its square.
+const segmentLength = 500
 
-// settle sorts the operations of one key by their calls, and says of each write
-// of unknown outcome what is known of it after all, which spares the search much:
-//   - if its value was seen, it took place before the first such answer;
-//   - if nobody saw it, and the version that it would have made holds another
-//     value, it never took place, and is left out;
-//   - else it may take place at any time, for ever.
+// settle sorts the operations of one key by call time, and resolves writes with an unknown outcome where possible, which
+// greatly reduces the search:
+//   - if its value was observed, the write took effect before the first such response;
+//   - if it was never observed, and the version that it would have created holds another value, it never took effect
+//     and is removed;
+//   - otherwise it may take effect at any later time.
 //
-// Return is from here on the latest time at which an operation took place.
+// In the result, Return is the latest time at which an operation can have taken effect.
 func settle(ops []Op) []Op {
-	seen := map[string]int64{} // when the first answer with a value came
+	seen := map[string]int64{} // time of the first response with each value
 	holder := map[int]bool{}   // versions that are known to exist
 	for _, op := range ops {
 		if op.Outcome != OK {
@@ -40,18 +40,17 @@ func settle(ops []Op) []Op {
 		}
 		ops[i].Return = math.MaxInt64
 		if first, ok := seen[ops[i].Value]; ok {
-			ops[i].Return = max(first, ops[i].Call) // an answer before the call is a violation
+			ops[i].Return = max(first, ops[i].Call) // a response before the call is a violation
 		}
 	}
 	slices.SortStableFunc(ops, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 	return ops
 }
 
-// bounds leaves out the reads that bind the search no further. A version of a key
-// exists once and without a gap, so that all reads which saw it are explained if the one
-// that ended first and the one that was called last are. Without that, a hundred reads
-// which waited out an outage beside one write are 2^100 ways to fail before the write is
-// placed elsewhere.
+// bounds removes the reads that do not constrain the search further. Each version of a key exists for one contiguous
+// period, so all reads of it are explained if the one that ended first and the one that was called last are. Without
+// this, a hundred reads that waited out an outage concurrently with one write give the search 2^100 orders to reject
+// before it places the write elsewhere.
 func bounds(ops []Op) []Op {
 	type pair struct{ first, last int }
 	seen := map[State]pair{}
@@ -82,24 +81,24 @@ func bounds(ops []Op) []Op {
 	return kept
 }
 
-// segment is a part of the operations of one key that can be judged by itself: none was under way
-// when it began.
+// segment is a part of one key's operations that can be checked independently, because no operation was in flight when it
+// began.
 type segment struct {
 	// before is the version of the key before the first operation.
 	before int
 	ops    []Op
 }
 
-// segments cuts the settled operations of one key wherever all that were called before had ended.
-// At such a point the state is certain: the write with the highest version left it. So a segment
-// begins with that write, although the write belongs to the segment before.
+// segments splits the settled operations of one key at points where all earlier operations have ended. The state at such a
+// point is known: it is the result of the write with the highest version. Each segment therefore begins with that write,
+// although the write belongs to the previous segment.
 func segments(ops []Op) []segment {
 	var all []segment
 	var last Op // the write with the highest version so far
 	current := segment{}
 	over := int64(math.MinInt64) // when all operations so far have ended
 	for _, op := range ops {
-		if len(current.ops) >= stretchLength && op.Call > over {
+		if len(current.ops) >= segmentLength && op.Call > over {
 			all = append(all, current)
 			current = segment{}
 			if last.Kind == Write {

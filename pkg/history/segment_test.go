@@ -9,9 +9,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// whole judges a key in one piece, as porcupine is meant to be used, without
-// anything that settle and segments know.
-func whole(ops []Op) Verdict {
+// checkUnsegmented checks a key in one piece with plain porcupine, without the optimizations of settle and segments.
+func checkUnsegmented(ops []Op) Verdict {
 	var all []Op
 	for _, op := range ops {
 		switch {
@@ -25,9 +24,8 @@ func whole(ops []Op) Verdict {
 	return verdictOf(porcupine.CheckOperationsTimeout(registerAt(0), operations(all), 20*time.Second))
 }
 
-// Whatever is broken in a history, it is found in segments just as it is in one
-// piece.
-func TestStretchesChangeNoVerdict(t *testing.T) {
+// A segmented check finds the same violations as a check in one piece.
+func TestSegmentsDoNotChangeTheVerdict(t *testing.T) {
 	cut, verdicts := 0, map[Verdict]int{}
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 7))
@@ -47,8 +45,8 @@ func TestStretchesChangeNoVerdict(t *testing.T) {
 		}
 		key := ops[0].Key
 		positions := byKey(ops, func(op Op) bool { return op.Outcome == OK || op.Kind == Write })[key]
-		got := judgeKey(t.Context(), ops, positions)
-		want := whole(ops)
+		got := checkKey(t.Context(), ops, positions)
+		want := checkUnsegmented(ops)
 		if want == Undecided {
 			continue
 		}
@@ -63,7 +61,7 @@ func TestStretchesChangeNoVerdict(t *testing.T) {
 	}
 }
 
-func TestDoubtIsSettledWhereItCanBe(t *testing.T) {
+func TestSettleResolvesUnknownWrites(t *testing.T) {
 	ops := []Op{
 		write("a", 0, 1, 0, 1, OK),
 		write("seen", 1, 0, 2, 3, Unknown), read("seen", 2, 40, 41), read("seen", 2, 30, 33),
@@ -83,13 +81,12 @@ func TestDoubtIsSettledWhereItCanBe(t *testing.T) {
 		t.Errorf("in doubt are %v, want seen and open", got)
 	}
 	if got["open"] < 1<<62 {
-		t.Errorf("a write that nobody saw ended at %d ns, want never", got["open"])
+		t.Errorf("a write that was never observed ended at %d ns, want never", got["open"])
 	}
 }
 
-// Whoever waits out an outage is answered at once when it ends, by the old version or by
-// the new one.
-func TestManyReadsBesideOneWriteAreDecided(t *testing.T) {
+// Reads that wait out an outage all complete when it ends, with either the old or the new version.
+func TestManyReadsConcurrentWithOneWriteAreDecided(t *testing.T) {
 	for name, late := range map[string]int64{"kept": 0, "broken": 701} {
 		ops := []Op{write("a", 0, 1, 0, 700, OK)}
 		for i := range int64(100) {

@@ -10,10 +10,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Stale finds reads that gave a version older than one that had been
-// acknowledged, or read, before they were called. That is what an active pod
-// does that was cut off and does not know it. events are those of the run: they
-// tell what the pod that answered said of itself, and who was active.
+// Stale finds reads that returned a version older than one that had been acknowledged or read before they were called. An
+// active pod that is partitioned and has not noticed yet serves such reads. events is the run's timeline, from which a
+// finding states the role of the responding pod and which pod was active.
 func Stale(ops []Op, events []timeline.Event) []Finding {
 	roles := rolesIn(events)
 	var found []Finding
@@ -25,7 +24,7 @@ func Stale(ops []Op, events []timeline.Event) []Finding {
 		byReturn := slices.Clone(byCall)
 		slices.SortStableFunc(byCall, func(a, b *Op) int { return cmp.Compare(a.Call, b.Call) })
 		slices.SortStableFunc(byReturn, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
-		newest := &Op{} // with the highest version that was known before a call
+		newest := &Op{} // the operation with the highest version known before the current call
 		next := 0
 		for _, op := range byCall {
 			for ; next < len(byReturn) && byReturn[next].Return < op.Call; next++ {
@@ -44,8 +43,7 @@ func Stale(ops []Op, events []timeline.Event) []Finding {
 	return sortFindings(found)
 }
 
-// roles are what pods said of themselves, in order: active, standby, sealed or
-// unreachable.
+// roles holds the states that each pod reported, in order: active, standby, sealed or unreachable.
 type roles map[string][]timeline.Event
 
 func rolesIn(events []timeline.Event) roles {
@@ -61,7 +59,7 @@ func rolesIn(events []timeline.Event) roles {
 	return r
 }
 
-// last is what a pod had said of itself by an instant of the history.
+// last returns the last state that a pod had reported by a history timestamp.
 func (r roles) last(pod string, ns int64) (timeline.Event, bool) {
 	log := r[pod]
 	after, _ := slices.BinarySearchFunc(log, instant(ns), func(e timeline.Event, at time.Time) int {
@@ -76,7 +74,7 @@ func (r roles) last(pod string, ns int64) (timeline.Event, bool) {
 	return log[after-1], true
 }
 
-// explain says what the pod that answered was at the time, and who was active.
+// explain describes the role of the responding pod at the time, and which other pod was active.
 func (r roles) explain(op *Op) string {
 	text := "the pod's role at that time is unknown"
 	if own, ok := r.last(op.Pod, op.Return); ok {

@@ -29,7 +29,7 @@ func TestStale(t *testing.T) {
 		"while writing":         {with(read("a", 1, 21, 40)), events, ""},
 		"by one cut off":        {with(read("a", 1, 30, 40)), events, stale + "the pod had reported itself as unreachable since 00:00:00.005, and vault-0 had been active since 00:00:00.015"},
 		"by one still active":   {with(read("a", 1, 30, 40)), events[:1], stale + "the pod had reported itself as active since 23:59:59.950, and no other pod was active"},
-		"nobody asked the pods": {with(read("a", 1, 30, 40)), nil, stale + "the pod's role at that time is unknown, and no other pod was active"},
+		"pods were not sampled": {with(read("a", 1, 30, 40)), nil, stale + "the pod's role at that time is unknown, and no other pod was active"},
 		"a read without answer": {with(Op{Kind: Read, Key: "k", Call: 30 * ms, Return: 40 * ms, Outcome: Unknown}), events, ""},
 		"older than a read":     {append(with(read("b", 2, 21, 22)), read("a", 1, 30, 40))[2:], events, "vault-1 had completed a read with version 2"},
 		"gone":                  {with(read("", 0, 30, 40)), events, "returned version 0, although vault-0"},

@@ -6,21 +6,20 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// OldReads says who answers reads with data that may be behind the last write, by design.
+// OldReads specifies which pods may, by design, serve reads that lag behind the last write.
 type OldReads string
 
-// Who may.
+// The values of OldReads.
 const (
-	// OfStandbys: standbys answer reads themselves, as those of Vault Enterprise and OpenBao do.
+	// OfStandbys: standbys serve reads themselves, as in Vault Enterprise and OpenBao.
 	OfStandbys OldReads = "standbys"
-	// OfAll: the whole cluster follows another one, as a performance secondary does.
+	// OfAll: the entire cluster replicates another one, as a performance secondary does.
 	OfAll OldReads = "all"
 )
 
-// WithoutOld leaves out the answers that may be old by design, so that the others can be judged:
-// reads, and what is said of tokens and leases. Where standbys give such answers those are left of a
-// pod that was active all the while, by its own word in events. An answer that does not name its pod
-// may be of any.
+// WithoutOld removes the responses that may be stale by design, so that the rest can be evaluated. These are reads, and
+// uses of tokens and leases. With OfStandbys, it keeps the responses of a pod that reported itself active throughout,
+// according to events. A response that does not identify its pod may have come from any pod.
 func WithoutOld(ops []Op, whose OldReads, events []timeline.Event) []Op {
 	if whose == "" {
 		return ops
@@ -32,7 +31,7 @@ func WithoutOld(ops []Op, whose OldReads, events []timeline.Event) []Op {
 	})
 }
 
-// active reports whether the pod that answered was active from the call on until the answer.
+// active reports whether the responding pod was active from the call until the response.
 func (r roles) active(op Op) bool {
 	before, known := r.last(op.Pod, op.Call)
 	after, _ := r.last(op.Pod, op.Return)

@@ -14,7 +14,7 @@ var handedOver = []timeline.Event{
 	{At: instant(200 * ms), Kind: timeline.Leader, Subject: "vault-1", Value: "active"},
 }
 
-// A standby that answers reads itself may be behind, and breaks no promise by it. The active pod does.
+// A stale read is not a violation on a standby that serves reads itself, but it is on the active pod.
 func TestOldReadsByDesign(t *testing.T) {
 	write := Op{Kind: Write, Key: "k", Value: "b", CAS: 1, Version: 2, Outcome: OK, Pod: "vault-0", Call: 10 * ms, Return: 11 * ms}
 	old := func(pod string, call, ret int64) Op {
@@ -25,19 +25,19 @@ func TestOldReadsByDesign(t *testing.T) {
 		whose OldReads
 		stale int
 	}{
-		"by a standby that passes all on":      {old("vault-1", 20, 21), "", 1},
-		"by a standby":                         {old("vault-1", 20, 21), OfStandbys, 0},
-		"by the active pod":                    {old("vault-0", 20, 21), OfStandbys, 1},
-		"by one that had stepped down":         {old("vault-0", 150, 151), OfStandbys, 0},
-		"while it stepped down":                {old("vault-0", 99, 101), OfStandbys, 0},
-		"by the next active pod":               {old("vault-1", 220, 221), OfStandbys, 1},
-		"by one without a name":                {old("", 20, 21), OfStandbys, 0},
-		"by the active pod of a secondary":     {old("vault-0", 20, 21), OfAll, 0},
-		"by one that nobody asked what it was": {old("vault-9", 20, 21), OfStandbys, 0},
+		"by a standby that only forwards":  {old("vault-1", 20, 21), "", 1},
+		"by a standby":                     {old("vault-1", 20, 21), OfStandbys, 0},
+		"by the active pod":                {old("vault-0", 20, 21), OfStandbys, 1},
+		"by one that had stepped down":     {old("vault-0", 150, 151), OfStandbys, 0},
+		"while it stepped down":            {old("vault-0", 99, 101), OfStandbys, 0},
+		"by the next active pod":           {old("vault-1", 220, 221), OfStandbys, 1},
+		"by one without a name":            {old("", 20, 21), OfStandbys, 0},
+		"by the active pod of a secondary": {old("vault-0", 20, 21), OfAll, 0},
+		"by a pod that was never sampled":  {old("vault-9", 20, 21), OfStandbys, 0},
 	} {
 		ops := []Op{write, c.read}
 		if found := Stale(WithoutOld(ops, c.whose, handedOver), handedOver); len(found) != c.stale {
-			t.Errorf("%s: %d broken promises, want %d", name, len(found), c.stale)
+			t.Errorf("%s: %d violations, want %d", name, len(found), c.stale)
 		}
 		if ops[1].Kind != Read || len(ops) != 2 {
 			t.Errorf("%s: the history itself was changed", name)
@@ -45,8 +45,8 @@ func TestOldReadsByDesign(t *testing.T) {
 	}
 }
 
-// A token that a standby does not know yet is not lost, nor does one live on that it still knows.
-func TestOldWordsOnTokens(t *testing.T) {
+// A token that a standby does not know yet is not lost, and a revoked token that it still accepts is not a violation.
+func TestStaleTokenResponses(t *testing.T) {
 	issue := Op{Kind: Issue, Key: "token-1", Outcome: OK, Pod: "vault-0", Call: 10 * ms, Return: 11 * ms, Expires: 10_000 * ms}
 	denied := Op{Kind: Use, Key: "token-1", Outcome: Fail, Denied: true, Call: 12 * ms, Return: 13 * ms}
 	revoke := Op{Kind: Revoke, Key: "token-1", Outcome: OK, Pod: "vault-0", Call: 20 * ms, Return: 21 * ms}
@@ -55,7 +55,7 @@ func TestOldWordsOnTokens(t *testing.T) {
 		denied.Pod, alive.Pod = pod, pod
 		ops := WithoutOld([]Op{issue, denied, revoke, alive}, OfStandbys, handedOver)
 		if gone, undead := Gone(ops), Undead(ops); len(gone) != want || len(undead) != want {
-			t.Errorf("by the word of %s %d tokens are gone and %d live on, want %d", pod, len(gone), len(undead), want)
+			t.Errorf("according to %s, %d tokens are lost and %d survived revocation, want %d", pod, len(gone), len(undead), want)
 		}
 	}
 }

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// Validate tells what is wrong with an operation, or nil. It never quotes a
-// key: one that is wrong may be a token.
+// Validate returns an error if an operation is invalid. It never quotes the key, because an invalid key may be a token.
 func (o Op) Validate() error {
 	switch {
 	case o.Outcome != OK && o.Outcome != Fail && o.Outcome != Unknown:
