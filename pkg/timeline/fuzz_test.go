@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What is read is read again when a Log has written it.
+// Events that Read accepts survive a round trip through a Log.
 func FuzzRead(f *testing.F) {
 	const event = `{"at":"2026-11-23T09:00:00.02Z","kind":"operation","subject":"write","value":"vault-1","ok":true,"latencyMs":6.25}`
 	f.Add(event + "\n" + event + "\n")
@@ -22,7 +22,7 @@ func FuzzRead(f *testing.F) {
 		log := New(&again)
 		for _, e := range events {
 			if e.At.IsZero() {
-				return // a Log gives it the present time
+				return // a Log would replace it with the current time
 			}
 			log.Append(e)
 		}
@@ -41,12 +41,12 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-func TestALineWithoutMeasure(t *testing.T) {
+func TestOversizedLine(t *testing.T) {
 	long := strings.Repeat("\x00", 2<<20)
 	if _, err := Read(strings.NewReader("{}\n" + long + "\n{}\n")); err == nil || !strings.Contains(err.Error(), "line 2 exceeds the line length limit of 1 MiB") {
 		t.Errorf("error %v, want one that names the line", err)
 	}
-	// A file system may leave zeroes where a machine lost its power.
+	// A file system may leave zeros after a power loss.
 	if events, err := Read(strings.NewReader("{}\n" + long)); err != nil || len(events) != 1 {
 		t.Errorf("%d events and error %v, want what came before", len(events), err)
 	}

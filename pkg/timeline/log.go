@@ -12,8 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// Log collects events from many goroutines, keeps them in memory and writes
-// each to a stream as it comes.
+// Log collects events from many goroutines, keeps them in memory and writes each one to a stream immediately.
 type Log struct {
 	mu     sync.Mutex
 	out    io.Writer
@@ -28,10 +27,9 @@ func New(w io.Writer) *Log {
 	return &Log{out: w}
 }
 
-// Append records an event. It never fails a run: when the stream cannot be
-// written (a full disk, say) events are kept in memory, and Close tells why.
-// An event without a time gets the present one. Events after Close are
-// dropped.
+// Append records an event. It never fails a run: if the stream cannot be written, for example because the disk is full,
+// events are still kept in memory and Close returns the error. An event without a time gets the current time. Events
+// after Close are dropped.
 func (l *Log) Append(e Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,7 +45,7 @@ func (l *Log) Append(e Event) {
 	}
 	line, err := json.Marshal(e)
 	if err == nil {
-		// One write per event: a killed process cuts at most the last line.
+		// One write per event, so that a killed process truncates at most the last line.
 		_, err = l.out.Write(append(line, '\n'))
 	}
 	if err != nil {
@@ -64,10 +62,9 @@ func (l *Log) Events() []Event {
 	return events
 }
 
-// Since returns a sorted copy of what it takes to judge the time from an instant on: the
-// operations that were due at or after it, and all events of other kinds, because a state
-// holds from its last change. A long run has too many operations to copy all of them for
-// each fault.
+// Since returns a sorted copy of the events needed to evaluate the period that starts at from: the operations due at or
+// after it, and all events of other kinds, because a state holds from its last change. A long run has too many operations
+// to copy them all for each fault.
 func (l *Log) Since(from time.Time) []Event {
 	var events []Event
 	l.mu.Lock()
@@ -81,7 +78,7 @@ func (l *Log) Since(from time.Time) []Event {
 	return events
 }
 
-// Operations counts those that were due at or after from and before to.
+// Operations counts the operations that were due in [from, to).
 func (l *Log) Operations(from, to time.Time) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,9 +113,8 @@ func (l *Log) Close() error {
 	return l.err
 }
 
-// Read reads a stream that a Log wrote, sorted by time. A last line cut short
-// by a process that was killed is left out; a broken line anywhere else is an
-// error that names the line.
+// Read reads a stream that a Log wrote and sorts it by time. It ignores a last line that a killed process truncated. An
+// invalid line anywhere else is an error that names the line.
 func Read(r io.Reader) ([]Event, error) {
 	var events []Event
 	if err := Scan(r, func(e Event) { events = append(events, e) }); err != nil {
@@ -128,9 +124,8 @@ func Read(r io.Reader) ([]Event, error) {
 	return events, nil
 }
 
-// Scan reads a stream as Read does and gives each event to take, in the order in
-// which they were written. It is for streams of which not everything is to be
-// kept. A line of more than 1 MiB is an error.
+// Scan reads a stream as Read does, and passes each event to take in the order written. Use it when not all events need to
+// be kept. A line of more than 1 MiB is an error.
 func Scan(r io.Reader, take func(Event)) error {
 	for line, err := range bounded.Lines(r, bounded.LongestLine) {
 		if err != nil {

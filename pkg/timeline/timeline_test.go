@@ -14,7 +14,7 @@ var start = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
 func at(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }
 
-func TestWrittenIsRead(t *testing.T) {
+func TestRoundTrip(t *testing.T) {
 	var b bytes.Buffer
 	log := New(&b)
 	events := []Event{
@@ -49,8 +49,7 @@ func TestEventsIsACopy(t *testing.T) {
 	}
 }
 
-// What pods said before a fault still holds in it; what clients asked before it does not
-// matter any more.
+// Pod states from before a fault still apply during it; earlier client operations do not matter.
 func TestSince(t *testing.T) {
 	log := New(nil)
 	for _, e := range []Event{
@@ -95,7 +94,7 @@ func TestLastLineCutShort(t *testing.T) {
 	whole := `{"at":"2026-11-23T09:00:00Z","kind":"seal","subject":"vault-0","value":"sealed"}` + "\n"
 	got, err := Read(strings.NewReader(whole + whole[:40]))
 	if err != nil || len(got) != 1 {
-		t.Errorf("read %v (%v), want the whole line alone", got, err)
+		t.Errorf("read %v (%v), want only the complete line", got, err)
 	}
 	if _, err := Read(strings.NewReader(whole + whole[:40] + "\n" + whole)); err == nil || !strings.Contains(err.Error(), "line 2") {
 		t.Errorf("a broken line in the middle gave %v, want an error that names line 2", err)
@@ -110,7 +109,7 @@ type fullDisk struct{ closed bool }
 func (*fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
 func (d *fullDisk) Close() error            { d.closed = true; return nil }
 
-func TestFullDiskKeepsEventsAndIsTold(t *testing.T) {
+func TestFullDiskKeepsEventsAndIsReported(t *testing.T) {
 	disk := &fullDisk{}
 	log := New(disk)
 	log.Append(Event{At: at(1)})
