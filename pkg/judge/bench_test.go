@@ -17,8 +17,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// BenchmarkStoredRun judges stored runs of growing length from their files, as
-// `make rejudge` does: 1,000 operations a second of every kind, and five faults. A million operations have to be judged within 60 s and 1 GB.
+// BenchmarkStoredRun evaluates stored runs of growing length from their files, as `make rejudge` does: 1,000 operations
+// per second of every kind, and five faults. A million operations must be evaluated within 60 s and 1 GB.
 func BenchmarkStoredRun(b *testing.B) {
 	for _, n := range []int{10_000, 100_000, 1_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -46,8 +46,8 @@ func BenchmarkStoredRun(b *testing.B) {
 	}
 }
 
-// watchMemory follows how much memory the process holds, which is what counts for
-// a limit; the function returned ends that and tells the most.
+// watchMemory samples the memory that the process holds, which a memory limit applies to. The returned function stops the
+// sampling and returns the peak.
 func watchMemory() func() uint64 {
 	var most uint64
 	done := make(chan struct{})
@@ -73,7 +73,7 @@ func watchMemory() func() uint64 {
 	}
 }
 
-// storeScript writes a run as it is played, without keeping it.
+// storeScript writes a scripted run to disk without keeping it in memory.
 func storeScript(b *testing.B, dir string, s *script) {
 	b.Helper()
 	ops, flushOps := lines(b, filepath.Join(dir, history.File))
@@ -97,7 +97,7 @@ func storeScript(b *testing.B, dir string, s *script) {
 	}
 }
 
-// lines writes values to a file, one a line.
+// lines writes values to a file, one per line.
 func lines(b *testing.B, path string) (write func(any), flush func()) {
 	b.Helper()
 	file, err := os.Create(path)

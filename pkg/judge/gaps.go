@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// around is how long before a fault and after its end there has to be load.
-	around = 3 * time.Second
-	// shortest is how long a fault is looked at, however short it was.
-	shortest = time.Second
+	// loadMargin is how long there must be load before a fault and after its end.
+	loadMargin = 3 * time.Second
+	// minFaultSpan is the minimum period examined for a fault, however short the fault was.
+	minFaultSpan = time.Second
 )
 
-// gaps says what a judgement of the run would rest on and is not there: a
-// witness of each fault, and enough load before, during and after it.
+// gaps lists the evidence that the evaluation needs and the run lacks: a witness for each fault, and enough load before,
+// during and after it.
 func gaps(run Run) []string {
 	var out []string
 	if len(run.Due) == 0 {
@@ -27,7 +27,7 @@ func gaps(run Run) []string {
 	first, last := time.Unix(0, run.Due[0]), time.Unix(0, run.Due[len(run.Due)-1])
 	for _, h := range hitsIn(run.Events) {
 		if h.to.Before(first) {
-			continue // it was over before there were clients, for whoever injected it to judge
+			continue // it ended before the load started; the check that injected it evaluates it
 		}
 		if h.from.After(last) {
 			out = append(out, fmt.Sprintf("%s (%s) was injected after the load had stopped, so no client observed its effect", h.id, h.what))
@@ -36,22 +36,21 @@ func gaps(run Run) []string {
 		if !h.witnessed {
 			out = append(out, fmt.Sprintf("%s (%s) has no witness: nothing confirms that it took effect", h.id, h.what))
 		}
-		span := probe.Span{Start: later(first, h.from.Add(-around)), Fault: h.from, Recovered: h.to, End: earlier(last, h.to.Add(around))}
+		span := probe.Span{Start: later(first, h.from.Add(-loadMargin)), Fault: h.from, Recovered: h.to, End: earlier(last, h.to.Add(loadMargin))}
 		if run.Final == nil {
-			continue // which is a gap by itself, and leaves the rate of the load unknown
+			continue // already reported as a gap, and the rate of the load is unknown
 		}
-		if err := probe.CheckTraffic(asked(run.Due, span), span, min(run.Final.Rate, probe.LowestRate(run.Events, span))); err != nil {
+		if err := probe.CheckTraffic(dueOperations(run.Due, span), span, min(run.Final.Rate, probe.LowestRate(run.Events, span))); err != nil {
 			out = append(out, fmt.Sprintf("%s: %s", h.id, strings.ReplaceAll(err.Error(), "\n", "; ")))
 		}
 	}
 	return out
 }
 
-// asked are the operations due in a span, all taken for good: a history shows
-// what became of those that were not, and an earlier fault may just have ended.
-// That clients were served before a fault is for those to judge who blame an
-// outage on it.
-func asked(due []int64, span probe.Span) []timeline.Event {
+// dueOperations returns the operations due in a span, all marked as successful: the history covers the failed ones, and an
+// earlier fault may only just have ended. A check that attributes an outage to a fault verifies for itself that clients
+// were served before it.
+func dueOperations(due []int64, span probe.Span) []timeline.Event {
 	begin, _ := slices.BinarySearch(due, span.Start.UnixNano())
 	end, _ := slices.BinarySearch(due, span.End.UnixNano())
 	ops := make([]timeline.Event, 0, end-begin)
@@ -68,8 +67,7 @@ type hit struct {
 	witnessed bool
 }
 
-// hitsIn finds the faults that were injected, in order of time. One of which the
-// timeline does not tell the end lasts as long as the last thing said of it.
+// hitsIn finds the injected faults, in order of time. A fault without a recorded end lasts until its last event.
 func hitsIn(events []timeline.Event) []hit {
 	var hits []hit
 	injected := map[string]int{} // position by fault
@@ -81,14 +79,14 @@ func hitsIn(events []timeline.Event) []hit {
 		switch e.Value {
 		case "injecting":
 			begun[e.Subject] = e.At
-			delete(injected, e.Subject) // a new one of the same name
+			delete(injected, e.Subject) // a new fault with the same name
 		case "injected":
 			from, ok := begun[e.Subject]
 			if !ok {
 				from = e.At
 			}
 			injected[e.Subject] = len(hits)
-			hits = append(hits, hit{id: e.Subject, what: e.Detail, from: from, to: from.Add(shortest)})
+			hits = append(hits, hit{id: e.Subject, what: e.Detail, from: from, to: from.Add(minFaultSpan)})
 		}
 		if i, ok := injected[e.Subject]; ok {
 			hits[i].to = later(hits[i].to, e.At)

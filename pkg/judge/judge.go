@@ -11,38 +11,36 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Judgement is what a run came to.
+// Judgement is the result of evaluating a run.
 type Judgement struct {
-	// Verdict is NotCertified if a promise was broken, else Inconclusive if
-	// there are Gaps, else Certified.
+	// Verdict is NotCertified if a guarantee was violated, otherwise Inconclusive if there are Gaps, otherwise Certified.
 	Verdict report.Verdict
-	// Gaps say why the run does not prove what it should.
+	// Gaps are the reasons why the run does not prove what it should.
 	Gaps []string
-	// Promises are all that were judged, or could have been.
+	// Promises lists all guarantees, including those that were not tested.
 	Promises []Promise
 	// Losses are the acknowledged writes that were lost.
 	Losses []history.Loss
-	// Linear is porcupine's verdict; it can draw the key that broke.
+	// Linear is porcupine's verdict. It can visualize the key with the violation.
 	Linear history.Result
 }
 
-// Promise is something that Vault promises its clients.
+// Promise is a guarantee that Vault gives its clients.
 type Promise struct {
-	// ID names what breaks it, for measurements: lost_writes.
+	// ID names its violations in measurements, such as lost_writes.
 	ID string
-	// Text is the promise, in a few words.
+	// Text states the guarantee in a few words.
 	Text string
-	// Judged is how many things it was judged by, Of what kind they are. Nothing
-	// to judge breaks no promise, and proves none.
+	// Judged is the number of items evaluated, and Of describes them. With no items, a guarantee is neither violated nor
+	// proven.
 	Judged int
 	Of     string
-	// Broken says how it was broken, each time.
+	// Broken describes each violation.
 	Broken []string
 }
 
-// Judge judges a run. First comes whether enough happened for a judgement to
-// mean something. The deadline of ctx bounds the search for a linear order;
-// what is not decided by then is a gap.
+// Judge evaluates a run. It first checks that there is enough evidence for a meaningful result. The deadline of ctx bounds
+// the linearizability check; whatever is undecided by then is a gap.
 func Judge(ctx context.Context, run Run) Judgement {
 	var j Judgement
 	j.Gaps = gaps(run)
@@ -62,7 +60,7 @@ func Judge(ctx context.Context, run Run) Judgement {
 	return j
 }
 
-// Broken are the promises that were broken.
+// Broken returns the guarantees that were violated.
 func (j Judgement) Broken() []Promise {
 	var broken []Promise
 	for _, p := range j.Promises {
@@ -73,8 +71,8 @@ func (j Judgement) Broken() []Promise {
 	return broken
 }
 
-// Draw draws the key that has no linear order as a page in a directory, and
-// gives its path; it is empty if every key has one.
+// Draw writes a page that visualizes the non-linearizable key to dir, and returns its path. The path is empty if every key
+// is linearizable.
 func (j Judgement) Draw(dir string) (string, error) {
 	if j.Linear.Verdict != history.Violation {
 		return "", nil
@@ -94,7 +92,7 @@ func (j *Judgement) promise(p Promise, found []history.Finding) {
 	j.Promises = append(j.Promises, p)
 }
 
-// writes judges what was acknowledged against what was there at the end.
+// writes compares the acknowledged writes with the final state.
 func (j *Judgement) writes(run Run) {
 	kept := Promise{ID: "lost_writes", Text: "acknowledged writes are not lost", Of: "acknowledged writes and entries"}
 	none := Promise{ID: "invented_entries", Text: "journals contain only entries that a client appended", Of: "entries"}
@@ -125,7 +123,7 @@ func (j *Judgement) writes(run Run) {
 	j.promise(none, found)
 }
 
-// order judges the order of reads and writes.
+// order evaluates the order of reads and writes.
 func (j *Judgement) order(ctx context.Context, run Run) {
 	linear := Promise{ID: "linear_violations", Text: "reads and writes of each key are linearizable", Of: "operations on keys"}
 	var err error
@@ -141,7 +139,7 @@ func (j *Judgement) order(ctx context.Context, run Run) {
 	linear.Judged = j.Linear.Ops
 	j.promise(linear, nil)
 	reads := count(run.Ops, history.OK, history.Read)
-	if reads == 0 && run.oldReads() == "" { // else nobody promised a new one
+	if reads == 0 && run.oldReads() == "" { // otherwise fresh reads are not guaranteed
 		j.gap("no read succeeded, so stale reads cannot be detected")
 	}
 	j.promise(Promise{
@@ -149,7 +147,7 @@ func (j *Judgement) order(ctx context.Context, run Run) {
 	}, history.Stale(run.Ops, run.Events))
 }
 
-// grants judges what was encrypted, and tokens and leases.
+// grants evaluates decryptions, tokens and leases.
 func (j *Judgement) grants(run Run) {
 	j.promise(Promise{
 		ID: "wrong_plaintexts", Text: "decryption returns the original plaintext", Of: "decryptions", Judged: count(run.Ops, history.OK, history.Decrypt),
@@ -163,22 +161,21 @@ func (j *Judgement) grants(run Run) {
 	}, history.Undead(run.Ops))
 }
 
-// cluster judges what pods said of themselves, if they were asked. Their terms are told to
-// some tokens only.
+// cluster evaluates the state that the pods reported, if they were sampled. Only some tokens may read the raft term.
 func (j *Judgement) cluster(run Run) {
 	sampled := slices.ContainsFunc(run.Events, func(e timeline.Event) bool { return e.Kind == timeline.Leader })
-	one, told := history.Clusters(run.Events)
-	if sampled && told == 0 {
+	one, samples := history.Clusters(run.Events)
+	if sampled && samples == 0 {
 		j.gap("no pod reported its cluster_id, so a second cluster cannot be detected")
 	}
-	j.promise(Promise{ID: "other_clusters", Text: "the cluster_id never changes", Of: "responses", Judged: told}, one)
-	back, told := history.Indexes(run.Events)
-	if sampled && told == 0 && run.onRaft() {
+	j.promise(Promise{ID: "other_clusters", Text: "the cluster_id never changes", Of: "responses", Judged: samples}, one)
+	back, samples := history.Indexes(run.Events)
+	if sampled && samples == 0 && run.onRaft() {
 		j.gap("no pod reported its raft index, so a decrease cannot be detected")
 	}
-	j.promise(Promise{ID: "index_regressions", Text: "a pod's raft index never decreases", Of: "responses", Judged: told}, back)
-	back, told = history.Terms(run.Events)
-	j.promise(Promise{ID: "term_regressions", Text: "the raft term never decreases", Of: "responses", Judged: told}, back)
+	j.promise(Promise{ID: "index_regressions", Text: "a pod's raft index never decreases", Of: "responses", Judged: samples}, back)
+	back, samples = history.Terms(run.Events)
+	j.promise(Promise{ID: "term_regressions", Text: "the raft term never decreases", Of: "responses", Judged: samples}, back)
 }
 
 // count counts the operations of some kinds with an outcome.

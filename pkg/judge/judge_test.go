@@ -16,8 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// aRun is a good run: load of every kind at 100 operations a second for 30 s, and
-// a fault from 10 s to 12 s, in which half of the operations fail.
+// aRun returns a good run: load of every kind at 100 operations per second for 30 s, and a fault from 10 s to 12 s.
 func aRun() *stored {
 	s := newScript(100, 3000)
 	run := &stored{}
@@ -35,7 +34,7 @@ func aRun() *stored {
 	return run
 }
 
-// stored is a run as it is stored, operations in its timeline.
+// stored is a run in its stored form, with operations in its timeline.
 type stored struct {
 	Ops    []history.Op
 	Final  *history.Final
@@ -59,12 +58,12 @@ func TestGoodRun(t *testing.T) {
 	}
 	for _, p := range j.Promises {
 		if p.Judged == 0 {
-			t.Errorf("nothing was judged for %q", p.Text)
+			t.Errorf("nothing was evaluated for %q", p.Text)
 		}
 	}
 }
 
-// first finds an operation and lets edit break it.
+// first finds an operation and lets edit corrupt it.
 func first(run *stored, kind history.Kind, outcome history.Outcome, edit func(*history.Op)) {
 	for i := range run.Ops {
 		if op := &run.Ops[i]; op.Kind == kind && op.Outcome == outcome && op.Version != 1 && i > len(run.Ops)/2 {
@@ -121,7 +120,7 @@ func TestEveryBrokenPromiseIsFound(t *testing.T) {
 	}
 }
 
-func TestGapsProveNothing(t *testing.T) {
+func TestGapsAreInconclusive(t *testing.T) {
 	without := func(keep func(timeline.Event) bool) func(*stored) {
 		return func(r *stored) {
 			var kept []timeline.Event
@@ -167,7 +166,7 @@ func TestGapsProveNothing(t *testing.T) {
 	}
 }
 
-func TestAReducedLoadIsJudgedByItsOwnRate(t *testing.T) {
+func TestAReducedLoadIsEvaluatedAtItsOwnRate(t *testing.T) {
 	for name, c := range map[string]struct {
 		restored int64 // milliseconds; the fault lasts from 10,000 to 12,000
 		want     report.Verdict
@@ -185,7 +184,7 @@ func TestAReducedLoadIsJudgedByItsOwnRate(t *testing.T) {
 	}
 }
 
-// Only raft has an index: a Vault on another storage can be certified without.
+// Only raft has an index, so a Vault on another storage backend can be certified without one.
 func TestAnotherStorageHasNoRaftIndex(t *testing.T) {
 	for storage, want := range map[string]report.Verdict{"consul": report.Certified, "raft": report.VerdictInconclusive, "": report.VerdictInconclusive} {
 		run := aRun()
@@ -197,8 +196,8 @@ func TestAnotherStorageHasNoRaftIndex(t *testing.T) {
 	}
 }
 
-// Where standbys answer reads themselves, an old one of theirs breaks no promise. One of the active
-// pod does, and so does a write that is lost.
+// If standbys serve reads themselves, their stale reads are not violations. A stale read from the active pod is, and so is
+// a lost write.
 func TestReadsThatMayBeOld(t *testing.T) {
 	old := func(pod string) func(*stored) {
 		return func(r *stored) {
@@ -210,7 +209,7 @@ func TestReadsThatMayBeOld(t *testing.T) {
 		breakIt func(*stored)
 		want    report.Verdict
 	}{
-		"of a standby that passes all on": {"", old("vault-1"), report.NotCertified},
+		"of a standby that only forwards": {"", old("vault-1"), report.NotCertified},
 		"of a standby":                    {history.OfStandbys, old("vault-1"), report.Certified},
 		"of the active pod":               {history.OfStandbys, old("vault-0"), report.NotCertified},
 		"of a secondary":                  {history.OfAll, old("vault-0"), report.Certified},
@@ -231,18 +230,18 @@ func TestReadsThatMayBeOld(t *testing.T) {
 	}
 }
 
-func TestFaultsBeforeThereWereClientsAreNotJudged(t *testing.T) {
+func TestFaultsBeforeTheLoadAreIgnored(t *testing.T) {
 	run := aRun()
 	run.Events = append(run.Events,
 		at(-20_000, timeline.Fault, "BOOT-05#1", "injected"), at(-19_000, timeline.Fault, "BOOT-05#1", "recovered"),
-		at(20_000, timeline.Fault, "ACT-09#1", "injecting"), // and could not be
+		at(20_000, timeline.Fault, "ACT-09#1", "injecting"), // the injection failed
 	)
 	if j := run.judge(t); j.Verdict != report.Certified {
 		t.Errorf("the verdict is %s, gaps %q, %d broken", j.Verdict, j.Gaps, len(j.Broken()))
 	}
 }
 
-func TestAStoredRunIsJudgedAgain(t *testing.T) {
+func TestAStoredRunIsEvaluatedAgain(t *testing.T) {
 	dir := t.TempDir()
 	run := aRun()
 	store(t, dir, run)
@@ -278,7 +277,7 @@ func TestAStoredRunIsJudgedAgain(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotStoredIsTold(t *testing.T) {
+func TestMissingAndCorruptFilesAreReported(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := Read(dir); err == nil || !strings.Contains(err.Error(), "does not contain history.ndjson: specify the directory of a run") {
 		t.Errorf("an empty directory: %v", err)

@@ -8,11 +8,10 @@ import (
 	"text/tabwriter"
 )
 
-// shown is how many of the ways in which a promise was broken are told in full.
+// shown is how many violations of a guarantee are printed in full.
 const shown = 5
 
-// Print writes a judgement for people: the verdict, why, and what each promise
-// was judged by.
+// Print writes a result for display: the verdict, its reasons, and the evidence for each guarantee.
 func Print(w io.Writer, j Judgement) error {
 	var failed []error
 	line := func(format string, args ...any) {
@@ -49,7 +48,7 @@ func (p Promise) state() string {
 	}
 }
 
-// Sentence says how a promise was broken, in full for the first times.
+// Sentence describes the violations of a guarantee, the first few in full.
 func (p Promise) Sentence() string {
 	text := fmt.Sprintf("the guarantee %q was violated %s in %d %s: %s", p.Text, times(len(p.Broken)), p.Judged, p.Of,
 		strings.Join(p.Broken[:min(shown, len(p.Broken))], "; "))

@@ -16,11 +16,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Run is what is known of a run.
+// Run is the recorded data of a run.
 type Run struct {
 	// Ops are all operations that clients made.
 	Ops []history.Op
-	// Final is what was there at the end; nil if nobody could look.
+	// Final is the final state; nil if it could not be read.
 	Final *history.Final
 	// Events is the timeline without the operations, in order of time.
 	Events []timeline.Event
@@ -28,12 +28,12 @@ type Run struct {
 	Due []int64
 }
 
-// onRaft reports whether raft keeps the data, or what does is not known. Only raft has an index.
+// onRaft reports whether the storage backend is raft or unknown. Only raft has an index.
 func (r Run) onRaft() bool {
 	return r.Final == nil || r.Final.Storage == "" || r.Final.Storage == "raft"
 }
 
-// oldReads says whose reads may be old by design.
+// oldReads returns which pods may serve stale reads by design.
 func (r Run) oldReads() history.OldReads {
 	if r.Final == nil {
 		return ""
@@ -41,13 +41,13 @@ func (r Run) oldReads() history.OldReads {
 	return r.Final.OldReads
 }
 
-// current is the run without the answers that may be old by design.
+// current returns the run without the responses that may be stale by design.
 func (r Run) current() Run {
 	r.Ops = history.WithoutOld(r.Ops, r.oldReads(), r.Events)
 	return r
 }
 
-// Tell adds what the timeline has to a run that has none yet.
+// Tell adds the timeline's events to a run that has none yet.
 func (r *Run) Tell(events []timeline.Event) {
 	for _, e := range events {
 		r.take(e)

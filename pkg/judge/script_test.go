@@ -13,14 +13,14 @@ import (
 // begin is when scripted runs begin, in ns since 1970.
 const begin = int64(1_800_000_000_000_000_000)
 
-// script makes up what clients of a Vault without faults see. It keeps no
-// operation, so that a million of them take no memory.
+// script generates the operations that clients of a fault-free Vault would see. It retains none, so a million of them take
+// no memory.
 type script struct {
 	rate  float64
 	count int
 	rng   *rand.Rand
 	final history.Final
-	// busy is until when a key is being written.
+	// busy holds the end time of each key's latest write.
 	busy map[string]int64
 }
 
@@ -30,8 +30,7 @@ func newScript(rate float64, count int) *script {
 	}}
 }
 
-// operations gives the operations in the order in which they took place, which is
-// that of their numbers. Seven in ten are of registers.
+// operations yields the operations in the order in which they took effect. Seven in ten are on registers.
 func (s *script) operations() iter.Seq[history.Op] {
 	return func(yield func(history.Op) bool) {
 		interval := int64(float64(time.Second) / s.rate)
@@ -74,8 +73,8 @@ func (s *script) playGrant(i int, op *history.Op) {
 	}
 }
 
-// playRegister reads, or writes if nobody else does. One write in a hundred has no
-// answer: half of those took place.
+// playRegister reads, or writes if no other write is in flight. One write in a hundred has no response, and half of those
+// took effect.
 func (s *script) playRegister(i int, op *history.Op) {
 	op.Key = fmt.Sprintf("k%04d", s.rng.IntN(400))
 	state := s.final.Registers[op.Key]
@@ -96,7 +95,7 @@ func (s *script) playRegister(i int, op *history.Op) {
 	}
 }
 
-// operation is what the timeline has of an operation.
+// operation returns the timeline event of an operation.
 func operation(op history.Op) timeline.Event {
 	return timeline.Event{
 		At: time.Unix(0, op.Call), Kind: timeline.Operation, Subject: string(op.Kind), Value: op.Pod,
