@@ -10,15 +10,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// accessName begins the names of what the recorder gets in Vault: a policy and a token role. The
-// provisioner policy of the stack allows just such names.
+// accessName is the name prefix of the recorder's policy and token role in Vault. The stack's provisioner policy allows
+// only such names.
 const accessName = "vaultproof-metrics"
 
-// accessLife is how long its token lives. It is not renewed: a token that outlives
-// its run is a leak.
-const accessLife = "12h"
+// accessTTL is the TTL of the recorder's token. The token is not renewed, because a token that outlives its run is a leak.
+const accessTTL = "12h"
 
-// accessPolicy reads metrics, and lets the token end itself.
+// accessPolicy allows reading metrics, and lets the token revoke itself.
 const accessPolicy = `path "sys/metrics" { capabilities = ["read"] }
 path "auth/token/revoke-self" { capabilities = ["update"] }
 `
@@ -26,8 +25,7 @@ path "auth/token/revoke-self" { capabilities = ["update"] }
 // access is the recorder's token. It is never printed.
 type access struct{ token string }
 
-// grant makes the token with the provisioner token. What a run that
-// died has left is taken over.
+// grant creates the token with the provisioner token. It takes over whatever a crashed run left behind.
 func grant(ctx context.Context, t *target.Target) (*access, error) {
 	granted := &access{}
 	err := t.WithProvisioner(ctx, func(c *api.Client) error { return granted.make(ctx, c) })
@@ -38,7 +36,7 @@ func grant(ctx context.Context, t *target.Target) (*access, error) {
 }
 
 func (a *access) make(ctx context.Context, c *api.Client) error {
-	auth, err := target.MakeToken(ctx, c, accessName, accessPolicy, accessLife)
+	auth, err := target.MakeToken(ctx, c, accessName, accessPolicy, accessTTL)
 	if err != nil {
 		return err
 	}
@@ -46,7 +44,7 @@ func (a *access) make(ctx context.Context, c *api.Client) error {
 	return nil
 }
 
-// withdraw revokes the token and removes the rest.
+// withdraw revokes the token and removes its role and policy.
 func (a *access) withdraw(ctx context.Context, t *target.Target) error {
 	return t.WithProvisioner(ctx, func(c *api.Client) error { return a.remove(ctx, c) })
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
 )
 
-// TestAccessWithARealVault: with no more than the provisioner's rights the recorder
-// gets a token that reads metrics and nothing else, and leaves nothing behind.
+// With only the provisioner's permissions, the recorder gets a token that can read metrics and nothing else, and leaves
+// nothing behind.
 func TestAccessWithARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
 	must := func(err error) {
@@ -28,10 +28,10 @@ func TestAccessWithARealVault(t *testing.T) {
 	must(err)
 	provisioner := v.Client(made.Auth.ClientToken)
 
-	must(v.Root().Sys().PutPolicy(accessName, accessPolicy)) // which a run of an earlier release left
+	must(v.Root().Sys().PutPolicy(accessName, accessPolicy)) // left by a run of an earlier release
 	var got access
 	must(got.make(t.Context(), provisioner))
-	// This Vault has no telemetry stanza, so that its metrics come as JSON.
+	// This Vault has no telemetry stanza, so it returns its metrics as JSON.
 	metrics := func() error {
 		answer, err := v.Client(got.token).Logical().ReadRawWithContext(t.Context(), "sys/metrics")
 		if err == nil {
@@ -45,7 +45,7 @@ func TestAccessWithARealVault(t *testing.T) {
 	}
 	must(got.remove(t.Context(), provisioner))
 	if metrics() == nil {
-		t.Error("the token is alive after it was taken back")
+		t.Error("the token is still valid after its revocation")
 	}
 	policies, err := v.Root().Sys().ListPolicies()
 	must(err)

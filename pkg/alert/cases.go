@@ -12,13 +12,13 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/monitoring"
 )
 
-// Case is made-up series, and when a rule is to fire on them.
+// Case is a test case: synthetic series, and when a rule must fire on them.
 type Case struct {
 	Name  string `json:"name"`
 	Alert string `json:"alert"`
-	// Series by name and labels, as values in the notation of Prometheus' tests.
+	// Series maps names with labels to values, in the notation of Prometheus rule tests.
 	Series map[string]string `json:"series"`
-	// Fires is how long after the first value; empty if it must not.
+	// Fires is the time from the first value until the alert fires; empty if it must not fire.
 	Fires string `json:"fires"`
 }
 
@@ -47,12 +47,11 @@ func ParseCases(file []byte) (Cases, error) {
 	return c, nil
 }
 
-// beginning is an arbitrary instant at which made-up series begin.
+// beginning is the arbitrary start time of synthetic series.
 var beginning = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Prove runs every case over the rules: each must fire when it is to and at no
-// other time, and each rule must have one case in which it fires and one in which
-// it does not.
+// Prove runs every case against the rules. Each rule must fire exactly when its cases expect it, and must have one case in
+// which it fires and one in which it does not.
 func Prove(ctx context.Context, rules Rules, cases Cases) error {
 	every, err := duration(cases.Interval)
 	if err != nil {
@@ -85,7 +84,7 @@ func Prove(ctx context.Context, rules Rules, cases Cases) error {
 	return errors.Join(errs...)
 }
 
-// run replays one case and compares.
+// run replays one case and checks the result.
 func (c Case) run(ctx context.Context, rule Rule, every time.Duration) error {
 	series, end, err := c.series(every)
 	if err != nil {
@@ -113,11 +112,11 @@ func (c Case) run(ctx context.Context, rule Rule, every time.Duration) error {
 	return nil
 }
 
-// series makes the series of a case, and tells when the longest ends.
+// series builds the series of a case, and returns when the longest one ends.
 func (c Case) series(every time.Duration) (*Series, time.Time, error) {
 	series, end := NewSeries(), beginning
 	for name, text := range c.Series {
-		metric, values, err := language.ParseSeriesDesc(name + " " + text)
+		metric, values, err := promQLParser.ParseSeriesDesc(name + " " + text)
 		if err != nil {
 			return nil, end, fmt.Errorf("series %s with values %q: %w", name, text, err)
 		}

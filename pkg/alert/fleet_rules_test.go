@@ -16,21 +16,20 @@ func stock(t *testing.T) Rules {
 	return rules
 }
 
-// TestWhatIsMeantPagesNobody: an update of all pods, a handover and restarts one by
-// one are no alert, and neither is a fleet in which nothing happens.
-func TestWhatIsMeantPagesNobody(t *testing.T) {
+// A rolling update, a handover, sequential restarts and an idle fleet do not fire any alert.
+func TestPlannedOperationsDoNotAlert(t *testing.T) {
 	handover := calm(300)
 	handover.active = append(handover.active, turn{120, "vault-0"}, turn{180, "vault-1"})
 	reelected := calm(300)
 	reelected.active = append(reelected.active, turn{120, ""}, turn{123, "vault-1"})
 	for name, f := range map[string]fleet{
-		"nothing":               calm(300),
-		"two handovers":         handover,
-		"an election":           reelected,
-		"restarts one by one":   restarts(),
-		"an update":             rollout(5),
-		"an update that pulls":  rollout(30),
-		"an update at its slow": rollout(50),
+		"nothing":              calm(300),
+		"two handovers":        handover,
+		"an election":          reelected,
+		"restarts one by one":  restarts(),
+		"an update":            rollout(5),
+		"an update that pulls": rollout(30),
+		"a slow update":        rollout(50),
 	} {
 		if alerts := f.alerts(t, stock(t)); len(alerts) > 0 {
 			t.Errorf("%s: %v fired, want none", name, alerts)
@@ -38,8 +37,8 @@ func TestWhatIsMeantPagesNobody(t *testing.T) {
 	}
 }
 
-// TestWhatIsBrokenPages: and nothing else does.
-func TestWhatIsBrokenPages(t *testing.T) {
+// Each failure fires the expected alerts and no others.
+func TestFailuresAlert(t *testing.T) {
 	lost := calm(600)
 	lost.active = append(lost.active, turn{123, "vault-0"})
 	lost.pods["vault-2"] = append(lost.pods["vault-2"], stage{120, found{address: address(2, 0), slow: true}})
@@ -49,9 +48,9 @@ func TestWhatIsBrokenPages(t *testing.T) {
 		all.pods[pod] = append(stages, stage{120, found{address: stages[0].address, slow: true}})
 	}
 	shut := calm(600)
-	shut.pods["vault-1"] = append(shut.pods["vault-1"], stage{120, well(address(1, 0), sealedVault)})
+	shut.pods["vault-1"] = append(shut.pods["vault-1"], stage{120, healthy(address(1, 0), sealedVault)})
 	hung := calm(600)
-	hung.pods["vault-1"] = append(hung.pods["vault-1"], stage{120, well(address(1, 0), silentVault)})
+	hung.pods["vault-1"] = append(hung.pods["vault-1"], stage{120, healthy(address(1, 0), silentVault)})
 	leaderless := calm(300)
 	leaderless.active = append(leaderless.active, turn{120, ""})
 	stuck := calm(600)
@@ -64,7 +63,7 @@ func TestWhatIsBrokenPages(t *testing.T) {
 		"every node is off":            {all, "VaultNoActive VaultPodUnreachable"},
 		"a pod stays sealed":           {shut, "VaultNotReady VaultQuorumAtRisk VaultSealed"},
 		"a Vault hangs":                {hung, "VaultNotReady VaultQuorumAtRisk VaultSilent"},
-		"nobody is elected":            {leaderless, "VaultNoActive"},
+		"no pod is elected":            {leaderless, "VaultNoActive"},
 		"a new pod does not start":     {stuck, "VaultPodUnreachable VaultQuorumAtRisk"},
 	} {
 		if got := strings.Join(c.fleet.alerts(t, stock(t)), " "); got != c.want {
@@ -73,9 +72,9 @@ func TestWhatIsBrokenPages(t *testing.T) {
 	}
 }
 
-// TestShortWaitsCryWolf shows that the fleet would find rules that are too quick, or
-// count a pod twice that has a new address.
-func TestShortWaitsCryWolf(t *testing.T) {
+// The positive control: the simulation detects rules that fire too early, or that count a pod twice after its address
+// changes.
+func TestShortWaitsCauseFalseAlerts(t *testing.T) {
 	rules := stock(t)
 	for i := range rules {
 		rules[i].For = min(rules[i].For, 30*time.Second)
@@ -91,6 +90,6 @@ func TestShortWaitsCryWolf(t *testing.T) {
 		t.Fatal(err)
 	}
 	if alerts := rollout(5).alerts(t, byAddress); len(alerts) == 0 {
-		t.Error("pods counted by their addresses are no alert after an update: the fleet keeps its addresses")
+		t.Error("a rule that counts pods by address did not fire after an update: the simulated pods keep their addresses")
 	}
 }

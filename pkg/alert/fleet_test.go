@@ -11,41 +11,40 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// scrapeEvery is, in seconds, what the waiting times of the stock rules are for.
+// scrapeEvery is the scrape interval, in seconds, that the "for" durations of the stock rules assume.
 const scrapeEvery = 15
 
-// found is what a scrape finds of one target.
+// found is the result of scraping one target.
 type found struct {
 	// address of the target; empty if there is none.
 	address string
-	// samples by series; nil if it does not answer.
+	// samples by series; nil if the target does not respond.
 	samples map[string]float64
-	// slow means that a scrape fails after its ten seconds, as of a node without
-	// power, and not at once.
+	// slow means that a scrape fails only after its 10 s timeout, as with a powered-off node.
 	slow bool
 }
 
-// stage is a part of a pod's life, from a second on.
+// stage is a pod's state from a given second on.
 type stage struct {
 	from int
 	found
 }
 
-// fleet is three pods over time, as Prometheus may find them.
+// fleet simulates three pods over time, as Prometheus sees them.
 type fleet struct {
 	seconds int
 	pods    map[string][]stage // of the sidecar's target
 	active  []turn
 }
 
-// turn is when a pod became active; none if it is "".
+// turn records when a pod became active. An empty pod means that none is active.
 type turn struct {
 	from int
 	pod  string
 }
 
-// pod is a target of the sidecar at a second. Whether it is active it has from the
-// turns, as long as its Vault is open.
+// pod returns the state of a sidecar target at a given second. The turns determine whether it is active, as long as its
+// Vault is unsealed.
 func (f fleet) pod(name string, second int) found {
 	i := slices.IndexFunc(f.pods[name], func(s stage) bool { return s.from > second })
 	if i < 0 {
@@ -71,8 +70,8 @@ func (f fleet) leads(second int) turn {
 	return last
 }
 
-// vault is the target of a pod's Vault, which is scraped while the pod is active. A
-// new leader says for some seconds that it tolerates no loss.
+// vault returns the state of a pod's Vault target, which is scraped while the pod is active. A new leader reports a failure
+// tolerance of 0 for a few seconds.
 func (f fleet) vault(name string, second int) found {
 	is, leads := f.pod(name, second), f.leads(second)
 	if leads.pod != name {
@@ -95,9 +94,8 @@ func (f fleet) vault(name string, second int) found {
 	return is
 }
 
-// scraped is what a Prometheus has of the fleet. Phase shifts its scrapes. It does as
-// the real one does where a target ends: its last values stay for two intervals and a
-// tenth (scrape.go, endOfRunStaleness).
+// scraped returns the series that Prometheus would have for the fleet; phase shifts its scrapes. As in Prometheus, the last
+// values of a removed target remain for 2.1 intervals (scrape.go, endOfRunStaleness).
 func (f fleet) scraped(phase int) *Series {
 	series := NewSeries()
 	for i, pod := range slices.Sorted(maps.Keys(f.pods)) {
@@ -111,14 +109,14 @@ func (f fleet) scraped(phase int) *Series {
 	return series
 }
 
-// scrapes are those of one target.
+// scrapes holds the scrape state of one target.
 type scrapes struct {
 	series   *Series
 	job, pod string
 
 	address string
-	at      time.Time                // of the last one
-	present []labels.Labels          // in it
+	at      time.Time                // time of the last scrape
+	present []labels.Labels          // series in the last scrape
 	metrics map[string]labels.Labels // of this address, by name
 }
 
@@ -149,7 +147,7 @@ func (s *scrapes) take(second int, f found) {
 	s.present = now
 }
 
-// end marks what is no longer there.
+// end marks the series that have disappeared as stale.
 func (s *scrapes) end(at time.Time, now []labels.Labels) {
 	for _, metric := range s.present {
 		if !slices.ContainsFunc(now, func(l labels.Labels) bool { return labels.Equal(l, metric) }) {
@@ -163,16 +161,15 @@ func (s *scrapes) metric(name string) labels.Labels {
 	if known, ok := s.metrics[name]; ok {
 		return known
 	}
-	metric, err := language.ParseMetric(name)
+	metric, err := promQLParser.ParseMetric(name)
 	if err != nil {
-		panic(err) // of this file
+		panic(err) // a bug in this file
 	}
 	s.metrics[name] = labels.NewBuilder(metric).Set("job", s.job).Set("namespace", "vault").Set("pod", s.pod).Set("instance", s.address).Labels()
 	return s.metrics[name]
 }
 
-// alerts names those that fire at whatever instants Prometheus scrapes and
-// evaluates: waiting times must do for all of them.
+// alerts returns the alerts that fire at any phase of scraping and evaluation. The "for" durations must work for all phases.
 func (f fleet) alerts(t *testing.T, rules Rules) []string {
 	t.Helper()
 	names := map[string]bool{}
@@ -192,8 +189,8 @@ func (f fleet) alerts(t *testing.T, rules Rules) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// well is a pod that serves, with changes to what its sidecar says.
-func well(address string, changes map[string]float64) found {
+// healthy returns a pod that is serving, with changes applied to its sidecar's metrics.
+func healthy(address string, changes map[string]float64) found {
 	samples := map[string]float64{
 		"vaultproof_vault_up": 1, "vaultproof_sealed": 0, "vaultproof_active": 0, "vaultproof_held": 0, "vaultproof_ready": 1,
 		"vaultproof_labels_pending_seconds": 0, "vaultproof_last_unseal_seconds": 0.4, `vaultproof_token_ttl_seconds{token="provisioner"}`: 80000,
@@ -208,20 +205,20 @@ var (
 	sealedVault = map[string]float64{"vaultproof_sealed": 1, "vaultproof_ready": 0}
 )
 
-// calm is a fleet in which nothing happens.
+// calm returns a fleet in which nothing happens.
 func calm(seconds int) fleet {
 	f := fleet{seconds: seconds, pods: map[string][]stage{}, active: []turn{{0, "vault-2"}}}
 	for n := range 3 {
-		f.pods[fmt.Sprintf("vault-%d", n)] = []stage{{0, well(address(n, 0), nil)}}
+		f.pods[fmt.Sprintf("vault-%d", n)] = []stage{{0, healthy(address(n, 0), nil)}}
 	}
 	return f
 }
 
-// address of a pod's n-th life.
+// address returns the address of a pod's n-th incarnation.
 func address(pod, life int) string { return fmt.Sprintf("10.0.%d.%d:8210", life, pod) }
 
-// rollout replaces the pods, one as soon as the one before is ready, the highest
-// first. The active pod hands over each time to one that comes next.
+// rollout replaces the pods from the highest ordinal down, each as soon as the previous one is ready. Each time, the active
+// pod hands over to the pod that is replaced next.
 func rollout(pull int) fleet {
 	f := calm(600)
 	at := 60
@@ -231,21 +228,21 @@ func rollout(pull int) fleet {
 		gone := at + 12
 		there := gone + 3 + pull
 		f.pods[pod] = append(f.pods[pod],
-			stage{at + 4, well(old, silentVault)}, stage{gone - 2, found{address: old}}, stage{gone, found{}},
-			stage{gone + 3, found{address: renewed}}, stage{there, well(renewed, silentVault)},
-			stage{there + 5, well(renewed, sealedVault)}, stage{there + 7, well(renewed, nil)})
+			stage{at + 4, healthy(old, silentVault)}, stage{gone - 2, found{address: old}}, stage{gone, found{}},
+			stage{gone + 3, found{address: renewed}}, stage{there, healthy(renewed, silentVault)},
+			stage{there + 5, healthy(renewed, sealedVault)}, stage{there + 7, healthy(renewed, nil)})
 		at = there + 10
 	}
 	return f
 }
 
-// restarts has every Vault killed in its place, one after the other.
+// restarts kills every Vault in place, one after the other.
 func restarts() fleet {
 	f := calm(400)
 	for n := 2; n >= 0; n-- {
 		pod, at, is := fmt.Sprintf("vault-%d", n), 120+60*(2-n), address(n, 0)
 		f.active = append(f.active, turn{at, ""}, turn{at + 3, fmt.Sprintf("vault-%d", (n+2)%3)})
-		f.pods[pod] = append(f.pods[pod], stage{at, well(is, silentVault)}, stage{at + 5, well(is, sealedVault)}, stage{at + 7, well(is, nil)})
+		f.pods[pod] = append(f.pods[pod], stage{at, healthy(is, silentVault)}, stage{at + 5, healthy(is, sealedVault)}, stage{at + 7, healthy(is, nil)})
 	}
 	return f
 }

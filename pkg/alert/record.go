@@ -12,8 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Every is how long it is between two scrapes of a target. Prometheus commonly
-// takes 15 s; a recording that is finer shows faults of a few seconds as well.
+// Every is the scrape interval. Prometheus commonly uses 15 s; a shorter interval also captures faults of a few seconds.
 const Every = 5 * time.Second
 
 // Recorder scrapes all Vault pods until it is stopped.
@@ -27,12 +26,11 @@ type Recorder struct {
 
 	mu   sync.Mutex
 	file *os.File
-	err  error // of the first scrape that could not be written down
+	err  error // the first error writing a scrape
 }
 
-// Start begins a recording at path of what the rules look at. Without a token for
-// Vault's own metrics those of the sidecars are recorded alone, and the scrapes of
-// Vault say why. The recorder lives until Stop, whatever becomes of ctx.
+// Start begins recording the metrics that the rules use to path. Without a token for Vault's own metrics, only those of the
+// sidecars are recorded, and the Vault scrapes state the reason. The recorder runs until Stop, even if ctx is canceled.
 func Start(ctx context.Context, t *target.Target, rules Rules, path string) (_ *Recorder, err error) {
 	port, err := t.SidecarPort(ctx)
 	if err != nil {
@@ -53,19 +51,19 @@ func Start(ctx context.Context, t *target.Target, rules Rules, path string) (_ *
 	if r.file, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644); err != nil {
 		return nil, errors.Join(fmt.Errorf("creating the file for recorded metrics: %w", err), r.withdraw(ctx))
 	}
-	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
+	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	r.stop = stop
 	for _, pod := range pods {
 		s, err := newScraper(r, pod.Name, port, why)
 		if err != nil {
 			return nil, errors.Join(err, r.Stop(ctx))
 		}
-		r.over.Go(func() { s.run(lasting) })
+		r.over.Go(func() { s.run(runCtx) })
 	}
 	return r, nil
 }
 
-// Secrets are what no file of a run may hold of the recorder's.
+// Secrets returns the recorder's secrets, which no file of a run may contain.
 func (r *Recorder) Secrets() []leak.Needle {
 	if r.access == nil {
 		return nil
@@ -73,7 +71,7 @@ func (r *Recorder) Secrets() []leak.Needle {
 	return []leak.Needle{{Name: "metrics-token", Value: []byte(r.access.token)}}
 }
 
-// Stop ends the recording and takes back what it had in Vault.
+// Stop ends the recording and removes the recorder's access to Vault.
 func (r *Recorder) Stop(ctx context.Context) error {
 	r.stop()
 	r.over.Wait()
@@ -98,7 +96,7 @@ func (r *Recorder) write(s Scrape) {
 	}
 }
 
-// scraper looks at one pod: its sidecar always, and its Vault while it is active.
+// scraper scrapes one pod: its sidecar always, and its Vault while it is active.
 type scraper struct {
 	pod            string
 	names          []string
@@ -110,7 +108,7 @@ type scraper struct {
 	active, wasActive bool
 }
 
-// source gives the metrics of the names asked for.
+// source returns the metrics with the requested names.
 type source interface {
 	scrape(ctx context.Context, names []string) (map[string]float64, error)
 	close()
@@ -137,7 +135,7 @@ func (s *scraper) run(ctx context.Context) {
 	tick := time.NewTicker(Every)
 	defer tick.Stop()
 	for {
-		s.look(ctx)
+		s.scrapeOnce(ctx)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -146,8 +144,8 @@ func (s *scraper) run(ctx context.Context) {
 	}
 }
 
-// look scrapes once. A scrape that ends with the recording is no failed one.
-func (s *scraper) look(ctx context.Context) {
+// scrapeOnce scrapes the pod once. A scrape that is canceled by the end of the recording does not count as failed.
+func (s *scraper) scrapeOnce(ctx context.Context) {
 	at := time.Now()
 	found, err := s.sidecar.scrape(ctx, s.names)
 	if ctx.Err() != nil {

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// exported is what a sidecar and a real Vault export, cut short.
+// exported is an excerpt of what a sidecar and a real Vault export.
 const exported = `# TYPE vaultproof_sealed gauge
 vaultproof_sealed 0
 # TYPE vaultproof_label_errors_total counter
@@ -43,7 +43,7 @@ func TestScrape(t *testing.T) {
 		"vaultproof_sealed": 0, `vaultproof_label_errors_total{kind="forbidden"}`: 2, `vaultproof_label_errors_total{kind="conflict"}`: 1,
 		`vault_core_unsealed{cluster=""}`: 0, `vault_core_unsealed{cluster="vault-cluster-1"}`: 1, "vault_audit_sink_failure": 12,
 	}
-	// An empty label is none in Prometheus.
+	// Prometheus treats an empty label as absent.
 	delete(want, `vault_core_unsealed{cluster=""}`)
 	want["vault_core_unsealed"] = 0
 	if err != nil || !maps.Equal(found, want) || asked != "t" {
@@ -73,13 +73,13 @@ func TestScrape(t *testing.T) {
 	}
 }
 
-// told gives one answer after the other.
-type told struct {
+// fakeSource returns its responses in sequence.
+type fakeSource struct {
 	answers []map[string]float64 // nil is a failure
 	asked   int
 }
 
-func (f *told) scrape(context.Context, []string) (map[string]float64, error) {
+func (f *fakeSource) scrape(context.Context, []string) (map[string]float64, error) {
 	a := f.answers[f.asked]
 	f.asked++
 	if a == nil {
@@ -88,22 +88,22 @@ func (f *told) scrape(context.Context, []string) (map[string]float64, error) {
 	return a, nil
 }
 
-func (*told) close() {}
+func (*fakeSource) close() {}
 
 func TestScraperFollowsTheActivePod(t *testing.T) {
 	active, standby := map[string]float64{"vaultproof_active": 1}, map[string]float64{"vaultproof_active": 0}
 	metrics := map[string]float64{"vault_core_active": 1}
 	var got []string
 	s := &scraper{pod: "vault-0", write: func(s Scrape) { got = append(got, fmt.Sprintf("%s up=%t gone=%t", s.Job, s.Up, s.Gone)) },
-		sidecar: &told{answers: []map[string]float64{standby, active, nil, active, standby, standby}},
-		vault:   &told{answers: []map[string]float64{metrics, metrics, nil}}}
+		sidecar: &fakeSource{answers: []map[string]float64{standby, active, nil, active, standby, standby}},
+		vault:   &fakeSource{answers: []map[string]float64{metrics, metrics, nil}}}
 	for range 6 {
-		s.look(t.Context())
+		s.scrapeOnce(t.Context())
 	}
 	want := []string{
 		"vault-sidecar up=true gone=false",
 		"vault-sidecar up=true gone=false", "vault up=true gone=false",
-		"vault-sidecar up=false gone=false", "vault up=true gone=false", // it may be active still
+		"vault-sidecar up=false gone=false", "vault up=true gone=false", // it may still be active
 		"vault-sidecar up=true gone=false", "vault up=false gone=false",
 		"vault-sidecar up=true gone=false", "vault up=false gone=true",
 		"vault-sidecar up=true gone=false",
@@ -116,15 +116,15 @@ func TestScraperFollowsTheActivePod(t *testing.T) {
 func TestScraperWithoutAToken(t *testing.T) {
 	var got []Scrape
 	s := &scraper{pod: "vault-0", noToken: "no custody", write: func(s Scrape) { got = append(got, s) },
-		sidecar: &told{answers: []map[string]float64{{"vaultproof_active": 1}}}, vault: &told{}}
-	s.look(t.Context())
+		sidecar: &fakeSource{answers: []map[string]float64{{"vaultproof_active": 1}}}, vault: &fakeSource{}}
+	s.scrapeOnce(t.Context())
 	if len(got) != 2 || got[1].Up || got[1].Error != "no custody" {
 		t.Errorf("scraped %+v", got)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	s.sidecar = &told{answers: []map[string]float64{nil}}
-	if s.look(ended); len(got) != 2 {
-		t.Error("a scrape that ended with the recording was written down as a failed one")
+	s.sidecar = &fakeSource{answers: []map[string]float64{nil}}
+	if s.scrapeOnce(ended); len(got) != 2 {
+		t.Error("a scrape canceled by the end of the recording was recorded as failed")
 	}
 }

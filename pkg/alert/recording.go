@@ -15,41 +15,39 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// File is the recording of a run, in its directory: newline-delimited JSON, one
-// Scrape a line.
+// File is the name of the recording in a run's directory: newline-delimited JSON, one Scrape per line.
 const File = "metrics.ndjson"
 
-// The jobs that the rules know.
+// The jobs that the rules refer to.
 const (
 	SidecarJob = "vault-sidecar"
 	VaultJob   = "vault"
 )
 
-// Scrape is one look at one target.
+// Scrape is the result of scraping one target once.
 type Scrape struct {
 	At  time.Time `json:"at"`
 	Job string    `json:"job"`
 	Pod string    `json:"pod"`
-	// Up is whether it answered with metrics; Error says why not.
+	// Up reports whether the target responded with metrics. If not, Error is the reason.
 	Up    bool   `json:"up"`
 	Error string `json:"error,omitempty"`
-	// Gone means that it is no target any more, such as a Vault that is not
-	// active: nothing was asked.
+	// Gone means that the target was removed and not scraped, such as a Vault that is no longer active.
 	Gone bool `json:"gone,omitempty"`
 	// Samples by series, name{labels}, without job, namespace and pod.
 	Samples map[string]float64 `json:"samples,omitempty"`
 }
 
-// Recording is what a run recorded.
+// Recording holds the metrics that a run recorded.
 type Recording struct {
 	Series *Series
 	// From and To are the first and the last scrape.
 	From, To time.Time
-	// Refused are the errors of scrapes of Vault, the last by pod.
+	// Refused holds the last error of a Vault scrape, by pod.
 	Refused map[string]string
 }
 
-// Load reads the recording at path. Its pods are in the namespace.
+// Load reads the recording at path, and labels its series with namespace.
 func Load(path, namespace string) (*Recording, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -59,10 +57,10 @@ func Load(path, namespace string) (*Recording, error) {
 	return read(f, namespace)
 }
 
-// longestScrape is the limit of a line, in bytes: a Vault with many mounts tells some thousand series.
+// longestScrape limits the length of a line, in bytes. A Vault with many mounts exports several thousand series.
 const longestScrape = 16 << 20
 
-// read takes a last line that was cut short for the end of the recording.
+// read parses a recording. It treats a truncated last line as the end.
 func read(r io.Reader, namespace string) (*Recording, error) {
 	p := &player{namespace: namespace, recording: &Recording{Series: NewSeries(), Refused: map[string]string{}}, present: map[string]map[uint64]labels.Labels{}}
 	for line, err := range bounded.Lines(r, longestScrape) {
@@ -87,8 +85,8 @@ func read(r io.Reader, namespace string) (*Recording, error) {
 	return p.recording, nil
 }
 
-// player turns scrapes into series as Prometheus does: with the target's labels,
-// the series up, and a stale mark where a series ends.
+// player converts scrapes to series as Prometheus does: it adds the target's labels, the "up" series, and a stale marker
+// where a series ends.
 type player struct {
 	namespace string
 	recording *Recording
@@ -117,7 +115,7 @@ func (p *player) play(s Scrape) error {
 		now[metric.Hash()] = metric
 	}
 	for name, v := range s.Samples {
-		metric, err := language.ParseMetric(name)
+		metric, err := promQLParser.ParseMetric(name)
 		if err != nil {
 			return fmt.Errorf("series %s: %w", name, err)
 		}
@@ -153,8 +151,7 @@ func (r *Recording) Blind(rules Rules) map[string]string {
 	return blind
 }
 
-// onDemand holds counters that have no series before something was counted: that they are absent is
-// good news.
+// onDemand holds metrics that have no series until their first event, so their absence is normal.
 var onDemand = map[string]bool{
 	"vaultproof_label_errors_total":   true,
 	"vaultproof_label_repairs_total":  true,
@@ -169,7 +166,7 @@ type writer struct{ out io.Writer }
 func (w writer) write(s Scrape) error {
 	for name, v := range s.Samples {
 		if math.IsNaN(v) || math.IsInf(v, 0) {
-			delete(s.Samples, name) // JSON has no such number, and no rule needs it
+			delete(s.Samples, name) // JSON cannot represent it, and no rule needs it
 		}
 	}
 	line, err := json.Marshal(s)

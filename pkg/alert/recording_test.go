@@ -24,7 +24,7 @@ func recorded(t *testing.T, scrapes ...Scrape) *Recording {
 	return r
 }
 
-// sidecar is a scrape of the sidecar of vault-0 so many seconds from the beginning.
+// sidecar returns a scrape of vault-0's sidecar at the given second.
 func sidecar(at int, samples map[string]float64) Scrape {
 	return Scrape{At: beginning.Add(time.Duration(at) * time.Second), Job: SidecarJob, Pod: "vault-0", Up: samples != nil, Samples: samples}
 }
@@ -50,7 +50,7 @@ func TestARecordingIsReplayed(t *testing.T) {
 		fired[0].Labels["pod"] != "vault-0" || fired[0].Labels["namespace"] != "vault" || fired[0].Labels["job"] != SidecarJob {
 		t.Errorf("fired %+v", fired)
 	}
-	// A state that was left is over at once, not after Prometheus' five minutes.
+	// A series that disappears ends immediately, not after Prometheus' five-minute lookback.
 	fired = firedOn(t, r, `{alert: B, expr: 'vaultproof_state{state="blocked"} == 1'}`)
 	if len(fired) != 1 || fired[0].Until != beginning.Add(15*time.Second) {
 		t.Errorf("a state that was left: %+v", fired)
@@ -88,7 +88,7 @@ func TestBlind(t *testing.T) {
 	}
 	blind := recorded(t, sidecar(0, map[string]float64{"a": 1})).Blind(rules)
 	if len(blind) != 1 || blind["B"] != "b" {
-		t.Errorf("blind %v, want B alone: a counter of errors may be absent", blind)
+		t.Errorf("blind %v, want only B: an error counter may be absent", blind)
 	}
 }
 
@@ -113,9 +113,9 @@ func TestReadingARecording(t *testing.T) {
 	}
 }
 
-func TestNumbersThatJSONHasNot(t *testing.T) {
+func TestNonFiniteValuesAreDropped(t *testing.T) {
 	r := recorded(t, sidecar(0, map[string]float64{"a": math.NaN(), "b": math.Inf(1), "c": 1}))
 	if r.Series.Has("a") || r.Series.Has("b") || !r.Series.Has("c") {
-		t.Error("only what is a number can be recorded")
+		t.Error("want only finite numbers to be recorded")
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// lookback is for how long a sample counts if none follows it, as in Prometheus.
+	// lookback is how long a sample stays current if no newer one follows, as in Prometheus.
 	lookback = 5 * time.Minute
 	// maxSamples bounds one evaluation.
 	maxSamples = 1 << 22
@@ -24,26 +24,26 @@ const (
 // Firing is one alert that fired.
 type Firing struct {
 	Alert string
-	// Labels of the alert, those of the series and of the rule.
+	// Labels of the alert, from the series and the rule.
 	Labels map[string]string
 	// Since is when the rule's expression began to hold, At when the alert fired.
 	Since, At time.Time
-	// Until is when it was over; zero if it was firing at the end.
+	// Until is when it was resolved; zero if it was still firing at the end.
 	Until time.Time
 }
 
-// Span is a time to look at.
+// Span is a period to evaluate.
 type Span struct {
 	From, To time.Time
-	// Every is how long it is between two evaluations.
+	// Every is the evaluation interval.
 	Every time.Duration
 }
 
-// Replay evaluates the rules over the series with Prometheus' engine, as a
-// Prometheus would have done during the span, and returns what fired, by time.
+// Replay evaluates the rules over the series with Prometheus' engine, as Prometheus would have during the span, and returns
+// the alerts that fired, sorted by time.
 func Replay(ctx context.Context, rules Rules, series *Series, span Span) ([]Firing, error) {
 	engine := promql.NewEngine(promql.EngineOpts{
-		MaxSamples: maxSamples, Timeout: evaluationTimeout, LookbackDelta: lookback, Parser: language,
+		MaxSamples: maxSamples, Timeout: evaluationTimeout, LookbackDelta: lookback, Parser: promQLParser,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return span.Every.Milliseconds() },
 		EnableAtModifier:         true, EnableNegativeOffset: true,
 	})
@@ -72,8 +72,8 @@ func evaluate(ctx context.Context, engine *promql.Engine, series *Series, expr s
 		return nil, nil
 	}
 	holds := make([][]labels.Labels, span.To.Sub(span.From)/span.Every+1)
-	// One query for the whole span is many times quicker. It means something else if an expression
-	// asks for the beginning or the end (@), and may fail where the single ones do not.
+	// One range query is many times faster. However, it changes the meaning of @ start() and @ end(), and may fail where
+	// instant queries do not.
 	if !strings.Contains(expr, "@") && wholeSpan(ctx, engine, series, expr, span, holds) == nil {
 		return holds, nil
 	}
@@ -89,9 +89,9 @@ func evaluate(ctx context.Context, engine *promql.Engine, series *Series, expr s
 	return holds, nil
 }
 
-// wholeSpan adds to holds what one query finds; nothing if it fails.
+// wholeSpan adds the results of one range query to holds. It adds nothing if the query fails.
 func wholeSpan(ctx context.Context, engine *promql.Engine, series *Series, expr string, span Span, holds [][]labels.Labels) error {
-	// In whole milliseconds, which is what it counts in, the span could have one evaluation more.
+	// The engine counts in whole milliseconds, in which the span could contain one more evaluation.
 	last := span.From.Add(time.Duration(len(holds)-1) * span.Every)
 	query, err := engine.NewRangeQuery(ctx, series, nil, expr, span.From, last, span.Every)
 	if err != nil {
@@ -124,9 +124,8 @@ func once(ctx context.Context, engine *promql.Engine, series *Series, expr strin
 	return vector, nil
 }
 
-// watch goes through the states of one rule's alerts. It does what Prometheus'
-// package rules does with For and KeepFiring; that package itself would bring
-// every notifier and cloud client of Prometheus along.
+// watch tracks the state of one rule's alerts. It implements For and KeepFiring as Prometheus' rules package does; importing
+// that package would pull in every Prometheus notifier and cloud client.
 type watch struct {
 	rule   Rule
 	active map[uint64]*pending
@@ -137,8 +136,8 @@ type watch struct {
 type pending struct {
 	labels     labels.Labels
 	since      time.Time
-	at         time.Time // of firing; zero while it waits
-	goneSince  time.Time // set while KeepFiring alone makes it fire
+	at         time.Time // when it fired; zero while pending
+	goneSince  time.Time // set while only KeepFiring keeps it firing
 	stillHolds bool
 }
 
@@ -179,7 +178,7 @@ func (w *watch) step(holds []labels.Labels, at time.Time) error {
 	return nil
 }
 
-// labelled are the labels of the alert for a series.
+// labelled returns the labels of the alert for a series.
 func (w *watch) labelled(series labels.Labels) labels.Labels {
 	b := labels.NewBuilder(series).Del(model.MetricNameLabel)
 	for name, v := range w.rule.Labels {
@@ -192,7 +191,7 @@ func (w *watch) record(p *pending, until time.Time) {
 	w.fired = append(w.fired, Firing{Alert: w.rule.Alert, Labels: p.labels.Map(), Since: p.since, At: p.at, Until: until})
 }
 
-// end records what is firing still, and returns all.
+// end records the alerts that are still firing, and returns all that fired.
 func (w *watch) end() []Firing {
 	for _, p := range w.active {
 		if !p.at.IsZero() {

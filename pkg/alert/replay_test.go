@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// replayed runs one rule over series given as in cases, every 15 s, and tells what
-// fired: its labels, from and to in seconds ("-" if it goes on).
+// replayed runs one rule every 15 s over series in test case notation, and describes what fired: its labels, and its start
+// and end in seconds ("-" if it is still firing).
 func replayed(t *testing.T, rule string, series map[string]string) (string, error) {
 	t.Helper()
 	rules, err := Parse([]byte(`groups: [{name: g, rules: [` + rule + `]}]`))
@@ -39,8 +39,8 @@ func TestReplay(t *testing.T) {
 		series map[string]string
 		want   string
 	}{
-		"well":                       {down, map[string]string{"x": "1x9"}, ""},
-		"down for good":              {down, map[string]string{"x": "1x2 0x9"}, "Down 45+30 to -"},
+		"healthy":                    {down, map[string]string{"x": "1x9"}, ""},
+		"permanently down":           {down, map[string]string{"x": "1x2 0x9"}, "Down 45+30 to -"},
 		"down and up":                {down, map[string]string{"x": "1x2 0x4 1x4"}, "Down 45+30 to 120"},
 		"too short":                  {down, map[string]string{"x": "1x2 0x1 1x4"}, ""},
 		"twice too short":            {down, map[string]string{"x": "1x2 0 0 1 0 0 1x4"}, ""},

@@ -15,18 +15,17 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/monitoring"
 )
 
-// language reads PromQL as a Prometheus without experimental features does.
-var language = parser.NewParser(parser.Options{})
+// promQLParser parses PromQL as Prometheus does without experimental features.
+var promQLParser = parser.NewParser(parser.Options{})
 
 // Rule is one alerting rule.
 type Rule struct {
 	Alert string
 	Expr  string
-	// For is how long Expr must hold before the alert fires; KeepFiring how long it
-	// goes on firing afterwards.
+	// For is how long Expr must hold before the alert fires. KeepFiring is how long it keeps firing afterward.
 	For, KeepFiring time.Duration
 	Labels          map[string]string
-	// Metrics are the names that Expr looks at, sorted.
+	// Metrics are the metric names that Expr uses, sorted.
 	Metrics []string
 }
 
@@ -42,10 +41,10 @@ func Stock() (Rules, error) {
 	return Parse(text)
 }
 
-// Parse reads a Prometheus rule file and checks it as Prometheus does, the
-// templates included. Recording rules are not understood.
+// Parse reads a Prometheus rule file and validates it as Prometheus does, including templates. Recording rules are not
+// supported.
 func Parse(file []byte) (Rules, error) {
-	groups, errs := rulefmt.Parse(file, false, model.UTF8Validation, language, slog.New(slog.DiscardHandler))
+	groups, errs := rulefmt.Parse(file, false, model.UTF8Validation, promQLParser, slog.New(slog.DiscardHandler))
 	if len(errs) > 0 {
 		return nil, fmt.Errorf("reading alert rules: %w", errors.Join(errs...))
 	}
@@ -73,7 +72,7 @@ func Parse(file []byte) (Rules, error) {
 
 // metricsOf names the metrics that an expression selects.
 func metricsOf(expr string) ([]string, error) {
-	tree, err := language.ParseExpr(expr)
+	tree, err := promQLParser.ParseExpr(expr)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the expression: %w", err)
 	}
@@ -94,7 +93,7 @@ func metricsOf(expr string) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
-// Metrics names all that the rules look at, sorted.
+// Metrics returns the names of all metrics that the rules use, sorted.
 func (rs Rules) Metrics() []string {
 	var names []string
 	for _, r := range rs {

@@ -44,7 +44,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-func TestStockRulesAreOfTheStack(t *testing.T) {
+func TestStockRulesUseOnlyStackMetrics(t *testing.T) {
 	rules, err := Stock()
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestStockRulesAreOfTheStack(t *testing.T) {
 	for _, r := range rules {
 		for _, name := range r.Metrics {
 			if name != "up" && !strings.HasPrefix(name, "vaultproof_") && !strings.HasPrefix(name, "vault_") {
-				t.Errorf("alert %s looks at %s, which neither Vault nor its sidecar exports", r.Alert, name)
+				t.Errorf("alert %s uses %s, which neither Vault nor its sidecar exports", r.Alert, name)
 			}
 		}
 	}

@@ -20,22 +20,22 @@ import (
 const (
 	// scrapeTimeout bounds one scrape.
 	scrapeTimeout = 3 * time.Second
-	// bodyLimit bounds what is read of one answer, in bytes.
+	// bodyLimit bounds how much of a response is read, in bytes.
 	bodyLimit = 8 << 20
 )
 
-// endpoint is one thing to scrape.
+// endpoint is a scrape target.
 type endpoint struct {
 	client *http.Client
 	url    string
-	// token is asked for at every scrape; nil where none is needed.
+	// token is called for every scrape; nil if no token is needed.
 	token func() string
 }
 
-// endpointOf reaches a path of a pod through the API server, with its certificate
-// verified. The connection is kept between scrapes.
+// endpointOf returns an endpoint that reaches a path of a pod through the API server and verifies its certificate. The
+// connection is reused between scrapes.
 func endpointOf(t *target.Target, pod string, port int, path string) (*endpoint, error) {
-	scheme := "https" // the sidecar speaks nothing else
+	scheme := "https" // the sidecar serves only HTTPS
 	if port == target.VaultPort {
 		scheme = t.Scheme()
 	}
@@ -55,10 +55,10 @@ func endpointOf(t *target.Target, pod string, port int, path string) (*endpoint,
 	}, nil
 }
 
-// noRedirect keeps the answer that of this pod.
+// noRedirect ensures that the response comes from this pod.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// scrape asks once, and keeps the metrics of the names given.
+// scrape sends one request and returns the metrics with the given names.
 func (e *endpoint) scrape(ctx context.Context, names []string) (map[string]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, scrapeTimeout)
 	defer cancel()
@@ -83,8 +83,7 @@ func (e *endpoint) scrape(ctx context.Context, names []string) (map[string]float
 
 func (e *endpoint) close() { e.client.CloseIdleConnections() }
 
-// samples reads Prometheus' text format. Of summaries and histograms nothing is
-// kept: no rule looks at them.
+// samples parses the Prometheus text format. It drops summaries and histograms, which no rule uses.
 func samples(body io.Reader, names []string) (map[string]float64, error) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(body)
@@ -115,7 +114,7 @@ func samples(body io.Reader, names []string) (map[string]float64, error) {
 	return found, nil
 }
 
-// seriesName is name{labels} as PromQL writes it.
+// seriesName returns name{labels} in PromQL notation.
 func seriesName(name string, of labels.Labels) string {
 	if of.IsEmpty() {
 		return name

@@ -18,16 +18,16 @@ import (
 // stale is the value by which Prometheus marks the end of a series.
 var stale = math.Float64frombits(value.StaleNaN)
 
-// Series are time series in memory, which rules can be replayed over.
+// Series is a set of in-memory time series that rules can be replayed over.
 type Series struct {
 	byLabels map[uint64]*promql.Series
 }
 
-// NewSeries makes an empty set.
+// NewSeries returns an empty set.
 func NewSeries() *Series { return &Series{byLabels: map[uint64]*promql.Series{}} }
 
-// add appends a sample. Samples of a series come in the order of time; a second one
-// of the same instant is dropped, as Prometheus does.
+// add appends a sample. The samples of a series must be in time order; a second sample at the same time is dropped, as in
+// Prometheus.
 func (s *Series) add(metric labels.Labels, at time.Time, v float64) {
 	series := s.byLabels[metric.Hash()]
 	if series == nil {
@@ -56,7 +56,7 @@ func (s *Series) Querier(int64, int64) (storage.Querier, error) { return querier
 
 type querier struct{ *Series }
 
-// Select implements storage.Querier. The engine takes of each series what it needs.
+// Select implements storage.Querier. It returns entire series; the engine selects the time range.
 func (q querier) Select(_ context.Context, sorted bool, _ *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
 	var found []*promql.Series
 	for _, series := range q.byLabels {
@@ -70,7 +70,7 @@ func (q querier) Select(_ context.Context, sorted bool, _ *storage.SelectHints, 
 	return &seriesSet{series: found}
 }
 
-// LabelValues implements storage.LabelQuerier. Rules do not ask for it.
+// LabelValues implements storage.LabelQuerier. Rule evaluation does not use it.
 func (q querier) LabelValues(_ context.Context, name string, _ *storage.LabelHints, _ ...*labels.Matcher) ([]string, annotations.Annotations, error) {
 	values := map[string]bool{}
 	for _, series := range q.byLabels {
@@ -80,7 +80,7 @@ func (q querier) LabelValues(_ context.Context, name string, _ *storage.LabelHin
 	return slices.Sorted(maps.Keys(values)), nil, nil
 }
 
-// LabelNames implements storage.LabelQuerier. Rules do not ask for it.
+// LabelNames implements storage.LabelQuerier. Rule evaluation does not use it.
 func (q querier) LabelNames(context.Context, *storage.LabelHints, ...*labels.Matcher) ([]string, annotations.Annotations, error) {
 	names := map[string]bool{}
 	for _, series := range q.byLabels {
@@ -97,7 +97,7 @@ type seriesSet struct {
 	next   int
 }
 
-// Next implements storage.SeriesSet, and so do the others.
+// Next and the following methods implement storage.SeriesSet.
 func (s *seriesSet) Next() bool {
 	s.next++
 	return s.next <= len(s.series)
