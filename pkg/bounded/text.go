@@ -37,6 +37,7 @@ func Text(content []byte) (string, error) {
 		text = string(utf16.Decode(units))
 	}
 	text = lineEnds.Replace(strings.TrimPrefix(text, "\ufeff"))
+	text = strings.ReplaceAll(text, "\n\ufeff", "\n") // concatenated files keep their byte order marks
 	number := 0
 	for line := range strings.Lines(text) {
 		number++

@@ -1,6 +1,7 @@
 package bounded
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"sort"
@@ -22,6 +23,18 @@ var (
 	assignment = regexp.MustCompile(`^\s*(- +)?[\w-]+ *=`)
 )
 
+// quotesValue matches the messages of the YAML libraries that quote their input. An unknown anchor may be an unquoted
+// password that starts with *.
+var quotesValue = regexp.MustCompile(`(?s)(unknown anchor|cannot decode|invalid map key|unsupported map key).*`)
+
+// WithoutYAMLValues removes the quoted input from an error of a YAML library.
+func WithoutYAMLValues(err error) error {
+	if !quotesValue.MatchString(err.Error()) {
+		return err
+	}
+	return errors.New(quotesValue.ReplaceAllString(err.Error(), "$1 [redacted]"))
+}
+
 // syntaxError explains an error of the parser, whose messages rarely name the cause.
 func (s *Source) syntaxError(err error) error {
 	problem := parserPrefix.ReplaceAllString(err.Error(), "")
@@ -40,7 +53,7 @@ func (s *Source) syntaxError(err error) error {
 			return s.errorAt(at, "invalid YAML: %s", cause)
 		}
 	}
-	return s.errorAt(line, "invalid YAML (%s): check the indentation, quotes and brackets of this line and the one before it", problem)
+	return s.errorAt(line, "invalid YAML (%s): check the indentation, quotes and brackets of this line and the one before it", WithoutYAMLValues(errors.New(problem)))
 }
 
 // syntaxCause names a common mistake in a line; empty if it finds none. Values are only inspected in the line
