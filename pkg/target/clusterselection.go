@@ -11,6 +11,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/util/homedir"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // ClusterSelection is the cluster that --kubeconfig and --context select.
@@ -48,11 +50,22 @@ func (s ClusterSelection) Loader() clientcmd.ClientConfig {
 	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: s.Context})
 }
 
+// Validate returns an error if Kubeconfig is a list of files, which only $KUBECONFIG accepts.
+func (s ClusterSelection) Validate() error {
+	if _, err := os.Stat(s.Kubeconfig); err == nil || !strings.ContainsRune(s.Kubeconfig, os.PathListSeparator) {
+		return nil
+	}
+	return fmt.Errorf("--kubeconfig takes one file, and %s does not exist: to merge several files, list them in $KUBECONFIG, omit --kubeconfig, and pass --context", s.Kubeconfig)
+}
+
 // Config returns the client configuration of the selected context.
 func (s ClusterSelection) Config() (*rest.Config, error) {
+	if err := s.Validate(); err != nil {
+		return nil, err
+	}
 	config, err := s.Loader().ClientConfig()
 	if err != nil {
-		return nil, fmt.Errorf("kubeconfig %s cannot be used: %w", s, err)
+		return nil, fmt.Errorf("kubeconfig %s cannot be used: %w", s, bounded.WithoutYAMLValues(err))
 	}
 	return config, nil
 }

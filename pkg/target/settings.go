@@ -16,14 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
-)
-
-const (
-	// largestSettings is the limit of a configuration, in bytes: a ConfigMap has no more.
-	largestSettings = 1 << 20
-	// mostBlocks is the limit of blocks and lists in a configuration, which has some dozens. The
-	// parser calls itself for each that is within another.
-	mostBlocks = 1000
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // stanza is a block of Vault's configuration, such as storage "raft".
@@ -85,24 +78,15 @@ func isConfiguration(name string) bool {
 	return slices.Contains([]string{".hcl", ".json"}, path.Ext(name))
 }
 
-// read adds what a file says, HCL or JSON.
-func (s *settings) read(file, text string) (err error) {
-	defer func() {
-		if broken := recover(); broken != nil { // the parser panics at some escapes and numbers
-			err = fmt.Errorf("%s is not valid HCL: %v", file, broken)
-		}
-	}()
-	if len(text) > largestSettings || strings.Count(text, "{")+strings.Count(text, "[") > mostBlocks {
-		return fmt.Errorf("%s is too large for a Vault configuration: it has more than %s, or more than %d blocks and lists", file, bounded.Size(largestSettings), mostBlocks)
+// read adds the settings of an HCL or JSON file.
+func (s *settings) read(file, text string) error {
+	if err := vaulthcl.Read(text, func(list *ast.ObjectList) error { return s.readList(file, list) }); err != nil {
+		return fmt.Errorf("%s cannot be read: %s", file, bounded.Sentence(err))
 	}
-	root, err := hcl.Parse(text)
-	if err != nil {
-		return fmt.Errorf("%s is not valid HCL: %s", file, bounded.Sentence(err))
-	}
-	list, is := root.Node.(*ast.ObjectList)
-	if !is {
-		return errors.New(file + " has no settings")
-	}
+	return nil
+}
+
+func (s *settings) readList(file string, list *ast.ObjectList) (err error) {
 	var found settings
 	for into, names := range map[*[]stanza][]string{
 		&found.listeners: {"listener"}, &found.storage: {"storage", "backend"}, &found.haStorage: {"ha_storage", "ha_backend"},
@@ -115,11 +99,11 @@ func (s *settings) read(file, text string) (err error) {
 		}
 	}
 	if found.headers, err = choice(list, "enable_response_header_hostname"); err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+		return err
 	}
 	disabled, err := choice(list, "disable_standby_reads")
 	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+		return err
 	}
 	if disabled != nil {
 		reads := !*disabled
@@ -153,7 +137,7 @@ func stanzas(all []stanza, list *ast.ObjectList, file string) ([]stanza, error) 
 			one.kind = strings.ToLower(kind)
 		}
 		if err := hcl.DecodeObject(&one.values, item.Val); err != nil {
-			return nil, fmt.Errorf("%s has a block that cannot be read: %s", file, bounded.Sentence(err))
+			return nil, fmt.Errorf("a block is invalid: %w", err)
 		}
 		all = append(all, one)
 	}
@@ -168,7 +152,7 @@ func choice(list *ast.ObjectList, name string) (*bool, error) {
 	}
 	var value any
 	if err := hcl.DecodeObject(&value, items[len(items)-1].Val); err != nil {
-		return nil, fmt.Errorf("%s cannot be read: %s", name, bounded.Sentence(err))
+		return nil, fmt.Errorf("%s is invalid: %w", name, err)
 	}
 	on, err := strconv.ParseBool(fmt.Sprint(value))
 	if err != nil {

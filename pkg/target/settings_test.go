@@ -57,7 +57,7 @@ listener "tcp" { address = "0.0.0.0" }`}, "", 0, `has a storage "raft" stanza`, 
 
 func TestTextThatIsNoConfiguration(t *testing.T) {
 	for name, text := range map[string]string{
-		"broken": `storage "raft" {`, "deep": strings.Repeat("[", 2000), "long": strings.Repeat(" ", largestSettings+1),
+		"broken": `storage "raft" {`, "deep": strings.Repeat("[", 2000), "long": strings.Repeat(" ", 1<<20+1),
 		"a choice that is none": "enable_response_header_hostname = \"maybe\"", "no block": `storage = "raft"`,
 	} {
 		var s settings

@@ -6,21 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/ast"
-
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// Read parses a text and calls use with its settings and blocks. The parser panics at some escapes
-// and numbers, a few of them only when a value is asked for: Read turns that into an error, also
-// within use. An argument may be there twice, which older Vaults accept.
+// Read parses a text and calls use with its settings and blocks. It accepts a duplicate setting, as older versions of
+// Vault do. The parser panics at some escapes and numbers, sometimes only when use reads the value; Read returns that
+// as an error. No error quotes a value, provided that use wraps the errors of the decoder with %w.
 func Read(text string, use func(*ast.ObjectList) error) (err error) {
 	defer func() {
-		if broken := recover(); broken != nil {
-			err = fmt.Errorf("it is not valid HCL: %s", bounded.Sentence(fmt.Errorf("%v", broken)))
+		if recover() != nil {
+			err = &SyntaxError{Problem: "a number or an escape sequence is not valid HCL"}
+		} else if _, quotes := errors.AsType[*strconv.NumError](err); quotes {
+			err = errors.New("a setting that must be a number or a boolean has another value")
 		}
 	}()
 	if err := CheckSize(text); err != nil {
@@ -28,7 +29,7 @@ func Read(text string, use func(*ast.ObjectList) error) (err error) {
 	}
 	var root ast.Node
 	if err := hcl.Decode(&root, text); err != nil {
-		return errors.New(bounded.Sentence(err))
+		return syntaxError(err)
 	}
 	list, ok := root.(*ast.ObjectList)
 	if !ok {
@@ -36,6 +37,8 @@ func Read(text string, use func(*ast.ObjectList) error) (err error) {
 	}
 	return use(list)
 }
+
+func ignore(*ast.ObjectList) error { return nil }
 
 // Find returns the settings and blocks that have one of the names, in their order and however deep
 // they stand, but none from within another. It is for use within Read.
@@ -74,7 +77,7 @@ func Values[T any](text, name string) ([]T, error) {
 				value = &ast.ListType{List: []ast.Node{literal}}
 			}
 			if err := hcl.DecodeObject(&all, value); err != nil {
-				return fmt.Errorf("reading %s: %s", name, bounded.Sentence(err))
+				return fmt.Errorf("reading %s: %w", name, err)
 			}
 		}
 		return nil

@@ -43,14 +43,14 @@ func TestValues(t *testing.T) {
 // The parser panics, calls itself for each block, and its error repeats itself for each list.
 func TestTextsThatCannotBeRead(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
-		"not closed":       {`a {`, "expected closing RBRACE"},
-		"a large number":   {`a = 99999999999999999999`, "it is not valid HCL"},
-		"an odd key":       {`{"\0`, "it is not valid HCL"},
+		"not closed":       {`a {`, "a closing brace is missing"},
+		"a large number":   {`a = 99999999999999999999`, "is not valid HCL"},
+		"an odd key":       {`{"\0`, "is not valid HCL"},
 		"large":            {strings.Repeat("# nothing\n", largest/10+1), "more than 1 MiB"},
 		"deep":             {"a = " + strings.Repeat("[", largest/2), "more than 64 blocks or lists"},
 		"deep blocks":      {strings.Repeat("a {", largest/4), "more than 64 blocks or lists"},
 		"deep JSON":        {strings.Repeat(`{"a":`, largest/6), "more than 64 blocks or lists"},
-		"a key of many":    {strings.Repeat("path ", 100_000), "At 1:500001: key"},
+		"a key of many":    {strings.Repeat("path ", 100_000), "at 1:500001, a name"},
 		"brackets in text": {"a \"" + strings.Repeat("[", 1000) + "\" {}\n# " + strings.Repeat("{", 1000), ""},
 		"many":             {strings.Repeat("path \"b\" { a = \"c\" }\n", 1000), ""},
 	} {

@@ -33,7 +33,7 @@ func Without(config string, names ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := Read(kept.String(), func(*ast.ObjectList) error { return nil }); err != nil {
+	if err := Read(kept.String(), ignore); err != nil {
 		return "", fmt.Errorf("cannot remove %s: %w", strings.Join(names, " and "), err)
 	}
 	return kept.String(), nil
@@ -57,8 +57,8 @@ func withoutInJSON(config string, names []string) (string, error) {
 	var all any
 	decoder := json.NewDecoder(strings.NewReader(config))
 	decoder.UseNumber()
-	if err := decoder.Decode(&all); err != nil {
-		return "", err
+	if err := decoder.Decode(&all); err != nil { // its message quotes the input
+		return "", &SyntaxError{Problem: "the JSON is invalid"}
 	}
 	drop(all, names)
 	text, err := json.Marshal(all)

@@ -174,7 +174,7 @@ func TestAlone(t *testing.T) {
 		"nested":           {"service_registration \"kubernetes\" { a { b = \"\\\"}\" } }\nz = 1", " \nz = 1", ""},
 		"a comment of it":  {"# retry_join does that\n", "# retry_join does that\n", ""},
 		"a string of it":   {"a = \"retry_join { }\"\n", "a = \"retry_join { }\"\n", ""},
-		"not closed":       {"retry_join {\n", "", "expected closing RBRACE"},
+		"not closed":       {"retry_join {\n", "", "a closing brace is missing"},
 		"as an assignment": {"retry_join = [{\n}]\n", " \n", ""},
 		"on one line":      {`raft { a = "é", retry_join = { x = 1 }, b = 2 }`, `raft { a = "é",   b = 2 }`, ""},
 		"a lonely comma":   {`raft { retry_join = {} /* 1 */, b = 2 }`, "", "cannot remove retry_join"},

@@ -18,9 +18,6 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// refusesTwice is the first version of Vault that does not start if a setting is there twice.
-var refusesTwice = version.MustParseGeneric("1.21")
-
 var ops18 = conformance.Check{
 	ID: "OPS-18", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Assertion: "Vault's current configuration will load at the next start, and keeps the storage, seal, listener and Raft identity that the pods run with",
@@ -40,7 +37,7 @@ var _ = conformance.It(ops18, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) })
-	strict, err := takesNothingTwice(ctx, r.Target)
+	product, release, err := runningRelease(ctx, r.Target)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -48,11 +45,8 @@ var _ = conformance.It(ops18, conformance.Conformance, func(ctx ginkgo.SpecConte
 	err = checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
 		config := next.Config()
 		maps.DeleteFunc(files, func(name, _ string) bool { return !mayLoad(config, name) })
-		if syntax = readable(files, strict); errors.Is(syntax, nextstart.ErrRepeated) && !strict {
-			r.Warn("%v: Vault %s and later fails to start with this configuration", syntax, refusesTwice)
-			syntax = nil
-		}
-		if syntax != nil {
+		strict := next.RejectsDuplicates(product, release)
+		if syntax = checkSyntax(r, next.Start, files, strict); syntax != nil {
 			return nextstart.Report{}
 		}
 		return next.CheckConfig(ctx, next.cluster, next.live, strict)
@@ -72,22 +66,32 @@ func startsWith(name, text string) bool {
 	return !strings.HasPrefix(target.SourceOf(name), "ConfigMap ") || nextstart.IsServers(name, text)
 }
 
-// takesNothingTwice reports whether this is a Vault that refuses a setting that is there twice.
-func takesNothingTwice(ctx context.Context, t *target.Target) (bool, error) {
+// runningRelease returns the product and the version of the first pod that reports one. The version is empty if none does.
+func runningRelease(ctx context.Context, t *target.Target) (product, release string, _ error) {
 	traits, err := t.Traits(ctx)
 	if err != nil {
-		return false, err
+		return "", "", err
 	}
 	states, err := t.State(ctx)
 	if err != nil {
-		return false, err
+		return "", "", err
 	}
 	for _, s := range states {
-		if have, err := version.ParseGeneric(s.Version); err == nil {
-			return traits.Product != target.ProductOpenBao && have.AtLeast(refusesTwice), nil
+		if _, err := version.ParseGeneric(s.Version); err == nil {
+			return traits.Product, s.Version, nil
 		}
 	}
-	return true, nil
+	return traits.Product, "", nil
+}
+
+// checkSyntax returns an error for a file that does not load, and warns about one that only a newer Vault rejects.
+func checkSyntax(r *conformance.Case, start *nextstart.Start, files map[string]string, strict bool) error {
+	err := readable(files, strict)
+	if errors.Is(err, nextstart.ErrRepeated) && !strict {
+		r.Warn("%v: Vault %s and later fails to start with this configuration", err, start.FirstToRejectDuplicates())
+		return nil
+	}
+	return err
 }
 
 // readable judges files by name. What would only be refused by a newer Vault comes last.

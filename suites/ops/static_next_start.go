@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -19,7 +17,7 @@ import (
 var (
 	_ = conformance.Lint(ops18, conformance.Static{
 		Body: staticConfig, Remaining: "the differences from the running configuration",
-		Settings: []string{"tls_min_version", "tls_max_version", "default_lease_ttl", "max_lease_ttl", "max_request_duration", "node_id", "ha_storage", "listener", "storage"},
+		Settings: []string{"tls_min_version", "tls_max_version", "default_lease_ttl", "max_lease_ttl", "max_request_duration", "node_id", "ha_storage", "listener", "storage", "seal", "service_registration", "retry_join"},
 	})
 	_ = conformance.Lint(ops19, conformance.Static{Body: staticUnsealer, Remaining: "whether the keys are available, and the objects that the pods mount exist", Settings: []string{"storage"}})
 	_ = conformance.Lint(ops23, conformance.Static{
@@ -69,11 +67,8 @@ func staticConfig(ctx context.Context, r *conformance.Case) error {
 	}
 	config := start.Config()
 	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) || !mayLoad(config, name) })
-	have, unknown := version.ParseGeneric(r.Traits.Version)
-	strict := r.Traits.Product != target.ProductOpenBao && (unknown != nil || have.AtLeast(refusesTwice))
-	if err = readable(files, strict); errors.Is(err, nextstart.ErrRepeated) && !strict {
-		r.Warn("%v: Vault %s and later fails to start with this configuration", err, refusesTwice)
-	} else if err != nil {
+	strict := start.RejectsDuplicates(r.Traits.Product, r.Traits.Version)
+	if err := checkSyntax(r, start, files, strict); err != nil {
 		return err
 	}
 	return ofNextStart(func(ctx context.Context, start *nextstart.Start, c nextstart.Cluster) nextstart.Report {

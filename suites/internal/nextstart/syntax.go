@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/hashicorp/hcl"
-	"github.com/hashicorp/hcl/hcl/ast"
-	"github.com/hashicorp/hcl/hcl/parser"
+	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // ofVault matches what a configuration of a Vault server has and other files do not: policies and
@@ -22,29 +23,49 @@ func IsServers(name, text string) bool {
 	return (strings.HasSuffix(name, ".hcl") || strings.HasSuffix(name, ".json")) && ofVault.MatchString(text)
 }
 
-// ErrRepeated means that a setting stands twice in the same block. Vault takes the last one before
-// 1.21, and does not start from then on.
+// ErrRepeated means that a setting occurs twice in the same block. [Start.RejectsDuplicates] reports whether Vault
+// starts with it.
 var ErrRepeated = errors.New("duplicate setting")
 
-// CheckSyntax reads the text of a configuration, HCL or JSON, as a start of Vault does. It is ErrRepeated if
-// there is no other fault.
-func CheckSyntax(text string) (err error) {
-	defer func() {
-		if broken := recover(); broken != nil { // the parser panics at some escapes and numbers
-			err = fmt.Errorf("invalid HCL: %v", broken)
+// CheckSyntax parses an HCL or JSON configuration as Vault does at startup. The error wraps ErrRepeated if there is no
+// other problem, and never quotes a value.
+func CheckSyntax(text string) error {
+	switch err := vaulthcl.CheckSyntax(text); {
+	case err == nil:
+		return nil
+	case err.Duplicate:
+		return fmt.Errorf("%w: %w", ErrRepeated, err)
+	default:
+		return fmt.Errorf("not valid HCL or JSON: %w", err)
+	}
+}
+
+// AllowDuplicatesVariable makes some versions of Vault accept duplicate settings and policy attributes.
+const AllowDuplicatesVariable = "VAULT_ALLOW_PENDING_REMOVAL_DUPLICATE_HCL_ATTRIBUTES"
+
+var (
+	rejectsDuplicatesByDefault = version.MustParseGeneric("1.21.0")
+	rejectsDuplicatesAlways    = version.MustParseGeneric("2.0.4")
+)
+
+// FirstToRejectDuplicates returns the first version of Vault that does not start with a duplicate setting, given the
+// variables of this pod. If AllowDuplicatesVariable is set but its value is unknown, it counts as true.
+func (s *Start) FirstToRejectDuplicates() *version.Version {
+	for _, v := range slices.Backward(s.Variables(s.Vault())) {
+		if v.Name != AllowDuplicatesVariable {
+			continue
 		}
-	}()
-	file, err := hcl.Parse(text)
-	var repeated error
-	if err != nil && strings.Contains(err.Error(), "was already set") {
-		repeated = fmt.Errorf("%w: %s", ErrRepeated, bounded.Sentence(err))
-		file, err = parser.ParseDontErrorOnDuplicateKeys([]byte(text))
+		if allowed, _ := strconv.ParseBool(v.Value); allowed || v.Err != nil || v.ValueFrom != nil {
+			return rejectsDuplicatesAlways
+		}
+		break
 	}
-	if err != nil {
-		return fmt.Errorf("not valid HCL or JSON: %s", bounded.Sentence(err))
-	}
-	if _, ok := file.Node.(*ast.ObjectList); !ok {
-		return errors.New("the file contains no settings")
-	}
-	return repeated
+	return rejectsDuplicatesByDefault
+}
+
+// RejectsDuplicates reports whether a product and version fails to start with a duplicate setting. An unknown version
+// counts as the newest one.
+func (s *Start) RejectsDuplicates(product, release string) bool {
+	have, unknown := version.ParseGeneric(release)
+	return product != target.ProductOpenBao && (unknown != nil || have.AtLeast(s.FirstToRejectDuplicates()))
 }

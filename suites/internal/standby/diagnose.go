@@ -13,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const (
@@ -138,6 +139,7 @@ func hasAll(text string, words []string) bool {
 
 // quote is a line, cut if it is long.
 func quote(line string) string {
+	line = vaulthcl.RedactLog(line)
 	if runes := []rune(line); len(runes) > longestQuote {
 		return string(runes[:longestQuote]) + "…"
 	}

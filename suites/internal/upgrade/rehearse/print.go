@@ -16,7 +16,7 @@ import (
 func (r *Result) Print(w io.Writer) error {
 	var failed []error
 	line := func(format string, args ...any) {
-		_, err := fmt.Fprintf(w, format+"\n", args...)
+		_, err := bounded.Fprintf(w, format+"\n", args...)
 		failed = append(failed, err)
 	}
 	trial := func(title string, t Trial, success string) {
@@ -89,7 +89,9 @@ func (r *Result) Print(w io.Writer) error {
 		if strings.HasPrefix(command, "# ") {
 			line("")
 		}
-		line("  %s", strings.ReplaceAll(command, "\n", "\n  "))
+		for text := range strings.SplitSeq(command, "\n") {
+			line("  %s", text)
+		}
 	}
 	line("")
 	return errors.Join(failed...)
