@@ -57,6 +57,9 @@ func selects(s *corev1.Service, pod *corev1.Pod) bool {
 
 // readyPodsOf returns no pods if the user may not list them.
 func (f *finder) readyPodsOf(ctx context.Context, s *corev1.Service) ([]corev1.Pod, error) {
+	if len(s.Spec.Selector) == 0 { // an empty label selector would list every pod
+		return nil, nil
+	}
 	pods, err := paged.List(ctx, f.client.CoreV1().Pods(s.Namespace).List, metav1.ListOptions{LabelSelector: labels.Set(s.Spec.Selector).String()})
 	if apierrors.IsForbidden(err) {
 		return nil, nil

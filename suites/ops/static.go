@@ -10,9 +10,9 @@ import (
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/static"
@@ -93,7 +93,7 @@ func staticClusterAddresses(ctx context.Context, r *conformance.Case) error {
 	for _, s := range services.Items {
 		names.services = append(names.services, s.Name)
 		for _, p := range pods {
-			if !labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(p.Labels)) {
+			if !kube.ServiceSelects(&s, p.Labels) {
 				continue
 			}
 			endpoint := discoveryv1.Endpoint{Addresses: []string{p.Status.PodIP}}

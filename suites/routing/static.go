@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
@@ -57,12 +57,12 @@ func staticActiveService(ctx context.Context, r *conformance.Case) error {
 		return r.CannotTell(err)
 	}
 	for _, s := range services.Items {
-		if !strings.HasSuffix(s.Name, activeSuffix) || len(s.Spec.Selector) == 0 {
+		if !strings.HasSuffix(s.Name, activeSuffix) {
 			continue
 		}
 		var endpoints []target.Endpoint
 		for _, pod := range pods {
-			if labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(pod.Labels)) {
+			if kube.ServiceSelects(&s, pod.Labels) {
 				endpoints = append(endpoints, target.Endpoint{Service: s.Name, Pod: pod})
 			}
 		}

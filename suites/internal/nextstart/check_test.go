@@ -251,7 +251,7 @@ func TestCheck(t *testing.T) {
 		"two storage stanzas in JSON": {func(s *scenario) {
 			s.loadLast(`{"storage": [{"consul": {"path": "a"}}, {"raft": {"path": "/vault/data"}}]}`)
 		}, []string{"key extra.hcl: has more than one storage stanza"}},
-		"two ha_storage stanzas":                           {func(s *scenario) { s.edit("storage", "ha_storage \"consul\" {}\nha_storage \"etcd\" {}\nstorage") }, []string{"more than one ha_storage stanza"}},
+		"two ha_storage stanzas":                           {func(s *scenario) { s.edit("storage", "ha_storage \"consul\" {}\nha_storage \"etcd\" {}\nstorage") }, []string{"more than one ha_storage stanza", "combines storage"}},
 		"an ignored backend stanza":                        {func(s *scenario) { s.edit(transitSeal, transitSeal+`backend "consul" {}`) }, nil},
 		"the running storage in an ignored backend stanza": {func(s *scenario) { s.edit("storage", "storage \"consul\" {}\nbackend") }, []string{`configures storage "consul"`}},
 		"a later flag with another storage":                {func(s *scenario) { s.loadLast(`storage "consul" {}`) }, []string{`key extra.hcl: configures storage "consul"`}},

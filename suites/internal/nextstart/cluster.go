@@ -87,7 +87,8 @@ func (s *Start) resolve(c Cluster, live *Running, host string, port int) (destin
 	if err != nil {
 		return destination{}, err
 	}
-	if service.Namespace != "" && service.Namespace != s.Namespace || len(service.Spec.Selector) == 0 {
+	// Another Service without a selector may have endpoints that are managed by hand.
+	if service.Namespace != "" && service.Namespace != s.Namespace || len(service.Spec.Selector) == 0 && service.Name != s.workload.service {
 		return destination{}, fmt.Errorf("%w: it leads outside Vault's pods", errUnknown)
 	}
 	headless, to := service.Spec.ClusterIP == corev1.ClusterIPNone, destination{port: port}
@@ -181,5 +182,5 @@ func selects(selector map[string]string, pod corev1.Pod) bool {
 			return false
 		}
 	}
-	return true
+	return len(selector) > 0
 }

@@ -40,6 +40,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	s.checkCopiedFiles(&r)
 	checkRepeated(&r, next)
 	checkValues(&r, next)
+	s.checkReplacedStanzas(&r, next, *current)
 	if current.err != nil {
 		if len(live.pods) > 0 {
 			r.skip(Settings, "the differences from the running configuration", current.err)
@@ -89,7 +90,7 @@ func checkFileSyntax(r *Report, config Config, rejectsRepeated bool) {
 		if repeated {
 			problem = "has a duplicate setting"
 		}
-		if at := errorPosition.FindStringSubmatch(err.Error()); at != nil { // the rest of the error may quote a credential
+		if at := errorPosition.FindStringSubmatch(err.Error()); at != nil {
 			problem += " at line " + at[1]
 		}
 		r.fail(ConfigFiles, f.Name(), "%s, so Vault would not start", problem)
@@ -143,9 +144,6 @@ func checkValues(r *Report, next stanzas) {
 		if known && slices.ContainsFunc(all[:i], func(other listener) bool { return other.address == l.address }) {
 			r.fail(Settings, l.file.Name(), "has a second listener on %s, so Vault would not start", l.address)
 		}
-	}
-	if storage, only := next.onlyStorage(); only && storage.kind == raft && next.has("ha_storage") {
-		r.fail(Storage, storage.file.Name(), "combines storage %q with ha_storage, so Vault would not start", raft)
 	}
 }
 

@@ -60,9 +60,11 @@ func TestCheckConfig(t *testing.T) {
 		"client certificates": {func(d *deployment) {
 			d.replace("tls_key_file", "tls_require_and_verify_client_cert = true\ntls_key_file")
 		}, []string{"fail would reject clients"}},
-		"another cluster port": {func(d *deployment) { d.replace("[::]:8201", "[::]:8301") }, []string{"fail cluster_address has port 8301 and cluster_addr has port 8201"}},
-		"no registration":      {func(d *deployment) { d.replace(`service_registration "kubernetes" {}`, "") }, []string{"fail has no service_registration"}},
-		"no disable_mlock":     {func(d *deployment) { d.replace("disable_mlock = true", "") }, []string{"fail does not set disable_mlock"}},
+		"another cluster port":      {func(d *deployment) { d.replace("[::]:8201", "[::]:8301") }, []string{"fail cluster_address has port 8301 and cluster_addr has port 8201"}},
+		"no registration":           {func(d *deployment) { d.replace(`service_registration "kubernetes" {}`, "") }, []string{"fail has no service_registration"}},
+		"no pod name":               {func(d *deployment) { d.changeEnv("VAULT_K8S_POD_NAME", "") }, []string{"fail without pod_name"}},
+		"a pod name from a webhook": {func(d *deployment) { d.changeEnv("VAULT_K8S_POD_NAME", ""); d.workload.revision = "1" }, nil},
+		"no disable_mlock":          {func(d *deployment) { d.replace("disable_mlock = true", "") }, []string{"fail does not set disable_mlock"}},
 
 		"another node ID": {func(d *deployment) { d.changeEnv(nodeIDVariable, "node-$(POD)") }, []string{`fail node_id is "node-vault-0", but pod vault-0 runs with "vault-0"`}},
 		"no node ID":      {func(d *deployment) { d.changeEnv(nodeIDVariable, "") }, []string{`fail sets no node_id, but pod vault-0 runs with "vault-0"`}},

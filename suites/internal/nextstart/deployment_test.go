@@ -68,6 +68,8 @@ func newDeployment(t *testing.T) *deployment {
 	d.Spec.ServiceAccountName = "vault"
 	name := &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"}}
 	d.Spec.Containers[0].Env = append(d.Spec.Containers[0].Env, corev1.EnvVar{Name: "POD", ValueFrom: name})
+	d.setEnv("VAULT_K8S_POD_NAME", "$(POD)")
+	d.setEnv("VAULT_K8S_NAMESPACE", d.Namespace)
 	d.setEnv(nodeIDVariable, "$(POD)")
 	d.setEnv(clusterAddrVariable, "https://$(POD).vault-internal:8201")
 	d.services = []corev1.Service{

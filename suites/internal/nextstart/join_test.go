@@ -36,6 +36,7 @@ func TestCheckJoin(t *testing.T) {
 		"another namespace":          {func(d *deployment) { d.replace("vault-internal", "vault-internal.old.svc") }, []string{"fail Service old/vault-internal does not exist"}},
 		"another namespace, offline": {func(d *deployment) { d.manifestsOnly(); d.replace("vault-internal", "vault-internal.old.svc") }, []string{"warn namespace old", "warn namespace old"}},
 		"a wrong selector":           {func(d *deployment) { d.services[0].Spec.Selector = map[string]string{"app": "old"} }, []string{"fail selects no pod vault-0"}},
+		"no selector":                {func(d *deployment) { d.services[0].Spec.Selector = nil }, []string{"fail selects no pod vault-0"}},
 		"more blocks than pods": {func(d *deployment) {
 			d.edit("retry_join", "retry_join { leader_api_addr = \"https://vault-4.vault-internal:8200\" }\nretry_join")
 		}, []string{"warn 1 of 3 retry_join blocks cannot work"}},

@@ -132,6 +132,11 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		{"disable_mlock", "ha_storage \"inmem_ha\" {}\ndisable_mlock"},
 		{"tls_key_file", "tls_min_version = \"1.2\"\ntls_key_file"},
 		{"tls_key_file", "unknown"},
+		{"disable_mlock", "seal \"shamir\" {}\nseal \"shamir\" { name = \"second\" }\ndisable_mlock"},
+		{"disable_mlock", "seal \"shamir\" { disabled = true }\nseal \"shamir\" { disabled = true }\ndisable_mlock"},
+		{"disable_mlock", "service_registration \"k8s\" {}\ndisable_mlock"},
+		{"leader_api_addr", "auto_join = \"provider=none\"\nleader_api_addr"},
+		{"leader_api_addr", "auto_join_scheme = \"tls\"\nleader_api_addr"},
 	} {
 		s := prepare()
 		s.current.status = *status

@@ -94,6 +94,7 @@ func (s *Start) check(ctx context.Context, current running, now time.Time) Repor
 	s.checkObjects(&r)
 	s.checkConfigFiles(&r)
 	checkRepeated(&r, next)
+	s.checkReplacedStanzas(&r, next, current)
 	s.checkTLS(&r, next, now)
 	if current.err != nil {
 		r.skip(Storage, "the storage", current.err)

@@ -33,6 +33,8 @@ type stanza struct {
 type stanzas struct {
 	listeners, storage []stanza
 	seals              []stanza // without the disabled ones
+	// declaredSeals are all seals, including the disabled ones.
+	declaredSeals []stanza
 	// others are the remaining stanzas. The top-level settings of a file are one without a name.
 	others []stanza
 	// repeated are the stanzas that a file has more than once, although Vault permits only one.
@@ -45,7 +47,6 @@ func (c Config) stanzas() stanzas {
 	all := stanzas{incomplete: c.Incomplete}
 	for _, f := range c.Files {
 		if err := vaulthcl.Read(string(f.Data), func(root *ast.ObjectList) error { all.add(f, root); return nil }); err != nil {
-			// The parser's error may quote a credential.
 			all.incomplete = fmt.Errorf("%s is not valid HCL or JSON", f.Name())
 		}
 	}
@@ -84,6 +85,7 @@ func (all *stanzas) add(f File, root *ast.ObjectList) {
 		case storage:
 			all.storage = append(all.storage, one)
 		case "seal", "hsm", "kms":
+			all.declaredSeals = append(all.declaredSeals, one)
 			if !one.enabled("disabled") {
 				all.seals = append(all.seals, one)
 			}
