@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -43,6 +44,8 @@ type StaticResult struct {
 	report.Check
 	// Remaining is set if the status is passed, but a part of the check requires a cluster.
 	Remaining string
+	// Defects are the parts of the reason of a failure, one for each joined error.
+	Defects []string
 	// Settings are those of [Static].
 	Settings []string
 }
@@ -108,10 +111,43 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 	checks := []report.Check{r.sum(err, 0)}
 	advise(checks, Checks())
 	result := StaticResult{Check: checks[0], Settings: static.Settings}
+	if result.Status == report.Failed {
+		result.Defects = defectsOf(err, result.Reason)
+	}
 	if err == nil && (stopped || !static.Decisive) {
 		if result.Remaining = static.Remaining; result.Remaining == "" {
 			result.Remaining = "the running Vault"
 		}
 	}
 	return result, nil
+}
+
+// defectsOf splits the reason for err where [errors.Join] joined it. Other line breaks come from the manifests.
+func defectsOf(err error, reason string) (defects []string) {
+	lines := strings.Split(reason, "\n")
+	for _, n := range lineCounts(err) {
+		n = min(n, len(lines))
+		defects, lines = append(defects, strings.Join(lines[:n], "\n")), lines[n:]
+	}
+	return defects
+}
+
+// lineCounts returns the number of lines of each joined error.
+func lineCounts(err error) []int {
+	var counts []int
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, part := range joined.Unwrap() {
+			counts = append(counts, lineCounts(part)...)
+		}
+	} else if inner := errors.Unwrap(err); inner != nil {
+		counts = lineCounts(inner)
+	}
+	lines, counted := strings.Count(err.Error(), "\n")+1, 0
+	for _, n := range counts {
+		counted += n
+	}
+	if counted != lines { // err is more than a list of errors
+		return []int{lines}
+	}
+	return counts
 }

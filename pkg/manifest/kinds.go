@@ -45,6 +45,14 @@ func (p *parser) validate(o Object) error {
 	return nil // removed from Kubernetes, such as PodSecurityPolicy, or newer than this client
 }
 
+// ClusterScoped reports whether a kind that commonly accompanies Vault has no namespace.
+func ClusterScoped(kind string) bool {
+	return slices.Contains([]string{
+		"Namespace", "Node", "PersistentVolume", "StorageClass", "PriorityClass", "RuntimeClass", "IngressClass", "GatewayClass",
+		"ClusterRole", "ClusterRoleBinding", "CustomResourceDefinition", "MutatingWebhookConfiguration", "ValidatingWebhookConfiguration",
+	}, kind)
+}
+
 // builtIn reports whether an API group belongs to Kubernetes. The group of a custom resource contains a dot.
 func builtIn(group string) bool {
 	return !strings.Contains(group, ".") || scheme.Scheme.IsGroupRegistered(group)

@@ -12,11 +12,10 @@ package manifest
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 
-	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // Set holds the objects of one or more files.
@@ -37,78 +36,22 @@ type Object struct {
 	// Template is the chart's file that Helm names in its "# Source:" comment; empty if there is none.
 	Template string
 
-	node *yaml.Node
+	source *source
 }
 
-// String names the object as messages do, such as "StatefulSet vault/vault".
+// source holds what the parser records about an object in addition to its fields.
+type source struct {
+	content  *content
+	repeated []repeatedKey
+}
+
+// String names the object as messages do, such as "StatefulSet vault/vault". Control characters are escaped.
 func (o Object) String() string {
 	if o.GetNamespace() == "" {
-		return o.GetKind() + " " + o.GetName()
+		return bounded.Printable(o.GetKind() + " " + o.GetName())
 	}
-	return o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
+	return bounded.Printable(o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName())
 }
 
-// Position returns "FILE:LINE".
-func (o Object) Position() string { return fmt.Sprintf("%s:%d", o.File, o.Line) }
-
-// FieldLine returns the line of a field, or of its closest parent if the field is not set. A list item is selected by
-// its index or by its name field, as in FieldLine("spec", "template", "spec", "containers", "vault", "image").
-func (o Object) FieldLine(path ...string) int {
-	line, node := o.Line, o.node
-	for _, name := range path {
-		key, value := child(node, name)
-		if value == nil {
-			break
-		}
-		line, node = key.Line, value
-	}
-	return line
-}
-
-// TextLine returns the line of the file that holds a line, counted from 1, of a string field. It returns the line of
-// the field if the string is not a literal block (|), because only that style keeps the lines of its text.
-func (o Object) TextLine(line int, path ...string) int {
-	node := o.node
-	for _, name := range path {
-		_, node = child(node, name)
-	}
-	if node == nil || node.Style&yaml.LiteralStyle == 0 || line < 1 {
-		return o.FieldLine(path...)
-	}
-	return node.Line + min(line, strings.Count(strings.TrimRight(node.Value, "\n"), "\n")+1)
-}
-
-// child returns a field of a mapping, or an item of a list, which is its own key. Both are nil if there is none.
-func child(parent *yaml.Node, name string) (key, value *yaml.Node) {
-	if parent == nil {
-		return nil, nil
-	}
-	switch parent = resolved(parent); parent.Kind {
-	case yaml.MappingNode:
-		for i := len(parent.Content) - 2; i >= 0; i -= 2 { // the last of two equal keys takes effect
-			if parent.Content[i].Value == name {
-				return parent.Content[i], parent.Content[i+1]
-			}
-		}
-	case yaml.SequenceNode:
-		if i, err := strconv.Atoi(name); err == nil && i >= 0 && i < len(parent.Content) {
-			return parent.Content[i], parent.Content[i]
-		}
-		for _, item := range parent.Content {
-			if resolved(item).Kind != yaml.MappingNode {
-				continue
-			}
-			if _, named := child(item, "name"); named != nil && resolved(named).Value == name {
-				return item, item
-			}
-		}
-	}
-	return nil, nil
-}
-
-func resolved(n *yaml.Node) *yaml.Node {
-	if n.Alias != nil {
-		return n.Alias
-	}
-	return n
-}
+// Position returns "FILE:LINE". Control characters are escaped.
+func (o Object) Position() string { return fmt.Sprintf("%s:%d", bounded.Printable(o.File), o.Line) }

@@ -2,9 +2,11 @@ package manifest
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,11 +22,15 @@ import (
 // so a size limit is not enough.
 const maxEntries = 2_000_000
 
+// entryStarts are the texts that can start an entry. YAML also breaks lines at U+0085, U+2028 and U+2029.
+var entryStarts = []string{"\n", ",", "[", "{", "- ", "? ", "\u0085", "\u2028", "\u2029"}
+
 // parser holds the limits that all files of one input share, and the file that is being read.
 type parser struct {
 	entries, aliased int
 	name             string
 	lines            []string
+	repeated         []repeatedKey // of the object that is being read
 }
 
 func newParser() *parser { return &parser{} }
@@ -36,63 +42,83 @@ type noObjects struct {
 }
 
 func (p *parser) errorAt(line int, format string, args ...any) error {
-	return fmt.Errorf("%s:%d: %s", p.name, line, bounded.Sentence(errors.New(bounded.Redact(fmt.Sprintf(format, args...)))))
+	message := bounded.Sentence(errors.New(bounded.Redact(fmt.Sprintf(format, args...))))
+	return errors.New(bounded.Printable(fmt.Sprintf("%s:%d: %s", p.name, line, message)))
 }
 
 func (p *parser) parse(name string, data []byte) ([]Object, error) {
 	if bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
 		return nil, fmt.Errorf("%s is a compressed archive, such as a packaged Helm chart: pass the output of helm template", name)
 	}
-	for _, separator := range []string{"\n", ",", "[", "{", "- "} {
-		p.entries += bytes.Count(data, []byte(separator))
-	}
-	if p.entries > maxEntries {
-		return nil, fmt.Errorf("%s: the input is %w: the limit is %d lines and list items in total; render only the Vault release", name, bounded.ErrTooLarge, maxEntries)
-	}
 	text, err := bounded.Text(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	for _, start := range entryStarts {
+		p.entries += strings.Count(text, start)
+	}
+	if p.entries > maxEntries {
+		return nil, fmt.Errorf("%s: the input is %w: the limit is %d lines and list items in total; render only the Vault release", name, bounded.ErrTooLarge, maxEntries)
+	}
 	p.name, p.lines = name, strings.Split(text, "\n")
-	documents, err := p.documents(text)
-	if err != nil {
-		return nil, err
-	}
-	if len(documents) > 0 && !slices.ContainsFunc(documents, looksLikeObject) {
-		return nil, noObjects{error: p.notManifest(documents[0])}
-	}
 	var objects []Object
-	for _, document := range documents {
-		if isPullNotice(document) {
+	// invalid is the error of the first bad document, and unrelated explains a file in which no document is an object.
+	var invalid, unrelated error
+	isManifest := false
+	for document, err := range documents(text) {
+		if err != nil {
+			return nil, cmp.Or(p.otherOutput(), p.syntaxError(err))
+		}
+		if isEmpty(document) || isPullNotice(document) {
 			continue
 		}
-		if objects, err = p.appendObjects(objects, document, "", ""); err != nil {
-			return nil, err
+		if isManifest = isManifest || looksLikeObject(document); !isManifest && unrelated == nil {
+			unrelated = p.notManifest(document)
+		}
+		if invalid == nil {
+			objects, invalid = p.appendObjects(objects, document, "", "")
 		}
 	}
-	if len(objects) == 0 {
+	switch {
+	case !isManifest && unrelated != nil:
+		return nil, noObjects{error: cmp.Or(p.otherOutput(), unrelated)}
+	case invalid != nil:
+		return nil, cmp.Or(p.otherOutput(), invalid)
+	case len(objects) == 0:
 		return nil, noObjects{fmt.Errorf("%s is empty: check that the command that renders the manifests succeeded", name), true}
 	}
 	return objects, nil
 }
 
-// documents returns the documents that are not empty.
-func (p *parser) documents(text string) ([]*yaml.Node, error) {
-	if roots, ok := jsonDocuments(text); ok {
-		return roots, nil
-	}
-	var roots []*yaml.Node
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
-		var document yaml.Node
-		switch err := decoder.Decode(&document); {
-		case errors.Is(err, io.EOF):
-			return roots, nil
-		case err != nil:
-			return nil, p.syntaxError(err)
-		case len(document.Content) > 0 && document.Content[0].ShortTag() != "!!null":
-			roots = append(roots, document.Content[0])
+// documents yields one document at a time, because their nodes take a hundred times the memory of their text.
+func documents(text string) iter.Seq2[*yaml.Node, error] {
+	return func(yield func(*yaml.Node, error) bool) {
+		if roots, ok := jsonDocuments(text); ok {
+			for i, root := range roots {
+				if roots[i] = nil; !yield(root, nil) {
+					return
+				}
+			}
+			return
+		}
+		for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+			var document yaml.Node
+			switch err := decoder.Decode(&document); {
+			case errors.Is(err, io.EOF):
+				return
+			case err != nil:
+				yield(nil, err)
+				return
+			case len(document.Content) > 0 && !yield(document.Content[0], nil):
+				return
+			}
 		}
 	}
+}
+
+// isEmpty reports whether a document or a list item is null, {} or [], as a template that is turned off leaves it.
+func isEmpty(n *yaml.Node) bool {
+	return n.ShortTag() == "!!null" || (n.Kind == yaml.MappingNode || n.Kind == yaml.SequenceNode) && len(n.Content) == 0
 }
 
 var (
@@ -124,15 +150,26 @@ func (p *parser) syntaxError(err error) error {
 			return p.errorAt(i+1, "invalid YAML: %s", mistake)
 		}
 	}
-	if strings.HasPrefix(problem, "unknown anchor") { // the name may be an unquoted password that starts with *
-		problem = "an alias refers to an unknown anchor"
+	return p.errorAt(line, "invalid YAML or JSON (%s): check the indentation, quotes and brackets at or after this line", bounded.WithoutYAMLValues(errors.New(problem)))
+}
+
+func resolved(n *yaml.Node) *yaml.Node { return cmp.Or(n.Alias, n) }
+
+// child returns the value of a field of a mapping; nil if there is none.
+func child(n *yaml.Node, name string) *yaml.Node {
+	if n = resolved(n); n.Kind == yaml.MappingNode {
+		for i := len(n.Content) - 2; i >= 0; i -= 2 { // the last of two equal keys takes effect
+			if resolved(n.Content[i]).Value == name {
+				return n.Content[i+1]
+			}
+		}
 	}
-	return p.errorAt(line, "invalid YAML or JSON (%s): check the indentation, quotes and brackets at or after this line", problem)
+	return nil
 }
 
 // field returns the text of a scalar field; empty if there is none.
 func field(n *yaml.Node, name string) string {
-	if _, value := child(n, name); value != nil && resolved(n).Kind == yaml.MappingNode && resolved(value).ShortTag() != "!!null" {
+	if value := child(n, name); value != nil && resolved(value).ShortTag() != "!!null" {
 		return resolved(value).Value
 	}
 	return ""
@@ -142,7 +179,7 @@ func looksLikeObject(n *yaml.Node) bool {
 	if n.Kind == yaml.SequenceNode {
 		return slices.ContainsFunc(n.Content, looksLikeObject)
 	}
-	_, metadata := child(n, "metadata")
+	metadata := child(n, "metadata")
 	return field(n, "kind") != "" && field(n, "apiVersion") != "" || metadata != nil && field(n, "kind")+field(n, "apiVersion") != ""
 }
 
@@ -153,8 +190,8 @@ func (p *parser) notManifest(first *yaml.Node) error {
 	switch {
 	case slices.ContainsFunc(p.lines, templateAction.MatchString) && len(first.Content) > 0 && first.Content[0].Kind == yaml.MappingNode:
 		return p.errorAt(first.Line, renderFirst)
-	case field(first, "Error") != "":
-		return fmt.Errorf("%s contains an error message instead of manifests: check that the command that renders them succeeded", p.name)
+	case field(first, "manifest") != "" && child(first, "info") != nil: // with --output json or yaml
+		return p.errorAt(first.Line, helmRelease)
 	case field(first, "apiVersion") != "" && field(first, "version") != "":
 		return fmt.Errorf("%s describes a Helm chart that has not been rendered: pass the output of helm template", p.name)
 	case first.Kind == yaml.MappingNode:
@@ -166,23 +203,30 @@ func (p *parser) notManifest(first *yaml.Node) error {
 // appendObjects appends the object of a document, or the items of a list. The API server omits apiVersion and kind
 // from the items of a typed list, so they are passed down.
 func (p *parser) appendObjects(objects []Object, n *yaml.Node, apiVersion, kind string) ([]Object, error) {
-	key, items := child(n, "items")
-	isList := n.Kind == yaml.MappingNode && key != nil && strings.HasSuffix(field(n, "kind"), "List")
-	if isList {
-		apiVersion, kind, n = field(n, "apiVersion"), strings.TrimSuffix(field(n, "kind"), "List"), items
-		if n.ShortTag() == "!!null" {
-			return objects, nil
+	if err := p.checkConcatenated(n); err != nil || isEmpty(n) {
+		return objects, err
+	}
+	if items := child(n, "items"); items != nil && n.Kind == yaml.MappingNode {
+		switch itemKind, isList := strings.CutSuffix(field(n, "kind"), "List"); {
+		case isList:
+			return p.appendObjects(objects, items, field(n, "apiVersion"), itemKind)
+		case looksLikeObject(resolved(items)): // kubectl applies the items, and Helm and Kustomize may not
+			return nil, p.errorAt(items.Line, "the object has other objects in items, but its kind is not List: change the kind, or make each item a document")
 		}
 	}
 	if n.Kind == yaml.SequenceNode {
-		for _, item := range n.Content {
+		for i, item := range n.Content {
 			var err error
 			if objects, err = p.appendObjects(objects, item, apiVersion, kind); err != nil {
 				return nil, err
 			}
+			if n.Anchor == "" {
+				n.Content[i] = &yaml.Node{} // frees the item, because one list can be the entire input
+			}
 		}
 		return objects, nil
 	}
+	p.repeated = nil
 	value, err := p.value(n, 0, false)
 	if err != nil {
 		return nil, err
@@ -194,8 +238,9 @@ func (p *parser) appendObjects(objects []Object, n *yaml.Node, apiVersion, kind 
 	if kind != "" && fields["kind"] == nil && fields["apiVersion"] == nil {
 		fields["apiVersion"], fields["kind"] = apiVersion, kind
 	}
-	object := Object{Unstructured: &unstructured.Unstructured{Object: fields}, File: p.name, Line: n.Line, Template: p.template(n.Line), node: n}
-	if err := p.validate(object); err != nil {
+	object := Object{Unstructured: &unstructured.Unstructured{Object: fields}, File: p.name, Line: n.Line, Template: p.template(n.Line)}
+	object.source = &source{contentOf(n), p.repeated}
+	if err := cmp.Or(p.checkTrailer(object), p.validate(object)); err != nil {
 		return nil, err
 	}
 	return append(objects, object), nil
@@ -205,7 +250,7 @@ func (p *parser) appendObjects(objects []Object, n *yaml.Node, apiVersion, kind 
 func (p *parser) template(line int) string {
 	for i := min(line, len(p.lines)) - 2; i >= 0; i-- {
 		if source, ok := strings.CutPrefix(p.lines[i], "# Source: "); ok {
-			return source
+			return strings.Clone(source) // does not keep the entire text in memory
 		}
 		if text := strings.TrimSpace(p.lines[i]); text != "" && text[0] != '#' || line-i > 20 {
 			break

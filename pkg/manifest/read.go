@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -150,10 +151,18 @@ func (r *reader) directory(root string) error {
 }
 
 func (r *reader) directoryEntry(path string) error {
-	if !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path))) || slices.Contains(kustomizations, filepath.Base(path)) {
+	info, unknown := os.Stat(path)
+	switch {
+	case unknown == nil && info.IsDir():
+		r.set.Skipped = append(r.set.Skipped, path+" is a symbolic link to a directory: to read it, pass it as well")
 		return nil
-	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a named pipe would block
+	case slices.Contains(kustomizations, filepath.Base(path)):
+		r.set.Skipped = append(r.set.Skipped, externalResources(path)...)
+		return nil
+	case !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path))):
+		return nil
+	case unknown == nil && !info.Mode().IsRegular(): // opening a named pipe would block
+		r.set.Skipped = append(r.set.Skipped, path+" is not a regular file: to read it, pass it as well")
 		return nil
 	}
 	err := r.file(path)
@@ -176,11 +185,11 @@ func unrendered(dir string) error {
 	}
 	for _, name := range kustomizations {
 		data, err := bounded.ReadFile(filepath.Join(dir, name), bounded.LargestText)
-		if err != nil {
+		if err != nil && !errors.Is(err, bounded.ErrTooLarge) {
 			continue
 		}
 		var fields map[string]yaml.Node
-		err = yaml.Unmarshal(data, &fields)
+		err = cmp.Or(err, yaml.Unmarshal(data, &fields))
 		for _, inert := range []string{"apiVersion", "kind", "metadata", "resources"} {
 			delete(fields, inert)
 		}
@@ -189,4 +198,18 @@ func unrendered(dir string) error {
 		}
 	}
 	return nil
+}
+
+// externalResources returns a sentence if a kustomization lists resources that are not in its directory, such as a base
+// or a URL. Reading the directory does not include them.
+func externalResources(path string) []string {
+	var kustomization struct{ Resources []string }
+	data, err := bounded.ReadFile(path, bounded.LargestText)
+	if err == nil && yaml.Unmarshal(data, &kustomization) == nil && !slices.ContainsFunc(kustomization.Resources, func(resource string) bool {
+		_, err := os.Stat(filepath.Join(filepath.Dir(path), resource))
+		return err != nil || !filepath.IsLocal(resource)
+	}) {
+		return nil
+	}
+	return []string{path + " lists resources that are not in its directory: to include them, pass the output of kubectl kustomize"}
 }

@@ -51,6 +51,7 @@ func (p *parser) value(n *yaml.Node, depth int, aliased bool) (any, error) {
 
 func (p *parser) mapping(n *yaml.Node, depth int, aliased bool) (map[string]any, error) {
 	fields := make(map[string]any, len(n.Content)/2)
+	merged := false
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := resolved(n.Content[i])
 		if key.Kind != yaml.ScalarNode { // how YAML reads {{ .Values.name }}
@@ -64,6 +65,7 @@ func (p *parser) mapping(n *yaml.Node, depth int, aliased bool) (map[string]any,
 			fields[key.Value] = value // charts do repeat keys, and Helm uses the last one
 			continue
 		}
+		merged = true
 		sources, ok := value.([]any)
 		if !ok {
 			sources = []any{value}
@@ -79,6 +81,9 @@ func (p *parser) mapping(n *yaml.Node, depth int, aliased bool) (map[string]any,
 				}
 			}
 		}
+	}
+	if len(fields) < len(n.Content)/2 || merged {
+		p.repeated = append(p.repeated, repeatedKeys(n)...)
 	}
 	return fields, nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
@@ -118,7 +117,11 @@ func conclude(r *conformance.Case, failures, warnings []string) error {
 	if len(failures) == 0 {
 		return nil
 	}
-	return errors.New(strings.Join(failures, "\n"))
+	errs := make([]error, len(failures))
+	for i, failure := range failures {
+		errs[i] = errors.New(failure)
+	}
+	return errors.Join(errs...)
 }
 
 // keyOwner is what decides whether a secret that was found belongs to the Vault under test.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 )
 
@@ -15,7 +16,8 @@ var (
 	commandProperty = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C")
 )
 
-// WriteGitHub writes one workflow command for each finding, which GitHub Actions shows as an annotation.
+// WriteGitHub writes one workflow command for each finding, which GitHub Actions shows as an annotation. w must not be
+// a [bounded.Output], which would escape the commands.
 func (r *Result) WriteGitHub(w io.Writer) error {
 	var out strings.Builder
 	for _, f := range r.Findings {
@@ -24,14 +26,14 @@ func (r *Result) WriteGitHub(w io.Writer) error {
 			command = "notice"
 		}
 		if f.File != manifest.Stdin {
-			position = fmt.Sprintf("file=%s,line=%d,", commandProperty.Replace(relative(f.File)), f.Line)
+			position = fmt.Sprintf("file=%s,line=%d,", commandProperty.Replace(bounded.Printable(relative(f.File))), f.Line)
 		}
 		title, lines := f.Check+": "+f.Problem, r.details(f)
 		if f.Problem == "" {
 			title, lines = f.Check, []string{f.Message}
 		}
 		lines = append(lines, plain(f.Location.String())+", "+f.place())
-		fmt.Fprintf(&out, "::%s %stitle=%s::%s\n", command, position, commandProperty.Replace(title), commandData.Replace(strings.Join(lines, "\n")))
+		fmt.Fprintf(&out, "::%s %stitle=%s::%s\n", command, position, commandProperty.Replace(bounded.Printable(title)), commandData.Replace(strings.Join(lines, "\n")))
 	}
 	fmt.Fprintf(&out, "%s: %s\n", r.word(), r.summary())
 	_, err := io.WriteString(w, out.String())

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -155,7 +154,7 @@ func (b builder) addStatic(result conformance.StaticResult) {
 		return
 	}
 	advice := cmp.Or(result.Advice, &report.Advice{})
-	for message := range strings.SplitSeq(result.Reason, "\n") { // errors.Join puts each defect on a line
+	for _, message := range result.Defects {
 		f := Finding{Location: b.locate(message, result.Settings), Problem: advice.Problem, Message: plain(message), Fix: advice.Mend, Example: advice.Change}
 		// Checks report a defect of the template once for each pod.
 		if !slices.ContainsFunc(b.Findings, func(other Finding) bool {
@@ -190,7 +189,7 @@ func (b builder) addUpgrade(ctx context.Context, s subject, opts Options, change
 		for _, f := range result.Findings {
 			for _, hit := range f.Hits {
 				if message := hit.Where + ": " + hit.What; f.ID == c.ID {
-					b.addFinding(c, Finding{Location: b.locate(message, upgradeSettings), Problem: capitalized(f.Title), Message: plain(message), Fix: capitalized(f.Mend) + "."})
+					b.addFinding(c, Finding{Location: b.locate(message, upgradeSettings), Problem: plain(capitalized(f.Title)), Message: plain(message), Fix: plain(capitalized(f.Mend)) + "."})
 				}
 			}
 		}
@@ -256,7 +255,7 @@ var (
 // plain prepares a message that may quote the manifests: one line without control characters, tokens or keys.
 func plain(message string) string {
 	message = bounded.Redact(ofCluster.ReplaceAllString(message, ""))
-	return strings.Join(strings.FieldsFunc(message, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
+	return bounded.Printable(strings.Join(strings.Fields(message), " "))
 }
 
 func capitalized(text string) string {

@@ -34,7 +34,7 @@ type store struct {
 	objects   map[schema.GroupResource][]*stored
 	index     map[objectKey]*stored
 	grants    []grant
-	// warnings are about fields and names that Kubernetes would ignore or reject.
+	// warnings are about fields, names and duplicates that Kubernetes would ignore or reject.
 	warnings []Finding
 }
 
@@ -43,17 +43,18 @@ type objectKey struct {
 	namespace, name string
 }
 
-// clusterScoped are the kinds without a namespace that checks read.
-var clusterScoped = []string{
-	"Namespace", "Node", "PersistentVolume", "StorageClass", "PriorityClass", "RuntimeClass", "IngressClass", "GatewayClass",
-	"ClusterRole", "ClusterRoleBinding", "CustomResourceDefinition", "MutatingWebhookConfiguration", "ValidatingWebhookConfiguration",
-}
-
 func newStore(set *manifest.Set, vault manifest.Vault, namespace string) (*store, error) {
 	s := &store{namespace: namespace, objects: map[schema.GroupResource][]*stored{}, index: map[objectKey]*stored{}}
+	for _, d := range set.Duplicates(namespace) {
+		s.warnAt(locationOf(d.Object, d.Line), d.Message)
+	}
 	for _, source := range set.Objects {
-		o := source.DeepCopy()
-		if slices.Contains(clusterScoped, o.GetKind()) {
+		// Only the metadata and top-level fields are changed, so the rest is shared with the manifests.
+		o := &unstructured.Unstructured{Object: maps.Clone(source.Object)}
+		if metadata, ok := o.Object["metadata"].(map[string]any); ok {
+			o.Object["metadata"] = maps.Clone(metadata)
+		}
+		if manifest.ClusterScoped(o.GetKind()) {
 			o.SetNamespace("")
 		} else if o.GetNamespace() == "" {
 			o.SetNamespace(namespace)
@@ -148,9 +149,16 @@ func (s *store) findUnknownFields(o *unstructured.Unstructured, source manifest.
 }
 
 func (s *store) warn(o manifest.Object, path []string, format string, args ...any) {
+	s.warnAt(locationOf(o, o.FieldLine(path...)), fmt.Sprintf(format, args...))
+}
+
+func (s *store) warnAt(at Location, message string) {
 	const most = 20
-	if len(s.warnings) < most {
-		s.warnings = append(s.warnings, Finding{Check: inputID, Severity: Warning, Location: locationOf(o, o.FieldLine(path...)), Message: plain(fmt.Sprintf(format, args...))})
+	if len(s.warnings) == most {
+		message = fmt.Sprintf("the input has more than %d warnings, and the rest are not shown: fix these first", most)
+	}
+	if len(s.warnings) <= most {
+		s.warnings = append(s.warnings, Finding{Check: inputID, Severity: Warning, Location: at, Message: plain(message)})
 	}
 }
 

@@ -106,7 +106,7 @@ func (r *Result) WriteSARIF(w io.Writer, version string) error {
 }
 
 func (r *Result) sarifRule(f Finding) sarifRule {
-	assertion := "the manifests have only fields and names that Kubernetes accepts"
+	assertion := "the manifests have no duplicates, and only fields and names that Kubernetes accepts"
 	if i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == f.Check }); i >= 0 {
 		assertion = r.Checks[i].Assertion
 	}

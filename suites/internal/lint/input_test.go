@@ -1,0 +1,87 @@
+package lint
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+func TestDuplicatesAreReported(t *testing.T) {
+	const budget = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: vault, namespace: vault}, spec: {maxUnavailable: 2, selector: {}}} # again"
+	text := edited(t, "  replicas: 3", "  replicas: 4\n  replicas: 3 # again", "", budget)
+	result := run(t, text, Options{})
+	wantFinding(t, text, result, inputID, "replicas: 3 # again")
+	wantFinding(t, text, result, inputID, budget)
+	if failed := idsOf(result.checksWith(Failed)); failed != "ISO-09" {
+		t.Errorf("failed checks are %q, want only that of the last definitions:%s", failed, describe(result.Findings))
+	}
+}
+
+func TestRunDoesNotChangeTheManifests(t *testing.T) {
+	text := edited(t, "", "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: b}}")
+	set, want := parse(t, text), parse(t, text)
+	if _, err := Run(t.Context(), set, Options{}); err != nil {
+		t.Fatal(err)
+	}
+	for i, o := range set.Objects {
+		if !reflect.DeepEqual(o.Object, want.Objects[i].Object) {
+			t.Errorf("%s changed to %v", o, o.Object)
+		}
+	}
+}
+
+func TestSecondSealFails(t *testing.T) {
+	text := edited(t, seal, seal+"\n    seal \"gcpckms\" {}")
+	for _, opts := range []Options{{}, {Base: parse(t, sound)}} {
+		result := run(t, text, opts)
+		if wantFinding(t, text, result, "OPS-18", "seal"); result.Verdict != Failed {
+			t.Errorf("verdict %s", result.Verdict)
+		}
+	}
+}
+
+func TestHeadlessServiceWithoutSelectorSelectsNoPod(t *testing.T) {
+	result := run(t, edited(t, "  selector: {app: vault}\n", ""), Options{})
+	for _, id := range []string{"OPS-11", "OPS-26"} {
+		if got := result.check(id).Status; got != Failed {
+			t.Errorf("%s is %s:%s", id, got, describe(result.Findings))
+		}
+	}
+}
+
+func TestDuplicateSettingByVersionAndVariable(t *testing.T) {
+	for _, c := range []struct {
+		version, allowed string
+		want             Severity
+		message          string
+	}{
+		{"1.20.4", "false", Warning, "Vault 1.21.0 and later"},
+		{"1.21.4", "False", Error, "will fail to load"},
+		{"1.21.4", "true", Warning, "Vault 2.0.4 and later"},
+		{"2.0.3", "1", Warning, "Vault 2.0.4 and later"},
+		{"2.0.4", "true", Error, "will fail to load"},
+	} {
+		variable := addEnv("{name: " + nextstart.AllowDuplicatesVariable + ", value: '" + c.allowed + "'}")
+		result := run(t, edited(t, slices.Concat(addSetting(mlock), variable, []string{"vault:2.0.4", "vault:" + c.version})...), Options{})
+		if f := result.Findings; len(f) != 1 || f[0].Check != "OPS-18" || f[0].Severity != c.want || !strings.Contains(f[0].Message, c.message) {
+			t.Errorf("%+v:%s", c, describe(f))
+		}
+	}
+}
+
+func TestEachDefectIsOneFinding(t *testing.T) {
+	text := edited(t, append(addSetting(`max_lease_ttl = "week"`), `"kubernetes"`, `"k8s"`, "  name: vault\n  namespace", "  name: \"a\\nb\"\n  namespace")...)
+	found := map[string]int{}
+	result := run(t, text, Options{})
+	for _, f := range result.Findings {
+		if found[f.Check]++; f.Check == "OPS-17" && !strings.HasPrefix(f.Message, "pod a b-") {
+			t.Errorf("a line break in a name split a finding: %q", f.Message)
+		}
+	}
+	if found["OPS-17"] == 0 || found["OPS-18"] < 2 {
+		t.Errorf("want a finding of OPS-17, and one of OPS-18 for each setting:%s", describe(result.Findings))
+	}
+}
