@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -154,7 +155,7 @@ func (p Plan) Print(w io.Writer) error {
 		{"Profile", p.Profile + ", " + pluralize(p.Checks, "check")}, {"Duration", "about " + minutes(p.Duration)},
 	} {
 		if row[1] != "" {
-			fmt.Fprintf(out, "%s:\t%s\n", row[0], row[1])
+			bounded.Fprintf(out, "%s:\t%s\n", row[0], row[1])
 		}
 	}
 	if len(p.Disruptions) == 0 {
@@ -163,16 +164,16 @@ func (p Plan) Print(w io.Writer) error {
 		fmt.Fprintln(out, "\nCHECK\tTRIALS\tDISRUPTION")
 	}
 	for _, d := range p.Disruptions {
-		fmt.Fprintf(out, "%s\t%d\t%s\n", d.Check, d.Trials, d.What)
+		bounded.Fprintf(out, "%s\t%d\t%s\n", d.Check, d.Trials, d.What)
 	}
 	if len(p.LeftOut)+len(p.Notes) > 0 {
 		fmt.Fprintln(out)
 	}
 	for _, l := range p.LeftOut {
-		fmt.Fprintf(out, "Left out: %s (%s).\n", strings.Join(l.Checks, ", "), l.Reason)
+		bounded.Fprintf(out, "Left out: %s (%s).\n", strings.Join(l.Checks, ", "), l.Reason)
 	}
 	for _, note := range p.Notes {
-		fmt.Fprintln(out, note)
+		fmt.Fprintln(out, bounded.Printable(note))
 	}
 	if err := out.Flush(); err != nil {
 		return fmt.Errorf("printing the plan: %w", err)

@@ -3,7 +3,6 @@ package conformance
 import (
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -40,7 +39,7 @@ type progress struct {
 // watch begins to tell of the checks of a run.
 func watch(out io.Writer, checks []registered, takes map[string]time.Duration) *progress {
 	p := &progress{out: out, takes: takes, left: slices.Clone(checks), running: map[string]time.Time{}, done: make(chan struct{})}
-	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if file, ok := out.(interface{ Fd() uintptr }); ok && term.IsTerminal(int(file.Fd())) {
 		p.terminal = true
 		go p.refresh()
 	}

@@ -20,7 +20,7 @@ type Painter struct{ enabled bool }
 
 // PainterFor returns a Painter that colors text only if w is a terminal, NO_COLOR is empty and TERM is not dumb.
 func PainterFor(w io.Writer) Painter {
-	file, ok := w.(*os.File)
+	file, ok := w.(interface{ Fd() uintptr })
 	return Painter{ok && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(file.Fd()))}
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // longestLine is how many characters of a reason [Line] has room for.
@@ -14,13 +16,13 @@ const longestLine = 160
 func Line(c Check) string {
 	line := fmt.Sprintf("  %s %-8s %8s", markOf(c), c.ID, span(1000*c.Seconds))
 	if c.Status == Passed {
-		return line + qualifications(c)
+		return line + bounded.Printable(qualifications(c))
 	}
 	outcome := c.Outcome()
 	if c.blocked() {
 		outcome += " by " + c.BlockedBy
 	}
-	return fmt.Sprintf("%s  %s: %s", line, outcome, first(saw(c)))
+	return fmt.Sprintf("%s  %s: %s", line, outcome, bounded.Printable(first(saw(c))))
 }
 
 // qualifications returns what limits a pass: the check's coverage and its first warning.

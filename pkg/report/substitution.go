@@ -2,7 +2,8 @@ package report
 
 import (
 	"strings"
-	"unicode"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // Substitution is one difference between a user's manifests and the Vault that was tested.
@@ -21,7 +22,7 @@ func (s Substitution) String() string {
 		line += ". Not proven: " + s.NotProven
 	}
 	// Names come from the manifests.
-	return strings.Join(strings.FieldsFunc(line, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
+	return bounded.Printable(strings.Join(strings.Fields(line), " "))
 }
 
 func substitutionLines(substitutions []Substitution) (lines []string) {

@@ -16,7 +16,7 @@ func TestSubstitutionsStayText(t *testing.T) {
 	if !strings.Contains(page.String(), "Secret &lt;b&gt;x") || !strings.Contains(page.String(), "its content") {
 		t.Error("the page does not show the substitution as text")
 	}
-	if got, want := r.Substitutions[0].String(), "Secret <b>x [2J : generated. Not proven: its content"; got != want {
+	if got, want := r.Substitutions[0].String(), "Secret <b>x\\u001b[2J : generated. Not proven: its content"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

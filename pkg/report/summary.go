@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
 // tally counts checks by how they ended.
@@ -89,9 +91,12 @@ func (v Verdict) title() string {
 // fault, the notes and counts, and the path of the HTML page if r was written or loaded.
 func Summary(w io.Writer, r *Report) error {
 	var failed []error
-	line := func(format string, args ...any) {
-		_, err := w.Write(redact(fmt.Appendf(nil, format+"\n", args...)))
+	write := func(text string) {
+		_, err := io.WriteString(w, text+"\n")
 		failed = append(failed, err)
+	}
+	line := func(format string, args ...any) {
+		write(bounded.Printable(string(redact(fmt.Appendf(nil, format, args...)))))
 	}
 	// section writes rows under one label.
 	section := func(label string, rows ...string) {
@@ -102,7 +107,7 @@ func Summary(w io.Writer, r *Report) error {
 	}
 	e := explain(r)
 	line("")
-	line("  %s", PainterFor(w).Verdict(r.Verdict, strings.ToUpper(r.Verdict.title())))
+	write("  " + PainterFor(w).Verdict(r.Verdict, strings.ToUpper(r.Verdict.title())))
 	for _, row := range e.reasonLines() {
 		line("    %s", row)
 	}

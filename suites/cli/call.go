@@ -23,6 +23,7 @@ import (
 // Call is one invocation of a command.
 type Call struct {
 	Env *environment.Environment
+	// Out is standard output. It escapes control characters and the commands of CI systems.
 	Out io.Writer
 	// Cluster is the name of the kind cluster.
 	Cluster string
@@ -36,7 +37,8 @@ type Call struct {
 	// official registries.
 	Registry string
 
-	stderr io.Writer
+	// stderr is escaped like Out. rawOut is Out without escaping, for output that has its own.
+	stderr, rawOut io.Writer
 	// shared are the flags that several commands use. runFlags has those that options is read from.
 	shared   *pflag.FlagSet
 	runFlags *flag.FlagSet
@@ -55,7 +57,7 @@ type Call struct {
 // newCall defines the flags that several commands use: those of a run, which package conformance defines, and these.
 func newCall(stdout, stderr io.Writer) *Call {
 	c := &Call{
-		Out: stdout, stderr: stderr, Engine: images.HashiCorp, imageMode: images.Auto, output: formatText,
+		Out: escaped(stdout), stderr: escaped(stderr), rawOut: stdout, Engine: images.HashiCorp, imageMode: images.Auto, output: formatText,
 		shared: pflag.NewFlagSet("", pflag.ContinueOnError),
 	}
 	flags := c.shared
@@ -115,7 +117,7 @@ func (c *Call) action(do func(context.Context) error) func(*cobra.Command, []str
 		if err != nil {
 			return err
 		}
-		return do(cmd.Context())
+		return c.withClusterCode(do(cmd.Context()))
 	}
 }
 
@@ -137,6 +139,9 @@ func (c *Call) readFlags(cmd *cobra.Command, args []string) (err error) {
 		return usageErrorf("resolving --artifacts %s: %v", c.options.Artifacts, err)
 	}
 	c.Registry = c.options.Registry
+	if err := c.selection().Validate(); err != nil && uses(cmd, "kubeconfig") {
+		return coded{err, exitUsage}
+	}
 	if err := c.checkKindFlags(); err != nil {
 		return err
 	}

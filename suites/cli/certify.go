@@ -44,7 +44,7 @@ without access to anything outside it. The default profile is then 'any'. The re
 
 In your own cluster you must choose a profile. 'smoke' injects no faults, but it creates test pods and may
 restart a standby. 'failover' and 'any' inject faults, so all clients of the Vault see outages.
-Use --dry-run to see the disruptions first.
+--run-checks with a fault requires --profile or --yes. Use --dry-run to see the disruptions first.
 
 Ginkgo's flags, such as --ginkgo.label-filter, are accepted too.
 
@@ -168,11 +168,7 @@ func (c *Call) plan() (opts conformance.Options, n needs, err error) {
 		return opts, n, err
 	}
 	if c.onUserCluster() {
-		// The default profile injects every fault and is meant for the kind cluster. A tenant cluster shows the same intent.
-		if !c.cmd.Flags().Changed("profile") && len(opts.RunChecks) == 0 && opts.Tenants.Kubeconfig == "" && !opts.List {
-			return opts, n, errors.New("choose what to test on your Vault: --profile smoke (no faults), --profile failover (faults: all clients of this Vault see outages) or --profile any (faults and hardening)")
-		}
-		return opts, n, nil
+		return opts, n, c.requireProfile(opts, selected)
 	}
 	if opts.TargetFile == "" {
 		opts.Namespace = cmp.Or(opts.Namespace, stack.DefaultNamespace)

@@ -40,12 +40,12 @@ func TestPlan(t *testing.T) {
 		"-namespace vault-plain":            {"vault-plain", "vp", false},
 		"-target " + file:                   {"", "vp", false},
 		"-tenant-kubeconfig " + file:        {"vault", "vp", false},
-		"-kubeconfig " + file + " -run-checks TLS-*":          {"", "", false},
-		"-kubeconfig " + file + " -list":                      {"", "", false},
-		"-kubeconfig " + file + " -tenant-kubeconfig " + file: {"", "", false},
-		"-kubeconfig " + file + " -profile any -context a":    {"", "", false},
-		"-profile any -context a":                             {"", "", false},
-		"-cluster-name production":                            {"vault", "production", true},
+		"-kubeconfig " + file + " -run-checks TLS-0*":              {"", "", false},
+		"-kubeconfig " + file + " -list":                           {"", "", false},
+		"-kubeconfig " + file + " -yes -tenant-kubeconfig " + file: {"", "", false},
+		"-kubeconfig " + file + " -profile any -context a":         {"", "", false},
+		"-profile any -context a":                                  {"", "", false},
+		"-cluster-name production":                                 {"vault", "production", true},
 	} {
 		opts, n, err := planOf(t, args)
 		if err != nil || opts.Namespace != want.namespace || opts.ClusterName != want.cluster || n.tenants != want.tenants {

@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // Exit codes.
@@ -63,14 +62,14 @@ func Main(more ...Command) int {
 	defer stop()
 	err := Run(ctx, os.Args[1:], os.Stdout, os.Stderr, more...)
 	if err != nil && !brokenStdout(err) {
-		_, _ = fmt.Fprintln(os.Stderr, "vaultproof:", err)
+		printError(os.Stderr, err)
 	}
 	return ExitCode(err)
 }
 
 // Run is Main for the given arguments and streams. It returns the error instead of printing it.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer, more ...Command) (err error) {
-	defer func() { err = withoutTokens(err) }()
+	defer func(args []string) { err = withoutSecrets(err, args) }(args)
 	c := newCall(stdout, stderr)
 	root := c.commandTree(args, more)
 	if len(args) == 0 || !strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
@@ -80,17 +79,6 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer, more ...C
 	}
 	root.SetArgs(args)
 	return root.ExecuteContext(ctx)
-}
-
-// withoutTokens redacts an error, because a token may have been passed in place of any argument.
-func withoutTokens(err error) error {
-	if err == nil {
-		return nil
-	}
-	if text := string(report.Redact([]byte(err.Error()))); text != err.Error() {
-		return coded{errors.New(text), ExitCode(err)}
-	}
-	return err
 }
 
 // brokenStdout reports whether the only error is that the reader of standard output has exited, as with `| head`.

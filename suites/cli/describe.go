@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -116,7 +117,7 @@ func writeTarget(path string, file target.File) error {
 
 func (d described) print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
-	fmt.Fprintf(out, "Kubernetes\t%s\nVault\t%s\n", d.kubernetes, d.traits.Version)
+	bounded.Fprintf(out, "Kubernetes\t%s\nVault\t%s\n", d.kubernetes, d.traits.Version)
 	for _, what := range slices.Sorted(maps.Keys(d.found)) {
 		if d.found[what] != "" {
 			fmt.Fprintf(out, "%s\t%s\n", report.Label(what), oneLine(d.found[what]))
@@ -128,7 +129,8 @@ func (d described) print(w io.Writer) error {
 	}
 	fmt.Fprintln(out, "\nPOD\tNODE\tZONE\tVAULT\tSTATE")
 	for _, p := range d.pods {
-		fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\n", p.Pod.Name, p.Pod.Spec.NodeName, p.Zone, p.Version, stateText(report.PainterFor(w), p))
+		bounded.Fprintf(out, "%s\t%s\t%s\t%s\t", p.Pod.Name, p.Pod.Spec.NodeName, p.Zone, p.Version)
+		fmt.Fprintln(out, stateText(report.PainterFor(w), p))
 	}
 	if len(d.unseen) > 0 {
 		fmt.Fprintln(out, "\nNOT FOUND\tREASON")

@@ -56,6 +56,11 @@ func TestDescription(t *testing.T) {
 		j.Pods[1] != (podJSON{Name: "vault-1", Node: "n1", Zone: "b", Vault: "1.21.1", State: "sealed"}) || j.Pods[2].Error != "connection refused" {
 		t.Errorf("as JSON: %+v", j)
 	}
+	const forged = "\nFORGED\x1b[2J\u202e"
+	d.kubernetes, d.pods[0].Version, d.found["namespace"], d.pods[2].Err = forged, forged, forged, errors.New(forged)
+	if err := d.print(&out); err != nil || injected.MatchString(out.String()) {
+		t.Errorf("text from the cluster is not escaped (%v):\n%s", err, out.String())
+	}
 	if strings.Contains(text, "sidecar") {
 		t.Error("what was not found has a line")
 	}

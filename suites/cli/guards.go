@@ -2,10 +2,13 @@ package cli
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -22,6 +25,26 @@ func (c *Call) requireUserCluster(forKind string) error {
 		return nil
 	}
 	return usageErrorf("%s requires --context NAME or --kubeconfig FILE (for the kind cluster, use `vaultproof %s`)", commandName(c.cmd), forKind)
+}
+
+// requireProfile guards the user's cluster against the default profile, which injects every fault and is meant for the
+// kind cluster. The prompt is no substitute, because a run in CI is not prompted.
+func (c *Call) requireProfile(opts conformance.Options, selected []string) error {
+	if c.cmd.Flags().Lookup("profile").Value.String() != "" && c.cmd.Flags().Changed("profile") || opts.List {
+		return nil
+	}
+	if len(opts.RunChecks) == 0 && opts.Tenants.Kubeconfig == "" {
+		return errors.New("choose what to test on your Vault: --profile smoke (no faults), --profile failover (faults: all clients of this Vault see outages) or --profile any (faults and hardening)")
+	}
+	faults := conformance.Faults(selected)
+	if len(faults) == 0 || opts.Yes || opts.DryRun {
+		return nil
+	}
+	what := faults[0]
+	if len(faults) > 1 {
+		what += fmt.Sprintf(" and %d more", len(faults)-1)
+	}
+	return fmt.Errorf("the selected checks inject faults (%s), so all clients of this Vault see outages: confirm that with --profile or --yes, or see the plan with --dry-run", what)
 }
 
 // checkKindFlags refuses flags for the kind cluster if the command works on the user's cluster.

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/leak/places"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -32,7 +33,7 @@ and tokens in Vault's key store, in the token file and in sharesFile of the targ
 a test secret to prove that it can find one.
 
 Exit codes: 0 no leak, 1 a secret was found, 2 inconclusive, because a location was not searched
-or the test secret was not found.`,
+or the test secret was not found, 3 the cluster is unreachable.`,
 		Example: `  # Node disks are accessible only on the kind cluster
   vaultproof leakscan --context staging --disks=false`,
 		Args: noArgs,
@@ -124,7 +125,7 @@ func printScan(out io.Writer, report leak.Report) error {
 		if p.Unseen != "" {
 			searched = "incomplete: " + p.Unseen
 		}
-		fmt.Fprintf(table, "%s\t%.1f\t%s\t%s\n", p.Name, float64(p.Bytes)/1e6, control, searched)
+		bounded.Fprintf(table, "%s\t%.1f\t%s\t%s\n", p.Name, float64(p.Bytes)/1e6, control, searched)
 	}
 	for _, f := range report.Findings {
 		findings[f.String()]++
@@ -139,7 +140,7 @@ func printScan(out io.Writer, report leak.Report) error {
 			if f.Needle == "" {
 				word = "NOT READ"
 			}
-			if _, err := fmt.Fprintf(out, "%s %s\n", word, f); err != nil {
+			if _, err := bounded.Fprintf(out, "%s %s\n", word, f); err != nil {
 				return fmt.Errorf("printing the findings: %w", err)
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -22,6 +24,10 @@ const (
 	formatMarkdown format = "markdown"
 	formatGitHub   format = "github"
 )
+
+// lintMemory is the size of the heap, in bytes, at which garbage is collected at the latest. Otherwise the heap would
+// grow to twice the size of the parsed input.
+const lintMemory = 700 << 20
 
 // lintCall is the state of lint.
 type lintCall struct {
@@ -64,9 +70,13 @@ func parseLintFormat(text string) (format, error) {
 }
 
 func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
+	if previous := debug.SetMemoryLimit(-1); previous == math.MaxInt64 { // GOMEMLIMIT is not set
+		debug.SetMemoryLimit(lintMemory)
+		defer debug.SetMemoryLimit(previous)
+	}
 	result, err := l.evaluate(cmd, paths)
 	if err != nil {
-		return coded{err, exitUsage}
+		return coded{asOneLine(err), exitUsage}
 	}
 	if err := l.print(result); err != nil {
 		return coded{err, exitInconclusive}
@@ -123,7 +133,7 @@ func (l *lintCall) print(result *lint.Result) error {
 	case formatMarkdown:
 		return result.WriteMarkdown(l.Out)
 	case formatGitHub:
-		return result.WriteGitHub(l.Out)
+		return result.WriteGitHub(l.rawOut)
 	}
 	return result.WriteText(l.Out)
 }

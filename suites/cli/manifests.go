@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,17 @@ func (c *Call) readManifests(flag, path string) (*manifest.Set, error) {
 	}
 	set, err := manifest.Read(c.cmd.InOrStdin(), path)
 	if err != nil {
-		return nil, usageErrorf("--%s: %w", flag, err)
+		return nil, usageErrorf("--%s: %w", flag, asOneLine(err))
+	}
+	for _, skipped := range set.Skipped {
+		slog.Warn("skipped: " + skipped)
+	}
+	namespace := c.options.Namespace
+	if vault, err := set.SelectVault(namespace, ""); err == nil { // the sandbox reports the error
+		namespace = cmp.Or(vault.GetNamespace(), namespace)
+	}
+	for _, d := range set.Duplicates(namespace) {
+		slog.Warn(fmt.Sprintf("%s:%d: %s", d.Object.File, d.Line, d.Message))
 	}
 	return set, nil
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -50,4 +51,4 @@ func (c *Call) printResult(verdict report.Verdict, word string, write func(io.Wr
 	return err
 }
 
-func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+func oneLine(text string) string { return bounded.Printable(strings.Join(strings.Fields(text), " ")) }

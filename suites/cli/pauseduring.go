@@ -32,7 +32,7 @@ func (c *Call) pauseDuringCommand() *cobra.Command {
 func (c *Call) pauseDuring(ctx context.Context) error {
 	return c.Env.PauseDuring(ctx, func() error {
 		program := exec.CommandContext(ctx, c.args[0], c.args[1:]...)
-		program.Stdin, program.Stdout, program.Stderr = os.Stdin, c.Out, os.Stderr
+		program.Stdin, program.Stdout, program.Stderr = os.Stdin, c.rawOut, os.Stderr
 		// The clusters resume after the program has cleaned up.
 		program.Cancel = func() error { return program.Process.Signal(syscall.SIGTERM) }
 		err := program.Run()

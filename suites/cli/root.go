@@ -47,7 +47,7 @@ func (c *Call) commandTree(args []string, more []Command) *cobra.Command {
 	}
 	root.Flags().BoolVar(&version, "version", false, "print the version and exit")
 	root.PersistentFlags().BoolVarP(&c.verbose, "v", "v", false, "verbose logging")
-	root.SetOut(c.Out)
+	root.SetOut(c.rawOut) // help and completion scripts contain no input
 	root.SetErr(c.stderr)
 	root.SetUsageTemplate(strings.NewReplacer(".FlagUsages ", ".FlagUsagesWrapped 120 ", "{{if .Runnable}}", "{{if and .Runnable .HasParent}}").Replace(root.UsageTemplate()))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageErrorf("%v%s", err, seeHelp(cmd)) })

@@ -35,7 +35,7 @@ func TestStartupRulesOfReplacedStanzas(t *testing.T) {
 		"address and auto_join":    {func(d *deployment) { d.edit("leader_api_addr", "auto_join = \"provider=k8s\"\nleader_api_addr") }, []string{"fail both leader_api_addr and auto_join"}},
 		"invalid auto_join_scheme": {func(d *deployment) { d.edit("leader_api_addr", "auto_join_scheme = \"tls\"\nleader_api_addr") }, []string{"fail neither http nor https"}},
 		"unknown registration":     {func(d *deployment) { d.edit(`"kubernetes"`, `"k8s"`) }, []string{`fail unknown service_registration "k8s"`}},
-		"no pod name": {func(d *deployment) { d.changeEnv("VAULT_K8S_POD_NAME", "") }, []string{"fail without pod_name"}},
+		"no pod name":              {func(d *deployment) { d.changeEnv("VAULT_K8S_POD_NAME", "") }, []string{"fail without pod_name"}},
 		"pod name in the stanza": {func(d *deployment) {
 			d.changeEnv("VAULT_K8S_POD_NAME", "")
 			d.edit(`"kubernetes" {}`, `"kubernetes" { pod_name = "HOSTNAME" }`)
