@@ -141,7 +141,7 @@ func (l *loss) lose(ctx context.Context) (err error) {
 		mend, cancel := context.WithTimeout(context.WithoutCancel(ctx), mendTimeout)
 		defer cancel()
 		if mendErr := l.mend(mend, broken); mendErr != nil {
-			err = errors.Join(err, l.r.Inconclusive("cannot restore the audit devices: %w", mendErr))
+			err = trial.Weigh([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", mendErr)})
 		}
 	}()
 	witness, err := l.witness(ctx)
@@ -153,7 +153,7 @@ func (l *loss) lose(ctx context.Context) (err error) {
 	}
 	err = l.allLost(ctx)
 	if mendErr := l.mend(ctx, broken); mendErr != nil {
-		return errors.Join(err, l.r.Inconclusive("cannot restore the audit devices: %w", mendErr))
+		return trial.Weigh([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", mendErr)})
 	}
 	l.report(ctx, witness)
 	if err != nil {
