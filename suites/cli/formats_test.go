@@ -12,18 +12,24 @@ import (
 	"slices"
 	"testing"
 
+	"sigs.k8s.io/yaml"
+
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// releasedRun returns a copy of a run that the release 587d857 wrote: with its own packages, from the
-// load and the report that its tests made up. judgement.txt is what it said of that run.
-func releasedRun(t *testing.T) string {
+// releasedRuns are the releases of which testdata has a run, each with the word that its rejudge printed for a
+// guarantee that held. The packages of the release wrote the run, from sample data; judgement.txt is the output of
+// its rejudge.
+var releasedRuns = map[string]string{"587d857": "kept", "994a0ac": "passed"}
+
+// releasedRun returns a copy of the files of a release.
+func releasedRun(t *testing.T, release string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("testdata/587d857")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join("testdata", release))); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -33,59 +39,84 @@ func releasedRun(t *testing.T) string {
 // operations that it is based on. The wording is not compared.
 func TestAReleasedRunGetsTheSameJudgment(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	dir := releasedRun(t)
-	var out bytes.Buffer
-	if err := Run(t.Context(), []string{"rejudge", dir}, &out, io.Discard); err != nil {
-		t.Fatal(err)
-	}
 	judgment := func(text, passed string) (results []string) {
 		for _, match := range regexp.MustCompile(`(?m)^(verdict: .*)|  `+passed+` +(\d+) `).FindAllStringSubmatch(text, -1) {
 			results = append(results, match[1]+match[2])
 		}
 		return results
 	}
-	want := judgment(string(readFile(t, dir, "judgement.txt")), "kept")
-	if got := judgment(out.String(), "passed"); len(want) != 11 || !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q in:\n%s", got, want, out.String())
+	for release, passed := range releasedRuns {
+		dir := releasedRun(t, release)
+		out, _, err := execute(t, "rejudge", dir)
+		if err != nil {
+			t.Fatalf("%s: %v", release, err)
+		}
+		want := judgment(string(readFile(t, dir, "judgement.txt")), passed)
+		if got := judgment(out, "passed"); len(want) < 10 || !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q in:\n%s", release, got, want, out)
+		}
 	}
 }
 
-// TestARunOfTheReleaseIsReadWhole reads each file and writes it again: all that was there still is.
-func TestARunOfTheReleaseIsReadWhole(t *testing.T) {
-	then, now := releasedRun(t), t.TempDir()
+// TestAReleasedRunLosesNoField reads each file, writes it again, and compares the values.
+func TestAReleasedRunLosesNoField(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	ops, err := history.Load(filepath.Join(then, history.File))
-	must(err)
-	must(history.Save(filepath.Join(now, history.File), ops))
-	final, err := history.LoadFinal(filepath.Join(then, history.FinalFile))
-	must(err)
-	must(history.SaveFinal(filepath.Join(now, history.FinalFile), final))
+	for release := range releasedRuns {
+		then, now := releasedRun(t, release), t.TempDir()
+		ops, err := history.Load(filepath.Join(then, history.File))
+		must(err)
+		must(history.Save(filepath.Join(now, history.File), ops))
+		final, err := history.LoadFinal(filepath.Join(then, history.FinalFile))
+		must(err)
+		must(history.SaveFinal(filepath.Join(now, history.FinalFile), final))
 
-	var events bytes.Buffer
-	log := timeline.New(&events)
-	must(timeline.Scan(bytes.NewReader(readFile(t, then, timeline.File)), log.Append))
-	must(os.WriteFile(filepath.Join(now, timeline.File), events.Bytes(), 0o600))
+		var events bytes.Buffer
+		log := timeline.New(&events)
+		must(timeline.Scan(bytes.NewReader(readFile(t, then, timeline.File)), log.Append))
+		must(os.WriteFile(filepath.Join(now, timeline.File), events.Bytes(), 0o600))
 
-	r, err := report.Load(then)
-	must(err)
-	must(report.Write(now, r, log.Events())) // the page of people too
+		r, err := report.Load(then)
+		must(err)
+		requireFields(t, then, report.JSONFile, r)
+		must(report.Write(now, r, log.Events())) // also renders the HTML page
 
-	for _, name := range []string{history.File, history.FinalFile, timeline.File, report.JSONFile} {
-		before, after := values(t, readFile(t, then, name)), values(t, readFile(t, now, name))
-		if len(before) == 0 || !holds(after, before) {
-			t.Errorf("%s of the release has %d values, and read and written again it has others:\n%s", name, len(before), readFile(t, now, name))
+		files := []string{history.File, history.FinalFile, timeline.File}
+		if len(r.Categories) == 0 { // Write computes their text again, and its wording may change
+			files = append(files, report.JSONFile)
 		}
+		for _, name := range files {
+			before, after := values(t, readFile(t, then, name)), values(t, readFile(t, now, name))
+			if len(before) == 0 || !holds(after, before) {
+				t.Errorf("%s of release %s has %d values, which changed when it was read and written:\n%s", name, release, len(before), readFile(t, now, name))
+			}
+		}
+	}
+}
+
+// requireFields requires that the JSON of value has every field of a released JSON or YAML file, with the same value.
+func requireFields[T any](t *testing.T, dir, name string, value T) {
+	t.Helper()
+	before, err := readFile(t, dir, name), error(nil)
+	if filepath.Ext(name) == ".yaml" {
+		before, err = yaml.YAMLToJSON(before)
+	}
+	var after bytes.Buffer
+	if err := errors.Join(err, printJSON(&after, value)); err != nil {
+		t.Fatal(err)
+	}
+	if !holds(values(t, after.Bytes()), values(t, before)) {
+		t.Errorf("a field of the released %s was removed, renamed or changed; the file is now read as:\n%s", name, &after)
 	}
 }
 
 // TestWhatTheReleaseLeftBehindIsUndone reads the journal of a run that was killed amid a fault.
 func TestWhatTheReleaseLeftBehindIsUndone(t *testing.T) {
-	open, broken, err := fault.Open(bytes.NewReader(readFile(t, releasedRun(t), fault.JournalFile)))
+	open, broken, err := fault.Open(bytes.NewReader(readFile(t, releasedRun(t, "587d857"), fault.JournalFile)))
 	want := fault.Ref{Kind: "PodChaos", Namespace: "vault", Name: "vaultproof-res-01"}
 	if err != nil || len(broken) > 0 || len(open) != 1 || open[0].Ref != want || open[0].Run != "20261123-091240-7f3a" || open[0].Cluster == "" {
 		t.Errorf("open is %+v, broken %q (%v); want %s with its run and cluster", open, broken, err, want)

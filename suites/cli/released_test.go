@@ -52,6 +52,73 @@ var releases = map[string]struct {
 	"7c409fb": {globalFlags7c409fb, append(slices.Clone(commands9dbfe9e), certify9dbfe9e+"-write-accepted=w -unseal=true -via-ingress=true -dry-run=true -yes=true")},
 }
 
+// flags994a0ac are the commands of release 994a0ac, each with its documented flags.
+var flags994a0ac = map[string]string{
+	"certify": `accepted allow-privileged artifacts baseline budgets cluster cluster-name context custody-admin custody-endpoint dry-run
+		engine evidence images keep keep-sandbox key kind-cluster kubeconfig kubernetes-version list load manifests metrics-file
+		namespace output prober-image profile profiles proofs pushgateway registry replace-volume run-checks seed target
+		tenant-kubeconfig terraform terraform-mirror test-logins token-file token-from-env trials unseal vault-version via-ingress
+		walk webhook write-accepted yes`,
+	"describe": `cluster context custody-endpoint kubeconfig namespace output target token-file token-from-env write`,
+	"leakscan": `artifacts cluster context custody-endpoint disks kubeconfig namespace target`,
+	"lint":     `accepted base changes namespace output target to write-accepted`,
+	"recover":  `artifacts cluster context kubeconfig`,
+	"upgrade":  ``,
+	"upgrade check": `accepted break-glass changes cluster context custody-endpoint evidence json junit key kubeconfig namespace output registry
+		target to token-file token-from-env twin`,
+	"upgrade rehearse": `allow-privileged allow-seal-access base cluster context custody-endpoint evidence from-snapshot images json junit
+		keep-sandbox key kubeconfig manifests namespace output registry seal-address seal-secret target timeout to token-file
+		token-from-env`,
+	"upgrade run": `accepted artifacts break-glass changes cluster context custody-endpoint dry-run evidence fault force json junit key
+		kubeconfig namespace outage output patience prober-image registry seed snapshot target test-logins to token-file
+		token-from-env twin`,
+	"upgrade watch": `artifacts cluster context custody-endpoint evidence json junit key kubeconfig namespace outage output prober-image registry
+		target test-logins timeout to token-file token-from-env`,
+	"explain": `output`,
+	"rejudge": ``,
+	"verify":  `digest from key max-age profile to`,
+	"deploy": `allow-from config context custody-audience custody-ca-file custody-endpoint custody-networks custody-prefix custody-project
+		custody-region digests dry-run example host kubeconfig namespace node-selector registry snapshots storage-class tolerations
+		vault-version with zones`,
+	"images":            `images kubernetes-version registry`,
+	"images list":       `registry`,
+	"images push":       `arch images kind kubernetes-version lock only registry`,
+	"remove":            `confirm context custody-endpoint data keys kubeconfig namespace`,
+	"clean":             `artifacts cluster context kubeconfig`,
+	"cluster-down":      `cluster`,
+	"kubeconfig":        `cluster`,
+	"plain":             `cluster`,
+	"plain-remove":      `cluster`,
+	"up":                `cluster images kubernetes-version registry vault-version`,
+	"version":           `output`,
+	"cluster":           `cluster images kubernetes-version registry`,
+	"pause-during":      `cluster`,
+	"tenant-down":       `cluster`,
+	"tenant-kubeconfig": `cluster`,
+	"tenant-up":         `cluster images registry`,
+	"terraform":         `engine images`,
+}
+
+func TestReleasedCommandsAndFlags(t *testing.T) {
+	commands := map[string]*cobra.Command{}
+	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree(nil, nil)) {
+		commands[commandName(cmd)] = cmd
+	}
+	for name, flags := range flags994a0ac {
+		cmd := commands[name]
+		if cmd == nil {
+			t.Errorf("the command %s of release 994a0ac is missing: restore it", name)
+			continue
+		}
+		for long := range strings.FieldsSeq(flags) {
+			short := map[string]string{"namespace": "n", "output": "o"}[long]
+			if f := cmd.Flag(long); f == nil || short != "" && f.Shorthand != short {
+				t.Errorf("%s lacks the flag --%s of release 994a0ac, or its shorthand: restore it", name, long)
+			}
+		}
+	}
+}
+
 // spellings are the ways in which package flag accepts -name=value.
 var spellings = map[string]func(name, value string) []string{
 	"one dash":   func(name, value string) []string { return []string{"-" + name + "=" + value} },

@@ -40,6 +40,12 @@ func (u *upgradeCall) validateCheck() error {
 	return u.check.CheckFiles()
 }
 
+// checkJSON is the JSON output of upgrade check.
+type checkJSON struct {
+	Answer upgrade.Answer `json:"answer"`
+	*upgrade.Result
+}
+
 func (u *upgradeCall) checkUpgrade(ctx context.Context, t *target.Target) error {
 	result, err := upgrade.Check(ctx, t, u.check)
 	if errors.Is(err, upgrade.ErrCluster) {
@@ -49,10 +55,7 @@ func (u *upgradeCall) checkUpgrade(ctx context.Context, t *target.Target) error 
 		return coded{err, exitInconclusive}
 	}
 	if u.json {
-		err = printJSON(u.Out, struct {
-			Answer upgrade.Answer `json:"answer"`
-			*upgrade.Result
-		}{result.Answer(), result})
+		err = printJSON(u.Out, checkJSON{result.Answer(), result})
 	} else {
 		err = u.printAnswer(result.Answer(), result.Print)
 	}

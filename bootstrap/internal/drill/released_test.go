@@ -1,0 +1,101 @@
+package drill
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/bootstrap/internal/realvault"
+	"github.com/vaultproof/vaultproof/bootstrap/keys"
+	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
+	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
+	"github.com/vaultproof/vaultproof/bootstrap/storage"
+	"github.com/vaultproof/vaultproof/bootstrap/vault"
+)
+
+// released contains what the packages of release 994a0ac stored for a temporary Vault: every version of every secret
+// in the key store, a snapshot with its drill result, and marker files. The keys protect nothing but that snapshot.
+const released = "testdata/994a0ac"
+
+// releasedScene loads the released secrets into a key store, and copies the released snapshots.
+func releasedScene(t *testing.T) *scene {
+	t.Helper()
+	ground := realvault.New(t)
+	s := &scene{Ground: ground, Custody: ground.Custody()}
+	text, err := os.ReadFile(filepath.Join(released, "secrets.json"))
+	must(t, err)
+	var secrets map[string][][]byte
+	must(t, json.Unmarshal(text, &secrets))
+	for id, versions := range secrets {
+		must(t, s.Store.Create(t.Context(), id))
+		for _, payload := range versions {
+			_, err := s.Store.Add(t.Context(), id, payload)
+			must(t, err)
+		}
+	}
+	must(t, os.CopyFS(s.Path("snapshots"), os.DirFS(filepath.Join(released, "snapshots"))))
+	s.store, err = objectstore.Open(objectstore.Options{URL: "file://" + s.Path("snapshots")})
+	must(t, err)
+	return s
+}
+
+func TestReleasedSecretsAreRead(t *testing.T) {
+	ring := releasedScene(t).Ring
+	claim, err := ring.ReadClaim(t.Context())
+	if err != nil || claim.Holder != keys.Holder("vault-0", "vault", "68fe6986") || claim.Phase != keys.Stored || claim.At.IsZero() {
+		t.Errorf("the claim is %+v (%v), want that vault-0 has stored the keys", claim, err)
+	}
+	inventory, err := ring.Inventory(t.Context())
+	if want := (keys.Inventory{Shares: 5, Root: true, Live: 6}); err != nil || inventory != want {
+		t.Errorf("the inventory is %+v (%v), want %+v", inventory, err, want)
+	}
+	for _, id := range []string{ring.ProofID(), ring.Provisioner(), ring.Handover(), ring.Snapshot()} {
+		if err := ring.Readable(t.Context(), id); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestReleasedSnapshotIsRestored(t *testing.T) {
+	s := releasedScene(t)
+	newest, err := snapshot.Newest(t.Context(), s.store)
+	must(t, err)
+	s.cluster = newest[0].Cluster
+	name, before := newest[0].Name, s.outcome(t)
+	if before.Snapshot != name || before.Restored != name || before.Error != "" || before.Seconds <= 0 || before.At.IsZero() {
+		t.Errorf("the released drill result is %+v, want %s restored", before, name)
+	}
+
+	// Without a result, a drill is due whatever the date is.
+	must(t, s.store.Delete(t.Context(), "drill-"+s.cluster+".json"))
+	d, read := s.drill(), false
+	d.restored = func(v *vault.Client) {
+		client, err := v.As([]byte(s.Secret(t, s.Ring.Root())))
+		must(t, err)
+		secret, err := client.Logical().Read("kv/release")
+		must(t, err)
+		read = secret != nil && secret.Data["commit"] == "994a0ac"
+	}
+	must(t, d.run(t.Context()))
+	if after := s.outcome(t); !read || after.Restored != name {
+		t.Errorf("the drill result is %+v, and the stored value was read: %t\n%s", after, read, s.log.String())
+	}
+}
+
+func TestReleasedMarkersAreRead(t *testing.T) {
+	for purpose, want := range map[storage.Purpose]struct{ loaded, rebuild bool }{
+		storage.Init:    {rebuild: true},
+		storage.Restore: {loaded: true},
+	} {
+		dir, err := storage.Open(filepath.Join(released, "markers", string(purpose)))
+		must(t, err)
+		fresh, found, err := dir.Fresh()
+		if err != nil || !found || fresh.Purpose != purpose || fresh.Loaded != want.loaded || fresh.Claim == "" || fresh.At.IsZero() {
+			t.Errorf("%s: the marker is %+v (found: %t, error: %v)", purpose, fresh, found, err)
+		}
+		if rebuild, err := dir.RebuildAsked(); err != nil || rebuild != want.rebuild {
+			t.Errorf("%s: a rebuild is requested: %t (%v), want %t", purpose, rebuild, err, want.rebuild)
+		}
+	}
+}

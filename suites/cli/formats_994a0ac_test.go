@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/evidence"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
+)
+
+// files994a0ac contains files that release 994a0ac wrote or, for those that only users write, accepted. Fields of the
+// JSON outputs that the sample left empty were given a placeholder, so that every field is present.
+const files994a0ac = "testdata/994a0ac"
+
+func file994a0ac(name string) string { return filepath.Join(files994a0ac, name) }
+
+// requireOutput decodes a released JSON output into the type that the command prints now, and compares the fields.
+func requireOutput[T any](t *testing.T, name string) (output T) {
+	t.Helper()
+	if err := json.Unmarshal(readFile(t, files994a0ac, name), &output); err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	requireFields(t, files994a0ac, name, output)
+	return output
+}
+
+func TestReleasedJSONOutputs(t *testing.T) {
+	requireOutput[describedJSON](t, "describe.json")
+	answers := []upgrade.Answer{
+		requireOutput[rehearse.Result](t, "upgrade-rehearse.json").Answer,
+		requireOutput[checkJSON](t, "upgrade-check.json").Answer,
+		requireOutput[rollout.Result](t, "upgrade-run.json").Answer, // also of watch, and of rehearse --manifests
+	}
+	if want := []upgrade.Answer{upgrade.Go, upgrade.No, upgrade.Unsure}; !slices.Equal(answers, want) {
+		t.Errorf("the released answers are %q, the current ones %q", answers, want)
+	}
+	then := requireOutput[lint.Result](t, "lint.json")
+	now := executeJSON[lint.Result](t, "lint", "-o", "json", "../internal/lint/testdata/vault.yaml")
+	if then.Schema != now.Schema || then.Verdict != lint.Failed || then.Findings[0].Severity != lint.Error {
+		t.Errorf("the released lint output has schema %q (now %q), verdict %q and severity %q", then.Schema, now.Schema, then.Verdict, then.Findings[0].Severity)
+	}
+}
+
+func TestReleasedEvidence(t *testing.T) {
+	isolate(t)
+	const digest = "sha256:2c0f6b4bb0d0a3c9e1b5f6a48d5f7e0e1c9a7b3d6f8e2a1c4b5d6e7f8091a2b3"
+	for name, conditions := range map[string][]string{
+		"evidence.json":         {"--profile", "failover", "--digest", digest},
+		"upgrade-evidence.json": {"--profile", "upgrade check", "--from", "1.21.1", "--to", "2.0.4"},
+	} {
+		if _, _, err := execute(t, append([]string{"verify", file994a0ac(name), "--key", file994a0ac("public.pem")}, conditions...)...); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	key, err := evidence.PublicKey(file994a0ac("public.pem"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	claim, err := evidence.Verify(t.Context(), file994a0ac("evidence.json"), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := claim.Run
+	counts := []int{len(run.VaultBuild), len(run.Conditions), len(run.LeftOut), len(run.Warnings), len(run.Accepted), len(run.LongerBudgets)}
+	if claim.Result != evidence.Warned || slices.Contains(counts, 0) {
+		t.Errorf("the limits of the verdict were not all read: %+v", claim)
+	}
+}
+
+func TestReleasedJournal(t *testing.T) {
+	open, broken, err := fault.Open(bytes.NewReader(readFile(t, files994a0ac, fault.JournalFile)))
+	if err != nil || len(broken) > 0 || len(open) != 1 || open[0].Ref.Kind != fault.KindLoginRole || !strings.Contains(open[0].Ref.Detail, "kubernetes/") {
+		t.Errorf("open is %+v, broken %q (%v); want one login role with its mount", open, broken, err)
+	}
+}
+
+func TestReleasedInputFiles(t *testing.T) {
+	isolate(t)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	file, err := target.LoadFile(file994a0ac("target.yaml"))
+	must(err)
+	requireFields(t, files994a0ac, "target.yaml", file)
+
+	var ids []string
+	for _, check := range conformance.Checks() {
+		ids = append(ids, check.ID)
+	}
+	accepted, err := report.LoadAccepted(file994a0ac("accepted.yaml"), ids, "")
+	must(err)
+	requireFields(t, files994a0ac, "accepted.yaml", accepted)
+
+	changes, err := upgrade.Changes(file994a0ac("changes.yaml"))
+	must(err)
+	requireFields(t, files994a0ac, "changes.yaml", changes[len(changes)-1:])
+
+	budgets, err := conformance.LoadBudgets(file994a0ac("budgets.yaml"))
+	must(err)
+	if a, b := budgets["RES-01"], budgets["RES-02"]; a.P95 != 8*time.Second || a.Median != 2*time.Second || b.P95 != 12*time.Second {
+		t.Errorf("the budgets of RES-01 and RES-02 are %+v and %+v", a, b)
+	}
+
+	list, _, err := execute(t, "certify", "--list", "--profiles", file994a0ac("profiles.yaml"), "--profile", "release")
+	must(err)
+	for id, want := range map[string]bool{"BOOT-08": true, "ACT-04": true, "ACT-05": false} {
+		if strings.Contains("\n"+list, "\n"+id+" ") != want {
+			t.Errorf("the profile release has %s: %t, want %t\n%s", id, !want, want, list)
+		}
+	}
+}

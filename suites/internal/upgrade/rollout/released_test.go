@@ -1,0 +1,31 @@
+package rollout
+
+import (
+	"encoding/json"
+	"os"
+	"reflect"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+)
+
+// TestReleasedUpgradeAnnotations reads a StatefulSet whose upgrade release 994a0ac started and did not finish.
+func TestReleasedUpgradeAnnotations(t *testing.T) {
+	text, err := os.ReadFile("testdata/994a0ac/statefulset.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var live appsv1.StatefulSet
+	if err := json.Unmarshal(text, &live); err != nil {
+		t.Fatal(err)
+	}
+	found, _ := cluster(&live)
+	s, err := readSet(t.Context(), found, serving(t, nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := appsv1.StatefulSetUpdateStrategy{Type: rolling, RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(2))}}
+	if !s.held || s.snapshot != "/backups/before.snap" || !reflect.DeepEqual(s.strategy, want) {
+		t.Errorf("in progress: %t, snapshot %q, original strategy %v; want an upgrade in progress with its snapshot and %v", s.held, s.snapshot, &s.strategy, &want)
+	}
+}
