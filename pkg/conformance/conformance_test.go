@@ -157,8 +157,8 @@ func TestFlags(t *testing.T) {
 
 func TestImagesOfARegistry(t *testing.T) {
 	for args, want := range map[string]string{
-		"-list":                          "vaultproof/prober:v0.3.0",
-		"-registry registry.test/vaults": "registry.test/vaults/vaultproof/prober:v0.3.0",
+		"-list":                          "vaultproof/prober:v0.4.0",
+		"-registry registry.test/vaults": "registry.test/vaults/vaultproof/prober:v0.4.0",
 		"-registry registry.test -prober-image other.test/prober:v2": "other.test/prober:v2",
 	} {
 		o, err := flags(t, strings.Fields(args)...)

@@ -31,7 +31,7 @@ import (
 // Defaults for Options.
 const (
 	DefaultNamespace = "vaultproof-system"
-	DefaultImage     = "vaultproof/prober:v0.3.0"
+	DefaultImage     = "vaultproof/prober:v0.4.0"
 	DefaultRate      = 100 // operations a second
 	DefaultMount     = "secret"
 )

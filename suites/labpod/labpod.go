@@ -29,7 +29,7 @@ import (
 const (
 	// image holds the command lab and the sidecar built with failpoints. Vault comes from
 	// the target's own image.
-	image = "vaultproof/lab:v0.3.0"
+	image = "vaultproof/lab:v0.4.0"
 	// startTimeout is how long the lab's pod may take to start: a cluster may have to add a node first.
 	startTimeout = 8 * time.Minute
 	// lookEvery is how often the pod is looked at.

@@ -39,12 +39,12 @@ spec:
               type: RuntimeDefault
           containers:
             - name: suites
-              image: docker.io/vaultproof/suites:v0.3.0
+              image: docker.io/vaultproof/suites:v0.4.0
               args:
                 - -test.timeout=0
                 - -namespace=vault
                 - -profile=cluster
-                - -prober-image=$(REGISTRY)/vaultproof/prober:v0.3.0
+                - -prober-image=$(REGISTRY)/vaultproof/prober:v0.4.0
                 - -trials=5
                 - -walk=1h
                 - -artifacts=/artifacts

@@ -309,7 +309,7 @@ spec:
               mountPath: /var/run/secrets/kubernetes.io/serviceaccount
               readOnly: true
         - name: bootstrap
-          image: vaultproof/bootstrap:v0.3.0
+          image: vaultproof/bootstrap:v0.4.0
           imagePullPolicy: IfNotPresent
           ports:
             - name: status
