@@ -26,6 +26,7 @@ DELETE    ?=
 STEP      ?= cluster
 KEEP      ?= no
 NAME      ?=
+PREFIX    ?= $(HOME)/.local
 
 # Where Go's own archive is unpacked to. Many a PATH lacks it, that of sudo for example.
 export PATH := $(PATH):/usr/local/go/bin
@@ -86,6 +87,18 @@ WITH_VERSION = $(if $(VAULT_VERSION),$(if $(INHERITED_VERSION),,--vault-version 
 WITH_KUBERNETES = $(if $(KUBERNETES),--kubernetes-version $(KUBERNETES))
 
 ##@ Test a Vault
+
+# The program builds images from its sources, and looks for them in this directory (fixtures/internal/released).
+INSTALLED_SOURCE = $(PREFIX)/share/vaultproof/source
+
+.PHONY: install
+install: tool ## Install the program in PREFIX/bin and its sources in PREFIX/share/vaultproof (PREFIX=~/.local)
+	@[[ "$(PREFIX)" == /* ]] || { echo 'PREFIX must be an absolute path, such as PREFIX="$$HOME/.local"' >&2; exit 2; }
+	@[[ ! . -ef "$(INSTALLED_SOURCE)" ]] || { echo "run make install in a checkout, not in the installed sources" >&2; exit 2; }
+	rm -rf "$(INSTALLED_SOURCE)"
+	mkdir -p "$(PREFIX)/bin" "$(INSTALLED_SOURCE)"
+	tar -cf - --exclude artifacts --exclude .terraform --exclude '*.tfstate*' go.mod go.sum LICENSE bootstrap deploy fixtures pkg suites | tar -xof - -C "$(INSTALLED_SOURCE)"
+	install -m 755 $(TOOL) "$(PREFIX)/bin/vaultproof"
 
 .PHONY: certify
 certify: tool ## Create the kind cluster and the hardened stack, run the checks, and print the verdict
@@ -410,5 +423,5 @@ own-cluster-test: images ## Run the documented commands on a new kind cluster wi
 	  --dir "$(abspath $(BIN))/own-cluster" --images $(IMAGES) --step $(STEP) $(if $(filter yes,$(KEEP)),--keep) --more "$(ARGS)"
 
 .PHONY: install-test
-install-test: go ## Install from the module's zip and a Git URL, run the smoke profile, and test a module that imports the library
+install-test: go ## Follow the README from a Git URL: install, run certify --manifests, and test a module that imports the library
 	go test -count=1 -timeout 0 -tags e2e ./suites/internal/e2e/install -v -args $(ARGS)

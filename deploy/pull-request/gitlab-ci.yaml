@@ -1,4 +1,5 @@
 # Include this file, and render the manifests to vault.yaml as an artifact of a job in an earlier stage.
+# Set VAULTPROOF_REPOSITORY to the Git URL of the repository that holds this file, and optionally VAULTPROOF_REF.
 # vaultproof-failover requires a disposable runner with the shell executor, Docker, Go and make (here, tagged kind).
 .vaultproof:
   stage: test
@@ -7,7 +8,7 @@
   variables:
     VP_MANIFESTS: vault.yaml
   before_script:
-    - git clone --depth 1 https://github.com/vaultproof/vaultproof .vaultproof
+    - git clone --depth 1 ${VAULTPROOF_REF:+"--branch=$VAULTPROOF_REF"} -- "${VAULTPROOF_REPOSITORY:?set it to the Git URL of your copy of vaultproof}" .vaultproof
   artifacts:
     when: always
     expire_in: 14 days

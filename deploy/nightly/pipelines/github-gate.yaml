@@ -9,6 +9,10 @@
 #                           workload identity provider, and an account that can read Vault's secrets
 #   vault/baseline.json     the report.json of the run that certified production; any regression
 #                           fails the gate
+#
+# The variable VAULTPROOF_REPOSITORY is required: the OWNER/NAME of your copy of vaultproof. The variable
+# VAULTPROOF_REF selects its branch, tag or commit. If it is private, add a token that can read it as the
+# secret VAULTPROOF_REPOSITORY_TOKEN.
 name: vault gate
 
 on:
@@ -32,9 +36,19 @@ jobs:
     steps:
       - uses: actions/checkout@v4
 
+      # With an empty repository, actions/checkout would check out this one.
+      - name: Require the repository of vaultproof
+        if: vars.VAULTPROOF_REPOSITORY == ''
+        run: |
+          echo "::error::Set the variable VAULTPROOF_REPOSITORY to the OWNER/NAME of your copy of vaultproof."
+          exit 1
+
       - uses: actions/checkout@v4
         with:
-          repository: vaultproof/vaultproof
+          repository: ${{ vars.VAULTPROOF_REPOSITORY }}
+          ref: ${{ vars.VAULTPROOF_REF }}
+          token: ${{ secrets.VAULTPROOF_REPOSITORY_TOKEN || github.token }}
+          persist-credentials: false
           path: vaultproof
 
       - uses: actions/setup-go@v5

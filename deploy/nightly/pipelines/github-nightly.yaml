@@ -1,5 +1,9 @@
 # Copy to .github/workflows/nightly.yaml. Runs the full certification every night on a kind cluster
 # on the runner, and compares it with the last certified run.
+#
+# The variable VAULTPROOF_REPOSITORY is required: the OWNER/NAME of your copy of vaultproof. The variable
+# VAULTPROOF_REF selects its branch, tag or commit. If it is private, add a token that can read it as the
+# secret VAULTPROOF_REPOSITORY_TOKEN.
 name: vaultproof nightly
 
 on:
@@ -18,9 +22,19 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
+      # With an empty repository, actions/checkout would check out this one.
+      - name: Require the repository of vaultproof
+        if: vars.VAULTPROOF_REPOSITORY == ''
+        run: |
+          echo "::error::Set the variable VAULTPROOF_REPOSITORY to the OWNER/NAME of your copy of vaultproof."
+          exit 1
+
       - uses: actions/checkout@v4
         with:
-          repository: vaultproof/vaultproof
+          repository: ${{ vars.VAULTPROOF_REPOSITORY }}
+          ref: ${{ vars.VAULTPROOF_REF }}
+          token: ${{ secrets.VAULTPROOF_REPOSITORY_TOKEN || github.token }}
+          persist-credentials: false
 
       - uses: actions/setup-go@v5
         with:

@@ -6,6 +6,10 @@
 #   variable PROBER_IMAGE    the prober image, if the cluster cannot pull vaultproof/prober
 #   vault/target.yaml        the output of `vaultproof describe --write`, with the line `tokenFile: token`
 #   vault/accepted.yaml      the accepted findings, or [] if there are none
+#
+# The variable VAULTPROOF_REPOSITORY is required: the OWNER/NAME of your copy of vaultproof. The variable
+# VAULTPROOF_REF selects its branch, tag or commit. If it is private, add a token that can read it as the
+# secret VAULTPROOF_REPOSITORY_TOKEN.
 name: vault
 
 on:
@@ -27,13 +31,30 @@ jobs:
     steps:
       - uses: actions/checkout@v4
 
+      # With an empty repository, actions/checkout would check out this one.
+      - name: Require the repository of vaultproof
+        if: vars.VAULTPROOF_REPOSITORY == ''
+        run: |
+          echo "::error::Set the variable VAULTPROOF_REPOSITORY to the OWNER/NAME of your copy of vaultproof."
+          exit 1
+
+      - uses: actions/checkout@v4
+        with:
+          repository: ${{ vars.VAULTPROOF_REPOSITORY }}
+          ref: ${{ vars.VAULTPROOF_REF }}
+          token: ${{ secrets.VAULTPROOF_REPOSITORY_TOKEN || github.token }}
+          persist-credentials: false
+          path: vaultproof
+
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version-file: vaultproof/go.mod
           cache: false
 
       - name: Install vaultproof
-        run: go install github.com/vaultproof/vaultproof/suites/cmd/vaultproof@latest
+        run: |
+          make -C vaultproof install PREFIX="$HOME/.local"
+          echo "$HOME/.local/bin" >> "$GITHUB_PATH"
 
       # The last certified run. Caches are immutable, so restore the newest with this prefix.
       - uses: actions/cache/restore@v4

@@ -1,4 +1,5 @@
-# Copy to .gitlab-ci.yml, or include it. It defines two jobs.
+# Copy to .gitlab-ci.yml, or include it. It defines two jobs. Both require VAULTPROOF_REPOSITORY, the
+# Git URL of your copy of vaultproof. VAULTPROOF_REF optionally selects its branch or tag.
 #
 # certify runs the full certification from a scheduled pipeline, on a kind cluster on the runner. It
 # requires a runner with the shell executor, Docker, Go and make (here, tagged kind).
@@ -15,8 +16,10 @@
 # - vault/baseline.json: the report.json of the run that certified production.
 stages: [prove]
 
-variables:
-  VAULTPROOF: https://github.com/vaultproof/vaultproof
+# VAULTPROOF is the deprecated name of VAULTPROOF_REPOSITORY.
+.clone: &clone |
+  VAULTPROOF_REPOSITORY=${VAULTPROOF_REPOSITORY:-${VAULTPROOF:-}}
+  git clone --depth 1 ${VAULTPROOF_REF:+"--branch=$VAULTPROOF_REF"} -- "${VAULTPROOF_REPOSITORY:?set it to the Git URL of your copy of vaultproof}" vaultproof
 
 default:
   interruptible: false
@@ -43,7 +46,7 @@ certify:
     paths: [baseline/]
     when: on_success
   script:
-    - git clone --depth 1 "$VAULTPROOF" vaultproof
+    - *clone
     - |
       if [ -f baseline/report.json ]; then
         make -C vaultproof certify IMAGES=pull TRIALS=8 ARTIFACTS="$PWD/artifacts" ARGS="--baseline $PWD/baseline/report.json"
@@ -72,7 +75,7 @@ gate:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
       changes: ["vault/**/*"]
   script:
-    - git clone --depth 1 "$VAULTPROOF" vaultproof
+    - *clone
     - (cd vaultproof && go build -o bin/ ./suites/cmd/vaultproof)
     - |
       if [ -n "$GKE_CLUSTER" ]; then

@@ -1,10 +1,10 @@
-// Package e2e installs vaultproof as a user does, from the module's zip and from a git
-// repository, and runs it in an empty folder. Then a module of somebody else's takes the library from the
-// same place, and tests the Vault of the kind cluster.
+// Package e2e runs the README's commands in an empty directory, with the last commit of this checkout as the Git
+// URL. They install vaultproof, compile a test that imports the library, and run `certify --manifests`. A second
+// test runs the tests of another module against the hardened Vault on the kind cluster.
 //
-// The tests carry the build tag e2e:
+// The tests have the build tag e2e, and reuse the kind cluster and the caches:
 //
-//	go test -timeout 0 -tags e2e ./suites/internal/e2e/install -v -args -cluster vaultproof certify -profile smoke
+//	make e2e NAME=install ARGS="-test.run=TestREADME certify --manifests new.yaml --profile failover --trials 1"
 //
-// What comes after -args is what the installed program is told.
+// Arguments after the -test flags replace those of the README's `certify --manifests` command.
 package e2e

@@ -3,29 +3,36 @@
 package e2e
 
 import (
+	"bytes"
+	"context"
 	"flag"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"text/template"
 
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/install"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-const (
-	root    = "../../../.."
-	program = install.Module + "/suites/cmd/vaultproof"
-)
+const root = "../../../.."
 
-// TestMain keeps what the program is told from being read as flags of this test.
+// programArgs replace the arguments of the README's certify command.
+var programArgs []string
+
+// TestMain separates the arguments of the program from the flags of this test.
 func TestMain(m *testing.M) {
 	for i, arg := range os.Args {
 		if i > 0 && !strings.HasPrefix(arg, "-test.") {
-			told, os.Args = os.Args[i:], os.Args[:i]
+			programArgs, os.Args = os.Args[i:], os.Args[:i]
 			break
 		}
 	}
@@ -33,40 +40,92 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-var told = []string{"certify", "--profile", "smoke"}
+// TestREADME runs the README's commands with two substitutions: the Git URL, and the installation directory.
+func TestREADME(t *testing.T) {
+	from, dir, prefix := fromGit(t), t.TempDir(), t.TempDir()
+	repository, err := filepath.Abs(root)
+	must(t, err)
+	settings := append([]string{"REPOSITORY=file://" + repository}, from.Settings...)
+	installation := strings.ReplaceAll(readmeBlock(t, "sh", "git clone"), "$HOME/.local", prefix)
+	run(t, dir, settings, "bash", "-euxc", installation+`test "$(command -v vaultproof)" = "$0"`, filepath.Join(prefix, "bin", "vaultproof"))
 
-func TestInstalledFromZip(t *testing.T) {
-	from, err := install.FromZip(t.Context(), t.TempDir(), root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Run("program", func(t *testing.T) { installed(t, from) })
-	t.Run("stranger", func(t *testing.T) { stranger(t, from) })
+	t.Run("library", func(t *testing.T) {
+		module := filepath.Join(dir, "vault-tests")
+		must(t, os.Mkdir(module, 0o755))
+		must(t, os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(readmeBlock(t, "go", install.Module)), 0o644))
+		output := run(t, module, settings, "bash", "-euxc", readmeBlock(t, "sh", "go mod edit"))
+		if !strings.Contains(output, "ACT-01") {
+			t.Error("the test that imports the library did not list the checks")
+		}
+	})
+
+	t.Run("certify", func(t *testing.T) {
+		must(t, os.RemoveAll(filepath.Join(dir, "vaultproof"))) // the program must not need the checkout
+		empty := t.TempDir()
+		writeManifests(t, filepath.Join(empty, "new.yaml"))
+		args := programArgs
+		if len(args) == 0 {
+			const command = "vaultproof certify --manifests"
+			args = strings.Fields(regexp.MustCompile(command + `[^#\n]*`).FindString(readmeBlock(t, "sh", command)))[1:]
+		}
+		// The example is not hardened and may miss a budget, so exit code 1 is also a verdict.
+		run(t, empty, settings, "bash", append([]string{"-c", `"$0" "$@" || test $? = 1`, filepath.Join(prefix, "bin", "vaultproof")}, args...)...)
+		r, err := report.Load(filepath.Join(empty, "artifacts", "latest"))
+		must(t, err)
+		if report.ExitCode(r.Verdict) > 1 || !slices.ContainsFunc(r.Checks, func(c report.Check) bool { return c.Status == report.Passed }) {
+			t.Errorf("the verdict is %s, with these checks: %+v", r.Verdict, r.Checks)
+		}
+	})
 }
 
-func TestInstalledFromGit(t *testing.T) {
+// readmeBlock returns the first code block of the README that is in a language and contains text.
+func readmeBlock(t *testing.T, language, text string) string {
+	t.Helper()
+	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
+	must(t, err)
+	for _, block := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(string(readme), -1) {
+		if strings.Contains(block[1], text) {
+			return block[1]
+		}
+	}
+	t.Fatalf("README.md has no %s block that contains %q", language, text)
+	return ""
+}
+
+// writeManifests takes the place of the README's `helm template`.
+func writeManifests(t *testing.T, path string) {
+	t.Helper()
+	manifests, err := template.ParseFiles("../manifests/testdata/vault.yaml")
+	must(t, err)
+	var text bytes.Buffer
+	must(t, manifests.Execute(&text, map[string]string{"Namespace": "installed", "Image": images.DefaultVaultRef}))
+	must(t, os.WriteFile(path, text.Bytes(), 0o644))
+}
+
+func fromGit(t *testing.T) install.Source {
+	t.Helper()
 	from, err := install.FromGit(t.Context(), root)
+	must(t, err)
+	t.Cleanup(func() { must(t, install.Forget(context.WithoutCancel(t.Context()), from)) })
+	return from
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Run("program", func(t *testing.T) { installed(t, from) })
-	t.Run("stranger", func(t *testing.T) { stranger(t, from) })
 }
 
-// installed installs the program from a source and runs it without its settings, in a folder that
-// holds nothing.
-func installed(t *testing.T, from install.Source) {
-	t.Helper()
-	bin, empty := t.TempDir(), t.TempDir()
-	run(t, bin, append(from.Settings, "GOBIN="+bin, "CGO_ENABLED=0"), "go", "install", program+"@"+from.Version)
-	run(t, empty, nil, filepath.Join(bin, "vaultproof"), told...)
-}
-
-// stranger makes a module that takes the library from a source. It adds a check, runs it with others on the kind
-// cluster and gets a report, by which it passes a gate; and it breaks the Vault in tests of its own.
-func stranger(t *testing.T, from install.Source) {
-	t.Helper()
-	kubeconfig := kubeconfig(t)
+// TestLibraryOnKind creates a module whose replace directive has a Git URL. The module adds a check, gates on the
+// report of the hardened Vault, and injects faults in its own tests.
+func TestLibraryOnKind(t *testing.T) {
+	from := fromGit(t)
+	run(t, root, nil, "make", "up", "CLUSTER="+clusterName())
+	kind, err := environment.New(environment.Options{Cluster: clusterName()})
+	must(t, err)
+	kubeconfig, err := kind.Kubeconfig()
+	must(t, err)
 	dir := t.TempDir()
 	if err := install.Stranger(t.Context(), dir, root, from); err != nil {
 		t.Fatal(err)
@@ -86,37 +145,32 @@ func stranger(t *testing.T, from install.Source) {
 	}
 }
 
-// kubeconfig is that of the kind cluster that the program was told to use.
-func kubeconfig(t *testing.T) string {
-	t.Helper()
-	name := ""
-	for i, arg := range told {
+// clusterName returns the kind cluster that the arguments of the program select.
+func clusterName() string {
+	name := cluster.DefaultName
+	for i, arg := range programArgs {
 		option, value, hasValue := strings.Cut(arg, "=")
 		switch {
 		case option != "--cluster" && option != "-cluster":
 		case hasValue:
 			name = value
-		case i+1 < len(told):
-			name = told[i+1]
+		case i+1 < len(programArgs):
+			name = programArgs[i+1]
 		}
 	}
-	kind, err := environment.New(environment.Options{Cluster: name})
-	if err != nil {
-		t.Fatal(err)
-	}
-	path, err := kind.Kubeconfig()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return name
 }
 
-// run runs a command to its end, and shows what it prints.
-func run(t *testing.T, dir string, settings []string, name string, args ...string) {
+// run runs a command, and prints and returns its standard output.
+func run(t *testing.T, dir string, settings []string, name string, args ...string) string {
 	t.Helper()
+	var output strings.Builder
 	c := exec.CommandContext(t.Context(), name, args...)
-	c.Dir, c.Env, c.Stdout, c.Stderr = dir, append(os.Environ(), settings...), os.Stdout, os.Stderr
+	// A make that the test starts must not inherit the variables of the make that runs the test.
+	c.Env = slices.Concat(os.Environ(), []string{"MAKEFLAGS=", "MAKELEVEL="}, settings)
+	c.Dir, c.Stdout, c.Stderr = dir, io.MultiWriter(os.Stdout, &output), os.Stderr
 	if err := c.Run(); err != nil {
 		t.Fatalf("%s %s: %v", name, strings.Join(args, " "), err)
 	}
+	return output.String()
 }
