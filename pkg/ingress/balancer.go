@@ -28,7 +28,7 @@ var (
 func (f *finder) balancers(ctx context.Context) ([]string, error) {
 	list, err := f.client.CoreV1().Services(f.vault.Namespace).List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
-		return nil, nil // then no Service of Vault is known either
+		return nil, f.lacks("Service of type LoadBalancer", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listing Services in namespace %s: %w", f.vault.Namespace, err)

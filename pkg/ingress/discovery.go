@@ -157,8 +157,10 @@ func (f *finder) find(ctx context.Context) (Ways, error) {
 		doors = append(doors, routes...)
 	}
 	plain, err := f.routes(ctx, plainRoutes)
-	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) { // which has been noted
-		return Ways{}, err
+	if !apierrors.IsNotFound(err) { // which has been noted
+		if err := f.lacks(plainRoutes.name, err); err != nil {
+			return Ways{}, err
+		}
 	}
 	routes, inClear, err := f.openShift(ctx)
 	if err := f.lacks("OpenShift's Route", err); err != nil {
@@ -185,6 +187,9 @@ func (f *finder) lacks(kind string, err error) error {
 		return err
 	}
 	why := kind + ": " + err.Error()
+	if slices.Contains(f.absent, why) {
+		return nil
+	}
 	f.absent = append(f.absent, why)
 	if apierrors.IsForbidden(err) {
 		f.hidden = append(f.hidden, why)
@@ -196,7 +201,7 @@ func (f *finder) lacks(kind string, err error) error {
 func (f *finder) findAliases(ctx context.Context) error {
 	list, err := paged.List(ctx, f.client.CoreV1().Services("").List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
-		return nil // then only what leads straight to Vault's own is found
+		return f.lacks("Service in another namespace", err)
 	}
 	if err != nil {
 		return fmt.Errorf("listing Services that may route to Vault: %w", err)
@@ -234,7 +239,7 @@ func (f *finder) isAlias(ctx context.Context, s *corev1.Service, own []string) (
 	}
 	slices, err := f.client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name})
 	if apierrors.IsForbidden(err) {
-		return false, nil
+		return false, f.lacks("Service without a selector", err)
 	}
 	if err != nil {
 		return false, fmt.Errorf("listing the endpoints of Service %s/%s, which may route to Vault: %w", s.Namespace, s.Name, err)

@@ -271,7 +271,7 @@ func TestWhatCannotBeLookedForIsTold(t *testing.T) {
 		"Ingresses are secret":   {func(c *cluster) { refuse(&c.client.Fake, "ingresses", forbidden) }, 0, "Ingress: listing Ingresses"},
 		"controllers are secret": {func(c *cluster) { refuse(&c.client.Fake, "pods", forbidden) }, 1, ""},
 		"classes are secret":     {func(c *cluster) { refuse(&c.client.Fake, "ingressclasses", forbidden) }, 1, ""},
-		"services are secret":    {func(c *cluster) { refuse(&c.client.Fake, "services", forbidden) }, 1, ""},
+		"services are secret":    {func(c *cluster) { refuse(&c.client.Fake, "services", forbidden) }, 1, "Service in another namespace"},
 	} {
 		in := clusterOf(t, objects)
 		c.edit(in)
@@ -279,7 +279,7 @@ func TestWhatCannotBeLookedForIsTold(t *testing.T) {
 		if len(ways.Doors) != c.doors || !strings.Contains(strings.Join(ways.Absent, "\n"), c.told) || (c.told == "") != (len(ways.Absent) == 0) {
 			t.Errorf("%s: found %d doors, absent %q", name, len(ways.Doors), ways.Absent)
 		}
-		if secret := strings.HasSuffix(name, "are secret") && c.told != ""; secret != (len(ways.Hidden) == 1) {
+		if secret := strings.HasSuffix(name, "are secret") && c.told != ""; secret != (len(ways.Hidden) > 0) {
 			t.Errorf("%s: %q are hidden", name, ways.Hidden)
 		}
 	}

@@ -6,8 +6,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,8 +22,17 @@ import (
 // another stream.
 const reasonAfter = 100 * time.Millisecond
 
+// PodDialer connects to pods without a port-forward. The Transport of a rest.Config implements it if it serves a
+// fake cluster from memory, because client-go opens a socket for every port-forward.
+type PodDialer interface {
+	DialPod(ctx context.Context, namespace, pod string, port int) (net.Conn, error)
+}
+
 // Dial opens a single connection to a port of a pod, with a port-forward that ends with it.
 func Dial(ctx context.Context, config *rest.Config, client kubernetes.Interface, namespace, pod string, port int) (net.Conn, error) {
+	if dialer, ok := config.Transport.(PodDialer); ok {
+		return dialer.DialPod(ctx, namespace, pod, port)
+	}
 	t, err := New(config, client, namespace, pod)
 	if err != nil {
 		return nil, err
@@ -66,6 +77,8 @@ type stream struct {
 	mu    sync.Mutex
 	timer *time.Timer
 	once  sync.Once
+
+	expired atomic.Bool // the deadline closed the connection
 }
 
 // openStream opens the pair of streams that make one connection.
@@ -102,11 +115,15 @@ func (s *stream) hear() {
 	}
 }
 
-// Read prefers the kubelet's reason ("connection refused") to a bare EOF.
+// Read prefers the deadline or the kubelet's reason ("connection refused") to a bare EOF, which callers would take
+// for a server that closed the connection.
 func (s *stream) Read(p []byte) (int, error) {
 	n, err := s.Stream.Read(p)
 	if n > 0 || err == nil {
 		return n, err
+	}
+	if s.expired.Load() {
+		return 0, os.ErrDeadlineExceeded
 	}
 	select {
 	case <-s.told:
@@ -141,7 +158,10 @@ func (s *stream) SetDeadline(at time.Time) error {
 		s.timer = nil
 	}
 	if !at.IsZero() {
-		s.timer = time.AfterFunc(time.Until(at), func() { _ = s.Close() })
+		s.timer = time.AfterFunc(time.Until(at), func() {
+			s.expired.Store(true)
+			_ = s.Close()
+		})
 	}
 	return nil
 }

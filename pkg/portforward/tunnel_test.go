@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -264,8 +265,8 @@ func TestASingleConnectionEndsAtItsDeadlineAndTakesItsPortForwardAlong(t *testin
 	if err := conn.SetDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := conn.Read(make([]byte, 1)); err == nil {
-		t.Errorf("%d bytes came from a server that was not asked", n)
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("got %v, want a timeout", err)
 	}
 	_ = conn.Close()
 	api.mu.Lock()

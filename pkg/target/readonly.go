@@ -22,6 +22,10 @@ func (t *Target) ReadsOnly() bool { return t.readsOnly }
 // HasAdminToken reports whether the user supplied a Vault token.
 func (t *Target) HasAdminToken() bool { return len(t.admin) > 0 }
 
+// HasToken reports whether the run has a source of Vault tokens: an admin token or the key store. Without one, it
+// sends no request that needs a token.
+func (t *Target) HasToken() bool { return t.HasAdminToken() || t.Custody != nil }
+
 // readOnlyTransport sends only the requests that reads accepts.
 type readOnlyTransport struct {
 	next  http.RoundTripper

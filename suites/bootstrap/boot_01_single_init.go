@@ -57,7 +57,7 @@ var _ = conformance.It(boot01, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return nil
 	}
 	servers, err := r.Target.RaftServers(ctx)
-	if errors.Is(err, target.ErrNoPrivilege) {
+	if errors.Is(err, target.ErrNoPrivilege) && !r.Target.HasToken() {
 		return r.Skip("cannot read the Raft configuration: %v", err)
 	}
 	if err != nil {

@@ -41,7 +41,7 @@ var _ = conformance.It(boot08, conformance.Conformance, func(ctx ginkgo.SpecCont
 		}
 	}
 	switch {
-	case walk.Denied(err) && r.Target.ReadsOnly(): // a skipped check would let an audit pass without any access to Vault
+	case walk.Denied(err) && (r.Target.HasToken() || r.Target.ReadsOnly()): // a skipped check would let an audit pass without any access to Vault
 		return r.Inconclusive("cannot list the tokens of this Vault, so pass a token with the policy in deploy/audit/policy.hcl: %v", err)
 	case walk.Denied(err):
 		return r.Skip("cannot list the tokens of this Vault: %v", err)

@@ -47,9 +47,6 @@ func (s *rootSearch) complete(ctx context.Context, c *api.Client, random *rand.R
 		return err
 	}
 	s.suspected, err = suspectedRoots(ctx, c, random, s.sample.Own)
-	if walk.Denied(err) {
-		return nil // the coverage qualifies the result
-	}
 	if err != nil || s.suspected == 0 || !beyondSample {
 		return err
 	}

@@ -39,6 +39,7 @@ var _ = conformance.It(boot09, conformance.Conformance, func(ctx ginkgo.SpecCont
 	}
 	var answers []answer
 	for _, s := range states {
+		r.Unchecked("pod "+s.Pod.Name, s.Err)
 		if !s.Unsealed() {
 			continue
 		}
@@ -57,7 +58,7 @@ var _ = conformance.It(boot09, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return err
 	}
 	open, err := unauthenticated(ctx, r.Target)
-	if errors.Is(err, target.ErrNoPrivilege) {
+	if errors.Is(err, target.ErrNoPrivilege) && !r.Target.HasToken() {
 		return r.Skip("cannot read Vault's configuration: %v", err)
 	}
 	if err != nil {

@@ -89,8 +89,6 @@ func judgeReplacement(ctx context.Context, r *conformance.Case, client *api.Clie
 	switch {
 	case errors.Is(err, errNothing):
 		return fmt.Errorf("%s does not exist: without it the provisioner token cannot be rotated after the root token is revoked", rolePath)
-	case errors.Is(err, target.ErrNoPrivilege):
-		return r.Skip("%v", err)
 	case err != nil:
 		return r.CannotTell(err)
 	}
@@ -188,7 +186,7 @@ func settledVersions(ctx context.Context, store custody.Store, name string) ([]c
 		versions = listed
 		return newestAlone(name, versions) == nil, nil
 	})
-	if wait.Interrupted(err) && ctx.Err() == nil {
+	if wait.Interrupted(err) && ctx.Err() == nil && !errors.Is(err, custody.ErrUnavailable) {
 		return versions, nil // what is left to be judged
 	}
 	return versions, err

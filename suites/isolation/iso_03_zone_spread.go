@@ -60,14 +60,10 @@ var _ = conformance.It(iso03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := spread(pods, nodes, eligible); err != nil {
 		return err
 	}
-	missing, err := r.Target.Missing(ctx, []target.Permission{
-		{Verb: "get", Resource: "persistentvolumeclaims", Namespace: r.Target.Namespace}, {Verb: "get", Resource: "persistentvolumes"},
-	})
-	if err != nil {
-		return r.CannotTell(err)
-	}
-	if len(missing) > 0 {
-		return r.Skip("cannot determine the zones of the volumes: the kubeconfig user is not allowed to %s", missing[0])
+	if err := r.Requires(ctx, "the zones of the volumes",
+		target.Permission{Verb: "get", Resource: "persistentvolumeclaims", Namespace: r.Target.Namespace},
+		target.Permission{Verb: "get", Resource: "persistentvolumes"}); err != nil {
+		return err
 	}
 	volumes, err := volumesOf(ctx, r.Target, pods)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -143,6 +144,9 @@ func byRestriction(refusal error) bool {
 	return slices.ContainsFunc(restrictions, func(word string) bool { return strings.Contains(refusal.Error(), word) })
 }
 
+// notAuthorized matches a denial by RBAC, which precedes admission and says nothing about the pod.
+var notAuthorized = regexp.MustCompile(`User "[^"]*" cannot `)
+
 // apply asks the API server to create a pod without creating it. A quota without room says nothing of
 // any pod, and is an error. So is a refusal of one of the pods that are there for another reason than
 // its rights: a webhook may want something that a copy does not have.
@@ -153,7 +157,7 @@ func apply(ctx context.Context, t *target.Target, a applicant) (ruling, error) {
 		return ruling{applicant: a, refusal: "admission mutated it to comply with the restricted standard"}, nil
 	case err == nil:
 		return ruling{applicant: a, constraint: made.Annotations[constraintAnnotation]}, nil
-	case !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err):
+	case !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err), notAuthorized.MatchString(err.Error()):
 		return ruling{}, fmt.Errorf("testing admission of %s in namespace %s: %w", a.what, t.Namespace, err)
 	case strings.Contains(err.Error(), "exceeded quota"), a.admit && !apierrors.IsInvalid(err) && !byRestriction(err):
 		return ruling{}, fmt.Errorf("cannot test whether %s is admitted in namespace %s: %w", a.what, t.Namespace, err)

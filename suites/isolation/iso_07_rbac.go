@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -43,12 +42,9 @@ var iso07 = conformance.Check{
 }
 
 var _ = conformance.It(iso07, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	missing, err := r.Target.Missing(ctx, []target.Permission{{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}})
-	if err != nil {
-		return r.CannotTell(err)
-	}
-	if len(missing) > 0 {
-		return r.Skip("cannot check the permissions of Vault's service account: the kubeconfig user is not allowed to %s", missing[0])
+	review := target.Permission{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}
+	if err := r.Requires(ctx, "the permissions of Vault's service account", review); err != nil {
+		return err
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
@@ -68,11 +64,7 @@ var _ = conformance.It(iso07, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	single, err := askBySecret(ctx, r, account, template.Spec, answers)
-	if apierrors.IsForbidden(err) {
-		r.Note("cannot determine whether %s can read individual Secrets by name, other than those that its pods already use: %v", account, err)
-	} else if err != nil {
-		return r.CannotTell(err)
-	}
+	r.Unchecked("whether "+account+" can read individual Secrets by name", err)
 	answers = append(answers, single...)
 	r.Measure("access_questions_total", float64(len(answers)))
 	return rights(r.Target.Namespace+"/"+account, answers)

@@ -51,7 +51,7 @@ var iso08 = conformance.Check{
 }
 
 var _ = conformance.It(iso08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	choice, err := mlockChoice(ctx, r.Target)
+	choice, err := mlockChoice(ctx, r)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -116,7 +116,8 @@ func (m mlock) of(t target.Traits) mlock {
 	return m
 }
 
-func mlockChoice(ctx context.Context, t *target.Target) (mlock, error) {
+func mlockChoice(ctx context.Context, r *conformance.Case) (mlock, error) {
+	t := r.Target
 	template, err := t.Template(ctx)
 	if err != nil {
 		return mlock{}, err
@@ -126,12 +127,12 @@ func mlockChoice(ctx context.Context, t *target.Target) (mlock, error) {
 		return mlock{}, err
 	}
 	m := writtenChoice(files, template.Spec, t.Container)
-	answer, err := t.ReadPrivileged(ctx, "sys/config/state/sanitized")
-	if errors.Is(err, target.ErrNoPrivilege) || errors.Is(err, target.ErrNoActive) {
-		return m, nil // what is written is enough
+	if !t.HasToken() {
+		return m, nil // the configuration is the only evidence
 	}
-	if err != nil {
-		return m, err
+	answer, err := t.ReadPrivileged(ctx, "sys/config/state/sanitized")
+	if r.Unchecked("the effective value of disable_mlock", err); err != nil {
+		return m, nil
 	}
 	if disabled, said := answer.Data["disable_mlock"].(bool); said {
 		m.disabled = &disabled

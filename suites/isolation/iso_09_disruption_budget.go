@@ -193,17 +193,9 @@ func countsSealed(spec corev1.PodSpec, t *target.Target) error {
 // mayEvict skips the check if this user may not restart and evict pods.
 func mayEvict(ctx context.Context, r *conformance.Case) error {
 	ns := r.Target.Namespace
-	missing, err := r.Target.Missing(ctx, []target.Permission{
-		{Verb: "delete", Resource: "pods", Namespace: ns}, {Verb: "patch", Resource: "pods", Namespace: ns},
-		{Verb: "create", Resource: "pods", Subresource: "eviction", Namespace: ns},
-	})
-	if err != nil {
-		return r.CannotTell(err)
-	}
-	if len(missing) > 0 {
-		return r.Skip("the eviction of a sealed pod is tested on a restarted standby, but the kubeconfig user is not allowed to %s", missing[0])
-	}
-	return nil
+	return r.Requires(ctx, "the eviction of a sealed pod",
+		target.Permission{Verb: "delete", Resource: "pods", Namespace: ns}, target.Permission{Verb: "patch", Resource: "pods", Namespace: ns},
+		target.Permission{Verb: "create", Resource: "pods", Subresource: "eviction", Namespace: ns})
 }
 
 // When an eviction was tried.

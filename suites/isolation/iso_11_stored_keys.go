@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -43,8 +42,8 @@ vault token revoke -self                                    # with the root toke
 
 var _ = conformance.It(iso11, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	needles, err := r.Target.Needles(ctx)
-	if err != nil && !errors.Is(err, target.ErrNoCustody) {
-		r.Warn("keys and tokens were searched for only by shape: %s", bounded.Sentence(err))
+	if !errors.Is(err, target.ErrNoCustody) {
+		r.Unchecked("for the values of this Vault's keys and tokens", err)
 	}
 	needles = slices.DeleteFunc(needles, func(n leak.Needle) bool { return n.Kind != leak.UnsealKey && len(n.Value) < shortestToken })
 	finder, err := storedkeys.NewFinder(needles...)
@@ -56,9 +55,7 @@ var _ = conformance.It(iso11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, coverage := range search.coverage {
 		r.Cover(coverage)
 	}
-	for _, gap := range search.gaps() {
-		r.Warn("%s", gap)
-	}
+	r.Unchecked("all objects for keys and root tokens", errors.Join(search.failed...))
 	r.Measure("objects_searched_total", float64(search.searched))
 	r.Measure("secrets_searched_total", float64(len(needles)))
 	if len(search.holders) == 0 {
@@ -70,12 +67,11 @@ var _ = conformance.It(iso11, conformance.Conformance, func(ctx ginkgo.SpecConte
 		knowsKeys: slices.ContainsFunc(needles, func(n leak.Needle) bool { return n.Kind == leak.UnsealKey }),
 		unsealers: search.unsealers,
 		// The search of the traits also reads scripts in ConfigMaps.
-		hiddenUnsealer: r.Traits.Unsealing == target.UnsealInferred || r.Traits.Unsealing != target.UnsealManual && search.missedWorkloads(),
+		hiddenUnsealer: r.Traits.Unsealing == target.UnsealInferred || r.Traits.Unsealing != target.UnsealManual && search.missedWorkloads,
 	}
 	if slices.ContainsFunc(search.holders, (*keyHolder).hasAdminToken) {
-		if owner.rootAdmin, err = adminIsRoot(ctx, r.Target); err != nil {
-			r.Warn("the admin token is stored in the cluster, and whether it is a root token is unknown: %s", bounded.Sentence(err))
-		}
+		owner.rootAdmin, err = adminIsRoot(ctx, r.Target)
+		r.Unchecked("whether the admin token, which is stored in the cluster, is a root token", err)
 	}
 	failures, warnings := owner.evaluate(search.holders)
 	readers := newObjectReaders(r.Target.Client)

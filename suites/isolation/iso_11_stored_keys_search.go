@@ -3,7 +3,6 @@ package isolation
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/vaultproof/vaultproof/pkg/bounded"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
@@ -64,9 +62,9 @@ type keySearch struct {
 	secrets map[string][]*keyHolder // by namespace
 	// reported has the hits of workloads, so that their ReplicaSets, Jobs and pods do not repeat them.
 	reported map[reportedHit]bool
-	// deniedHere and deniedElsewhere are the resources that may not be listed in Vault's namespace, and in all.
-	deniedHere, deniedElsewhere []string
-	failed                      []string
+	failed   []error
+	// missedWorkloads means that a workload in Vault's namespace may have been left out.
+	missedWorkloads bool
 }
 
 type reportedHit struct{ namespace, workload, hit string }
@@ -111,18 +109,16 @@ func searchKind[L runtime.Object](ctx context.Context, s *keySearch, k searchedK
 			return err
 		}
 	}
-	record := func(coverage runreport.Coverage, err error, denied *[]string) {
-		switch {
-		case walk.Denied(err):
-			*denied = append(*denied, resource)
-		case err != nil:
-			s.failed = append(s.failed, bounded.Sentence(err))
-		case coverage.Checked < coverage.Total:
+	record := func(coverage runreport.Coverage, err error) {
+		if err != nil {
+			s.failed = append(s.failed, err)
+		} else if coverage.Checked < coverage.Total {
 			s.coverage = append(s.coverage, coverage)
 		}
 	}
 	coverage, err := walk.List(ctx, resource+" in namespace "+s.namespace, here, options, visit(true))
-	if record(coverage, err, &s.deniedHere); walk.Denied(err) {
+	s.missedWorkloads = s.missedWorkloads || err != nil && k.kind != secretKind && k.kind != "ConfigMap"
+	if record(coverage, err); walk.Denied(err) {
 		return
 	}
 
@@ -140,7 +136,7 @@ func searchKind[L runtime.Object](ctx context.Context, s *keySearch, k searchedK
 		return page, err
 	}, options, visit(false))
 	coverage.Total += int(remaining)
-	record(coverage, err, &s.deniedElsewhere)
+	record(coverage, err)
 }
 
 func (s *keySearch) visit(id objectID, metadata metav1.Object, object runtime.Object) {
@@ -208,25 +204,4 @@ func (s *keySearch) inspectWorkload(id objectID, spec corev1.PodSpec) {
 			holder.usedBy, holder.forRuns = cmp.Or(holder.usedBy, id.String()), holder.forRuns || runner
 		}
 	}
-}
-
-// missedWorkloads reports whether a workload in Vault's namespace may have been left out.
-func (s *keySearch) missedWorkloads() bool {
-	return len(s.failed) > 0 || slices.ContainsFunc(s.deniedHere, func(r string) bool { return r != "secrets" && r != "configmaps" })
-}
-
-// gaps describes what was not searched.
-func (s *keySearch) gaps() []string {
-	var gaps []string
-	const denied = "%s were not searched for keys and root tokens: the kubeconfig user lacks permission to list %s"
-	if len(s.deniedHere) > 0 {
-		gaps = append(gaps, fmt.Sprintf(denied, "some objects", strings.Join(s.deniedHere, ", ")+" in namespace "+s.namespace))
-	}
-	if len(s.deniedElsewhere) > 0 {
-		gaps = append(gaps, fmt.Sprintf(denied, "other namespaces", strings.Join(s.deniedElsewhere, ", ")+" in all namespaces"))
-	}
-	if len(s.failed) > 0 {
-		gaps = append(gaps, "the search for keys and root tokens is incomplete: "+strings.Join(s.failed, "; "))
-	}
-	return gaps
 }

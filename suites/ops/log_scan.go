@@ -3,6 +3,7 @@ package ops
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -96,11 +97,16 @@ func scanOtherPods(ctx context.Context, t *target.Target, random *rand.Rand, sca
 	ctx, cancel := context.WithTimeout(ctx, otherLogsTimeout)
 	defer cancel()
 	var logs []scanned
+	var failed []error
 	for _, one := range others {
 		for _, container := range one.containers {
 			log, err := scanLog(ctx, t, scanner, one.pod, container, false)
+			// The container may not have started, or the pod may be gone. The coverage reports the time limit.
+			if err != nil && !apierrors.IsBadRequest(err) && !apierrors.IsNotFound(err) && ctx.Err() == nil {
+				failed = append(failed, err)
+			}
 			if err != nil && len(log.found) == 0 {
-				continue // the container may not have started, or the pod may be gone
+				continue
 			}
 			log.tokens, log.debug = 0, 0
 			logs = append(logs, log)
@@ -110,7 +116,7 @@ func scanOtherPods(ctx context.Context, t *target.Target, random *rand.Rand, sca
 		}
 		coverage.Checked++
 	}
-	return logs, coverage, nil
+	return logs, coverage, errors.Join(failed...)
 }
 
 // wantedLogs names the logs without which nothing is shown: those of Vault and

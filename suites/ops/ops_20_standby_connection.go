@@ -27,6 +27,9 @@ var _ = conformance.It(ops20, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
+	for _, s := range states {
+		r.Unchecked("pod "+s.Pod.Name, s.Err)
+	}
 	err = standby.Connected(ctx, r.Target, states)
 	if lost := (*standby.Lost)(nil); errors.As(err, &lost) {
 		return err

@@ -64,7 +64,7 @@ func greet(ctx context.Context, to dial, config *tls.Config, talk func(*tls.Conn
 	}
 	conn := tls.Client(raw, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
-		if ctx.Err() != nil { // silence is no refusal
+		if ctx.Err() != nil || isTimeout(err) { // silence is no refusal
 			err = &unreachable{fmt.Errorf("no response to the TLS handshake: %w", err)}
 		} else if nobody := nobodyAt(raw, err); nobody != nil {
 			err = nobody
@@ -96,6 +96,11 @@ func nobodyAt(conn net.Conn, broke error) error {
 // words.
 func isRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || err != nil && strings.Contains(err.Error(), "connection refused")
+}
+
+func isTimeout(err error) bool {
+	var failure net.Error
+	return errors.As(err, &failure) && failure.Timeout()
 }
 
 // unreachable is the error of a connection that did not come about, or on which nobody
@@ -162,8 +167,16 @@ func ask(conn io.ReadWriter, request string) (answer, error) {
 	if _, err := io.WriteString(conn, request); err != nil {
 		return answer{}, fmt.Errorf("sending a request: %w", err)
 	}
-	// Whatever ends the answer, what was received is looked at.
-	got, _ := io.ReadAll(io.LimitReader(conn, maxAnswer))
+	return readAnswer(conn)
+}
+
+// readAnswer reads a response until the connection ends. A server that closes the connection without a response has
+// rejected the request. A timeout or a port without a listener shows nothing, and is an error.
+func readAnswer(conn io.Reader) (answer, error) {
+	got, err := io.ReadAll(io.LimitReader(conn, maxAnswer))
+	if len(got) == 0 && (isRefused(err) || isTimeout(err)) {
+		return answer{}, &unreachable{fmt.Errorf("no response: %w", err)}
+	}
 	return parseAnswer(got), nil
 }
 
@@ -177,6 +190,9 @@ func waysTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
 	ways.Doors = withTold(ways.Doors, r.Target.Ingress)
 	for _, why := range ways.Absent {
 		r.Note("one type of ingress resource was not searched: %s", why)
+	}
+	for _, why := range ways.Hidden {
+		r.Unchecked("all routes to Vault", errors.New(why))
 	}
 	return ways, err
 }
@@ -234,16 +250,15 @@ func doorsOf(r *conformance.Case, ways ingress.Ways) (doors, error) {
 		return doors{}, r.Skip("no Ingress, TLSRoute, HTTPRoute or Route points to a Vault Service in namespace %s (%s)", r.Target.Namespace, strings.Join(ways.Absent, "; "))
 	}
 	found := sorted(ways.Doors)
-	found.hidden, found.unnamed = ways.Hidden, ways.Unnamed
+	found.unnamed = ways.Unnamed
 	return found, nil
 }
 
 // doors are the ways to Vault of a target.
 type doors struct {
 	open []ingress.Door
-	// closed are those that nobody serves within sight, and hidden why some kind of them
-	// may not be looked for. Unnamed are load balancers whose public name is not known.
-	closed, hidden, unnamed []string
+	// closed are routes without a known controller. unnamed are load balancers whose public name is not known.
+	closed, unnamed []string
 	// notDialed describes the discovered addresses that were refused.
 	notDialed []string
 }
@@ -274,9 +289,6 @@ func (d doors) all() error {
 	}
 	for _, why := range d.notDialed {
 		missing = append(missing, fmt.Errorf("%s; to test it, add its host and address under ingress in a target file", why))
-	}
-	for _, why := range d.hidden {
-		missing = append(missing, fmt.Errorf("there may be routes to Vault that the kubeconfig user lacks permission to list: %s", why))
 	}
 	for _, why := range d.unnamed {
 		missing = append(missing, fmt.Errorf("%s, but the hostname that clients use is unknown: to test it, add its public host under ingress in a target file", why))

@@ -47,8 +47,6 @@ func TestADoorThatNobodyServesIsToldOf(t *testing.T) {
 	says(t, "one whose address is told", told.all(), "")
 	told = sorted(withTold([]ingress.Door{closed}, []target.FileIngress{{Host: "other.example.org", Address: "192.0.2.9"}}))
 	says(t, "one beside that", told.all(), "Ingress web/old")
-	d.hidden = []string{"TLSRoute: forbidden"}
-	says(t, "some may not be seen", d.all(), "lacks permission to list: TLSRoute: forbidden")
 }
 
 // Whoever says nothing to a handshake has not refused it.

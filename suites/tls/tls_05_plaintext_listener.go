@@ -79,7 +79,7 @@ var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	// files above are what all pods share.
 	secret, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
 	if errors.Is(err, target.ErrNoPrivilege) {
-		if mentionsListener(files) {
+		if !r.Target.HasToken() && mentionsListener(files) {
 			return nil
 		}
 		return r.Inconclusive("no pod serves plaintext on port %d, but the list of other listeners cannot be read: %w", target.VaultPort, err)
@@ -116,11 +116,13 @@ func askInClear(ctx context.Context, t *target.Target, pod string) (answer, erro
 	if _, err := io.WriteString(conn, request); err != nil {
 		return answer{}, fmt.Errorf("sending a plaintext request to pod %s: %w", pod, err)
 	}
-	got, err := io.ReadAll(io.LimitReader(conn, maxAnswer))
-	if err != nil && len(got) == 0 && strings.Contains(err.Error(), "refused") {
-		return answer{}, fmt.Errorf("nothing is listening on port %d of pod %s: %w", target.VaultPort, pod, err)
+	a, err := readAnswer(conn)
+	if isRefused(err) {
+		return a, fmt.Errorf("nothing is listening on port %d of pod %s: %w", t.Port(), pod, err)
+	} else if err != nil {
+		return a, fmt.Errorf("sending a plaintext request to pod %s: %w", pod, err)
 	}
-	return parseAnswer(got), nil
+	return a, nil
 }
 
 // parseAnswer reads what may be HTTP, a TLS alert, or nothing.

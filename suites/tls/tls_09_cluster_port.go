@@ -3,10 +3,8 @@ package tls
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"time"
 
@@ -131,8 +129,7 @@ func (i intrusion) try(ctx context.Context, to dial) (reception, error) {
 			return err
 		}
 		n, err := conn.Read(make([]byte, 1))
-		var late net.Error
-		accepted = n > 0 || err == nil || errors.As(err, &late) && late.Timeout()
+		accepted = n > 0 || err == nil || isTimeout(err)
 		return nil
 	})
 	if isUnreachable(err) {
@@ -156,11 +153,7 @@ func askOn(ctx context.Context, to dial) (answer, error) {
 	if _, err := io.WriteString(conn, "GET /v1/sys/health HTTP/1.1\r\nHost: vault\r\nConnection: close\r\n\r\n"); err != nil {
 		return answer{}, nobodyAt(conn, err) // or refused before it was said
 	}
-	got, err := io.ReadAll(io.LimitReader(conn, maxAnswer))
-	if isRefused(err) {
-		return answer{}, &unreachable{err}
-	}
-	return parseAnswer(got), nil
+	return readAnswer(conn)
 }
 
 // keptOut judges how an intruder was received.

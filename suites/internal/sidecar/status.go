@@ -66,8 +66,11 @@ func Read(ctx context.Context, t *target.Target) (status Status, err error) {
 		return status, fmt.Errorf("requesting /status of pod %s: %w", pod, err)
 	}
 	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return status, fmt.Errorf("requesting /status of pod %s: HTTP %d", pod, response.StatusCode)
+	}
 	if err := json.NewDecoder(io.LimitReader(response.Body, maxStatusSize)).Decode(&status); err != nil {
-		return status, fmt.Errorf("decoding /status of pod %s (HTTP %d): %w", pod, response.StatusCode, err)
+		return status, fmt.Errorf("decoding /status of pod %s: %w", pod, err)
 	}
 	return status, nil
 }
