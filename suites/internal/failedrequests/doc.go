@@ -1,0 +1,5 @@
+// Package failedrequests tests that a failed request never hides a defect. It runs every registered check against a
+// fake cluster that has the check's defect, and fails each of the check's requests in turn.
+//
+// The fakes are in memory, behind the real Kubernetes and Vault clients, and time is simulated.
+package failedrequests
