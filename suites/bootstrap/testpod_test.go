@@ -181,7 +181,7 @@ func TestAlone(t *testing.T) {
 		"lines of Windows": {"a = 1\r\nretry_join {\r\n}\r\nb = 2\r\n", "a = 1\n \nb = 2\n", ""},
 		"JSON": {`{"service_registration":{"kubernetes":{}},"storage":{"raft":{"node":9007199254740993,"retry_join":[{"leader_api_addr":"x"}]}}}`,
 			`{"storage":{"raft":{"node":9007199254740993}}}`, ""},
-		"half of JSON": {`{"storage":`, "", "unexpected EOF"},
+		"half of JSON": {`{"storage":`, "", "the JSON is invalid"},
 	} {
 		got, err := alone(c.config)
 		if (c.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.err) || err == nil && got != c.want {
