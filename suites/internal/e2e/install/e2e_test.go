@@ -130,7 +130,7 @@ func TestLibraryOnKind(t *testing.T) {
 	if err := install.Stranger(t.Context(), dir, root, from); err != nil {
 		t.Fatal(err)
 	}
-	run(t, dir, []string{"CGO_ENABLED=0"}, "./gate.sh", kubeconfig)
+	run(t, dir, slices.Concat(from.Settings, []string{"CGO_ENABLED=0"}), "./gate.sh", kubeconfig)
 	r, err := report.Load(filepath.Join(dir, "artifacts", "latest"))
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestLibraryOnKind(t *testing.T) {
 	if r.Verdict != report.Certified || own < 0 || r.Checks[own].Status != report.Passed {
 		t.Errorf("gate.sh succeeded, but the report has the verdict %s and these checks: %+v", r.Verdict, r.Checks)
 	}
-	run(t, dir, []string{"CGO_ENABLED=0", "VAULT_TEST_KUBECONFIG=" + kubeconfig}, "go", "test", "-vet=off", "-p", "1", "-count=1", "-v", "./failover", "./e2e")
+	run(t, dir, slices.Concat(from.Settings, []string{"CGO_ENABLED=0", "VAULT_TEST_KUBECONFIG=" + kubeconfig}), "go", "test", "-vet=off", "-p", "1", "-count=1", "-v", "./failover", "./e2e")
 	if left, err := filepath.Glob(filepath.Join(dir, "*", "artifacts")); err != nil || len(left) > 0 {
 		t.Errorf("fault journals were left behind: %v (error: %v)", left, err)
 	}
