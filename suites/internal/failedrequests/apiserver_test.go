@@ -36,6 +36,8 @@ type cluster struct {
 	*deployment
 	injector
 	stored []object
+	// user reports whether the kubeconfig user has a permission. If it is nil, the user has all.
+	user func(target.Permission) bool
 
 	state   sync.Mutex
 	created map[string][]byte // the test pods of checks, by name
@@ -66,7 +68,11 @@ func (c *cluster) config() *rest.Config {
 
 // apiError returns the error with which a request to the API server must fail, if any.
 func (c *cluster) apiError(name string, needed target.Permission) error {
-	switch c.next(name) {
+	failure := c.next(name)
+	if c.user != nil && !c.user(needed) {
+		failure = forbidden
+	}
+	switch failure {
 	case timeout:
 		return context.DeadlineExceeded
 	case forbidden:
@@ -139,7 +145,9 @@ func (c *cluster) serveAPI(r *http.Request, body []byte) ([]byte, error) {
 	case "/apis":
 		return c.groups()
 	case "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews":
-		return []byte(`{"status":{"allowed":true}}`), nil
+		a := decode[authorizationv1.SelfSubjectAccessReview](body).Spec.ResourceAttributes
+		allowed := c.user == nil || c.user(target.Permission{Verb: a.Verb, Group: a.Group, Resource: a.Resource, Subresource: a.Subresource, Namespace: a.Namespace})
+		return fmt.Appendf(nil, `{"status":{"allowed":%t}}`, allowed), nil
 	case "/apis/authorization.k8s.io/v1/subjectaccessreviews":
 		return fmt.Appendf(nil, `{"status":{"allowed":%t}}`, c.allows(decode[authorizationv1.SubjectAccessReview](body).Spec.ResourceAttributes)), nil
 	}

@@ -52,6 +52,8 @@ type deployment struct {
 	ingressCertificate func(serverName string) *tls.Certificate
 	// webStatus is the status with which the application web responds.
 	webStatus int
+	// tokenPaths is the prefix of the paths that a valid token may use.
+	tokenPaths string
 	// rootValid means that the initial root token was not revoked.
 	rootValid bool
 	// keyStore has the versions of each secret, newest first. It is nil without the sidecar.

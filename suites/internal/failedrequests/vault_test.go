@@ -58,7 +58,7 @@ func (c *cluster) vault(p *pod) handler {
 			return http.StatusOK, text
 		}
 		switch {
-		case token != adminToken && (token != rootToken || !c.rootValid):
+		case token != adminToken && (token != rootToken || !c.rootValid), !strings.HasPrefix(path, c.tokenPaths):
 			return http.StatusForbidden, permissionDenied
 		case r.URL.Query().Has("list") || r.Method == "LIST":
 			path += "/"
