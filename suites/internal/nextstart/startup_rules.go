@@ -14,6 +14,7 @@ import (
 // remove or replace. No test start can show that Vault rejects them.
 func (s *Start) checkReplacedStanzas(r *Report, next stanzas, current running) {
 	s.checkSealCount(r, next, current)
+	s.checkSealTypes(r, next, current)
 	s.checkServiceRegistration(r, next, current)
 	storage, only := next.onlyStorage()
 	if !only || storage.kind != raft {
@@ -58,6 +59,20 @@ func (s *Start) checkSealCount(r *Report, next stanzas, current running) {
 				len(enabled), strings.Join(enabled, ", "))
 		default:
 			r.fail(Seal, where, "has %d seals, but Vault permits at most two and would not start", len(seals))
+		}
+	}
+}
+
+var sealTypes = []string{shamir, "aead", "alicloudkms", "awskms", "azurekeyvault", "gcpckms", "ocikms", "pkcs11", "transit"}
+
+// checkSealTypes only warns, because a newer Vault may have more types. OpenBao loads further ones as plugins.
+func (s *Start) checkSealTypes(r *Report, next stanzas, current running) {
+	if strings.Contains(s.Vault().Image, "bao") {
+		return
+	}
+	for _, seal := range next.declaredSeals {
+		if kind := seal.kind; literal(kind) && !slices.Contains(sealTypes, kind) && kind != current.status.Type {
+			r.warn("%s has a seal of the unknown type %q, with which Vault would not start: check its spelling", seal.file.Name(), kind)
 		}
 	}
 }

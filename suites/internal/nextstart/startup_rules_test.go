@@ -54,3 +54,11 @@ func TestStartupRulesOfReplacedStanzas(t *testing.T) {
 		return Report{Defects: d.check(d.t.Context(), running{err: errNotRunning}, d.now).Defects}
 	})
 }
+
+func TestUnknownSealType(t *testing.T) {
+	misspelled := func(d *deployment) { d.manifestsOnly(); d.edit(`"transit"`, `"aws-kms"`) }
+	cases{
+		"Vault":   {misspelled, []string{`warn unknown type "aws-kms"`}},
+		"OpenBao": {func(d *deployment) { misspelled(d); d.Spec.Containers[0].Image = "openbao/openbao:2.5.0" }, nil},
+	}.run(t, func(d *deployment) Report { return d.CheckConfig(d.t.Context(), d.cluster, d.live, true) })
+}
