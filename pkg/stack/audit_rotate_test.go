@@ -19,30 +19,29 @@ import (
 )
 
 const (
-	// fullAudit is the size in bytes at which the container puts the audit file aside.
+	// fullAudit is the size in bytes at which the container rotates the audit file.
 	fullAudit = 64 << 20
-	// keptAudits is how many old ones it keeps.
+	// keptAudits is the number of rotated files that it keeps.
 	keptAudits = 4
 	// stopWithin is how long a Vault that is not active may take to stop on a busy machine.
 	stopWithin = 5 * time.Second
 )
 
-// TestTheAuditFileIsRotatedWithoutLosingARecord runs the container of the manifests with
-// the real Vault, whose requests are numbered.
+// The test runs the container from the manifests with a real Vault and sends numbered requests.
 func TestTheAuditFileIsRotatedWithoutLosingARecord(t *testing.T) {
 	p := startPodVault(t)
 	if !p.awaitServedAny(time.Minute) {
-		t.Fatal("Vault does not answer")
+		t.Fatal("Vault does not respond")
 	}
 	token := p.open()
 	ctx, stop := context.WithCancel(t.Context())
 	sent := make(chan int)
 	go func() { sent <- p.number(ctx, token) }()
 	for range keptAudits + 2 {
-		if err := os.Truncate(p.audit(), fullAudit); err != nil { // which makes it longer
+		if err := os.Truncate(p.audit(), fullAudit); err != nil { // this extends the file
 			t.Fatal(err)
 		}
-		if !begunAnew(t.Context(), p.audit()) {
+		if !awaitRotated(t.Context(), p.audit()) {
 			t.Fatalf("a full audit file was not replaced within %s", reloadWithin)
 		}
 	}
@@ -88,8 +87,8 @@ func (p *podVault) number(ctx context.Context, token string) int {
 	}
 }
 
-// begunAnew waits until the file is a small one, and has something in it.
-func begunAnew(ctx context.Context, file string) bool {
+// awaitRotated waits until the file is small and not empty.
+func awaitRotated(ctx context.Context, file string) bool {
 	ctx, cancel := context.WithTimeout(ctx, reloadWithin)
 	defer cancel()
 	for {
@@ -107,7 +106,7 @@ func begunAnew(ctx context.Context, file string) bool {
 
 var numbered = regexp.MustCompile(`"path":"cubbyhole/numbered/([0-9]+)"`)
 
-// numbers are those of the requests in an audit file.
+// numbers returns the numbers of the requests in an audit file.
 func numbers(t *testing.T, file string) (all []int) {
 	t.Helper()
 	content, err := os.ReadFile(file)
@@ -124,15 +123,14 @@ func numbers(t *testing.T, file string) (all []int) {
 	return all
 }
 
-// TestTheContainerStopsAtOnce: Vault is the first process of its container, as here of a
-// process namespace, and what watches its files beside it holds nobody up.
-func TestTheContainerStopsAtOnce(t *testing.T) {
-	p := startPodVault(t, asFirst)
+// Vault is PID 1 of its container, and the background file watcher must not delay the shutdown.
+func TestContainerStopsPromptly(t *testing.T) {
+	p := startPodVault(t, asPID1)
 	if !p.awaitServedAny(time.Minute) {
-		t.Fatal("Vault does not answer")
+		t.Fatal("Vault does not respond")
 	}
 	if !p.awaitServed(p.rotate(), reloadWithin) {
-		t.Fatal("the first process of a container is not told of a new certificate")
+		t.Fatal("Vault does not reload the certificate as PID 1")
 	}
 	start := time.Now()
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -145,15 +143,15 @@ func TestTheContainerStopsAtOnce(t *testing.T) {
 	}
 	t.Logf("stopped after %s", time.Since(start).Round(time.Millisecond))
 	if err := syscall.Kill(-p.cmd.Process.Pid, 0); !errors.Is(err, syscall.ESRCH) {
-		t.Errorf("something of the container is left when Vault has ended (%v)", err)
+		t.Errorf("a process of the container remains after Vault exited (%v)", err)
 	}
 }
 
-// TestTheAuditVolumeHoldsWhatIsKept compares the numbers of the manifests with each other.
-func TestTheAuditVolumeHoldsWhatIsKept(t *testing.T) {
+// The test checks that the sizes in the manifests are consistent.
+func TestAuditVolumeFitsTheRotatedFiles(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
 	if script := vaultCommand(t, pod)[2]; !strings.Contains(script, strconv.Itoa(fullAudit)) {
-		t.Errorf("the container does not put its audit file aside at %d bytes", fullAudit)
+		t.Errorf("the container does not rotate its audit file at %d bytes", fullAudit)
 	}
 	volume := pod.Volumes[slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == "audit" })].EmptyDir
 	if volume == nil || volume.SizeLimit == nil || volume.SizeLimit.Value() < 2*(1+keptAudits)*fullAudit {
@@ -162,6 +160,6 @@ func TestTheAuditVolumeHoldsWhatIsKept(t *testing.T) {
 	sidecar := pod.Containers[slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == "bootstrap" })]
 	at := slices.IndexFunc(sidecar.Env, func(e corev1.EnvVar) bool { return e.Name == "AUDIT_FILES" })
 	if at < 0 || len(strings.Split(sidecar.Env[at].Value, ",")) < 2 || !strings.HasPrefix(sidecar.Env[at].Value, "/vault/audit/audit.log,") {
-		t.Error("the sidecar is not told of two audit devices, the first of which is the file that is rotated")
+		t.Error("the sidecar is not configured with two audit devices, starting with the rotated file")
 	}
 }

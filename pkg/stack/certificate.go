@@ -15,36 +15,34 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// authoritySecret keeps the root with its key, in the shape that cert-manager's CA
-// issuers read. No pod mounts it and no service account may read it. Whoever can read the
-// Secrets of this namespace has the server's own key already; without the root every
-// renewal would be by a stranger, and each client would have to hear of that in advance.
+// authoritySecret stores the root CA and its key in the format that cert-manager's CA issuers read. No pod mounts
+// it and no service account may read it. A user who can read Secrets in this namespace already has the server key.
+// Without the stored root, each renewal would use a new CA, which every client would have to trust in advance.
 const authoritySecret = "vault-ca-key"
 
 const (
 	day = 24 * time.Hour
-	// rootLife and leafLife: nobody renews the leaf but the next deployment, so it is good for
-	// a year and a month, which is as long as clients take one for. The root outlives several.
+	// Only the next deployment renews the leaf, so it is valid for 13 months, the maximum that clients accept.
+	// The root outlives several leaves.
 	rootLife = 5 * 365 * day
 	leafLife = 397 * day
-	// reuseFor is how long a certificate must still be good to be kept.
+	// reuseFor is the minimum remaining validity for a certificate to be reused.
 	reuseFor = 90 * day
 )
 
-// certificates are what the stack's TLS is made of.
+// certificates holds the stack's TLS material.
 type certificates struct {
-	// server is what the pods serve; its CA is what they trust.
+	// server is the key pair that the pods serve. They trust its CA.
 	server issuer.Keypair
-	// trust is what clients should trust: the root that signed, and around the
-	// replacement of a root the one before or after it too.
+	// trust is the CA bundle for clients: the signing root and, during a root rotation, the previous or next root.
 	trust []byte
-	// authority is the root with its key; empty if somebody else keeps it.
+	// authority is the root CA and its key. It is empty if the root is managed elsewhere.
 	authority issuer.Keypair
-	// managed says that cert-manager writes the Secrets, so that we must not.
+	// managed means that cert-manager writes the Secrets, so vaultproof must not.
 	managed bool
 }
 
-// serverNames are all names under which the listener is reached.
+// serverNames returns all names that clients use to reach the listener.
 func serverNames(namespace, host string) []string {
 	names := []string{"localhost", "127.0.0.1", host}
 	for _, service := range []string{activeService, "*." + headlessService} {
@@ -55,8 +53,8 @@ func serverNames(namespace, host string) []string {
 	return names
 }
 
-// ownCertificates are those of our own issuer: the ones in the cluster as long as they
-// are good for another 90 days and for all names, else new ones.
+// ownCertificates returns certificates from the built-in issuer. It reuses those in the cluster if they are valid
+// for another 90 days and cover all names.
 func ownCertificates(ctx context.Context, client kubernetes.Interface, opts Options) (certificates, error) {
 	server, err := readKeypair(ctx, client, opts.Namespace, tlsSecret)
 	if err != nil {
@@ -71,11 +69,11 @@ func ownCertificates(ctx context.Context, client kubernetes.Interface, opts Opti
 	if err != nil {
 		return certificates{}, err
 	}
-	return c, p.tellEnd(c.server)
+	return c, p.logExpiry(c.server)
 }
 
-// readKeypair reads a kubernetes.io/tls Secret; empty if there is none. A deployment that was ended
-// while it made the Secret anew has left a copy.
+// readKeypair reads a kubernetes.io/tls Secret. It returns an empty key pair if there is none. It falls back to the
+// backup copy that a deployment leaves if it is interrupted while recreating the Secret.
 func readKeypair(ctx context.Context, client kubernetes.Interface, namespace, name string) (issuer.Keypair, error) {
 	secret, err := client.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -94,7 +92,6 @@ func keypairOf(secret *corev1.Secret) issuer.Keypair {
 	return issuer.Keypair{Cert: secret.Data[corev1.TLSCertKey], Key: secret.Data[corev1.TLSPrivateKeyKey], CA: secret.Data["ca.crt"]}
 }
 
-// tlsObject is the Secret of a keypair.
 func tlsObject(meta metav1.ObjectMeta, pair issuer.Keypair) *corev1.Secret {
 	return &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
@@ -104,20 +101,19 @@ func tlsObject(meta metav1.ObjectMeta, pair issuer.Keypair) *corev1.Secret {
 	}
 }
 
-// plan decides which certificates are to be.
+// plan decides which certificates to reuse and which to issue.
 type plan struct {
 	namespace string
 	host      string // the public name
 	now       time.Time
 }
 
-// certificates takes what is in the cluster, either of which may be empty.
+// certificates returns the certificates to deploy, given the key pairs in the cluster. Either may be empty.
 //
-// A certificate by a root that clients know replaces the old one at once. A new root is
-// first announced beside the old certificate, as long as that is good: pods and clients
-// learn of a Secret at different times, and those who learned later would refuse the ones
-// who learned earlier. The next deployment or renewal then finds the root known. As that may be
-// a year later, the old root signs once more if the certificate is due.
+// A certificate from a root that clients already trust replaces the old one immediately. A new root is first
+// published alongside the old certificate while that is still valid: pods and clients see Secret updates at
+// different times, and those with the old Secret would reject those with the new one. The next deployment or
+// renewal then finds the root trusted. That may be a year later, so the old root signs once more if renewal is due.
 func (p plan) certificates(server, authority issuer.Keypair) (certificates, error) {
 	root, err := p.root(authority)
 	if err != nil {
@@ -151,8 +147,8 @@ func (p plan) certificates(server, authority issuer.Keypair) (certificates, erro
 	return c, nil
 }
 
-// tellEnd says until when the server certificate is good, for nobody but the next deployment renews it.
-func (p plan) tellEnd(server issuer.Keypair) error {
+// logExpiry logs when the server certificate expires, because only the next deployment renews it.
+func (p plan) logExpiry(server issuer.Keypair) error {
 	leaf, err := issuer.Leaf(server.Cert)
 	if err != nil {
 		return fmt.Errorf("reading the certificate for Secret %s/%s: %w", p.namespace, tlsSecret, err)
@@ -166,7 +162,7 @@ func (p plan) tellEnd(server issuer.Keypair) error {
 	return nil
 }
 
-// root is the one in the cluster if it can sign a whole leaf and one more, else a new one.
+// root returns the existing root CA if it is valid for two more leaf lifetimes, and a new one otherwise.
 func (p plan) root(authority issuer.Keypair) (*issuer.CA, error) {
 	if len(authority.Cert) > 0 {
 		ca, err := issuer.LoadCA(authority)

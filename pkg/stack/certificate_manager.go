@@ -25,12 +25,12 @@ import (
 
 const (
 	certManagerGroup = "cert-manager.io/v1"
-	// issueTimeout is how long cert-manager may take for a root and a leaf.
+	// issueTimeout is how long cert-manager may take to issue a root and a leaf.
 	issueTimeout = 60 * time.Second
 	issuePoll    = 250 * time.Millisecond
 )
 
-// hasCertManager reports whether the cluster knows cert-manager's objects.
+// hasCertManager reports whether the cluster serves the cert-manager API.
 func hasCertManager(client kubernetes.Interface) (bool, error) {
 	list, err := client.Discovery().ServerResourcesForGroupVersion(certManagerGroup)
 	if apierrors.IsNotFound(err) {
@@ -42,8 +42,8 @@ func hasCertManager(client kubernetes.Interface) (bool, error) {
 	return slices.ContainsFunc(list.APIResources, func(r metav1.APIResource) bool { return r.Kind == "Certificate" }), nil
 }
 
-// deployCertificates returns the certificates to deploy with: from cert-manager where the
-// cluster has it, from our own issuer where not.
+// deployCertificates returns the certificates to deploy: from cert-manager if it is installed, and from the
+// built-in issuer otherwise.
 func deployCertificates(ctx context.Context, applier *kube.Client, client kubernetes.Interface, opts Options) (certificates, error) {
 	managed, err := hasCertManager(client)
 	if err != nil {
@@ -74,8 +74,8 @@ func deployCertificates(ctx context.Context, applier *kube.Client, client kubern
 	return certificates{server: server, trust: issuer.Bundle(time.Now(), server.CA, before.CA), managed: true}, nil
 }
 
-// expectedCertificates are those that deployCertificates would return for what is in the cluster
-// now, and what it would ask cert-manager for.
+// expectedCertificates returns the certificates that deployCertificates would return for the current cluster state,
+// and the cert-manager objects that it would apply.
 func expectedCertificates(ctx context.Context, client kubernetes.Interface, opts Options) (certificates, kube.Objects, error) {
 	managed, err := hasCertManager(client)
 	if err != nil {
@@ -94,8 +94,8 @@ func expectedCertificates(ctx context.Context, client kubernetes.Interface, opts
 	return certificates{server: server, trust: issuer.Bundle(time.Now(), server.CA), managed: true}, objects, err
 }
 
-// certManagerObjects are the namespace, because it comes before the rest of the stack, and
-// what cert-manager is asked for.
+// certManagerObjects returns the cert-manager objects and the namespace, which they need before the rest of the
+// stack is applied.
 func certManagerObjects(opts Options) (kube.Objects, error) {
 	stack, err := build(opts)
 	if err != nil {
@@ -136,10 +136,10 @@ func certManagerObjects(opts Options) (kube.Objects, error) {
 	return objects, nil
 }
 
-// issuedSecrets are those that cert-manager writes, with the Certificates that ask for them.
+// issuedSecrets maps each Secret that cert-manager writes to its Certificate.
 var issuedSecrets = map[string]string{tlsSecret: "vault-server", authoritySecret: "vault-ca"}
 
-// withoutIssued leaves the Secrets out that cert-manager wrote for the stack, which a deployment does not touch.
+// withoutIssued omits the Secrets that cert-manager wrote for the stack, which a deployment does not modify.
 func withoutIssued(ctx context.Context, client kubernetes.Interface, objects kube.Objects) (kube.Objects, error) {
 	managed, err := hasCertManager(client)
 	if err != nil || !managed {
@@ -163,8 +163,8 @@ func withoutIssued(ctx context.Context, client kubernetes.Interface, objects kub
 	return rest, nil
 }
 
-// labelIssued marks the Secrets that cert-manager wrote for the stack as ours. Those that it wrote before its
-// Certificate asked for the label may get that with their next renewal only.
+// labelIssued adds the managed-by label to the Secrets that cert-manager wrote for the stack. A Secret written before
+// its Certificate specified the label might otherwise not get it until the next renewal.
 func labelIssued(ctx context.Context, client kubernetes.Interface, namespace string) error {
 	const ours = `{"metadata":{"labels":{"` + kube.ManagedByLabel + `":"` + kube.ManagedBy + `"}}}`
 	secrets := client.CoreV1().Secrets(namespace)
@@ -190,7 +190,7 @@ func awaitIssued(ctx context.Context, client kubernetes.Interface, opts Options)
 		secret, err := client.CoreV1().Secrets(opts.Namespace).Get(ctx, tlsSecret, metav1.GetOptions{})
 		if err == nil {
 			server = keypairOf(secret)
-			err = served(secret, opts)
+			err = verifyIssued(secret, opts)
 		}
 		if err != nil && ctx.Err() == nil {
 			missing = err
@@ -204,14 +204,14 @@ func awaitIssued(ctx context.Context, client kubernetes.Interface, opts Options)
 	return server, nil
 }
 
-// served judges a Secret: its certificate is cert-manager's own, and not one that our
-// issuer left, and it can be served now.
-func served(secret *corev1.Secret, opts Options) error {
+// verifyIssued checks that the Secret's certificate is valid now and comes from cert-manager rather than from the
+// built-in issuer.
+func verifyIssued(secret *corev1.Secret, opts Options) error {
 	if secret.Annotations[certManagerName] == "" {
 		return errors.New("cert-manager has not written the Secret yet")
 	}
 	return issuer.Verify(keypairOf(secret), serverNames(opts.Namespace, opts.Host), time.Now())
 }
 
-// certManagerName on a Secret names the Certificate that it is written for.
+// certManagerName is the annotation that names a Secret's Certificate.
 const certManagerName = "cert-manager.io/certificate-name"

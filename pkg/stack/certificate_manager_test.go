@@ -11,21 +11,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// certManager is what a cluster with cert-manager knows.
+// certManager is the discovery information of a cluster with cert-manager.
 var certManager = []*metav1.APIResourceList{{GroupVersion: certManagerGroup, APIResources: []metav1.APIResource{{Name: "certificates", Kind: "Certificate"}}}}
 
-func TestCertManagerIsUsedWhereItIs(t *testing.T) {
+func TestHasCertManager(t *testing.T) {
 	c := client("")
 	if has, err := hasCertManager(c); has || err != nil {
-		t.Errorf("a cluster without it has it: %v (%v)", has, err)
+		t.Errorf("without cert-manager: got %v (%v), want false", has, err)
 	}
 	c.Resources = certManager
 	if has, err := hasCertManager(c); !has || err != nil {
-		t.Errorf("a cluster with it lacks it: %v (%v)", has, err)
+		t.Errorf("with cert-manager: got %v (%v), want true", has, err)
 	}
 }
 
-func TestCertManagerIsAskedForTheSameSecrets(t *testing.T) {
+func TestCertManagerWritesTheSameSecrets(t *testing.T) {
 	opts := testOptions()
 	opts.Namespace, opts.Host = "keys", "vault.example.org"
 	objects, err := certManagerObjects(opts)
@@ -34,13 +34,13 @@ func TestCertManagerIsAskedForTheSameSecrets(t *testing.T) {
 	}
 	for _, object := range objects {
 		if !kube.Managed(object) || object.GetKind() != "Namespace" && object.GetNamespace() != "keys" {
-			t.Errorf("%s is not ours, or not in the namespace", kube.String(object))
+			t.Errorf("%s is not managed, or not in the namespace", kube.String(object))
 		}
 	}
-	for secret, certificate := range issuedSecrets { // or a removal would take them for somebody else's
+	for secret, certificate := range issuedSecrets { // otherwise a removal would treat them as foreign
 		labels, _, _ := unstructured.NestedStringMap(objects.Find("Certificate", certificate).Object, "spec", "secretTemplate", "labels")
 		if labels[kube.ManagedByLabel] != kube.ManagedBy {
-			t.Errorf("Secret %s gets the labels %v, and is not ours", secret, labels)
+			t.Errorf("Secret %s gets the labels %v, without the managed-by label", secret, labels)
 		}
 	}
 	server, root := objects.Find("Certificate", "vault-server"), objects.Find("Certificate", "vault-ca")
@@ -64,34 +64,34 @@ func TestCertManagerIsAskedForTheSameSecrets(t *testing.T) {
 	}
 }
 
-func TestTheSecretMustBeCertManagersOwn(t *testing.T) {
+func TestVerifyIssued(t *testing.T) {
 	first := deployed(t, leafLife, rootLife)
 	secret := stored(tlsSecret, first.server)
-	if served(secret, testOptions()) == nil {
-		t.Error("what our own issuer left was taken for cert-manager's")
+	if verifyIssued(secret, testOptions()) == nil {
+		t.Error("a certificate from the built-in issuer was accepted as cert-manager's")
 	}
 	secret.Annotations = map[string]string{certManagerName: "vault-server"}
-	if err := served(secret, testOptions()); err != nil {
+	if err := verifyIssued(secret, testOptions()); err != nil {
 		t.Error(err)
 	}
 	other := testOptions()
 	other.Host = "vault.example.org"
-	if served(secret, other) == nil {
+	if verifyIssued(secret, other) == nil {
 		t.Error("a certificate for other names was accepted")
 	}
 }
 
-// A second deployment would be refused because of the Secrets that the first one asked for.
-func TestWhatCertManagerWroteIsNobodyElses(t *testing.T) {
+// Otherwise preflight would reject a second deployment because of the Secrets that the first one requested.
+func TestCertManagerSecretsAreNotForeign(t *testing.T) {
 	for name, c := range map[string]struct {
 		knows       []*metav1.APIResourceList
 		certificate string // that the live Secret was written for
 		left        bool
 	}{
-		"written by cert-manager":     {certManager, "vault-server", true},
-		"written for another one":     {certManager, "web", false},
-		"written by somebody":         {certManager, "", false},
-		"cert-manager is not in here": {nil, "vault-server", false},
+		"written by cert-manager":         {certManager, "vault-server", true},
+		"written for another Certificate": {certManager, "web", false},
+		"written by another client":       {certManager, "", false},
+		"cert-manager is not installed":   {nil, "vault-server", false},
 	} {
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: tlsSecret, Annotations: map[string]string{certManagerName: c.certificate}}}
 		cluster := client("", secret)
@@ -103,8 +103,8 @@ func TestWhatCertManagerWroteIsNobodyElses(t *testing.T) {
 	}
 }
 
-// A removal knows by the label what is ours.
-func TestSecretsOfCertManagerAreMarked(t *testing.T) {
+// A removal identifies managed objects by their label.
+func TestCertManagerSecretsAreLabeled(t *testing.T) {
 	written := func(name, certificate string) *corev1.Secret {
 		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, Annotations: map[string]string{certManagerName: certificate}}}
 	}

@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	// loadRate is how many requests start in a second, a fresh connection for every other.
+	// loadRate is the number of requests per second. Every other request uses a new connection.
 	loadRate = 100
-	// reloadWithin is how long after its file a certificate may be served: the container
-	// looks every two seconds, on a machine that may be busy.
+	// reloadWithin is how long a new certificate may take to be served. The container polls every two seconds, and
+	// the machine may be busy.
 	reloadWithin = 15 * time.Second
 )
 
-// load sends requests on a schedule, whatever becomes of them.
+// load sends requests on a schedule, regardless of their results.
 type load struct {
 	done, failed atomic.Int64
 	mu           sync.Mutex
-	first        string // failure
+	first        string // the first error
 }
 
 func (l *load) run(ctx context.Context, p *podVault, token string) {
@@ -79,12 +79,11 @@ func put(client *http.Client, address, token, path string) error {
 	return nil
 }
 
-// TestANewCertificateIsServedWithoutAFailedRequest runs the container of the manifests
-// with the real Vault, under load.
-func TestANewCertificateIsServedWithoutAFailedRequest(t *testing.T) {
+// TestCertificateReloadFailsNoRequest runs the container from the manifests with a real Vault, under load.
+func TestCertificateReloadFailsNoRequest(t *testing.T) {
 	p := startPodVault(t)
 	if !p.awaitServed(p.rotate(), time.Minute) {
-		t.Fatal("Vault does not serve the certificate that came while it started")
+		t.Fatal("Vault does not serve the certificate that was written during its startup")
 	}
 	token := p.open()
 	ctx, stop := context.WithCancel(t.Context())
@@ -109,13 +108,12 @@ func TestANewCertificateIsServedWithoutAFailedRequest(t *testing.T) {
 	}
 }
 
-// TestASignalThatComesTooEarlyEndsNobody sends what the container sends itself from the
-// very beginning on, when Vault is not there yet to take it.
-func TestASignalThatComesTooEarlyEndsNobody(t *testing.T) {
+// TestEarlySIGHUPDoesNotKillTheContainer sends the container's reload signal from the start, before Vault can handle it.
+func TestEarlySIGHUPDoesNotKillTheContainer(t *testing.T) {
 	p := startPodVault(t)
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	// The shell needs a moment to say that it does not mind.
+	// The shell needs a moment to set its trap.
 	for deadline := time.Now().Add(5 * time.Second); ignored(p.cmd.Process.Pid) == 0 && time.Now().Before(deadline); {
 		<-tick.C
 	}
@@ -125,18 +123,18 @@ func TestASignalThatComesTooEarlyEndsNobody(t *testing.T) {
 		select {
 		case ok := <-answered:
 			if !ok {
-				t.Fatal("Vault does not answer")
+				t.Fatal("Vault does not respond")
 			}
 			return
 		case <-p.ended:
-			t.Fatal("the container ended")
+			t.Fatal("the container exited")
 		case <-tick.C:
 			_ = p.cmd.Process.Signal(syscall.SIGHUP)
 		}
 	}
 }
 
-// ignored says whether a process ignores SIGHUP (1) or not (0).
+// ignored returns 1 if the process ignores SIGHUP, and 0 otherwise.
 func ignored(pid int) uint64 {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

@@ -23,8 +23,7 @@ import (
 // ErrNoRenewal means that no available issuer can sign a certificate that Vault's clients trust.
 var ErrNoRenewal = errors.New("vaultproof cannot renew the server certificate")
 
-// syncAnnotation on a pod is changed to make its kubelet look at the pod's volumes at once,
-// instead of within a minute or two.
+// syncAnnotation is updated on a pod to make the kubelet sync its volumes now instead of within a minute or two.
 const syncAnnotation = "vaultproof.dev/certificate-sync"
 
 // RenewCertificate replaces Vault's server certificate with one that its clients already trust,
@@ -41,7 +40,7 @@ func RenewCertificate(ctx context.Context, t *target.Target) (*x509.Certificate,
 	}
 	authority, err := readKeypair(ctx, t.Client, t.Namespace, authoritySecret)
 	if err != nil {
-		return nil, refusal(err)
+		return nil, forbiddenAsNoRenewal(err)
 	}
 	if len(authority.Key) == 0 {
 		return nil, fmt.Errorf("%w: cert-manager does not manage it, and Secret %s/%s contains no root CA with a key", ErrNoRenewal, t.Namespace, authoritySecret)
@@ -60,9 +59,9 @@ func RenewCertificate(ctx context.Context, t *target.Target) (*x509.Certificate,
 	}
 	renewed := secret.DeepCopy()
 	renewed.Data[corev1.TLSCertKey], renewed.Data[corev1.TLSPrivateKeyKey] = next.Cert, next.Key
-	// The resource version goes along: whoever renews at the same time is told.
+	// The update includes the resource version, so a concurrent renewal causes a conflict.
 	if _, err := t.Client.CoreV1().Secrets(t.Namespace).Update(ctx, renewed, metav1.UpdateOptions{FieldManager: "vaultproof"}); err != nil {
-		return nil, fmt.Errorf("writing the renewed certificate to Secret %s/%s: %w", t.Namespace, secret.Name, refusal(err))
+		return nil, fmt.Errorf("writing the renewed certificate to Secret %s/%s: %w", t.Namespace, secret.Name, forbiddenAsNoRenewal(err))
 	}
 	return issuer.Leaf(next.Cert)
 }
@@ -84,7 +83,7 @@ func HastenCertificate(ctx context.Context, t *target.Target) error {
 	return nil
 }
 
-// servingSecret is the one whose certificate Vault's container mounts.
+// servingSecret returns the TLS Secret that the Vault container mounts.
 func servingSecret(ctx context.Context, t *target.Target) (*corev1.Secret, error) {
 	template, err := t.Template(ctx)
 	if err != nil {
@@ -96,7 +95,7 @@ func servingSecret(ctx context.Context, t *target.Target) (*corev1.Secret, error
 			continue
 		}
 		if err != nil {
-			return nil, refusal(fmt.Errorf("reading Secret %s/%s: %w", t.Namespace, name, err))
+			return nil, forbiddenAsNoRenewal(fmt.Errorf("reading Secret %s/%s: %w", t.Namespace, name, err))
 		}
 		if len(secret.Data[corev1.TLSCertKey]) > 0 && len(secret.Data[corev1.TLSPrivateKeyKey]) > 0 {
 			return secret, nil
@@ -105,7 +104,7 @@ func servingSecret(ctx context.Context, t *target.Target) (*corev1.Secret, error
 	return nil, fmt.Errorf("%w: container %s mounts no Secret that contains tls.crt and tls.key", ErrNoRenewal, t.Container)
 }
 
-// renewManaged asks cert-manager, as its own command line does, and waits for the Secret.
+// renewManaged requests a renewal from cert-manager, as cmctl does, and waits for the Secret to be updated.
 func renewManaged(ctx context.Context, t *target.Target, secret *corev1.Secret, name string) (*x509.Certificate, error) {
 	dyn, err := dynamic.NewForConfig(t.Config)
 	if err != nil {
@@ -114,13 +113,13 @@ func renewManaged(ctx context.Context, t *target.Target, secret *corev1.Secret, 
 	certificates := dyn.Resource(schema.GroupVersionResource{Group: "cert-manager.io", Version: "v1", Resource: "certificates"}).Namespace(t.Namespace)
 	certificate, err := certificates.Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return nil, refusal(fmt.Errorf("reading Certificate %s/%s: %w", t.Namespace, name, err))
+		return nil, forbiddenAsNoRenewal(fmt.Errorf("reading Certificate %s/%s: %w", t.Namespace, name, err))
 	}
-	if err := issuing(certificate); err != nil {
+	if err := setIssuingCondition(certificate); err != nil {
 		return nil, err
 	}
 	if _, err := certificates.UpdateStatus(ctx, certificate, metav1.UpdateOptions{FieldManager: "vaultproof"}); err != nil {
-		return nil, refusal(fmt.Errorf("requesting renewal of Certificate %s/%s: %w", t.Namespace, name, err))
+		return nil, forbiddenAsNoRenewal(fmt.Errorf("requesting renewal of Certificate %s/%s: %w", t.Namespace, name, err))
 	}
 	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
 	defer cancel()
@@ -128,7 +127,7 @@ func renewManaged(ctx context.Context, t *target.Target, secret *corev1.Secret, 
 	err = wait.PollUntilContextCancel(ctx, issuePoll, true, func(ctx context.Context) (bool, error) {
 		now, err := t.Client.CoreV1().Secrets(t.Namespace).Get(ctx, secret.Name, metav1.GetOptions{})
 		if err != nil || string(now.Data[corev1.TLSCertKey]) == string(secret.Data[corev1.TLSCertKey]) {
-			return false, nil // the deadline decides
+			return false, nil // retry until the timeout
 		}
 		leaf, err = issuer.Leaf(now.Data[corev1.TLSCertKey])
 		return err == nil, nil
@@ -139,8 +138,8 @@ func renewManaged(ctx context.Context, t *target.Target, secret *corev1.Secret, 
 	return leaf, nil
 }
 
-// issuing sets the condition by which cert-manager is asked for a renewal.
-func issuing(certificate *unstructured.Unstructured) error {
+// setIssuingCondition sets the condition that triggers a cert-manager renewal.
+func setIssuingCondition(certificate *unstructured.Unstructured) error {
 	old, _, _ := unstructured.NestedSlice(certificate.Object, "status", "conditions")
 	conditions := []any{map[string]any{
 		"type": "Issuing", "status": "True", "reason": "ManuallyTriggered", "message": "renewal requested by vaultproof",
@@ -157,8 +156,8 @@ func issuing(certificate *unstructured.Unstructured) error {
 	return nil
 }
 
-// refusal makes a missing right one more reason why nothing can be renewed from here.
-func refusal(err error) error {
+// forbiddenAsNoRenewal wraps a Forbidden error in ErrNoRenewal.
+func forbiddenAsNoRenewal(err error) error {
 	if apierrors.IsForbidden(err) {
 		return fmt.Errorf("%w: %w", ErrNoRenewal, err)
 	}

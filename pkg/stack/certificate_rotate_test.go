@@ -26,7 +26,7 @@ func stored(name string, pair issuer.Keypair) *corev1.Secret {
 	return tlsObject(metav1.ObjectMeta{Name: name, Namespace: "vault"}, pair)
 }
 
-// installed is a Vault with the stack's StatefulSet, one pod and the Secrets given.
+// installed returns a target with the stack's StatefulSet, one pod and the given Secrets.
 func installed(t *testing.T, secrets ...runtime.Object) (*target.Target, *fake.Clientset) {
 	t.Helper()
 	set := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{})
@@ -51,21 +51,21 @@ func TestRenewCertificate(t *testing.T) {
 		t.Errorf("the Secret does not hold the new certificate and its key (%v)", err)
 	}
 	if !bytes.Equal(next.CA, first.server.CA) || !verifies(next, first.trust, time.Now().Add(leafLife-time.Hour)) {
-		t.Error("who trusted the old certificate refuses the new one")
+		t.Error("a client that trusted the old certificate rejects the new one")
 	}
 }
 
-func TestWhatCannotBeRenewedIsTold(t *testing.T) {
+func TestRenewCertificateErrors(t *testing.T) {
 	first, stranger := deployed(t, leafLife, rootLife), deployed(t, leafLife, rootLife)
 	for name, c := range map[string]struct {
 		secrets []runtime.Object
 		want    string
 	}{
-		"no root":          {[]runtime.Object{stored(tlsSecret, first.server)}, authoritySecret},
-		"another root":     {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, stranger.authority)}, "clients do not trust the root CA"},
-		"no certificate":   {nil, "container vault mounts no Secret"},
-		"an empty Secret":  {[]runtime.Object{stored(tlsSecret, issuer.Keypair{})}, "container vault mounts no Secret"},
-		"not a right root": {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, first.server)}, "not a CA certificate"},
+		"no root":         {[]runtime.Object{stored(tlsSecret, first.server)}, authoritySecret},
+		"another root":    {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, stranger.authority)}, "clients do not trust the root CA"},
+		"no certificate":  {nil, "container vault mounts no Secret"},
+		"an empty Secret": {[]runtime.Object{stored(tlsSecret, issuer.Keypair{})}, "container vault mounts no Secret"},
+		"not a CA":        {[]runtime.Object{stored(tlsSecret, first.server), stored(authoritySecret, first.server)}, "not a CA certificate"},
 	} {
 		vault, _ := installed(t, c.secrets...)
 		if _, err := RenewCertificate(t.Context(), vault); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -77,7 +77,7 @@ func TestWhatCannotBeRenewedIsTold(t *testing.T) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, tlsSecret, nil)
 	})
 	if _, err := RenewCertificate(t.Context(), vault); !errors.Is(err, ErrNoRenewal) {
-		t.Errorf("without the right to read Secrets: %v", err)
+		t.Errorf("without permission to read Secrets: %v", err)
 	}
 }
 
@@ -95,15 +95,15 @@ func TestHastenCertificate(t *testing.T) {
 		marks[pod.Annotations[syncAnnotation]] = true
 	}
 	if len(marks) != 2 || marks[""] {
-		t.Errorf("the annotations are %v, want another one each time", marks)
+		t.Errorf("the annotations are %v, want a different value each time", marks)
 	}
 }
 
-func TestIssuing(t *testing.T) {
+func TestSetIssuingCondition(t *testing.T) {
 	certificate := &unstructured.Unstructured{Object: map[string]any{"status": map[string]any{"conditions": []any{
 		map[string]any{"type": "Ready", "status": "True"}, map[string]any{"type": "Issuing", "status": "False"},
 	}}}}
-	if err := issuing(certificate); err != nil {
+	if err := setIssuingCondition(certificate); err != nil {
 		t.Fatal(err)
 	}
 	conditions, _, _ := unstructured.NestedSlice(certificate.Object, "status", "conditions")

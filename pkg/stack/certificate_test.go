@@ -17,11 +17,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// now is the plan for namespace vault at this moment.
+// now returns the plan for namespace vault at the current time.
 func now() plan { return plan{namespace: "vault", host: DefaultHost, now: time.Now()} }
 
-// deployed is what an earlier deployment left, whose certificate and root are good for
-// that long from now on.
+// deployed returns the certificates of an earlier deployment, with the given remaining validity.
 func deployed(t *testing.T, leafLeft, rootLeft time.Duration) certificates {
 	t.Helper()
 	ca, err := issuer.NewCA("vaultproof vault", rootLeft)
@@ -39,14 +38,14 @@ func deployed(t *testing.T, leafLeft, rootLeft time.Duration) certificates {
 	return certificates{server: server, trust: server.CA, authority: authority}
 }
 
-func again(t *testing.T, p plan, server, authority issuer.Keypair) certificates {
+func redeploy(t *testing.T, p plan, server, authority issuer.Keypair) certificates {
 	t.Helper()
 	c, err := p.certificates(server, authority)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := issuer.Verify(c.server, serverNames(p.namespace, p.host), p.now); err != nil {
-		t.Errorf("the server certificate is no good: %v", err)
+		t.Errorf("the server certificate is invalid: %v", err)
 	}
 	if !bytes.Equal(c.trust, c.server.CA) {
 		t.Error("clients trust other roots than the pods")
@@ -57,69 +56,69 @@ func again(t *testing.T, p plan, server, authority issuer.Keypair) certificates 
 	return c
 }
 
-// verifies reports whether who trusts the roots accepts the server.
+// verifies reports whether a client that trusts the roots accepts the server.
 func verifies(server issuer.Keypair, trust []byte, at time.Time) bool {
 	server.CA = trust
 	return issuer.Verify(server, serverNames("vault", DefaultHost), at) == nil
 }
 
-func TestGoodCertificatesStay(t *testing.T) {
+func TestValidCertificatesAreKept(t *testing.T) {
 	p, first := now(), deployed(t, leafLife, rootLife)
-	if c := again(t, p, first.server, first.authority); !bytes.Equal(c.server.Cert, first.server.Cert) || !bytes.Equal(c.authority.Cert, first.authority.Cert) || !bytes.Equal(c.trust, first.trust) {
-		t.Error("a certificate that is good was replaced")
+	if c := redeploy(t, p, first.server, first.authority); !bytes.Equal(c.server.Cert, first.server.Cert) || !bytes.Equal(c.authority.Cert, first.authority.Cert) || !bytes.Equal(c.trust, first.trust) {
+		t.Error("a valid certificate was replaced")
 	}
 }
 
-// TestACertificateIsRenewedInTime: nobody but a deployment does it, and there may be one a year.
+// Only a deployment renews the certificate, and there may be just one per year.
 func TestACertificateIsRenewedInTime(t *testing.T) {
 	for left, kept := range map[time.Duration]bool{89 * day: false, 91 * day: true} {
 		first := deployed(t, left, rootLife)
-		if c := again(t, now(), first.server, first.authority); bytes.Equal(c.server.Cert, first.server.Cert) != kept {
+		if c := redeploy(t, now(), first.server, first.authority); bytes.Equal(c.server.Cert, first.server.Cert) != kept {
 			t.Errorf("a certificate with %s left is kept: %t", left, !kept)
 		}
 	}
-	leaf, err := issuer.Leaf(again(t, now(), issuer.Keypair{}, issuer.Keypair{}).server.Cert)
+	leaf, err := issuer.Leaf(redeploy(t, now(), issuer.Keypair{}, issuer.Keypair{}).server.Cert)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if life := time.Until(leaf.NotAfter).Round(day); life != 397*day {
-		t.Errorf("a new one is good for %s", life)
+		t.Errorf("a new certificate is valid for %s", life)
 	}
 }
 
-func TestARenewalIsByTheRootThatClientsKnow(t *testing.T) {
+func TestRenewalUsesTheTrustedRoot(t *testing.T) {
 	p, first := now(), deployed(t, reuseFor-time.Hour, rootLife)
-	c := again(t, p, first.server, first.authority)
+	c := redeploy(t, p, first.server, first.authority)
 	if bytes.Equal(c.server.Cert, first.server.Cert) {
 		t.Fatal("a certificate that is due was kept")
 	}
 	if !verifies(c.server, first.trust, p.now) || !verifies(first.server, c.trust, p.now) {
-		t.Error("a client on one side of the renewal refuses the other side")
+		t.Error("the old and new certificates are not trusted on both sides of the renewal")
 	}
 }
 
 func TestANewRootIsAnnouncedFirst(t *testing.T) {
 	p, first := now(), deployed(t, reuseFor-time.Hour, rootLife)
-	announced := again(t, p, first.server, issuer.Keypair{}) // the key of the root is lost
+	announced := redeploy(t, p, first.server, issuer.Keypair{}) // the key of the root is lost
 	if !verifies(announced.server, first.trust, p.now) {
-		t.Fatal("a client that has not heard of the new root is locked out at once")
+		t.Fatal("a client without the new root is locked out immediately")
 	}
-	replaced := again(t, p, announced.server, announced.authority)
+	replaced := redeploy(t, p, announced.server, announced.authority)
 	if verifies(replaced.server, first.trust, p.now) {
 		t.Error("the new root was never used")
 	}
 	if !verifies(replaced.server, announced.trust, p.now) || !verifies(first.server, replaced.trust, p.now) {
-		t.Error("a client that has heard of the announcement is locked out")
+		t.Error("a client with the announced root is locked out")
 	}
-	if third := again(t, p, replaced.server, replaced.authority); !bytes.Equal(third.server.Cert, replaced.server.Cert) {
-		t.Error("the replacement does not come to an end")
+	if third := redeploy(t, p, replaced.server, replaced.authority); !bytes.Equal(third.server.Cert, replaced.server.Cert) {
+		t.Error("the certificate is replaced on every deployment")
 	}
 }
 
-// TestOneDeploymentAYearIsEnough: the third year's replaces the root, too.
+// The deployment in the third year also replaces the root.
 func TestOneDeploymentAYearIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := again(t, now(), issuer.Keypair{}, issuer.Keypair{})
+		c := redeploy(t, now(), issuer.Keypair{}, issuer.Keypair{})
 		first := c.authority
 		for year := range 10 {
 			before := c
@@ -128,7 +127,7 @@ func TestOneDeploymentAYearIsEnough(t *testing.T) {
 			if !verifies(c.server, c.trust, p.now) {
 				t.Fatalf("the certificate had lapsed %d years after the first deployment", year+1)
 			}
-			c = again(t, p, c.server, c.authority)
+			c = redeploy(t, p, c.server, c.authority)
 			if !verifies(c.server, before.trust, p.now) || !verifies(before.server, c.trust, p.now) {
 				t.Errorf("a client on one side of the deployment after %d years refuses the other side", year+1)
 			}
@@ -139,8 +138,8 @@ func TestOneDeploymentAYearIsEnough(t *testing.T) {
 	})
 }
 
-// TestTheDayOfTheNextDeploymentIsTold, and that it is near where a certificate that is due had to stay.
-func TestTheDayOfTheNextDeploymentIsTold(t *testing.T) {
+// The expiry date is logged, as a warning if a certificate that is due for renewal had to be kept.
+func TestCertificateExpiryIsLogged(t *testing.T) {
 	for name, one := range map[string]struct {
 		left    time.Duration
 		without bool // the root's key
@@ -165,18 +164,18 @@ func TestTheDayOfTheNextDeploymentIsTold(t *testing.T) {
 	}
 }
 
-func TestAnExpiredOrUnfitCertificateIsReplacedAtOnce(t *testing.T) {
+func TestInvalidCertificateIsReplacedImmediately(t *testing.T) {
 	p, first := now(), deployed(t, -time.Minute, rootLife)
-	if c := again(t, p, first.server, issuer.Keypair{}); bytes.HasPrefix(c.server.Cert, first.server.Cert) {
-		t.Error("an expired certificate was kept for the sake of an announcement")
+	if c := redeploy(t, p, first.server, issuer.Keypair{}); bytes.HasPrefix(c.server.Cert, first.server.Cert) {
+		t.Error("an expired certificate was kept in order to announce the new root")
 	}
 	for _, p := range []plan{{namespace: "other", host: DefaultHost, now: time.Now()}, {namespace: "vault", host: "vault.example.org", now: time.Now()}} {
 		first = deployed(t, leafLife, rootLife)
-		if c := again(t, p, first.server, first.authority); bytes.Equal(c.server.Cert, first.server.Cert) {
+		if c := redeploy(t, p, first.server, first.authority); bytes.Equal(c.server.Cert, first.server.Cert) {
 			t.Errorf("a certificate for other names than those of %+v was kept", p)
 		}
 	}
-	if c := again(t, now(), issuer.Keypair{}, issuer.Keypair{}); len(c.server.Cert) == 0 {
+	if c := redeploy(t, now(), issuer.Keypair{}, issuer.Keypair{}); len(c.server.Cert) == 0 {
 		t.Error("there is no first certificate")
 	}
 }
@@ -190,31 +189,31 @@ func TestCertificatesAreReadFromTheCluster(t *testing.T) {
 	stored := client("", secret(tlsSecret, first.server), secret(authoritySecret, first.authority))
 	c, err := ownCertificates(t.Context(), stored, testOptions())
 	if err != nil || !bytes.Equal(c.server.Key, first.server.Key) || !bytes.Equal(c.authority.Key, first.authority.Key) {
-		t.Errorf("what is in the cluster was not kept (%v)", err)
+		t.Errorf("the certificates in the cluster were not kept (%v)", err)
 	}
 	if c, err := ownCertificates(t.Context(), client(""), testOptions()); err != nil || len(c.server.Cert) == 0 || len(c.authority.Key) == 0 {
-		t.Errorf("the first certificates were not made: %v", err)
+		t.Errorf("the first certificates were not issued: %v", err)
 	}
 	refused := client("", secret(tlsSecret, first.server))
 	refused.PrependReactor("get", "secrets", func(ktesting.Action) (bool, runtime.Object, error) {
 		return true, nil, errors.New("no right to read it")
 	})
 	if _, err := ownCertificates(t.Context(), refused, testOptions()); err == nil || !strings.Contains(err.Error(), tlsSecret) {
-		t.Errorf("got %v, want which Secret cannot be read", err)
+		t.Errorf("got %v, want an error that names the Secret", err)
 	}
 }
 
-func TestARootThatEndsIsReplaced(t *testing.T) {
+func TestExpiringRootIsReplaced(t *testing.T) {
 	first := deployed(t, leafLife, 2*leafLife-time.Hour)
-	c := again(t, now(), first.server, first.authority)
+	c := redeploy(t, now(), first.server, first.authority)
 	if bytes.Equal(c.authority.Cert, first.authority.Cert) {
-		t.Error("a root that cannot sign a whole leaf and one more was kept")
+		t.Error("a root that is valid for less than two leaf lifetimes was kept")
 	}
 	if !verifies(c.server, first.trust, time.Now()) {
-		t.Error("clients that know the old root alone are locked out")
+		t.Error("clients that trust only the old root are locked out")
 	}
 	broken := issuer.Keypair{Cert: first.authority.Cert, Key: []byte("x")}
-	if c := again(t, now(), first.server, broken); bytes.Equal(c.authority.Key, broken.Key) {
+	if c := redeploy(t, now(), first.server, broken); bytes.Equal(c.authority.Key, broken.Key) {
 		t.Error("a root without a usable key was kept")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// plaintext says which listener, or join, of a Vault configuration does without verified TLS.
+// plaintext returns an error if a listener or retry_join in a Vault configuration does not use verified TLS.
 func plaintext(config string) error {
 	var root map[string]any
 	if err := hcl.Decode(&root, config); err != nil {
@@ -65,7 +65,7 @@ func TestNoPlaintext(t *testing.T) {
 		"no configuration": "",
 	} {
 		if plaintext(broken) == nil {
-			t.Errorf("%s was not noticed", name)
+			t.Errorf("%s was not detected", name)
 		}
 	}
 }

@@ -20,9 +20,9 @@ const (
 	servesAClient    = "   2: 0100007F:2008 0100007F:C001 01 00000000:00000000 00:00000000 00000000   100\n"
 )
 
-// TestTheContainerEndsAVaultThatHangs runs the container's script with a process in place of Vault that
-// never ends by itself. The rounds of the script's loop are counted, not timed: its sleep is the test's.
-func TestTheContainerEndsAVaultThatHangs(t *testing.T) {
+// TestContainerKillsHungVault runs the container's script with a fake Vault that never exits. It counts the script's
+// loop iterations through a fake sleep instead of timing them.
+func TestContainerKillsHungVault(t *testing.T) {
 	const (
 		rounds = "12"
 		asked  = "touch hung"
@@ -30,16 +30,16 @@ func TestTheContainerEndsAVaultThatHangs(t *testing.T) {
 	)
 	command := vaultCommand(t, typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec)
 	for name, c := range map[string]struct {
-		before, inRound2 string // commands, in the folder of the test
-		says             string // empty if Vault is to live on
+		before, inRound2 string // shell commands, run in the test's directory
+		wantOutput       string // empty if Vault should keep running
 		inRound          string
 	}{
-		"the sidecar asks for it":            {inRound2: asked, says: "Vault hangs as it seals itself, and is ended", inRound: "2"},
-		"Vault has closed its port":          {inRound2: closes, says: "Vault hangs as it stops, and is ended", inRound: "7"},
-		"Vault serves":                       {inRound: rounds},
-		"the sidecar meant an earlier Vault": {before: asked, inRound: rounds},
-		"Vault has not listened yet":         {before: closes, inRound: rounds},
-		"the sockets cannot be read":         {inRound2: "rm tcp", inRound: rounds},
+		"the sidecar requests a restart":         {inRound2: asked, wantOutput: "Vault hangs as it seals itself, and is ended", inRound: "2"},
+		"Vault has closed its port":              {inRound2: closes, wantOutput: "Vault hangs as it stops, and is ended", inRound: "7"},
+		"Vault serves":                           {inRound: rounds},
+		"the request was for an earlier process": {before: asked, inRound: rounds},
+		"Vault has not listened yet":             {before: closes, inRound: rounds},
+		"the sockets cannot be read":             {inRound2: "rm tcp", inRound: rounds},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -47,7 +47,7 @@ func TestTheContainerEndsAVaultThatHangs(t *testing.T) {
 				"data/.keep": "", "tls/tls.crt": "pem", "round": "0",
 				"tcp":    listensOnAPI + listensOnCluster + servesAClient,
 				"closed": listensOnCluster + servesAClient,
-				// The test ends what the script has not ended after so many rounds.
+				// The fake sleep kills everything after the last iteration.
 				"bin/sleep": "#!/bin/sh\ncd " + dir + "\nn=$(($(cat round)+1)); echo $n > round\n" +
 					"if [ $n = 2 ]; then :; " + c.inRound2 + "\nfi\nif [ $n = " + rounds + " ]; then kill -KILL 0; fi\n",
 				"bin/vault": "#!/bin/sh\nexec /bin/sleep 600\n",
@@ -60,9 +60,9 @@ func TestTheContainerEndsAVaultThatHangs(t *testing.T) {
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 			var out bytes.Buffer
 			cmd.Stdout, cmd.WaitDelay = &out, time.Minute
-			_ = cmd.Run() // it ends by a signal in any case
+			_ = cmd.Run() // it always exits on a signal
 			want := syscall.SIGKILL
-			if c.says != "" {
+			if c.wantOutput != "" {
 				want = syscall.SIGQUIT
 			}
 			round, err := os.ReadFile(filepath.Join(dir, "round"))
@@ -70,8 +70,8 @@ func TestTheContainerEndsAVaultThatHangs(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, in := cmd.ProcessState.Sys().(syscall.WaitStatus).Signal(), strings.TrimSpace(string(round))
-			if said := strings.TrimSpace(out.String()); got != want || said != c.says || in != c.inRound {
-				t.Errorf("Vault ended by %q in round %s, and the container says %q; want %q in round %s, and %q", got, in, said, want, c.inRound, c.says)
+			if gotOutput := strings.TrimSpace(out.String()); got != want || gotOutput != c.wantOutput || in != c.inRound {
+				t.Errorf("Vault exited on %q in iteration %s with output %q; want %q in iteration %s with %q", got, in, gotOutput, want, c.inRound, c.wantOutput)
 			}
 		})
 	}

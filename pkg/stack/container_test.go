@@ -25,8 +25,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// volume writes files as the kubelet does: a folder of its own for each content, and one
-// symbolic link that is replaced in a single step.
+// volume writes files as the kubelet does: one directory per version, and a symlink that is replaced atomically.
 type volume struct {
 	t    *testing.T
 	dir  string
@@ -55,8 +54,7 @@ func (v *volume) write(files map[string][]byte) {
 	must(os.Rename(fresh, filepath.Join(v.dir, "..data")))
 }
 
-// podVault is Vault's container, run here with the command and the configuration of the
-// manifests.
+// podVault runs the Vault container locally, with the command and configuration from the manifests.
 type podVault struct {
 	t       *testing.T
 	address string
@@ -66,7 +64,7 @@ type podVault struct {
 	ended   chan struct{}
 }
 
-// startPodVault starts it, after change was made to the command, and ends it with the test.
+// startPodVault applies change to the command, starts it, and kills it when the test ends.
 func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	t.Helper()
 	binary := testprogram.Vault(t)
@@ -85,7 +83,7 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	p.address = testprogram.Address(t)
 	objects := rendered(t)
 	config := typed(t, objects, "ConfigMap", configMap, &corev1.ConfigMap{}).Data["vault.hcl"]
-	// Alone, and outside of Kubernetes.
+	// Run a single node outside Kubernetes.
 	config = regexp.MustCompile(`(?ms)^  retry_join \{.*?^  \}\n`).ReplaceAllString(config, "")
 	config = strings.NewReplacer(`service_registration "kubernetes" {}`, "", "0.0.0.0:8200", p.address, "0.0.0.0:8201", testprogram.Address(t), "/vault/", dir+"/").Replace(config)
 	if err := os.WriteFile(filepath.Join(dir, "config", "vault.hcl"), []byte(config), 0o600); err != nil {
@@ -95,7 +93,7 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 	script := movedTo(dir, binary).Replace(command[2])
 	p.cmd = exec.Command(command[0], command[1], script)
 	p.cmd.Env = append(os.Environ(), "VAULT_RAFT_NODE_ID=vault-0", "VAULT_API_ADDR=https://"+p.address, "VAULT_CLUSTER_ADDR=https://"+testprogram.Address(t))
-	// A group of its own, which ends as a container does: all at once.
+	// Use a separate process group, so that all processes can be killed together, as in a container.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	for _, c := range change {
 		c(p.cmd)
@@ -121,15 +119,14 @@ func startPodVault(t *testing.T, change ...func(*exec.Cmd)) *podVault {
 		<-p.ended
 		if t.Failed() {
 			text, _ := os.ReadFile(log.Name())
-			t.Logf("the container says:\n%s", text)
+			t.Logf("container output:\n%s", text)
 		}
 	})
 	return p
 }
 
-// asFirst makes the command the first process of a process namespace, as in a container: a
-// signal that it does not handle is lost.
-func asFirst(c *exec.Cmd) {
+// asPID1 runs the command as PID 1 of a new PID namespace, as in a container, where unhandled signals are ignored.
+func asPID1(c *exec.Cmd) {
 	c.SysProcAttr.Cloneflags = syscall.CLONE_NEWPID
 	if os.Getuid() != 0 {
 		c.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
@@ -138,13 +135,12 @@ func asFirst(c *exec.Cmd) {
 	}
 }
 
-// audit is Vault's audit file.
+// audit returns the path of Vault's audit file.
 func (p *podVault) audit() string {
 	return filepath.Join(filepath.Dir(p.tls.dir), "audit", "audit.log")
 }
 
-// vaultCommand is the shell and the script that Vault's container starts with, as they
-// come out of the kubelet: it takes "$$" in a command for an escaped "$".
+// vaultCommand returns the Vault container's command as the kubelet runs it, with "$$" unescaped to "$".
 func vaultCommand(t *testing.T, pod corev1.PodSpec) []string {
 	t.Helper()
 	for _, c := range pod.Containers {
@@ -188,7 +184,7 @@ func (p *podVault) trust() *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-// served is the serial number that a new connection sees; empty if there is none.
+// served returns the serial number that a new connection sees, or "" if it cannot connect.
 func (p *podVault) served(ctx context.Context) string {
 	conn, err := (&tls.Dialer{Config: p.trust()}).DialContext(ctx, "tcp", p.address)
 	if err != nil {
@@ -207,13 +203,13 @@ func (p *podVault) awaitServed(want string, within time.Duration) bool {
 		case <-ctx.Done():
 			return false
 		case <-p.ended:
-			p.t.Fatal("the container ended")
+			p.t.Fatal("the container exited")
 		}
 	}
 	return true
 }
 
-// open initialises and unseals, and returns a root token.
+// open initializes and unseals Vault, and returns a root token.
 func (p *podVault) open() string {
 	p.t.Helper()
 	client, err := api.NewClient(&api.Config{Address: "https://" + p.address, HttpClient: &http.Client{Transport: &http.Transport{TLSClientConfig: p.trust()}}})
@@ -231,7 +227,7 @@ func (p *podVault) open() string {
 	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
 	defer cancel()
 	for {
-		// SIGHUP also makes Vault open its audit file anew.
+		// SIGHUP also makes Vault reopen its audit file.
 		err := client.Sys().EnableAuditWithOptions("file", &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": p.audit()}})
 		if err == nil {
 			return keys.RootToken

@@ -12,9 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestASnapshotIsUnpackedBesideTheData: Vault does that in $TMPDIR, whatever its size, and a
-// restore that was cut short must not take the room of the next one.
-func TestASnapshotIsUnpackedBesideTheData(t *testing.T) {
+// Vault unpacks a snapshot of any size in $TMPDIR. The leftovers of an interrupted restore must not use the space that
+// the next one needs.
+func TestSnapshotIsUnpackedOnTheDataVolume(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
 	vault := pod.Containers[slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == "vault" })]
 	at := slices.IndexFunc(vault.Env, func(e corev1.EnvVar) bool { return e.Name == "TMPDIR" })
@@ -25,7 +25,7 @@ func TestASnapshotIsUnpackedBesideTheData(t *testing.T) {
 	here := movedTo(dir, filepath.Join(dir, "vault"))
 	unpacked := here.Replace(vault.Env[at].Value)
 	for name, content := range map[string]string{
-		"vault":          "#!/bin/sh\nls -A \"$TMPDIR\" > " + filepath.Join(dir, "seen") + "\n", // in place of Vault
+		"vault":          "#!/bin/sh\nls -A \"$TMPDIR\" > " + filepath.Join(dir, "seen") + "\n", // the fake Vault
 		"tls/tls.crt":    "a certificate",
 		"data/vault.db":  "data",
 		"data/raft/logs": "more",

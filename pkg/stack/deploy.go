@@ -17,7 +17,7 @@ import (
 // Deploy applies the stack to the cluster and waits until it is ready (see [Ready]). It is
 // idempotent: it updates only what differs, reverts manual changes, and preserves data and keys.
 func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
-	d, err := begin(ctx, config, opts)
+	d, err := newDeployment(ctx, config, opts)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 
 // Changes returns the change that Deploy would make to each object, without modifying the cluster.
 func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Changes, error) {
-	d, err := begin(ctx, config, opts)
+	d, err := newDeployment(ctx, config, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Chang
 	return d.applier.Plan(ctx, append(asked, objects...))
 }
 
-// deployment is a stack on its way into a cluster.
+// deployment holds the state of a Deploy or Changes call.
 type deployment struct {
 	opts    Options
 	client  kubernetes.Interface
@@ -65,8 +65,8 @@ type deployment struct {
 	facts   facts
 }
 
-// begin checks that the cluster takes the stack, and finds out what only the cluster knows.
-func begin(ctx context.Context, config *rest.Config, opts Options) (d *deployment, err error) {
+// newDeployment runs the preflight checks and looks up the cluster-specific values.
+func newDeployment(ctx context.Context, config *rest.Config, opts Options) (d *deployment, err error) {
 	d = &deployment{}
 	if d.opts, err = opts.withDefaults(); err != nil {
 		return nil, err

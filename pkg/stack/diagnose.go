@@ -12,11 +12,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// sidecarName is the container whose log says why Vault is not ready.
+// sidecarName is the container whose log explains why Vault is not ready.
 const sidecarName = "bootstrap"
 
-// diagnose tells of each pod what its containers, its events and its sidecar say, a
-// line each, starting with a newline. It does its best: what cannot be read is left out.
+// diagnose describes each pod's container states, last warning and last sidecar log line, one per line, starting
+// with a newline. It is best effort and omits anything that it cannot read.
 func diagnose(ctx context.Context, client kubernetes.Interface, namespace string) string {
 	pods, err := client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: podSelector})
 	if err != nil {
@@ -48,7 +48,7 @@ func diagnose(ctx context.Context, client kubernetes.Interface, namespace string
 	return out.String()
 }
 
-// podFacts are the conditions and container states that are not as they should be.
+// podFacts describes a pod's abnormal conditions and container states.
 func podFacts(pod *corev1.Pod) []string {
 	var facts []string
 	for _, c := range pod.Status.Conditions {
@@ -76,7 +76,7 @@ func podFacts(pod *corev1.Pod) []string {
 	return append(facts, "labels "+strings.Join(labels, " "))
 }
 
-// lastWarnings is the newest warning about each object, by its name.
+// lastWarnings returns the newest warning event for each object, by object name.
 func lastWarnings(events []corev1.Event) map[string]corev1.Event {
 	slices.SortStableFunc(events, func(a, b corev1.Event) int {
 		return a.LastTimestamp.Compare(b.LastTimestamp.Time)
@@ -90,7 +90,7 @@ func lastWarnings(events []corev1.Event) map[string]corev1.Event {
 	return last
 }
 
-// lastLine is the end of the sidecar's log; empty if there is none.
+// lastLine returns the last line of the sidecar's log, or "" if there is none.
 func lastLine(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod) string {
 	text, err := client.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &corev1.PodLogOptions{
 		Container: sidecarName,

@@ -16,8 +16,7 @@ import (
 
 const handoverDir = "/run/handover"
 
-// hookOf is the command of a container's preStop hook; the container must mount
-// the folder through which the hooks speak, for writing.
+// hookOf returns a container and its preStop command. The container must mount the hooks' shared directory writable.
 func hookOf(t *testing.T, pod corev1.PodSpec, container string) (corev1.Container, []string) {
 	t.Helper()
 	i := slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == container })
@@ -55,7 +54,7 @@ func TestLeadershipIsHandedOverBeforeTheStop(t *testing.T) {
 		}
 	}
 	if g := pod.TerminationGracePeriodSeconds; g == nil || *g < 40 {
-		t.Errorf("the grace period is %v, want at least 40 s: 20 for the hooks, 20 for keys in hand", g)
+		t.Errorf("the grace period is %v, want at least 40 s: 20 for the hooks, 20 for storing unsaved keys", g)
 	}
 	i := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == "handover" })
 	if i < 0 || pod.Volumes[i].EmptyDir == nil || pod.Volumes[i].EmptyDir.Medium != corev1.StorageMediumMemory || pod.Volumes[i].EmptyDir.SizeLimit == nil {
@@ -71,20 +70,20 @@ func TestVaultWaitsForTheHandover(t *testing.T) {
 	if len(command) != 3 || command[0] != "/bin/sh" || command[1] != "-c" || !strings.Contains(command[2], handoverDir) {
 		t.Fatalf("Vault's hook is %q", command)
 	}
-	// It notes for how long it would sleep, and the handover ends while it sleeps for the fourth time.
+	// The fake sleep records its argument. The handover completes during the fourth call.
 	const sleep = `sleep() { echo "$1" >> slept; if [ -n "$LATER" ] && [ "$(wc -l < slept)" -eq 4 ]; then echo > "$LATER"; fi; }
 `
 	for name, tt := range map[string]struct {
-		files    []string // there from the beginning
+		files    []string // present from the start
 		later    string
 		tenths   int  // how many tenths of a second it waits
-		stopping bool // whether the sidecar still reads, afterwards, that Vault is stopped
+		stopping bool // whether the stopping file should exist afterward
 	}{
-		"handed over already":          {[]string{"begun", "done"}, "", 0, true},
-		"handed over meanwhile":        {[]string{"begun"}, "done", 4, true},
-		"the sidecar is not stopped":   {nil, "", 20, false},
-		"the sidecar died on the way":  {[]string{"begun"}, "", 175, true},
-		"left over from another start": {[]string{"stopping"}, "", 20, false},
+		"handed over already":                     {[]string{"begun", "done"}, "", 0, true},
+		"handed over meanwhile":                   {[]string{"begun"}, "done", 4, true},
+		"the sidecar is not stopped":              {nil, "", 20, false},
+		"the sidecar crashed during the handover": {[]string{"begun"}, "", 175, true},
+		"left over from another start":            {[]string{"stopping"}, "", 20, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -97,9 +96,9 @@ func TestVaultWaitsForTheHandover(t *testing.T) {
 			hook := exec.CommandContext(t.Context(), shell, "-c", sleep+strings.ReplaceAll(command[2], handoverDir, dir))
 			hook.Env = append(os.Environ(), "LATER="+tt.later)
 			out, err := hook.CombinedOutput()
-			slept, _ := os.ReadFile(filepath.Join(dir, "slept")) // not there if it never did
+			slept, _ := os.ReadFile(filepath.Join(dir, "slept")) // absent if it never slept
 			if want := strings.Repeat("0.1\n", tt.tenths); err != nil || len(out) > 0 || string(slept) != want {
-				t.Errorf("it slept %d times (%v) and said %q, want %d times for a tenth of a second", strings.Count(string(slept), "\n"), err, out, tt.tenths)
+				t.Errorf("it slept %d times (%v) and printed %q, want %d times for a tenth of a second", strings.Count(string(slept), "\n"), err, out, tt.tenths)
 			}
 			if _, err := os.Stat(filepath.Join(dir, "stopping")); (err == nil) != tt.stopping {
 				t.Errorf("file stopping is there: %t, want %t", err == nil, tt.stopping)

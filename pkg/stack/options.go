@@ -50,7 +50,7 @@ const (
 	zoneLabel   = "topology.kubernetes.io/zone"
 )
 
-// readyTimeout is the budget from the last applied object to certified-ready.
+// readyTimeout is the default time allowed from applying the last object until the stack is ready.
 const readyTimeout = 90 * time.Second
 
 // Options configures a deployment. A zero value selects the field's default.
@@ -164,16 +164,16 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// address is one place that a network policy opens.
+// address is a destination that a network policy allows.
 type address struct {
 	cidr string
 	port int32
 }
 
-// custodyPort is the port of Google's own API.
+// custodyPort is the port of the Google Secret Manager API.
 const custodyPort = 443
 
-// resolve returns where the custody endpoint is, for the network policy.
+// resolve returns the addresses of the key store endpoint, for the network policy.
 func (c Custody) resolve(lookup func(host string) ([]net.IP, error)) ([]address, error) {
 	port := int32(custodyPort)
 	host := ""
@@ -207,13 +207,13 @@ func (c Custody) resolve(lookup func(host string) ([]net.IP, error)) ([]address,
 	}
 	var out []address
 	for _, ip := range ips {
-		out = append(out, address{single(ip.String()), port})
+		out = append(out, address{hostCIDR(ip.String()), port})
 	}
 	return out, nil
 }
 
-// single is the network that holds only ip.
-func single(ip string) string {
+// hostCIDR returns the CIDR that contains only ip.
+func hostCIDR(ip string) string {
 	if addr, err := netip.ParseAddr(ip); err == nil {
 		addr = addr.Unmap()
 		return netip.PrefixFrom(addr, addr.BitLen()).String()

@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// place puts the pods and volumes where Options say, over what the overlay does.
+// place applies the pod and volume placement in opts, overriding the overlay.
 func place(objects kube.Objects, opts Options) error {
 	for _, at := range []struct {
 		kind, name string
@@ -24,19 +24,19 @@ func place(objects kube.Objects, opts Options) error {
 		if object == nil {
 			return fmt.Errorf("the manifests have no %s %s", at.kind, at.name)
 		}
-		if err := onNodes(object.Object, opts, at.pod); err != nil {
+		if err := setNodePlacement(object.Object, opts, at.pod); err != nil {
 			return fmt.Errorf("setting the pod placement of %s: %w", kube.String(object), err)
 		}
 	}
 	set := objects.Find("StatefulSet", statefulSetName).Object
-	if err := acrossZones(set, opts.Zones); err != nil {
+	if err := setZoneSpread(set, opts.Zones); err != nil {
 		return err
 	}
-	return withClass(set, opts.StorageClass)
+	return setStorageClass(set, opts.StorageClass)
 }
 
-// onNodes sets the node selector and the tolerations of a pod spec.
-func onNodes(object map[string]any, opts Options, pod []string) error {
+// setNodePlacement sets the node selector and the tolerations of a pod spec.
+func setNodePlacement(object map[string]any, opts Options, pod []string) error {
 	if opts.NodeSelector != nil {
 		at := slices.Concat(pod, []string{"nodeSelector"})
 		unstructured.RemoveNestedField(object, at...)
@@ -65,9 +65,9 @@ func onNodes(object map[string]any, opts Options, pod []string) error {
 	return unstructured.SetNestedSlice(object, all, at...)
 }
 
-// acrossZones demands a spread over so many zones: with fewer, pods wait for nodes instead of
-// doubling up.
-func acrossZones(set map[string]any, zones int) error {
+// setZoneSpread requires the pods to span the given number of zones. With fewer zones, pods stay pending instead of
+// sharing one.
+func setZoneSpread(set map[string]any, zones int) error {
 	if zones == 0 {
 		return nil
 	}
@@ -89,8 +89,7 @@ func acrossZones(set map[string]any, zones int) error {
 	return unstructured.SetNestedSlice(set, spread, at...)
 }
 
-// withClass sets the storage class of the volumes.
-func withClass(set map[string]any, class string) error {
+func setStorageClass(set map[string]any, class string) error {
 	if class == "" {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-func TestVaultIsPutWhereItIsWanted(t *testing.T) {
+func TestPlacementOptions(t *testing.T) {
 	ssd := "ssd"
 	own := []corev1.Toleration{{Key: "pool", Operator: corev1.TolerationOpExists}}
 	for name, c := range map[string]struct {
@@ -29,7 +29,7 @@ func TestVaultIsPutWhereItIsWanted(t *testing.T) {
 			return len(pod.NodeSelector)+len(pod.Tolerations)+len(drill.NodeSelector)+len(drill.Tolerations) == 0 &&
 				pod.TopologySpreadConstraints[0].WhenUnsatisfiable == corev1.ScheduleAnyway
 		}},
-		"on nodes of its own": {func(o *Options) { o.NodeSelector, o.Tolerations = map[string]string{"pool": "secrets"}, own }, func(set appsv1.StatefulSetSpec, drill corev1.PodSpec) bool {
+		"on dedicated nodes": {func(o *Options) { o.NodeSelector, o.Tolerations = map[string]string{"pool": "secrets"}, own }, func(set appsv1.StatefulSetSpec, drill corev1.PodSpec) bool {
 			pod := set.Template.Spec
 			return reflect.DeepEqual(pod.NodeSelector, map[string]string{"pool": "secrets"}) && slices.Equal(pod.Tolerations, own) && slices.Equal(drill.Tolerations, own)
 		}},
@@ -54,9 +54,9 @@ func TestVaultIsPutWhereItIsWanted(t *testing.T) {
 	opts.GivenNamespace = true
 	objects, err := render(opts, testFacts(t))
 	if err != nil || objects.Find("Namespace", opts.Namespace) != nil {
-		t.Errorf("a namespace that was given is among %v (%v)", kube.Objects(objects), err)
+		t.Errorf("a given namespace is among the objects %v (%v)", kube.Objects(objects), err)
 	}
 	if _, err := (Options{Zones: 4}).withDefaults(); err == nil {
-		t.Error("three pods are spread over four zones")
+		t.Error("four zones were accepted for three pods")
 	}
 }

@@ -36,7 +36,7 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 	if err != nil {
 		return nil, err
 	}
-	all, err := lacks(ctx, client, opts, objects)
+	all, err := preflightProblems(ctx, client, opts, objects)
 	if err != nil {
 		return all, err
 	}
@@ -44,17 +44,17 @@ func Lacks(ctx context.Context, config *rest.Config, opts Options) ([]error, err
 	if err != nil {
 		return all, err
 	}
-	foreign, err := ofOthers(ctx, cluster, client, opts)
+	foreign, err := checkForeignObjects(ctx, cluster, client, opts)
 	return append(all, foreign...), err
 }
 
-// ofOthers names objects that have the names of the stack's own, and are somebody else's.
-func ofOthers(ctx context.Context, cluster *kube.Client, client kubernetes.Interface, opts Options) ([]error, error) {
+// checkForeignObjects reports objects that have the same names as the stack's but are not managed by vaultproof.
+func checkForeignObjects(ctx context.Context, cluster *kube.Client, client kubernetes.Interface, opts Options) ([]error, error) {
 	objects, err := Render(opts)
 	if err != nil {
 		return nil, err
 	}
-	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "Namespace" }) // see ofNamespace
+	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "Namespace" }) // see checkNamespace
 	if objects, err = withoutIssued(ctx, client, objects); err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func ofOthers(ctx context.Context, cluster *kube.Client, client kubernetes.Inter
 	return foreign, err
 }
 
-// preflight finds what would make a deployment fail, before anything is changed.
+// preflight detects problems that would make a deployment fail, before anything is changed.
 func preflight(ctx context.Context, client kubernetes.Interface, opts Options) error {
 	objects, err := build(opts)
 	if err != nil {
@@ -74,13 +74,13 @@ func preflight(ctx context.Context, client kubernetes.Interface, opts Options) e
 	return preflightOf(ctx, client, opts, objects)
 }
 
-// preflightOf is preflight of manifests that are built.
+// preflightOf runs the preflight checks on manifests that are already built.
 func preflightOf(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) error {
-	found, err := lacks(ctx, client, opts, objects)
+	found, err := preflightProblems(ctx, client, opts, objects)
 	return errors.Join(append(found, err)...)
 }
 
-func lacks(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) ([]error, error) {
+func preflightProblems(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) ([]error, error) {
 	object := objects.Find("StatefulSet", statefulSetName)
 	if object == nil {
 		return nil, fmt.Errorf("the manifests have no StatefulSet %s", statefulSetName)
@@ -89,18 +89,18 @@ func lacks(ctx context.Context, client kubernetes.Interface, opts Options, objec
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, set); err != nil {
 		return nil, fmt.Errorf("reading StatefulSet %s: %w", statefulSetName, err)
 	}
-	// Only official images have the file capability that startable knows of.
+	// Only official images have the file capability that startable checks for.
 	if lack := startable(set); lack != nil && opts.VaultBuild == "" {
 		return []error{lack}, nil
 	}
 	var all []error
 	for _, look := range []func() ([]error, error){
 		func() ([]error, error) { return kube.Forbidden(ctx, client, append(needed(opts), objects...)) },
-		func() ([]error, error) { return ofNamespace(ctx, client, opts) },
-		func() ([]error, error) { return ofUpgrade(ctx, client, opts.Namespace) },
-		func() ([]error, error) { return ofVersion(ctx, client, opts, objects) },
-		func() ([]error, error) { return ofNodes(ctx, client, opts, set.Spec.Template.Spec) },
-		func() ([]error, error) { return ofStorage(ctx, client, set) },
+		func() ([]error, error) { return checkNamespace(ctx, client, opts) },
+		func() ([]error, error) { return checkUpgrade(ctx, client, opts.Namespace) },
+		func() ([]error, error) { return checkVersion(ctx, client, opts, objects) },
+		func() ([]error, error) { return checkNodes(ctx, client, opts, set.Spec.Template.Spec) },
+		func() ([]error, error) { return checkStorage(ctx, client, set) },
 	} {
 		found, err := look()
 		if err != nil {
@@ -111,8 +111,8 @@ func lacks(ctx context.Context, client kubernetes.Interface, opts Options, objec
 	return all, nil
 }
 
-// startable refuses images that cannot start in Vault's pod, which Pod Security restricts: a
-// rollout would stop at its first pod.
+// startable rejects images that cannot start under the restricted Pod Security level. A rollout would stall at the
+// first pod.
 func startable(set *appsv1.StatefulSet) error {
 	for _, c := range set.Spec.Template.Spec.Containers {
 		if err := target.Startable(c.Image); err != nil {
@@ -122,15 +122,15 @@ func startable(set *appsv1.StatefulSet) error {
 	return nil
 }
 
-// needed are objects of the kinds that are not in the manifests, and are made all the same.
+// needed returns placeholders for the kinds that a deployment creates in addition to those in the manifests.
 func needed(opts Options) kube.Objects {
 	secret := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Secret"}}
 	secret.SetNamespace(opts.Namespace)
 	return kube.Objects{secret}
 }
 
-// ofNamespace refuses a namespace that somebody else made, unless it was given to the stack.
-func ofNamespace(ctx context.Context, client kubernetes.Interface, opts Options) ([]error, error) {
+// checkNamespace rejects a namespace that vaultproof did not create, unless opts.GivenNamespace is set.
+func checkNamespace(ctx context.Context, client kubernetes.Interface, opts Options) ([]error, error) {
 	live, err := client.CoreV1().Namespaces().Get(ctx, opts.Namespace, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err) && !opts.GivenNamespace:
@@ -140,7 +140,7 @@ func ofNamespace(ctx context.Context, client kubernetes.Interface, opts Options)
 	case err != nil:
 		return nil, fmt.Errorf("reading namespace %s: %w", opts.Namespace, err)
 	case opts.GivenNamespace:
-		return ofGiven(ctx, client, live)
+		return checkGivenNamespace(ctx, client, live)
 	case live.Labels[kube.ManagedByLabel] != kube.ManagedBy:
 		return []error{fmt.Errorf("namespace %s already exists and is not managed by vaultproof, so nothing was deployed: choose another namespace, or label it %s=%s to let vaultproof use it (and later delete it with all its contents)",
 			opts.Namespace, kube.ManagedByLabel, kube.ManagedBy)}, nil
@@ -150,9 +150,9 @@ func ofNamespace(ctx context.Context, client kubernetes.Interface, opts Options)
 
 const enforceLabel = "pod-security.kubernetes.io/enforce"
 
-// ofGiven wants a namespace that admits only restricted pods, and holds none that the stack's network
-// policies would cut off.
-func ofGiven(ctx context.Context, client kubernetes.Interface, given *corev1.Namespace) ([]error, error) {
+// checkGivenNamespace requires that the namespace enforces the restricted Pod Security level and contains no other
+// pods, which the stack's network policies would isolate.
+func checkGivenNamespace(ctx context.Context, client kubernetes.Interface, given *corev1.Namespace) ([]error, error) {
 	var all []error
 	if level := given.Labels[enforceLabel]; level != "restricted" {
 		all = append(all, fmt.Errorf("namespace %s allows pods with elevated privileges next to Vault (its Pod Security level is %q, want restricted): run kubectl label namespace %s --overwrite %s=restricted",
@@ -168,7 +168,7 @@ func ofGiven(ctx context.Context, client kubernetes.Interface, given *corev1.Nam
 	return all, nil
 }
 
-// apiServer returns where pods reach the Kubernetes API, for the network policy.
+// apiServer returns the addresses at which pods reach the Kubernetes API, for the network policy.
 func apiServer(ctx context.Context, client kubernetes.Interface) ([]address, error) {
 	servers, err := kube.APIServers(ctx, client)
 	if err != nil {
@@ -176,14 +176,14 @@ func apiServer(ctx context.Context, client kubernetes.Interface) ([]address, err
 	}
 	var out []address
 	for _, s := range servers {
-		out = append(out, address{single(s.Addr().String()), int32(s.Port())})
+		out = append(out, address{hostCIDR(s.Addr().String()), int32(s.Port())})
 	}
 	return out, nil
 }
 
-// tell warns of what is lacking and may come by itself.
-func tell(lacks []error, why string, more ...any) {
-	for _, lack := range lacks {
+// warnAll logs a warning for each problem that may resolve itself.
+func warnAll(problems []error, why string, more ...any) {
+	for _, lack := range problems {
 		slog.Warn(why, append([]any{"lack", lack}, more...)...)
 	}
 }

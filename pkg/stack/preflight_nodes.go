@@ -18,28 +18,27 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// ofNodes wants one schedulable node for each pod, in as many zones as Options ask for.
-func ofNodes(ctx context.Context, client kubernetes.Interface, opts Options, pod corev1.PodSpec) ([]error, error) {
+// checkNodes requires one schedulable node per pod, in the number of zones that opts specifies.
+func checkNodes(ctx context.Context, client kubernetes.Interface, opts Options, pod corev1.PodSpec) ([]error, error) {
 	selector := labels.SelectorFromSet(pod.NodeSelector).String()
 	list, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: selector})
-	if apierrors.IsForbidden(err) { // which is a lack of its own
+	if apierrors.IsForbidden(err) { // reported by the permission check
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listing the nodes for Vault: %w", err)
 	}
-	all := nodeLacks(list.Items, pod, selector, opts.Zones)
+	all := nodeProblems(list.Items, pod, selector, opts.Zones)
 	if opts.Overlay != overlayGKE {
 		return all, nil
 	}
-	// There nodes come when pods wait for them: to a pool that was scaled down, and always with
-	// Autopilot.
-	tell(all, "Vault stays pending until GKE creates its nodes; if that takes longer than Options.Timeout, deploy again", "timeout", opts.Timeout)
+	// GKE creates nodes for pending pods: in a node pool that was scaled down, and always with Autopilot.
+	warnAll(all, "Vault stays pending until GKE creates its nodes; if that takes longer than Options.Timeout, deploy again", "timeout", opts.Timeout)
 	return nil, nil
 }
 
-// nodeLacks says what the nodes that the selector chose lack.
-func nodeLacks(nodes []corev1.Node, pod corev1.PodSpec, selector string, wanted int) []error {
+// nodeProblems returns the reasons why the selected nodes cannot run Vault.
+func nodeProblems(nodes []corev1.Node, pod corev1.PodSpec, selector string, wanted int) []error {
 	remedy := "provide three untainted nodes, or select other nodes with a node selector and tolerations"
 	if selector != "" {
 		remedy = fmt.Sprintf("label three nodes, ideally one per zone (kubectl label node NAME %s %s=ZONE), and taint them to exclude other pods (kubectl taint node NAME %s:NoSchedule)",
@@ -76,7 +75,7 @@ func nodeLacks(nodes []corev1.Node, pod corev1.PodSpec, selector string, wanted 
 	return nil
 }
 
-// unusable says why the node takes no pod of Vault; empty if it does.
+// unusable returns the reason why a Vault pod cannot run on the node, or "" if it can.
 func unusable(node *corev1.Node, pod corev1.PodSpec) string {
 	if node.Spec.Unschedulable {
 		return "cordoned (kubectl uncordon " + node.Name + ")"
@@ -98,9 +97,9 @@ func unusable(node *corev1.Node, pod corev1.PodSpec) string {
 
 const defaultClass = "storageclass.kubernetes.io/is-default-class"
 
-// ofStorage wants the storage class of the volumes, as long as they are not made. Whoever may not look
-// at storage classes learns it when the first pod waits.
-func ofStorage(ctx context.Context, client kubernetes.Interface, set *appsv1.StatefulSet) ([]error, error) {
+// checkStorage requires the storage class to exist unless a PVC already does. It is skipped if the user cannot list
+// storage classes; a missing class then shows up as a pending pod.
+func checkStorage(ctx context.Context, client kubernetes.Interface, set *appsv1.StatefulSet) ([]error, error) {
 	if len(set.Spec.VolumeClaimTemplates) == 0 {
 		return nil, nil
 	}

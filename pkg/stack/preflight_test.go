@@ -29,7 +29,7 @@ func node(i int) *corev1.Node {
 	}
 }
 
-// client is a cluster where everything is allowed but refused.
+// client returns a fake cluster that allows access to every resource except refused.
 func client(refused string, objects ...runtime.Object) *fake.Clientset {
 	standard := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "standard", Annotations: map[string]string{defaultClass: "true"}}}
 	google := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "premium-rwo"}}
@@ -95,12 +95,12 @@ func TestPreflightRefusesImagesThatCannotStart(t *testing.T) {
 		case instead == "" && err != nil:
 			t.Errorf("%s: %v", image, err)
 		case instead != "" && (err == nil || !strings.Contains(err.Error(), image) || !strings.Contains(err.Error(), instead) || len(c.Actions()) > 0):
-			t.Errorf("%s: error %v after %d requests; want one that names %s, before the cluster is asked", image, err, len(c.Actions()), instead)
+			t.Errorf("%s: error %v after %d requests; want one that names %s, before any request", image, err, len(c.Actions()), instead)
 		}
 	}
 }
 
-// The overlay for trying it out asks for no nodes of Vault's own.
+// The minimal overlay does not require dedicated nodes.
 func TestPreflightWithoutAPool(t *testing.T) {
 	opts := testOptions()
 	opts.Overlay = "minimal"
@@ -114,31 +114,31 @@ func TestPreflightWithoutAPool(t *testing.T) {
 		t.Error(err)
 	}
 	if err := preflight(t.Context(), client("statefulsets", ordinary...), opts); err == nil {
-		t.Error("a missing right was not noticed")
+		t.Error("a missing permission was not detected")
 	}
 	if err := preflight(t.Context(), client("", ordinary[:2]...), opts); err == nil || !strings.Contains(err.Error(), "2 of the 3 nodes") {
-		t.Errorf("got %v, want that a node is missing", err)
+		t.Errorf("got %v, want an error about a missing node", err)
 	}
 }
 
-// Two who replace pods at the same time may take the majority.
-func TestPreflightLeavesAnUpgradeAlone(t *testing.T) {
+// A deployment and an upgrade that replace pods concurrently could cause quorum loss.
+func TestPreflightRejectsAnUpgradeInProgress(t *testing.T) {
 	const earlier, later = "hashicorp/vault:1.21.1", "hashicorp/vault:2.0.4"
 	for name, c := range map[string]struct {
-		ended    bool   // and the annotation is gone
-		taken    bool   // by an earlier deployment, which replaces pods again
+		ended    bool   // the annotation was removed
+		taken    bool   // an earlier deployment restored the rolling update strategy
 		template string // image of the next pods
 		pods     [3]string
 		want     string
 	}{
-		"under way":               {template: later, pods: [3]string{earlier, earlier, later}, want: "pod vault-0 runs " + earlier},
-		"not begun with a pod":    {template: later, pods: [3]string{earlier, earlier, earlier}, want: "--to " + later},
-		"stopped":                 {template: earlier, pods: [3]string{earlier, earlier, later}, want: "--to " + later},
-		"undone":                  {template: earlier, pods: [3]string{earlier, earlier, earlier}},
-		"ended unseen":            {template: later, pods: [3]string{later, later, later}},
-		"ended":                   {ended: true, template: later, pods: [3]string{later, later, later}},
-		"a rollout of Kubernetes": {ended: true, template: later, pods: [3]string{earlier, earlier, later}},
-		"taken over earlier":      {taken: true, template: later, pods: [3]string{earlier, earlier, later}},
+		"in progress":                {template: later, pods: [3]string{earlier, earlier, later}, want: "pod vault-0 runs " + earlier},
+		"no pod replaced yet":        {template: later, pods: [3]string{earlier, earlier, earlier}, want: "--to " + later},
+		"stopped":                    {template: earlier, pods: [3]string{earlier, earlier, later}, want: "--to " + later},
+		"rolled back":                {template: earlier, pods: [3]string{earlier, earlier, earlier}},
+		"completed, annotation left": {template: later, pods: [3]string{later, later, later}},
+		"completed":                  {ended: true, template: later, pods: [3]string{later, later, later}},
+		"a normal rollout":           {ended: true, template: later, pods: [3]string{earlier, earlier, later}},
+		"taken over earlier":         {taken: true, template: later, pods: [3]string{earlier, earlier, later}},
 	} {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: c.template}}
@@ -161,8 +161,8 @@ func TestPreflightLeavesAnUpgradeAlone(t *testing.T) {
 	}
 }
 
-// Lacks are told all at once, each in a sentence.
-func TestLacksAreToldTogether(t *testing.T) {
+// Preflight reports all problems together, one line each.
+func TestPreflightReportsAllProblems(t *testing.T) {
 	opts := testOptions()
 	opts.Overlay, opts.Zones, opts.StorageClass, opts.GivenNamespace = "minimal", 3, "fast", true
 	opts.NodeSelector = map[string]string{"pool": "secrets"}
@@ -178,7 +178,7 @@ func TestLacksAreToldTogether(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := lacks(t.Context(), client("roles", append(nodes, given, web)...), opts, objects)
+	found, err := preflightProblems(t.Context(), client("roles", append(nodes, given, web)...), opts, objects)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,11 +190,11 @@ func TestLacksAreToldTogether(t *testing.T) {
 		"no storage class fast for Vault's PVCs: specify one of premium-rwo, standard",
 	} {
 		if i >= len(found) || !strings.Contains(found[i].Error(), want) || strings.Contains(found[i].Error(), "\n") {
-			t.Errorf("lack %d of %v is not %q", i, found, want)
+			t.Errorf("problem %d of %v is not %q", i, found, want)
 		}
 	}
 	if len(found) != 5 {
-		t.Errorf("%d lacks are told, want 5: %v", len(found), found)
+		t.Errorf("%d problems were reported, want 5: %v", len(found), found)
 	}
 	tainted := node(0)
 	tainted.Labels, tainted.Spec.Taints = map[string]string{"pool": "secrets"}, []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectNoSchedule}}
@@ -204,8 +204,8 @@ func TestLacksAreToldTogether(t *testing.T) {
 	}
 }
 
-// On GKE a pool without nodes gets some when pods wait for them.
-func TestPreflightOfAPoolThatGrows(t *testing.T) {
+// GKE scales up an empty node pool for pending pods.
+func TestPreflightAllowsAnAutoscaledPool(t *testing.T) {
 	opts := testOptions()
 	opts.Overlay = overlayGKE
 	for name, c := range map[string]*fake.Clientset{"scaled to nothing": client(""), "scaled down": client("", node(0))} {
@@ -216,7 +216,7 @@ func TestPreflightOfAPoolThatGrows(t *testing.T) {
 	blind := client("")
 	blind.PrependReactor("list", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("no answer") })
 	if err := preflight(t.Context(), blind, opts); err == nil || !strings.Contains(err.Error(), "no answer") {
-		t.Errorf("got %v, want that the nodes cannot be listed", err)
+		t.Errorf("got %v, want an error about listing the nodes", err)
 	}
 }
 
@@ -230,6 +230,6 @@ func TestAPIServerAddresses(t *testing.T) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 	if _, err := apiServer(t.Context(), client("")); err == nil {
-		t.Error("a cluster without the kubernetes Service has no address")
+		t.Error("got no error for a cluster without the kubernetes Service")
 	}
 }

@@ -20,7 +20,7 @@ const (
 	lastVersion = "vaultproof.dev/vault-version"
 )
 
-// ours selects what a deployment made.
+// ours selects the objects that vaultproof manages.
 var ours = metav1.ListOptions{LabelSelector: kube.ManagedByLabel + "=" + kube.ManagedBy}
 
 // NoteImage records the running Vault image on Vault's PVCs, so that a later Deploy keeps that
@@ -60,9 +60,9 @@ func NoteImage(ctx context.Context, client kubernetes.Interface, namespace strin
 	return nil
 }
 
-// leftBy returns the image that last ran on the volumes of a Vault that was removed, and its version; nil
-// if no volume records one.
-func leftBy(ctx context.Context, client kubernetes.Interface, namespace string) (image string, newest *version.Version, err error) {
+// imageFromPVCs returns the image and version recorded on the PVCs of a removed Vault. The version is nil if no
+// PVC records one.
+func imageFromPVCs(ctx context.Context, client kubernetes.Interface, namespace string) (image string, newest *version.Version, err error) {
 	claims, err := client.CoreV1().PersistentVolumeClaims(namespace).List(ctx, ours)
 	if apierrors.IsForbidden(err) {
 		return "", nil, nil

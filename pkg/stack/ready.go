@@ -19,7 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// readyPoll is how often the pods are looked at while waiting.
+// readyPoll is the interval between readiness checks.
 const readyPoll = 500 * time.Millisecond
 
 // Labels that Vault's service registration sets on its own pod.
@@ -54,9 +54,9 @@ func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 type waiter struct {
 	client kubernetes.Interface
 	opts   Options
-	// voters counts the members of the raft cluster that vote; nil: not asked.
+	// voters counts the Raft voters. If it is nil, they are not checked.
 	voters func(ctx context.Context, pod string) (int, error)
-	// older is how many pods were of an older revision at the last look.
+	// older is the number of pods on an older revision at the last poll.
 	older int
 }
 
@@ -64,8 +64,8 @@ func (w *waiter) wait(ctx context.Context) error {
 	start := time.Now()
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
-	patience := time.AfterFunc(w.opts.Timeout, cancel)
-	defer patience.Stop()
+	timer := time.AfterFunc(w.opts.Timeout, cancel)
+	defer timer.Stop()
 	var last error
 	err := wait.PollUntilContextCancel(limited, readyPoll, true, func(ctx context.Context) (bool, error) {
 		older := w.older
@@ -74,10 +74,9 @@ func (w *waiter) wait(ctx context.Context) error {
 			return true, nil
 		}
 		if w.older < older {
-			patience.Reset(w.opts.Timeout)
+			timer.Reset(w.opts.Timeout)
 		}
-		// What a look says that the deadline cut short is not the reason, unless there was
-		// no other look.
+		// Ignore the result of a poll that the timeout interrupted, unless it was the only poll.
 		if last == nil || ctx.Err() == nil && missing.Error() != last.Error() {
 			slog.Info("waiting for the stack", "for", missing.Error(), "since", time.Since(start).Round(100*time.Millisecond))
 			last = missing
@@ -91,13 +90,13 @@ func (w *waiter) wait(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("waiting for the stack was interrupted (%w); last status: %w", context.Cause(ctx), last)
 	}
-	// The deadline was ours; what follows needs a moment more to find out why.
+	// The readiness timeout expired. Allow some extra time to diagnose the cause.
 	detail, cancelDetail := context.WithTimeout(ctx, 10*time.Second)
 	defer cancelDetail()
 	return fmt.Errorf("the stack in namespace %s is not ready after %s: %w%s", w.opts.Namespace, w.opts.Timeout, last, diagnose(detail, w.client, w.opts.Namespace))
 }
 
-// missing says what the stack still lacks; nil when it is ready.
+// missing returns the reason why the stack is not ready, or nil if it is.
 func (w *waiter) missing(ctx context.Context) error {
 	set, err := w.client.AppsV1().StatefulSets(w.opts.Namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
 	if err != nil {
@@ -136,13 +135,12 @@ func (w *waiter) missing(ctx context.Context) error {
 	return nil
 }
 
-// outdated reports whether a pod is of another revision than the current one, if that is known.
+// outdated reports whether the current revision is known and the pod is on a different one.
 func outdated(pod *corev1.Pod, revision string) bool {
 	return revision != "" && pod.Labels[appsv1.ControllerRevisionHashLabelKey] != revision
 }
 
-// assess judges the pods by what Kubernetes and Vault's own labels say, and returns
-// the name of the active one.
+// assess checks the pods' Kubernetes status and Vault labels, and returns the name of the active pod.
 func assess(set *appsv1.StatefulSet, pods []corev1.Pod) (active string, err error) {
 	byName := map[string]*corev1.Pod{}
 	for i := range pods {
@@ -172,7 +170,7 @@ func assess(set *appsv1.StatefulSet, pods []corev1.Pod) (active string, err erro
 	return actives[0], nil
 }
 
-// podState says what is wrong with a pod in a few words; empty if nothing is.
+// podState briefly describes what is wrong with a pod. It returns "" for a healthy pod.
 func podState(pod *corev1.Pod, revision string) string {
 	switch {
 	case pod == nil:
@@ -213,7 +211,7 @@ func condition(pod *corev1.Pod, kind corev1.PodConditionType) bool {
 	return false
 }
 
-// hasProvisionerToken looks for an enabled version, without reading it.
+// hasProvisionerToken checks that the token has an enabled version, without reading it.
 func hasProvisionerToken(ctx context.Context, store custody.Store, prefix string) error {
 	id := prefix + "-provisioner-token"
 	versions, err := store.Versions(ctx, id)

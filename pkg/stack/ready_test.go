@@ -21,7 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// store is custody in memory; only what readiness uses is there.
+// store is an in-memory key store with only the methods that Ready uses.
 type store struct {
 	custody.Store
 	versions map[string][]custody.Version
@@ -59,7 +59,7 @@ func goodSet() *appsv1.StatefulSet {
 	}
 }
 
-// goodPods are three unsealed pods, of which vault-1 is active.
+// goodPods returns three unsealed pods, of which vault-1 is active.
 func goodPods() []*corev1.Pod {
 	var pods []*corev1.Pod
 	for i := range Pods {
@@ -103,12 +103,12 @@ func TestReady(t *testing.T) {
 		t.Error(err)
 	}
 	if err := waiterFor(goodSet(), goodPods(), nil, 0).wait(t.Context()); err != nil {
-		t.Errorf("without a store only Kubernetes is asked: %v", err)
+		t.Errorf("without a store, only the Kubernetes status should be checked: %v", err)
 	}
 }
 
-// Three pods that are replaced in turn take longer than one may.
-func TestEachReplacedPodHasItsTime(t *testing.T) {
+// Replacing three pods in turn takes longer than the timeout for one.
+func TestReadyTimeoutAppliesPerPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pods := goodPods()
 		for _, pod := range pods {
@@ -138,7 +138,7 @@ func TestNotReady(t *testing.T) {
 		store  store
 		voters int
 	}
-	for want, spoil := range map[string]func(*state){
+	for want, mutate := range map[string]func(*state){
 		"vault-2 is missing": func(s *state) { s.pods = s.pods[:2] },
 		"vault-0 is terminating": func(s *state) {
 			now := metav1.Now()
@@ -163,7 +163,7 @@ func TestNotReady(t *testing.T) {
 		"cannot count the Raft voters":                           func(s *state) { s.voters = -1 },
 	} {
 		s := state{goodSet(), goodPods(), fullStore(), 3}
-		spoil(&s)
+		mutate(&s)
 		err := waiterFor(s.set, s.pods, s.store, s.voters).wait(t.Context())
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "not ready after 50ms") {
 			t.Errorf("got %v, want %q", err, want)
@@ -176,7 +176,7 @@ func TestInterruptedWait(t *testing.T) {
 	cancel()
 	err := waiterFor(goodSet(), nil, nil, 0).wait(ctx)
 	if !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want that it was interrupted", err)
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 }
 
@@ -207,7 +207,7 @@ func TestDiagnosis(t *testing.T) {
 		}
 	}
 	if strings.Contains(text, "older warning") || strings.Contains(text, "all is well") {
-		t.Errorf("the diagnosis tells what does not matter:%s", text)
+		t.Errorf("the diagnosis includes irrelevant events:%s", text)
 	}
 }
 
@@ -218,7 +218,7 @@ func TestVotersAreCounted(t *testing.T) {
 		t.Errorf("got %d, %v; want 2", n, err)
 	}
 	if _, err := countVoters(map[string]any{}); err == nil {
-		t.Error("an answer without servers was counted")
+		t.Error("a response without servers was accepted")
 	}
 }
 
@@ -239,7 +239,7 @@ func TestTokensForCounting(t *testing.T) {
 	}
 	s := fullStore()
 	if _, err := countWith(t.Context(), client, s, "vault"); err == nil || !strings.Contains(err.Error(), "lacks permission to read") || strings.Contains(err.Error(), "token of") {
-		t.Errorf("got %v, want a refusal without any token in it", err)
+		t.Errorf("got %v, want a permission error that contains no token", err)
 	}
 	s.versions["vault-root-token"] = []custody.Version{{Name: "1", State: custody.Enabled}}
 	if n, err := countWith(t.Context(), client, s, "vault"); n != 3 || err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-// TestVaultWaitsForTheRegistrar: without the registrar's certificate Vault would end as soon
-// as it starts. A container that waits for it can be stopped like any other.
+// Without the registrar's certificate, Vault would exit on startup. The container must still stop normally while it
+// waits.
 func TestVaultWaitsForTheRegistrar(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
 	for _, comes := range []bool{true, false} {
@@ -38,7 +38,7 @@ func TestVaultWaitsForTheRegistrar(t *testing.T) {
 		c := exec.Command(command[0], command[1], script)
 		c.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "KUBERNETES_SERVICE_HOST=127.0.0.1", "KUBERNETES_SERVICE_PORT=8211"}
 		c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		asFirst(c)
+		asPID1(c)
 		var out bytes.Buffer
 		c.Stdout = &out
 		if err := c.Start(); errors.Is(err, syscall.EPERM) {
@@ -53,7 +53,7 @@ func TestVaultWaitsForTheRegistrar(t *testing.T) {
 		for timeout := time.After(2 * time.Minute); !waiting(); {
 			select {
 			case <-ended:
-				t.Fatalf("Vault's container did not wait; it says %q", out.String())
+				t.Fatalf("Vault's container did not wait; its output is %q", out.String())
 			case <-timeout:
 				_ = c.Process.Kill()
 				t.Fatal("Vault's container does not poll for the certificate")
@@ -76,7 +76,7 @@ func TestVaultWaitsForTheRegistrar(t *testing.T) {
 			t.Fatal("Vault's container still waits")
 		}
 		if got := out.String(); got != want {
-			t.Errorf("certificate comes: %t; the container says %q, want %q", comes, got, want)
+			t.Errorf("certificate written: %t; the container's output is %q, want %q", comes, got, want)
 		}
 	}
 }

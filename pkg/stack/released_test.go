@@ -18,7 +18,7 @@ func TestReleasedVolumeAnnotations(t *testing.T) {
 	if err := json.Unmarshal(text, &pvc); err != nil {
 		t.Fatal(err)
 	}
-	image, version, err := leftBy(t.Context(), client("", &pvc), "vault")
+	image, version, err := imageFromPVCs(t.Context(), client("", &pvc), "vault")
 	if err != nil || image != "hashicorp/vault:1.20.4" || version.String() != "1.20.4" {
 		t.Errorf("got image %q and version %v (%v), want Vault 1.20.4", image, version, err)
 	}

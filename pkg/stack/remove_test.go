@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// cluster is an API server that knows one namespace.
+// cluster is a fake API server with one namespace.
 type cluster struct {
 	label string // of the namespace, as a JSON object
 	gone  bool
@@ -38,7 +38,7 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func TestRemoveTakesOurOwnNamespaceAlone(t *testing.T) {
+func TestRemoveDeletesOnlyAManagedNamespace(t *testing.T) {
 	for label, gone := range map[string]bool{
 		`{"` + kube.ManagedByLabel + `":"` + kube.ManagedBy + `"}`: true,
 		`{}`: false,
@@ -46,10 +46,10 @@ func TestRemoveTakesOurOwnNamespaceAlone(t *testing.T) {
 		c := &cluster{label: label}
 		server := httptest.NewServer(c)
 		if err := Remove(t.Context(), &rest.Config{Host: server.URL}, "vault"); err != nil || c.gone != gone {
-			t.Errorf("a namespace labelled %s is gone: %t (%v), want %t", label, c.gone, err, gone)
+			t.Errorf("a namespace labeled %s was deleted: %t (%v), want %t", label, c.gone, err, gone)
 		}
 		if err := Remove(t.Context(), &rest.Config{Host: server.URL}, "absent"); err != nil {
-			t.Errorf("removing what is not there: %v", err)
+			t.Errorf("removing a missing namespace: %v", err)
 		}
 		server.Close()
 	}

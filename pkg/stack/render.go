@@ -23,7 +23,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kustomize"
 )
 
-// facts are what only the cluster, or this moment, knows.
+// facts holds the values that depend on the cluster or on the time of the deployment.
 type facts struct {
 	apiServer []address
 	custody   []address
@@ -82,11 +82,11 @@ func build(opts Options) (kube.Objects, error) {
 	return objects, place(objects, opts)
 }
 
-// made are the objects that kustomize made, by the top kustomization.
+// made caches kustomize output by top-level kustomization.
 var made sync.Map
 
-// kustomized builds the embedded manifests under a top kustomization. A deployment asks for the
-// same ones several times, and kustomize takes a while.
+// kustomized builds the embedded manifests under a top-level kustomization. It caches the result, because
+// kustomize is slow and a deployment builds the same manifests several times.
 func kustomized(top string) (kube.Objects, error) {
 	if known, ok := made.Load(top); ok {
 		return known.(kube.Objects).DeepCopy(), nil
@@ -101,11 +101,11 @@ func kustomized(top string) (kube.Objects, error) {
 
 const sidecarImage = "vaultproof/bootstrap"
 
-// images are what the manifests take from Docker Hub.
+// images lists the Docker Hub images that the manifests use.
 var images = []string{vaultImage, sidecarImage}
 
-// topKustomization puts an overlay into a namespace, and its images into a registry. The
-// short form "namespace:" would leave the subjects of role bindings in the old one.
+// topKustomization sets the namespace and image registry of an overlay. It uses a transformer because the
+// "namespace:" shorthand does not update the subjects of role bindings.
 func topKustomization(opts Options, overlay string) ([]byte, error) {
 	transformer, err := yaml.Marshal(map[string]any{
 		"apiVersion":             "builtin",
@@ -150,7 +150,7 @@ func overlays() []string {
 	return names
 }
 
-// runtimeObjects are those whose content is not in the manifests.
+// runtimeObjects returns the objects whose content is generated rather than read from the manifests.
 func runtimeObjects(opts Options, f facts) (kube.Objects, error) {
 	meta := func(name string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Name: name, Namespace: opts.Namespace}
@@ -161,7 +161,7 @@ func runtimeObjects(opts Options, f facts) (kube.Objects, error) {
 		"audience": opts.Custody.Audience,
 		"prefix":   opts.Custody.Prefix,
 		"region":   opts.Custody.Region,
-		// Not of custody, and beside it all the same: it is told to the same container.
+		// Not a key store setting, but the same container reads it.
 		"snapshots": opts.Snapshots,
 	}
 	if len(opts.Custody.CAPEM) > 0 {
@@ -194,7 +194,7 @@ func runtimeObjects(opts Options, f facts) (kube.Objects, error) {
 	return objects, nil
 }
 
-// allow puts addresses into the single egress rule of a network policy.
+// allow replaces the egress rules of a network policy with one rule per address.
 func allow(objects kube.Objects, name string, addresses []address) error {
 	policy := objects.Find("NetworkPolicy", name)
 	if policy == nil {
@@ -224,8 +224,8 @@ func allow(objects kube.Objects, name string, addresses []address) error {
 	return nil
 }
 
-// fillPods gives all pods the audience of custody, and those of Vault the checksum of their
-// configuration. Snapshots are restored for a test where some are taken.
+// fillPods sets the key store audience on all pods and the configuration checksum on the Vault pods. It enables the
+// restore drill only if snapshots are configured.
 func fillPods(objects kube.Objects, opts Options) error {
 	set, err := fillAudience(objects, opts.Custody.Audience, "StatefulSet", statefulSetName, "spec", "template")
 	if err != nil {
@@ -245,8 +245,7 @@ func fillPods(objects kube.Objects, opts Options) error {
 	return unstructured.SetNestedField(set.Object, sum, "spec", "template", "metadata", "annotations", checksumAnnotation)
 }
 
-// fillAudience sets the audience of the token for custody in the pod template of an object, and
-// returns the object.
+// fillAudience sets the audience of the key store token in an object's pod template and returns the object.
 func fillAudience(objects kube.Objects, audience, kind, name string, template ...string) (*unstructured.Unstructured, error) {
 	object := objects.Find(kind, name)
 	if object == nil {
@@ -288,8 +287,8 @@ func fillAudience(objects kube.Objects, audience, kind, name string, template ..
 	return object, nil
 }
 
-// checksum covers the builds behind the images' tags and the configuration that a process reads only when it
-// starts. The certificates are not part of it: they are reloaded.
+// checksum hashes the image builds and the configuration that is read only at startup. It excludes the
+// certificates, which are reloaded.
 func checksum(objects kube.Objects, builds string) (string, error) {
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%s\x00", builds)

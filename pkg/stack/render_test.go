@@ -89,7 +89,7 @@ func TestEveryObjectIsValid(t *testing.T) {
 			t.Error(err)
 		}
 		if !kube.Managed(object) {
-			t.Errorf("%s does not bear our label", kube.String(object))
+			t.Errorf("%s lacks the managed-by label", kube.String(object))
 		}
 		if ns := object.GetNamespace(); ns != "vault" && object.GetKind() != "Namespace" && object.GetKind() != "PriorityClass" {
 			t.Errorf("%s is in namespace %q", kube.String(object), ns)
@@ -118,8 +118,7 @@ func TestNamespaceFollowsTheOptions(t *testing.T) {
 	}
 }
 
-// unrestricted says what in a pod violates Pod Security "restricted", or that its
-// root filesystem is writable.
+// unrestricted returns an error if a pod violates Pod Security "restricted" or has a writable root filesystem.
 func unrestricted(pod corev1.PodSpec) error {
 	var problems []error
 	complain := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
@@ -172,7 +171,7 @@ func TestPodIsRestricted(t *testing.T) {
 		broken := pod.DeepCopy()
 		breakIt(broken)
 		if unrestricted(*broken) == nil {
-			t.Errorf("%s was not noticed", name)
+			t.Errorf("%s was not detected", name)
 		}
 	}
 }
@@ -212,9 +211,8 @@ func TestTokensAreOnlyWhereUsed(t *testing.T) {
 	}
 }
 
-// TestRegistrarIsKnown: Vault's registration finds the sidecar's certificate where it looks,
-// and nobody finds the key.
-func TestRegistrarIsKnown(t *testing.T) {
+// Vault's service registration must find the sidecar's certificate, and no other container may see the key.
+func TestRegistrarVolumes(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", "vault", &appsv1.StatefulSet{}).Spec.Template.Spec
 	mounted := func(container, path string) (m corev1.VolumeMount) {
 		for _, c := range pod.Containers {
@@ -246,8 +244,7 @@ func TestRegistrarIsKnown(t *testing.T) {
 	}
 }
 
-// TestRestoreDrill: its pod is as hardened as Vault's and gets less, and only the servers are
-// taken for servers.
+// The drill's pod is as hardened as Vault's, has less access, and does not match the servers' selector.
 func TestRestoreDrill(t *testing.T) {
 	objects := rendered(t)
 	job := typed(t, objects, "CronJob", drillName, &batchv1.CronJob{})
@@ -259,7 +256,7 @@ func TestRestoreDrill(t *testing.T) {
 	}
 	for _, v := range pod.Volumes {
 		if v.Projected != nil && (len(v.Projected.Sources) != 1 || v.Projected.Sources[0].ServiceAccountToken.Audience != "https://custody.test") {
-			t.Errorf("volume %s is %+v, want a token for custody and for nothing else", v.Name, v.Projected.Sources)
+			t.Errorf("volume %s is %+v, want only a key store token", v.Name, v.Projected.Sources)
 		}
 	}
 	if labels.SelectorFromSet(set.Spec.Selector.MatchLabels).Matches(labels.Set(template.Labels)) {
@@ -290,7 +287,7 @@ func TestRestoreDrill(t *testing.T) {
 	}
 	slices.Sort(open)
 	if !slices.Equal(open, []string{"default-deny", "vault-custody", "vault-dns"}) {
-		t.Errorf("policies %v are for its pods, want the ways to custody and to names", open)
+		t.Errorf("policies %v select its pods, want only default deny, the key store and DNS", open)
 	}
 	if job.Spec.Suspend == nil || !*job.Spec.Suspend {
 		t.Error("it runs where no snapshots are taken")
@@ -356,8 +353,8 @@ func TestOnlyTheHeadlessServicePublishesNotReady(t *testing.T) {
 	}
 }
 
-// TestReadinessIsVerified: the kubelet verifies no certificate, so the sidecar must, and
-// must not take its pod out of the Services for what is over in a moment.
+// The kubelet does not verify certificates, so the sidecar must. A brief failure must not remove the pod from the
+// Services.
 func TestReadinessIsVerified(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
 	for _, c := range pod.Containers {
@@ -377,9 +374,9 @@ func TestReadinessIsVerified(t *testing.T) {
 	}
 }
 
-// TestNoProbeEndsAVaultThatLoads: it answers nobody meanwhile, for as long as a restore takes. Sidecars of
-// earlier releases answer /status with success: any other path would keep the Vault beside them from being ready.
-func TestNoProbeEndsAVaultThatLoads(t *testing.T) {
+// Vault does not respond while a restore is loading. The probe uses /status because older sidecars serve it too; any
+// other path would keep their Vault from becoming ready.
+func TestProbesDoNotKillALoadingVault(t *testing.T) {
 	pod := typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec
 	at := func(name string) corev1.Container {
 		return pod.Containers[slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == name })]
@@ -387,14 +384,14 @@ func TestNoProbeEndsAVaultThatLoads(t *testing.T) {
 	vault, sidecar := at("vault"), at("bootstrap")
 	start := vault.StartupProbe
 	if start == nil || start.HTTPGet == nil || start.HTTPGet.Path != "/status?started" || start.HTTPGet.Scheme != corev1.URISchemeHTTPS || start.HTTPGet.Port.IntVal != sidecar.Ports[0].ContainerPort {
-		t.Fatalf("Vault's startup probe is %+v, want one that asks the sidecar, for only the sidecar knows of a restore", start)
+		t.Fatalf("Vault's startup probe is %+v, want one that queries the sidecar, which tracks restores", start)
 	}
-	if patience := time.Duration(start.PeriodSeconds) * time.Duration(start.FailureThreshold) * time.Second; patience < 365*day {
-		t.Errorf("an empty Vault is ended after %s, and a snapshot may be loading by then", patience)
+	if killAfter := time.Duration(start.PeriodSeconds) * time.Duration(start.FailureThreshold) * time.Second; killAfter < 365*day {
+		t.Errorf("an empty Vault is killed after %s, when a snapshot may still be loading", killAfter)
 	}
 	live := vault.LivenessProbe
-	if patience := time.Duration(live.PeriodSeconds) * time.Duration(live.FailureThreshold) * time.Second; patience < 3*time.Minute {
-		t.Errorf("a Vault that becomes active is ended after %s, want 3m at least", patience)
+	if killAfter := time.Duration(live.PeriodSeconds) * time.Duration(live.FailureThreshold) * time.Second; killAfter < 3*time.Minute {
+		t.Errorf("a Vault that is becoming active is killed after %s, want at least 3m", killAfter)
 	}
 }
 
@@ -429,13 +426,13 @@ func TestNetworkPolicies(t *testing.T) {
 			t.Errorf("%s still has a placeholder, or opens everything", kube.String(object))
 		}
 		if strings.Contains(string(text), "8210") != (object.GetName() == "vault-metrics") {
-			t.Errorf("%s: the sidecar's port is opened to scrapers, and by vault-metrics alone", kube.String(object))
+			t.Errorf("%s: only vault-metrics should open the sidecar's port to scrapers", kube.String(object))
 		}
 	}
 	f := testFacts(t)
 	f.custody = nil
 	if _, err := render(testOptions(), f); err == nil || !strings.Contains(err.Error(), "vault-custody would allow no traffic") {
-		t.Errorf("got %v, want that no address is known", err)
+		t.Errorf("got %v, want an error about the missing address", err)
 	}
 }
 
@@ -466,7 +463,7 @@ func TestChecksumFollowsTheConfiguration(t *testing.T) {
 	built := testOptions()
 	built.Sidecar = "sha256:1"
 	if sum(same) == sum(built) {
-		t.Error("pods stay when the sidecar was built anew")
+		t.Error("the checksum did not change for a rebuilt sidecar")
 	}
 }
 
@@ -506,14 +503,14 @@ func TestImagesByTheirDigests(t *testing.T) {
 	}
 }
 
-// TestARebuiltSidecarIsPulled: its tag stays the same, and nodes pull a tag once.
+// The sidecar's tag does not change, and nodes pull a tag only once.
 func TestARebuiltSidecarIsPulled(t *testing.T) {
 	digest := "sha256:" + strings.Repeat("1a", 32)
 	for name, c := range map[string]struct{ registry, sidecar, want string }{
-		"by its digest":           {"registry.example/vault", digest, "registry.example/vault/vaultproof/bootstrap@" + digest},
-		"told apart otherwise":    {"registry.example/vault", "build 7", "registry.example/vault/vaultproof/bootstrap:v0.4.0"},
-		"loaded into the nodes":   {"", digest, "vaultproof/bootstrap:v0.4.0"},
-		"not told apart, as well": {"registry.example/vault", "", "registry.example/vault/vaultproof/bootstrap:v0.4.0"},
+		"by its digest":                {"registry.example/vault", digest, "registry.example/vault/vaultproof/bootstrap@" + digest},
+		"identified by another string": {"registry.example/vault", "build 7", "registry.example/vault/vaultproof/bootstrap:v0.4.0"},
+		"loaded into the nodes":        {"", digest, "vaultproof/bootstrap:v0.4.0"},
+		"not identified":               {"registry.example/vault", "", "registry.example/vault/vaultproof/bootstrap:v0.4.0"},
 	} {
 		opts := testOptions()
 		opts.Registry, opts.Sidecar = c.registry, c.sidecar
@@ -528,17 +525,17 @@ func TestARebuiltSidecarIsPulled(t *testing.T) {
 	}
 }
 
-// Every key that the sidecar is told to read has to be there, or the pod does not start.
-func TestCustodyIsToldWhatTheSidecarReads(t *testing.T) {
+// Every ConfigMap key that the sidecar references must exist, or the pod does not start.
+func TestCustodyConfigMapHasEveryReferencedKey(t *testing.T) {
 	opts := testOptions()
 	opts.Custody.Region, opts.Snapshots = "europe-west1", "gs://backups/vault"
 	objects, err := render(opts, testFacts(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := typed(t, objects, "ConfigMap", custodyMap, &corev1.ConfigMap{}).Data
-	if told["region"] != "europe-west1" || told["snapshots"] != "gs://backups/vault" {
-		t.Errorf("the region is %q, and snapshots go to %q", told["region"], told["snapshots"])
+	settings := typed(t, objects, "ConfigMap", custodyMap, &corev1.ConfigMap{}).Data
+	if settings["region"] != "europe-west1" || settings["snapshots"] != "gs://backups/vault" {
+		t.Errorf("the region is %q, and snapshots go to %q", settings["region"], settings["snapshots"])
 	}
 	for _, c := range slices.Concat(typed(t, objects, "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec.Containers,
 		typed(t, objects, "CronJob", drillName, &batchv1.CronJob{}).Spec.JobTemplate.Spec.Template.Spec.Containers) {
@@ -546,7 +543,7 @@ func TestCustodyIsToldWhatTheSidecarReads(t *testing.T) {
 			if e.ValueFrom == nil || e.ValueFrom.ConfigMapKeyRef == nil || e.ValueFrom.ConfigMapKeyRef.Name != custodyMap {
 				continue
 			}
-			if _, there := told[e.ValueFrom.ConfigMapKeyRef.Key]; !there {
+			if _, there := settings[e.ValueFrom.ConfigMapKeyRef.Key]; !there {
 				t.Errorf("ConfigMap %s lacks %s, which %s reads", custodyMap, e.ValueFrom.ConfigMapKeyRef.Key, e.Name)
 			}
 		}

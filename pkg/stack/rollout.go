@@ -20,35 +20,35 @@ import (
 )
 
 const (
-	// comeBack is how long a pod that is down may take to be ready before it is replaced
-	// ahead of the others: one that merely restarts is there well before.
-	comeBack = time.Minute
-	// replacedReady is how long its successor may take.
-	replacedReady = 3 * time.Minute
+	// restartGrace is how long an unavailable pod may take to become ready before it is replaced ahead of the
+	// others. A normal restart takes much less.
+	restartGrace = time.Minute
+	// replacementTimeout is how long the replacement pod may take to become ready.
+	replacementTimeout = 3 * time.Minute
 )
 
-// applier changes objects in the cluster, as kube.Client does.
+// applier is the subset of kube.Client that plans and applies changes.
 type applier interface {
 	Plan(ctx context.Context, objects kube.Objects) (kube.Changes, error)
 	Apply(ctx context.Context, objects kube.Objects) error
 }
 
-// replaceStuck replaces the one pod that is down, if the controller would begin with another
-// one. It begins with the highest ordinal, and where pods are managed in parallel, as ours must
-// be, it does not ask whether a lower one is ready: two of three would be gone. If more are down
-// there is no majority to lose, and new pods may be what brings it back.
+// replaceStuck replaces the only unavailable pod if the controller would replace a different pod first. The
+// controller starts with the highest ordinal and, with the Parallel pod management that the stack requires, ignores
+// the readiness of lower ordinals, so two of three pods would be down. If more pods are down, quorum is already
+// lost and new pods may restore it.
 func replaceStuck(ctx context.Context, client kubernetes.Interface, cluster applier, objects kube.Objects) error {
 	next := objects.Find("StatefulSet", statefulSetName)
 	rolls, err := replacesPods(ctx, client, cluster, next)
 	if err != nil || !rolls {
 		return err
 	}
-	stuck, err := awaitReady(ctx, client, next.GetNamespace(), comeBack)
+	stuck, err := awaitReady(ctx, client, next.GetNamespace(), restartGrace)
 	if err != nil || stuck == nil {
 		return err
 	}
 	slog.Warn("replacing an unavailable pod first, because taking down another pod would cause quorum loss", "pod", stuck.Name)
-	held, err := replacedByHand(objects)
+	held, err := withOnDeleteStrategy(objects)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func replaceStuck(ctx context.Context, client kubernetes.Interface, cluster appl
 	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 		return fmt.Errorf("replacing unavailable pod %s/%s: %w", stuck.Namespace, stuck.Name, err)
 	}
-	stuck, err = awaitReady(ctx, client, next.GetNamespace(), replacedReady)
+	stuck, err = awaitReady(ctx, client, next.GetNamespace(), replacementTimeout)
 	if err != nil || stuck == nil {
 		return err
 	}
@@ -67,18 +67,17 @@ func replaceStuck(ctx context.Context, client kubernetes.Interface, cluster appl
 		stuck.Namespace, stuck.Name, stuck.Namespace, stuck.Name)
 }
 
-// awaitReady waits until no pod is in the way of the others' replacement, and returns the one
-// that still is after the given time.
-func awaitReady(ctx context.Context, client kubernetes.Interface, namespace string, patience time.Duration) (*corev1.Pod, error) {
+// awaitReady waits until no pod blocks the rollout. After the timeout it returns the pod that still does.
+func awaitReady(ctx context.Context, client kubernetes.Interface, namespace string, timeout time.Duration) (*corev1.Pod, error) {
 	var stuck *corev1.Pod
-	err := wait.PollUntilContextTimeout(ctx, readyPoll, patience, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(ctx, readyPoll, timeout, true, func(ctx context.Context) (bool, error) {
 		pods, err := client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: podSelector})
 		if err != nil {
 			return false, fmt.Errorf("listing the pods of namespace %s before they are replaced: %w", namespace, err)
 		}
 		was := stuck
-		if stuck = inTheWay(namespace, pods.Items); stuck != nil && was == nil {
-			slog.Info("waiting for a pod to become ready before replacing the others", "pod", stuck.Name, "atMost", patience)
+		if stuck = blockingPod(namespace, pods.Items); stuck != nil && was == nil {
+			slog.Info("waiting for a pod to become ready before replacing the others", "pod", stuck.Name, "atMost", timeout)
 		}
 		return stuck == nil, nil
 	})
@@ -91,9 +90,8 @@ func awaitReady(ctx context.Context, client kubernetes.Interface, namespace stri
 	return nil, err
 }
 
-// replacedByHand returns the objects with a StatefulSet that replaces a pod when it is deleted,
-// and not before.
-func replacedByHand(objects kube.Objects) (kube.Objects, error) {
+// withOnDeleteStrategy returns the objects with the StatefulSet's update strategy set to OnDelete.
+func withOnDeleteStrategy(objects kube.Objects) (kube.Objects, error) {
 	held := slices.Clone(objects)
 	i := slices.Index(held, held.Find("StatefulSet", statefulSetName))
 	held[i] = held[i].DeepCopy()
@@ -104,8 +102,8 @@ func replacedByHand(objects kube.Objects) (kube.Objects, error) {
 	return held, nil
 }
 
-// replacesPods reports whether pods of a StatefulSet that exists would be replaced by the next
-// one; or are to be already, because an earlier deployment did not get to the end.
+// replacesPods reports whether applying next would replace the pods of an existing StatefulSet, or an earlier
+// rollout is incomplete.
 func replacesPods(ctx context.Context, client kubernetes.Interface, cluster applier, next *unstructured.Unstructured) (bool, error) {
 	live, err := client.AppsV1().StatefulSets(next.GetNamespace()).Get(ctx, next.GetName(), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && live.DeletionTimestamp != nil {
@@ -121,15 +119,15 @@ func replacesPods(ctx context.Context, client kubernetes.Interface, cluster appl
 	return live.Status.CurrentRevision != live.Status.UpdateRevision || slices.ContainsFunc(changes, replaces), nil
 }
 
-// replaces reports whether a change of a StatefulSet may have its pods replaced. One without fields is
-// not known, because a webhook does not tell what it would do.
+// replaces reports whether a StatefulSet change may replace pods. An update without fields counts, because it
+// means that a webhook rejected the dry run.
 func replaces(c kube.Change) bool {
 	return c.Action == kube.Remake || c.Action == kube.Update && len(c.Fields) == 0 || slices.ContainsFunc(c.Fields, func(f kube.Field) bool { return strings.HasPrefix(f.Path, "spec.template.") })
 }
 
-// inTheWay is the one pod that is not ready, unless it is the one to be replaced first; nil if
-// there is none, or more than one. One that is missing has its name alone.
-func inTheWay(namespace string, pods []corev1.Pod) *corev1.Pod {
+// blockingPod returns the only pod that is not ready, unless the controller would replace it first. It returns nil
+// if no pod or several pods are not ready. For a missing pod, only the name and namespace are set.
+func blockingPod(namespace string, pods []corev1.Pod) *corev1.Pod {
 	var down []*corev1.Pod
 	for i := range Pods {
 		name := fmt.Sprintf("%s-%d", statefulSetName, i)

@@ -20,12 +20,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// roll is a cluster with a StatefulSet, whose pods are ready but for those named.
+// roll is a fake cluster with a StatefulSet and its pods.
 type roll struct {
 	*fake.Clientset
 	changes kube.Changes // of the StatefulSet
-	applied int          // how often the objects were, with a StatefulSet whose pods are replaced by hand
-	heals   bool         // a pod that was deleted comes back ready
+	applied int          // the number of Apply calls with the OnDelete strategy
+	heals   bool         // a deleted pod is recreated ready
 }
 
 func rolling(t *testing.T, changes kube.Changes, down ...string) *roll {
@@ -38,7 +38,7 @@ func rolling(t *testing.T, changes kube.Changes, down ...string) *roll {
 	r := &roll{Clientset: client("", objects...), changes: changes, heals: true}
 	r.PrependReactor("delete", "pods", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		if r.applied == 0 {
-			t.Error("a pod was deleted that comes back as it was")
+			t.Error("a pod was deleted before the new template was applied")
 		}
 		name := action.(clienttesting.DeleteAction).GetName()
 		return true, nil, r.Tracker().Update(corev1.SchemeGroupVersion.WithResource("pods"), vaultPod(name, r.heals), "vault")
@@ -57,7 +57,7 @@ func (r *roll) Apply(_ context.Context, objects kube.Objects) error {
 	return err
 }
 
-// deleted names the pods that were.
+// deleted returns the names of the deleted pods.
 func (r *roll) deleted() string {
 	var names []string
 	for _, action := range r.Actions() {
@@ -77,10 +77,10 @@ func vaultPod(name string, ready bool) *corev1.Pod {
 	return pod
 }
 
-// newImage is the change of a StatefulSet whose pods are replaced.
+// newImage is a StatefulSet change that replaces the pods.
 var newImage = kube.Changes{{Action: kube.Update, Fields: []kube.Field{{Path: "spec.template.spec.containers[vault].image"}}}}
 
-func TestThePodThatIsDownIsReplacedFirst(t *testing.T) {
+func TestUnavailablePodIsReplacedFirst(t *testing.T) {
 	objects := rendered(t)
 	other := kube.Changes{{Action: kube.Update, Fields: []kube.Field{{Path: "spec.replicas"}}}}
 	for name, c := range map[string]struct {
@@ -90,12 +90,12 @@ func TestThePodThatIsDownIsReplacedFirst(t *testing.T) {
 	}{
 		"all are ready":                  {newImage, nil, ""},
 		"the one that is replaced first": {newImage, []string{"vault-2"}, ""},
-		"there is no majority to lose":   {newImage, []string{"vault-0", "vault-1"}, ""},
+		"quorum is already lost":         {newImage, []string{"vault-0", "vault-1"}, ""},
 		"nothing is replaced":            {other, []string{"vault-0"}, ""},
-		"two would be gone":              {newImage, []string{"vault-0"}, "vault-0"},
-		"two would be gone, the other":   {newImage, []string{"vault-1"}, "vault-1"},
-		"a webhook does not tell":        {kube.Changes{{Action: kube.Update}}, []string{"vault-1"}, "vault-1"},
-		"the set is made anew":           {kube.Changes{{Action: kube.Remake}}, []string{"vault-1"}, "vault-1"},
+		"vault-0 is down":                {newImage, []string{"vault-0"}, "vault-0"},
+		"vault-1 is down":                {newImage, []string{"vault-1"}, "vault-1"},
+		"a webhook rejects the dry run":  {kube.Changes{{Action: kube.Update}}, []string{"vault-1"}, "vault-1"},
+		"the StatefulSet is recreated":   {kube.Changes{{Action: kube.Remake}}, []string{"vault-1"}, "vault-1"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
@@ -103,17 +103,17 @@ func TestThePodThatIsDownIsReplacedFirst(t *testing.T) {
 			if err := replaceStuck(t.Context(), r, r, objects); err != nil || r.deleted() != c.want {
 				t.Errorf("%s: deleted %q, want %q (%v)", name, r.deleted(), c.want, err)
 			}
-			if took := time.Since(start); (c.want == "") != (took == 0) || took > comeBack+readyPoll {
+			if took := time.Since(start); (c.want == "") != (took == 0) || took > restartGrace+readyPoll {
 				t.Errorf("%s: decided after %s", name, took)
 			}
 		})
 	}
 	if kind, _, _ := unstructured.NestedString(objects.Find("StatefulSet", statefulSetName).Object, "spec", "updateStrategy", "type"); kind != "RollingUpdate" {
-		t.Errorf("what is applied at the end has the strategy %s", kind)
+		t.Errorf("the final objects have the strategy %s", kind)
 	}
 }
 
-func TestAPodThatStaysDownSavesTheOthers(t *testing.T) {
+func TestRolloutStopsIfTheReplacementIsNotReady(t *testing.T) {
 	objects := rendered(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := rolling(t, newImage, "vault-0")
@@ -125,8 +125,8 @@ func TestAPodThatStaysDownSavesTheOthers(t *testing.T) {
 	})
 }
 
-// The template is what was asked for already, and the pods are not.
-func TestADeploymentThatWasCutShortIsARollout(t *testing.T) {
+// The template is already up to date, but the pods are not.
+func TestInterruptedDeploymentCountsAsARollout(t *testing.T) {
 	objects := rendered(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := rolling(t, nil, "vault-0")
@@ -144,12 +144,12 @@ func TestADeploymentThatWasCutShortIsARollout(t *testing.T) {
 	})
 }
 
-func TestAPodThatRestartsIsWaitedFor(t *testing.T) {
+func TestRolloutWaitsForARestartingPod(t *testing.T) {
 	objects := rendered(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := rolling(t, newImage, "vault-0")
 		go func() {
-			time.Sleep(comeBack / 2)
+			time.Sleep(restartGrace / 2)
 			if _, err := r.CoreV1().Pods("vault").UpdateStatus(t.Context(), vaultPod("vault-0", true), metav1.UpdateOptions{}); err != nil {
 				t.Error(err)
 			}

@@ -38,8 +38,8 @@ func Running(ctx context.Context, client kubernetes.Interface, namespace string)
 	return Installed{Image: image, Version: ran.String()}, nil
 }
 
-// running returns the image of the newest Vault that is known to have used the data, and its version; nil
-// if there is none.
+// running returns the image and version of the newest Vault known to have used the data. The version is nil if
+// there is none.
 func running(ctx context.Context, client kubernetes.Interface, namespace string) (string, *version.Version, error) {
 	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
@@ -51,7 +51,7 @@ func running(ctx context.Context, client kubernetes.Interface, namespace string)
 		return "", nil, err
 	}
 	if exists {
-		// Of two images with the same version, the one that is being rolled out counts.
+		// If two images have the same version, prefer the one being rolled out.
 		next, ran, err := newestPod(ctx, client, namespace, imageOf(live.Spec.Template.Spec))
 		if err != nil || ran != nil && (newest == nil || !ran.LessThan(newest)) {
 			return next, ran, err
@@ -60,17 +60,18 @@ func running(ctx context.Context, client kubernetes.Interface, namespace string)
 			image, newest = settledImage(live, true)
 		}
 	}
-	left, ran, err := leftBy(ctx, client, namespace)
+	left, ran, err := imageFromPVCs(ctx, client, namespace)
 	if err != nil || ran != nil && (newest == nil || newest.LessThan(ran)) {
 		return left, ran, err
 	}
 	return image, newest, nil
 }
 
-// settledImage returns the image that all pods of a Vault had last, and its version by the tag; nil if the tag
-// tells none, or it is not known that Vault ever started with it. It is if the Vault was scaled to no pods, and,
-// where its pods are silent, if a rollout of this image has ended: they are new, and cannot start. A StatefulSet
-// that was made anew counts as rolled out before it has replaced a pod, but then the earlier pods tell theirs.
+// settledImage returns the image that all Vault pods last ran and the version in its tag. The version is nil if the
+// tag has none or Vault is not known to have started with that image. It is known to have started if Vault was
+// scaled to zero, or if the pods report no version (silent) and a rollout of the image has completed: the pods are
+// then new and unable to start. A recreated StatefulSet counts as rolled out before it replaces any pod, but in
+// that case the old pods report their version.
 func settledImage(live *appsv1.StatefulSet, silent bool) (image string, ran *version.Version) {
 	stopped := live.Spec.Replicas != nil && *live.Spec.Replicas == 0
 	status := live.Status
@@ -86,8 +87,8 @@ func settledImage(live *appsv1.StatefulSet, silent bool) (image string, ran *ver
 	return image, ran
 }
 
-// newestPod returns the image of the Vault pod with the newest version, and that version; nil if no pod
-// tells one. Unless it is empty, only pods with the given image count.
+// newestPod returns the image and version of the Vault pod with the newest version. The version is nil if no pod
+// reports one. If only is not empty, pods with other images are ignored.
 func newestPod(ctx context.Context, client kubernetes.Interface, namespace, only string) (image string, newest *version.Version, err error) {
 	pods, err := client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: podSelector})
 	if err != nil {
@@ -103,7 +104,7 @@ func newestPod(ctx context.Context, client kubernetes.Interface, namespace, only
 	return image, newest, nil
 }
 
-// versionOf is the version that the tag of an image names. Of what is pinned, the digest tells none.
+// versionOf returns the version in an image's tag, ignoring any digest.
 func versionOf(image string) (*version.Version, error) {
 	_, tag := kube.SplitTag(image)
 	return version.ParseGeneric(tag)
@@ -129,7 +130,7 @@ func imageOf(spec corev1.PodSpec) string {
 	return ""
 }
 
-// replaceImage does so in every container of an object, however deep.
+// replaceImage recursively replaces an image in every container of an object.
 func replaceImage(content any, from, to string) {
 	switch c := content.(type) {
 	case map[string]any:

@@ -17,15 +17,15 @@ func TestARunningVaultKeepsItsVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := imageOf(spec)
+	defaultImage := imageOf(spec)
 	for name, c := range map[string]struct{ image, running, want string }{
 		"upgraded":             {"hashicorp/vault:99.0.1", "99.0.1", "hashicorp/vault:99.0.1"},
 		"by another name":      {"own/vault:stable", "99.0.1-ent", "own/vault:stable"},
 		"older":                {"hashicorp/vault:1.21.1", "1.21.1", "hashicorp/vault:1.21.1"},
-		"in another registry":  {"old.example/" + told, strings.TrimPrefix(told, "hashicorp/vault:"), told},
+		"in another registry":  {"old.example/" + defaultImage, strings.TrimPrefix(defaultImage, "hashicorp/vault:"), defaultImage},
 		"another edition":      {"hashicorp/vault-enterprise:1.21.4-ent", "1.21.4-ent", "hashicorp/vault-enterprise:1.21.4-ent"},
-		"a version not known":  {"own/vault:stable", "", told},
-		"as the manifests say": {told, "99.0.1", told},
+		"a version not known":  {"own/vault:stable", "", defaultImage},
+		"the manifests' image": {defaultImage, "99.0.1", defaultImage},
 	} {
 		objects := rendered(t)
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
@@ -45,7 +45,7 @@ func TestARunningVaultKeepsItsVersion(t *testing.T) {
 	const digest = "@sha256:7b0c5ff1d2a3"
 	pinned := rendered(t)
 	for _, object := range pinned {
-		replaceImage(object.Object, told, told+digest)
+		replaceImage(object.Object, defaultImage, defaultImage+digest)
 	}
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: "hashicorp/vault:99.0.1"}}
@@ -55,27 +55,27 @@ func TestARunningVaultKeepsItsVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	if spec, err = podSpec(pinned.Find("StatefulSet", statefulSetName)); err != nil || imageOf(spec) != "hashicorp/vault:99.0.1" {
-		t.Errorf("by a digest Vault goes back to %s (%v)", imageOf(spec), err)
+		t.Errorf("with a pinned image, Vault reverts to %s (%v)", imageOf(spec), err)
 	}
 	if err := keepRunning(t.Context(), client(""), manifests, Options{Namespace: "vault"}); err != nil {
 		t.Errorf("a new stack: %v", err)
 	}
 }
 
-// After an upgrade, pods may be new and unable to start, as when a node pool was replaced and its nodes cannot
-// pull the image: the data is of the newer version all the same.
-func TestPodsThatTellNothingDoNotBringAnOlderVaultBack(t *testing.T) {
+// After an upgrade, new pods may be unable to start, for example if a replaced node pool cannot pull the image. The
+// data still belongs to the newer version.
+func TestPodsWithoutAVersionCauseNoDowngrade(t *testing.T) {
 	const upgraded = "hashicorp/vault:99.0.1"
 	for name, c := range map[string]struct {
 		status     appsv1.StatefulSetStatus
 		generation int64
-		earlier    string // image of a pod that tells its version
+		earlier    string // the image of a pod that reports its version
 		kept       bool
 	}{
-		"the rollout ended":             {status: appsv1.StatefulSetStatus{CurrentRevision: "b", UpdateRevision: "b"}, kept: true},
-		"it never did":                  {status: appsv1.StatefulSetStatus{CurrentRevision: "a", UpdateRevision: "b"}},
-		"the controller has not looked": {status: appsv1.StatefulSetStatus{CurrentRevision: "a", UpdateRevision: "a", ObservedGeneration: 1}, generation: 2},
-		"it was made anew":              {status: appsv1.StatefulSetStatus{CurrentRevision: "b", UpdateRevision: "b"}, earlier: "hashicorp/vault:1.20.4"},
+		"the rollout completed":          {status: appsv1.StatefulSetStatus{CurrentRevision: "b", UpdateRevision: "b"}, kept: true},
+		"the rollout never completed":    {status: appsv1.StatefulSetStatus{CurrentRevision: "a", UpdateRevision: "b"}},
+		"the generation is not observed": {status: appsv1.StatefulSetStatus{CurrentRevision: "a", UpdateRevision: "a", ObservedGeneration: 1}, generation: 2},
+		"the StatefulSet was recreated":  {status: appsv1.StatefulSetStatus{CurrentRevision: "b", UpdateRevision: "b"}, earlier: "hashicorp/vault:1.20.4"},
 	} {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault", Generation: c.generation}, Status: c.status}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: upgraded}}
@@ -99,7 +99,7 @@ func TestPodsThatTellNothingDoNotBringAnOlderVaultBack(t *testing.T) {
 		}
 		noted, err := cluster.CoreV1().PersistentVolumeClaims("vault").Get(t.Context(), volume.Name, metav1.GetOptions{})
 		if err != nil || (noted.Annotations[lastImage] == upgraded) != c.kept {
-			t.Errorf("%s: a removal notes %v (%v), want the newer one: %t", name, noted.Annotations, err, c.kept)
+			t.Errorf("%s: a removal records %v (%v), want the newer image: %t", name, noted.Annotations, err, c.kept)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestExistingDataKeepsItsImage(t *testing.T) {
 		if err := cluster.CoreV1().Pods("vault").Delete(t.Context(), "vault-0", metav1.DeleteOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := NoteImage(t.Context(), cluster, "vault"); err != nil { // a removal that was begun again
+		if err := NoteImage(t.Context(), cluster, "vault"); err != nil { // a repeated removal
 			t.Fatal(err)
 		}
 		objects := rendered(t)

@@ -12,12 +12,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// ofUpgrade refuses a Vault whose pods an upgrade is replacing, or has left half-way: a deployment would have
-// Kubernetes replace the rest from the highest ordinal down, be that the active pod or not, while the upgrade
-// replaces others. One that has ended, or was undone, is no longer in the way, also if the annotation stayed.
-func ofUpgrade(ctx context.Context, client kubernetes.Interface, namespace string) ([]error, error) {
+// checkUpgrade rejects a deployment while an upgrade is in progress or interrupted. Kubernetes would replace the
+// remaining pods from the highest ordinal down, regardless of which is active, while the upgrade replaces others.
+// A completed or rolled-back upgrade does not block a deployment, even if its annotation remains.
+func checkUpgrade(ctx context.Context, client kubernetes.Interface, namespace string) ([]error, error) {
 	live, err := client.AppsV1().StatefulSets(namespace).Get(ctx, statefulSetName, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the latter is a lack of its own
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the permission check reports Forbidden
 		return nil, nil
 	}
 	if err != nil {
@@ -42,8 +42,8 @@ func ofUpgrade(ctx context.Context, client kubernetes.Interface, namespace strin
 	return nil, nil
 }
 
-// newerImage is the one to which an upgrade leads: once it has stopped, the StatefulSet may have the earlier
-// image again. Where the tags do not tell, it is the second one.
+// newerImage returns the target image of an upgrade. After an upgrade stops, the StatefulSet may have the earlier
+// image again. If the tags are not versions, it returns the second image.
 func newerImage(one, two string) string {
 	a, err := versionOf(one)
 	if err != nil {

@@ -22,7 +22,7 @@ var ErrDowngrade = errors.New("a downgrade on existing data is not supported")
 
 const vaultImage = "hashicorp/vault"
 
-// vaultImageOf is the image of Vault's servers among the objects.
+// vaultImageOf returns the Vault server image in the objects.
 func vaultImageOf(objects kube.Objects) (string, error) {
 	set := objects.Find("StatefulSet", statefulSetName)
 	if set == nil {
@@ -43,7 +43,7 @@ func selectVersion(objects kube.Objects, opts Options) error {
 	case opts.VaultVersion != "":
 		tag = opts.VaultVersion
 	case opts.Digests[vaultImage+":"+tag] == "":
-		// The registry was filled where only another version was available.
+		// Only a different version was available when the images were pushed.
 		var newest *version.Version
 		for pushed := range opts.Digests {
 			repository, other := kube.SplitTag(pushed)
@@ -58,8 +58,8 @@ func selectVersion(objects kube.Objects, opts Options) error {
 	return nil
 }
 
-// keepRunning keeps the image of an existing Vault that has another version than the objects, even if only
-// its data is left. A requested version replaces it, unless that is a downgrade.
+// keepRunning keeps the image of an existing Vault whose version differs from the objects', even if only its PVCs
+// remain. An explicitly requested version replaces it, unless that is a downgrade.
 func keepRunning(ctx context.Context, client kubernetes.Interface, objects kube.Objects, opts Options) error {
 	want, err := vaultImageOf(objects)
 	if err != nil {
@@ -87,8 +87,8 @@ func keepRunning(ctx context.Context, client kubernetes.Interface, objects kube.
 	return nil
 }
 
-// useLoaded gives a new stack on our kind cluster, whose nodes pull no images, the newest version up to the
-// default that was loaded into them. On any other cluster it changes nothing.
+// useLoaded selects the newest loaded version, up to the default, for a new stack on the kind cluster, whose nodes
+// do not pull images. It changes nothing on other clusters.
 func useLoaded(ctx context.Context, client kubernetes.Interface, objects kube.Objects, image string, wanted *version.Version) error {
 	nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 1})
 	if apierrors.IsForbidden(err) {
@@ -116,23 +116,23 @@ func useLoaded(ctx context.Context, client kubernetes.Interface, objects kube.Ob
 	return nil
 }
 
-// ofVersion reports a downgrade before anything is changed.
-func ofVersion(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) ([]error, error) {
+// checkVersion reports a downgrade before anything is changed.
+func checkVersion(ctx context.Context, client kubernetes.Interface, opts Options, objects kube.Objects) ([]error, error) {
 	if opts.VaultVersion == "" {
 		return nil, nil
 	}
 	switch err := keepRunning(ctx, client, objects, opts); {
 	case errors.Is(err, ErrDowngrade):
 		return []error{fmt.Errorf("%w; omit the version to keep the existing one", err)}, nil
-	case apierrors.IsForbidden(err): // the check of permissions reports it
+	case apierrors.IsForbidden(err): // reported by the permission check
 		return nil, nil
 	default:
 		return nil, err
 	}
 }
 
-// sameEdition reports whether two images differ at most in registry and digest. An Enterprise or custom
-// image is not replaced because the default has reached its version.
+// sameEdition reports whether two images differ at most in registry and digest. This keeps an Enterprise or custom
+// image from being replaced when the default reaches the same version.
 func sameEdition(one, other string) bool {
 	oneName, oneTag := kube.SplitTag(one)
 	otherName, otherTag := kube.SplitTag(other)

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy"
 )
 
-// existing is a StatefulSet with the given image and one pod that runs a version.
+// existing returns a StatefulSet with the given image and one pod that runs the given version.
 func existing(template, running string) []runtime.Object {
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: statefulSetName, Namespace: "vault"}}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault", Image: template}}
@@ -22,7 +22,7 @@ func existing(template, running string) []runtime.Object {
 	return []runtime.Object{set, pod}
 }
 
-// loaded is a node of our kind cluster with these versions of Vault.
+// loaded returns a kind node that has these versions of Vault.
 func loaded(versions ...string) []runtime.Object {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "kind", Annotations: map[string]string{}}}
 	for _, v := range versions {

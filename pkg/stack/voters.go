@@ -17,12 +17,11 @@ import (
 
 const raftConfiguration = "sys/storage/raft/configuration"
 
-// voterCount asks the active pod for raft's configuration. A pod that joined votes
-// only after autopilot's stabilisation time (10 s), and an active pod that dies before
-// that takes the quorum with it: unsealed pods alone are not enough.
+// voterCount returns a function that counts the voters in a pod's Raft configuration. Unsealed pods are not enough:
+// a pod that joins becomes a voter only after autopilot's stabilization time (10 s), and losing the active pod
+// before then causes quorum loss.
 //
-// The provisioner token is used, and where its policy does not allow this, the root
-// token, as long as custody has it.
+// It uses the provisioner token. If that token is denied, it uses the root token while the key store still has it.
 func voterCount(config *rest.Config, client kubernetes.Interface, opts Options) func(context.Context, string) (int, error) {
 	return func(ctx context.Context, pod string) (int, error) {
 		ca, err := client.CoreV1().ConfigMaps(opts.Namespace).Get(ctx, caConfigMap, metav1.GetOptions{})
