@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 )
 
-// operators are those of node selectors in terms of label selectors.
+// operators maps node selector operators to label selector operators.
 var operators = map[corev1.NodeSelectorOperator]selection.Operator{
 	corev1.NodeSelectorOpIn: selection.In, corev1.NodeSelectorOpNotIn: selection.NotIn,
 	corev1.NodeSelectorOpExists: selection.Exists, corev1.NodeSelectorOpDoesNotExist: selection.DoesNotExist,
@@ -23,13 +23,13 @@ func Admits(selector corev1.NodeSelector, n corev1.Node) (bool, error) {
 	for _, term := range selector.NodeSelectorTerms {
 		all := len(term.MatchExpressions)+len(term.MatchFields) > 0
 		for _, e := range term.MatchExpressions {
-			demand, err := labels.NewRequirement(e.Key, operators[e.Operator], e.Values)
+			requirement, err := labels.NewRequirement(e.Key, operators[e.Operator], e.Values)
 			if err != nil {
 				return false, fmt.Errorf("parsing the node selector requirement for label %s: %w", e.Key, err)
 			}
-			all = all && demand.Matches(labels.Set(n.Labels))
+			all = all && requirement.Matches(labels.Set(n.Labels))
 		}
-		for _, e := range term.MatchFields { // metadata.name is the only one there is
+		for _, e := range term.MatchFields { // metadata.name is the only supported field
 			all = all && slices.Contains(e.Values, n.Name) == (e.Operator == corev1.NodeSelectorOpIn)
 		}
 		if all {
@@ -39,14 +39,13 @@ func Admits(selector corev1.NodeSelector, n corev1.Node) (bool, error) {
 	return false, nil
 }
 
-// passingTaints begins the keys of taints that Kubernetes itself sets: a cordon, a node that is not
-// ready.
-const passingTaints = "node.kubernetes.io/"
+// transientTaintPrefix is the key prefix of the taints that Kubernetes sets, such as for a cordoned or unready node.
+const transientTaintPrefix = "node.kubernetes.io/"
 
-// TakesPods reports whether a node takes pods of a template, by its labels and lasting taints.
+// TakesPods reports whether a node's labels and permanent taints allow pods with the given spec.
 func TakesPods(node *corev1.Node, spec corev1.PodSpec) bool {
 	for _, taint := range node.Spec.Taints {
-		if taint.Effect == corev1.TaintEffectPreferNoSchedule || strings.HasPrefix(taint.Key, passingTaints) {
+		if taint.Effect == corev1.TaintEffectPreferNoSchedule || strings.HasPrefix(taint.Key, transientTaintPrefix) {
 			continue
 		}
 		if !slices.ContainsFunc(spec.Tolerations, func(t corev1.Toleration) bool { return t.ToleratesTaint(logr.Discard(), &taint, false) }) {
@@ -60,5 +59,5 @@ func TakesPods(node *corev1.Node, spec corev1.PodSpec) bool {
 		return true
 	}
 	admitted, err := Admits(*spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution, *node)
-	return admitted && err == nil // the API server lets no selector in that cannot be read
+	return admitted && err == nil // the API server rejects invalid selectors
 }

@@ -10,9 +10,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// APIServers are where pods reach the Kubernetes API: the Service's own address and the
-// endpoints behind it, because policies are enforced before or after the translation
-// depending on the network.
+// APIServers returns the addresses at which pods reach the Kubernetes API. It includes both the Service and its
+// endpoints, because network plugins differ in whether they enforce policies before or after DNAT.
 func APIServers(ctx context.Context, client kubernetes.Interface) ([]netip.AddrPort, error) {
 	service, err := client.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, "kubernetes", metav1.GetOptions{})
 	if err != nil {

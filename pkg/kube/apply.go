@@ -17,9 +17,8 @@ import (
 	"k8s.io/client-go/dynamic"
 )
 
-// carryOut makes a planned change. It may be ended at any moment: what is missing then is made by the
-// next Apply.
-func (c *Client) carryOut(ctx context.Context, change Change) error {
+// applyChange executes a planned change. It is safe to interrupt, because the next Apply completes it.
+func (c *Client) applyChange(ctx context.Context, change Change) error {
 	if change.Action == Keep {
 		slog.Debug("unchanged", "object", String(change.Object))
 		return nil
@@ -42,7 +41,7 @@ func (c *Client) carryOut(ctx context.Context, change Change) error {
 		}
 	case Create:
 		if change.live != nil {
-			// An earlier removal is still under way: what is applied now would go with it.
+			// An earlier deletion is still in progress and would also remove anything applied now.
 			slog.Info("waiting for the previous object to be deleted", "object", String(change.Object))
 			limit, cancel := context.WithTimeout(ctx, goneTimeout)
 			defer cancel()
@@ -66,13 +65,13 @@ func (c *Client) carryOut(ctx context.Context, change Change) error {
 		}
 	}
 	if change.Object.GetKind() == "Secret" {
-		return dropAside(ctx, resource, change.Object.GetName())
+		return deleteBackup(ctx, resource, change.Object.GetName())
 	}
 	return nil
 }
 
-// reattach gives an object that was made anew what others had attached to the earlier one, and not as
-// ours: that would go as soon as it is not wanted.
+// reattach restores the labels and annotations of other clients on a recreated object. It uses a separate field
+// manager, because the next Apply would otherwise remove them.
 func reattach(ctx context.Context, resource dynamic.ResourceInterface, change Change) error {
 	others := attached(change.live, change.Object)
 	if others == nil {
@@ -88,14 +87,14 @@ func reattach(ctx context.Context, resource dynamic.ResourceInterface, change Ch
 	return nil
 }
 
-// clear deletes the live object to make room for the next one.
+// clear deletes the live object so that it can be recreated.
 func (c *Client) clear(ctx context.Context, resource dynamic.ResourceInterface, change Change) error {
 	policy := metav1.DeletePropagationBackground
 	switch change.Object.GetKind() {
 	case "StatefulSet":
-		policy = metav1.DeletePropagationOrphan // the next one takes its pods and volumes
+		policy = metav1.DeletePropagationOrphan // the new StatefulSet adopts the pods and volumes
 	case "Secret":
-		if err := setAside(ctx, resource, change.live); err != nil {
+		if err := backUpSecret(ctx, resource, change.live); err != nil {
 			return err
 		}
 	}
@@ -111,11 +110,11 @@ func (c *Client) clear(ctx context.Context, resource dynamic.ResourceInterface, 
 	return c.waitGone(limit, change.Object)
 }
 
-// AsideSuffix follows the name of a Secret in that of its copy, which is there while the Secret is
-// made anew. Whoever does not find a Secret whose content cannot be made again looks for the copy.
+// AsideSuffix is appended to a Secret's name for the backup copy that exists while the Secret is recreated. A caller
+// that cannot regenerate a missing Secret should look for the copy.
 const AsideSuffix = "-set-aside"
 
-func setAside(ctx context.Context, resource dynamic.ResourceInterface, live *unstructured.Unstructured) error {
+func backUpSecret(ctx context.Context, resource dynamic.ResourceInterface, live *unstructured.Unstructured) error {
 	aside := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "v1", "kind": "Secret", "type": live.Object["type"], "data": live.Object["data"],
 		"metadata": map[string]any{
@@ -128,7 +127,7 @@ func setAside(ctx context.Context, resource dynamic.ResourceInterface, live *uns
 	return nil
 }
 
-func dropAside(ctx context.Context, resource dynamic.ResourceInterface, name string) error {
+func deleteBackup(ctx context.Context, resource dynamic.ResourceInterface, name string) error {
 	aside, err := resource.Get(ctx, name+AsideSuffix, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && !Managed(aside) {
 		return nil
@@ -142,8 +141,8 @@ func dropAside(ctx context.Context, resource dynamic.ResourceInterface, name str
 	return nil
 }
 
-// adopt gives the pods that an earlier StatefulSet of the same name left the labels that the next one
-// selects: those it has not got it would neither take nor be able to make again.
+// adopt adds the new StatefulSet's pod labels to the pods orphaned by its predecessor. Without them, the controller
+// could neither adopt nor recreate those pods.
 func (c *Client) adopt(ctx context.Context, set *unstructured.Unstructured) error {
 	labels, _, err := unstructured.NestedStringMap(set.Object, "spec", "template", "metadata", "labels")
 	if err != nil {
@@ -170,7 +169,7 @@ func (c *Client) adopt(ctx context.Context, set *unstructured.Unstructured) erro
 	return nil
 }
 
-// subset reports whether all of some labels are among others.
+// subset reports whether others contains every label in some.
 func subset(some, others map[string]string) bool {
 	for key, value := range some {
 		if others[key] != value {
@@ -188,12 +187,12 @@ func paths(fields []Field) string {
 	return firstOf(all)
 }
 
-// mostNames is how many names a line has.
-const mostNames = 5
+// maxNames is the maximum number of names in one line.
+const maxNames = 5
 
 func firstOf(names []string) string {
-	if more := len(names) - mostNames; more > 0 {
-		names = append(slices.Clone(names[:mostNames]), fmt.Sprintf("and %d more", more))
+	if more := len(names) - maxNames; more > 0 {
+		names = append(slices.Clone(names[:maxNames]), fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(names, ", ")
 }

@@ -7,38 +7,38 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Action is what Apply does to an object.
+// Action is the operation that Apply performs on an object.
 type Action string
 
 // The actions.
 const (
-	// Keep leaves an object that is as wanted.
+	// Keep leaves an up-to-date object unchanged.
 	Keep Action = "keep"
-	// Create makes one that is not there.
+	// Create creates a missing object.
 	Create Action = "create"
-	// Update changes one in place.
+	// Update updates an object in place.
 	Update Action = "change"
-	// Remake deletes one that the API server does not let be changed so, and makes it anew. What
-	// belongs to it, such as the pods and volumes of a StatefulSet, stays.
+	// Remake deletes and recreates an object that cannot be updated in place. Its dependents, such as the pods and
+	// volumes of a StatefulSet, are kept.
 	Remake Action = "make anew"
 )
 
-// Change is what Apply does to one object, and why.
+// Change describes the action that Apply takes for one object, and the reason.
 type Change struct {
 	Action Action
-	// Object is the wanted one.
+	// Object is the desired object.
 	Object *unstructured.Unstructured
-	// Fields differ between the cluster and what is wanted.
+	// Fields lists the differences between the live and the desired object.
 	Fields []Field
-	// Because is what the API server has against a change in place, for Remake.
+	// Because is the API server's reason for rejecting an in-place update. It is set for Remake.
 	Because string
 
-	// live is the object in the cluster, and next what takes its place.
+	// live is the object in the cluster, and next is its replacement.
 	live, next *unstructured.Unstructured
 }
 
-// String is for a person: the object and what becomes of it, and a line for each field. It holds no
-// value of a Secret, nor text that somebody else wrote where passwords are often put.
+// String describes the action and the object, followed by one line per field. It omits Secret values and the live
+// values of fields that often contain passwords.
 func (c Change) String() string {
 	var text strings.Builder
 	verb := string(c.Action)
@@ -58,10 +58,10 @@ func (c Change) String() string {
 	return text.String()
 }
 
-// Changes are those of several objects.
+// Changes is a list of changes.
 type Changes []Change
 
-// Drift are the changes to objects that are there.
+// Drift returns the changes to existing objects.
 func (c Changes) Drift() (drift Changes) {
 	for _, change := range c {
 		if change.Action == Update || change.Action == Remake {
@@ -71,7 +71,7 @@ func (c Changes) Drift() (drift Changes) {
 	return drift
 }
 
-// String is the text of all changes.
+// String describes all changes.
 func (c Changes) String() string {
 	var text strings.Builder
 	for _, change := range c {

@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/util/retry"
 )
 
-// ErrForeign is wrapped by errors about objects that exist and are not ours.
+// ErrForeign means that an object exists and is not managed by vaultproof.
 var ErrForeign = errors.New("it already exists and is not managed by vaultproof (no label " + ManagedByLabel + "=" + ManagedBy + ")")
 
 // Client applies and deletes objects of any kind.
@@ -32,7 +32,7 @@ type Client struct {
 	poll      time.Duration
 }
 
-// New connects to the cluster. Nothing is sent yet.
+// New returns a client for the cluster. It sends no requests.
 func New(config *rest.Config) (*Client, error) {
 	config = Fast(config)
 	disco, err := discovery.NewDiscoveryClientForConfig(config)
@@ -47,8 +47,8 @@ func New(config *rest.Config) (*Client, error) {
 	return &Client{dynamic: dyn, discovery: disco, mapper: mapper, poll: 200 * time.Millisecond}, nil
 }
 
-// Fast returns a copy of config whose client-side rate limit is high enough for a
-// deployment in one go (the default is 5 requests per second).
+// Fast returns a copy of config with a client-side rate limit high enough for a deployment. The default is 5
+// requests per second.
 func Fast(config *rest.Config) *rest.Config {
 	config = rest.CopyConfig(config)
 	if config.QPS == 0 {
@@ -57,10 +57,9 @@ func Fast(config *rest.Config) *rest.Config {
 	return config
 }
 
-// Apply makes the cluster hold objects exactly as they are given, in the order of
-// Sorted; custom resource definitions are waited for before what comes after. It
-// never takes over an object that exists and is not ours (ErrForeign). An object that
-// cannot be changed in place is made anew (see Remake), unless it holds data.
+// Apply makes the live objects match objects exactly, in the order of Sorted. It waits for custom resource
+// definitions to be established before it continues. It returns ErrForeign rather than take over an unmanaged
+// object. An object that cannot be updated in place is recreated (see Remake), unless it holds data.
 func (c *Client) Apply(ctx context.Context, objects Objects) error {
 	var definitions Objects
 	for _, object := range objects.Sorted() {
@@ -88,29 +87,27 @@ func (c *Client) Apply(ctx context.Context, objects Objects) error {
 }
 
 func (c *Client) applyOne(ctx context.Context, object *unstructured.Unstructured) error {
-	return untilNotOvertaken(func() error {
+	return retryOnConflict(func() error {
 		change, err := c.plan(ctx, object)
 		if err != nil {
 			return err
 		}
-		return c.carryOut(ctx, change)
+		return c.applyChange(ctx, change)
 	})
 }
 
-// untilNotOvertaken tries again, a few times, what somebody else's change overtook: controllers write to
-// objects at any moment.
-func untilNotOvertaken(do func() error) error {
+// retryOnConflict retries a few times after a concurrent write, because controllers update objects at any time.
+func retryOnConflict(do func() error) error {
 	return retry.OnError(retry.DefaultRetry, func(err error) bool {
 		return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
 	}, do)
 }
 
-// checksumAnnotation on a definition tells with what content it was applied.
+// checksumAnnotation records the content with which a custom resource definition was applied.
 const checksumAnnotation = "vaultproof.dev/checksum"
 
-// sign puts a checksum on a custom resource definition and returns it. Definitions are
-// large (Chaos Mesh's are 3 MB) and applying them again costs the API server seconds.
-// Other objects are always applied, which also undoes what somebody changed.
+// sign adds a checksum to a custom resource definition and returns it. Definitions are large (3 MB for Chaos Mesh),
+// and reapplying them takes the API server seconds. Other objects are always applied, which reverts manual changes.
 func sign(object *unstructured.Unstructured) (string, error) {
 	if object.GetKind() != "CustomResourceDefinition" {
 		return "", nil
@@ -131,12 +128,12 @@ func sign(object *unstructured.Unstructured) (string, error) {
 	return annotations[checksumAnnotation], nil
 }
 
-// deletedTimeout is how long what was deleted may take to go. That of a namespace is the time of its pods, and
-// of whatever their controllers undo.
+// deletedTimeout is how long a deletion may take. A namespace must wait for its pods and for their controllers'
+// cleanup.
 const deletedTimeout = 5 * time.Minute
 
-// Delete removes those of objects that exist and are ours, in the reverse order of
-// Apply, and waits until they are gone. Others are left alone.
+// Delete deletes the objects that vaultproof manages, in the reverse order of Apply, and waits until they are gone.
+// It skips unmanaged objects.
 func (c *Client) Delete(ctx context.Context, objects Objects) error {
 	sorted := objects.Sorted()
 	var deleted Objects
@@ -160,7 +157,7 @@ func (c *Client) Delete(ctx context.Context, objects Objects) error {
 	return nil
 }
 
-// deleteOne says whether there is nothing to wait for.
+// deleteOne deletes an object. gone is true if there is no deletion to wait for.
 func (c *Client) deleteOne(ctx context.Context, object *unstructured.Unstructured) (gone bool, err error) {
 	resource, err := c.resource(object)
 	if meta.IsNoMatchError(err) {
@@ -180,7 +177,7 @@ func (c *Client) deleteOne(ctx context.Context, object *unstructured.Unstructure
 		slog.Warn("skipping an object that vaultproof does not manage", "object", String(object))
 		return true, nil
 	}
-	// By identity: an object of the same name made in between is not ours to delete.
+	// Match the UID, so that an object recreated with the same name is not deleted.
 	uid, policy := live.GetUID(), metav1.DeletePropagationBackground
 	err = resource.Delete(ctx, object.GetName(), metav1.DeleteOptions{
 		Preconditions:     &metav1.Preconditions{UID: &uid},
@@ -192,7 +189,7 @@ func (c *Client) deleteOne(ctx context.Context, object *unstructured.Unstructure
 	return false, err
 }
 
-// Get returns the live object; a NotFound error of the API where there is none.
+// Get returns the live object, or a NotFound API error if it does not exist.
 func (c *Client) Get(ctx context.Context, object *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	resource, err := c.resource(object)
 	if err != nil {

@@ -11,15 +11,15 @@ import (
 	"unicode/utf8"
 )
 
-// Field is a place in an object whose value differs.
+// Field is an object field whose value differs.
 type Field struct {
-	// Path names the place, such as spec.template.spec.containers[vault].image.
+	// Path is the field path, such as spec.template.spec.containers[vault].image.
 	Path string
-	// From and To are the values, in a few words; empty where there is none.
+	// From and To are the abbreviated values. An absent value is empty.
 	From, To string
 }
 
-// String is "path: from -> to".
+// String returns "path: from -> to".
 func (f Field) String() string {
 	none := func(value string) string {
 		if value == "" {
@@ -31,17 +31,16 @@ func (f Field) String() string {
 }
 
 const (
-	// hidden stands for what may be a secret.
+	// hidden replaces a value that may be secret.
 	hidden = "(not shown)"
-	// longestValue is how much of a value is shown, in characters.
+	// longestValue is the maximum length of a displayed value, in characters.
 	longestValue = 80
 )
 
-// freeText are the places where people put passwords and tokens, though they should not: what
-// somebody else wrote there is not shown.
+// freeText matches the fields in which users often put passwords and tokens. Their live values are not shown.
 var freeText = regexp.MustCompile(`^(data|stringData|binaryData)\b|\.env\b|\.(args|command|annotations)\b|^metadata\.annotations\b`)
 
-// differences lists what is not the same in two objects of one kind.
+// differences lists the fields that differ between two objects of the same kind.
 func differences(kind string, from, to map[string]any) []Field {
 	d := differ{secret: kind == "Secret"}
 	d.maps("", from, to)
@@ -85,8 +84,7 @@ func (d *differ) maps(path string, from, to map[string]any) {
 	}
 }
 
-// lists compares by name where all elements have one of their own, as containers and variables do,
-// else by position.
+// lists compares elements by name if all have unique names, as containers and variables do, and by index otherwise.
 func (d *differ) lists(path string, from, to []any) {
 	a, aNames := byName(from)
 	b, bNames := byName(to)
@@ -117,7 +115,7 @@ func at(list []any, i int) any {
 	return nil
 }
 
-// byName is nil unless all elements have names, each another.
+// byName indexes a list by element name. It returns nil unless all elements have unique names.
 func byName(list []any) (named map[string]any, names []string) {
 	named = map[string]any{}
 	for _, element := range list {
@@ -144,8 +142,7 @@ func (d *differ) add(path string, from, to any) {
 	d.fields = append(d.fields, f)
 }
 
-// brief is a value in one short line. Of what has parts only the names are told: they may hold
-// anything.
+// brief formats a value as one short line. It shows only the keys of a map, because the values may be sensitive.
 func brief(value any) string {
 	switch v := value.(type) {
 	case nil:

@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// TryEviction asks for the eviction of this very pod without evicting it. The refusal is
-// what the API server said for the sake of a PodDisruptionBudget, empty if it would evict.
+// TryEviction performs a dry-run eviction of the pod, matched by UID. refusal is the API server's message if a
+// PodDisruptionBudget blocks the eviction, and empty otherwise.
 func TryEviction(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod) (refusal string, err error) {
 	err = client.PolicyV1().Evictions(pod.Namespace).Evict(ctx, &policyv1.Eviction{
 		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},

@@ -28,7 +28,7 @@ func TestTryEviction(t *testing.T) {
 		client.PrependReactor("create", "pods", func(a k8stesting.Action) (bool, runtime.Object, error) {
 			asked, ok := a.(k8stesting.CreateAction).GetObject().(*policyv1.Eviction)
 			if !ok || len(asked.DeleteOptions.DryRun) == 0 || *asked.DeleteOptions.Preconditions.UID != "a" {
-				t.Errorf("%s: asked for %v, want a dry run of this very pod", name, asked)
+				t.Errorf("%s: requested %v, want a dry run with the pod's UID", name, asked)
 			}
 			return true, nil, c.answer
 		})

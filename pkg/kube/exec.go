@@ -17,41 +17,40 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// Command is a program to run in a container that runs already.
+// Command is a command to execute in a running container.
 type Command struct {
 	Namespace, Pod, Container string
-	// Args begin with the program.
+	// Args is the program followed by its arguments.
 	Args []string
-	// Stdin is what it reads; nil is nothing.
+	// Stdin is the optional standard input.
 	Stdin io.Reader
 }
 
-// Run runs it to its end and copies what it prints. An exit code other than zero is an
-// error that wraps exec.CodeExitError of client-go, and has what the program complained
-// about.
+// Run runs the command to completion and copies its output to stdout. For a nonzero exit code, the error wraps
+// client-go's exec.CodeExitError and includes the standard error output.
 func (c Command) Run(ctx context.Context, config *rest.Config, client kubernetes.Interface, stdout io.Writer) error {
 	executor, err := c.executor(config, client)
 	if err != nil {
 		return fmt.Errorf("preparing a command in container %s of pod %s/%s: %w", c.Container, c.Namespace, c.Pod, err)
 	}
-	var complaints bytes.Buffer
-	err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: c.Stdin, Stdout: stdout, Stderr: &complaints})
+	var stderrBuf bytes.Buffer
+	err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: c.Stdin, Stdout: stdout, Stderr: &stderrBuf})
 	if err == nil {
 		return nil
 	}
-	if stderr := strings.TrimSpace(complaints.String()); stderr != "" {
+	if stderr := strings.TrimSpace(stderrBuf.String()); stderr != "" {
 		err = fmt.Errorf("%w (%s)", err, stderr)
 	}
 	return fmt.Errorf("running a command in container %s of pod %s/%s: %w", c.Container, c.Namespace, c.Pod, err)
 }
 
-// outputLimit is the most that Output keeps, in bytes. The largest that is asked for are the packet
-// filters of a node with thousands of Services, of a few MiB.
+// outputLimit is the maximum number of bytes that Output keeps. The largest expected output is the packet filter
+// ruleset of a node with thousands of Services, which is a few MiB.
 const outputLimit = 64 << 20
 
-// Output runs it and returns what it printed. More than 64 MiB are an error: Run streams them.
+// Output runs the command and returns its output. Output over 64 MiB is an error; use Run to stream it.
 func (c Command) Output(ctx context.Context, config *rest.Config, client kubernetes.Interface) (string, error) {
-	out := beginning{limit: outputLimit}
+	out := limitedBuffer{limit: outputLimit}
 	err := c.Run(ctx, config, client, &out)
 	if err == nil && out.more {
 		err = fmt.Errorf("the output of a command in container %s of pod %s/%s exceeds the limit of %s: request less output", c.Container, c.Namespace, c.Pod, bounded.Size(outputLimit))
@@ -59,23 +58,23 @@ func (c Command) Output(ctx context.Context, config *rest.Config, client kuberne
 	return out.text.String(), err
 }
 
-// beginning keeps the first bytes that are written to it. It takes the others too, because a
-// stream whose reader fails is not ended by client-go.
-type beginning struct {
+// limitedBuffer keeps the first bytes written to it. It discards the rest without an error, because client-go does
+// not close a stream whose consumer fails.
+type limitedBuffer struct {
 	text  bytes.Buffer
 	limit int
 	more  bool
 }
 
 // Write implements io.Writer.
-func (b *beginning) Write(p []byte) (int, error) {
+func (b *limitedBuffer) Write(p []byte) (int, error) {
 	room := b.limit - b.text.Len()
 	b.more = b.more || len(p) > room
 	b.text.Write(p[:min(len(p), room)])
 	return len(p), nil
 }
 
-// executor speaks WebSocket, and SPDY to an API server that does not.
+// executor uses WebSocket and falls back to SPDY.
 func (c Command) executor(config *rest.Config, client kubernetes.Interface) (remotecommand.Executor, error) {
 	request := client.CoreV1().RESTClient().Post().
 		Resource("pods").Namespace(c.Namespace).Name(c.Pod).SubResource("exec").

@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-func TestCommandThatIsRefusedSaysWhere(t *testing.T) {
+func TestCommandErrorNamesTheContainer(t *testing.T) {
 	var asked string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked = r.URL.String()
@@ -28,19 +28,19 @@ func TestCommandThatIsRefusedSaysWhere(t *testing.T) {
 	}
 	for _, part := range []string{"/namespaces/vault/pods/vault-0/exec", "container=bootstrap", "command=version"} {
 		if !strings.Contains(asked, part) {
-			t.Errorf("%q was asked for, want %q in it", asked, part)
+			t.Errorf("requested %q, want it to contain %q", asked, part)
 		}
 	}
 }
 
 func TestOutputHasALimit(t *testing.T) {
-	out := beginning{limit: 10}
+	out := limitedBuffer{limit: 10}
 	for _, part := range []string{"12345", "67890"} {
 		if n, err := out.Write([]byte(part)); n != len(part) || err != nil || out.more {
-			t.Fatalf("%d bytes taken, error %v, more %t; want all that there is room for", n, err, out.more)
+			t.Fatalf("%d bytes written, error %v, more %t; want no overflow", n, err, out.more)
 		}
 	}
-	// The stream is read to its end all the same.
+	// Writes over the limit still succeed, so that the stream is drained.
 	if n, err := out.Write([]byte(strings.Repeat("x", 100))); n != 100 || err != nil {
 		t.Errorf("%d bytes taken, error %v", n, err)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// OfficialName is the name of an image without its registry, as manifests and people write it:
+// OfficialName returns an image name without its registry, as it is usually written:
 // "hashicorp/vault:1.21.1" for "docker.io/hashicorp/vault:1.21.1", "traefik:v3" for
 // "docker.io/library/traefik:v3".
 func OfficialName(image string) string {
@@ -20,7 +20,7 @@ func OfficialName(image string) string {
 	return rest
 }
 
-// SplitTag cuts the tag off an image, and leaves a digest out. The tag is empty if there is none.
+// SplitTag splits an image into name and tag, dropping any digest. The tag is empty if there is none.
 func SplitTag(image string) (name, tag string) {
 	name, _, _ = strings.Cut(image, "@")
 	if at := strings.LastIndexByte(name, ':'); at > strings.LastIndexByte(name, '/') {
@@ -29,12 +29,12 @@ func SplitTag(image string) (name, tag string) {
 	return name, ""
 }
 
-// isHost reports whether the first part of an image's name is a registry. Docker tells it by the same
-// signs from a folder on Docker Hub.
+// isHost reports whether the first component of an image name is a registry host. Docker uses the same rule to
+// distinguish hosts from Docker Hub namespaces.
 func isHost(part string) bool { return strings.ContainsAny(part, ".:") || part == "localhost" }
 
-// InRegistry is the name that the copy of an official image has in a registry: REGISTRY/hashicorp/vault:1.21.1.
-// Without a registry, and if it is there already, it is the image as it is.
+// InRegistry returns the name of an official image's copy in a registry, such as REGISTRY/hashicorp/vault:1.21.1.
+// It returns the image unchanged if registry is empty or the image is already in it.
 func InRegistry(registry, image string) string {
 	if registry == "" {
 		return image
@@ -43,8 +43,7 @@ func InRegistry(registry, image string) string {
 	return prefix + OfficialName(strings.TrimPrefix(image, prefix))
 }
 
-// CheckRegistry returns an error in one sentence unless registry can stand before an image's name, or is
-// empty.
+// CheckRegistry returns an error unless registry is empty or a valid prefix for image names.
 func CheckRegistry(registry string) error {
 	host, _, _ := strings.Cut(registry, "/")
 	switch {
@@ -62,8 +61,8 @@ func CheckRegistry(registry string) error {
 	return nil
 }
 
-// TakeImagesFrom has every container of the objects take its image from a registry, under its official
-// name, and by its digest where digests are given, by official names.
+// TakeImagesFrom makes every container pull its image from registry, under the official name. If digests is not nil,
+// it also pins each image; the keys are official names.
 func (o Objects) TakeImagesFrom(registry string, digests map[string]string) error {
 	if registry == "" && digests != nil {
 		return errors.New("image digests require a registry that contains those images")
@@ -91,7 +90,7 @@ func (o Objects) TakeImagesFrom(registry string, digests map[string]string) erro
 	return nil
 }
 
-// eachImage edits the images of all containers below a value of an object.
+// eachImage recursively applies edit to the image of every container in value.
 func eachImage(value any, edit func(string) (string, error)) error {
 	switch v := value.(type) {
 	case []any:

@@ -64,7 +64,7 @@ data: {image: "hashicorp/vault:1"}
 		want     []string
 		refusal  string
 	}{
-		"as they are":       {want: []string{"image: hashicorp/vault:1\n", "image: traefik:3\n"}},
+		"unchanged":         {want: []string{"image: hashicorp/vault:1\n", "image: traefik:3\n"}},
 		"by their tags":     {registry: "r.example", want: []string{"image: r.example/hashicorp/vault:1\n", "image: r.example/traefik:3\n", "image: r.example/own@sha256:1\n"}},
 		"by their digests":  {registry: "r.example/", digests: digests, want: []string{"image: r.example/hashicorp/vault:1@sha256:aa\n", "image: r.example/traefik:3@sha256:bb\n", "image: r.example/own@sha256:1\n"}},
 		"one is not pinned": {registry: "r.example", digests: map[string]string{"traefik:3": "sha256:bb"}, refusal: "uses image hashicorp/vault:1, which has no digest"},
@@ -93,7 +93,7 @@ data: {image: "hashicorp/vault:1"}
 	}
 }
 
-func TestTheTagOfAnImageIsNoPort(t *testing.T) {
+func TestSplitTag(t *testing.T) {
 	for image, want := range map[string][2]string{
 		"hashicorp/vault:1.21.1":           {"hashicorp/vault", "1.21.1"},
 		"registry:5000/vault":              {"registry:5000/vault", ""},

@@ -16,23 +16,23 @@ import (
 	"k8s.io/client-go/discovery"
 )
 
-// filledIn are objects that every namespace gets without anybody's doing.
-var filledIn = map[string][]string{
+// defaultObjects lists the objects that are created automatically in every namespace.
+var defaultObjects = map[string][]string{
 	"ConfigMap":      {"kube-root-ca.crt", "istio-ca-root-cert", "openshift-service-ca.crt"},
 	"ServiceAccount": {"default", "builder", "deployer"},
 }
 
-// passing are kinds that are made from other objects, or only tell of them.
-var passing = []string{"Event", "Endpoints", "EndpointSlice", "Lease", "PodMetrics"}
+// derivedKinds lists the kinds that are derived from other objects or only report on them.
+var derivedKinds = []string{"Event", "Endpoints", "EndpointSlice", "Lease", "PodMetrics"}
 
-// Contents are the objects that were put into a namespace, by us and by others.
+// Contents lists the objects that vaultproof and other clients created in a namespace.
 type Contents struct {
 	Ours, Others Objects
-	// Unseen are kinds that this user may not list, and API groups whose server does not answer.
+	// Unseen lists the kinds that the user may not list and the API groups that are unavailable.
 	Unseen []string
 }
 
-// Spare says why the namespace must not be deleted with all it holds; empty if nothing speaks against it.
+// Spare returns the reason why the namespace must not be deleted, or "" if deleting it is safe.
 func (c Contents) Spare() string {
 	switch {
 	case len(c.Others) > 0:
@@ -43,12 +43,11 @@ func (c Contents) Spare() string {
 	return ""
 }
 
-// Inventory lists what was put into a namespace. What belongs to another object, or is in every namespace, is
-// left out.
+// Inventory lists the objects in a namespace, except those that have an owner or exist in every namespace.
 func (c *Client) Inventory(ctx context.Context, namespace string) (Contents, error) {
 	var all Contents
 	lists, err := c.discovery.ServerPreferredNamespacedResources()
-	if failed := (*discovery.ErrGroupDiscoveryFailed)(nil); errors.As(err, &failed) { // such as that of metrics, whose server is down
+	if failed := (*discovery.ErrGroupDiscoveryFailed)(nil); errors.As(err, &failed) { // for example, the metrics server is down
 		for group := range failed.Groups {
 			all.Unseen = append(all.Unseen, group.String())
 		}
@@ -61,7 +60,7 @@ func (c *Client) Inventory(ctx context.Context, namespace string) (Contents, err
 			return all, fmt.Errorf("the API server returned an invalid group version: %w", err)
 		}
 		for _, kind := range list.APIResources {
-			if strings.Contains(kind.Name, "/") || slices.Contains(passing, kind.Kind) || !slices.Contains(kind.Verbs, "list") || !slices.Contains(kind.Verbs, "delete") {
+			if strings.Contains(kind.Name, "/") || slices.Contains(derivedKinds, kind.Kind) || !slices.Contains(kind.Verbs, "list") || !slices.Contains(kind.Verbs, "delete") {
 				continue
 			}
 			resource := version.WithResource(kind.Name)
@@ -81,7 +80,7 @@ func (c *Client) Inventory(ctx context.Context, namespace string) (Contents, err
 				switch {
 				case Managed(object) && metav1.GetControllerOf(object) == nil:
 					all.Ours = append(all.Ours, object)
-				case !Managed(object) && !comesByItself(object):
+				case !Managed(object) && !createdAutomatically(object):
 					all.Others = append(all.Others, object)
 				}
 			}
@@ -91,14 +90,14 @@ func (c *Client) Inventory(ctx context.Context, namespace string) (Contents, err
 	return all, nil
 }
 
-func comesByItself(object *unstructured.Unstructured) bool {
+func createdAutomatically(object *unstructured.Unstructured) bool {
 	secretType, _, _ := unstructured.NestedString(object.Object, "type")
-	return len(object.GetOwnerReferences()) > 0 || slices.Contains(filledIn[object.GetKind()], object.GetName()) ||
+	return len(object.GetOwnerReferences()) > 0 || slices.Contains(defaultObjects[object.GetKind()], object.GetName()) ||
 		object.GetKind() == "Secret" && secretType == string(corev1.SecretTypeServiceAccountToken)
 }
 
-// DeleteSparing is Delete, but a Namespace in which others put something, or may have, stays: only what is
-// ours there goes.
+// DeleteSparing is like Delete, but keeps a Namespace that contains, or may contain, objects of other clients. In
+// such a namespace it deletes only the objects that vaultproof manages.
 func (c *Client) DeleteSparing(ctx context.Context, objects Objects) error {
 	var all Objects
 	for _, object := range objects {

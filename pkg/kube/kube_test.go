@@ -103,7 +103,7 @@ type staticMapper struct{ meta.RESTMapper }
 
 func (staticMapper) Reset() {}
 
-// cluster is a client of a fake API server that holds objects, and what was written to it.
+// cluster returns a client of a fake API server with the given objects, and a record of its writes.
 func cluster(objects ...*unstructured.Unstructured) (*Client, *[]string) {
 	mapper := meta.NewDefaultRESTMapper(nil)
 	for gvk, scope := range map[schema.GroupVersionKind]meta.RESTScope{
@@ -155,40 +155,40 @@ func TestApplyNeverTakesOver(t *testing.T) {
 	client, writes := cluster(objects.Find("ConfigMap", "settings"))
 	err := client.Apply(t.Context(), objects)
 	if !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "ConfigMap shop/settings") {
-		t.Errorf("got %v, want that the ConfigMap is not ours", err)
+		t.Errorf("got %v, want ErrForeign for the ConfigMap", err)
 	}
 	if slices.Contains(*writes, "apply settings") {
-		t.Error("somebody else's ConfigMap was written")
+		t.Error("a foreign ConfigMap was written")
 	}
 }
 
-// A finalizer that nobody takes away holds a namespace for ever.
-func TestApplyGivesUpOnWhatNeverGoes(t *testing.T) {
+// A finalizer that is never removed blocks a namespace's deletion indefinitely.
+func TestApplyTimesOutOnAStuckDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shop := decode(t, `{apiVersion: v1, kind: Namespace, metadata: {name: shop}}`)
 		shop.Manage()
-		going := shop[0].DeepCopy()
+		terminating := shop[0].DeepCopy()
 		now := metav1.Now()
-		going.SetDeletionTimestamp(&now)
-		_ = unstructured.SetNestedSlice(going.Object, []any{map[string]any{
+		terminating.SetDeletionTimestamp(&now)
+		_ = unstructured.SetNestedSlice(terminating.Object, []any{map[string]any{
 			"type": "NamespaceFinalizersRemaining", "status": "True", "message": "finalizers remain: example.org/hold",
 		}}, "status", "conditions")
-		client, writes := cluster(going)
+		client, writes := cluster(terminating)
 		client.poll = time.Second
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		err := client.Apply(ctx, shop)
 		if err == nil || !strings.Contains(err.Error(), "Namespace shop to be deleted (finalizers remain: example.org/hold)") || ctx.Err() != nil {
-			t.Errorf("got %v, want soon what holds the namespace", err)
+			t.Errorf("got %v, want a timeout that names what blocks the deletion", err)
 		}
 		if len(*writes) != 0 {
-			t.Errorf("wrote %v to what is going", *writes)
+			t.Errorf("wrote %v to a terminating namespace", *writes)
 		}
 	})
 }
 
-// As when the server of an API does not answer, whose objects the namespace may have.
-func TestDeleteGivesUpOnWhatNeverGoes(t *testing.T) {
+// This happens if an aggregated API server is down and the namespace may contain its objects.
+func TestDeleteTimesOutOnAStuckDeletion(t *testing.T) {
 	var log bytes.Buffer
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
@@ -203,15 +203,15 @@ func TestDeleteGivesUpOnWhatNeverGoes(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if err := client.Delete(ctx, Objects{shop}); err == nil || !strings.Contains(err.Error(), "metrics.k8s.io/v1beta1") || ctx.Err() != nil {
-			t.Errorf("got %v, want soon what holds the namespace", err)
+			t.Errorf("got %v, want a timeout that names what blocks the deletion", err)
 		}
 	})
-	if told := strings.Count(log.String(), "metrics.k8s.io/v1beta1"); told != 1 {
-		t.Errorf("what it waits for is told %d times, want once:\n%s", told, log.String())
+	if logged := strings.Count(log.String(), "metrics.k8s.io/v1beta1"); logged != 1 {
+		t.Errorf("the cause was logged %d times, want once:\n%s", logged, log.String())
 	}
 }
 
-func TestDeleteLeavesOthersAlone(t *testing.T) {
+func TestDeleteSkipsForeignObjects(t *testing.T) {
 	objects := decode(t, manifests)
 	foreign := objects.Find("ConfigMap", "settings").DeepCopy()
 	objects.Manage()
@@ -232,7 +232,7 @@ func TestDefinitionsAreWaitedFor(t *testing.T) {
 	defer cancel()
 	err := client.Apply(ctx, definition)
 	if err == nil || !strings.Contains(err.Error(), "things.example.org (not established)") {
-		t.Errorf("got %v, want that the definition is not established", err)
+		t.Errorf("got %v, want an error that the CRD is not established", err)
 	}
 
 	ready := definition[0].DeepCopy()
@@ -242,7 +242,7 @@ func TestDefinitionsAreWaitedFor(t *testing.T) {
 		t.Error(err)
 	}
 
-	// The same definition again is not written, a changed one is.
+	// An unchanged definition is not written again, but a changed one is.
 	ready.SetAnnotations(definition[0].GetAnnotations())
 	client, writes := cluster(ready)
 	if err := client.Apply(t.Context(), definition); err != nil || len(*writes) != 0 {

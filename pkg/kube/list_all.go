@@ -14,20 +14,18 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// pageSize is how many objects are asked for at once: definitions of resources are
-// large, and all of a page are in memory.
+// pageSize is the number of objects per list request. CRDs are large, and a whole page is held in memory.
 const pageSize = 50
 
-// Visit sees one object, in JSON as the API server gives it.
+// Visit is called with the JSON of one object, as the API server returned it.
 type Visit func(of schema.GroupVersionResource, object json.RawMessage) error
 
-// Each visits every object of every API group that can be listed, in all namespaces.
-// A kind that cannot be listed does not end it: the error, which names all of those,
-// comes at the end. An error of visit ends the kind.
+// Each visits every listable object in all API groups and namespaces. If listing a resource or visit fails, it
+// continues with the next resource and returns all errors at the end.
 func Each(ctx context.Context, client kubernetes.Interface, visit Visit) error {
 	lists, err := discovery.ToDiscoveryInterfaceWithContext(client.Discovery()).ServerPreferredResourcesWithContext(ctx)
 	var errs []error
-	if err != nil { // of some groups, or of all
+	if err != nil { // discovery may have failed for only some groups
 		errs = append(errs, fmt.Errorf("discovering API groups: %w", err))
 	}
 	for _, list := range lists {
@@ -51,7 +49,7 @@ func Each(ctx context.Context, client kubernetes.Interface, visit Visit) error {
 	return errors.Join(errs...)
 }
 
-// page is a part of a list.
+// page is one page of a list response.
 type page struct {
 	Metadata metav1.ListMeta   `json:"metadata"`
 	Items    []json.RawMessage `json:"items"`

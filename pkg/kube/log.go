@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// ReadLog reads the log of a container from its beginning, limit bytes at most.
+// ReadLog returns up to limit bytes from the start of a container's log.
 func ReadLog(ctx context.Context, client kubernetes.Interface, namespace, pod string, options *corev1.PodLogOptions, limit int64) (string, error) {
 	stream, err := client.CoreV1().Pods(namespace).GetLogs(pod, options).Stream(ctx)
 	if err != nil {

@@ -9,20 +9,20 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// restartedAt is what kubectl rollout restart writes into a pod template: to take it away would
-// restart the pods once more.
+// restartedAt is the pod template annotation that kubectl rollout restart sets. Removing it would restart the pods
+// again.
 const restartedAt = "kubectl.kubernetes.io/restartedAt"
 
-// successor is the wanted object in the place of the live one. What others attached to that stays:
-// labels, annotations, finalizers, and what its kind lets them fill in.
+// successor returns the desired object as an update of the live one. It preserves what other clients added: labels,
+// annotations, finalizers and some kind-specific fields.
 func successor(live, wanted *unstructured.Unstructured) *unstructured.Unstructured {
 	next := wanted.DeepCopy()
 	next.SetResourceVersion(live.GetResourceVersion())
 	next.SetUID(live.GetUID())
 	next.SetFinalizers(live.GetFinalizers())
 	next.SetOwnerReferences(live.GetOwnerReferences())
-	next.SetLabels(joined(live.GetLabels(), wanted.GetLabels(), owned(live, "f:labels")))
-	next.SetAnnotations(joined(live.GetAnnotations(), wanted.GetAnnotations(), owned(live, "f:annotations")))
+	next.SetLabels(mergeEntries(live.GetLabels(), wanted.GetLabels(), owned(live, "f:labels")))
+	next.SetAnnotations(mergeEntries(live.GetAnnotations(), wanted.GetAnnotations(), owned(live, "f:annotations")))
 	keep := func(fields ...string) {
 		if value, found, err := unstructured.NestedFieldCopy(live.Object, fields...); found && err == nil {
 			_ = unstructured.SetNestedField(next.Object, value, fields...)
@@ -32,14 +32,14 @@ func successor(live, wanted *unstructured.Unstructured) *unstructured.Unstructur
 	switch live.GetKind() {
 	case "ServiceAccount":
 		keep("secrets")
-		keep("imagePullSecrets") // which a registry may ask for
+		keep("imagePullSecrets") // a registry may require them
 	case "Secret":
-		// Neither can be changed, and both are harmless: what counts is the data.
+		// Both fields are immutable and harmless; only the data matters.
 		keep("type")
 		keep("immutable")
 	case "Service":
-		// Clouds fill the class in when a load balancer is made, and it cannot be changed: without it the
-		// load balancer would be made anew at each Apply, with another address.
+		// Cloud providers set this immutable field when they create a load balancer. Dropping it would recreate
+		// the load balancer, with a new address, on every Apply.
 		if kind, _, _ := unstructured.NestedString(wanted.Object, "spec", "type"); kind == string(corev1.ServiceTypeLoadBalancer) {
 			if _, given, _ := unstructured.NestedString(wanted.Object, "spec", "loadBalancerClass"); !given {
 				keep("spec", "loadBalancerClass")
@@ -51,8 +51,8 @@ func successor(live, wanted *unstructured.Unstructured) *unstructured.Unstructur
 	return next
 }
 
-// joined are the wanted entries, and those of others: not the ones that we wrote earlier.
-func joined(live, wanted map[string]string, ours map[string]bool) map[string]string {
+// mergeEntries returns the desired entries plus the live entries that vaultproof did not write.
+func mergeEntries(live, wanted map[string]string, ours map[string]bool) map[string]string {
 	all := map[string]string{}
 	for key, value := range live {
 		if !ours[key] {
@@ -66,7 +66,7 @@ func joined(live, wanted map[string]string, ours map[string]bool) map[string]str
 	return all
 }
 
-// owned are the labels or annotations that we wrote, by what the API server notes of each writer.
+// owned returns the label or annotation keys that vaultproof wrote, according to the managed fields.
 func owned(live *unstructured.Unstructured, group string) map[string]bool {
 	ours := map[string]bool{}
 	for _, entry := range live.GetManagedFields() {
@@ -77,7 +77,7 @@ func owned(live *unstructured.Unstructured, group string) map[string]bool {
 			Metadata map[string]map[string]any `json:"f:metadata"`
 		}
 		if json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
-			continue // then its entries count as somebody else's, and stay
+			continue // treat these entries as another client's and keep them
 		}
 		for key := range fields.Metadata[group] {
 			if len(key) > 2 {
@@ -88,8 +88,8 @@ func owned(live *unstructured.Unstructured, group string) map[string]bool {
 	return ours
 }
 
-// attached is what others gave an object that is made anew, as a patch; nil if nothing. What
-// controllers write by themselves they write again.
+// attached returns a patch with the labels and annotations that other clients set on the live object, or nil if
+// there are none. It omits those that the Deployment controller sets again.
 func attached(live, wanted *unstructured.Unstructured) map[string]any {
 	others := func(live, wanted map[string]string, ours map[string]bool) map[string]string {
 		all := map[string]string{}
@@ -108,8 +108,8 @@ func attached(live, wanted *unstructured.Unstructured) map[string]any {
 	return map[string]any{"metadata": map[string]any{"labels": labels, "annotations": annotations}}
 }
 
-// bare is an object without what the API server alone writes.
-func bare(object *unstructured.Unstructured) map[string]any {
+// withoutServerFields returns an object's content without the fields that only the API server writes.
+func withoutServerFields(object *unstructured.Unstructured) map[string]any {
 	content := object.DeepCopy().Object
 	delete(content, "status")
 	metadata, _ := content["metadata"].(map[string]any)

@@ -12,27 +12,25 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// RoleLabel and RoleServices mark nodes that are for everything but Vault.
+// RoleLabel and RoleServices mark the nodes for workloads other than Vault.
 const (
 	RoleLabel    = "vaultproof.dev/role"
 	RoleServices = "services"
 )
 
 const (
-	// goneTimeout is how long a namespace, or another object, that is being deleted may take
-	// to go before it is made anew.
+	// goneTimeout is how long a terminating object may take to be deleted before it is recreated.
 	goneTimeout = 90 * time.Second
-	// goneEvery is how often it is looked at.
+	// goneEvery is the poll interval while waiting for a deletion.
 	goneEvery = 500 * time.Millisecond
 )
 
-// EnsureNamespace makes a namespace of ours, which admits restricted pods only, if it
-// is absent. One that exists is left as it is; one that is on its way out is waited for, and
-// made anew.
+// EnsureNamespace creates a managed namespace with the restricted Pod Security level. It does not modify an existing
+// namespace. If the namespace is terminating, it waits for the deletion and recreates it.
 func EnsureNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
 	limit, cancel := context.WithTimeout(ctx, goneTimeout)
 	defer cancel()
-	going := false
+	terminating := false
 	err := wait.PollUntilContextCancel(limit, goneEvery, true, func(ctx context.Context) (bool, error) {
 		there, err := client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -41,17 +39,17 @@ func EnsureNamespace(ctx context.Context, client kubernetes.Interface, name stri
 		if err != nil {
 			return false, fmt.Errorf("reading namespace %s: %w", name, err)
 		}
-		going = there.DeletionTimestamp != nil
-		return !going, nil
+		terminating = there.DeletionTimestamp != nil
+		return !terminating, nil
 	})
-	if going && limit.Err() != nil {
+	if terminating && limit.Err() != nil {
 		return fmt.Errorf("waiting for terminating namespace %s to be deleted (its status lists the remaining resources): %w", name, err)
 	}
 	return err
 }
 
-// HasNamespace reports whether there is a namespace that is ours. What we deploy into one of its own begins and
-// ends with it: while it is there, so may be the rest.
+// HasNamespace reports whether the namespace exists and is managed by vaultproof. A component with its own namespace
+// is created and deleted with it, so the component may exist as long as the namespace does.
 func HasNamespace(ctx context.Context, client kubernetes.Interface, name string) (bool, error) {
 	live, err := client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -63,7 +61,7 @@ func HasNamespace(ctx context.Context, client kubernetes.Interface, name string)
 	return live.Labels[ManagedByLabel] == ManagedBy, nil
 }
 
-// makeNamespace reports whether the namespace was made; somebody else may have been quicker.
+// makeNamespace reports whether it created the namespace. Another client may have created it first.
 func makeNamespace(ctx context.Context, client kubernetes.Interface, name string) (bool, error) {
 	_, err := client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name:   name,
@@ -78,8 +76,8 @@ func makeNamespace(ctx context.Context, client kubernetes.Interface, name string
 	return true, nil
 }
 
-// OwnNamespace is EnsureNamespace for one that will be deleted again with all that is in it:
-// one that somebody else made is ErrForeign.
+// OwnNamespace is like EnsureNamespace, for a namespace that will later be deleted with all its contents. It returns
+// ErrForeign if vaultproof did not create the namespace.
 func OwnNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
 	if err := EnsureNamespace(ctx, client, name); err != nil {
 		return err
@@ -94,8 +92,8 @@ func OwnNamespace(ctx context.Context, client kubernetes.Interface, name string)
 	return nil
 }
 
-// ServicesNode is a node selector for pods that must not compete with Vault, nor be hit
-// by a fault of its nodes. It is nil if the cluster has no node for services.
+// ServicesNode returns a node selector for pods that must not compete with Vault or be affected by faults on its
+// nodes. It returns nil if the cluster has no services node.
 func ServicesNode(ctx context.Context, client kubernetes.Interface) (map[string]string, error) {
 	services := map[string]string{RoleLabel: RoleServices}
 	nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{

@@ -28,7 +28,7 @@ func TestServicesNode(t *testing.T) {
 func TestEnsureNamespace(t *testing.T) {
 	theirs := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}}
 	client := fake.NewClientset(theirs)
-	for range 2 { // twice is fine
+	for range 2 { // it is idempotent
 		for _, name := range []string{"ours", "theirs"} {
 			if err := EnsureNamespace(t.Context(), client, name); err != nil {
 				t.Fatal(err)
@@ -43,8 +43,8 @@ func TestEnsureNamespace(t *testing.T) {
 	}
 }
 
-// going is a cluster whose namespace is being deleted, and is gone after some looks at it.
-func going(looks int) *fake.Clientset {
+// terminating returns a cluster whose namespace is terminating for the given number of reads.
+func terminating(looks int) *fake.Clientset {
 	client := fake.NewClientset()
 	client.PrependReactor("get", "namespaces", func(a k8stesting.Action) (bool, runtime.Object, error) {
 		if looks == 0 {
@@ -57,27 +57,27 @@ func going(looks int) *fake.Clientset {
 	return client
 }
 
-func TestANamespaceThatIsGoingIsWaitedFor(t *testing.T) {
+func TestEnsureNamespaceWaitsForTermination(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client := going(3)
+		client := terminating(3)
 		if err := OwnNamespace(t.Context(), client, "ours"); err != nil {
 			t.Fatal(err)
 		}
 		ns, err := client.CoreV1().Namespaces().Get(t.Context(), "ours", metav1.GetOptions{})
 		if err != nil || ns.Labels[ManagedByLabel] != ManagedBy || ns.DeletionTimestamp != nil {
-			t.Errorf("namespace %+v (%v), want one that was made anew", ns, err)
+			t.Errorf("namespace %+v (%v), want a recreated one", ns, err)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		err := EnsureNamespace(t.Context(), going(-1), "ours")
+		err := EnsureNamespace(t.Context(), terminating(-1), "ours")
 		if err == nil || !strings.Contains(err.Error(), "terminating namespace ours") || time.Since(began) > goneTimeout+goneEvery {
-			t.Errorf("one that never goes, after %s: %v", time.Since(began), err)
+			t.Errorf("a namespace that is stuck terminating, after %s: %v", time.Since(began), err)
 		}
 	})
 }
 
-func TestAStrangersNamespaceIsNotOwned(t *testing.T) {
+func TestOwnNamespaceRejectsAForeignNamespace(t *testing.T) {
 	client := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}})
 	if err := OwnNamespace(t.Context(), client, "theirs"); !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "namespace theirs") {
 		t.Errorf("%v, want ErrForeign", err)

@@ -1,5 +1,5 @@
-// Package kube puts manifests into a cluster and takes them out again: server-side
-// apply in the order that dependencies want, and removal of nothing but our own.
+// Package kube applies and deletes Kubernetes manifests. It applies objects in dependency order and deletes only
+// those that vaultproof manages.
 // Not intended for use outside vaultproof.
 package kube
 
@@ -20,8 +20,7 @@ import (
 const (
 	// FieldManager owns every field that is applied.
 	FieldManager = "vaultproof"
-	// ManagedByLabel and ManagedBy mark what belongs to us. Only that is ever
-	// changed or deleted.
+	// ManagedByLabel and ManagedBy mark the objects that vaultproof manages. No others are changed or deleted.
 	ManagedByLabel = "app.kubernetes.io/managed-by"
 	ManagedBy      = "vaultproof"
 )
@@ -29,8 +28,8 @@ const (
 // Objects are Kubernetes objects of any kind.
 type Objects []*unstructured.Unstructured
 
-// Decode reads a stream of YAML or JSON documents. Empty ones are left out; a
-// duplicate key, or an object without kind or name, is an error that names its place.
+// Decode parses a stream of YAML or JSON documents and skips empty ones. A duplicate key or a missing kind or name
+// is an error that identifies the document.
 func Decode(stream []byte) (Objects, error) {
 	reader := utilyaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(stream)))
 	var objects Objects
@@ -60,7 +59,7 @@ func Decode(stream []byte) (Objects, error) {
 	}
 }
 
-// DeepCopy returns objects of their own with the same content.
+// DeepCopy returns a deep copy of the objects.
 func (o Objects) DeepCopy() Objects {
 	copied := make(Objects, len(o))
 	for i := range o {
@@ -79,7 +78,7 @@ func (o Objects) Find(kind, name string) *unstructured.Unstructured {
 	return nil
 }
 
-// Manage puts our label on every object, and on the pods that they make.
+// Manage adds the managed-by label to every object and its pod template.
 func (o Objects) Manage() {
 	for _, object := range o {
 		labels := object.GetLabels()
@@ -96,12 +95,12 @@ func (o Objects) Manage() {
 	}
 }
 
-// Managed says whether the object is ours.
+// Managed reports whether vaultproof manages the object.
 func Managed(object *unstructured.Unstructured) bool {
 	return object.GetLabels()[ManagedByLabel] == ManagedBy
 }
 
-// String names an object for a person: "StatefulSet vault/vault".
+// String returns a display name such as "StatefulSet vault/vault".
 func String(object *unstructured.Unstructured) string {
 	if object.GetNamespace() == "" {
 		return object.GetKind() + " " + object.GetName()
@@ -109,8 +108,8 @@ func String(object *unstructured.Unstructured) string {
 	return object.GetKind() + " " + object.GetNamespace() + "/" + object.GetName()
 }
 
-// rank is the order of creation. Definitions come before what uses them; webhooks come
-// last, because they would refuse objects while nobody serves them.
+// rank is the creation order. Definitions precede the objects that use them. Webhooks come last, because they reject
+// objects until their server is running.
 var rank = map[string]int{
 	"Namespace":                      0,
 	"CustomResourceDefinition":       1,
@@ -131,7 +130,7 @@ var rank = map[string]int{
 	"ValidatingWebhookConfiguration": 20,
 }
 
-// workload is the rank of everything that the table does not name.
+// workload is the rank of all other kinds.
 const workload = 10
 
 func rankOf(object *unstructured.Unstructured) int {
@@ -141,7 +140,7 @@ func rankOf(object *unstructured.Unstructured) int {
 	return workload
 }
 
-// Sorted returns the objects in the order of creation; within a rank, as given.
+// Sorted returns the objects in creation order. The sort is stable.
 func (o Objects) Sorted() Objects {
 	sorted := slices.Clone(o)
 	slices.SortStableFunc(sorted, func(a, b *unstructured.Unstructured) int {
@@ -150,7 +149,7 @@ func (o Objects) Sorted() Objects {
 	return sorted
 }
 
-// YAML writes the objects as one stream.
+// YAML encodes the objects as a multi-document stream.
 func (o Objects) YAML() ([]byte, error) {
 	var out bytes.Buffer
 	for _, object := range o {

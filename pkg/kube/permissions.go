@@ -16,14 +16,14 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// applying are the verbs that Apply takes.
-var applying = []string{"get", "create", "patch", "update"}
+// applyVerbs are the RBAC verbs that Apply needs.
+var applyVerbs = []string{"get", "create", "patch", "update"}
 
-// askAtOnce is how many questions about rights are under way.
-const askAtOnce = 16
+// maxConcurrentReviews limits the number of access reviews in flight.
+const maxConcurrentReviews = 16
 
-// Forbidden asks the API server whether this user may apply objects of these kinds, and list nodes. Each
-// kind that may not be is one error, in the order of the kinds' names.
+// Forbidden checks whether the user may list nodes and apply objects of these kinds. It returns one error per
+// forbidden resource, in sorted order.
 func Forbidden(ctx context.Context, client kubernetes.Interface, objects Objects) ([]error, error) {
 	type place struct {
 		resource  schema.GroupVersionResource
@@ -36,11 +36,11 @@ func Forbidden(ctx context.Context, client kubernetes.Interface, objects Objects
 	}
 	var (
 		mutex sync.Mutex
-		found = map[string][]string{} // by what may not be applied, the verbs
+		found = map[string][]string{} // denied verbs by resource and scope
 	)
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(askAtOnce)
-	ask := func(verb, namespace string, resource schema.GroupVersionResource) {
+	group.SetLimit(maxConcurrentReviews)
+	checkAccess := func(verb, namespace string, resource schema.GroupVersionResource) {
 		group.Go(func() error {
 			review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
 				ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: verb, Group: resource.Group, Resource: resource.Resource, Namespace: namespace},
@@ -61,10 +61,10 @@ func Forbidden(ctx context.Context, client kubernetes.Interface, objects Objects
 			return nil
 		})
 	}
-	ask("list", "", schema.GroupVersionResource{Version: "v1", Resource: "nodes"})
+	checkAccess("list", "", schema.GroupVersionResource{Version: "v1", Resource: "nodes"})
 	for at := range places {
-		for _, verb := range applying {
-			ask(verb, at.namespace, at.resource)
+		for _, verb := range applyVerbs {
+			checkAccess(verb, at.namespace, at.resource)
 		}
 	}
 	if err := group.Wait(); err != nil {
@@ -79,14 +79,14 @@ func Forbidden(ctx context.Context, client kubernetes.Interface, objects Objects
 	return all, nil
 }
 
-// Foreign names those of objects that exist and are not ours, which Apply would refuse to touch. Kinds
-// that the cluster does not know have none.
+// Foreign returns an error for each object that exists but is not managed by vaultproof, which Apply would refuse
+// to modify. It skips kinds that the cluster does not serve.
 func (c *Client) Foreign(ctx context.Context, objects Objects) ([]error, error) {
 	var all []error
 	for _, object := range objects {
 		live, err := c.Get(ctx, object)
 		switch {
-		case apierrors.IsNotFound(err), apierrors.IsForbidden(err), meta.IsNoMatchError(err): // Forbidden tells what may not be read
+		case apierrors.IsNotFound(err), apierrors.IsForbidden(err), meta.IsNoMatchError(err): // Forbidden reports missing permissions
 		case err != nil:
 			return nil, fmt.Errorf("checking whether %s exists: %w", String(object), err)
 		case !Managed(live):

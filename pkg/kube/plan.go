@@ -17,9 +17,8 @@ import (
 	"k8s.io/client-go/dynamic"
 )
 
-// merged are the kinds that others write a part of, each with the reason: what is not wanted there
-// stays. Any other object of ours is held to be exactly as wanted, because a field that somebody
-// added can undo what is wanted as well as one that somebody changed.
+// merged lists the kinds that other clients partly write, each with the reason. Their extra fields are kept. All
+// other managed objects must match exactly, because an added field can defeat a setting just as a changed one can.
 var merged = map[string]string{
 	"CustomResourceDefinition":       "conversion and its CA are filled in by controllers",
 	"MutatingWebhookConfiguration":   "clouds add selectors that keep webhooks off their own namespaces",
@@ -29,16 +28,16 @@ var merged = map[string]string{
 	"Job":                            "the selector is filled in when it is made",
 }
 
-// kept are the kinds that are never deleted to change them: their data would go too.
+// kept lists the kinds that are never recreated, because that would delete their data.
 var kept = []string{"Namespace", "CustomResourceDefinition", "PersistentVolumeClaim", "PersistentVolume"}
 
-// Plan tells what Apply would do, and does nothing. The API server is asked what it would make of each
-// object, so that its defaults count as no difference.
+// Plan returns the changes that Apply would make, without making them. It uses server-side dry runs, so that
+// defaulted fields do not appear as differences.
 func (c *Client) Plan(ctx context.Context, objects Objects) (Changes, error) {
 	var changes Changes
 	for _, object := range objects.Sorted() {
 		var change Change
-		err := untilNotOvertaken(func() (err error) {
+		err := retryOnConflict(func() (err error) {
 			change, err = c.plan(ctx, object)
 			return err
 		})
@@ -53,7 +52,7 @@ func (c *Client) Plan(ctx context.Context, objects Objects) (Changes, error) {
 func (c *Client) plan(ctx context.Context, object *unstructured.Unstructured) (Change, error) {
 	change := Change{Action: Create, Object: object, next: object}
 	resource, err := c.resource(object)
-	if meta.IsNoMatchError(err) { // its definition is planned too, and comes first
+	if meta.IsNoMatchError(err) { // its CRD is also planned and is applied first
 		return change, nil
 	}
 	if err != nil {
@@ -72,30 +71,30 @@ func (c *Client) plan(ctx context.Context, object *unstructured.Unstructured) (C
 	case !Managed(live):
 		return change, ErrForeign
 	case live.GetDeletionTimestamp() != nil:
-		change.live = live // which is waited for
+		change.live = live // applyChange waits for its deletion
 		return change, nil
 	case sum != "" && live.GetAnnotations()[checksumAnnotation] == sum:
 		change.Action = Keep
 		return change, nil
-	case sum != "": // too large to ask, or to tell what differs
+	case sum != "": // too large for a dry run or a diff
 		change.Action = Update
 		return change, nil
 	}
 	change.live, change.next = live, successor(live, object)
-	if withoutAddress(live, object) {
-		return c.remade(ctx, resource, change, errWithoutAddress)
+	if headlessNeedsIP(live, object) {
+		return c.planRecreate(ctx, resource, change, errWithoutAddress)
 	}
 	would, err := c.write(ctx, resource, change, metav1.DryRunAll)
 	switch {
-	case cannotTell(err):
+	case dryRunUnsupported(err):
 		change.Action = Update
 		return change, nil
 	case apierrors.IsInvalid(err) && !slices.Contains(kept, object.GetKind()):
-		return c.remade(ctx, resource, change, err)
+		return c.planRecreate(ctx, resource, change, err)
 	case err != nil:
 		return change, err
 	}
-	change.Fields = differences(object.GetKind(), bare(live), bare(would))
+	change.Fields = differences(object.GetKind(), withoutServerFields(live), withoutServerFields(would))
 	change.Action = Keep
 	if len(change.Fields) > 0 {
 		change.Action = Update
@@ -107,21 +106,21 @@ var errWithoutAddress = apierrors.NewInvalid(schema.GroupKind{Kind: "Service"}, 
 	field.Forbidden(field.NewPath("spec", "clusterIP"), "a headless Service cannot be assigned a cluster IP"),
 })
 
-// withoutAddress reports whether a Service has no address and is to have one. The API server takes an
-// address that is not given for the one that is there, and would change nothing.
-func withoutAddress(live, wanted *unstructured.Unstructured) bool {
+// headlessNeedsIP reports whether a headless Service should have a cluster IP. The API server keeps the live value
+// if clusterIP is omitted, so an update would have no effect.
+func headlessNeedsIP(live, wanted *unstructured.Unstructured) bool {
 	is, _, _ := unstructured.NestedString(live.Object, "spec", "clusterIP")
 	kind, _, _ := unstructured.NestedString(wanted.Object, "spec", "type")
 	_, given, _ := unstructured.NestedString(wanted.Object, "spec", "clusterIP")
 	return wanted.GetKind() == "Service" && is == corev1.ClusterIPNone && !given && kind != string(corev1.ServiceTypeExternalName)
 }
 
-// cannotTell reports whether a webhook refused to be asked what it would do.
-func cannotTell(err error) bool {
+// dryRunUnsupported reports whether a webhook rejected a dry run.
+func dryRunUnsupported(err error) bool {
 	return apierrors.IsBadRequest(err) && strings.Contains(err.Error(), "dry run")
 }
 
-// write changes an object in place, or only asks what would come of it.
+// write updates an object in place, optionally as a dry run.
 func (c *Client) write(ctx context.Context, resource dynamic.ResourceInterface, change Change, dryRun ...string) (*unstructured.Unstructured, error) {
 	if _, others := merged[change.Object.GetKind()]; others {
 		return resource.Apply(ctx, change.Object.GetName(), change.Object, metav1.ApplyOptions{FieldManager: FieldManager, Force: true, DryRun: dryRun})
@@ -129,9 +128,9 @@ func (c *Client) write(ctx context.Context, resource dynamic.ResourceInterface, 
 	return resource.Update(ctx, change.next, metav1.UpdateOptions{FieldManager: FieldManager, DryRun: dryRun})
 }
 
-// remade is the change of an object that the API server does not let be changed in place. It has to
-// take the new one under another name first: what is deleted must not be missing afterwards.
-func (c *Client) remade(ctx context.Context, resource dynamic.ResourceInterface, change Change, refusal error) (Change, error) {
+// planRecreate plans the change for an object that cannot be updated in place. It first checks with a dry run under
+// another name that the API server accepts the new object, so that a deleted object can always be recreated.
+func (c *Client) planRecreate(ctx context.Context, resource dynamic.ResourceInterface, change Change, refusal error) (Change, error) {
 	change.next = change.Object
 	trial := change.next.DeepCopy()
 	trial.SetName("vaultproof-dry-run")
@@ -140,15 +139,15 @@ func (c *Client) remade(ctx context.Context, resource dynamic.ResourceInterface,
 		return change, refusal
 	}
 	change.Action, change.Because = Remake, reason(refusal)
-	for _, field := range differences(change.Object.GetKind(), bare(change.live), bare(would)) {
-		if !strings.HasPrefix(field.Path, "metadata.") { // of which others keep their part
+	for _, field := range differences(change.Object.GetKind(), withoutServerFields(change.live), withoutServerFields(would)) {
+		if !strings.HasPrefix(field.Path, "metadata.") { // other clients' metadata is preserved
 			change.Fields = append(change.Fields, field)
 		}
 	}
 	return change, nil
 }
 
-// reason is what the API server has against a change, without the values that it repeats.
+// reason returns the API server's reason for rejecting a change, without the values that it quotes.
 func reason(refusal error) string {
 	var status apierrors.APIStatus
 	if !errors.As(refusal, &status) || status.Status().Details == nil || len(status.Status().Details.Causes) == 0 {

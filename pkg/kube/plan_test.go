@@ -16,7 +16,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// one decodes an object of ours.
+// one decodes one object and labels it as managed.
 func one(t *testing.T, text string) *unstructured.Unstructured {
 	t.Helper()
 	objects := decode(t, text)
@@ -26,7 +26,7 @@ func one(t *testing.T, text string) *unstructured.Unstructured {
 
 const budget = `{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: vault, namespace: shop}, spec: {maxUnavailable: 1}}`
 
-func TestTheSuccessorHasWhatOthersAttached(t *testing.T) {
+func TestSuccessorKeepsOtherClientsFields(t *testing.T) {
 	live := one(t, `
 apiVersion: v1
 kind: ServiceAccount
@@ -52,12 +52,12 @@ imagePullSecrets: [{name: registry}]
 automountServiceAccountToken: false
 `)
 	if fields := differences("ServiceAccount", next.Object, want.Object); len(fields) > 0 {
-		t.Errorf("the successor differs from what is wanted: %v", fields)
+		t.Errorf("the successor differs from the desired object: %v", fields)
 	}
 }
 
-// A load balancer that is made anew has another address, and clients lose Vault.
-func TestALoadBalancerKeepsTheClassThatItsCloudGave(t *testing.T) {
+// A recreated load balancer has a new address, so clients would lose Vault.
+func TestLoadBalancerKeepsItsDefaultedClass(t *testing.T) {
 	service := func(spec string) *unstructured.Unstructured {
 		return one(t, `{apiVersion: v1, kind: Service, metadata: {name: traefik, namespace: shop}, spec: {`+spec+`}}`)
 	}
@@ -74,7 +74,7 @@ func TestALoadBalancerKeepsTheClassThatItsCloudGave(t *testing.T) {
 	}
 }
 
-func TestDifferencesAreTold(t *testing.T) {
+func TestDifferences(t *testing.T) {
 	pod := func(containers string) string {
 		return `{spec: {template: {spec: {containers: [` + containers + `]}}}}`
 	}
@@ -82,16 +82,16 @@ func TestDifferencesAreTold(t *testing.T) {
 		kind, from, to string
 		want           []string
 	}{
-		"nothing":           {"ConfigMap", `{data: {a: "1"}}`, `{data: {a: "1"}}`, nil},
-		"a field that goes": {"PodDisruptionBudget", `{spec: {minAvailable: 2}}`, `{spec: {maxUnavailable: 1}}`, []string{"spec.maxUnavailable: (none) -> 1", "spec.minAvailable: 2 -> (none)"}},
-		"by name":           {"Deployment", pod(`{name: a, image: x}, {name: spy, image: y}`), pod(`{name: a, image: z}`), []string{`spec.template.spec.containers[a].image: "x" -> "z"`, "spec.template.spec.containers[spy]: {image, name} -> (none)"}},
-		"the order":         {"Deployment", pod(`{name: a}, {name: b}`), pod(`{name: b}, {name: a}`), []string{"spec.template.spec.containers: a, b -> b, a"}},
-		"by position":       {"Role", `{rules: [{verbs: [get]}, {verbs: [list]}]}`, `{rules: [{verbs: [get]}]}`, []string{"rules[1]: {verbs} -> (none)"}},
-		"a variable":        {"Deployment", pod(`{name: a, env: [{name: T, value: hvs.x}]}`), pod(`{name: a, env: [{name: T, value: z}]}`), []string{`spec.template.spec.containers[a].env[T].value: (not shown) -> "z"`}},
-		"an argument":       {"Deployment", pod(`{name: a, args: [-token=hvs.x]}`), pod(`{name: a, args: [-x]}`), []string{`spec.template.spec.containers[a].args[0]: (not shown) -> "-x"`}},
-		"a Secret":          {"Secret", `{data: {a: aHZzLng=}}`, `{data: {a: aHZzLnk=}}`, []string{"data.a: (not shown) -> (not shown)"}},
-		"a whole Secret":    {"Secret", `{}`, `{data: {a: aHZzLnk=}}`, []string{"data: (none) -> (not shown)"}},
-		"somebody's text":   {"ConfigMap", `{data: {a: hvs.x}}`, `{data: {a: "` + strings.Repeat("y", 200) + `"}}`, []string{`data.a: (not shown) -> "` + strings.Repeat("y", longestValue-1) + "…"}},
+		"nothing":         {"ConfigMap", `{data: {a: "1"}}`, `{data: {a: "1"}}`, nil},
+		"a removed field": {"PodDisruptionBudget", `{spec: {minAvailable: 2}}`, `{spec: {maxUnavailable: 1}}`, []string{"spec.maxUnavailable: (none) -> 1", "spec.minAvailable: 2 -> (none)"}},
+		"by name":         {"Deployment", pod(`{name: a, image: x}, {name: spy, image: y}`), pod(`{name: a, image: z}`), []string{`spec.template.spec.containers[a].image: "x" -> "z"`, "spec.template.spec.containers[spy]: {image, name} -> (none)"}},
+		"the order":       {"Deployment", pod(`{name: a}, {name: b}`), pod(`{name: b}, {name: a}`), []string{"spec.template.spec.containers: a, b -> b, a"}},
+		"by position":     {"Role", `{rules: [{verbs: [get]}, {verbs: [list]}]}`, `{rules: [{verbs: [get]}]}`, []string{"rules[1]: {verbs} -> (none)"}},
+		"a variable":      {"Deployment", pod(`{name: a, env: [{name: T, value: hvs.x}]}`), pod(`{name: a, env: [{name: T, value: z}]}`), []string{`spec.template.spec.containers[a].env[T].value: (not shown) -> "z"`}},
+		"an argument":     {"Deployment", pod(`{name: a, args: [-token=hvs.x]}`), pod(`{name: a, args: [-x]}`), []string{`spec.template.spec.containers[a].args[0]: (not shown) -> "-x"`}},
+		"a Secret":        {"Secret", `{data: {a: aHZzLng=}}`, `{data: {a: aHZzLnk=}}`, []string{"data.a: (not shown) -> (not shown)"}},
+		"a whole Secret":  {"Secret", `{}`, `{data: {a: aHZzLnk=}}`, []string{"data: (none) -> (not shown)"}},
+		"free text":       {"ConfigMap", `{data: {a: hvs.x}}`, `{data: {a: "` + strings.Repeat("y", 200) + `"}}`, []string{`data.a: (not shown) -> "` + strings.Repeat("y", longestValue-1) + "…"}},
 	} {
 		meta := `, apiVersion: v1, kind: X, metadata: {name: x}}`
 		from, to := strings.TrimSuffix(c.from, "}")+meta, strings.TrimSuffix(c.to, "}")+meta
@@ -100,12 +100,12 @@ func TestDifferencesAreTold(t *testing.T) {
 			got = append(got, f.String())
 		}
 		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: told\n%q\nwant\n%q", name, got, c.want)
+			t.Errorf("%s: got\n%q\nwant\n%q", name, got, c.want)
 		}
 	}
 }
 
-// strict is an API server that takes no change of one resource, and notes what is written.
+// strict returns a fake API server that rejects updates of one resource and records writes.
 func strict(t *testing.T, resource string, valid bool, live ...*unstructured.Unstructured) (*Client, *[]string) {
 	t.Helper()
 	client, writes := cluster(live...)
@@ -140,17 +140,17 @@ const (
 	claim  = `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: shop}, spec: {storageClassName: %s}}`
 )
 
-func TestWhatCannotBeChangedIsMadeAnew(t *testing.T) {
+func TestImmutableObjectsAreRecreated(t *testing.T) {
 	for name, c := range map[string]struct {
 		resource, object string
 		valid            bool
 		want             []string
 		err              string
 	}{
-		"one that others labelled":      {"statefulsets", strings.Replace(set, "name: vault,", "name: vault, labels: {theirs: a},", 1), true, []string{"its pods stay", "delete vault", "apply vault", "apply vault"}, ""},
+		"labeled by another client":     {"statefulsets", strings.Replace(set, "name: vault,", "name: vault, labels: {theirs: a},", 1), true, []string{"its pods stay", "delete vault", "apply vault", "apply vault"}, ""},
 		"a StatefulSet":                 {"statefulsets", set, true, []string{"its pods stay", "delete vault", "apply vault"}, ""},
-		"a Secret, which is kept first": {"secrets", secret, true, []string{"apply ca-set-aside", "delete ca", "apply ca"}, ""},
-		"what would be refused too":     {"statefulsets", set, false, nil, "it is immutable"},
+		"a Secret is backed up first":   {"secrets", secret, true, []string{"apply ca-set-aside", "delete ca", "apply ca"}, ""},
+		"the new object is invalid too": {"statefulsets", set, false, nil, "it is immutable"},
 		"a volume":                      {"persistentvolumeclaims", claim, true, nil, "it is immutable"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -167,8 +167,8 @@ func TestWhatCannotBeChangedIsMadeAnew(t *testing.T) {
 	}
 }
 
-// Pods that a StatefulSet left without a label that the next one selects would be in its way for ever.
-func TestPodsThatWereLeftAreAdopted(t *testing.T) {
+// Orphaned pods that lack a label of the new selector would block the StatefulSet indefinitely.
+func TestOrphanedPodsAreAdopted(t *testing.T) {
 	pod := func(name, more string) *unstructured.Unstructured {
 		return one(t, `{apiVersion: v1, kind: Pod, metadata: {name: `+name+`, namespace: shop`+more+`}}`)
 	}
@@ -201,19 +201,19 @@ func TestPlanChangesNothing(t *testing.T) {
 	if err != nil || len(*writes) > 0 || len(changes) != 2 {
 		t.Fatalf("planned %v, wrote %v (%v)", changes, *writes, err)
 	}
-	if told := changes.String(); !strings.Contains(told, "change PodDisruptionBudget shop/vault\n    spec.maxUnavailable: (none) -> 1\n    spec.minAvailable: 1 -> (none)") || !strings.Contains(told, "create PodDisruptionBudget shop/new") {
-		t.Errorf("told\n%s", told)
+	if got := changes.String(); !strings.Contains(got, "change PodDisruptionBudget shop/vault\n    spec.maxUnavailable: (none) -> 1\n    spec.minAvailable: 1 -> (none)") || !strings.Contains(got, "create PodDisruptionBudget shop/new") {
+		t.Errorf("got\n%s", got)
 	}
 	if drift := changes.Drift(); len(drift) != 1 {
-		t.Errorf("%d of them are of an object that is there, want 1", len(drift))
+		t.Errorf("%d changes are to existing objects, want 1", len(drift))
 	}
 	if _, err := client.Plan(t.Context(), Objects{one(t, strings.Replace(budget, "name: vault", "name: theirs", 1))}); !errors.Is(err, ErrForeign) {
-		t.Errorf("got %v, want that it is somebody else's", err)
+		t.Errorf("got %v, want ErrForeign", err)
 	}
 }
 
-// The API server repeats the value that it refuses, which may hold anything.
-func TestTheReasonHoldsNoValue(t *testing.T) {
+// The API server quotes the rejected value, which may be sensitive.
+func TestReasonOmitsValues(t *testing.T) {
 	refusal := apierrors.NewInvalid(schema.GroupKind{Kind: "Job"}, "x", field.ErrorList{
 		field.Invalid(field.NewPath("spec", "template"), map[string]string{"TOKEN": "hvs.x: y"}, "field is immutable"),
 		field.Forbidden(field.NewPath("data"), "it is frozen"),
@@ -226,22 +226,22 @@ func TestTheReasonHoldsNoValue(t *testing.T) {
 	}
 }
 
-// The API server would leave such a Service as it is.
-func TestAServiceWithoutAnAddressIsMadeAnew(t *testing.T) {
+// The API server would ignore the update of such a Service.
+func TestHeadlessServiceIsRecreatedToGetAnIP(t *testing.T) {
 	service := func(spec string) *unstructured.Unstructured {
 		return one(t, `{apiVersion: v1, kind: Service, metadata: {name: vault, namespace: shop}, spec: {`+spec+`}}`)
 	}
 	for name, c := range map[string]struct {
 		live, wanted string
-		anew         bool
+		recreate     bool
 	}{
-		"it has none":      {"clusterIP: None", "type: ClusterIP", true},
-		"it has one":       {"clusterIP: 10.0.0.1", "type: ClusterIP", false},
-		"it is to be so":   {"clusterIP: None", "clusterIP: None", false},
-		"it is but a name": {"clusterIP: None", "type: ExternalName", false},
+		"headless":         {"clusterIP: None", "type: ClusterIP", true},
+		"has a cluster IP": {"clusterIP: 10.0.0.1", "type: ClusterIP", false},
+		"stays headless":   {"clusterIP: None", "clusterIP: None", false},
+		"ExternalName":     {"clusterIP: None", "type: ExternalName", false},
 	} {
-		if got := withoutAddress(service(c.live), service(c.wanted)); got != c.anew {
-			t.Errorf("%s: it is made anew: %t, want %t", name, got, c.anew)
+		if got := headlessNeedsIP(service(c.live), service(c.wanted)); got != c.recreate {
+			t.Errorf("%s: recreated: %t, want %t", name, got, c.recreate)
 		}
 	}
 }

@@ -10,12 +10,11 @@ import (
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 )
 
-// CreatePod creates a small pod. A namespace with a quota takes none whose containers do not say what they
-// need, and one with a LimitRange may not take what we would say: so that is said, for those that say nothing,
-// only if the pod was refused without it.
+// CreatePod creates a small pod. A ResourceQuota rejects containers without resource settings, and a LimitRange may
+// reject our defaults. CreatePod therefore adds default resources only if the pod is rejected without them.
 func CreatePod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod, options metav1.CreateOptions) (*corev1.Pod, error) {
 	made, err := pods.Create(ctx, pod, options)
-	if !apierrors.IsForbidden(err) && !apierrors.IsBadRequest(err) { // some policies answer with the latter
+	if !apierrors.IsForbidden(err) && !apierrors.IsBadRequest(err) { // some admission policies return BadRequest
 		return made, err
 	}
 	pod = pod.DeepCopy()

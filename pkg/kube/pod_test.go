@@ -13,28 +13,28 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 )
 
-// A quota refuses a pod that does not say what it needs, and a LimitRange may refuse one that does.
-func TestCreatePodSaysWhatItNeedsOnlyIfItMust(t *testing.T) {
+// A ResourceQuota rejects a pod without resources, and a LimitRange may reject one with them.
+func TestCreatePodAddsResourcesOnlyIfRequired(t *testing.T) {
 	refused := func(why string) error {
 		return apierrors.NewForbidden(schema.GroupResource{Resource: "pods"}, "p", errors.New(why))
 	}
 	for name, c := range map[string]struct {
-		mute, told error // the answers to a pod that says nothing, and to one that does
-		want       error
-		says       bool
+		errWithoutResources, errWithResources error // the responses to a pod without resources and to one with them
+		want                                  error
+		wantResources                         bool
 	}{
-		"no rules": {told: refused("minimum memory usage per Container is 256Mi")},
-		"a quota":  {mute: refused("failed quota: small: must specify limits.cpu for: prober"), says: true},
-		"a policy": {mute: apierrors.NewBadRequest("admission webhook denied the request: set limits"), says: true},
-		"never":    {mute: refused("PodSecurity"), told: refused("PodSecurity"), want: refused("PodSecurity")},
-		"broken":   {mute: errors.New("no route to host"), want: errors.New("no route to host")},
+		"no rules": {errWithResources: refused("minimum memory usage per Container is 256Mi")},
+		"a quota":  {errWithoutResources: refused("failed quota: small: must specify limits.cpu for: prober"), wantResources: true},
+		"a policy": {errWithoutResources: apierrors.NewBadRequest("admission webhook denied the request: set limits"), wantResources: true},
+		"never":    {errWithoutResources: refused("PodSecurity"), errWithResources: refused("PodSecurity"), want: refused("PodSecurity")},
+		"broken":   {errWithoutResources: errors.New("no route to host"), want: errors.New("no route to host")},
 	} {
 		client := fake.NewClientset()
 		client.PrependReactor("create", "pods", func(a k8stesting.Action) (bool, runtime.Object, error) {
 			needs := a.(k8stesting.CreateAction).GetObject().(*corev1.Pod).Spec.Containers[0].Resources
-			err := c.mute
+			err := c.errWithoutResources
 			if !needs.Requests.Cpu().IsZero() && !needs.Requests.Memory().IsZero() && !needs.Limits.Cpu().IsZero() && !needs.Limits.Memory().IsZero() {
-				err = c.told
+				err = c.errWithResources
 			}
 			return err != nil, nil, err
 		})
@@ -43,8 +43,8 @@ func TestCreatePodSaysWhatItNeedsOnlyIfItMust(t *testing.T) {
 		if (err == nil) != (c.want == nil) || err != nil && err.Error() != c.want.Error() {
 			t.Errorf("%s: error %v, want %v", name, err, c.want)
 		}
-		if err == nil && (len(made.Spec.Containers[0].Resources.Requests) > 0) != c.says {
-			t.Errorf("%s: the pod says %v", name, made.Spec.Containers[0].Resources)
+		if err == nil && (len(made.Spec.Containers[0].Resources.Requests) > 0) != c.wantResources {
+			t.Errorf("%s: the pod's resources are %v", name, made.Spec.Containers[0].Resources)
 		}
 	}
 }

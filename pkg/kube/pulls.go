@@ -9,15 +9,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// pullPatience is how long an image may fail to be pulled: a registry may stumble, and the kubelet tries
-// again.
-const pullPatience = time.Minute
+// pullTimeout is how long image pulls may keep failing. Registry errors can be transient, and the kubelet retries.
+const pullTimeout = time.Minute
 
-// Pulls follows how the images of a pod are pulled, from one look at it to the next.
+// Pulls tracks a pod's image pull failures across polls.
 type Pulls struct{ failing time.Time }
 
-// Trouble says why a container of the pod waits for its image; it is empty if none does. It is final if the
-// kubelet does not try again, or has done so for a minute.
+// Trouble returns the reason why a container is waiting for its image, or "" if none is. final is true if the
+// kubelet will not retry or has been retrying for a minute.
 func (p *Pulls) Trouble(pod *corev1.Pod) (why string, final bool) {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if c.State.Waiting == nil {
@@ -28,7 +27,7 @@ func (p *Pulls) Trouble(pod *corev1.Pod) (why string, final bool) {
 			if p.failing.IsZero() {
 				p.failing = time.Now()
 			}
-			final = time.Since(p.failing) > pullPatience
+			final = time.Since(p.failing) > pullTimeout
 		case "ErrImageNeverPull", "InvalidImageName", "CreateContainerConfigError":
 			final = true
 		default:

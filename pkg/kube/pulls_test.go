@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-func TestOnlyATroubleThatLastsIsFinal(t *testing.T) {
+func TestOnlyPersistentPullFailuresAreFinal(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
 		reason  string
@@ -16,13 +16,13 @@ func TestOnlyATroubleThatLastsIsFinal(t *testing.T) {
 		why     string
 		final   bool
 	}{
-		"being created":         {"ContainerCreating", now.Add(-time.Hour), "", false},
-		"refused once":          {"ErrImagePull", time.Time{}, "load the image", false},
-		"tried again":           {"ImagePullBackOff", now.Add(-pullPatience / 2), "load the image", false},
-		"tried for a minute":    {"ImagePullBackOff", now.Add(-2 * pullPatience), "load the image", true},
-		"no name of an image":   {"InvalidImageName", time.Time{}, "InvalidImageName", true},
-		"never to be pulled":    {"ErrImageNeverPull", time.Time{}, "load the image", true},
-		"a Secret that is away": {"CreateContainerConfigError", time.Time{}, "CreateContainerConfigError", true},
+		"being created":              {"ContainerCreating", now.Add(-time.Hour), "", false},
+		"refused once":               {"ErrImagePull", time.Time{}, "load the image", false},
+		"retrying":                   {"ImagePullBackOff", now.Add(-pullTimeout / 2), "load the image", false},
+		"retrying for over a minute": {"ImagePullBackOff", now.Add(-2 * pullTimeout), "load the image", true},
+		"invalid image name":         {"InvalidImageName", time.Time{}, "InvalidImageName", true},
+		"pull policy Never":          {"ErrImageNeverPull", time.Time{}, "load the image", true},
+		"missing Secret":             {"CreateContainerConfigError", time.Time{}, "CreateContainerConfigError", true},
 	} {
 		pod := &corev1.Pod{Status: corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{
 			{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}},

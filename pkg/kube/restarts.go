@@ -10,9 +10,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// RestartPause is how long the kubelet of a node holds a container back at most that ends
-// again and again (crashLoopBackOff.maxContainerRestartPeriod). It is an error if the kubelet
-// does not say so, or not to us.
+// RestartPause returns the maximum crash loop backoff of a node's kubelet
+// (crashLoopBackOff.maxContainerRestartPeriod). It returns an error if the setting is absent or cannot be read.
 func RestartPause(ctx context.Context, client kubernetes.Interface, node string) (time.Duration, error) {
 	raw, err := client.CoreV1().RESTClient().Get().AbsPath("/api/v1/nodes", node, "proxy/configz").DoRaw(ctx)
 	if err != nil {

@@ -16,15 +16,15 @@ func TestRestartPause(t *testing.T) {
 		says string
 		want time.Duration
 	}{
-		"short":               {200, `{"kubeletconfig":{"crashLoopBackOff":{"maxContainerRestartPeriod":"1s"},"failCgroupV1":false}}`, time.Second},
-		"as Kubernetes is":    {200, `{"kubeletconfig":{"crashLoopBackOff":{"maxContainerRestartPeriod":"5m0s"}}}`, 5 * time.Minute},
-		"an older kubelet":    {200, `{"kubeletconfig":{"crashLoopBackOff":{}}}`, 0},
-		"not for us":          {403, `{"kind":"Status","status":"Failure","reason":"Forbidden","code":403}`, 0},
-		"something else said": {200, `<html>`, 0},
+		"short":            {200, `{"kubeletconfig":{"crashLoopBackOff":{"maxContainerRestartPeriod":"1s"},"failCgroupV1":false}}`, time.Second},
+		"the default":      {200, `{"kubeletconfig":{"crashLoopBackOff":{"maxContainerRestartPeriod":"5m0s"}}}`, 5 * time.Minute},
+		"an older kubelet": {200, `{"kubeletconfig":{"crashLoopBackOff":{}}}`, 0},
+		"forbidden":        {403, `{"kind":"Status","status":"Failure","reason":"Forbidden","code":403}`, 0},
+		"not JSON":         {200, `<html>`, 0},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/api/v1/nodes/worker/proxy/configz" {
-				t.Errorf("%s: asked for %s", name, r.URL.Path)
+				t.Errorf("%s: requested %s", name, r.URL.Path)
 			}
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(c.code)

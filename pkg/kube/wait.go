@@ -28,9 +28,8 @@ func (c *Client) WaitEstablished(ctx context.Context, definitions Objects) error
 	return nil
 }
 
-// WaitReady waits until the workloads among objects (Deployment, DaemonSet,
-// StatefulSet) run what was applied, with every pod ready. When ctx ends first, the
-// error says which one is not, and how far it came.
+// WaitReady waits until the Deployments, DaemonSets and StatefulSets in objects are rolled out and all their pods
+// are ready. If ctx ends first, the error names the pending workload and its progress.
 func (c *Client) WaitReady(ctx context.Context, objects Objects) error {
 	for _, object := range objects {
 		if _, known := rollouts[object.GetKind()]; !known {
@@ -48,7 +47,7 @@ func (c *Client) waitFor(ctx context.Context, object *unstructured.Unstructured,
 	err := wait.PollUntilContextCancel(ctx, c.poll, true, func(ctx context.Context) (bool, error) {
 		live, err := c.Get(ctx, object)
 		if err != nil {
-			// The API server may be busy or restarting: the deadline decides.
+			// The API server may be busy or restarting, so retry until the deadline.
 			last = err.Error()
 			return false, nil
 		}
@@ -62,18 +61,18 @@ func (c *Client) waitFor(ctx context.Context, object *unstructured.Unstructured,
 	return nil
 }
 
-// quietFor is how long an object may take to go before anybody is told what holds it.
+// quietFor is how long a deletion may take before the cause of the delay is logged.
 const quietFor = 10 * time.Second
 
 func (c *Client) waitGone(ctx context.Context, object *unstructured.Unstructured) error {
-	last, told, began := "", "", time.Now()
+	last, logged, began := "", "", time.Now()
 	err := wait.PollUntilContextCancel(ctx, c.poll, true, func(ctx context.Context) (bool, error) {
 		live, err := c.Get(ctx, object)
 		if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 			return true, nil
 		}
 		if err != nil {
-			if ctx.Err() == nil { // else the end of the wait would hide what it was for
+			if ctx.Err() == nil { // keep the context error from hiding the actual cause
 				last = err.Error()
 			}
 			return false, nil
@@ -82,16 +81,16 @@ func (c *Client) waitGone(ctx context.Context, object *unstructured.Unstructured
 		if held := live.GetFinalizers(); len(held) > 0 {
 			last = "blocked by finalizers " + strings.Join(held, ", ")
 		}
-		// A namespace says in its conditions what still holds it.
+		// A namespace reports what blocks its deletion in its conditions.
 		conditions, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions")
 		for _, condition := range conditions {
 			if m, ok := condition.(map[string]any); ok && m["status"] == "True" {
 				last = fmt.Sprint(m["message"])
 			}
 		}
-		if last != told && time.Since(began) >= quietFor {
+		if last != logged && time.Since(began) >= quietFor {
 			slog.Info("waiting for an object to be deleted", "object", String(object), "because", last)
-			told = last
+			logged = last
 		}
 		return false, nil
 	})
@@ -117,8 +116,7 @@ var rollouts = map[string]func(map[string]any) (bool, string, error){
 	"StatefulSet": statefulSet,
 }
 
-// Rollout says whether a workload runs its current template with every pod ready,
-// and how far it is.
+// Rollout reports whether a workload runs its current template with every pod ready, and describes its progress.
 func Rollout(live *unstructured.Unstructured) (done bool, state string) {
 	rollout, known := rollouts[live.GetKind()]
 	if !known {
