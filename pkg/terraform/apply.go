@@ -15,45 +15,45 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
 )
 
-// taken is what Vault says of a path that has a mount.
-const taken = "path is already in use"
+// pathInUse is Vault's error message for a path that already has a mount.
+const pathInUse = "path is already in use"
 
-// Apply makes Vault what the module says. If an earlier Apply of this workspace was cut
-// short, what that made and could not note down is taken over first. What was there before that, or
-// is described otherwise than the module does, is somebody else's and fails each Apply.
+// Apply applies the module to Vault. If an earlier Apply of this workspace was interrupted, it first imports the
+// mounts that were created but not recorded in the state. A mount that existed before then, or whose type or
+// description differs from the module's, is not imported and makes every Apply fail.
 func (w *Workspace) Apply(ctx context.Context) error {
 	return w.run(ctx, "terraform apply", func(c command) error {
-		if err := w.takeOver(ctx, c); err != nil {
+		if err := w.importInterrupted(ctx, c); err != nil {
 			return err
 		}
-		if err := w.begin(ctx, c); err != nil {
+		if err := w.recordMounts(ctx, c); err != nil {
 			return err
 		}
 		if err := c.Apply(ctx); err != nil {
-			if strings.Contains(err.Error(), taken) {
+			if strings.Contains(err.Error(), pathInUse) {
 				return fmt.Errorf("%w\nIf Vault failed over during the apply, apply again. Otherwise the mount was created outside this Terraform state and was not changed: delete it, or import it as described in deploy/terraform/README.md", err)
 			}
 			return err
 		}
-		return w.settled()
+		return w.clearPending()
 	})
 }
 
-// Destroy takes away what the module made.
+// Destroy deletes the resources that the module created.
 func (w *Workspace) Destroy(ctx context.Context) error {
 	return w.run(ctx, "terraform destroy", func(c command) error {
-		if err := w.takeOver(ctx, c); err != nil {
+		if err := w.importInterrupted(ctx, c); err != nil {
 			return err
 		}
 		if err := c.Destroy(ctx); err != nil {
 			return err
 		}
-		return w.settled()
+		return w.clearPending()
 	})
 }
 
-// begin notes what Vault has before an apply: none of it is the apply's own if that is cut short.
-func (w *Workspace) begin(ctx context.Context, c command) error {
+// recordMounts records the mounts that exist before an apply, so that they are not imported if it is interrupted.
+func (w *Workspace) recordMounts(ctx context.Context, c command) error {
 	there, err := c.mounts(ctx)
 	if err != nil {
 		return err
@@ -67,20 +67,20 @@ func (w *Workspace) begin(ctx context.Context, c command) error {
 	return nil
 }
 
-// settled notes that nothing is half-done any more.
-func (w *Workspace) settled() error {
+// clearPending records that no apply is pending.
+func (w *Workspace) clearPending() error {
 	if err := os.Remove(w.path(pendingFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("recording the end of the apply: %w", err)
 	}
 	return nil
 }
 
-// Output is what the module tells, by name, as JSON.
+// Output returns the module's outputs as JSON, by name.
 func (w *Workspace) Output(ctx context.Context) (map[string]json.RawMessage, error) {
 	values := map[string]json.RawMessage{}
 	err := w.run(ctx, "terraform output", func(c command) error {
-		told, err := c.Output(ctx)
-		for name, one := range told {
+		outputs, err := c.Output(ctx)
+		for name, one := range outputs {
 			values[name] = one.Value
 		}
 		return err
@@ -88,7 +88,7 @@ func (w *Workspace) Output(ctx context.Context) (map[string]json.RawMessage, err
 	return values, err
 }
 
-// Versions are those of the tool and of its providers by address, for reports.
+// Versions returns the version of the tool, and the versions of its providers by address, for reports.
 func (w *Workspace) Versions(ctx context.Context) (tool string, providers map[string]string, err error) {
 	providers = map[string]string{}
 	err = w.run(ctx, "terraform version", func(c command) error {

@@ -1,8 +1,8 @@
-// Package terraform applies Terraform modules to a Vault, by Terraform or OpenTofu as they
-// are, and keeps what they write in one directory that nobody else can read.
+// Package terraform applies Terraform modules to a Vault with an unmodified Terraform or OpenTofu binary. It keeps
+// their files in one directory that only the current user can read.
 // Not intended for use outside vaultproof.
 //
-// The token is asked for before each command, and handed over by the environment alone: it
-// is in no file, no argument and no variable. Nothing of the user's own set-up gets in, such
-// as a token in the home directory or a log level that would write tokens down.
+// The token is fetched before each command and passed only in the environment, never in a file, an argument or a
+// Terraform variable. The user's own configuration is ignored, such as a token in the home directory or a log level
+// that would log tokens.
 package terraform

@@ -8,20 +8,18 @@ import (
 	"path/filepath"
 )
 
-// What a workspace holds after an apply and a plan, as paths below Dir. A module without
-// providers has no lock file.
+// Files in a workspace after an apply and a plan, relative to Dir. A module without providers has no lock file.
 const (
 	StateFile = moduleDir + "/terraform.tfstate"
 	PlanFile  = moduleDir + "/" + planFile
 	LockFile  = moduleDir + "/.terraform.lock.hcl"
 	LogFile   = logFile
-	// ProvidersDir is what init puts providers into, and nothing else.
+	// ProvidersDir contains only the providers that init installs.
 	ProvidersDir = moduleDir + "/.terraform/providers"
 )
 
-// Files are all that the workspace holds, as paths below Dir: state and its backup, plan,
-// lock file, log, .terraform and what else the tool wrote. A provider that is only linked to
-// from a mirror is none of them.
+// Files returns all regular files in the workspace, relative to Dir: the state and its backup, plan, lock file, log,
+// .terraform and anything else that the tool wrote. It omits providers that are symlinks to a mirror.
 func (w *Workspace) Files() ([]string, error) {
 	var files []string
 	err := filepath.WalkDir(w.dir, func(path string, entry fs.DirEntry, err error) error {
@@ -38,13 +36,13 @@ func (w *Workspace) Files() ([]string, error) {
 	return files, nil
 }
 
-// tighten takes from others what rights the tool gave them: it makes its files readable to
-// all. Until then the directory keeps others out. What is gone meanwhile, such as the lock of
-// another process that applies this workspace, is no failure.
-func (w *Workspace) tighten() error {
+// restrictPermissions removes group and world access from the files, which the tool creates world-readable. Until
+// then, the directory's mode protects them. It ignores files that disappear, such as the lock of another process
+// that is applying this workspace.
+func (w *Workspace) restrictPermissions() error {
 	err := filepath.WalkDir(w.dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type()&fs.ModeSymlink == 0 {
-			err = closeToOthers(path, entry)
+			err = makePrivate(path, entry)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -57,7 +55,7 @@ func (w *Workspace) tighten() error {
 	return nil
 }
 
-func closeToOthers(path string, entry fs.DirEntry) error {
+func makePrivate(path string, entry fs.DirEntry) error {
 	info, err := entry.Info()
 	if err != nil || info.Mode().Perm()&0o077 == 0 {
 		return err

@@ -11,15 +11,14 @@ import (
 	"strings"
 )
 
-// prefixes are those of the paths of the types of resource that Vault refuses to make twice. If Vault
-// made one and died before it answered, the state does not know it, and every later apply fails on it
-// ("path is already in use"). All other writes can be repeated.
+// prefixes maps each resource type that Vault refuses to create twice to its path prefix. If Vault creates such a
+// resource and fails before responding, the state lacks it and every later apply fails with "path is already in
+// use". All other writes are idempotent.
 var prefixes = map[string]string{"vault_mount": "", "vault_auth_backend": loginPrefix}
 
-// takeOver brings into the state what an apply that was cut short has made: what is at the paths
-// that the module still wants to make, was not there before that apply, and is what the module
-// would make there. All else is somebody else's: it fails the apply, and is told.
-func (w *Workspace) takeOver(ctx context.Context, c command) error {
+// importInterrupted imports the mounts that an interrupted apply created: those that the plan would create, that did
+// not exist before that apply, and that match the module. Any other mount at a planned path makes the apply fail.
+func (w *Workspace) importInterrupted(ctx context.Context, c command) error {
 	text, err := os.ReadFile(w.path(pendingFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

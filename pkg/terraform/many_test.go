@@ -19,31 +19,30 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/terraform/terraformtest"
 )
 
-// tenants is how many are set up and taken away; 0 leaves the test out:
+// tenants is the number of tenants to create and destroy; 0 skips the test:
 //
 //	TERRAFORM_MIRROR=DIR go test ./pkg/terraform -run TestManyTenants -v -timeout 0 -args -tenants 200
 var tenants = flag.Int("tenants", 0, "TestManyTenants: how many tenants to set up and take away; 0 leaves the test out")
 
 const (
-	// growth is how many times as much one quarter of the tenants may cost as another. What
-	// is linear is 1; the rest is noise of the machine.
+	// growth is the maximum cost ratio between two quarters of the tenants. Linear scaling is 1; the rest allows
+	// for noise.
 	growth = 1.6
-	// noise is by how much Vault's memory goes up and down by itself, in bytes.
+	// noise is the normal fluctuation of Vault's memory, in bytes.
 	noise = 64 << 20
 )
 
-// quarter is what a quarter of the tenants took, each of them on average.
+// quarter holds the average cost per tenant for a quarter of the tenants.
 type quarter struct {
 	apply, plan, destroy time.Duration
-	vault                int64 // memory of Vault when its tenants were there, in bytes
+	vault                int64 // Vault's memory after these tenants were created, in bytes
 }
 
-// TestManyTenants sets tenants up one after another, each with a state of its own, as they
-// are in atlantis.yaml; looks at all of them again; and takes them away. What one costs must
-// not grow with how many there are.
+// TestManyTenants applies, plans and destroys tenants one by one, each with its own state as in atlantis.yaml. The cost
+// per tenant must not grow with their number.
 func TestManyTenants(t *testing.T) {
 	if *tenants < 4 {
-		t.Skip("no number of tenants was asked for with -args -tenants N, four at least")
+		t.Skip("pass -args -tenants N, with N at least 4, to run this test")
 	}
 	v := vaulttest.Start(t)
 	token := provisioner(t, v, "")
@@ -92,7 +91,7 @@ func TestManyTenants(t *testing.T) {
 
 func round(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
-// linear judges that no quarter of the tenants costs much more than another.
+// linear returns an error if one quarter of the tenants costs much more than another.
 func linear(quarters [4]quarter) error {
 	var errs []error
 	for _, cost := range []struct {
@@ -118,8 +117,7 @@ func linear(quarters [4]quarter) error {
 	return errors.Join(errs...)
 }
 
-// largestChild is the most memory that any process of the tool has had so far, in bytes:
-// those that it started itself, such as the provider, are among them.
+// largestChild returns the peak memory of any tool process so far, including providers, in bytes.
 func largestChild(t *testing.T) int64 {
 	t.Helper()
 	var usage syscall.Rusage
@@ -127,14 +125,14 @@ func largestChild(t *testing.T) int64 {
 	return usage.Maxrss << 10 // kernel: kilobytes
 }
 
-// vaultMemory is what the one Vault that this process started has now, in bytes.
+// vaultMemory returns the resident memory of the Vault that this process started, in bytes.
 func vaultMemory(t *testing.T) int64 {
 	t.Helper()
 	threads, err := filepath.Glob("/proc/self/task/*/children")
 	must(t, err)
 	var children strings.Builder
 	for _, thread := range threads {
-		if text, err := os.ReadFile(thread); err == nil { // else the thread has ended
+		if text, err := os.ReadFile(thread); err == nil { // otherwise the thread has exited
 			children.Write(append(text, ' '))
 		}
 	}
@@ -153,8 +151,7 @@ func vaultMemory(t *testing.T) int64 {
 	return 0
 }
 
-// fleet is a root module that uses the tenant's many times, as a caller may: that has no
-// provider block to forbid it.
+// fleet is a root module that calls the tenant module with for_each, which works because that has no provider block.
 const fleet = `
 terraform {
   required_providers {
@@ -174,7 +171,7 @@ module "tenant" {
 }
 `
 
-func TestTheTenantModuleManyTimesFromAnother(t *testing.T) {
+func TestTenantModuleSupportsForEach(t *testing.T) {
 	v := vaulttest.Start(t)
 	variables := terraformtest.Tenant(t, "")
 	delete(variables, "name")
@@ -190,7 +187,7 @@ func TestTheTenantModuleManyTimesFromAnother(t *testing.T) {
 	must(t, w.Destroy(t.Context()))
 }
 
-// fleetModule is the root module, with the tenant's beside it.
+// fleetModule returns the root module and the tenant module.
 func fleetModule(t *testing.T) fs.FS {
 	t.Helper()
 	module := fstest.MapFS{"main.tf": {Data: []byte(fleet)}}
@@ -215,7 +212,7 @@ func TestLinear(t *testing.T) {
 	if err := linear(quarters); err != nil {
 		t.Errorf("linear costs: %v", err)
 	}
-	quarters[0].destroy = 2 * time.Second // the most tenants are there at the beginning of the end
+	quarters[0].destroy = 2 * time.Second // the first destroys run with the most tenants
 	quarters[3].apply, quarters[3].plan, quarters[3].vault = 3*time.Second, 3*time.Second, 900<<20
 	err := linear(quarters)
 	for _, want := range []string{"an apply takes 1s in one quarter of the tenants and 3s", "a plan takes", "a destroy takes 1s in one quarter of the tenants and 2s", "Vault's memory grows by 680 MB"} {

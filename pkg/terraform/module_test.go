@@ -25,7 +25,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// provisioner makes a token with the policy provisioner of the stack, and more rules.
+// provisioner creates a token with the stack's provisioner policy and additional rules.
 func provisioner(t testing.TB, v *vaulttest.Vault, more string) string {
 	t.Helper()
 	written, err := policies.Load("")
@@ -36,7 +36,7 @@ func provisioner(t testing.TB, v *vaulttest.Vault, more string) string {
 	return made.Auth.ClientToken
 }
 
-// withDatabase is what the provisioner policy needs for a tenant with a database.
+// withDatabase holds the additional provisioner rules for a tenant with a database.
 const withDatabase = `
 path "tenant-database/+/config/*" { capabilities = ["create", "read", "update", "delete"] }
 path "tenant-database/+/roles/*" { capabilities = ["create", "read", "update", "delete"] }
@@ -69,7 +69,7 @@ func unchanged(t *testing.T, w *terraform.Workspace, when string) {
 	}
 }
 
-// TestTheTenantModule applies it with the provisioner policy as it is, and takes it away.
+// TestTheTenantModule applies and destroys the module with the stack's provisioner policy.
 func TestTheTenantModule(t *testing.T) {
 	for name, database := range map[string]bool{"without a database": false, "with a database": true} {
 		t.Run(name, func(t *testing.T) {
@@ -82,11 +82,11 @@ func TestTheTenantModule(t *testing.T) {
 			before := inventory(t, v)
 			must(t, w.Apply(t.Context()))
 			unchanged(t, w, "after an apply")
-			told, err := w.Output(t.Context())
+			outputs, err := w.Output(t.Context())
 			must(t, err)
 			for output, want := range map[string]string{"mount": `"tenant-a"`, "role": `"tenant-a-app"`, "policy": `"tenant-a-app"`, "kv": `"tenant-a-kv"`} {
-				if string(told[output]) != want {
-					t.Errorf("output %s is %s, want %s", output, told[output], want)
+				if string(outputs[output]) != want {
+					t.Errorf("output %s is %s, want %s", output, outputs[output], want)
 				}
 			}
 			tool, providers, err := w.Versions(t.Context())
@@ -96,13 +96,13 @@ func TestTheTenantModule(t *testing.T) {
 			t.Logf("%s with %v", tool, providers)
 			must(t, w.Destroy(t.Context()))
 			if after := inventory(t, v); !slices.Equal(before, after) {
-				t.Errorf("a tenant that is gone leaves %v, want %v", after, before)
+				t.Errorf("after the destroy, Vault has %v, want %v", after, before)
 			}
 		})
 	}
 }
 
-// inventory are all mounts, ways to log in and policies.
+// inventory lists all mounts, auth methods and policies.
 func inventory(t *testing.T, v *vaulttest.Vault) []string {
 	t.Helper()
 	var all []string
@@ -124,8 +124,8 @@ func inventory(t *testing.T, v *vaulttest.Vault) []string {
 	return all
 }
 
-// TestDriftIsFoundAndRepaired changes Vault past Terraform, in every way that would widen
-// what a tenant may do or who may be the tenant.
+// TestDriftIsFoundAndRepaired changes Vault outside Terraform, in every way that would widen a tenant's permissions or
+// who can log in as the tenant.
 func TestDriftIsFoundAndRepaired(t *testing.T) {
 	v := vaulttest.Start(t)
 	w := tenant(t, v, provisioner(t, v, withDatabase), true)
@@ -145,7 +145,7 @@ func TestDriftIsFoundAndRepaired(t *testing.T) {
 		{role, "token_no_default_policy", false},
 		{role, "alias_name_source", "serviceaccount_name"},
 		{config, "kubernetes_host", "https://198.51.100.1"},
-		{config, "token_reviewer_jwt", "eyJhbGciOiJub25lIn0.e30."}, // the last one: it is not read back
+		{config, "token_reviewer_jwt", "eyJhbGciOiJub25lIn0.e30."}, // last, because Vault does not return it
 		{"tenant-database/a/roles/tenant-a-app", "max_ttl", 2000},
 		{"tenant-database/a/config/tenant-a", "allowed_roles", "*"},
 	} {
@@ -156,9 +156,9 @@ func TestDriftIsFoundAndRepaired(t *testing.T) {
 
 	changes, err := w.Plan(t.Context())
 	must(t, err)
-	told := map[string]string{}
+	planned := map[string]string{}
 	for _, change := range changes {
-		told[change.Address] = change.String()
+		planned[change.Address] = change.String()
 	}
 	for address, fields := range map[string][]string{
 		"vault_policy.app": {"update", "policy"},
@@ -170,12 +170,12 @@ func TestDriftIsFoundAndRepaired(t *testing.T) {
 		"vault_mount.transit":                  {"create"},
 	} {
 		for _, field := range fields {
-			if !strings.Contains(told[address], field) {
-				t.Errorf("the plan says of %s %q, want %s", address, told[address], field)
+			if !strings.Contains(planned[address], field) {
+				t.Errorf("the plan for %s is %q, want %s", address, planned[address], field)
 			}
 		}
 	}
-	if len(told) != 6 {
+	if len(planned) != 6 {
 		t.Errorf("the plan is %v, want six changes", changes)
 	}
 	must(t, w.Apply(t.Context()))
@@ -183,23 +183,22 @@ func TestDriftIsFoundAndRepaired(t *testing.T) {
 	must(t, w.Destroy(t.Context()))
 }
 
-// set changes one field of what is at a path.
+// set changes one field at a path.
 func set(t *testing.T, v *vaulttest.Vault, path, field string, value any) {
 	t.Helper()
 	s, err := v.Root().Logical().Read(path)
 	must(t, err)
 	data := maps.Clone(s.Data)
 	if path == "tenant-database/a/config/tenant-a" {
-		data = map[string]any{} // it takes what is given, and keeps the rest
+		data = map[string]any{} // this endpoint merges the given fields
 	}
 	data[field] = value
 	_, err = v.Root().Logical().Write(path, data)
 	must(t, err)
 }
 
-// TestTheOwnersPasswordStays: a later apply does not take away what the owner of the
-// database has set, and the owner may do nothing else.
-func TestTheOwnersPasswordStays(t *testing.T) {
+// A later apply keeps the password that the database owner set, and the owner has no other permissions.
+func TestApplyKeepsTheDatabasePassword(t *testing.T) {
 	v := vaulttest.Start(t)
 	w := tenant(t, v, provisioner(t, v, withDatabase), true)
 	must(t, w.Apply(t.Context()))
@@ -209,16 +208,16 @@ func TestTheOwnersPasswordStays(t *testing.T) {
 	_, err = owner.Write("tenant-database/a/config/tenant-a", map[string]any{"password": "a password that nobody knows"})
 	must(t, err)
 	for what, refused := range map[string]func() error{
-		"lead Vault elsewhere": func() error {
+		"redirect Vault to another host": func() error {
 			_, err := owner.Write("tenant-database/a/config/tenant-a", map[string]any{"connection_url": "postgresql://{{username}}:{{password}}@127.0.0.1:1/shop"})
 			return err
 		},
-		"have an account": func() error { _, err := owner.Read("tenant-database/a/creds/tenant-a-app"); return err },
-		"say how one is made": func() error {
+		"get an account": func() error { _, err := owner.Read("tenant-database/a/creds/tenant-a-app"); return err },
+		"change the role": func() error {
 			_, err := owner.Write("tenant-database/a/roles/tenant-a-app", map[string]any{"max_ttl": 60})
 			return err
 		},
-		"read what is configured": func() error { _, err := owner.Read("tenant-database/a/config/tenant-a"); return err },
+		"read the configuration": func() error { _, err := owner.Read("tenant-database/a/config/tenant-a"); return err },
 	} {
 		if err := refused(); err == nil || !strings.Contains(err.Error(), "403") {
 			t.Errorf("the owner of the database may %s: %v", what, err)
@@ -232,16 +231,15 @@ func TestTheOwnersPasswordStays(t *testing.T) {
 	if err != nil || strings.Contains(string(state), "nobody knows") {
 		t.Errorf("the password is in the state (%v)", err)
 	}
-	// Rotating needs the password before anything else: without one Vault says so.
+	// Rotation checks for the password first, and Vault reports if it is missing.
 	_, err = v.Root().Logical().Write("tenant-database/a/rotate-root/tenant-a", nil)
 	if err == nil || strings.Contains(err.Error(), "missing from the configuration") {
 		t.Errorf("the password is gone after an apply: %v", err)
 	}
 }
 
-// TestAnApplyThatWasCutShort: Vault has made a mount and died before it answered, so the state does
-// not know it.
-func TestAnApplyThatWasCutShort(t *testing.T) {
+// Vault created a mount and crashed before responding, so the state lacks the mount.
+func TestInterruptedApplyIsCompleted(t *testing.T) {
 	v := vaulttest.Start(t)
 	w := tenant(t, v, provisioner(t, v, ""), false)
 	must(t, w.Apply(t.Context()))
@@ -253,26 +251,26 @@ func TestAnApplyThatWasCutShort(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	begun(t, w)
+	markInterrupted(t, w)
 	must(t, w.Apply(t.Context()))
 	kept(t, v)
 	unchanged(t, w, "after the apply that took over")
 }
 
-// begun makes it look as if an apply had been cut short that found a Vault without a mount.
-func begun(t *testing.T, w *terraform.Workspace) {
+// markInterrupted simulates an interrupted apply that started on a Vault without mounts.
+func markInterrupted(t *testing.T, w *terraform.Workspace) {
 	t.Helper()
 	must(t, os.WriteFile(filepath.Join(w.Dir(), "pending"), []byte("[]"), 0o600))
 }
 
-// TestWhatOthersMadeStays: neither a further apply nor a destroy takes it.
-func TestWhatOthersMadeStays(t *testing.T) {
+// Neither another apply nor a destroy may import or delete a foreign mount.
+func TestForeignMountsAreKept(t *testing.T) {
 	for name, make := range map[string]func(*testing.T, *vaulttest.Vault, *terraform.Workspace, string){
-		"an engine made by hand before": func(t *testing.T, v *vaulttest.Vault, _ *terraform.Workspace, _ string) {
+		"an engine that was created manually": func(t *testing.T, v *vaulttest.Vault, _ *terraform.Workspace, _ string) {
 			must(t, v.Root().Sys().Mount("tenant-a-kv", &api.MountInput{Type: "kv-v2", Description: "by hand"}))
 		},
 		"the tenant, applied at the same time with a state of its own": func(t *testing.T, v *vaulttest.Vault, w *terraform.Workspace, token string) {
-			begun(t, w)
+			markInterrupted(t, w)
 			must(t, tenant(t, v, token, false).Apply(t.Context()))
 		},
 	} {
@@ -297,7 +295,7 @@ func TestWhatOthersMadeStays(t *testing.T) {
 	}
 }
 
-// keep writes a secret of tenant a, and kept wants it to be there still.
+// keep writes a secret for tenant a, and kept checks that it still exists.
 func keep(t *testing.T, v *vaulttest.Vault) {
 	t.Helper()
 	_, err := v.Root().KVv2("tenant-a-kv").Put(t.Context(), "shop", map[string]any{"password": "precious"})
@@ -312,9 +310,8 @@ func kept(t *testing.T, v *vaulttest.Vault) {
 	}
 }
 
-// TestTwoAppliesAtOnce: two processes have the same directory. One of them may be refused, and nothing is
-// lost or half-done.
-func TestTwoAppliesAtOnce(t *testing.T) {
+// Two processes share a directory. One may fail, but nothing may be lost or left incomplete.
+func TestConcurrentApplies(t *testing.T) {
 	v := vaulttest.Start(t)
 	config := terraform.Config{
 		Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, provisioner(t, v, "")), Dir: t.TempDir(),
@@ -341,7 +338,7 @@ func TestTwoAppliesAtOnce(t *testing.T) {
 	kept(t, v)
 }
 
-// TestAStateOfAnEarlierRelease: the module of that release, which is in testdata, has made a tenant.
+// The tenant was created by an earlier release's module, which is in testdata.
 func TestAStateOfAnEarlierRelease(t *testing.T) {
 	v := vaulttest.Start(t)
 	variables := tenantVariables(t, true)
@@ -366,8 +363,8 @@ func TestAStateOfAnEarlierRelease(t *testing.T) {
 	unchanged(t, w, "after the first apply of this release")
 }
 
-// TestNoWordDeletesATenant changes what is written about its mounts, and its name.
-func TestNoWordDeletesATenant(t *testing.T) {
+// Changing the mounts' descriptions or the tenant's name must not delete its data.
+func TestRenamingDoesNotDeleteATenant(t *testing.T) {
 	v := vaulttest.Start(t)
 	config := terraform.Config{
 		Tool: terraformtest.ToolWithProvider(t), Vault: terraformtest.Vault(t, v, provisioner(t, v, withDatabase)), Dir: t.TempDir(),
@@ -397,7 +394,7 @@ func TestNoWordDeletesATenant(t *testing.T) {
 	unchanged(t, terraformtest.Open(t, config), "with its name again")
 }
 
-// TestTheAdminModule applies it as an admin; the provisioner may not.
+// TestTheAdminModule applies the module as an admin, and checks that the provisioner cannot.
 func TestTheAdminModule(t *testing.T) {
 	v := vaulttest.Start(t)
 	written, err := policies.Load("")
@@ -426,12 +423,12 @@ func TestTheAdminModule(t *testing.T) {
 	must(t, err)
 	changes, err := w.Plan(t.Context())
 	if must(t, err); len(changes) != 1 || !strings.Contains(changes[0].String(), "bound_service_accounts") {
-		t.Errorf("everybody is an admin, and the plan says %v", changes)
+		t.Errorf("any account can log in as an admin, but the plan is %v", changes)
 	}
 	must(t, w.Destroy(t.Context()))
 }
 
-// BenchmarkTenant sets one tenant up, looks again and takes it away.
+// BenchmarkTenant applies, plans and destroys one tenant.
 func BenchmarkTenant(b *testing.B) {
 	v := vaulttest.Start(b)
 	w := tenant(b, v, provisioner(b, v, ""), false)

@@ -5,14 +5,13 @@ import (
 	"fmt"
 )
 
-// mount is a secrets engine or an auth method, by what tells one that a module made from one that
-// somebody else made at the same path.
+// mount is a secrets engine or an auth method. Its fields distinguish a module's mount from another at the same path.
 type mount struct{ kind, description string }
 
-// loginPrefix begins the path of an auth method where both kinds of mount are meant.
+// loginPrefix distinguishes the paths of auth methods from those of secrets engines.
 const loginPrefix = "auth/"
 
-// mounts are all that Vault has, by path, which ends in a slash.
+// mounts returns all of Vault's mounts, by path with a trailing slash.
 func (c command) mounts(ctx context.Context) (map[string]mount, error) {
 	engines, err := c.vault.Sys().ListMountsWithContext(ctx)
 	if err != nil {

@@ -13,23 +13,23 @@ import (
 	"github.com/hashicorp/terraform-exec/tfexec"
 )
 
-// documents are attributes that hold JSON: what differs in them is told by its own name.
+// documents lists the attributes that contain JSON. Their differences are reported by inner field name.
 var documents = []string{"data_json"}
 
-// Change is what an apply would do to one resource.
+// Change describes the planned action for one resource.
 type Change struct {
 	// Address of the resource, such as vault_policy.app.
 	Address string
 	// Actions are create, update or delete; two of them replace the resource.
 	Actions []string
-	// Fields that would change, in order: never their values, which may be secret.
+	// Fields lists the names of the fields that would change, sorted. Values are omitted because they may be secret.
 	Fields []string
 
-	kind, path string // of the resource that would be there
-	mount      mount  // that would be there, if the resource is one
+	kind, path string // of the planned resource
+	mount      mount  // set if the planned resource is a mount
 }
 
-// String tells it in words.
+// String describes the change.
 func (c Change) String() string {
 	text := strings.Join(c.Actions, " and ") + " " + c.Address
 	if len(c.Fields) > 0 && slices.Equal(c.Actions, []string{"update"}) {
@@ -38,8 +38,7 @@ func (c Change) String() string {
 	return text
 }
 
-// Plan tells what an apply would change, looking at Vault as it is. Nothing means that it is
-// as the module says.
+// Plan returns the changes that an apply would make. An empty result means that Vault matches the module.
 func (w *Workspace) Plan(ctx context.Context) (changes []Change, err error) {
 	err = w.run(ctx, "terraform plan", func(c command) error {
 		changes, err = c.plan(ctx)
@@ -53,7 +52,7 @@ func (c command) plan(ctx context.Context) ([]Change, error) {
 	if err != nil || !differs {
 		return nil, err
 	}
-	// The values that the tool hides in what it says are shown here.
+	// Keep the JSON plan out of the log, because it includes sensitive values.
 	c.SetStdout(io.Discard)
 	defer c.SetStdout(c.log)
 	shown, err := c.ShowPlanFile(ctx, planFile)
@@ -76,13 +75,13 @@ func (c command) plan(ctx context.Context) ([]Change, error) {
 		}
 		changes = append(changes, change)
 	}
-	if len(changes) == 0 { // outputs alone differ
+	if len(changes) == 0 { // only outputs differ
 		changes = append(changes, Change{Address: "outputs", Actions: []string{"update"}, Fields: slices.Sorted(maps.Keys(shown.OutputChanges))})
 	}
 	return changes, nil
 }
 
-// differing names what is not the same before and after.
+// differing returns the names of the fields that differ between before and after.
 func differing(before, after any) []string {
 	was, _ := before.(map[string]any)
 	will, _ := after.(map[string]any)
@@ -97,7 +96,7 @@ func differing(before, after any) []string {
 			continue
 		}
 		if slices.Contains(documents, name) {
-			if inner := within(was[name], will[name]); len(inner) > 0 {
+			if inner := differingInJSON(was[name], will[name]); len(inner) > 0 {
 				fields = append(fields, inner...)
 				continue
 			}
@@ -107,8 +106,8 @@ func differing(before, after any) []string {
 	return fields
 }
 
-// within names what differs between two JSON documents; nothing if one is none.
-func within(before, after any) []string {
+// differingInJSON returns the fields that differ between two JSON documents, or nil if either is not valid JSON.
+func differingInJSON(before, after any) []string {
 	was, is := document(before)
 	will, too := document(after)
 	if !is || !too {

@@ -9,8 +9,7 @@ import (
 	"sync"
 )
 
-// relay is a port on loopback behind which each connection is one that dial opens. It passes
-// bytes on and looks into none: TLS goes from one end to the other.
+// relay is a TCP proxy on loopback that forwards each connection through dial. TLS remains end to end.
 type relay struct {
 	listener net.Listener
 	dial     func(context.Context) (net.Conn, error)
@@ -18,7 +17,7 @@ type relay struct {
 	done     sync.WaitGroup
 }
 
-// listen opens the port. It serves until stop.
+// listen starts a relay, which serves until stop is called.
 func listen(ctx context.Context, dial func(context.Context) (net.Conn, error)) (*relay, error) {
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
@@ -31,7 +30,7 @@ func listen(ctx context.Context, dial func(context.Context) (net.Conn, error)) (
 	return r, nil
 }
 
-// url is the base URL by which Vault is reached.
+// url returns the base URL at which the relay serves Vault.
 func (r *relay) url() string { return "https://" + r.listener.Addr().String() }
 
 func (r *relay) serve(ctx context.Context) {
@@ -40,31 +39,30 @@ func (r *relay) serve(ctx context.Context) {
 		if err != nil {
 			return // stopped
 		}
-		r.done.Go(func() { r.carry(ctx, near) })
+		r.done.Go(func() { r.forward(ctx, near) })
 	}
 }
 
-// carry joins a connection with one to Vault. One that cannot be opened closes the other,
-// which is how a client learns of it.
-func (r *relay) carry(ctx context.Context, near net.Conn) {
+// forward proxies a connection to Vault. If the dial fails, it closes the client's connection.
+func (r *relay) forward(ctx context.Context, near net.Conn) {
 	defer near.Close()
 	far, err := r.dial(ctx)
 	if err != nil {
 		return
 	}
 	defer far.Close()
-	// Neither end may keep the other waiting once the relay is stopped.
+	// Unblock both copies when the relay stops.
 	unhook := context.AfterFunc(ctx, func() { _ = errors.Join(near.Close(), far.Close()) })
 	defer unhook()
 	var both sync.WaitGroup
-	both.Go(func() { pour(far, near) })
-	both.Go(func() { pour(near, far) })
+	both.Go(func() { copyAndClose(far, near) })
+	both.Go(func() { copyAndClose(near, far) })
 	both.Wait()
 }
 
-// pour copies until one side ends, and tells the other so.
-func pour(to, from net.Conn) {
-	_, _ = io.Copy(to, from) // the end of a connection is no failure of the relay
+// copyAndClose copies until EOF and then closes the write side of the destination.
+func copyAndClose(to, from net.Conn) {
+	_, _ = io.Copy(to, from) // a closed connection is not a relay failure
 	if half, can := to.(interface{ CloseWrite() error }); can {
 		_ = half.CloseWrite()
 		return

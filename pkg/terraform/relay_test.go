@@ -40,14 +40,14 @@ func TestTheRelayPassesTLSThrough(t *testing.T) {
 	}
 }
 
-func TestAWayThatIsClosedClosesTheConnection(t *testing.T) {
+func TestRelayClosesTheConnectionIfTheDialFails(t *testing.T) {
 	r, err := listen(t.Context(), func(context.Context) (net.Conn, error) { return nil, errors.New("no door") })
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.stop()
 	if !strings.HasPrefix(r.url(), "https://127.0.0.1:") {
-		t.Errorf("it listens at %s, want loopback alone", r.url())
+		t.Errorf("it listens at %s, want only loopback", r.url())
 	}
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(t.Context(), "tcp", r.listener.Addr().String())

@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 )
 
-// names of the programs that are looked for, in the order of preference.
+// names lists the programs to search for, in order of preference.
 var names = []string{"terraform", "tofu"}
 
 // ErrNoTool means that neither Terraform nor OpenTofu is on this machine.
 var ErrNoTool = errors.New("neither terraform nor tofu is in PATH: install one of them, or set --terraform")
 
-// Tool is Terraform or OpenTofu, and where its providers come from.
+// Tool is a Terraform or OpenTofu binary and the source of its providers.
 type Tool struct {
 	// Binary is the path of the program.
 	Binary string
@@ -59,7 +59,7 @@ func locate(binary string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// settings is the tool's own configuration file. With a mirror no registry is ever asked.
+// settings returns the CLI configuration file. With a mirror, the tool never contacts a registry.
 func (t Tool) settings() string {
 	text := "disable_checkpoint = true\n"
 	if t.Mirror != "" {

@@ -14,29 +14,28 @@ import (
 )
 
 const (
-	// requestTimeout bounds one request past the tool.
+	// requestTimeout limits one direct request to Vault.
 	requestTimeout = 30 * time.Second
-	// retries of one that meets an election: as many as the provider makes.
+	// retries matches the provider's number of retries, for requests during a leader election.
 	retries = 2
 )
 
-// Vault is the one that modules are applied to.
+// Vault specifies the Vault that modules are applied to.
 type Vault struct {
 	// Address is the base URL, https.
 	Address string
-	// ServerName is what its certificate must be for; empty means the host in Address.
+	// ServerName is the name to verify in Vault's certificate. The default is the host in Address.
 	ServerName string
-	// CA verifies its certificate, as PEM; empty means the system's roots.
+	// CA contains the PEM certificates that verify Vault. The default is the system roots.
 	CA []byte
-	// Dial, if set, opens connections to it in place of the network: through an ingress, for
-	// instance, whose name this machine cannot resolve.
+	// Dial, if set, opens the connections to Vault, for example through an ingress whose name this machine cannot
+	// resolve.
 	Dial func(context.Context) (net.Conn, error)
-	// Token is asked for before each command. What it returns is overwritten afterwards.
+	// Token is called before each command. The returned bytes are wiped afterward.
 	Token func(context.Context) ([]byte, error)
 }
 
-// client speaks to Vault past the tool, by the same address and with the same token. The function
-// returned closes its connections.
+// client returns a Vault client with the tool's address and token, and a function that closes its connections.
 func (v Vault) client(address, token string) (*api.Client, func(), error) {
 	config := &tls.Config{ServerName: v.ServerName, MinVersion: tls.VersionTLS12}
 	if len(v.CA) > 0 {

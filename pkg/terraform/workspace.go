@@ -20,28 +20,28 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
 )
 
-// What is in the directory of a workspace, beside what the tool makes.
+// Files and directories in a workspace, in addition to those that the tool creates.
 const (
-	moduleDir     = "module" // the tool runs here; its state is here
-	homeDir       = "home"   // stands for the user's
+	moduleDir     = "module" // the tool's working directory, which contains the state
+	homeDir       = "home"   // the tool's HOME
 	settingsFile  = "settings.tfrc"
 	authorityFile = "vault-ca.crt"
 	logFile       = "commands.log"
-	pendingFile   = "pending" // what Vault had before an apply, until that ends well
+	pendingFile   = "pending" // the mounts that existed before an apply; removed when it succeeds
 	variablesFile = "terraform.tfvars.json"
 	planFile      = "last.tfplan" // in moduleDir
 )
 
-// Config says what is applied to what.
+// Config specifies the module to apply and the Vault to apply it to.
 type Config struct {
 	Tool  Tool
 	Vault Vault
-	// Module holds the .tf files of a root module, and of those below it.
+	// Module contains the .tf files of a root module and its child modules.
 	Module fs.FS
-	// Variables are its input. None may be a secret: they are kept in a file.
+	// Variables are the module's input variables. They are stored in a file, so they must not be secret.
 	Variables map[string]any
-	// Dir is where state, plan and log are kept, and found again. Empty means a temporary
-	// directory, which Close removes.
+	// Dir stores the state, plan and log across runs. If it is empty, Open uses a temporary directory that Close
+	// removes.
 	Dir string
 }
 
@@ -52,10 +52,10 @@ type Workspace struct {
 	temporary bool
 
 	mu    sync.Mutex
-	ready bool // the tool has its providers
+	ready bool // terraform init has succeeded
 }
 
-// Open lays a workspace out. Nothing runs yet.
+// Open creates the workspace's files. It does not run the tool.
 func Open(config Config) (*Workspace, error) {
 	if config.Vault.Token == nil || config.Vault.Address == "" && config.Vault.Dial == nil {
 		return nil, errors.New("a workspace requires a Vault address and token")
@@ -70,19 +70,19 @@ func Open(config Config) (*Workspace, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating a directory for Terraform: %w", err)
 	}
-	if err := w.layOut(); err != nil {
+	if err := w.writeFiles(); err != nil {
 		return nil, errors.Join(fmt.Errorf("preparing %s for Terraform: %w", w.dir, err), w.Close())
 	}
 	return w, nil
 }
 
-// layOut writes what the tool reads. State that is there already stays.
-func (w *Workspace) layOut() error {
+// writeFiles writes the tool's input files and keeps any existing state.
+func (w *Workspace) writeFiles() error {
 	for _, dir := range []string{w.dir, w.path(moduleDir), w.path(homeDir)} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
-		// One that was there may be open to others.
+		// An existing directory may be accessible to other users.
 		if err := os.Chmod(dir, 0o700); err != nil {
 			return err
 		}
@@ -103,17 +103,17 @@ func (w *Workspace) layOut() error {
 		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 			return err
 		}
-		// Another process may be applying this workspace: a file that it found empty would have it
-		// delete what that describes.
+		// Write atomically. Another process may be applying this workspace, and reading an empty file would make it
+		// delete the resources that the file describes.
 		write := func(file io.Writer) error { _, err := file.Write(text); return err }
 		if err := wholefile.Write(name, write); err != nil {
 			return err
 		}
 	}
-	return w.tighten()
+	return w.restrictPermissions()
 }
 
-// sources adds the module's own files, and those of modules below it.
+// sources adds the .tf files of the module and its child modules to content.
 func (w *Workspace) sources(content map[string][]byte) error {
 	found := false
 	err := fs.WalkDir(w.config.Module, ".", func(name string, entry fs.DirEntry, err error) error {
@@ -135,11 +135,10 @@ func (w *Workspace) Another(module fs.FS, variables map[string]any) (*Workspace,
 	return Open(Config{Tool: w.config.Tool, Vault: w.config.Vault, Module: module, Variables: variables})
 }
 
-// Dir is the directory of the workspace.
+// Dir returns the workspace directory.
 func (w *Workspace) Dir() string { return w.dir }
 
-// Close removes the workspace if it is temporary, with its state: what was applied should
-// have been destroyed.
+// Close removes a temporary workspace, including its state. Call Destroy first.
 func (w *Workspace) Close() error {
 	if !w.temporary {
 		return nil
@@ -158,10 +157,10 @@ func (w *Workspace) path(parts ...string) string {
 type command struct {
 	*tfexec.Terraform
 	log   io.Writer
-	vault *api.Client // for what the tool does not tell
+	vault *api.Client // for information that the tool does not provide
 }
 
-// run calls f with the tool, which has a token and a way to Vault for as long as f runs.
+// run calls f with a command that has a token and a connection to Vault until f returns.
 func (w *Workspace) run(ctx context.Context, what string, f func(command) error) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -172,23 +171,23 @@ func (w *Workspace) run(ctx context.Context, what string, f func(command) error)
 	defer clear(token)
 	address := w.config.Vault.Address
 	if w.config.Vault.Dial != nil {
-		way, err := listen(ctx, w.config.Vault.Dial)
+		proxy, err := listen(ctx, w.config.Vault.Dial)
 		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
-		defer way.stop()
-		address = way.url()
+		defer proxy.stop()
+		address = proxy.url()
 	}
-	client, hangUp, err := w.config.Vault.client(address, string(token))
+	client, closeIdle, err := w.config.Vault.client(address, string(token))
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	defer hangUp()
+	defer closeIdle()
 	log, err := os.OpenFile(w.path(logFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("%s: opening the Terraform log: %w", what, err)
 	}
-	defer func() { err = errors.Join(err, log.Close(), w.tighten()) }()
+	defer func() { err = errors.Join(err, log.Close(), w.restrictPermissions()) }()
 	if _, err := fmt.Fprintf(log, "== %s\n", what); err != nil {
 		return fmt.Errorf("%s: writing the Terraform log: %w", what, err)
 	}
@@ -201,14 +200,14 @@ func (w *Workspace) run(ctx context.Context, what string, f func(command) error)
 	if err := tf.SetEnv(w.environment(address, string(token))); err != nil {
 		return fmt.Errorf("%s: preparing Terraform's environment: %w", what, err)
 	}
-	if err := w.initialise(ctx, tf); err != nil {
+	if err := w.initOnce(ctx, tf); err != nil {
 		return failure(what+": installing the providers", err, token)
 	}
 	return failure(what, f(command{Terraform: tf, log: log, vault: client}), token)
 }
 
-// initialise gets the providers, once.
-func (w *Workspace) initialise(ctx context.Context, tf *tfexec.Terraform) error {
+// initOnce installs the providers on the first call.
+func (w *Workspace) initOnce(ctx context.Context, tf *tfexec.Terraform) error {
 	if w.ready {
 		return nil
 	}
@@ -217,8 +216,7 @@ func (w *Workspace) initialise(ctx context.Context, tf *tfexec.Terraform) error 
 	return err
 }
 
-// failure says what failed. A tool that writes its token into an error does not get it past
-// here.
+// failure adds the operation to err and redacts the token if the tool included it.
 func failure(what string, err error, token []byte) error {
 	switch {
 	case err == nil:

@@ -16,10 +16,9 @@ import (
 	"testing/fstest"
 )
 
-// token of the tests.
 const token = "hvs.the-token-of-this-test"
 
-// fake is a tool that writes down how it was called, and says what script makes it say.
+// fake returns a tool that records its arguments and environment, and then runs script.
 func fake(t *testing.T, script string) Tool {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "terraform")
@@ -33,7 +32,7 @@ if [ "$1" = version ]; then echo '{"terraform_version":"1.11.4","provider_select
 	return Tool{Binary: path}
 }
 
-// vault is one that has nothing but mounts, and says which.
+// vault returns a fake Vault that only lists mounts.
 func vault(t *testing.T, there func() map[string]mount) Vault {
 	t.Helper()
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -51,13 +50,13 @@ func vault(t *testing.T, there func() map[string]mount) Vault {
 	}))
 	t.Cleanup(server.Close)
 	return Vault{
-		Address: server.URL, ServerName: "example.com", // as in the certificate of all such servers
+		Address: server.URL, ServerName: "example.com", // the name in httptest's certificate
 		CA:    pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
 		Token: func(context.Context) ([]byte, error) { return []byte(token), nil },
 	}
 }
 
-// empty is a Vault without a mount.
+// empty returns a fake Vault without mounts.
 func empty(t *testing.T) Vault { return vault(t, func() map[string]mount { return nil }) }
 
 func open(t *testing.T, config Config) *Workspace {
@@ -80,7 +79,7 @@ func open(t *testing.T, config Config) *Workspace {
 	return w
 }
 
-// calls are what the fake tool wrote down.
+// calls returns what the fake tool recorded.
 func calls(t *testing.T, w *Workspace) string {
 	t.Helper()
 	text, err := os.ReadFile(w.path(homeDir, "calls"))
@@ -90,7 +89,7 @@ func calls(t *testing.T, w *Workspace) string {
 	return string(text)
 }
 
-func TestTheTokenIsInTheEnvironmentAlone(t *testing.T) {
+func TestTokenIsOnlyInTheEnvironment(t *testing.T) {
 	t.Setenv("VAULT_TOKEN", "hvs.the-users-own-token")
 	t.Setenv("TF_LOG", "TRACE")
 	t.Setenv("TF_VAR_name", "somebody else's")
@@ -135,14 +134,14 @@ func TestTheTokenIsInTheEnvironmentAlone(t *testing.T) {
 	}
 	settings, err := os.ReadFile(w.path(settingsFile))
 	if err != nil || !strings.Contains(string(settings), `path = "`+mirror+`"`) || strings.Contains(string(settings), "direct") {
-		t.Errorf("settings %s (%v), want the mirror alone", settings, err)
+		t.Errorf("settings %s (%v), want only the mirror", settings, err)
 	}
 	if _, err := os.Stat(w.path(moduleDir, "tests")); err == nil {
-		t.Error("the module's tests are laid out as well")
+		t.Error("the module's tests were copied too")
 	}
 }
 
-func TestNobodyElseCanReadIt(t *testing.T) {
+func TestWorkspaceIsPrivate(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "kept")
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -174,8 +173,8 @@ func TestNobodyElseCanReadIt(t *testing.T) {
 	}
 }
 
-// Whoever reads a file while the workspace is opened once more finds all of it.
-func TestOpeningDisturbsNoApply(t *testing.T) {
+// A reader must see a complete file while the workspace is opened again.
+func TestOpenDoesNotDisturbARunningApply(t *testing.T) {
 	module := func(text string) fstest.MapFS { return fstest.MapFS{"main.tf": {Data: []byte(text)}} }
 	w := open(t, Config{Tool: fake(t, ""), Dir: t.TempDir(), Module: module("# a tenant")})
 	read, err := os.Open(w.path(moduleDir, "main.tf"))
@@ -185,15 +184,15 @@ func TestOpeningDisturbsNoApply(t *testing.T) {
 	defer read.Close()
 	open(t, Config{Tool: fake(t, ""), Dir: w.Dir(), Module: module("# another")})
 	if text, err := io.ReadAll(read); err != nil || string(text) != "# a tenant" {
-		t.Errorf("an apply that was under way reads %q (%v)", text, err)
+		t.Errorf("an apply in progress reads %q (%v)", text, err)
 	}
 	if info, err := os.Stat(w.path(moduleDir, "main.tf")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("others may read the module: %v, %v", info, err)
 	}
 }
 
-// The tool of another process locks the state of this workspace, and lets go of it.
-func TestOpeningWhileFilesComeAndGo(t *testing.T) {
+// Another process creates and removes state lock files in this workspace.
+func TestOpenToleratesDisappearingFiles(t *testing.T) {
 	w := open(t, Config{Tool: fake(t, ""), Dir: t.TempDir()})
 	done, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -213,7 +212,7 @@ func TestOpeningWhileFilesComeAndGo(t *testing.T) {
 		}
 	}()
 	for range 200 {
-		if err := w.tighten(); err != nil {
+		if err := w.restrictPermissions(); err != nil {
 			t.Error(err)
 			break
 		}
@@ -222,7 +221,7 @@ func TestOpeningWhileFilesComeAndGo(t *testing.T) {
 	<-ended
 }
 
-func TestFailuresSayWhatWasDone(t *testing.T) {
+func TestErrorsNameTheOperation(t *testing.T) {
 	for name, c := range map[string]struct {
 		script string
 		want   []string
@@ -249,9 +248,9 @@ func TestFailuresSayWhatWasDone(t *testing.T) {
 	}
 }
 
-// A tool whose module wants a secrets engine, an auth method and a policy. The first apply fails though
-// Vault makes the engine, so the state does not know it.
-const cutShort = `
+// interruptedScript fakes a module with a secrets engine, an auth method and a policy. The first apply fails after
+// Vault creates the engine, so the state lacks it.
+const interruptedScript = `
 case "$1" in
 apply)  if [ ! -e imported ]; then touch made; echo "Error: path is already in use at tenant-a-kv/" >&2; exit 1; fi ;;
 plan)   [ -e imported ] || exit 2 ;;
@@ -265,18 +264,18 @@ EOT
 import) touch imported ;;
 esac`
 
-func TestWhatAnInterruptedApplyMadeIsTakenOver(t *testing.T) {
+func TestMountsOfAnInterruptedApplyAreImported(t *testing.T) {
 	ours := map[string]mount{"tenant-a-kv/": {"kv", "ours"}}
 	for name, c := range map[string]struct {
 		before, after map[string]mount // the first apply
-		released      bool             // the file of an apply that an earlier release began
+		released      bool             // the pending file is from an earlier release
 		imports       string
 	}{
 		"made by the first apply":                 {nil, ours, false, "vault_mount.kv tenant-a-kv"},
 		"made before an upgrade":                  {nil, ours, true, "vault_mount.kv tenant-a-kv"},
 		"an auth method":                          {nil, map[string]mount{"auth/tenant-a/": {"kubernetes", ""}}, false, "vault_auth_backend.kubernetes tenant-a"},
 		"there before":                            {ours, ours, false, ""},
-		"made by somebody else meanwhile":         {nil, map[string]mount{"tenant-a-kv/": {"kv", "by hand"}}, false, ""},
+		"created by another client in between":    {nil, map[string]mount{"tenant-a-kv/": {"kv", "by hand"}}, false, ""},
 		"of another type":                         {nil, map[string]mount{"tenant-a-kv/": {"pki", "ours"}}, false, ""},
 		"an engine at the path of an auth method": {nil, map[string]mount{"tenant-a/": {"kubernetes", ""}}, false, ""},
 		"nothing": {nil, nil, false, ""},
@@ -289,9 +288,9 @@ func TestWhatAnInterruptedApplyMadeIsTakenOver(t *testing.T) {
 				}
 				return c.before
 			}
-			w = open(t, Config{Tool: fake(t, cutShort), Vault: vault(t, there)})
+			w = open(t, Config{Tool: fake(t, interruptedScript), Vault: vault(t, there)})
 			if err := w.Apply(t.Context()); err == nil || !strings.Contains(err.Error(), "apply again") || strings.Contains(calls(t, w), "args: import") {
-				t.Fatalf("the first apply: %v; it must fail, say what to do, and take nothing over", err)
+				t.Fatalf("the first apply: %v; want a failure with instructions and no import", err)
 			}
 			if c.released {
 				if err := os.WriteFile(w.path(pendingFile), nil, 0o600); err != nil {
@@ -308,17 +307,17 @@ func TestWhatAnInterruptedApplyMadeIsTakenOver(t *testing.T) {
 			}
 			seen := calls(t, w)
 			if got := strings.Count(seen, "args: import"); got != min(len(c.imports), 1) || !strings.Contains(seen, c.imports+"\n") {
-				t.Errorf("%d imports, want %q; it was called so:\n%s", got, c.imports, seen)
+				t.Errorf("%d imports, want %q; the calls were:\n%s", got, c.imports, seen)
 			}
 			before := strings.Count(seen, "args: plan")
 			if err := w.Destroy(t.Context()); err != nil || strings.Count(calls(t, w), "args: plan") != before {
-				t.Errorf("after all has ended well, it looks for what an apply left (%v)", err)
+				t.Errorf("it checks for an interrupted apply after a successful run (%v)", err)
 			}
 		})
 	}
 }
 
-func TestPlanTellsChangesWithoutTheirValues(t *testing.T) {
+func TestPlanOmitsValues(t *testing.T) {
 	const script = `
 case "$1" in
 plan) exit 2 ;;
@@ -352,16 +351,16 @@ esac`
 	}
 }
 
-func TestWhatIsMissingIsSaid(t *testing.T) {
+func TestMissingPrerequisitesAreReported(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	if _, err := Find("", ""); !errors.Is(err, ErrNoTool) {
 		t.Errorf("no tool: %v", err)
 	}
 	if _, err := Find("/nowhere/terraform", ""); err == nil || !strings.Contains(err.Error(), "-terraform") {
-		t.Errorf("a path that leads nowhere: %v", err)
+		t.Errorf("a missing binary: %v", err)
 	}
 	if _, err := Find(fake(t, "").Binary, "/nowhere"); err == nil || !strings.Contains(err.Error(), "-terraform-mirror") {
-		t.Errorf("a mirror that is not there: %v", err)
+		t.Errorf("a missing mirror: %v", err)
 	}
 	if _, err := Open(Config{Module: fstest.MapFS{}}); err == nil {
 		t.Error("a workspace without a Vault is opened")

@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 )
 
-// Where tests find the tool and its providers. Tests never ask a registry.
+// Environment variables that locate the binary and its providers. Tests never contact a registry.
 const (
 	BinaryEnv = testprogram.TerraformEnv
 	MirrorEnv = testprogram.MirrorEnv
@@ -32,13 +32,13 @@ func Tool(t testing.TB) terraform.Tool {
 	return tool
 }
 
-// ToolWithProvider is Tool with a mirror that has the provider for Vault.
+// ToolWithProvider is like Tool, with a mirror that contains the Vault provider.
 func ToolWithProvider(t testing.TB) terraform.Tool {
 	t.Helper()
 	return terraform.Tool{Binary: testprogram.Terraform(t), Mirror: testprogram.ProviderMirror(t)}
 }
 
-// Vault is how workspaces reach one of a test, with a token.
+// Vault returns the settings that connect a workspace to a test Vault with the given token.
 func Vault(t testing.TB, v *vaulttest.Vault, token string) terraform.Vault {
 	t.Helper()
 	ca, err := os.ReadFile(v.CAFile)
@@ -51,7 +51,7 @@ func Vault(t testing.TB, v *vaulttest.Vault, token string) terraform.Vault {
 	}
 }
 
-// Open is a workspace that goes with the test.
+// Open opens a workspace and closes it when the test ends.
 func Open(t testing.TB, config terraform.Config) *terraform.Workspace {
 	t.Helper()
 	w, err := terraform.Open(config)
@@ -66,7 +66,7 @@ func Open(t testing.TB, config terraform.Config) *terraform.Workspace {
 	return w
 }
 
-// Module is one of the project's.
+// Module returns one of the project's Terraform modules.
 func Module(t testing.TB, name string) fs.FS {
 	t.Helper()
 	module, err := modules.Module(name)
@@ -76,7 +76,7 @@ func Module(t testing.TB, name string) fs.FS {
 	return module
 }
 
-// Tenant is input for a tenant's module: an API server that nobody has to answer for.
+// Tenant returns input variables for the tenant module, with a placeholder API server address.
 func Tenant(t testing.TB, name string) map[string]any {
 	t.Helper()
 	ca, err := issuer.NewCA("the tenant's cluster", time.Hour)
