@@ -1,6 +1,5 @@
-// Package tenancy is what a suite knows of the tenants' side: their cluster and its API
-// server, what a tenant is called in Vault, and the only way by which tenants come in, the
-// ingress.
+// Package tenancy describes the tenants' side of a test: their cluster and its API server, their names in Vault, and
+// the ingress, which is their only route to Vault.
 // Not intended for use outside vaultproof.
 package tenancy
 
@@ -23,29 +22,26 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// ShortestToken is the shortest life that an API server gives to a token.
+// ShortestToken is the minimum token lifetime that an API server allows.
 const ShortestToken = 10 * time.Minute
 
-// reachTimeout bounds the first questions to the API server.
+// reachTimeout limits the initial requests to the API server.
 const reachTimeout = 10 * time.Second
 
-// Cluster is one that tenants run in. It is not that of Vault.
+// Cluster is a cluster that runs tenant workloads, separate from Vault's cluster.
 type Cluster struct {
 	// Config and Client are for this process.
 	Config *rest.Config
 	Client kubernetes.Interface
-	// APIServer is the URL of the API server as Vault reaches it, which need not be how
-	// this process does.
+	// APIServer is the URL at which Vault reaches the API server. It may differ from the URL in Config.
 	APIServer string
-	// CA verifies the API server, as PEM: what the cluster's own pods verify it with.
+	// CA is the PEM certificate that the cluster's pods use to verify the API server.
 	CA []byte
-	// Audience is the API server's own: what tokens are made for that nobody asked to be
-	// made for something else.
+	// Audience is the API server's audience, which is the default for tokens.
 	Audience string
 }
 
-// Open connects to the cluster of a kubeconfig's current context and looks how Vault
-// reaches its API server.
+// Open connects to the cluster of a kubeconfig's current context and discovers how Vault reaches its API server.
 func Open(ctx context.Context, kubeconfig string) (*Cluster, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
@@ -59,14 +55,14 @@ func Open(ctx context.Context, kubeconfig string) (*Cluster, error) {
 		return nil, fmt.Errorf("cannot use the tenant cluster's kubeconfig %s (%w): check its server, certificate and credentials", kubeconfig, err)
 	}
 	c := &Cluster{Config: config, Client: client}
-	if err := c.look(ctx); err != nil {
+	if err := c.discover(ctx); err != nil {
 		return nil, fmt.Errorf("inspecting the tenant cluster at %s: %w", config.Host, err)
 	}
 	return c, nil
 }
 
-// look asks the cluster what Vault has to know of it.
-func (c *Cluster) look(ctx context.Context) error {
+// discover reads the settings that Vault needs from the cluster.
+func (c *Cluster) discover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	slices, err := c.Client.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=kubernetes"})
@@ -94,8 +90,8 @@ func (c *Cluster) look(ctx context.Context) error {
 	return nil
 }
 
-// serverIn is the URL of the first address behind Service default/kubernetes: the API
-// server itself, and not its address within the cluster.
+// serverIn returns the URL of the first endpoint of Service default/kubernetes: the API server's own address rather
+// than its cluster IP.
 func serverIn(slices []discoveryv1.EndpointSlice) (string, error) {
 	for _, slice := range slices {
 		for _, port := range slice.Ports {
@@ -111,9 +107,8 @@ func serverIn(slices []discoveryv1.EndpointSlice) (string, error) {
 	return "", errors.New("cannot determine the API server address for Vault: Service default/kubernetes has no endpoints")
 }
 
-// Token has the API server make a token of a service account for an audience; empty means
-// the API server's own. It lives for ttl, ShortestToken at least. Nothing revokes it before
-// that but the end of the account.
+// Token requests a service account token for an audience, or for the API server if audience is empty. ttl must be at
+// least ShortestToken. Only deleting the service account revokes the token earlier.
 func (c *Cluster) Token(ctx context.Context, namespace, account, audience string, ttl time.Duration) (string, error) {
 	made, err := c.request(ctx, namespace, account, authenticationv1.TokenRequestSpec{
 		Audiences: []string{cmp.Or(audience, c.Audience)}, ExpirationSeconds: seconds(ttl),
@@ -124,16 +119,15 @@ func (c *Cluster) Token(ctx context.Context, namespace, account, audience string
 	return made.Status.Token, nil
 }
 
-// PodToken has the API server make a token of a pod's service account that ends with the
-// pod, as the kubelet's do, for the API server's own audience.
+// PodToken requests a token for a pod's service account, with the API server's audience. Like the kubelet's tokens,
+// it is bound to the pod.
 func (c *Cluster) PodToken(ctx context.Context, pod *corev1.Pod, ttl time.Duration) (string, error) {
 	owner := &authenticationv1.BoundObjectReference{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}
 	return c.boundToken(ctx, pod.Namespace, pod.Spec.ServiceAccountName, owner, ttl)
 }
 
-// SecretToken has the API server make a token of a service account, in the namespace of a
-// Secret, that ends with that Secret: whoever deletes it revokes the token. The Secret may be
-// empty.
+// SecretToken requests a token for a service account in the Secret's namespace. The token is bound to the Secret, so
+// deleting the Secret revokes it. The Secret may be empty.
 func (c *Cluster) SecretToken(ctx context.Context, secret *corev1.Secret, account string, ttl time.Duration) (string, error) {
 	owner := &authenticationv1.BoundObjectReference{APIVersion: "v1", Kind: "Secret", Name: secret.Name, UID: secret.UID}
 	return c.boundToken(ctx, secret.Namespace, account, owner, ttl)

@@ -15,8 +15,8 @@ import (
 	ktesting "k8s.io/client-go/testing"
 )
 
-// tenantCluster is one as the API server shows it. It notes what tokens it was asked for.
-func tenantCluster(asked *[]authenticationv1.TokenRequestSpec) *fake.Clientset {
+// tenantCluster returns a fake tenant cluster that records token requests.
+func tenantCluster(requests *[]authenticationv1.TokenRequestSpec) *fake.Clientset {
 	port := int32(6443)
 	client := fake.NewClientset(
 		&discoveryv1.EndpointSlice{
@@ -30,7 +30,7 @@ func tenantCluster(asked *[]authenticationv1.TokenRequestSpec) *fake.Clientset {
 			return false, nil, nil
 		}
 		request := action.(ktesting.CreateAction).GetObject().(*authenticationv1.TokenRequest).DeepCopy()
-		*asked = append(*asked, request.Spec)
+		*requests = append(*requests, request.Spec)
 		if len(request.Spec.Audiences) == 0 {
 			request.Spec.Audiences = []string{"https://api.example"}
 		}
@@ -40,10 +40,10 @@ func tenantCluster(asked *[]authenticationv1.TokenRequestSpec) *fake.Clientset {
 	return client
 }
 
-func TestWhatVaultHasToKnowOfTheTenantCluster(t *testing.T) {
-	var asked []authenticationv1.TokenRequestSpec
-	c := &Cluster{Client: tenantCluster(&asked)}
-	if err := c.look(t.Context()); err != nil {
+func TestDiscover(t *testing.T) {
+	var requests []authenticationv1.TokenRequestSpec
+	c := &Cluster{Client: tenantCluster(&requests)}
+	if err := c.discover(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if c.APIServer != "https://172.18.0.9:6443" || string(c.CA) != "PEM" || c.Audience != "https://api.example" {
@@ -53,13 +53,13 @@ func TestWhatVaultHasToKnowOfTheTenantCluster(t *testing.T) {
 		t.Errorf("tenant %+v", tenant)
 	}
 	if tenant := (&Cluster{}).Tenant("a"); tenant.Audience != DefaultAudience {
-		t.Errorf("audience %s, want that of kubeadm where nothing else is known", tenant.Audience)
+		t.Errorf("audience %s, want kubeadm's as the default", tenant.Audience)
 	}
 }
 
-func TestATenantClusterThatVaultCannotReachIsSaid(t *testing.T) {
-	var asked []authenticationv1.TokenRequestSpec
-	for want, spoil := range map[string]func(context.Context, *fake.Clientset) error{
+func TestDiscoverErrors(t *testing.T) {
+	var requests []authenticationv1.TokenRequestSpec
+	for want, mutate := range map[string]func(context.Context, *fake.Clientset) error{
 		"no endpoint": func(ctx context.Context, c *fake.Clientset) error {
 			return c.DiscoveryV1().EndpointSlices("default").Delete(ctx, "kubernetes", metav1.DeleteOptions{})
 		},
@@ -67,11 +67,11 @@ func TestATenantClusterThatVaultCannotReachIsSaid(t *testing.T) {
 			return c.CoreV1().ConfigMaps("kube-system").Delete(ctx, "kube-root-ca.crt", metav1.DeleteOptions{})
 		},
 	} {
-		client := tenantCluster(&asked)
-		if err := spoil(t.Context(), client); err != nil {
+		client := tenantCluster(&requests)
+		if err := mutate(t.Context(), client); err != nil {
 			t.Fatal(err)
 		}
-		if err := (&Cluster{Client: client}).look(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+		if err := (&Cluster{Client: client}).discover(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -80,9 +80,9 @@ func TestATenantClusterThatVaultCannotReachIsSaid(t *testing.T) {
 	}
 }
 
-func TestTokensAreForWhomAndForHowLong(t *testing.T) {
-	var asked []authenticationv1.TokenRequestSpec
-	c := &Cluster{Client: tenantCluster(&asked), Audience: "own"}
+func TestTokenRequests(t *testing.T) {
+	var requests []authenticationv1.TokenRequestSpec
+	c := &Cluster{Client: tenantCluster(&requests), Audience: "own"}
 	if _, err := c.Token(t.Context(), "ns", "app", "", time.Hour); err != nil {
 		t.Fatal(err)
 	}
@@ -97,13 +97,13 @@ func TestTokensAreForWhomAndForHowLong(t *testing.T) {
 	if _, err := c.SecretToken(t.Context(), anchor, "app", ShortestToken); err != nil {
 		t.Fatal(err)
 	}
-	if len(asked) != 4 || asked[0].Audiences[0] != "own" || *asked[0].ExpirationSeconds != 3600 || asked[1].Audiences[0] != "else" {
-		t.Fatalf("asked for %+v", asked)
+	if len(requests) != 4 || requests[0].Audiences[0] != "own" || *requests[0].ExpirationSeconds != 3600 || requests[1].Audiences[0] != "else" {
+		t.Fatalf("requested %+v", requests)
 	}
-	if of := asked[2].BoundObjectRef; of == nil || of.Kind != "Pod" || of.Name != "p" || of.UID != "u" {
+	if of := requests[2].BoundObjectRef; of == nil || of.Kind != "Pod" || of.Name != "p" || of.UID != "u" {
 		t.Errorf("the pod's token is bound to %+v", of)
 	}
-	if of := asked[3].BoundObjectRef; of == nil || of.Kind != "Secret" || of.Name != "s" || of.UID != "v" {
+	if of := requests[3].BoundObjectRef; of == nil || of.Kind != "Secret" || of.Name != "s" || of.UID != "v" {
 		t.Errorf("the reviewer's token is bound to %+v", of)
 	}
 }

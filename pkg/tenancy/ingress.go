@@ -17,26 +17,24 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// httpsPort is the one of public names.
+// httpsPort is the port used with public host names.
 const httpsPort = 443
 
-// clientTimeout bounds one request of a tenant whose context has no nearer end.
+// clientTimeout limits a tenant's request unless its context has an earlier deadline.
 const clientTimeout = 10 * time.Second
 
-// idleConnections is how many connections of this process are kept open between requests:
-// enough for fifty logins a second without a handshake for each.
+// idleConnections is the size of the idle connection pool. It allows 50 logins per second without a handshake each.
 const idleConnections = 64
 
 // ErrNoDoor means that no Ingress or TLSRoute passes TLS through to Vault.
 var ErrNoDoor = errors.New("tenants cannot reach Vault: no Ingress or TLSRoute passes TLS through to it")
 
-// Door is the way to Vault for tenants: through the ingress and never past it. TLS ends in
-// the Vault pod, whose own certificate is verified.
+// Door connects tenants to Vault, always through the ingress. TLS terminates in the Vault pod, whose certificate is
+// verified.
 type Door struct {
-	// Object is what makes the door, such as "Ingress ingress/vault".
+	// Object names the ingress resource, such as "Ingress ingress/vault".
 	Object string
-	// Host is the public name, which Vault's certificate must bear, and Address the base
-	// URL.
+	// Host is the public name, which Vault's certificate must include. Address is the base URL.
 	Host, Address string
 
 	way       *Way
@@ -44,7 +42,7 @@ type Door struct {
 	client    *api.Client
 }
 
-// OpenDoor finds the door of a target. ErrNoDoor if there is none.
+// OpenDoor finds a target's ingress. It returns ErrNoDoor if there is none.
 func OpenDoor(ctx context.Context, t *target.Target) (*Door, error) {
 	services := append([]string{t.ActiveService, t.HeadlessService}, t.ClientServices...)
 	ways, err := ingress.Find(ctx, t.Config, t.Client, ingress.Vault{Namespace: t.Namespace, Services: services})
@@ -52,8 +50,8 @@ func OpenDoor(ctx context.Context, t *target.Target) (*Door, error) {
 		return nil, fmt.Errorf("finding Vault's ingress: %w", err)
 	}
 	ways.Doors = ingress.Dialable(ctx, ways.Doors)
-	for _, told := range t.Ingress {
-		ways.Doors = append(ways.Doors, ingress.Told(told.Host, told.Address))
+	for _, configured := range t.Ingress {
+		ways.Doors = append(ways.Doors, ingress.Told(configured.Host, configured.Address))
 	}
 	config, err := t.TLS()
 	if err != nil {
@@ -62,8 +60,8 @@ func OpenDoor(ctx context.Context, t *target.Target) (*Door, error) {
 	return newDoor(ways.Doors, config)
 }
 
-// newDoor opens the first door that passes TLS through and that somebody serves. config
-// has the roots that Vault's certificate is verified with.
+// newDoor uses the first ingress that passes TLS through and has an endpoint. config contains the roots that verify
+// Vault's certificate.
 func newDoor(doors []ingress.Door, config *tls.Config) (*Door, error) {
 	missing := ErrNoDoor
 	for _, found := range doors {
@@ -78,8 +76,7 @@ func newDoor(doors []ingress.Door, config *tls.Config) (*Door, error) {
 	return nil, missing
 }
 
-// Through opens a door that is known. config has the roots that Vault's certificate is
-// verified with.
+// Through returns a Door for a known ingress. config contains the roots that verify Vault's certificate.
 func Through(found ingress.Door, config *tls.Config) (*Door, error) {
 	host := found.Name()
 	d := &Door{Object: found.Object, Host: host, Address: "https://" + net.JoinHostPort(host, strconv.Itoa(httpsPort)), way: wayThrough(found)}
@@ -111,8 +108,8 @@ func (d *Door) prepare(config *tls.Config) error {
 	return nil
 }
 
-// Multiplexed returns the same door with connections of its own, on which requests use HTTP/2 if Vault supports it. A
-// request that times out then does not close its connection.
+// Multiplexed returns a copy with its own connections, which use HTTP/2 if Vault supports it. A request that times
+// out then does not close its connection.
 func (d *Door) Multiplexed() (*Door, error) {
 	m := &Door{Object: d.Object, Host: d.Host, Address: d.Address, way: d.way}
 	if err := m.prepare(d.transport.TLSClientConfig); err != nil {
@@ -122,11 +119,11 @@ func (d *Door) Multiplexed() (*Door, error) {
 	return m, nil
 }
 
-// Dial opens a connection through the door, before any TLS.
+// Dial opens a connection through the ingress, without a TLS handshake.
 func (d *Door) Dial(ctx context.Context) (net.Conn, error) { return d.way.Dial(ctx) }
 
-// Client returns a Vault client of its own, which comes in through the door, bears token
-// (none if it is empty), does not retry, and takes nothing from the environment.
+// Client returns a new Vault client that connects through the ingress with the given token, which may be empty. It
+// does not retry and ignores the environment.
 func (d *Door) Client(token string) (*api.Client, error) {
 	client, err := d.client.Clone()
 	if err != nil {
@@ -140,20 +137,19 @@ func (d *Door) Client(token string) (*api.Client, error) {
 	return client, nil
 }
 
-// Close closes the connections that nobody uses.
+// Close closes idle connections.
 func (d *Door) Close() { d.transport.CloseIdleConnections() }
 
-// Way opens connections by the first of several entries that works, beginning with the one
-// that did the last time.
+// Way dials the first of several endpoints that works, starting with the last successful one.
 type Way struct {
 	dials []func(context.Context) (net.Conn, error)
 	last  atomic.Int64
 }
 
-// NewWay makes a way of entries, in the order of preference.
+// NewWay returns a Way for the given dial functions, in order of preference.
 func NewWay(dials ...func(context.Context) (net.Conn, error)) *Way { return &Way{dials: dials} }
 
-// wayThrough is the way in by any of the pods, or addresses, that serve a door.
+// wayThrough returns a Way that dials any of the pods or addresses that serve an ingress.
 func wayThrough(d ingress.Door) *Way {
 	w := NewWay()
 	for _, entry := range d.Entries {

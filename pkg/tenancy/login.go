@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// Login asks Vault, through the door, for a token by a role of a Kubernetes auth method.
-// Its errors never hold the JWT; Status tells what Vault answered.
+// Login logs in through the ingress with a role of a Kubernetes auth method. Its errors never contain the JWT. Use
+// Status to get the HTTP status from an error.
 func Login(ctx context.Context, door *Door, mount, role, jwt string) (*api.SecretAuth, error) {
 	client, err := door.Client("")
 	if err != nil {
@@ -26,8 +26,7 @@ func Login(ctx context.Context, door *Door, mount, role, jwt string) (*api.Secre
 	return secret.Auth, nil
 }
 
-// Status is the HTTP status with which Vault answered; 200 for no error, and 0 if it did not
-// answer.
+// Status returns the HTTP status of Vault's response: 200 if err is nil, and 0 if Vault did not respond.
 func Status(err error) int {
 	if err == nil {
 		return http.StatusOK

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 )
 
-// doorTo is a door to a server that answers in Vault's place.
+// doorTo returns a Door to a fake Vault.
 func doorTo(t *testing.T, answer http.HandlerFunc) *Door {
 	t.Helper()
 	server := httptest.NewTLSServer(answer)
@@ -34,15 +34,15 @@ func doorTo(t *testing.T, answer http.HandlerFunc) *Door {
 	return door
 }
 
-func TestALoginComesThroughTheDoor(t *testing.T) {
+func TestLoginUsesTheIngress(t *testing.T) {
 	t.Setenv("VAULT_TOKEN", "of-the-user")
 	door := doorTo(t, func(w http.ResponseWriter, q *http.Request) {
-		var said map[string]string
-		_ = json.NewDecoder(q.Body).Decode(&said)
+		var body map[string]string
+		_ = json.NewDecoder(q.Body).Decode(&body)
 		switch {
 		case q.Header.Get("X-Vault-Token") != "" || q.Host != "example.com:443" || q.URL.Path != "/v1/auth/tenant-a/login":
 			http.Error(w, `{"errors":["a token of somebody, or another place"]}`, http.StatusTeapot)
-		case said["jwt"] != "right" || said["role"] != "app":
+		case body["jwt"] != "right" || body["role"] != "app":
 			http.Error(w, `{"errors":["permission denied"]}`, http.StatusForbidden)
 		default:
 			_, _ = w.Write([]byte(`{"auth":{"client_token":"t","policies":["p"],"lease_duration":60}}`))
@@ -62,16 +62,16 @@ func TestALoginComesThroughTheDoor(t *testing.T) {
 	}
 }
 
-func TestNoAnswerHasNoStatus(t *testing.T) {
+func TestStatusWithoutAResponse(t *testing.T) {
 	door := doorTo(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	if _, err := Login(t.Context(), door, "m", "r", "j"); err == nil || Status(err) != 0 {
 		t.Errorf("status %d (%v), want none", Status(err), err)
 	}
 	if Status(nil) != http.StatusOK || Status(errors.New("x")) != 0 {
-		t.Error("no error is no success, or any error is an answer")
+		t.Error("want status 200 for nil and 0 for an error without a response")
 	}
 	empty := doorTo(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{}`)) })
 	if _, err := Login(t.Context(), empty, "m", "r", "j"); err == nil || !strings.Contains(err.Error(), "contains no token") {
-		t.Errorf("an answer without a token: %v", err)
+		t.Errorf("a response without a token: %v", err)
 	}
 }

@@ -2,32 +2,31 @@ package tenancy
 
 import "cmp"
 
-// DefaultAudience is that of API servers set up by kubeadm, kind among them.
+// DefaultAudience is the API server audience of kubeadm clusters, including kind.
 const DefaultAudience = "https://kubernetes.default.svc.cluster.local"
 
-// Prefix begins all names of a tenant in Vault, and the name of its namespace. The
-// provisioner policy allows no others.
+// Prefix is the prefix of a tenant's namespace and of all its names in Vault. The provisioner policy allows no others.
 const Prefix = "tenant-"
 
-// Tenant is what one tenant is called on both sides: in Vault, and in its cluster.
+// Tenant holds a tenant's names in Vault and in its cluster.
 type Tenant struct {
-	// Name is short: "a".
+	// Name is the short name, such as "a".
 	Name string
-	// Mount is the path of its auth method, without "auth/" and without slashes around.
+	// Mount is the path of its auth method, without "auth/" or surrounding slashes.
 	Mount string
 	// KV, Transit and Database are the paths of its secrets engines.
 	KV, Transit, Database string
-	// Role is that of its workload, in the auth method and in the database engine (whose
-	// roles the provisioner may only write by such names), and Policy what it gives.
+	// Role is the workload's role in both the auth method and the database engine, where the provisioner may write
+	// only roles with such names. Policy is the policy that the role grants.
 	Role, Policy string
-	// Audience is what tokens of the tenant's service accounts must be made for.
+	// Audience is the required audience of the tenant's service account tokens.
 	Audience string
-	// Namespace and ServiceAccount are those of its workload, in the tenant cluster.
+	// Namespace and ServiceAccount identify the workload in the tenant cluster.
 	Namespace, ServiceAccount string
 }
 
-// NewTenant gives the conventional names of a tenant, with DefaultAudience. A real cluster
-// may have another: see Cluster.Tenant.
+// NewTenant returns a tenant's conventional names, with DefaultAudience. A real cluster may use another audience; see
+// Cluster.Tenant.
 func NewTenant(name string) Tenant {
 	all := Prefix + name
 	return Tenant{
@@ -38,11 +37,10 @@ func NewTenant(name string) Tenant {
 	}
 }
 
-// Tenant gives the names of a tenant whose workload runs in this cluster.
+// Tenant returns the names of a tenant whose workload runs in this cluster.
 //
-// In the review mode of the stack the token that a client logs in with also asks the API
-// server to review it. So it must be made for the API server itself: a token for any other
-// audience could not ask.
+// In the stack's review mode, Vault uses the client's own token to authenticate the TokenReview request. The token
+// must therefore have the API server's audience.
 func (c *Cluster) Tenant(name string) Tenant {
 	tenant := NewTenant(name)
 	tenant.Audience = cmp.Or(c.Audience, tenant.Audience)

@@ -1,10 +1,8 @@
-// Package google stands in for those of Google's services that Vault's GCP auth asks (the
-// keys of service accounts, the accounts themselves, and tokens to ask with), signs for
-// accounts as Google does, and tries on a real Vault whom that lets in.
+// Package google fakes the Google APIs that Vault's GCP auth method calls (service account keys, service accounts and
+// access tokens), signs JWTs as Google does, and tests which logins a real Vault accepts.
 // Not intended for use outside vaultproof.
 //
-// Everything is made here and lives as long as the process: no key of it is worth anything
-// elsewhere.
+// All keys are generated in the process and are not valid anywhere else.
 package google
 
 import (
@@ -27,33 +25,32 @@ import (
 )
 
 const (
-	// project is that of all accounts.
+	// project is the project of all accounts.
 	project = "vaultproof-lab"
 	// keyBits is the length of Google's own keys.
 	keyBits = 2048
-	// life is longer than any use of the stand-in.
+	// life exceeds the duration of any use of the fake API.
 	life = 24 * time.Hour
 )
 
 // account is a service account with one key.
 type account struct {
 	email string
-	id    string // that it has for good
+	id    string // the permanent unique ID
 	key   *rsa.PrivateKey
 	keyID string
 	cert  []byte // of the key, as PEM
-	gone  bool   // it was deleted, and its keys are still known
+	gone  bool   // deleted, but its keys are still served
 }
 
-// standIn is a server on loopback. It speaks TLS with a certificate of its own root.
-type standIn struct {
+// fakeAPI is a TLS server on loopback with its own root CA.
+type fakeAPI struct {
 	accounts map[string]*account // by e-mail address
 	root     []byte              // PEM
 	url      string
 	server   *http.Server
 }
 
-// newAccount makes an account and its key.
 func newAccount(name string, id int64) (*account, error) {
 	key, err := rsa.GenerateKey(rand.Reader, keyBits)
 	if err != nil {
@@ -73,8 +70,8 @@ func newAccount(name string, id int64) (*account, error) {
 	}, nil
 }
 
-// serve starts the server.
-func serve(accounts ...*account) (*standIn, error) {
+// serve starts the fake API with the given accounts.
+func serve(accounts ...*account) (*fakeAPI, error) {
 	ca, err := issuer.NewCA("stand-in for Google", life)
 	if err != nil {
 		return nil, err
@@ -91,35 +88,35 @@ func serve(accounts ...*account) (*standIn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening a port for the fake Google API: %w", err)
 	}
-	s := &standIn{accounts: map[string]*account{}, root: ca.PEM(), url: "https://" + listener.Addr().String()}
+	s := &fakeAPI{accounts: map[string]*account{}, root: ca.PEM(), url: "https://" + listener.Addr().String()}
 	for _, a := range accounts {
 		s.accounts[a.email] = a
 	}
 	s.server = &http.Server{Handler: s.routes(), ReadHeaderTimeout: 10 * time.Second}
 	secured := tls.NewListener(listener, &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12})
-	go func() { _ = s.server.Serve(secured) }() // it ends with close
+	go func() { _ = s.server.Serve(secured) }() // runs until close
 	return s, nil
 }
 
-func (s *standIn) close(ctx context.Context) error {
+func (s *fakeAPI) close(ctx context.Context) error {
 	if err := s.server.Shutdown(ctx); err != nil {
 		return errors.Join(fmt.Errorf("stopping the fake Google API: %w", err), s.server.Close())
 	}
 	return nil
 }
 
-// routes are those that Vault asks, in the forms that Google documents.
-func (s *standIn) routes() http.Handler {
+// routes serves the endpoints that Vault calls, in the formats that Google documents.
+func (s *fakeAPI) routes() http.Handler {
 	mux := http.NewServeMux()
-	// Keys that Google itself signs with: nobody here has a token of those.
-	mux.HandleFunc("GET /oauth2/v1/certs", func(w http.ResponseWriter, _ *http.Request) { tell(w, map[string]string{}) })
+	// Google's own signing keys. No test token is signed with them.
+	mux.HandleFunc("GET /oauth2/v1/certs", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, map[string]string{}) })
 	mux.HandleFunc("GET /service_accounts/v1/metadata/x509/{email}", func(w http.ResponseWriter, q *http.Request) {
 		a := s.accounts[q.PathValue("email")]
 		if a == nil {
 			http.NotFound(w, q)
 			return
 		}
-		tell(w, map[string]string{a.keyID: string(a.cert)})
+		writeJSON(w, map[string]string{a.keyID: string(a.cert)})
 	})
 	mux.HandleFunc("GET /v1/projects/-/serviceAccounts/{email}", func(w http.ResponseWriter, q *http.Request) {
 		a := s.accounts[q.PathValue("email")]
@@ -127,23 +124,23 @@ func (s *standIn) routes() http.Handler {
 			http.NotFound(w, q)
 			return
 		}
-		tell(w, map[string]string{
+		writeJSON(w, map[string]string{
 			"name": "projects/" + project + "/serviceAccounts/" + a.email, "projectId": project, "uniqueId": a.id, "email": a.email,
 		})
 	})
 	mux.HandleFunc("POST /token", func(w http.ResponseWriter, _ *http.Request) {
-		tell(w, map[string]any{"access_token": "of-the-stand-in", "token_type": "Bearer", "expires_in": int(life.Seconds())})
+		writeJSON(w, map[string]any{"access_token": "of-the-stand-in", "token_type": "Bearer", "expires_in": int(life.Seconds())})
 	})
 	return mux
 }
 
-func tell(w http.ResponseWriter, what any) {
+func writeJSON(w http.ResponseWriter, what any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(what) // who asked may be gone
+	_ = json.NewEncoder(w).Encode(what) // the client may have disconnected
 }
 
-// credentials are those that Vault shows to Google, as a file of a service account.
-func (s *standIn) credentials(a *account) ([]byte, error) {
+// credentials returns the service account key file with which Vault authenticates to the fake API.
+func (s *fakeAPI) credentials(a *account) ([]byte, error) {
 	text, err := json.Marshal(map[string]string{
 		"type": "service_account", "project_id": project, "client_email": a.email, "client_id": a.id,
 		"private_key_id": a.keyID, "token_uri": s.url + "/token",

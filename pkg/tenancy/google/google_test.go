@@ -12,8 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-// What is tried is the role that the module writes: what it says is compared with it.
-func TestTheRoleIsTheModules(t *testing.T) {
+// The role under test must match the one that the module writes.
+func TestRoleMatchesTheModule(t *testing.T) {
 	files, err := modules.Module(modules.Admin)
 	if err != nil {
 		t.Fatal(err)
@@ -36,15 +36,15 @@ func TestTheRoleIsTheModules(t *testing.T) {
 		`token_type\s+= "service"`, `iam_alias\s+= "unique_id"`, `default\s+= 300\b`, `default\s+= \["admin"\]`, `max_jwt_exp\s+= var.max_jwt_exp`,
 	} {
 		if !regexp.MustCompile(want).Match(text.Bytes()) {
-			t.Errorf("module admin does not say %s any more: try what it says now", want)
+			t.Errorf("module admin no longer contains %s: update the role under test", want)
 		}
 	}
-	if said := role("a"); said["max_jwt_exp"] != 300 {
-		t.Errorf("the role has %v, want what the module says", said)
+	if got := role("a"); got["max_jwt_exp"] != 300 {
+		t.Errorf("the role is %v, want the module's values", got)
 	}
 }
 
-func TestAVaultThatLetsInTheWrongOnesIsSeen(t *testing.T) {
+func TestJudgeDetectsWrongLogins(t *testing.T) {
 	good := func() Trial {
 		return Trial{Version: "v", Logins: []Login{
 			{What: "an admin", Verdict: admit, Status: http.StatusOK, Policies: []string{"admin"}},
@@ -53,9 +53,9 @@ func TestAVaultThatLetsInTheWrongOnesIsSeen(t *testing.T) {
 		}}
 	}
 	if err := good().Judge(); err != nil {
-		t.Errorf("as it should be: %v", err)
+		t.Errorf("a correct trial: %v", err)
 	}
-	for want, spoil := range map[string]func(*Trial){
+	for want, mutate := range map[string]func(*Trial){
 		"somebody got a token": func(b *Trial) { b.Logins[1].Status = http.StatusOK },
 		"an admin got status":  func(b *Trial) { b.Logins[0].Status = http.StatusForbidden },
 		"want only admin":      func(b *Trial) { b.Logins[0].Policies = []string{"admin", "default"} },
@@ -64,7 +64,7 @@ func TestAVaultThatLetsInTheWrongOnesIsSeen(t *testing.T) {
 		"no verdict got":       func(b *Trial) { b.Logins[2].What, b.Logins[2].Verdict = "no verdict", "" },
 	} {
 		broken := good()
-		spoil(&broken)
+		mutate(&broken)
 		if err := broken.Judge(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
@@ -86,7 +86,7 @@ func TestAdmins(t *testing.T) {
 	if err := trial.Judge(); err != nil {
 		t.Error(err)
 	}
-	if len(trial.Logins) != len(people{admin: &account{}, left: &account{}, stranger: &account{}}.tries()) {
+	if len(trial.Logins) != len(testAccounts{admin: &account{}, left: &account{}, stranger: &account{}}.loginCases()) {
 		t.Errorf("%d logins were tried", len(trial.Logins))
 	}
 }

@@ -20,41 +20,40 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/child"
 )
 
-// Question is what the command lab calls this trial.
+// Question is the name of this trial in the lab command.
 const Question = "admins"
 
 const (
-	// mount is where the auth method is.
+	// mount is the path of the auth method.
 	mount = "gcp"
-	// startTimeout is how long a Vault may take to answer, on a busy machine.
+	// startTimeout is how long Vault may take to start on a busy machine.
 	startTimeout = time.Minute
 	// loginTimeout bounds one login.
 	loginTimeout = 20 * time.Second
-	// maxRefusal is how much of a refusal is kept, in bytes.
+	// maxRefusal is the maximum length of a recorded error message, in bytes.
 	maxRefusal = 300
 )
 
-// Login is what came of one login.
+// Login is the result of one login attempt.
 type Login struct {
 	What    string  `json:"what"`
-	Verdict verdict `json:"verdict"` // what it must come to
-	Status  int     `json:"status"`  // HTTP; 0 if Vault did not answer
+	Verdict verdict `json:"verdict"` // the expected result
+	Status  int     `json:"status"`  // HTTP; 0 if Vault did not respond
 	Reason  string  `json:"reason,omitempty"`
-	// Policies of the token that it got.
+	// Policies lists the policies of the issued token.
 	Policies []string `json:"policies,omitempty"`
 }
 
-// Trial is whom a Vault let in.
+// Trial records which logins a Vault accepted.
 type Trial struct {
 	Version string  `json:"version"` // of Vault
 	Logins  []Login `json:"logins"`
 }
 
-// Admins starts a Vault of the given binary, in memory and on loopback, with the stand-in for
-// Google and the role that the Terraform module writes, and tries to log in. dir is for what
-// is written meanwhile.
+// Admins starts an in-memory Vault on loopback from the given binary, configures it with the fake Google API and the
+// role that the Terraform module writes, and attempts the logins. It writes temporary files to dir.
 func Admins(ctx context.Context, binary, dir string) (trial Trial, err error) {
-	var p people
+	var p testAccounts
 	for id, each := range []struct {
 		name string
 		to   **account
@@ -76,8 +75,8 @@ func Admins(ctx context.Context, binary, dir string) (trial Trial, err error) {
 	if trial.Version, err = vault.prepare(ctx, google, p); err != nil {
 		return trial, err
 	}
-	p.left.gone = true // Vault has the role by now
-	for _, t := range p.tries() {
+	p.left.gone = true // delete the account after Vault has the role
+	for _, t := range p.loginCases() {
 		login, err := vault.login(ctx, t)
 		if err != nil {
 			return trial, err
@@ -87,14 +86,14 @@ func Admins(ctx context.Context, binary, dir string) (trial Trial, err error) {
 	return trial, nil
 }
 
-// server is a Vault that forgets everything.
+// server is a Vault dev server.
 type server struct {
 	cmd    *exec.Cmd
 	client *api.Client
 }
 
-// start runs it. It trusts the stand-in, and asks it in the name of an account.
-func start(ctx context.Context, binary, dir string, google *standIn, as *account) (*server, error) {
+// start starts a Vault that trusts the fake API and calls it as the given account.
+func start(ctx context.Context, binary, dir string, google *fakeAPI, as *account) (*server, error) {
 	credentials, err := google.credentials(as)
 	if err != nil {
 		return nil, err
@@ -143,7 +142,7 @@ func freePort() (string, error) {
 	return listener.Addr().String(), listener.Close()
 }
 
-// stop ends it, and waits for that.
+// stop kills the server and waits for it to exit.
 func (v *server) stop() error {
 	if err := v.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("stopping the test Vault: %w", err)
@@ -153,7 +152,7 @@ func (v *server) stop() error {
 }
 
 // prepare mounts the auth method as the Terraform module does, and returns Vault's version.
-func (v *server) prepare(ctx context.Context, google *standIn, p people) (version string, err error) {
+func (v *server) prepare(ctx context.Context, google *fakeAPI, p testAccounts) (version string, err error) {
 	health, err := v.client.Sys().HealthWithContext(ctx)
 	if err != nil {
 		return "", fmt.Errorf("reading the test Vault's version: %w", err)
@@ -172,8 +171,8 @@ func (v *server) prepare(ctx context.Context, google *standIn, p people) (versio
 	return health.Version, nil
 }
 
-// login tries one login.
-func (v *server) login(ctx context.Context, t try) (Login, error) {
+// login makes one login attempt.
+func (v *server) login(ctx context.Context, t loginCase) (Login, error) {
 	login := Login{What: t.what, Verdict: t.verdict}
 	token, err := t.jwt()
 	if err != nil {
@@ -194,13 +193,13 @@ func (v *server) login(ctx context.Context, t try) (Login, error) {
 	return login, nil
 }
 
-// brief is the beginning of a refusal, on one line.
+// brief truncates an error message and puts it on one line.
 func brief(reason string) string {
 	reason = strings.Join(strings.Fields(reason), " ")
 	return reason[:min(len(reason), maxRefusal)]
 }
 
-// Judge judges whom Vault let in: admins, with their policy alone, and nobody else.
+// Judge returns an error unless Vault accepted only admins and gave them only the admin policy.
 func (t Trial) Judge() error {
 	var wrong []string
 	admitted := 0
@@ -230,7 +229,7 @@ func (t Trial) Judge() error {
 	return nil
 }
 
-// Table prints it for people.
+// Table prints the logins as a table.
 func (t Trial) Table(out io.Writer) error {
 	table := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	for _, l := range t.Logins {
