@@ -15,12 +15,11 @@ import (
 const (
 	attemptPath = "/v1/sys/generate-root/attempt"
 	updatePath  = "/v1/sys/generate-root/update"
-	// answerLimit is more than any answer that is read here has, in bytes.
-	answerLimit = 64 << 10
+	// responseLimit is larger than any response that this package reads, in bytes.
+	responseLimit = 64 << 10
 )
 
-// secret is a JSON string whose bytes can be overwritten. What is read here
-// (base62, base64) needs no escapes.
+// secret is a JSON string whose bytes can be wiped. The values used here (base62, base64) need no escapes.
 type secret []byte
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -36,16 +35,16 @@ func (s *secret) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// attempt is what Vault says of an attempt.
+// attempt is Vault's status of a generate-root attempt.
 type attempt struct {
 	Started  bool   `json:"started"`
 	Nonce    string `json:"nonce"`
 	Progress int    `json:"progress"`
 	Required int    `json:"required"`
 	Complete bool   `json:"complete"`
-	OTP      secret `json:"otp"`           // only on beginning
+	OTP      secret `json:"otp"`           // only in the response that starts the attempt
 	Token    secret `json:"encoded_token"` // only when complete
-	// Root is the same as Token, under the name that it had first.
+	// Root is the older name of Token.
 	Root secret `json:"encoded_root_token"`
 }
 
@@ -62,7 +61,7 @@ func (a *attempt) wipe() {
 	clear(a.Root)
 }
 
-// caller calls Vault in the name of one token.
+// caller calls Vault with one token.
 type caller struct {
 	client *api.Client
 }
@@ -76,8 +75,8 @@ func newCaller(client *api.Client, token []byte) (*caller, error) {
 	return &caller{client: clone}, nil
 }
 
-// call sends body and reads the answer into out, if that is not nil. The typed
-// calls of the client keep shares and pads in strings, which cannot be wiped.
+// call sends body and decodes the response into out, unless out is nil. It avoids the client's typed methods, which
+// keep unseal keys and one-time passwords in strings that cannot be wiped.
 func (c *caller) call(ctx context.Context, method, path string, body []byte, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -92,12 +91,12 @@ func (c *caller) call(ctx context.Context, method, path string, body []byte, out
 	if out == nil {
 		return nil
 	}
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, answerLimit))
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, responseLimit))
 	defer clear(raw)
 	if err != nil {
 		return fmt.Errorf("reading Vault's response: %w", err)
 	}
-	if json.Unmarshal(raw, out) != nil { // its error could quote the answer
+	if json.Unmarshal(raw, out) != nil { // the error could quote the response
 		return errors.New("reading Vault's response: unexpected JSON")
 	}
 	return nil
@@ -112,7 +111,7 @@ func (c *caller) attempt(ctx context.Context, method, path string, body []byte) 
 	return &a, nil
 }
 
-// share submits one share.
+// share submits one unseal key.
 func (c *caller) share(ctx context.Context, share []byte, nonce string) (*attempt, error) {
 	key := bytes.TrimSpace(share)
 	if bytes.ContainsAny(key, "\"\\") {
@@ -122,7 +121,7 @@ func (c *caller) share(ctx context.Context, share []byte, nonce string) (*attemp
 	if err != nil {
 		return nil, fmt.Errorf("encoding the attempt's nonce: %w", err)
 	}
-	body := make([]byte, 0, len(key)+len(named)+32) // never grown, so that no copy stays behind
+	body := make([]byte, 0, len(key)+len(named)+32) // preallocated, so that append leaves no copy of the key
 	body = append(body, `{"nonce":`...)
 	body = append(body, named...)
 	body = append(body, `,"key":"`...)
@@ -132,8 +131,8 @@ func (c *caller) share(ctx context.Context, share []byte, nonce string) (*attemp
 	return c.attempt(ctx, http.MethodPut, updatePath, body)
 }
 
-// answered reports whether err is Vault's answer with this HTTP status.
-func answered(err error, status int) bool {
+// hasStatus reports whether err is a Vault response with the given HTTP status.
+func hasStatus(err error, status int) bool {
 	var answer *api.ResponseError
 	return errors.As(err, &answer) && answer.StatusCode == status
 }

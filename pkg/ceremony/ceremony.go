@@ -1,15 +1,13 @@
-// Package ceremony makes a root token out of shares of the seal, through
-// sys/generate-root, as an operator would with "vault operator generate-root".
+// Package ceremony generates a root token from unseal keys through sys/generate-root, like
+// "vault operator generate-root".
 // Not intended for use outside vaultproof.
 //
-// Up to Vault 1.21 anybody may begin such an attempt; from 2.0 on it takes a
-// token. In both it takes the threshold of shares to bring it to its end. Vault
-// runs one attempt at a time: one that somebody else began is left alone, and
-// one of ours that fails is cancelled, by its nonce.
+// Up to Vault 1.21, starting an attempt needs no authentication; Vault 2.0 and later require a token. Completing it
+// always requires the threshold of unseal keys. Vault runs one attempt at a time. This package does not touch another
+// client's attempt, and cancels its own, identified by nonce, on failure.
 //
-// The answer that hands out the one-time pad and the answer with the encoded
-// token make the root token together, so neither ever leaves this package, and
-// what was read of them is overwritten.
+// The one-time password and the encoded token together yield the root token, so neither leaves this package and both
+// are wiped after use.
 package ceremony
 
 import (
@@ -24,33 +22,30 @@ import (
 )
 
 const (
-	// callTimeout bounds one call; Vault answers in milliseconds.
+	// callTimeout limits one call. Vault normally responds in milliseconds.
 	callTimeout = 10 * time.Second
-	// cleanTimeout bounds what is undone after a failure, an ended context included.
+	// cleanTimeout limits the cleanup after a failure or a canceled context.
 	cleanTimeout = 5 * time.Second
 )
 
 // Kinds of failure, for errors.Is.
 var (
-	// ErrBusy: an attempt that we did not begin is in progress.
+	// ErrBusy means that another client's attempt is in progress.
 	ErrBusy = errors.New("root token generation is already in progress")
-	// ErrDenied: Vault refuses to begin, for lack of a token that may do so.
+	// ErrDenied means that Vault refused to start an attempt without an authorized token.
 	ErrDenied = errors.New("Vault refused to start root token generation")
-	// ErrShares: the shares could not be had, or are not those of this Vault.
+	// ErrShares means that the unseal keys are unavailable or do not belong to this Vault.
 	ErrShares = errors.New("cannot generate a root token with these unseal keys")
 )
 
-// Shares gives n different shares of the seal, as Vault handed them out. The
-// ceremony overwrites them when it is done with them. If Vault does not take them
-// it asks for more than the seal's threshold: an error then ends the search for a
-// wrong one.
+// Shares returns n distinct unseal keys, in the form that Vault issued them. The ceremony wipes them after use. If
+// Vault rejects them, the ceremony requests more than the threshold; an error then ends the search for a valid set.
 type Shares func(ctx context.Context, n int) ([][]byte, error)
 
-// Root makes a new root token on the Vault that client speaks to, which should
-// be the active one, so that no share travels further than to it. token may be
-// nil up to Vault 1.21; later it must be one whose policy allows update on
-// sys/generate-root/attempt and sys/generate-root/update. The client's own token
-// is not used. The root token does not expire: whoever calls Root revokes it.
+// Root generates a new root token. client should point to the active node, so that unseal keys are not forwarded.
+// token may be nil up to Vault 1.21; later versions require update on sys/generate-root/attempt and
+// sys/generate-root/update. The client's own token is not used. The root token does not expire, so the caller must
+// revoke it.
 func Root(ctx context.Context, client *api.Client, shares Shares, token []byte) (root []byte, err error) {
 	c, err := newCaller(client, token)
 	if err != nil {
@@ -81,11 +76,11 @@ func Root(ctx context.Context, client *api.Client, shares Shares, token []byte) 
 	return root, nil
 }
 
-// begin starts an attempt, unless there is one.
+// begin starts an attempt unless one is in progress.
 func (c *caller) begin(ctx context.Context) (*attempt, error) {
 	now, err := c.attempt(ctx, http.MethodGet, attemptPath, nil)
 	if err != nil {
-		return nil, fmt.Errorf("reading the status of root token generation: %w", refused(err))
+		return nil, fmt.Errorf("reading the status of root token generation: %w", wrapDenied(err))
 	}
 	defer now.wipe()
 	if now.Started {
@@ -93,10 +88,10 @@ func (c *caller) begin(ctx context.Context) (*attempt, error) {
 			"\"vault operator generate-root -cancel\"", ErrBusy, now.Progress, now.Required)
 	}
 	begun, err := c.attempt(ctx, http.MethodPut, attemptPath, []byte(`{}`))
-	if answered(err, http.StatusBadRequest) { // between the two calls
+	if hasStatus(err, http.StatusBadRequest) { // another client started one between the two calls
 		return nil, fmt.Errorf("%w: Vault responded: %w", ErrBusy, err)
 	} else if err != nil {
-		return nil, fmt.Errorf("starting root token generation: %w", refused(err))
+		return nil, fmt.Errorf("starting root token generation: %w", wrapDenied(err))
 	}
 	if begun.Nonce == "" || len(begun.OTP) == 0 || begun.Required < 1 {
 		begun.wipe()
@@ -105,13 +100,13 @@ func (c *caller) begin(ctx context.Context) (*attempt, error) {
 	return begun, nil
 }
 
-// mostSets bounds the search for shares that belong together: all sets of three out of nine.
-const mostSets = 100
+// maxSets limits the search for a valid set of unseal keys. It covers all combinations of three out of nine.
+const maxSets = 100
 
-// submit gives Vault as many shares as it wants. One of them may be wrong, as after a bad paste: if
-// Vault does not take them, they are asked for again with one more, for as long as there are more.
+// submit sends Vault the required number of unseal keys. One may be wrong, for example after a bad paste. If Vault
+// rejects them, submit retries with one more key for as long as the source has more.
 func (c *caller) submit(ctx context.Context, begun *attempt, source Shares) (done *attempt, err error) {
-	left := mostSets
+	left := maxSets
 	for n := begun.Required; left > 0; n++ {
 		shares, lack := source(ctx, n)
 		if lack == nil && len(shares) < n {
@@ -133,8 +128,8 @@ func (c *caller) submit(ctx context.Context, begun *attempt, source Shares) (don
 	return nil, err
 }
 
-// anyOf submits each set of shares that has the last one in it, until Vault takes one. Those without
-// it were tried before. left is how many sets may still be.
+// anyOf submits each combination that includes the last key until Vault accepts one. The other combinations were
+// already tried. left is the number of attempts remaining.
 func (c *caller) anyOf(ctx context.Context, begun *attempt, shares [][]byte, left *int) (done *attempt, err error) {
 	others := len(shares) - 1
 	for set := range Sets(others, begun.Required-1) {
@@ -146,7 +141,7 @@ func (c *caller) anyOf(ctx context.Context, begun *attempt, shares [][]byte, lef
 		for _, i := range set {
 			chosen = append(chosen, shares[i])
 		}
-		done, err = c.give(ctx, begun.Nonce, append(chosen, shares[others]))
+		done, err = c.submitSet(ctx, begun.Nonce, append(chosen, shares[others]))
 		if !errors.Is(err, ErrShares) {
 			break
 		}
@@ -154,11 +149,11 @@ func (c *caller) anyOf(ctx context.Context, begun *attempt, shares [][]byte, lef
 	return done, err
 }
 
-// give submits one set of shares.
-func (c *caller) give(ctx context.Context, nonce string, shares [][]byte) (*attempt, error) {
+// submitSet submits one set of unseal keys.
+func (c *caller) submitSet(ctx context.Context, nonce string, shares [][]byte) (*attempt, error) {
 	for _, share := range shares {
 		now, err := c.share(ctx, share, nonce)
-		if answered(err, http.StatusBadRequest) {
+		if hasStatus(err, http.StatusBadRequest) {
 			return nil, fmt.Errorf("%w: Vault rejected them: %w", ErrShares, err)
 		} else if err != nil {
 			return nil, fmt.Errorf("submitting an unseal key: %w", err)
@@ -171,8 +166,8 @@ func (c *caller) give(ctx context.Context, nonce string, shares [][]byte) (*atte
 	return nil, fmt.Errorf("%w: Vault accepted %d and requires more", ErrShares, len(shares))
 }
 
-// cancel ends the attempt of this nonce, if it is still there. Vault's own call
-// ends whatever attempt there is, hence the look before it.
+// cancel cancels the attempt with this nonce if it is still in progress. It checks the nonce first, because Vault's
+// API cancels any attempt.
 func (c *caller) cancel(ctx context.Context, nonce string) error {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 	defer stop()
@@ -190,8 +185,7 @@ func (c *caller) cancel(ctx context.Context, nonce string) error {
 	return nil
 }
 
-// check makes sure that what was decoded is a root token, because a wrong pad
-// decodes to something just as well.
+// check verifies that the decoded value is a root token, because decoding also succeeds with a wrong pad.
 func (c *caller) check(ctx context.Context, root []byte) error {
 	as, err := newCaller(c.client, root)
 	if err != nil {
@@ -211,23 +205,22 @@ func (c *caller) check(ctx context.Context, root []byte) error {
 	return nil
 }
 
-// Revoke ends the root token that client speaks with, and makes sure of it. One
-// that is dead already is no error.
+// Revoke revokes the client's root token and verifies the revocation. An already invalid token is not an error.
 func Revoke(ctx context.Context, client *api.Client) error {
 	tokens := client.Auth().Token()
-	if err := tokens.RevokeSelfWithContext(ctx, ""); err != nil && !answered(err, http.StatusForbidden) {
+	if err := tokens.RevokeSelfWithContext(ctx, ""); err != nil && !hasStatus(err, http.StatusForbidden) {
 		return fmt.Errorf("revoking the root token: %w", err)
 	}
 	switch _, err := tokens.LookupSelfWithContext(ctx); {
 	case err == nil:
 		return errors.New("the root token is still valid after Vault revoked it")
-	case !answered(err, http.StatusForbidden):
+	case !hasStatus(err, http.StatusForbidden):
 		return fmt.Errorf("verifying that the root token is revoked: %w", err)
 	}
 	return nil
 }
 
-// decode takes the pad off the token: base64 without padding, then XOR.
+// decode decodes the unpadded base64 token and XORs it with the one-time pad.
 func decode(encoded, pad []byte) ([]byte, error) {
 	out := make([]byte, base64.RawStdEncoding.DecodedLen(len(encoded)))
 	n, err := base64.RawStdEncoding.Decode(out, trimPadding(encoded))
@@ -253,9 +246,9 @@ func trimPadding(b []byte) []byte {
 	return b
 }
 
-// refused marks an error that a (better) token would mend.
-func refused(err error) error {
-	if answered(err, http.StatusForbidden) || answered(err, http.StatusUnauthorized) {
+// wrapDenied wraps an authentication or authorization error in ErrDenied.
+func wrapDenied(err error) error {
+	if hasStatus(err, http.StatusForbidden) || hasStatus(err, http.StatusUnauthorized) {
 		return fmt.Errorf("%w (Vault 2.0 and later require a token with the update capability on sys/generate-root/*): %w", ErrDenied, err)
 	}
 	return err

@@ -21,18 +21,18 @@ const (
 	rootToken = "hvs.0123456789abcdefghijklmn"
 )
 
-// fake is a Vault with a threshold of two, as far as a ceremony sees it.
+// fake implements the generate-root API of a Vault with a threshold of two.
 type fake struct {
-	needs    string // the token that it asks for, as from 2.0 on; empty for none
+	needs    string // the token that it requires, as Vault 2.0 does; empty for none
 	otp      string
-	policies []string // of the token it makes
-	foreign  bool     // somebody else's attempt is in progress
-	sneaks   bool     // … and begins between our look and our beginning
-	refuses  bool     // the shares
+	policies []string // of the generated token
+	foreign  bool     // another client's attempt is in progress
+	races    bool     // another client starts an attempt between the status check and our start
+	refuses  bool     // rejects the unseal keys
 
-	nonce     string
-	shares    []string
-	cancelled int
+	nonce    string
+	shares   []string
+	canceled int
 }
 
 func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -53,11 +53,11 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.Method + " " + r.URL.Path {
 	case "GET " + attemptPath:
 	case "DELETE " + attemptPath:
-		f.cancelled++
+		f.canceled++
 		f.nonce = ""
 		return
 	case "PUT " + attemptPath:
-		if f.sneaks {
+		if f.races {
 			f.foreign = true
 			http.Error(w, `{"errors":["root generation already in progress"]}`, http.StatusBadRequest)
 			return
@@ -99,7 +99,7 @@ func (f *fake) client(t *testing.T) *api.Client {
 
 func newFake() *fake { return &fake{otp: otp, policies: []string{"root"}} }
 
-// given keeps what it gave, to see whether it was overwritten.
+// given keeps the keys that it returned, to check that they were wiped.
 type given struct {
 	all [][]byte
 	err error
@@ -114,24 +114,24 @@ func (g *given) shares(_ context.Context, n int) ([][]byte, error) {
 
 func TestRoot(t *testing.T) {
 	tests := map[string]struct {
-		edit  func(*fake)
-		token string
-		lack  error // of shares
-		want  error // nil for a root token
-		says  string
-		// left is whether our attempt was begun, and so has to be cancelled.
+		edit     func(*fake)
+		token    string
+		lack     error // the error from the key source
+		want     error // nil for a root token
+		wantText string
+		// left is whether our attempt was started and must be canceled.
 		left bool
 	}{
-		"1.21, no token":            {edit: func(*fake) {}},
-		"2.0, with a token":         {edit: func(f *fake) { f.needs = "hvs.admin" }, token: "hvs.admin\n"},
-		"2.0, without":              {edit: func(f *fake) { f.needs = "hvs.admin" }, want: ErrDenied, says: "2.0"},
-		"somebody else's attempt":   {edit: func(f *fake) { f.foreign = true }, want: ErrBusy, says: "generate-root -cancel"},
-		"somebody else was quicker": {edit: func(f *fake) { f.sneaks = true }, want: ErrBusy, says: "already in progress"},
-		"no shares":                 {edit: func(*fake) {}, lack: errors.New("denied"), want: ErrShares, says: "denied", left: true},
-		"wrong shares":              {edit: func(f *fake) { f.refuses = true }, want: ErrShares, says: "invalid key", left: true},
-		"a pad that does not fit":   {edit: func(f *fake) { f.otp = "abc" }, says: "28 bytes, but the one-time password has 3"},
-		"a wrong pad":               {edit: func(f *fake) { f.otp = strings.ToUpper(otp) }, says: "looking up the generated root token"},
-		"a token without root":      {edit: func(f *fake) { f.policies = []string{"default"} }, says: "want only root"},
+		"1.21, no token":               {edit: func(*fake) {}},
+		"2.0, with a token":            {edit: func(f *fake) { f.needs = "hvs.admin" }, token: "hvs.admin\n"},
+		"2.0, without":                 {edit: func(f *fake) { f.needs = "hvs.admin" }, want: ErrDenied, wantText: "2.0"},
+		"another client's attempt":     {edit: func(f *fake) { f.foreign = true }, want: ErrBusy, wantText: "generate-root -cancel"},
+		"another client started first": {edit: func(f *fake) { f.races = true }, want: ErrBusy, wantText: "already in progress"},
+		"no shares":                    {edit: func(*fake) {}, lack: errors.New("denied"), want: ErrShares, wantText: "denied", left: true},
+		"wrong shares":                 {edit: func(f *fake) { f.refuses = true }, want: ErrShares, wantText: "invalid key", left: true},
+		"a pad that does not fit":      {edit: func(f *fake) { f.otp = "abc" }, wantText: "28 bytes, but the one-time password has 3"},
+		"a wrong pad":                  {edit: func(f *fake) { f.otp = strings.ToUpper(otp) }, wantText: "looking up the generated root token"},
+		"a token without root":         {edit: func(f *fake) { f.policies = []string{"default"} }, wantText: "want only root"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -139,20 +139,20 @@ func TestRoot(t *testing.T) {
 			tt.edit(f)
 			g := &given{err: tt.lack}
 			token, err := Root(t.Context(), f.client(t), g.shares, []byte(tt.token))
-			if tt.want == nil && tt.says == "" {
+			if tt.want == nil && tt.wantText == "" {
 				if err != nil || string(token) != rootToken {
 					t.Fatalf("token %q, error %v", token, err)
 				}
-			} else if err == nil || (tt.want != nil && !errors.Is(err, tt.want)) || !strings.Contains(err.Error(), tt.says) {
-				t.Fatalf("error %v; want %v with %q", err, tt.want, tt.says)
+			} else if err == nil || (tt.want != nil && !errors.Is(err, tt.want)) || !strings.Contains(err.Error(), tt.wantText) {
+				t.Fatalf("error %v; want %v with %q", err, tt.want, tt.wantText)
 			}
 			for _, s := range g.all {
 				if string(s) != strings.Repeat("\x00", len(s)) {
 					t.Errorf("a share was left in memory: %q", s)
 				}
 			}
-			if (f.cancelled > 0) != tt.left || (tt.left && f.nonce != "") {
-				t.Errorf("cancelled %d times, nonce %q; want ours cancelled: %t", f.cancelled, f.nonce, tt.left)
+			if (f.canceled > 0) != tt.left || (tt.left && f.nonce != "") {
+				t.Errorf("canceled %d times, nonce %q; want ours canceled: %t", f.canceled, f.nonce, tt.left)
 			}
 			if err != nil && (strings.Contains(err.Error(), "c2hhcmU") || strings.Contains(err.Error(), otp) || strings.Contains(err.Error(), rootToken)) {
 				t.Errorf("the error holds a secret: %v", err)
@@ -161,19 +161,19 @@ func TestRoot(t *testing.T) {
 	}
 }
 
-// TestOurAttemptTakenOver: what somebody else began after ours ended is theirs.
+// An attempt that another client starts after ours ended must not be canceled.
 func TestOurAttemptTakenOver(t *testing.T) {
 	f := newFake()
 	_, err := Root(t.Context(), f.client(t), func(context.Context, int) ([][]byte, error) {
 		f.nonce = "theirs"
 		return nil, errors.New("none")
 	}, nil)
-	if !errors.Is(err, ErrShares) || f.cancelled != 0 || f.nonce != "theirs" {
-		t.Errorf("error %v, cancelled %d times; want the other's attempt left alone", err, f.cancelled)
+	if !errors.Is(err, ErrShares) || f.canceled != 0 || f.nonce != "theirs" {
+		t.Errorf("error %v, canceled %d times; want the other attempt unchanged", err, f.canceled)
 	}
 }
 
-func TestShareThatIsNoText(t *testing.T) {
+func TestMalformedKeyIsRejected(t *testing.T) {
 	_, err := Root(t.Context(), newFake().client(t), func(context.Context, int) ([][]byte, error) {
 		return [][]byte{[]byte(`x","nonce":"`)}, nil
 	}, nil)
@@ -182,7 +182,7 @@ func TestShareThatIsNoText(t *testing.T) {
 	}
 }
 
-func TestSecretOfJSON(t *testing.T) {
+func TestSecretUnmarshalJSON(t *testing.T) {
 	for in, ok := range map[string]bool{`"abc"`: true, `null`: true, `""`: true, `"a\u0041"`: false, `7`: false} {
 		var s secret
 		if err := json.Unmarshal([]byte(in), &s); (err == nil) != ok {
@@ -196,12 +196,12 @@ func TestRevoke(t *testing.T) {
 		revoke, lookup int // HTTP status
 		fails          bool
 	}{
-		"alive":            {http.StatusNoContent, http.StatusForbidden, false},
-		"dead already":     {http.StatusForbidden, http.StatusForbidden, false},
-		"still alive":      {http.StatusNoContent, http.StatusOK, true},
-		"Vault is sealed":  {http.StatusServiceUnavailable, http.StatusServiceUnavailable, true},
-		"nobody can tell":  {http.StatusNoContent, http.StatusInternalServerError, true},
-		"refused, but not": {http.StatusForbidden, http.StatusOK, true},
+		"alive":             {http.StatusNoContent, http.StatusForbidden, false},
+		"already revoked":   {http.StatusForbidden, http.StatusForbidden, false},
+		"still alive":       {http.StatusNoContent, http.StatusOK, true},
+		"Vault is sealed":   {http.StatusServiceUnavailable, http.StatusServiceUnavailable, true},
+		"lookup fails":      {http.StatusNoContent, http.StatusInternalServerError, true},
+		"revocation denied": {http.StatusForbidden, http.StatusOK, true},
 	} {
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodGet {
@@ -222,18 +222,18 @@ func TestRevoke(t *testing.T) {
 	}
 }
 
-// shelf is a custody of secrets by name.
-type shelf map[string]string
+// memoryStore is an in-memory key store.
+type memoryStore map[string]string
 
-func (s shelf) Read(_ context.Context, id string) (custody.Secret, error) {
+func (s memoryStore) Read(_ context.Context, id string) (custody.Secret, error) {
 	if v, ok := s[id]; ok {
 		return custody.Secret{Payload: []byte(v)}, nil
 	}
 	return custody.Secret{}, custody.ErrNotFound
 }
 
-func TestSharesOfCustody(t *testing.T) {
-	c := Custody{Store: shelf{"a": "1", "c": "3", "d": "4"}, Secrets: []string{"a", "b", "c", "d"}}
+func TestCustodyShares(t *testing.T) {
+	c := Custody{Store: memoryStore{"a": "1", "c": "3", "d": "4"}, Secrets: []string{"a", "b", "c", "d"}}
 	got, err := c.Shares(t.Context(), 2)
 	if err != nil || len(got) != 2 || string(got[1]) != "3" {
 		t.Errorf("shares %q, error %v; want the first two that are there", got, err)

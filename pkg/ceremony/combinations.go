@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Sets are all sets of so many numbers below n, each once, in the order of NextSet. A set changes with the next.
+// Sets yields every combination of size numbers below n, in the order of NextSet. It reuses the yielded slice.
 func Sets(n, size int) iter.Seq[[]int] {
 	return func(yield func([]int) bool) {
 		set := make([]int, size)
@@ -20,9 +20,9 @@ func Sets(n, size int) iter.Seq[[]int] {
 	}
 }
 
-// NextSet turns a set of numbers below n, in rising order, into the next set of that size, and the
-// last set into the first. Each set comes once in a round. The highest number rises last, so that a
-// single wrong share, which is likelier than two, is soon left out.
+// NextSet advances an ascending set of numbers below n to the next combination, and wraps around after the last. Each
+// combination occurs once per cycle. The highest number increases last, so that a single wrong unseal key, which is
+// more likely than two, is excluded early.
 func NextSet(set []int, n int) {
 	for i := range set {
 		limit := n

@@ -8,17 +8,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// Custody reads shares from where the bootstrap sidecar keeps them.
+// Custody reads unseal keys from the key store that the bootstrap sidecar writes to.
 type Custody struct {
 	Store interface {
 		Read(ctx context.Context, id string) (custody.Secret, error)
 	}
-	// Secrets are the names of those that hold a share each.
+	// Secrets lists the secrets that each contain one unseal key.
 	Secrets []string
 }
 
-// Shares implements [Shares]: the first n that can be read. Its error names
-// each secret that could not.
+// Shares implements [Shares]. It returns the first n keys that can be read. The error names each unreadable secret.
 func (c Custody) Shares(ctx context.Context, n int) ([][]byte, error) {
 	var shares [][]byte
 	var failed []error

@@ -50,12 +50,12 @@ func TestWithARealVault(t *testing.T) {
 			t.Error("it is the first root token")
 		}
 		if _, err := as(token).Sys().ListPolicies(); err != nil {
-			t.Errorf("it is no root token: %v", err)
+			t.Errorf("it is not a root token: %v", err)
 		}
 		must(t, Revoke(t.Context(), as(token)))
 		must(t, Revoke(t.Context(), as(token))) // again
 		if _, err := as(token).Sys().ListPolicies(); err == nil {
-			t.Error("it is alive after it was revoked")
+			t.Error("it is still valid after it was revoked")
 		}
 	})
 	t.Run("hex shares do, too", func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestWithARealVault(t *testing.T) {
 		for at := range keys.KeysB64 {
 			given := slices.Clone(keys.KeysB64)
 			given[at] = "AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyAh"
-			if at%2 == 1 { // a bad paste, which Vault refuses before it has all of a set
+			if at%2 == 1 { // a bad paste, which Vault rejects before the set is complete
 				given[at] = "AQID"
 			}
 			token, err := Root(t.Context(), client, sharesOf(given...), nil)
@@ -92,7 +92,7 @@ func TestWithARealVault(t *testing.T) {
 		}
 		idle()
 	})
-	t.Run("somebody else's attempt is left alone", func(t *testing.T) {
+	t.Run("another client's attempt is not changed", func(t *testing.T) {
 		theirs, err := client.Sys().GenerateRootInit("", "")
 		must(t, err)
 		if _, err := Root(t.Context(), client, sharesOf(keys.KeysB64...), nil); !errors.Is(err, ErrBusy) {

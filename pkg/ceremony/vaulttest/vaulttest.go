@@ -1,5 +1,5 @@
-// Package vaulttest runs a real Vault for a test: one process on loopback with
-// TLS, nothing on disk but its certificate, initialised and unsealed.
+// Package vaulttest runs a real Vault for a test: one initialized and unsealed process on loopback, with TLS and
+// in-memory storage.
 // Not intended for use outside vaultproof.
 package vaulttest
 
@@ -22,18 +22,18 @@ import (
 )
 
 const (
-	// Shares and Threshold of every Vault of this package.
+	// Shares and Threshold are the seal settings of every test Vault.
 	Shares    = 5
 	Threshold = 3
-	// answerWithin is how long a Vault may take to answer, on a busy machine.
-	answerWithin = time.Minute
-	pollEvery    = 25 * time.Millisecond
+	// responseTimeout is how long Vault may take to respond on a busy machine.
+	responseTimeout = time.Minute
+	pollEvery       = 25 * time.Millisecond
 )
 
-// Vault is a running one.
+// Vault is a running test Vault.
 type Vault struct {
 	Address string // https, loopback
-	CAFile  string // of its certificate, for "localhost" and 127.0.0.1
+	CAFile  string // verifies its certificate, which is for "localhost" and 127.0.0.1
 	Keys    *api.InitResponse
 
 	t     testing.TB
@@ -66,11 +66,11 @@ listener "tcp" {
 }
 `, v.Address, testprogram.Address(t), address, v.file(dir, "tls.crt", pair.Cert), v.file(dir, "tls.key", pair.Key)))
 	v.run(binary, config)
-	v.open()
+	v.initAndUnseal()
 	return v
 }
 
-// run starts the process, and ends it with the test.
+// run starts the process and kills it when the test ends.
 func (v *Vault) run(binary, config string) {
 	cmd := exec.Command(binary, "server", "-config="+config)
 	cmd.SysProcAttr = child.DiesWithParent()
@@ -81,8 +81,7 @@ func (v *Vault) run(binary, config string) {
 	})
 }
 
-// open initialises and unseals it.
-func (v *Vault) open() {
+func (v *Vault) initAndUnseal() {
 	client := v.Client("")
 	v.await("answer", func(ctx context.Context) bool {
 		_, err := client.Sys().InitStatusWithContext(ctx)
@@ -101,10 +100,10 @@ func (v *Vault) open() {
 	})
 }
 
-// Client speaks to it with a token.
+// Client returns a client that uses the given token.
 func (v *Vault) Client(token string) *api.Client {
 	v.t.Helper()
-	c, err := api.NewClient(&api.Config{Address: v.Address, MaxRetries: 0, HttpClient: &http.Client{Timeout: answerWithin,
+	c, err := api.NewClient(&api.Config{Address: v.Address, MaxRetries: 0, HttpClient: &http.Client{Timeout: responseTimeout,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: v.roots, ServerName: "localhost"}}}})
 	v.must(err)
 	c.ClearNamespace()
@@ -112,7 +111,7 @@ func (v *Vault) Client(token string) *api.Client {
 	return c
 }
 
-// Root speaks to it with its first root token.
+// Root returns a client that uses the initial root token.
 func (v *Vault) Root() *api.Client { return v.Client(v.Keys.RootToken) }
 
 // Alive reports whether a token works.
@@ -123,7 +122,7 @@ func (v *Vault) Alive(token string) bool {
 
 func (v *Vault) await(what string, ok func(context.Context) bool) {
 	v.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), answerWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), responseTimeout)
 	defer cancel()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
@@ -131,7 +130,7 @@ func (v *Vault) await(what string, ok func(context.Context) bool) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			v.t.Fatalf("Vault: no %s within %s", what, answerWithin)
+			v.t.Fatalf("Vault: no %s within %s", what, responseTimeout)
 		}
 	}
 }
