@@ -65,7 +65,7 @@ func (c *Client) Create(ctx context.Context, id string) error {
 	})
 }
 
-// replication keeps a secret in all zones of a region, or leaves its place to Google.
+// replication returns user-managed replication in one region, or automatic replication if region is empty.
 func replication(region string) *secretmanagerpb.Replication {
 	if region == "" {
 		return &secretmanagerpb.Replication{
@@ -107,10 +107,9 @@ func (c *Client) Read(ctx context.Context, id string) (Secret, error) {
 	s, err := c.ReadVersion(ctx, id, "latest")
 	switch {
 	case err == nil:
-		return c.numbered(ctx, id, s)
+		return c.rereadByNumber(ctx, id, s)
 	case errors.Is(err, ErrState):
-		// "latest" is the newest version whatever its state; ours was disabled or
-		// destroyed, so look for the newest that is enabled.
+		// "latest" is the newest version in any state. It is disabled or destroyed, so find the newest enabled one.
 		return c.enabled(ctx, id)
 	case !errors.Is(err, ErrNotFound):
 		return Secret{}, err
@@ -121,18 +120,18 @@ func (c *Client) Read(ctx context.Context, id string) (Secret, error) {
 	return c.newer(ctx, id, s)
 }
 
-// fewVersions is how many versions of a secret are looked at one by one, before they are listed.
+// fewVersions is the number of versions that are read one by one before falling back to a list request.
 const fewVersions = 8
 
 // errMany ends the search for a secret's newest enabled version by number.
 var errMany = errors.New("the secret has many versions")
 
-// enabled reads the newest enabled version of a secret whose newest version is not.
+// enabled reads the newest enabled version of a secret whose latest version is not enabled.
 func (c *Client) enabled(ctx context.Context, id string) (Secret, error) {
 	var newest Secret
-	var damaged error // of a version after newest
+	var damaged error // set if a version after newest is corrupt
 	seen := 0
-	err := c.from(ctx, id, 1, func(_ string, s Secret, err error) error {
+	err := c.readFrom(ctx, id, 1, func(_ string, s Secret, err error) error {
 		switch {
 		case seen == fewVersions:
 			s.Payload.Wipe()
@@ -161,7 +160,7 @@ func (c *Client) enabled(ctx context.Context, id string) (Secret, error) {
 	return Secret{}, cmp.Or(err, damaged)
 }
 
-// enabledInList is enabled for a secret with many versions.
+// enabledInList is like enabled, for a secret with many versions.
 func (c *Client) enabledInList(ctx context.Context, id string) (Secret, error) {
 	versions, err := c.Versions(ctx, id)
 	if err != nil {
@@ -180,10 +179,9 @@ func noneEnabled(secret string, versions int) error {
 		Err: fmt.Errorf("none of its %d versions is enabled", versions), Remedy: "enable a version or add one"}
 }
 
-// numbered reads again, by its number, the version that "latest" gave, or a newer one that is
-// enabled: a secret may have been deleted and made anew, and "latest" would still give a payload
-// of the old one.
-func (c *Client) numbered(ctx context.Context, id string, latest Secret) (Secret, error) {
+// rereadByNumber reads the version that "latest" returned again by number, or a newer enabled version. If the secret
+// was deleted and recreated, "latest" may still return a payload of the old secret.
+func (c *Client) rereadByNumber(ctx context.Context, id string, latest Secret) (Secret, error) {
 	latest.Payload.Wipe()
 	var same Secret
 	var sameErr error
@@ -203,7 +201,7 @@ func (c *Client) numbered(ctx context.Context, id string, latest Secret) (Secret
 
 // newer returns the newest enabled version after s, or s if there is none.
 func (c *Client) newer(ctx context.Context, id string, s Secret) (Secret, error) {
-	err := c.from(ctx, id, number(s.Version)+1, func(_ string, next Secret, err error) error {
+	err := c.readFrom(ctx, id, number(s.Version)+1, func(_ string, next Secret, err error) error {
 		if errors.Is(err, ErrState) {
 			return nil
 		}
@@ -217,8 +215,8 @@ func (c *Client) newer(ctx context.Context, id string, s Secret) (Secret, error)
 	return s, nil
 }
 
-// from reads the versions from a number on, each by its own, until there is none.
-func (c *Client) from(ctx context.Context, id string, number int, visit func(version string, s Secret, err error) error) error {
+// readFrom reads consecutive versions, starting at number, until one does not exist.
+func (c *Client) readFrom(ctx context.Context, id string, number int, visit func(version string, s Secret, err error) error) error {
 	for ; ; number++ {
 		version := strconv.Itoa(number)
 		s, err := c.ReadVersion(ctx, id, version)
@@ -264,9 +262,9 @@ func (c *Client) Versions(ctx context.Context, id string) ([]Version, error) {
 	if len(out) > 0 {
 		newest = number(out[0].Name)
 	}
-	err := c.from(ctx, id, newest+1, func(version string, s Secret, err error) error {
+	err := c.readFrom(ctx, id, newest+1, func(version string, s Secret, err error) error {
 		s.Payload.Wipe()
-		v := Version{Name: version, State: Enabled, Created: time.Now()} // a moment ago, since it is not listed
+		v := Version{Name: version, State: Enabled, Created: time.Now()} // not listed yet, so it is recent
 		switch {
 		case errors.Is(err, ErrState):
 			v.State = Disabled
@@ -285,7 +283,7 @@ func (c *Client) Versions(ctx context.Context, id string) ([]Version, error) {
 	return out, nil
 }
 
-// listed are the versions in the list, newest first.
+// listed returns the versions that a list request reports, newest first.
 func (c *Client) listed(ctx context.Context, id string) ([]Version, error) {
 	var out []Version
 	err := attempt(ctx, "list the versions of", c.secret(id), nil, func(ctx context.Context) error {
@@ -384,7 +382,7 @@ func stateOf(s secretmanagerpb.SecretVersion_State) State {
 	return State(s.String())
 }
 
-// number of a version; 0 for what is no number, which sorts it last.
+// number parses a version number. It returns 0 for any other name, which then sorts last.
 func number(name string) int {
 	n := 0
 	for _, r := range name {

@@ -28,13 +28,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// fake answers with what a test gives it, and remembers the tokens it saw.
+// fake returns the responses that a test configures and records the tokens that it receives.
 type fake struct {
 	secretmanagerpb.UnimplementedSecretManagerServiceServer
 	mu      sync.Mutex
 	tokens  []string
 	add     func(*secretmanagerpb.AddSecretVersionRequest) (*secretmanagerpb.SecretVersion, error)
-	lagging bool // "latest" does not know of the first version yet
+	lagging bool // "latest" does not resolve to the first version yet
 	access  func() (*secretmanagerpb.AccessSecretVersionResponse, error)
 	payload map[string]string // by version, instead of access
 	create  error
@@ -74,7 +74,7 @@ func (f *fake) AccessSecretVersion(_ context.Context, r *secretmanagerpb.AccessS
 	return f.access()
 }
 
-// serve runs the fake on loopback with TLS and gives a configuration for it.
+// serve runs the fake on loopback with TLS and returns a configuration for it.
 func serve(t *testing.T, f *fake) Config {
 	t.Helper()
 	web := httptest.NewUnstartedServer(nil) // for its certificate
@@ -129,11 +129,11 @@ func TestTokenFileIsReadAtEachCall(t *testing.T) {
 	if f.created.GetParent() != "projects/p" || f.created.GetSecretId() != "x" {
 		t.Errorf("the server saw %v", f.created)
 	}
-	for name, spoil := range map[string]func(){
+	for name, mutate := range map[string]func(){
 		"empty":   func() { write(t, cfg.TokenFile, " \n") },
 		"missing": func() { _ = os.Remove(cfg.TokenFile) },
 	} {
-		spoil()
+		mutate()
 		err := c.Create(t.Context(), "x")
 		if !errors.Is(err, ErrDenied) || !strings.Contains(err.Error(), cfg.TokenFile) {
 			t.Errorf("%s token file: got %v", name, err)
@@ -141,11 +141,11 @@ func TestTokenFileIsReadAtEachCall(t *testing.T) {
 	}
 }
 
-// oneAnswer is how long a call is retried whose error has to tell what the server answered. A busy
-// machine stands still for some hundred milliseconds.
-const oneAnswer = 3 * time.Second
+// retryTimeout is the timeout of a retried call whose error must include the server's response. A busy machine can
+// stall for several hundred milliseconds.
+const retryTimeout = 3 * time.Second
 
-// A custody server got a certificate of another CA, and the file is corrected while the client runs.
+// The key store has a certificate from another CA, and the CA file is corrected while the client runs.
 func TestCAFileIsReadForEachConnection(t *testing.T) {
 	cfg := serve(t, &fake{})
 	other, err := issuer.NewCA("another", time.Hour)
@@ -156,7 +156,7 @@ func TestCAFileIsReadForEachConnection(t *testing.T) {
 	cfg.CAPEM, cfg.CAFile = nil, filepath.Join(t.TempDir(), "ca.crt")
 	write(t, cfg.CAFile, string(other.PEM()))
 	c := dial(t, cfg)
-	ctx, cancel := context.WithTimeout(t.Context(), oneAnswer)
+	ctx, cancel := context.WithTimeout(t.Context(), retryTimeout)
 	defer cancel()
 	if _, err := c.Read(ctx, "x"); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "the configured CA") {
 		t.Fatalf("a server of another CA: got %v", err)
@@ -165,14 +165,14 @@ func TestCAFileIsReadForEachConnection(t *testing.T) {
 	ctx, cancel = context.WithTimeout(t.Context(), 15*time.Second)
 	defer cancel()
 	for err = ErrUnavailable; errors.Is(err, ErrUnavailable) && ctx.Err() == nil; {
-		err = c.Create(ctx, "x") // until the pause after the failures is over
+		err = c.Create(ctx, "x") // until the reconnect backoff ends
 	}
 	if err != nil {
 		t.Errorf("after the file was corrected: %v", err)
 	}
 }
 
-func TestSecretsAreMadeInTheRegion(t *testing.T) {
+func TestSecretsAreCreatedInTheRegion(t *testing.T) {
 	f := &fake{}
 	cfg := serve(t, f)
 	for _, region := range []string{"", "europe-west1"} {
@@ -221,7 +221,7 @@ func TestTokenIsExplainedBeforeItIsSent(t *testing.T) {
 	}
 }
 
-func TestAddSendsAChecksumAndWantsItConfirmed(t *testing.T) {
+func TestAddRequiresAConfirmedChecksum(t *testing.T) {
 	payload := []byte("secret-share")
 	f := &fake{}
 	confirmed := true
@@ -280,12 +280,12 @@ func TestReadVerifiesTheChecksum(t *testing.T) {
 	}
 	f.lagging = true
 	if s, err := c.Read(t.Context(), "x"); err != nil || string(s.Payload) != "lavender" {
-		t.Errorf("a first version that latest does not know of yet: %v", err)
+		t.Errorf("a first version that latest does not resolve to yet: %v", err)
 	}
 }
 
-// A secret was deleted and made anew, and "latest" has not heard of it.
-func TestReadOfASecretThatWasMadeAnew(t *testing.T) {
+// A secret was deleted and recreated, and "latest" is stale.
+func TestReadOfARecreatedSecret(t *testing.T) {
 	f := &fake{}
 	c := dial(t, serve(t, f))
 	for name, one := range map[string]struct {
@@ -303,7 +303,7 @@ func TestReadOfASecretThatWasMadeAnew(t *testing.T) {
 	}
 }
 
-func TestErrorsTellResourceAndRemedy(t *testing.T) {
+func TestErrorsIncludeResourceAndRemedy(t *testing.T) {
 	f := &fake{}
 	c := dial(t, serve(t, f))
 	for code, kind := range map[codes.Code]error{
@@ -337,21 +337,21 @@ func TestRetriesAreBoundByTheContext(t *testing.T) {
 		return nil, status.Error(codes.Unavailable, "backend is down")
 	}}
 	c := dial(t, serve(t, f))
-	ctx, cancel := context.WithTimeout(t.Context(), oneAnswer)
+	ctx, cancel := context.WithTimeout(t.Context(), retryTimeout)
 	defer cancel()
 	start := time.Now()
 	_, err := c.Read(ctx, "x")
 	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "backend is down") {
 		t.Errorf("got %v", err)
 	}
-	if took := time.Since(start); took > 3*oneAnswer {
+	if took := time.Since(start); took > 3*retryTimeout {
 		t.Errorf("took %s", took)
 	}
 }
 
 func TestDialRefusesBadConfigurations(t *testing.T) {
 	good := Config{Project: "p", Endpoint: "127.0.0.1:1", TokenFile: "/token"}
-	for name, spoil := range map[string]func(*Config){
+	for name, mutate := range map[string]func(*Config){
 		"no project":   func(c *Config) { c.Project = "" },
 		"no port":      func(c *Config) { c.Endpoint = "custody.example" },
 		"no token":     func(c *Config) { c.TokenFile = "" },
@@ -359,11 +359,11 @@ func TestDialRefusesBadConfigurations(t *testing.T) {
 		"CA not there": func(c *Config) { c.CAFile = filepath.Join(t.TempDir(), "absent") },
 	} {
 		cfg := good
-		spoil(&cfg)
+		mutate(&cfg)
 		if _, err := Dial(t.Context(), cfg); err == nil {
 			t.Errorf("%s: accepted", name)
 		} else if !strings.HasPrefix(err.Error(), "custody: ") {
-			t.Errorf("%s: the error does not say whose it is: %v", name, err)
+			t.Errorf("%s: the error lacks the package prefix: %v", name, err)
 		}
 	}
 	c, err := Dial(t.Context(), good)

@@ -30,7 +30,7 @@ func TestPayloadIsNeverPrinted(t *testing.T) {
 		}
 	}
 	if !strings.Contains(out, redacted) || !strings.Contains(out, `"version":"3"`) {
-		t.Errorf("the rest of the secret is not told: %s", out)
+		t.Errorf("the other fields of the secret are missing: %s", out)
 	}
 	if string(s.Payload) != secret {
 		t.Error("the payload cannot be used")

@@ -68,15 +68,15 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	return &Client{api: api, project: cfg.Project, region: cfg.Region}, nil
 }
 
-// comeBack reaches a server within seconds of its return, rather than gRPC's two minutes.
-var comeBack = grpc.WithConnectParams(grpc.ConnectParams{
+// fastReconnect reconnects within seconds of a server's recovery, instead of gRPC's default of up to two minutes.
+var fastReconnect = grpc.WithConnectParams(grpc.ConnectParams{
 	Backoff:           backoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 3 * time.Second},
 	MinConnectTimeout: 3 * time.Second,
 })
 
-// notice finds out about a peer that vanished without closing: a call under way asks it for
-// a sign of life when it has been silent for so long.
-func notice(silence time.Duration) grpc.DialOption {
+// keepaliveAfter detects a peer that disappeared without closing the connection. It sends a ping when a call has
+// been idle for the given duration.
+func keepaliveAfter(silence time.Duration) grpc.DialOption {
 	return grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: silence, Timeout: 5 * time.Second})
 }
 
@@ -84,12 +84,12 @@ func notice(silence time.Duration) grpc.DialOption {
 func dialGoogle(ctx context.Context, more ...option.ClientOption) (*secretmanager.Client, error) {
 	return secretmanager.NewClient(ctx, append([]option.ClientOption{
 		option.WithGRPCDialOption(grpc.WithChainUnaryInterceptor(recordLast)),
-		option.WithGRPCDialOption(comeBack),
-		option.WithGRPCDialOption(notice(30 * time.Second)),
+		option.WithGRPCDialOption(fastReconnect),
+		option.WithGRPCDialOption(keepaliveAfter(30 * time.Second)),
 	}, more...)...)
 }
 
-// dialEndpoint prepares a TLS connection to an endpoint of our own.
+// dialEndpoint prepares a TLS connection to a custom endpoint.
 func dialEndpoint(cfg Config) (*grpc.ClientConn, error) {
 	if _, _, err := net.SplitHostPort(cfg.Endpoint); err != nil {
 		return nil, fmt.Errorf("custody: endpoint %q is not host:port: %w", cfg.Endpoint, err)
@@ -109,9 +109,9 @@ func dialEndpoint(cfg Config) (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(endpointTLS{credentials.NewTLS(nil), cfg}),
 		grpc.WithPerRPCCredentials(callCredentials{source: source, audience: cfg.Audience, now: time.Now}),
 		grpc.WithChainUnaryInterceptor(recordLast),
-		// An endpoint of our own is near: no HTTP proxy on the way.
+		// A custom endpoint is local, so bypass any HTTP proxy.
 		grpc.WithNoProxy(),
-		comeBack, notice(20 * time.Second),
+		fastReconnect, keepaliveAfter(20 * time.Second),
 	}
 	if cfg.Dial != nil {
 		// gRPC would otherwise look up the name itself, or read a scheme such as unix: from the endpoint.
@@ -124,8 +124,7 @@ func dialEndpoint(cfg Config) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// endpointTLS trusts what CAFile holds when a connection is made: a CA that was replaced there
-// must not wait for the next start of the process.
+// endpointTLS reads CAFile for each new connection, so that a rotated CA takes effect without a restart.
 type endpointTLS struct {
 	credentials.TransportCredentials
 	cfg Config
@@ -143,7 +142,7 @@ func (e endpointTLS) Clone() credentials.TransportCredentials {
 	return endpointTLS{e.TransportCredentials.Clone(), e.cfg}
 }
 
-// roots gives the accepted authorities; nil means the system's.
+// roots returns the trusted CAs, or nil for the system roots.
 func roots(cfg Config) (*x509.CertPool, error) {
 	pem, from := cfg.CAPEM, "the configured CA"
 	if len(pem) == 0 && cfg.CAFile != "" {
@@ -165,9 +164,8 @@ func roots(cfg Config) (*x509.CertPool, error) {
 // lastKey is the context key of the *error that recordLast fills.
 type lastKey struct{}
 
-// recordLast remembers the error of the last attempt of a call. The client's
-// retry loop returns the bare context error when time is over in its pause,
-// and an operator needs to see why it had to retry.
+// recordLast records the error of a call's last attempt. The client's retry loop returns only the context error if
+// the deadline expires during a backoff, and an operator needs to see the cause of the retries.
 func recordLast(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	err := invoke(ctx, method, req, reply, cc, opts...)
 	if last, ok := ctx.Value(lastKey{}).(*error); ok {

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/api/option"
 )
 
-// An address of Google's that takes connections and says nothing is given up within seconds,
-// for another try may reach one that works.
-func TestGoogleIsTriedAgainSoon(t *testing.T) {
+// The client must abandon an address that accepts connections but never responds within seconds, because another
+// attempt may reach a working one.
+func TestUnresponsiveGoogleEndpointIsRetried(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -86,7 +86,7 @@ func wrap(op, resource string, err, last error, secret []byte) error {
 	}
 	e := &Error{Op: op, Resource: resource, Err: scrub(cause, secret)}
 	if errors.Is(err, context.Canceled) || status.Code(err) == codes.Canceled {
-		e.Err = context.Canceled // the caller gave up: not custody's failure
+		e.Err = context.Canceled // canceled by the caller, not a key store failure
 		return e
 	}
 	e.Kind, e.Remedy = kindOf(err, cause)
@@ -96,7 +96,7 @@ func wrap(op, resource string, err, last error, secret []byte) error {
 	return e
 }
 
-// kindOf maps a gRPC code to a kind and the way to mend it.
+// kindOf maps a gRPC code to an error category and a remedy.
 //
 //lint:ignore ST1008 the kind is what is looked up, not a failure of looking
 func kindOf(err, cause error) (kind error, remedy string) {
@@ -129,8 +129,7 @@ func kindOf(err, cause error) (kind error, remedy string) {
 	return nil, ""
 }
 
-// scrub makes sure that a server which echoes its input cannot put a payload
-// into our errors.
+// scrub keeps the payload out of the error if the server echoes its input.
 func scrub(err error, secret []byte) error {
 	if len(secret) == 0 || !bytes.Contains([]byte(err.Error()), secret) {
 		return err

@@ -11,35 +11,35 @@ import (
 )
 
 const (
-	// firstPause and longestPause are for a server that is unavailable. The official client's
-	// first pause is up to 2 s, which is all the time that some callers have.
+	// firstPause and longestPause are the backoff for an unavailable server. The official client's first backoff is
+	// up to 2 s, which is the entire timeout of some callers.
 	firstPause, longestPause = 100 * time.Millisecond, 4 * time.Second
-	// quotaPause is the first one for a quota that is used up, which is counted by the minute:
-	// to ask again at once would only use it up further.
+	// quotaPause is the initial backoff for an exhausted quota. The quota is per minute, so an immediate retry would
+	// only consume more of it.
 	quotaPause, longestQuotaPause = time.Second, time.Minute
-	// pauseGrowth keeps a caller that has 5 s at five tries, and quotaGrowth at two.
+	// pauseGrowth limits a caller with a 5 s timeout to five attempts, and quotaGrowth to two.
 	pauseGrowth, quotaGrowth = 4, 10
 )
 
-// unavailable is the back-off for a server that does not answer.
+// unavailable is the backoff for a server that does not respond.
 var unavailable = gax.Backoff{Initial: firstPause, Max: longestPause, Multiplier: pauseGrowth}
 
-// retried makes a call that changes nothing be tried again until ctx ends.
+// retried returns an option that retries a read-only call until ctx ends.
 func retried(ctx context.Context) gax.CallOption {
 	return gax.WithRetry(func() gax.Retryer {
 		return &retryer{ctx: ctx, unavailable: unavailable, quota: quotaPause}
 	})
 }
 
-// retryer decides about one call.
+// retryer holds the backoff state of one call.
 type retryer struct {
 	ctx         context.Context
 	unavailable gax.Backoff
 	quota       time.Duration // the next pause
 }
 
-// Retry implements gax.Retryer. A caller whose time would be over before a quota is asked again
-// gets the answer now, and can tell why it has to wait.
+// Retry implements gax.Retryer. If the deadline would expire during a quota backoff, it stops immediately, so that
+// the caller gets the quota error.
 func (r *retryer) Retry(err error) (time.Duration, bool) {
 	switch status.Code(err) {
 	case codes.Unavailable:

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// retries is how often a call is made that fails with code each time, and when it is given up.
+// retries returns the number of attempts and the total time for a call that always fails with code.
 func retries(t *testing.T, code codes.Code, within time.Duration) (calls int, after time.Duration) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
@@ -31,8 +31,8 @@ func retries(t *testing.T, code codes.Code, within time.Duration) (calls int, af
 	}
 }
 
-// The stop of an active pod has 2 s for its token. One failure must not use them up.
-func TestPausesFitTheCaller(t *testing.T) {
+// A stopping active pod has 2 s to read its token. One failure must not use all of that time.
+func TestBackoffFitsTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for range 1000 {
 			if calls, _ := retries(t, codes.Unavailable, 2*time.Second); calls < 3 {
@@ -42,7 +42,7 @@ func TestPausesFitTheCaller(t *testing.T) {
 				t.Fatalf("%d tries in a minute while the server is unavailable", calls)
 			}
 			if calls, after := retries(t, codes.ResourceExhausted, 2*time.Second); calls != 2 || after > time.Second {
-				t.Fatalf("%d tries and an answer after %s while a quota is used up; want one more try, and no wait for a third", calls, after)
+				t.Fatalf("%d attempts in %s with an exhausted quota; want one retry and no wait for a second", calls, after)
 			}
 			if calls, _ := retries(t, codes.ResourceExhausted, 5*time.Second); calls != 2 {
 				t.Fatalf("%d tries in 5 s while a quota is used up, want 2", calls)

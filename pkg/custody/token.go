@@ -36,7 +36,7 @@ func (f fileTokens) Token() (*oauth2.Token, error) {
 // callCredentials sends the bearer token with each call, over TLS only.
 type callCredentials struct {
 	source   oauth2.TokenSource
-	audience string // wanted audience; "" checks nothing
+	audience string // expected audience; "" disables the check
 	now      func() time.Time
 }
 
@@ -60,9 +60,8 @@ func (c callCredentials) GetRequestMetadata(context.Context, ...string) (map[str
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
 func (callCredentials) RequireTransportSecurity() bool { return true }
 
-// check looks into a JWT without verifying it, so that a token which the
-// server would refuse is explained here, where the cause is known. What is
-// not a JWT is left to the server.
+// check inspects a JWT's audience and expiry without verifying its signature, so that the client can explain why the
+// server would reject it. Other tokens are left to the server.
 func (c callCredentials) check(token string) error {
 	parts := strings.Split(token, ".")
 	if c.audience == "" || len(parts) != 3 {
