@@ -28,7 +28,7 @@ import (
 
 const someDigest = "sha256:" + "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
-// pair writes a key pair as openssl does, and returns the paths of its halves.
+// pair writes a key pair as openssl does, and returns the paths of the private and public key.
 func pair(t *testing.T, key crypto.Signer) (private, public string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -70,7 +70,7 @@ func ecKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-// run is one that was certified, with a finding that somebody accepted.
+// run returns a certified run with an accepted finding.
 func run() *report.Report {
 	r := &report.Report{
 		RunID: "20261201t100000-ab12", Profile: "certify -profile smoke", Ended: time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC),
@@ -100,7 +100,7 @@ func signed(t *testing.T, r *report.Report, key string) string {
 	return path
 }
 
-func TestEvidenceSaysWhatTheRunFoundOut(t *testing.T) {
+func TestEvidenceRoundTrip(t *testing.T) {
 	for name, key := range map[string]crypto.Signer{"ed25519": edKey(t), "ECDSA": ecKey(t)} {
 		private, public := pair(t, key)
 		verifier, err := PublicKey(public)
@@ -112,7 +112,7 @@ func TestEvidenceSaysWhatTheRunFoundOut(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if claim.Result != Warned || !claim.Certifies() || !slices.Equal(claim.Passed, []string{"ACT-01"}) || !slices.Equal(claim.Warned, []string{"TLS-04"}) {
-			t.Errorf("%s: it says %+v, want a warning for TLS-04", name, claim)
+			t.Errorf("%s: the claim is %+v, want a warning for TLS-04", name, claim)
 		}
 		if !claim.Covers(someDigest) || claim.Covers(strings.Replace(someDigest, "0", "1", 1)) || len(claim.Subjects) != 2 {
 			t.Errorf("%s: it is about %+v", name, claim.Subjects)
@@ -129,7 +129,7 @@ func TestEvidenceSaysWhatTheRunFoundOut(t *testing.T) {
 	}
 }
 
-// Whoever opens a gate by evidence sees that the run was held to other promises than ours.
+// A gate must be able to see that the run used relaxed budgets.
 func TestLongerBudgetsAreAWarning(t *testing.T) {
 	for _, c := range []struct {
 		longer []string
@@ -156,8 +156,8 @@ func TestLongerBudgetsAreAWarning(t *testing.T) {
 	}
 }
 
-// Only a certificate is a pass: a skipped MUST is no less a gap than a failed one.
-func TestWhatIsNoCertificateFails(t *testing.T) {
+// Only a certified run passes. A skipped MUST check is as much a gap as a failed one.
+func TestUncertifiedRunsFail(t *testing.T) {
 	for name, change := range map[string]func(*report.Report){
 		"failed":       func(r *report.Report) { r.Checks[0].Status = report.Failed },
 		"skipped":      func(r *report.Report) { r.Checks[0].Status = report.Skipped },
@@ -202,7 +202,7 @@ func TestNoEvidenceWithoutADigest(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoProof(t *testing.T) {
+func TestVerifyRejectsInvalidEvidence(t *testing.T) {
 	private, public := pair(t, edKey(t))
 	path := signed(t, run(), private)
 	verifier, err := PublicKey(public)
@@ -271,26 +271,26 @@ func reSigned(t *testing.T, private string, statement []byte) []byte {
 	return text
 }
 
-// nameless is a key as cosign has it when it verifies: without an id.
-type nameless struct{ dsse.Verifier }
+// keyWithoutID is a key without an ID, as cosign uses for verification.
+type keyWithoutID struct{ dsse.Verifier }
 
-func (nameless) KeyID() (string, error) { return "", nil }
+func (keyWithoutID) KeyID() (string, error) { return "", nil }
 
-func TestOthersCanVerify(t *testing.T) {
+func TestKeyWithoutAnIDVerifies(t *testing.T) {
 	for name, key := range map[string]crypto.Signer{"ed25519": edKey(t), "ECDSA": ecKey(t)} {
 		private, public := pair(t, key)
 		verifier, err := PublicKey(public)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Verify(t.Context(), signed(t, run(), private), nameless{verifier}); err != nil {
+		if _, err := Verify(t.Context(), signed(t, run(), private), keyWithoutID{verifier}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
 // Cosign signs a statement too, and wraps the envelope.
-func TestABundleOfCosignIsEvidence(t *testing.T) {
+func TestCosignBundleIsAccepted(t *testing.T) {
 	private, public := pair(t, ecKey(t))
 	envelope, err := os.ReadFile(signed(t, run(), private))
 	if err != nil {
@@ -306,7 +306,7 @@ func TestABundleOfCosignIsEvidence(t *testing.T) {
 	}
 }
 
-func TestWhatAKeyMayBe(t *testing.T) {
+func TestKeyFormats(t *testing.T) {
 	private, public := pair(t, edKey(t))
 	old, err := x509.MarshalECPrivateKey(ecKey(t))
 	if err != nil {
@@ -343,7 +343,7 @@ func TestWhatAKeyMayBe(t *testing.T) {
 	}
 }
 
-// A run that ends without evidence must not leave that of the night before.
+// A run that writes no evidence must not leave the previous run's evidence behind.
 func TestPrepare(t *testing.T) {
 	private, _ := pair(t, edKey(t))
 	statement, err := Statement(run())

@@ -13,11 +13,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// largestKey is the limit of a file with a key, in bytes. They have some hundred.
+// largestKey is the size limit of a key file, in bytes. Keys are a few hundred bytes.
 const largestKey = 64 << 10
 
-// Signer is the private key at path, for evidence that goes into file. It is nil if path is empty:
-// somebody else signs then.
+// Signer loads the private key at path to sign the evidence in file. It returns nil if path is empty, which leaves
+// signing to another tool.
 func Signer(file, path string) (dsse.Signer, error) {
 	switch {
 	case path == "":
@@ -34,7 +34,7 @@ func PrivateKey(path string) (dsse.SignerVerifier, error) {
 	if err == nil && key.KeyVal.Private == "" {
 		err = errors.New("it is a public key: sign with the private key, and use the public key to verify")
 	}
-	return half(path, key, err)
+	return newSignerVerifier(path, key, err)
 }
 
 // PublicKey reads the key that evidence is verified with.
@@ -43,16 +43,16 @@ func PublicKey(path string) (dsse.SignerVerifier, error) {
 	if err == nil && key.KeyVal.Private != "" {
 		err = fmt.Errorf("it is a private key, which only the signer should have: extract the public key with openssl pkey -in %s -pubout", path)
 	}
-	return half(path, key, err)
+	return newSignerVerifier(path, key, err)
 }
 
-// fingerprint gives a key the id that cosign and other users of the same library expect of one that
-// has none: its fingerprint, as ssh-keygen shows it.
+// fingerprint uses a key's ssh-keygen fingerprint as its ID. cosign and other users of the same library expect that
+// for a key without an ID.
 type fingerprint struct{ dsse.SignerVerifier }
 
 func (f fingerprint) KeyID() (string, error) { return dsse.SHA256KeyID(f.Public()) }
 
-func half(path string, key *signerverifier.SSLibKey, err error) (dsse.SignerVerifier, error) {
+func newSignerVerifier(path string, key *signerverifier.SSLibKey, err error) (dsse.SignerVerifier, error) {
 	var made dsse.SignerVerifier
 	switch {
 	case err != nil:

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Print writes what the evidence says for people.
+// Print writes the claim in human-readable form.
 func (c *Claim) Print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	row := func(what string, value string) {
@@ -52,7 +52,7 @@ func (c *Claim) Print(w io.Writer) error {
 	return nil
 }
 
-// plain keeps what others wrote in its line of the table, and away from the terminal's controls.
+// plain replaces control characters, so that untrusted text cannot break the table or control the terminal.
 func plain(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 {

@@ -10,22 +10,22 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// Demand is what a gate asks of evidence, beside that it certifies. What is empty is not asked.
+// Demand lists a gate's requirements for evidence, in addition to a passing result. Empty fields are not checked.
 type Demand struct {
-	// Profile says what was asked of the Vault: certify, smoke, or upgrade check.
+	// Profile is the required profile: certify, smoke, or upgrade check.
 	Profile string
 	// From and To are the versions of an upgrade.
 	From, To string
-	// Digest is that of an image, such as sha256:….
+	// Digest is the digest of an image that the evidence must cover, such as sha256:….
 	Digest string
-	// MaxAge is how long ago it may have been made.
+	// MaxAge is the maximum age of the evidence.
 	MaxAge time.Duration
 }
 
-// early is how far the clock of whoever made evidence may be ahead.
-const early = 5 * time.Minute
+// maxClockSkew is how far the clock of the evidence's producer may be ahead.
+const maxClockSkew = 5 * time.Minute
 
-// Check finds a demand that no evidence could meet.
+// Check returns an error if no evidence could meet the requirements.
 func (d Demand) Check() error {
 	for _, v := range []struct{ flag, value string }{{"from", d.From}, {"to", d.To}} {
 		if _, err := version.ParseGeneric(v.value); v.value != "" && err != nil {
@@ -38,19 +38,19 @@ func (d Demand) Check() error {
 	return nil
 }
 
-// step is what evidence of an upgrade says that it is of.
-var step = regexp.MustCompile(`^(upgrade [a-z]+) from (.+) to (.+)$`)
+// upgradePattern matches the About field of upgrade evidence.
+var upgradePattern = regexp.MustCompile(`^(upgrade [a-z]+) from (.+) to (.+)$`)
 
-// Profile says what was asked of the Vault. from and to are empty unless it was an upgrade.
+// Profile returns the profile that ran. from and to are empty unless it was an upgrade.
 func (c *Claim) Profile() (profile, from, to string) {
 	profile = strings.TrimPrefix(c.About, "vaultproof ")
-	if found := step.FindStringSubmatch(profile); found != nil {
+	if found := upgradePattern.FindStringSubmatch(profile); found != nil {
 		return found[1], found[2], found[3]
 	}
 	return profile, "", ""
 }
 
-// Meets is an error that says what of a demand the evidence does not meet, as the end of a sentence.
+// Meets returns an error if the evidence fails a requirement. The message continues a sentence about the evidence.
 func (c *Claim) Meets(d Demand, now time.Time) error {
 	profile, from, to := c.Profile()
 	age := now.Sub(c.Run.Ended)
@@ -63,9 +63,9 @@ func (c *Claim) Meets(d Demand, now time.Time) error {
 		return fmt.Errorf("is for profile %s, but %s is required", profile, d.Profile)
 	case (d.From != "" || d.To != "") && from == "":
 		return fmt.Errorf("is for profile %s, but evidence of an upgrade is required", profile)
-	case d.From != "" && !same(d.From, from):
+	case d.From != "" && !sameVersion(d.From, from):
 		return fmt.Errorf("is for an upgrade from %s, not from %s", from, d.From)
-	case d.To != "" && !same(d.To, to):
+	case d.To != "" && !sameVersion(d.To, to):
 		return fmt.Errorf("is for an upgrade to %s, not to %s", to, d.To)
 	case d.MaxAge == 0:
 		return nil
@@ -73,15 +73,15 @@ func (c *Claim) Meets(d Demand, now time.Time) error {
 		return errors.New("has no timestamp, so its age is unknown")
 	case age > d.MaxAge:
 		return fmt.Errorf("is %s old, but the maximum age is %s", age.Round(time.Second), d.MaxAge)
-	case age < -early:
+	case age < -maxClockSkew:
 		return fmt.Errorf("is dated %s, which is in the future: check the system clocks", c.Run.Ended.Format(time.RFC3339))
 	}
 	return nil
 }
 
-// same reports whether two texts are one version, whatever its edition (+ent). A release candidate is another one
-// than the release.
-func same(a, b string) bool {
+// sameVersion reports whether two strings are the same version, ignoring the edition (+ent). A release candidate
+// differs from the release.
+func sameVersion(a, b string) bool {
 	one, err := parse(a)
 	if err != nil {
 		return a == b

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestWhatAGateDemands(t *testing.T) {
+func TestMeets(t *testing.T) {
 	made := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
 	claim := func(about string) *Claim {
 		return &Claim{Result: Passed, About: "vaultproof " + about, Subjects: []Subject{{"vault", someDigest}}, Run: Run{Ended: made}}
@@ -19,19 +19,19 @@ func TestWhatAGateDemands(t *testing.T) {
 		Demand
 		want string // in the error
 	}{
-		"nothing":               {smoke, Demand{}, ""},
-		"all of a run":          {certified, Demand{Profile: "certify", Digest: someDigest, MaxAge: 24 * time.Hour}, ""},
-		"all of an upgrade":     {upgrade, Demand{Profile: "upgrade check", From: "1.21.1", To: "2.0.4", MaxAge: 24 * time.Hour}, ""},
-		"no certificate":        {failed, Demand{}, "does not certify Vault: its result is FAILED"},
-		"another image":         {certified, Demand{Digest: "sha256:00"}, "does not cover image sha256:00"},
-		"a lighter profile":     {smoke, Demand{Profile: "certify"}, "for profile smoke, but certify is required"},
-		"an upgrade":            {upgrade, Demand{Profile: "certify"}, "for profile upgrade check, but certify"},
-		"no upgrade":            {certified, Demand{To: "2.0.4"}, "for profile certify, but evidence of an upgrade"},
-		"from another version":  {upgrade, Demand{From: "1.20.4"}, "from 1.21.1+ent, not from 1.20.4"},
-		"to another version":    {upgrade, Demand{To: "2.0.5"}, "to 2.0.4, not to 2.0.5"},
-		"to a candidate":        {upgrade, Demand{To: "2.0.4-rc1"}, "to 2.0.4, not to 2.0.4-rc1"},
-		"too old":               {certified, Demand{MaxAge: time.Hour}, "2h0m0s old, but the maximum age is 1h0m0s"},
-		"of an age that nobody": {timeless, Demand{MaxAge: time.Hour}, "has no timestamp"},
+		"nothing":              {smoke, Demand{}, ""},
+		"all of a run":         {certified, Demand{Profile: "certify", Digest: someDigest, MaxAge: 24 * time.Hour}, ""},
+		"all of an upgrade":    {upgrade, Demand{Profile: "upgrade check", From: "1.21.1", To: "2.0.4", MaxAge: 24 * time.Hour}, ""},
+		"not certified":        {failed, Demand{}, "does not certify Vault: its result is FAILED"},
+		"another image":        {certified, Demand{Digest: "sha256:00"}, "does not cover image sha256:00"},
+		"a lighter profile":    {smoke, Demand{Profile: "certify"}, "for profile smoke, but certify is required"},
+		"an upgrade":           {upgrade, Demand{Profile: "certify"}, "for profile upgrade check, but certify"},
+		"no upgrade":           {certified, Demand{To: "2.0.4"}, "for profile certify, but evidence of an upgrade"},
+		"from another version": {upgrade, Demand{From: "1.20.4"}, "from 1.21.1+ent, not from 1.20.4"},
+		"to another version":   {upgrade, Demand{To: "2.0.5"}, "to 2.0.4, not to 2.0.5"},
+		"to a candidate":       {upgrade, Demand{To: "2.0.4-rc1"}, "to 2.0.4, not to 2.0.4-rc1"},
+		"too old":              {certified, Demand{MaxAge: time.Hour}, "2h0m0s old, but the maximum age is 1h0m0s"},
+		"no timestamp":         {timeless, Demand{MaxAge: time.Hour}, "has no timestamp"},
 	} {
 		if err := c.Meets(c.Demand, made.Add(2*time.Hour)); (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
@@ -41,11 +41,11 @@ func TestWhatAGateDemands(t *testing.T) {
 		t.Errorf("from the future: %v", err)
 	}
 	if err := certified.Meets(Demand{MaxAge: time.Hour}, made.Add(-time.Minute)); err != nil {
-		t.Errorf("by a clock that is a minute ahead: %v", err)
+		t.Errorf("with a clock that is a minute ahead: %v", err)
 	}
 }
 
-func TestDemandsThatNothingMeets(t *testing.T) {
+func TestUnsatisfiableRequirements(t *testing.T) {
 	for want, d := range map[string]Demand{
 		"--to hashicorp/vault:2.0.4: must be a version": {To: "hashicorp/vault:2.0.4"},
 		"--from latest: must be a version":              {From: "latest"},

@@ -17,20 +17,20 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// PredicateType says that a statement has results of tests.
+// PredicateType is the in-toto predicate type for test results.
 const PredicateType = "https://in-toto.io/attestation/test-result/v0.1"
 
-// Result is one of the three words that the predicate has for a run.
+// Result is the overall result of a run, as the predicate defines it.
 type Result string
 
-// The results. What could not be proved is Failed too: a gate must not open for it.
+// The results. An inconclusive run is also Failed, because a gate must not accept it.
 const (
 	Passed Result = "PASSED"
-	Warned Result = "WARNED" // passed, with findings that are accepted or no more than a SHOULD, by longer budgets, or under conditions
+	Warned Result = "WARNED" // passed with accepted findings, failed SHOULD checks, relaxed budgets, or conditions
 	Failed Result = "FAILED"
 )
 
-// predicate is the test-result of in-toto. Run is what vaultproof adds to it, as its rules allow.
+// predicate is the in-toto test-result predicate. Run is an extension field, which the specification allows.
 type predicate struct {
 	Result        Result          `json:"result"`
 	Configuration []configuration `json:"configuration"`
@@ -44,7 +44,7 @@ type configuration struct {
 	Name string `json:"name"`
 }
 
-// Run says which run it was, and of which Vault.
+// Run identifies the run and the Vault that it tested.
 type Run struct {
 	ID           string         `json:"runId"`
 	Verdict      report.Verdict `json:"verdict"`
@@ -55,35 +55,35 @@ type Run struct {
 	VaultVersion string         `json:"vaultVersion"`
 	// VaultBuild names the build of Vault that was tested.
 	VaultBuild string `json:"vaultBuild,omitempty"`
-	// Conditions and LeftOut are those of the report: they limit what the verdict covers.
+	// Conditions and LeftOut are copied from the report. They limit what the verdict covers.
 	Conditions []string         `json:"conditions,omitempty"`
 	LeftOut    []report.LeftOut `json:"leftOut,omitempty"`
 	// Warnings do not affect the verdict. Samples names the checks that examined only a sample.
 	Warnings []report.Warning `json:"warnings,omitempty"`
 	Samples  []string         `json:"samples,omitempty"`
-	// Accepted says who answers for findings that would have denied the certificate.
+	// Accepted records who accepted the findings that would otherwise have prevented certification.
 	Accepted []report.Acceptance `json:"accepted"`
-	// LongerBudgets are those of the report: how much longer outages were allowed to last.
+	// LongerBudgets is copied from the report. It lists the outage budgets that were relaxed.
 	LongerBudgets []string `json:"longerBudgets,omitempty"`
-	// Open are checks that nobody demanded and that proved nothing.
+	// Open lists the checks that were not required and proved nothing.
 	Open []string `json:"notProved"`
 }
 
-// ErrNoDigest means that nothing is known by which an image could be told from another.
+// ErrNoDigest means that the report has no digest for any image.
 var ErrNoDigest = errors.New("evidence identifies images by digest, and no image digest is known")
 
-// Statement is what a run that was judged says of the images that it tested.
+// Statement returns the in-toto statement about the images that a run tested. The run must have a verdict.
 func Statement(r *report.Report) ([]byte, error) {
 	subjects := subjectsOf(r.Target.Images)
 	if len(subjects) == 0 {
 		return nil, ErrNoDigest
 	}
-	said, err := json.Marshal(predicateOf(r))
+	predicateJSON, err := json.Marshal(predicateOf(r))
 	if err != nil {
 		return nil, fmt.Errorf("encoding the results: %w", err)
 	}
 	results := &structpb.Struct{}
-	if err := protojson.Unmarshal(report.Redact(said), results); err != nil {
+	if err := protojson.Unmarshal(report.Redact(predicateJSON), results); err != nil {
 		return nil, fmt.Errorf("encoding the results: %w", err)
 	}
 	statement := &intoto.Statement{Type: intoto.StatementTypeUri, Subject: subjects, PredicateType: PredicateType, Predicate: results}
@@ -94,7 +94,7 @@ func Statement(r *report.Report) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating the in-toto statement: %w", err)
 	}
-	// protojson varies its spaces on purpose.
+	// protojson deliberately randomizes its whitespace.
 	var compact bytes.Buffer
 	err = json.Compact(&compact, text)
 	return compact.Bytes(), err
@@ -120,13 +120,13 @@ func predicateOf(r *report.Report) predicate {
 	return p
 }
 
-// list makes an empty list of none, rather than null.
+// list returns a non-nil copy, so that an empty list is encoded as [] instead of null.
 func list(names []string) []string { return append([]string{}, names...) }
 
-// digest is at the end of what the kubelet and registries call an image.
+// digest matches the digest at the end of an image ID from the kubelet or a registry.
 var digest = regexp.MustCompile(`(?:^|[@/])(sha256|sha512):([0-9a-f]+)$`)
 
-// subjectsOf are the images whose digests are known, in the order of their names.
+// subjectsOf returns the images that have a digest, sorted by name.
 func subjectsOf(images map[string]string) []*intoto.ResourceDescriptor {
 	var subjects []*intoto.ResourceDescriptor
 	for _, name := range slices.Sorted(maps.Keys(images)) {

@@ -16,15 +16,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// largestEvidence is the limit of a file with evidence, in bytes. A run with all checks has some
-// thousand.
+// largestEvidence is the size limit of an evidence file, in bytes. A run with all checks needs a few thousand.
 const largestEvidence = 4 << 20
 
-// Claim is what evidence says. Its signature was verified.
+// Claim is the content of evidence whose signature has been verified.
 type Claim struct {
 	Result   Result
 	Subjects []Subject
-	// About says what was asked, such as "vaultproof certify".
+	// About names the command that ran, such as "vaultproof certify".
 	About                  string
 	Passed, Warned, Denied []string
 	Run                    Run
@@ -37,14 +36,14 @@ type Subject struct {
 	Digest string
 }
 
-// ErrNotSigned means that the signature in the file is not of the key.
+// ErrNotSigned means that no signature in the file matches the key.
 var ErrNotSigned = errors.New("no signature matches this key: the file was modified or signed with a different key")
 
-// file is evidence as Write makes it, or the bundle in which cosign puts the same envelope.
+// file is the envelope that Write creates, or a cosign bundle that contains such an envelope.
 type file struct {
 	dsse.Envelope
 	Bundled *dsse.Envelope `json:"dsseEnvelope"`
-	// Statement is there if nobody signed it.
+	// Statement is set if the file is an unsigned statement.
 	Statement string `json:"_type"`
 }
 
@@ -55,7 +54,7 @@ func (f *file) envelope() *dsse.Envelope {
 	return &f.Envelope
 }
 
-// Verify reads the evidence at path, and verifies that it was signed with the other half of key.
+// Verify reads the evidence at path and verifies its signature with the public key.
 func Verify(ctx context.Context, path string, key dsse.Verifier) (*Claim, error) {
 	text, err := bounded.ReadFile(path, largestEvidence)
 	if err != nil {
@@ -91,7 +90,7 @@ func verify(ctx context.Context, text []byte, key dsse.Verifier) (*Claim, error)
 	return claimOf(statement)
 }
 
-// claimOf reads a statement.
+// claimOf parses a statement.
 func claimOf(text []byte) (*Claim, error) {
 	var s intoto.Statement
 	err := protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, &s)
@@ -104,15 +103,15 @@ func claimOf(text []byte) (*Claim, error) {
 	if s.GetPredicateType() != PredicateType {
 		return nil, fmt.Errorf("the statement is not a test result: its predicate type is %s", s.GetPredicateType())
 	}
-	said, err := protojson.Marshal(s.GetPredicate())
+	predicateJSON, err := protojson.Marshal(s.GetPredicate())
 	if err != nil {
 		return nil, fmt.Errorf("reading the results: %w", err)
 	}
 	var p predicate
-	if err := json.Unmarshal(said, &p); err != nil {
+	if err := json.Unmarshal(predicateJSON, &p); err != nil {
 		return nil, fmt.Errorf("cannot parse the results: %s", bounded.Sentence(err))
 	}
-	if p.Run.Verdict == "" { // whoever signs ours may sign those of an image's own tests with the same key
+	if p.Run.Verdict == "" { // the same key may also sign an image's other test results
 		return nil, errors.New("the test results were not produced by vaultproof")
 	}
 	c := &Claim{Result: p.Result, Passed: p.PassedTests, Warned: p.WarnedTests, Denied: p.FailedTests, Run: p.Run}
@@ -127,7 +126,7 @@ func claimOf(text []byte) (*Claim, error) {
 	return c, nil
 }
 
-// Certifies reports whether the images passed. A word that is not known is no pass.
+// Certifies reports whether the images passed. An unknown result does not pass.
 func (c *Claim) Certifies() bool { return c.Result == Passed || c.Result == Warned }
 
 // Covers reports whether the evidence is about the image with this digest, such as sha256:….

@@ -17,11 +17,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// payloadType is that of an in-toto statement in an envelope.
+// payloadType is the DSSE payload type of an in-toto statement.
 const payloadType = "application/vnd.in-toto+json"
 
-// Prepare removes the evidence of an earlier run at path, so that nobody takes it for that of a run which
-// ends without any. Another file there is left as it is, with an error.
+// Prepare removes an earlier run's evidence at path, so that it is not mistaken for the result of a run that writes
+// none. If the file is not evidence, Prepare keeps it and returns an error.
 func Prepare(path string) error {
 	if at, err := os.Stat(filepath.Dir(path)); err != nil || !at.IsDir() {
 		return fmt.Errorf("the directory for evidence file %s does not exist: create it, or specify another path", path)
@@ -40,8 +40,8 @@ func Prepare(path string) error {
 	return nil
 }
 
-// Write writes what a run that was judged found out into the file at path: signed, or the statement
-// alone for somebody else to sign if signer is nil.
+// Write writes the signed results of a run that has a verdict to path. If signer is nil, it writes the unsigned
+// statement for another tool to sign.
 func Write(ctx context.Context, path string, signer dsse.Signer, r *report.Report) error {
 	text, err := Statement(r)
 	if err == nil && signer != nil {
