@@ -59,7 +59,7 @@ func Compare(now, then *report.Report) *report.Baseline {
 		RunID: then.RunID, Started: then.Started, Verdict: then.Verdict, VaultVersion: then.Target.VaultVersion,
 		Failed: []string{}, Unproved: []string{}, Unasked: []string{}, Notes: notes(now, then),
 	}
-	if now.Load == then.Load { // else the one had a slower Vault for that alone
+	if now.Load == then.Load { // a different load would explain a difference in timing
 		b.Times = timings(now.Faults, then.Faults)
 	}
 	for _, before := range then.Checks {
@@ -83,14 +83,14 @@ func Compare(now, then *report.Report) *report.Baseline {
 	return b
 }
 
-// causes leaves out of the regressions those that another one of them blocks: one cause is one regression.
+// causes drops the regressions that are blocked by another one, so that one cause counts once.
 func causes(failed []string, checks []report.Check) []string {
 	return slices.DeleteFunc(slices.Clone(failed), func(id string) bool {
 		return slices.ContainsFunc(checks, func(c report.Check) bool { return c.ID == id && slices.Contains(failed, c.BlockedBy) })
 	})
 }
 
-// notes say why times of the two runs may differ though Vault does not.
+// notes explains why the two runs' timings may differ even if Vault is unchanged.
 func notes(now, then *report.Report) []string {
 	all := []string{}
 	if now.Target.Cluster != then.Target.Cluster {

@@ -14,12 +14,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// machine is a cluster whose faults take random times with a long tail. The
-// phases of one recovery follow one another, so its times go together.
+// machine simulates a cluster whose recovery times are random with a long tail. The phases of one recovery are
+// sequential, so their times are correlated.
 type machine struct {
 	random *rand.Rand
 	checks int
-	// slower stretches what a check of that number takes.
+	// slower multiplies the times of the check with that index.
 	slower map[int]float64
 }
 
@@ -61,8 +61,8 @@ func slower(b *report.Baseline) []string {
 	return found
 }
 
-// TestNoiseAloneIsNoRegression compares runs of the same machine, many times.
-func TestNoiseAloneIsNoRegression(t *testing.T) {
+// TestNoiseIsNotARegression repeatedly compares runs of the same machine.
+func TestNoiseIsNotARegression(t *testing.T) {
 	for _, size := range []struct{ then, now, runs int }{{5, 5, 100}, {8, 8, 100}, {20, 5, 100}, {20, 20, 15}, {40, 40, 10}} {
 		alarms := 0
 		for seed := range size.runs {
@@ -72,7 +72,7 @@ func TestNoiseAloneIsNoRegression(t *testing.T) {
 				t.Logf("seed %d: %v", seed, slower(b))
 			}
 		}
-		// 5 % are promised for a machine that became slower by the whole margin.
+		// The 5% rate applies to a machine that became slower by the full margin.
 		if alarms*100 > size.runs {
 			t.Errorf("%d and %d trials: %d of %d comparisons of a machine with itself raise an alarm, want at most 1 %%", size.then, size.now, alarms, size.runs)
 		}
@@ -105,7 +105,7 @@ func TestSlownessIsFound(t *testing.T) {
 	}
 }
 
-func TestWhatNobodyCaresForIsNoRegression(t *testing.T) {
+func TestShiftBelowTheMarginIsNotARegression(t *testing.T) {
 	quick := func(ms float64) *report.Report {
 		r := &report.Report{}
 		for i := range 20 {
@@ -121,19 +121,19 @@ func TestWhatNobodyCaresForIsNoRegression(t *testing.T) {
 	}
 }
 
-// TestAnotherLoadIsNoMeasure: with more operations beside it the same Vault is slower.
-func TestAnotherLoadIsNoMeasure(t *testing.T) {
+// The same Vault is slower under a higher load.
+func TestDifferentLoadsAreNotCompared(t *testing.T) {
 	m := machine{random: rand.New(rand.NewPCG(1, 1)), checks: 1}
 	then := m.run(20)
 	m.slower = map[int]float64{0: 3}
 	now := m.run(20)
 	now.Load = 1000
 	if b := Compare(now, then); len(slower(b)) > 0 || len(b.Notes) != 1 || !strings.Contains(b.Notes[0], "timings are not compared") {
-		t.Errorf("slower are %v, and the notes say %q", slower(b), b.Notes)
+		t.Errorf("the slower timings are %v, and the notes are %q", slower(b), b.Notes)
 	}
 }
 
-func TestTooFewTrialsAreSaid(t *testing.T) {
+func TestTooFewTrialsAreReported(t *testing.T) {
 	m := machine{random: rand.New(rand.NewPCG(1, 1)), checks: 3}
 	then := m.run(2)
 	m.slower = map[int]float64{0: 50, 1: 50, 2: 50}
@@ -141,7 +141,7 @@ func TestTooFewTrialsAreSaid(t *testing.T) {
 	now.Baseline = Compare(now, then)
 	for _, time := range now.Baseline.Times {
 		if time.Outcome != report.TooFew || time.Enough < 5 {
-			t.Errorf("%+v, want too few trials and how many would do", time)
+			t.Errorf("%+v, want too few trials and the number needed", time)
 		}
 	}
 	report.Judge(now, nil)
@@ -150,8 +150,7 @@ func TestTooFewTrialsAreSaid(t *testing.T) {
 	}
 }
 
-// TestFaultsThatMeasuredNothingDoNotCount: nothing shows that they hit, or the machine was
-// starved.
+// Trials without a witness, or on an overloaded machine, are excluded.
 func TestFaultsThatMeasuredNothingDoNotCount(t *testing.T) {
 	m := machine{random: rand.New(rand.NewPCG(1, 1)), checks: 1}
 	then, now := m.run(10), m.run(10)
@@ -185,7 +184,7 @@ func TestChecks(t *testing.T) {
 			t.Errorf("%s: %v, want %v", what, got[0], got[1])
 		}
 	}
-	// All of these are SHOULD, which block nothing but for the baseline.
+	// These are all SHOULD checks, which affect the verdict only through the baseline.
 	now.Baseline = b
 	report.Judge(now, nil)
 	if now.Verdict != report.NotCertified || !strings.HasPrefix(now.Reasons[0], "OPS-01 passed in baseline run earlier and failed in this run") {
@@ -200,7 +199,7 @@ func TestChecks(t *testing.T) {
 	if report.Judge(now, nil); now.Verdict != report.Certified {
 		t.Errorf("without a baseline the verdict is %s", now.Verdict)
 	}
-	// What a run was told to leave out, it does not owe to the baseline either.
+	// Checks that the user excluded are not regressions.
 	now.Chosen = []string{"ACT-01", "OPS-03"}
 	now.Baseline = Compare(now, then)
 	if report.Judge(now, []string{"ACT-01", "OPS-02", "OPS-03"}); now.Verdict != report.VerdictPassed || !slices.Contains(now.Baseline.Unasked, "OPS-02") {
@@ -259,7 +258,7 @@ func TestLoad(t *testing.T) {
 	} {
 		_, err := Load(path)
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "-baseline") || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%s: %v, want one line that says %q", path, err, want)
+			t.Errorf("%s: %v, want one line that contains %q", path, err, want)
 		}
 	}
 }

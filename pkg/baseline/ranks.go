@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// exactUpTo is the number of values, of both samples together, up to which the
-// rank-sum test is counted out; the normal approximation is good beyond.
+// exactUpTo is the largest combined sample size for which the rank-sum test is computed exactly. The normal
+// approximation is accurate beyond it.
 const exactUpTo = 60
 
-// ranks are two samples put in one order.
+// ranks holds the joint ranking of two samples.
 type ranks struct {
-	doubled []int // of all values, sorted: twice the rank, values that are equal share theirs
-	n, m    int   // how many of them are of the first and of the second sample
-	sum     int   // of the doubled ranks of the first
+	doubled []int // twice the rank of each value, sorted; ties share their average rank
+	n, m    int   // the sizes of the first and second sample
+	sum     int   // the sum of the first sample's doubled ranks
 }
 
 func rank(x, y []float64) ranks {
@@ -25,7 +25,7 @@ func rank(x, y []float64) ranks {
 		for j < len(all) && all[j] == all[i] {
 			j++
 		}
-		of[all[i]] = i + 1 + j // the first rank and the last
+		of[all[i]] = i + 1 + j // the first rank plus the last
 		for range j - i {
 			r.doubled = append(r.doubled, i+1+j)
 		}
@@ -37,22 +37,22 @@ func rank(x, y []float64) ranks {
 	return r
 }
 
-// greater is the chance that the first sample ranks as high as it does, or
-// higher, if it makes no difference which value is of which sample.
+// greater returns the one-sided p-value: the probability, under the null hypothesis, that the first sample ranks at
+// least as high as observed.
 func (r ranks) greater() float64 {
 	if r.n+r.m > exactUpTo {
 		return r.approximately()
 	}
-	unit := 2 // what all doubled ranks are a multiple of
+	unit := 2 // a common divisor of all doubled ranks
 	if slices.ContainsFunc(r.doubled, func(d int) bool { return d%2 != 0 }) {
 		unit = 1
 	}
-	lowest := make([]int, 1, len(r.doubled)+1) // by a number of values: what their ranks add up to at least
+	lowest := make([]int, 1, len(r.doubled)+1) // lowest[k] is the minimum rank sum of k values
 	for i, d := range r.doubled {
 		lowest = append(lowest, lowest[i]+d/unit)
 	}
-	// dealt[k][s]: in how many ways k of the values so far are of the first sample and their
-	// ranks add up to s, dealing one value after the other, by rank.
+	// dealt[k][s] is the number of ways to assign k of the values seen so far to the first sample with rank sum s.
+	// Values are added in rank order.
 	dealt := make([][]float64, r.n+1)
 	for k := range dealt {
 		dealt[k] = make([]float64, lowest[len(r.doubled)]+1)
@@ -60,7 +60,7 @@ func (r ranks) greater() float64 {
 	dealt[0][0] = 1
 	for i, d := range r.doubled {
 		left := len(r.doubled) - i
-		for k := min(i, r.n-1); k >= max(r.n-left, 0); k-- { // with fewer the sample does not fill up
+		for k := min(i, r.n-1); k >= max(r.n-left, 0); k-- { // a smaller k could not fill the sample
 			from, to := lowest[k], lowest[i]-lowest[i-k]+1
 			taken := dealt[k+1][from+d/unit : to+d/unit]
 			for s, ways := range dealt[k][from:to] {
@@ -75,8 +75,7 @@ func (r ranks) greater() float64 {
 	return min(reached/ways(r.n+r.m, r.n), 1)
 }
 
-// approximately is greater by the normal distribution, with corrections for
-// values that are equal and for the sum's being a whole number.
+// approximately computes greater with the normal approximation, corrected for ties and for continuity.
 func (r ranks) approximately() float64 {
 	n, m := float64(r.n), float64(r.m)
 	all := n + m
@@ -98,8 +97,7 @@ func (r ranks) approximately() float64 {
 	return math.Erfc(z/math.Sqrt2) / 2
 }
 
-// least is the smallest chance that any dealing of these values has: that of the
-// first sample's being the highest ones.
+// least returns the smallest p-value possible for these values, which occurs if the first sample has the highest ones.
 func (r ranks) least() float64 {
 	edge := r.doubled[len(r.doubled)-r.n]
 	equal, above := 0, 0
@@ -114,7 +112,7 @@ func (r ranks) least() float64 {
 	return ways(equal, r.n-above) / ways(r.n+r.m, r.n)
 }
 
-// ways is the number of ways to choose k of n.
+// ways returns the binomial coefficient n choose k.
 func ways(n, k int) float64 {
 	c := 1.0
 	for i := 1; i <= k; i++ {
@@ -123,7 +121,7 @@ func ways(n, k int) float64 {
 	return c
 }
 
-// enough is how many trials each of two runs needs to be able to reach a level.
+// enough returns the number of trials per run needed to reach a significance level.
 func enough(level float64) int {
 	n := 2
 	for 1/ways(2*n, n) > level {

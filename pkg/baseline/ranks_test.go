@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// counted is greater by trying every way to deal the values out.
+// counted computes greater by brute force over all assignments.
 func counted(r ranks) float64 {
 	reached, all := 0, 0
 	for set := range 1 << len(r.doubled) {
@@ -36,19 +36,19 @@ func drawn(random *rand.Rand, n, values int) []float64 {
 	return ms
 }
 
-func TestGreaterIsCounted(t *testing.T) {
+func TestGreaterMatchesBruteForce(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
 		n, m := 1+random.IntN(6), 1+random.IntN(6)
 		values := 2 + random.IntN(40) // few values make many ties
 		r := rank(drawn(random, n, values), drawn(random, m, values))
 		if got, want := r.greater(), counted(r); math.Abs(got-want) > 1e-9 {
-			t.Fatalf("greater of %+v is %g, counting says %g", r, got, want)
+			t.Fatalf("greater of %+v is %g, brute force gives %g", r, got, want)
 		}
 	}
 }
 
-func TestLeastIsThatOfTheHighest(t *testing.T) {
+func TestLeastMatchesBruteForce(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 200 {
 		n, m := 1+random.IntN(6), 1+random.IntN(6)
@@ -59,12 +59,12 @@ func TestLeastIsThatOfTheHighest(t *testing.T) {
 			highest.sum += d
 		}
 		if got, want := r.least(), counted(highest); math.Abs(got-want) > 1e-9 {
-			t.Fatalf("least of %+v is %g, counting says %g", r, got, want)
+			t.Fatalf("least of %+v is %g, brute force gives %g", r, got, want)
 		}
 	}
 }
 
-func TestApproximationMeetsTheCount(t *testing.T) {
+func TestApproximationMatchesTheExactValue(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	for range 50 {
 		r := rank(drawn(random, 28, 60), drawn(random, 28, 60))

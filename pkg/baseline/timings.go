@@ -6,36 +6,30 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// What a time has to be longer by to matter: the greater of a part of what it was
-// and an absolute value. Vault's own timers are drawn from whole seconds, and a
-// client sees no better than the pause between its operations.
+// A timing must increase by the larger of a relative and an absolute margin to matter. Vault's timers are randomized
+// over ranges of whole seconds, and a client's resolution is limited by the interval between its operations.
 const (
 	leastPart = 0.10
 	leastMS   = 100.0
 )
 
-// familyLevel is the chance, over all times that are compared, of calling one
-// slower that is not.
+// familyLevel is the family-wise error rate: the probability of wrongly reporting any timing as slower.
 const familyLevel = 0.05
 
-// timings compares the outage and each phase of each kind of fault, over the
-// trials that have a witness and are a measure of the target.
+// timings compares the outage and each phase of each kind of fault. It uses only the trials that have a witness and
+// were evaluated.
 //
-// The test is the rank-sum test (Wilcoxon, Mann and Whitney), one-sided: it needs
-// no shape of the noise, and outages have an awkward one, with a long tail and
-// steps at the timers of Vault and kube-proxy. With few trials it is computed
-// exactly, by counting the ways to deal the values out to the two runs. What
-// matters only counts beyond a margin, so the margin is added to the earlier
-// times first: the question is "longer by more than that?", and a shift too small
-// for anybody to care is none, however many trials show it.
+// It uses the one-sided rank-sum test (Wilcoxon-Mann-Whitney), which assumes no distribution. Outages have a long
+// tail and steps at the timers of Vault and kube-proxy. With few trials, the p-value is computed exactly, by counting
+// the assignments of values to the two runs. The margin is first added to the earlier timings, so a shift below the
+// margin is never reported, however many trials show it.
 //
-// A run compares a hundred times at once, of which at 5 % five would be called
-// slower by noise alone. So the level is that of all together (Bonferroni), with
-// Tarone's refinement: what has too few trials to ever reach the level does not
-// take a share of it. That is also how too few trials are told from no difference.
+// A run compares about 100 timings, so a 5% level would report five as slower from noise. The level therefore applies
+// to all comparisons together (Bonferroni), with Tarone's refinement: comparisons with too few trials to ever reach
+// the level do not count. This also distinguishes too few trials from no difference.
 func timings(now, then []report.Fault) []report.Timing {
 	all := []report.Timing{}
-	var least []float64 // the smallest p that each could have
+	var least []float64 // the smallest possible p-value of each comparison
 	before := report.TrialsOf(then)
 	for _, trials := range report.TrialsOf(now) {
 		i := slices.IndexFunc(before, func(t report.Trials) bool { return t.Check == trials.Check && t.Kind == trials.Kind })
@@ -46,7 +40,7 @@ func timings(now, then []report.Fault) []report.Timing {
 		for _, what := range a.order {
 			x, y := a.ms[what], b.ms[what]
 			if len(x) == 0 || len(y) == 0 {
-				continue // not seen, or does not apply; the check itself judges that
+				continue // not observed or not applicable; the check itself evaluates that
 			}
 			t := report.Timing{
 				Check: trials.Check, Kind: trials.Kind, What: what,
@@ -69,8 +63,8 @@ func timings(now, then []report.Fault) []report.Timing {
 	return all
 }
 
-// tarone returns the level of a single comparison: that of all together, divided
-// by the number of those that could reach it.
+// tarone returns the significance level of one comparison: the family level divided by the number of comparisons that
+// could reach it.
 func tarone(least []float64) float64 {
 	for k := 1; ; k++ {
 		level, reach := familyLevel/float64(k), 0
@@ -85,7 +79,7 @@ func tarone(least []float64) float64 {
 	}
 }
 
-// measured are the times of some trials, by what they are of.
+// measured holds the timings of a set of trials, by milestone.
 type measured struct {
 	order []string
 	ms    map[string][]float64
