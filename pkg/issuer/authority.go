@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Keypair returns the root with its key, to be kept until the next certificate is due.
-// It is as sensitive as a certificate's own key, for longer.
+// Keypair returns the root and its key, to be stored for the next renewal. It is as sensitive as a server key and
+// valid for longer.
 func (c *CA) Keypair() (Keypair, error) {
 	key, err := encodeKey(c.key)
 	if err != nil {
@@ -19,8 +19,8 @@ func (c *CA) Keypair() (Keypair, error) {
 	return Keypair{Cert: c.pem, Key: key, CA: c.pem}, nil
 }
 
-// LoadCA takes up a root that Keypair, or another issuer, has written. The error says why
-// it can sign nothing: its key does not fit, or it is no authority.
+// LoadCA loads a root written by Keypair or another issuer. It returns an error if the key does not match or the
+// certificate is not a CA.
 func LoadCA(pair Keypair) (*CA, error) {
 	loaded, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
@@ -37,10 +37,10 @@ func LoadCA(pair Keypair) (*CA, error) {
 	return &CA{cert: root, key: key, pem: encode("CERTIFICATE", root.Raw)}, nil
 }
 
-// NotAfter is when the root expires.
+// NotAfter returns the root's expiry time.
 func (c *CA) NotAfter() time.Time { return c.cert.NotAfter }
 
-// Trusted reports whether the root is one of a PEM bundle.
+// Trusted reports whether a PEM bundle contains the root.
 func (c *CA) Trusted(bundle []byte) bool {
 	for _, cert := range certificates(bundle) {
 		if cert.Equal(c.cert) {
@@ -50,8 +50,7 @@ func (c *CA) Trusted(bundle []byte) bool {
 	return false
 }
 
-// Renew signs a new certificate, with a new key, for the names and the length of life of
-// the current one.
+// Renew issues a certificate with a new key and the same names and lifetime as the current one.
 func (c *CA) Renew(current Keypair) (Keypair, error) {
 	leaf, err := Leaf(current.Cert)
 	if err != nil {
@@ -64,9 +63,8 @@ func (c *CA) Renew(current Keypair) (Keypair, error) {
 	return c.Server(leaf.Subject.CommonName, names, leaf.NotAfter.Sub(leaf.NotBefore)-skew)
 }
 
-// Announce makes it known that another root will sign the next certificate: current stays
-// in use, the new root is trusted beside the old ones, and it is appended to the chain
-// that the server shows, so that one can see from outside which server has heard of it.
+// Announce publishes the root that will sign the next certificate. current stays in use, and the new root is added
+// to its CA bundle. The root is also appended to the served chain, so that a client can see which servers have it.
 func (c *CA) Announce(current Keypair, at time.Time) Keypair {
 	announced := Keypair{Cert: current.Cert, Key: current.Key, CA: Bundle(at, c.pem, current.CA)}
 	if !c.Trusted(current.Cert) {
@@ -75,7 +73,7 @@ func (c *CA) Announce(current Keypair, at time.Time) Keypair {
 	return announced
 }
 
-// Leaf is the first certificate of a PEM chain.
+// Leaf returns the first certificate of a PEM chain.
 func Leaf(chain []byte) (*x509.Certificate, error) {
 	all := certificates(chain)
 	if len(all) == 0 {

@@ -32,7 +32,7 @@ func keypair(t *testing.T, ca *CA) Keypair {
 	return pair
 }
 
-func TestARootThatWasKeptSignsWhatIsTrustedAlready(t *testing.T) {
+func TestStoredRootIssuesTrustedCertificates(t *testing.T) {
 	ca := newCA(t)
 	first, err := ca.Server("vault", names, 24*time.Hour)
 	if err != nil {
@@ -46,7 +46,7 @@ func TestARootThatWasKeptSignsWhatIsTrustedAlready(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	second.CA = first.CA // what a client had before
+	second.CA = first.CA // the client's existing bundle
 	if err := Verify(second, names, time.Now().Add(23*time.Hour)); err != nil {
 		t.Error(err)
 	}
@@ -57,7 +57,7 @@ func TestARootThatWasKeptSignsWhatIsTrustedAlready(t *testing.T) {
 		t.Error("a renewed certificate has the old key or is the old one")
 	}
 	if !kept.Trusted(first.CA) || kept.Trusted(newCA(t).PEM()) || !kept.NotAfter().Equal(ca.NotAfter()) {
-		t.Error("the kept root is not the one that it was")
+		t.Error("the loaded root differs from the original")
 	}
 }
 
@@ -78,7 +78,7 @@ func TestLoadCARefuses(t *testing.T) {
 	}
 }
 
-// cert-manager makes RSA roots unless told otherwise.
+// cert-manager generates RSA roots by default.
 func TestARootOfAnotherIssuerSigns(t *testing.T) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -129,6 +129,6 @@ func TestAnnounce(t *testing.T) {
 		t.Error("a root is announced twice")
 	}
 	if _, err := Leaf([]byte("x")); err == nil {
-		t.Error("what is no certificate has a leaf")
+		t.Error("Leaf accepted invalid input")
 	}
 }

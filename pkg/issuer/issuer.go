@@ -1,7 +1,6 @@
-// Package issuer is a small certificate authority for clusters without
-// cert-manager: a root and the server certificates it signs, ECDSA P-256, in the
-// shape of a kubernetes.io/tls Secret with ca.crt. A root can be kept in such a Secret
-// too, so that a renewed certificate is one that clients trust already.
+// Package issuer is a small certificate authority for clusters without cert-manager. It issues ECDSA P-256 roots and
+// server certificates in the format of a kubernetes.io/tls Secret with ca.crt. A root can be stored in such a Secret
+// too, so that clients already trust a renewed certificate.
 // Not intended for use outside vaultproof.
 package issuer
 
@@ -35,7 +34,7 @@ type Keypair struct {
 	Cert, Key, CA []byte
 }
 
-// NewCA makes a root called name, good from now on for validFor.
+// NewCA creates a root with the given name that is valid for validFor.
 func NewCA(name string, validFor time.Duration) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -53,7 +52,7 @@ func NewCA(name string, validFor time.Duration) (*CA, error) {
 		NotAfter:              now.Add(validFor),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
-		// It signs leaves only, no further authority.
+		// It may not sign intermediate CAs.
 		MaxPathLenZero: true,
 		KeyUsage:       x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
@@ -113,7 +112,7 @@ func (c *CA) Server(commonName string, names []string, validFor time.Duration) (
 	return Keypair{Cert: encode("CERTIFICATE", der), Key: encoded, CA: c.pem}, nil
 }
 
-// serialNumber is 128 random bits, as RFC 5280 allows and two issuers never share.
+// serialNumber returns 128 random bits, which RFC 5280 allows and which do not collide in practice.
 func serialNumber() (*big.Int, error) {
 	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 128))
 	if err != nil {

@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// Verify says why pair could not serve names until at: the key does not fit, the
-// root did not sign it, it expires earlier, or a name is missing. A wildcard in
-// names is tried with a label in its place.
+// Verify returns an error unless pair can serve names until at: the key must match, the root must have signed the
+// certificate, and it must be unexpired and cover every name. A wildcard name is tested with a sample label.
 func Verify(pair Keypair, names []string, at time.Time) error {
 	loaded, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
@@ -58,7 +57,7 @@ func Bundle(at time.Time, bundles ...[]byte) []byte {
 	return joined
 }
 
-// certificates are those in a PEM bundle; what is none is passed over.
+// certificates parses a PEM bundle and skips anything that is not a certificate.
 func certificates(bundle []byte) []*x509.Certificate {
 	var all []*x509.Certificate
 	for {
