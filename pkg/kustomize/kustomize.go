@@ -13,9 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// Build runs kustomize over a folder of an in-memory copy of tree. A top kustomization that is
-// not nil is written into the folder first, for what only the caller knows; it reaches the
-// rest of tree by relative paths.
+// Build runs kustomize on a folder in an in-memory copy of tree. If top is not nil, it is first written to the folder
+// as the kustomization, which can refer to the rest of tree by relative path.
 func Build(tree fs.FS, folder string, top []byte) (kube.Objects, error) {
 	memory := filesys.MakeFsInMemory()
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {

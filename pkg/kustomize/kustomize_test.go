@@ -20,7 +20,7 @@ func TestBuild(t *testing.T) {
 	}
 	for name, top := range map[string][]byte{"no kustomization": nil, "a resource that is not there": []byte("resources: [../nowhere]\n")} {
 		if _, err := Build(tree, "top", top); err == nil {
-			t.Errorf("%s is no error", name)
+			t.Errorf("%s: got no error", name)
 		}
 	}
 }
