@@ -1,5 +1,5 @@
-// Package announce tells the outcome of a run to others, who may be there when the run, its pod and its
-// volume are not: as metrics in a file or a Pushgateway, and as JSON to a webhook.
+// Package announce delivers a run's outcome to systems that outlive the run's pod and volume: as metrics in a file or
+// a Pushgateway, and as JSON to a webhook.
 package announce
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// Places are who is told; empty ones are not.
+// Places lists the destinations. Empty fields are skipped.
 type Places struct {
 	// MetricsFile is read by the textfile collector of node-exporter.
 	MetricsFile string
@@ -27,13 +27,13 @@ type Places struct {
 }
 
 const (
-	// answerWithin is how long a receiver may take, each of two times.
-	answerWithin = 10 * time.Second
-	// pause is between the two.
+	// deliveryTimeout limits each of the two delivery attempts.
+	deliveryTimeout = 10 * time.Second
+	// pause is the delay between the attempts.
 	pause = 2 * time.Second
 )
 
-// Check returns an error in one sentence if a place can never be told.
+// Check returns an error if a destination is invalid.
 func (p Places) Check() error {
 	if p.MetricsFile != "" {
 		if filepath.Ext(p.MetricsFile) != ".prom" {
@@ -57,30 +57,30 @@ func checkURL(name, address string) error {
 	return nil
 }
 
-// Tell tells all places. Who cannot be told changes nothing about the verdict, and is said.
+// Tell delivers the outcome to all destinations. A failure is logged and does not affect the verdict.
 func (p Places) Tell(ctx context.Context, r *report.Report, page string) {
-	said := func(who string, err error) {
+	logFailure := func(who string, err error) {
 		if err != nil {
 			slog.Warn("cannot deliver the result of the run; the verdict is not affected", "to", who, "why", err.Error())
 		}
 	}
 	if p.MetricsFile != "" {
-		said(p.MetricsFile, writeMetrics(p.MetricsFile, r))
+		logFailure(p.MetricsFile, writeMetrics(p.MetricsFile, r))
 	}
 	if p.Pushgateway != "" {
-		said("the Pushgateway", twice(ctx, p.Pushgateway, pause, func(ctx context.Context) error { return pushMetrics(ctx, p.Pushgateway, r) }))
+		logFailure("the Pushgateway", twice(ctx, p.Pushgateway, pause, func(ctx context.Context) error { return pushMetrics(ctx, p.Pushgateway, r) }))
 	}
 	if p.Webhook != "" {
-		said("the webhook", twice(ctx, p.Webhook, pause, func(ctx context.Context) error { return post(ctx, p.Webhook, r, page) }))
+		logFailure("the webhook", twice(ctx, p.Webhook, pause, func(ctx context.Context) error { return post(ctx, p.Webhook, r, page) }))
 	}
 }
 
-// twice tries again what failed.
+// twice calls deliver and retries once if it fails.
 func twice(ctx context.Context, address string, pause time.Duration, deliver func(context.Context) error) error {
 	once := func() error {
-		ctx, cancel := context.WithTimeout(ctx, answerWithin)
+		ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
 		defer cancel()
-		return bare(deliver(ctx), address)
+		return withoutURL(deliver(ctx), address)
 	}
 	err := once()
 	if err == nil {
@@ -94,8 +94,8 @@ func twice(ctx context.Context, address string, pause time.Duration, deliver fun
 	return once()
 }
 
-// bare is an error of a request without its address, which may be a secret.
-func bare(err error, address string) error {
+// withoutURL removes the address, which may be a secret, from a request error.
+func withoutURL(err error, address string) error {
 	var request *url.Error
 	if errors.As(err, &request) {
 		return request.Err
@@ -106,5 +106,5 @@ func bare(err error, address string) error {
 	return err
 }
 
-// client follows no redirect: it would lead to a host that nobody named.
+// client does not follow redirects, which could lead to a host that the user did not specify.
 var client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}

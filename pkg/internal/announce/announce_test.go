@@ -79,11 +79,11 @@ func TestMetricsFile(t *testing.T) {
 		}
 	}
 	if strings.Contains(string(text), "node-drain") {
-		t.Error("an outage that measured the machine is told")
+		t.Error("an outage that was not evaluated is reported")
 	}
 }
 
-// received is what a server got, and it answers with the given status codes, then with 200.
+// received starts a server that records requests and responds with the given status codes, then with 200.
 func received(t *testing.T, answers ...int) (address string, requests *[]*http.Request, bodies *[]string) {
 	t.Helper()
 	requests, bodies = new([]*http.Request), new([]string)
@@ -100,21 +100,21 @@ func received(t *testing.T, answers ...int) (address string, requests *[]*http.R
 	return server.URL, requests, bodies
 }
 
-// logged is what is said while do runs.
+// logged returns the log output of do.
 func logged(t *testing.T, do func()) string {
 	t.Helper()
-	var said bytes.Buffer
+	var output bytes.Buffer
 	before := slog.Default()
-	slog.SetDefault(slog.New(slog.NewTextHandler(&said, nil)))
+	slog.SetDefault(slog.New(slog.NewTextHandler(&output, nil)))
 	defer slog.SetDefault(before)
 	do()
-	return said.String()
+	return output.String()
 }
 
 func TestWebhook(t *testing.T) {
 	address, requests, bodies := received(t)
-	if said := logged(t, func() { Places{Webhook: address + "/secret"}.Tell(t.Context(), aReport(), "/a/report.html") }); said != "" || len(*requests) != 1 {
-		t.Fatalf("%d requests, and said is %q", len(*requests), said)
+	if output := logged(t, func() { Places{Webhook: address + "/secret"}.Tell(t.Context(), aReport(), "/a/report.html") }); output != "" || len(*requests) != 1 {
+		t.Fatalf("%d requests, and the log is %q", len(*requests), output)
 	}
 	if r := (*requests)[0]; r.Method != http.MethodPost || r.URL.Path != "/secret" || r.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("it got %s %s %v", r.Method, r.URL, r.Header)
@@ -138,8 +138,8 @@ func TestPushgateway(t *testing.T) {
 	address, requests, bodies := received(t)
 	r := aReport()
 	r.Target.Cluster = "prod"
-	if said := logged(t, func() { Places{Pushgateway: address}.Tell(t.Context(), r, "") }); said != "" || len(*requests) != 1 {
-		t.Fatalf("%d requests, and said is %q", len(*requests), said)
+	if output := logged(t, func() { Places{Pushgateway: address}.Tell(t.Context(), r, "") }); output != "" || len(*requests) != 1 {
+		t.Fatalf("%d requests, and the log is %q", len(*requests), output)
 	}
 	at := (*requests)[0]
 	for _, label := range []string{"/metrics/job/vaultproof", "/cluster/prod", "/namespace/vault", "/profile/cluster"} {
@@ -152,36 +152,36 @@ func TestPushgateway(t *testing.T) {
 	}
 }
 
-// TestWhatIsNotDelivered: it is tried twice, and said without the address.
-func TestWhatIsNotDelivered(t *testing.T) {
+// A delivery is tried twice, and its error omits the address.
+func TestFailedDelivery(t *testing.T) {
 	for name, c := range map[string]struct {
 		answers  []int
 		requests int
-		said     string
+		output   string
 	}{
 		"the second time works": {[]int{500}, 2, ""},
-		"it stays so":           {[]int{500, 503, 500, 503}, 2, "503"},
-		"sent elsewhere":        {[]int{302, 307, 302, 307}, 2, "307"},
+		"both attempts fail":    {[]int{500, 503, 500, 503}, 2, "503"},
+		"redirected":            {[]int{302, 307, 302, 307}, 2, "307"},
 	} {
 		address, requests, _ := received(t, c.answers...)
 		err := twice(t.Context(), address+"/secret", 0, func(context.Context) error { return post(t.Context(), address+"/secret", aReport(), "") })
-		if len(*requests) != c.requests || c.said == "" && err != nil || c.said != "" && (err == nil || !strings.Contains(err.Error(), c.said)) {
+		if len(*requests) != c.requests || c.output == "" && err != nil || c.output != "" && (err == nil || !strings.Contains(err.Error(), c.output)) {
 			t.Errorf("%s: %d requests, then %v", name, len(*requests), err)
 		}
 	}
 	gone := httptest.NewServer(nil)
 	gone.Close()
 	for _, address := range []string{gone.URL + "/secret", gone.URL + "/secret/"} {
-		if err := bare(pushMetrics(t.Context(), address, aReport()), address); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("nobody is there, and it is said as %v", err)
+		if err := withoutURL(pushMetrics(t.Context(), address, aReport()), address); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("with the server down: got %v, want an error without the URL", err)
 		}
-		if err := bare(post(t.Context(), address, aReport(), ""), address); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("nobody is there, and it is said as %v", err)
+		if err := withoutURL(post(t.Context(), address, aReport(), ""), address); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("with the server down: got %v, want an error without the URL", err)
 		}
 	}
 	full, _, _ := received(t, 400)
-	if err := bare(pushMetrics(t.Context(), full+"/secret", aReport()), full+"/secret"); err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "400") {
-		t.Errorf("a refusal of the Pushgateway is said as %v", err)
+	if err := withoutURL(pushMetrics(t.Context(), full+"/secret", aReport()), full+"/secret"); err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "400") {
+		t.Errorf("a Pushgateway error is reported as %v", err)
 	}
 }
 

@@ -14,18 +14,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// target tells the metrics of one Vault from those of another.
+// target returns the labels that distinguish one Vault's metrics from another's.
 func target(r *report.Report) prometheus.Labels {
 	return prometheus.Labels{"cluster": r.Target.Cluster, "namespace": r.Target.Namespace, "profile": r.Profile}
 }
 
-// verdicts are all that a run can end with.
+// verdicts lists all possible verdicts of a run.
 var verdicts = []report.Verdict{report.Certified, report.VerdictPassed, report.NotCertified, report.VerdictInconclusive, report.Infrastructure}
 
-// categoryResults are all that a category can end with.
+// categoryResults lists all possible results of a category.
 var categoryResults = []report.CategoryStatus{report.CategoryPassed, report.CategoryFailed, report.CategoryInconclusive, report.CategoryNotChecked}
 
-// metrics are those of a report, with labels on each.
+// metrics returns a report's metrics, each with the common labels.
 func metrics(r *report.Report, common prometheus.Labels) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	gauge := func(name, help string, labels ...string) *prometheus.GaugeVec {
@@ -79,7 +79,7 @@ func metrics(r *report.Report, common prometheus.Labels) *prometheus.Registry {
 		var took []float64
 		for _, f := range trials.Faults {
 			lost += f.AckedWritesLost
-			if f.Unjudged == "" { // else it measured the machine
+			if f.Unjudged == "" { // otherwise the trial measured the test machine
 				took = append(took, f.OutageMS)
 			}
 		}
@@ -124,9 +124,9 @@ func writeMetrics(path string, r *report.Report) error {
 	})
 }
 
-// push puts the metrics in the place of those of the run before, of the same Vault and profile.
+// pushMetrics replaces the metrics of the previous run for the same Vault and profile.
 func pushMetrics(ctx context.Context, address string, r *report.Report) error {
-	// Where a push goes is its labels.
+	// The labels form the Pushgateway's grouping key.
 	pusher := push.New(address, "vaultproof").Gatherer(metrics(r, nil)).Client(client)
 	for name, value := range target(r) {
 		pusher.Grouping(name, value)

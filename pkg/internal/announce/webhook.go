@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// Message is what a webhook gets. Fields may be added to it.
+// Message is the webhook payload. Fields may be added to it.
 type Message struct {
 	Schema   string         `json:"schema"`
 	Verdict  report.Verdict `json:"verdict"`
@@ -31,13 +31,13 @@ type Message struct {
 	// Conditions and LeftOut limit what the verdict covers.
 	Conditions []string         `json:"conditions,omitempty"`
 	LeftOut    []report.LeftOut `json:"leftOut,omitempty"`
-	// Reasons are plain sentences, the weightiest first.
+	// Reasons are plain sentences, the most important first.
 	Reasons []string `json:"reasons"`
 	Failed  []Failed `json:"failed"`
 	// Warnings do not affect the verdict. Samples names the checks that examined only a sample.
 	Warnings []report.Warning `json:"warnings,omitempty"`
 	Samples  []string         `json:"samples,omitempty"`
-	// Report is the path of the page, where the run wrote it.
+	// Report is the path at which the run wrote the HTML report.
 	Report string `json:"report"`
 }
 
@@ -47,7 +47,7 @@ type Failed struct {
 	Level     string `json:"level"`
 	Assertion string `json:"assertion"`
 	Reason    string `json:"reason"`
-	// BlockedBy is the id of the check that reports the cause, if this is no finding of its own.
+	// BlockedBy is the ID of the check that reports the cause, if this failure is only a consequence.
 	BlockedBy string `json:"blockedBy,omitempty"`
 }
 
@@ -70,8 +70,8 @@ func message(r *report.Report, page string) Message {
 	return m
 }
 
-// longestAnswer is how much of a receiver's complaint is told, in bytes.
-const longestAnswer = 200
+// maxErrorBody is the number of bytes of an error response that are reported.
+const maxErrorBody = 200
 
 // post sends the outcome to a webhook.
 func post(ctx context.Context, address string, r *report.Report, page string) error {
@@ -90,9 +90,9 @@ func post(ctx context.Context, address string, r *report.Report, page string) er
 		return err
 	}
 	defer response.Body.Close()
-	said, _ := io.ReadAll(io.LimitReader(response.Body, longestAnswer))
+	body, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBody))
 	if response.StatusCode < 200 || response.StatusCode > 299 {
-		return fmt.Errorf("the webhook returned %s: %q", response.Status, said)
+		return fmt.Errorf("the webhook returned %s: %q", response.Status, body)
 	}
 	return nil
 }

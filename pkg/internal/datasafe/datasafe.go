@@ -1,4 +1,4 @@
-// Package datasafe keeps faults from costing a Vault its data.
+// Package datasafe prevents faults from destroying a Vault's data.
 package datasafe
 
 import (
@@ -14,17 +14,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Vault is a target.Target, as far as this needs one.
+// Vault is the subset of target.Target that this package needs.
 type Vault interface {
 	Pods(ctx context.Context) ([]corev1.Pod, error)
 	DataEnds(ctx context.Context, traits target.Traits, pods []corev1.Pod) (why string, err error)
 }
 
-// Check makes sure that a Vault has its data after a fault. One that spares no majority of the pods is
-// fault.ErrUnavailable unless the data outlives them: the others could not give it back. traits is called
-// for such a fault alone.
+// Check verifies that Vault's data survives a fault. If the fault leaves no majority of pods running and the data
+// does not outlive the pods, it returns fault.ErrUnavailable, because the remaining pods could not restore the data.
+// traits is called only if the fault leaves no majority.
 func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Traits, error), f fault.Fault) error {
-	ends := ending(f)
+	ends := terminates(f)
 	if ends == nil {
 		return nil
 	}
@@ -52,8 +52,8 @@ func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Tr
 	return fmt.Errorf("%w: %s of %s leaves only %d of %d pods running, which could destroy all of Vault's data: %s", fault.ErrUnavailable, f.Kind(), f.Target(), spared, len(pods), why)
 }
 
-// ending tells which pods a fault ends, or the container of Vault in them; nil if it ends none.
-func ending(f fault.Fault) func(corev1.Pod) bool {
+// terminates returns a predicate for the pods, or their Vault containers, that a fault terminates, or nil if none.
+func terminates(f fault.Fault) func(corev1.Pod) bool {
 	named := func(names ...string) func(corev1.Pod) bool {
 		return func(p corev1.Pod) bool { return slices.Contains(names, p.Name) }
 	}
@@ -82,7 +82,7 @@ func ending(f fault.Fault) func(corev1.Pod) bool {
 	case *fault.PowerOff:
 		return on(f.Node)
 	case *schedule.Overlap:
-		first, second := ending(f.First), ending(f.Second)
+		first, second := terminates(f.First), terminates(f.Second)
 		switch {
 		case first == nil:
 			return second

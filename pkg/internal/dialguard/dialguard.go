@@ -137,8 +137,8 @@ func (g *Guard) nameReason(host string) string {
 }
 
 var (
-	// metadataServices are those that are not link-local: of AWS and Google Cloud over IPv6, and of Azure, Alibaba
-	// Cloud and Oracle Cloud.
+	// metadataServices lists the metadata addresses that are not link-local: AWS and Google Cloud over IPv6, Azure,
+	// Alibaba Cloud and Oracle Cloud.
 	metadataServices = []string{"fd00:ec2::254", "fd20:ce::254", "168.63.129.16", "100.100.100.200", "192.0.0.192"}
 	// nat64 embeds IPv4 addresses (RFC 6052).
 	nat64 = netip.MustParsePrefix("64:ff9b::/96")

@@ -1,5 +1,4 @@
-// Package provision gives the clients of a run what they need in Vault, and takes it away again: mounts,
-// a policy and a token of their own.
+// Package provision creates and removes the mounts, policy and token that a run's clients use in Vault.
 package provision
 
 import (
@@ -16,19 +15,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Name is that of the load's kv mount in Vault, and the beginning of those of its policy
-// and its token role. The provisioner policy of the stack allows just that.
+// Name is the path of the load's kv mount and the name prefix of its policy and token role. The stack's provisioner
+// policy allows only this name.
 const Name = "vaultproof-probe"
 
-// The secrets engines of the load beside kv.
+// The load's secrets engines in addition to kv.
 const (
 	transitMount = Name + "-transit"
 	sshMount     = Name + "-ssh"
 )
 
-// probePolicy lets the load use its own mounts, have children that may do nothing
-// it may not do, look after the leases that it has, and ask for the raft term, and
-// nothing else.
+// probePolicy allows the load only to use its own mounts, create child tokens with no additional permissions, manage
+// its own leases, and read the Raft term.
 const probePolicy = `path "` + Name + `/data/*" { capabilities = ["create", "read", "update"] }
 path "` + Name + `/config" { capabilities = ["create", "update"] }
 path "` + Name + `/metadata/*" { capabilities = ["read", "list", "delete"] }
@@ -51,28 +49,26 @@ path "sys/leases/revoke" {
 path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
 `
 
-// Access is what the load got in Vault, and where it finds that.
+// Access holds the load's resources in Vault and the settings to reach them.
 type Access struct {
-	// Options are those of clients of the target: addresses, certificates and pods, and the mount,
-	// the engines and the token of the load. The token is never printed.
+	// Options configures the clients: addresses, certificates, pods, and the load's mount, engines and token. The
+	// token is never printed.
 	probe.Options
-	// LeftOut is what the target does not allow, and why.
+	// LeftOut lists the operations that the target does not allow, with the reasons.
 	LeftOut []string
 
 	target *target.Target
-	run    time.Duration // how long the load may go on
-	ends   time.Time     // when Vault takes its token for expired
-	mounts []string      // beside kv
+	run    time.Duration // the maximum duration of the load
+	ends   time.Time     // when the token expires
+	mounts []string      // in addition to kv
 }
 
-// TokenLife is how long the token of a load lives that may go on for as long as run: longer, as
-// without it every operation is refused. It is not renewed, and is revoked at the end: a token
-// that outlives its run is a leak.
+// TokenLife returns the token TTL for a load that lasts up to run. It adds a margin, because every operation fails
+// without the token. The token is not renewed, and is revoked at the end so that it does not outlive the run.
 func TokenLife(run time.Duration) time.Duration { return run + time.Hour }
 
-// Load prepares a kv mount, a policy and a token for the load, with the
-// provisioner token, and the other secrets engines as far as that may. What a run
-// that died has left is replaced. The load may go on for as long as run.
+// Load uses the provisioner token to create a kv mount, a policy and a token for a load that lasts up to run. It also
+// mounts the other secrets engines if permitted, and replaces the leftovers of a crashed run.
 func Load(ctx context.Context, t *target.Target, run time.Duration) (*Access, error) {
 	clients, err := clientsOf(ctx, t)
 	if err != nil {
@@ -84,7 +80,7 @@ func Load(ctx context.Context, t *target.Target, run time.Duration) (*Access, er
 		if err != nil {
 			undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 			defer cancel()
-			_ = p.takeAway(undo, c) // the next run replaces what is left
+			_ = p.removeOnce(undo, c) // the next run replaces what is left
 		}
 		return err
 	})
@@ -94,8 +90,8 @@ func Load(ctx context.Context, t *target.Target, run time.Duration) (*Access, er
 	return p, nil
 }
 
-// Expired says that the token of the load had expired by an instant, and how it lives longer; it is nil if the
-// token was good. Vault refuses every operation from then on.
+// Expired returns an error, with the fix, if the load's token had expired by the given time. Vault rejects every
+// operation after that.
 func (p *Access) Expired(by time.Time) error {
 	if by.Before(p.ends) {
 		return nil
@@ -104,9 +100,9 @@ func (p *Access) Expired(by time.Time) error {
 		p.ends.UTC().Format(time.TimeOnly), TokenLife(p.run))
 }
 
-// prepare creates the mounts, the policy and the token; c has to bear the provisioner token.
+// prepare creates the mounts, the policy and the token. c must use the provisioner token.
 func (p *Access) prepare(ctx context.Context, c *api.Client) error {
-	if err := mountAnew(ctx, c, Name, &api.MountInput{Type: "kv", Options: map[string]string{"version": "2"}}); err != nil {
+	if err := mountEmpty(ctx, c, Name, &api.MountInput{Type: "kv", Options: map[string]string{"version": "2"}}); err != nil {
 		return err
 	}
 	asked := time.Now()
@@ -125,13 +121,12 @@ func (p *Access) prepare(ctx context.Context, c *api.Client) error {
 		return fmt.Errorf("creating a client with the test load's token: %w", err)
 	}
 	load.SetToken(p.Token)
-	// A first write to kv; a new mount refuses for a moment while it sets itself
-	// up.
+	// A new kv mount briefly rejects writes while it initializes.
 	if err := firstWrite(ctx, load, Name+"/data/ready", map[string]any{"data": map[string]any{"ready": true}}); err != nil {
 		return err
 	}
-	// Nobody reads older versions. Vault keeps ten of each, and deletes them one by one when the
-	// mount goes: half a minute at the end of every run.
+	// The load never reads old versions. By default Vault keeps ten per key and deletes them one by one on unmount,
+	// which adds 30 s to every run.
 	if _, err := load.Logical().WriteWithContext(ctx, Name+"/config", map[string]any{"max_versions": 1}); err != nil {
 		return fmt.Errorf("setting max_versions to 1 on %s/: %w", Name, err)
 	}
@@ -139,7 +134,7 @@ func (p *Access) prepare(ctx context.Context, c *api.Client) error {
 	return nil
 }
 
-// engine is a secrets engine that the load can do without.
+// engine is an optional secrets engine of the load.
 type engine struct {
 	kind  string // of operations that need it
 	path  string
@@ -150,7 +145,7 @@ type engine struct {
 	ready func(*probe.Engines)
 }
 
-// engines are those beside kv.
+// engines returns the optional engines.
 func engines(life string) []engine {
 	return []engine{
 		{
@@ -159,7 +154,7 @@ func engines(life string) []engine {
 			ready: func(e *probe.Engines) { e.Transit = transitMount },
 		},
 		{
-			// The leases of one-time passwords: nothing is connected to.
+			// One-time passwords generate leases without connecting to any host.
 			kind: "leases", path: sshMount,
 			input: api.MountInput{Type: "ssh", Config: api.MountConfigInput{DefaultLeaseTTL: "1h", MaxLeaseTTL: life}},
 			first: sshMount + "/roles/" + probe.LeaseRole,
@@ -169,11 +164,10 @@ func engines(life string) []engine {
 	}
 }
 
-// addEngines mounts the other secrets engines. One that the target does not allow
-// leaves its kind of operations out.
+// addEngines mounts the optional engines. If the target does not allow one, the load omits its operations.
 func (p *Access) addEngines(ctx context.Context, provisioner, load *api.Client) {
 	for _, e := range engines(TokenLife(p.run).String()) {
-		err := mountAnew(ctx, provisioner, e.path, &e.input)
+		err := mountEmpty(ctx, provisioner, e.path, &e.input)
 		if err == nil {
 			p.mounts = append(p.mounts, e.path)
 			err = firstWrite(ctx, load, e.first, e.data)
@@ -186,14 +180,13 @@ func (p *Access) addEngines(ctx context.Context, provisioner, load *api.Client) 
 	}
 }
 
-// mountAnew mounts an engine with nothing in it. What a run that died left there is
-// deleted: the load takes every key for its own, and would find versions that it never
-// wrote. With performance replication the mount is of this cluster alone: its clients' writes are not sent to
-// another one, and a run there has a mount of its own.
-func mountAnew(ctx context.Context, c *api.Client, path string, input *api.MountInput) error {
+// mountEmpty mounts an empty engine. It deletes the leftovers of a crashed run, because the load assumes that it wrote
+// every key and would find unknown versions. The mount is local, so performance replication does not forward its
+// writes to another cluster, and a run on that cluster has its own mount.
+func mountEmpty(ctx context.Context, c *api.Client, path string, input *api.MountInput) error {
 	input.Description, input.Local = "load of vaultproof, safe to delete", true
 	err := c.Sys().MountWithContext(ctx, path, input)
-	if answered(err, http.StatusBadRequest) { // the path is in use
+	if hasStatus(err, http.StatusBadRequest) { // the path is in use
 		if err := sweep(ctx, c, path); err != nil {
 			return err
 		}
@@ -205,8 +198,7 @@ func mountAnew(ctx context.Context, c *api.Client, path string, input *api.Mount
 	return nil
 }
 
-// sweep unmounts what a run that died has left, however many attempts that takes. A 403 is
-// final and is not retried.
+// sweep unmounts the leftovers of a crashed run, retrying until sweepTimeout. A 403 is not retried.
 func sweep(ctx context.Context, c *api.Client, path string) error {
 	defer c.SetClientTimeout(c.ClientTimeout())
 	c.SetClientTimeout(unmountTimeout)
@@ -216,9 +208,9 @@ func sweep(ctx context.Context, c *api.Client, path string) error {
 	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
 		err := c.Sys().UnmountWithContext(ctx, path)
 		if ctx.Err() == nil || last == nil {
-			last = err // what went wrong, rather than that time was over while trying again
+			last = err // keep the cause rather than the context error
 		}
-		if answered(err, http.StatusForbidden) {
+		if hasStatus(err, http.StatusForbidden) {
 			return false, err
 		}
 		return err == nil, nil
@@ -229,15 +221,14 @@ func sweep(ctx context.Context, c *api.Client, path string) error {
 	return nil
 }
 
-// firstWrite writes to a mount that may be new, and tries again while it sets itself
-// up. A 403 is final and is not retried.
+// firstWrite writes to a possibly new mount and retries while it initializes. A 403 is not retried.
 func firstWrite(ctx context.Context, load *api.Client, path string, data map[string]any) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	var last error
 	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		_, last = load.Logical().WriteWithContext(ctx, path, data)
-		if answered(last, http.StatusForbidden) {
+		if hasStatus(last, http.StatusForbidden) {
 			return false, last
 		}
 		return last == nil, nil
@@ -249,32 +240,29 @@ func firstWrite(ctx context.Context, load *api.Client, path string, data map[str
 }
 
 const (
-	// undoTimeout is what taking down may take that was only half made: it holds next to nothing.
+	// undoTimeout limits the cleanup after a failed setup, when the mounts are almost empty.
 	undoTimeout = 10 * time.Second
-	// unmountTimeout is what one attempt to take down a mount may take. Vault deletes the
-	// versions of every key one by one, each through raft, and ends a request after 90 s,
-	// or when its client is gone. Until all are deleted the mount cannot be used, and the
-	// next attempt goes on where the last one ended.
+	// unmountTimeout limits one unmount attempt. Vault deletes each key version through Raft and aborts the request
+	// after 90 s or when the client disconnects. The mount is unusable until all are deleted, and the next attempt
+	// resumes where the last one stopped.
 	unmountTimeout = 90 * time.Second
-	// removeTimeout is what taking down all may take at the end of a run. What is left
-	// then is for the next run.
+	// removeTimeout limits the cleanup at the end of a run. The next run removes anything that remains.
 	removeTimeout = 3 * time.Minute
-	// sweepTimeout bounds removing the mounts of an earlier run when the next one starts. What the
-	// journals of twelve hours have written takes most of it where a write through raft takes 10 ms.
+	// sweepTimeout limits the removal of an earlier run's mounts. Twelve hours of journals take most of it if a Raft
+	// write takes 10 ms.
 	sweepTimeout = 30 * time.Minute
 )
 
-// Remove takes away what Load made, the token first, and with it its children
-// and their leases. It tries for three minutes: the active pod may just be changing. It can be
-// repeated: what is gone already is no error.
+// Remove deletes everything that Load created, starting with the token, its children and their leases. It retries
+// for three minutes, because a failover may be in progress. It is idempotent.
 func (p *Access) Remove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
 	var last error
 	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
-		err := p.target.WithProvisioner(ctx, func(c *api.Client) error { return p.takeAway(ctx, c) })
+		err := p.target.WithProvisioner(ctx, func(c *api.Client) error { return p.removeOnce(ctx, c) })
 		if ctx.Err() == nil || last == nil {
-			last = err // what went wrong, rather than that time was over while trying again
+			last = err // keep the cause rather than the context error
 		}
 		return err == nil, nil
 	})
@@ -284,8 +272,8 @@ func (p *Access) Remove(ctx context.Context) error {
 	return nil
 }
 
-// takeAway removes it once; c has to bear the provisioner token.
-func (p *Access) takeAway(ctx context.Context, c *api.Client) error {
+// removeOnce makes one cleanup attempt. c must use the provisioner token.
+func (p *Access) removeOnce(ctx context.Context, c *api.Client) error {
 	c.SetClientTimeout(unmountTimeout)
 	var errs []error
 	note := func(what string, err error) {
@@ -297,8 +285,8 @@ func (p *Access) takeAway(ctx context.Context, c *api.Client) error {
 	note("creating a client with the test load's token", err)
 	if err == nil {
 		load.SetToken(p.Token)
-		// Vault does not know the token (any more): it is gone.
-		if err := load.Auth().Token().RevokeSelfWithContext(ctx, ""); !answered(err, http.StatusForbidden) {
+		// A 403 means that the token no longer exists.
+		if err := load.Auth().Token().RevokeSelfWithContext(ctx, ""); !hasStatus(err, http.StatusForbidden) {
 			note("revoking the test load's token", err)
 		}
 	}
@@ -309,14 +297,14 @@ func (p *Access) takeAway(ctx context.Context, c *api.Client) error {
 	return errors.Join(errs...)
 }
 
-// answered reports whether Vault answered with a status.
-func answered(err error, status int) bool {
+// hasStatus reports whether err is a Vault response with the given HTTP status.
+func hasStatus(err error, status int) bool {
 	var answer *api.ResponseError
 	return errors.As(err, &answer) && answer.StatusCode == status
 }
 
-// CheckToken verifies, without changing anything, that a token is at hand with which Load can prepare Vault. A Vault that does
-// not respond is no error here: the checks report that.
+// CheckToken verifies, without changing anything, that a token with the permissions that Load needs is available. An
+// unresponsive Vault is not an error here, because the checks report it.
 func CheckToken(ctx context.Context, t *target.Target) error {
 	const fix = "pass --token-file with a token that can create mounts, policies and token roles"
 	token, err := t.ProvisionerToken(ctx)
@@ -325,7 +313,7 @@ func CheckToken(ctx context.Context, t *target.Target) error {
 	}
 	clear(token)
 	err = t.WithProvisioner(ctx, func(c *api.Client) error { return target.Grants(ctx, c, "sys/mounts/"+Name, "update", "delete") })
-	if answered(err, http.StatusForbidden) {
+	if hasStatus(err, http.StatusForbidden) {
 		return errors.New("the token is invalid or expired, or lacks the default policy (HTTP 403 from sys/capabilities-self): " + fix)
 	}
 	if errors.Is(err, target.ErrNoPrivilege) {

@@ -21,7 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// devVault starts a Vault that forgets all, and gives a client with its root token.
+// devVault starts a dev server and returns a client with its root token.
 func devVault(t *testing.T) *api.Client {
 	t.Helper()
 	binary := testprogram.Vault(t)
@@ -39,21 +39,21 @@ func devVault(t *testing.T) *api.Client {
 		t.Fatal(err)
 	}
 	c.SetToken("root")
-	patience, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	startCtx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	for {
-		if health, err := c.Sys().HealthWithContext(patience); err == nil && !health.Sealed {
+		if health, err := c.Sys().HealthWithContext(startCtx); err == nil && !health.Sealed {
 			return c
 		}
 		select {
-		case <-patience.Done():
+		case <-startCtx.Done():
 			t.Fatal("Vault does not come up")
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
 
-func bearing(t *testing.T, c *api.Client, token string) *api.Client {
+func withToken(t *testing.T, c *api.Client, token string) *api.Client {
 	t.Helper()
 	other, err := c.Clone()
 	if err != nil {
@@ -63,7 +63,7 @@ func bearing(t *testing.T, c *api.Client, token string) *api.Client {
 	return other
 }
 
-func TestTheLoadGetsWhatItNeedsAndNoMore(t *testing.T) {
+func TestLoadHasLeastPrivilege(t *testing.T) {
 	c := devVault(t)
 	p := &Access{run: time.Hour}
 	if err := p.prepare(t.Context(), c); err != nil {
@@ -75,7 +75,7 @@ func TestTheLoadGetsWhatItNeedsAndNoMore(t *testing.T) {
 	if mix := p.Mix(100); mix.Registers != 100 || mix.Transit == 0 || mix.Leases == 0 {
 		t.Errorf("the mix is %+v", mix)
 	}
-	load := bearing(t, c, p.Token)
+	load := withToken(t, c, p.Token)
 	write := func(c *api.Client, path string, data map[string]any) *api.Secret {
 		secret, err := c.Logical().WriteWithContext(t.Context(), path, data)
 		if err != nil {
@@ -84,7 +84,7 @@ func TestTheLoadGetsWhatItNeedsAndNoMore(t *testing.T) {
 		return secret
 	}
 	refused := func(c *api.Client, path string, data map[string]any) {
-		if _, err := c.Logical().WriteWithContext(t.Context(), path, data); !answered(err, 403) && !answered(err, 400) {
+		if _, err := c.Logical().WriteWithContext(t.Context(), path, data); !hasStatus(err, 403) && !hasStatus(err, 400) {
 			t.Errorf("%s: %v, want it refused", path, err)
 		}
 	}
@@ -100,9 +100,9 @@ func TestTheLoadGetsWhatItNeedsAndNoMore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.Equal(child.Auth.Policies, []string{own}) {
-		t.Errorf("a child of the load has the policies %v, want its own alone", child.Auth.Policies)
+		t.Errorf("a child of the load has the policies %v, want only the load's", child.Auth.Policies)
 	}
-	write(bearing(t, c, child.Auth.ClientToken), "auth/token/renew-self", nil)
+	write(withToken(t, c, child.Auth.ClientToken), "auth/token/renew-self", nil)
 	sealed := write(load, transitMount+"/encrypt/"+probe.TransitKey, map[string]any{"plaintext": "YQ=="})
 	write(load, transitMount+"/decrypt/"+probe.TransitKey, map[string]any{"ciphertext": sealed.Data["ciphertext"]})
 
@@ -113,8 +113,8 @@ func TestTheLoadGetsWhatItNeedsAndNoMore(t *testing.T) {
 	refused(load, "auth/token/create", map[string]any{"policies": []string{"root"}})
 	refused(load, "sys/mounts/"+Name+"-more", map[string]any{"type": "kv"})
 
-	for range 2 { // what is gone already is no error
-		if err := p.takeAway(t.Context(), c); err != nil {
+	for range 2 { // the cleanup is idempotent
+		if err := p.removeOnce(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -127,16 +127,16 @@ func TestTheLoadGetsWhatItNeedsAndNoMore(t *testing.T) {
 			t.Errorf("%s is left behind", path)
 		}
 	}
-	if _, err := bearing(t, c, child.Auth.ClientToken).Auth().Token().LookupSelfWithContext(t.Context()); !answered(err, 403) {
+	if _, err := withToken(t, c, child.Auth.ClientToken).Auth().Token().LookupSelfWithContext(t.Context()); !hasStatus(err, 403) {
 		t.Errorf("a token of the load outlives it (%v)", err)
 	}
 }
 
-// replicated is a Vault that takes all, and shares policies and token roles with other clusters.
+// replicated is a fake Vault that accepts every request and shares policies and token roles with other clusters.
 type replicated struct {
 	cluster string
-	shared  []string // what was changed or deleted that the others have, too
-	former  []string // what was deleted of an earlier release
+	shared  []string // modified or deleted paths that other clusters share
+	former  []string // deleted paths of an earlier release
 }
 
 func (v *replicated) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -159,7 +159,7 @@ func (v *replicated) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // Two clusters with performance replication may be tested at the same time.
-func TestRunsInReplicatedClustersLeaveEachOtherAlone(t *testing.T) {
+func TestRunsInReplicatedClustersDoNotConflict(t *testing.T) {
 	touched := map[string]string{}
 	for _, cluster := range []string{"0a1b2c3d-1111", "4e5f6a7b-1111"} {
 		v := &replicated{cluster: cluster}
@@ -172,14 +172,14 @@ func TestRunsInReplicatedClustersLeaveEachOtherAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &Access{run: time.Hour}
-		if err := errors.Join(p.prepare(t.Context(), c), p.takeAway(t.Context(), c)); err != nil {
+		if err := errors.Join(p.prepare(t.Context(), c), p.removeOnce(t.Context(), c)); err != nil {
 			t.Fatal(err)
 		}
 		if len(v.shared) != 4 {
 			t.Errorf("%s: the clusters share %v, want one policy and one role, made and deleted", cluster, v.shared)
 		}
 		if want := []string{"auth/token/roles/" + Name, "sys/policies/acl/" + Name}; !slices.Equal(v.former, want) {
-			t.Errorf("%s: of what an earlier release left %v was deleted, want %v", cluster, v.former, want)
+			t.Errorf("%s: deleted %v from an earlier release, want %v", cluster, v.former, want)
 		}
 		for _, path := range v.shared {
 			if other := touched[path]; other != "" && other != cluster {
@@ -190,15 +190,15 @@ func TestRunsInReplicatedClustersLeaveEachOtherAlone(t *testing.T) {
 	}
 }
 
-// crowded is a Vault with a mount of an earlier run. So many attempts to take it down fail,
-// each after a part of it was deleted.
-type crowded struct {
+// leftoverMount is a fake Vault with a mount from an earlier run. The given number of unmount attempts fail, each
+// after partial progress.
+type leftoverMount struct {
 	attempts int
 	denied   bool
 	done     []string
 }
 
-func (v *crowded) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (v *leftoverMount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v.done = append(v.done, r.Method)
 	switch {
 	case v.denied && r.Method == http.MethodDelete:
@@ -216,10 +216,9 @@ func (v *crowded) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// The load takes its keys for new: what an earlier run left would look like lost or foreign
-// writes.
+// The load assumes that its keys are new. Leftovers of an earlier run would look like lost or foreign writes.
 func TestTheMountOfAnEarlierRunIsReplaced(t *testing.T) {
-	mount := func(v *crowded) error {
+	mount := func(v *leftoverMount) error {
 		server := httptest.NewServer(v)
 		defer server.Close()
 		config := api.DefaultConfig()
@@ -228,15 +227,15 @@ func TestTheMountOfAnEarlierRunIsReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return mountAnew(t.Context(), c, Name, &api.MountInput{Type: "kv"})
+		return mountEmpty(t.Context(), c, Name, &api.MountInput{Type: "kv"})
 	}
-	v := &crowded{attempts: 1}
+	v := &leftoverMount{attempts: 1}
 	if err := mount(v); err != nil || !slices.Equal(v.done, []string{"POST", "DELETE", "DELETE", "POST"}) {
-		t.Errorf("Vault was asked for %v (%v), want the mount gone and made anew", v.done, err)
+		t.Errorf("Vault received %v (%v), want the mount deleted and recreated", v.done, err)
 	}
-	v = &crowded{denied: true}
-	if err := mount(v); !answered(err, http.StatusForbidden) || !strings.Contains(err.Error(), "vault secrets disable "+Name) || len(v.done) != 2 {
-		t.Errorf("where it may not be unmounted, after %v: %v", v.done, err)
+	v = &leftoverMount{denied: true}
+	if err := mount(v); !hasStatus(err, http.StatusForbidden) || !strings.Contains(err.Error(), "vault secrets disable "+Name) || len(v.done) != 2 {
+		t.Errorf("without permission to unmount, after %v: %v", v.done, err)
 	}
 }
 
@@ -251,7 +250,7 @@ func TestExpired(t *testing.T) {
 	}
 }
 
-// A hardened Vault may let no token live as long as a run.
+// A hardened Vault may limit token lifetimes to less than a run.
 func TestWhenTheTokenExpires(t *testing.T) {
 	c := devVault(t)
 	for longest, want := range map[string]bool{"1h": true, "24h": false} {
@@ -269,14 +268,14 @@ func TestWhenTheTokenExpires(t *testing.T) {
 		if (err != nil) != want || err != nil && !strings.Contains(err.Error(), "to 13h0m0s") {
 			t.Errorf("with max_lease_ttl %s, after two hours: %v, want it expired: %t", longest, err, want)
 		}
-		if err := p.takeAway(t.Context(), c); err != nil {
+		if err := p.removeOnce(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// Vault deletes each entry of a journal with two writes through raft: its version, and its key. If the next run
-// gave up before that, it would have no load.
+// Vault deletes each journal entry with two Raft writes, for its version and its key. If the next run timed out before
+// that finished, it would have no load.
 func TestTheLongestRunCanBeSwept(t *testing.T) {
 	const longest, write = 12 * time.Hour, 10 * time.Millisecond
 	entries := (&Access{}).Mix(100).Journals * longest.Seconds()
@@ -285,7 +284,7 @@ func TestTheLongestRunCanBeSwept(t *testing.T) {
 	}
 }
 
-// What the target does not allow is left out, and said.
+// Engines that the target does not allow are omitted and reported.
 func TestEnginesThatMayNotBeMountedAreLeftOut(t *testing.T) {
 	c := devVault(t)
 	const narrow = `path "sys/mounts/` + Name + `" { capabilities = ["create", "update", "delete"] }
@@ -302,13 +301,13 @@ path "auth/token/create/` + Name + `-*" { capabilities = ["create", "update"] }
 	if err != nil {
 		t.Fatal(err)
 	}
-	provisioner := bearing(t, c, secret.Auth.ClientToken)
+	provisioner := withToken(t, c, secret.Auth.ClientToken)
 	p := &Access{run: time.Hour}
 	if err := p.prepare(t.Context(), provisioner); err != nil {
 		t.Fatal(err)
 	}
 	if p.Engines != (probe.Engines{SSH: sshMount}) {
-		t.Errorf("engines %+v, want ssh alone", p.Engines)
+		t.Errorf("engines %+v, want only ssh", p.Engines)
 	}
 	if len(p.LeftOut) != 1 || !strings.HasPrefix(p.LeftOut[0], "transit: mounting transit at "+transitMount+"/: ") {
 		t.Errorf("left out: %q", p.LeftOut)
@@ -316,7 +315,7 @@ path "auth/token/create/` + Name + `-*" { capabilities = ["create", "update"] }
 	if mix := p.Mix(100); mix.Transit != 0 || mix.Leases == 0 {
 		t.Errorf("the mix is %+v", mix)
 	}
-	if err := p.takeAway(t.Context(), provisioner); err != nil {
+	if err := p.removeOnce(t.Context(), provisioner); err != nil {
 		t.Error(err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// clientsOf tells clients where the target is.
+// clientsOf returns the options with which clients connect to the target.
 func clientsOf(ctx context.Context, t *target.Target) (probe.Options, error) {
 	ca := t.CA
 	if len(ca) == 0 {
@@ -38,9 +38,8 @@ func clientsOf(ctx context.Context, t *target.Target) (probe.Options, error) {
 	return clients, nil
 }
 
-// Mix is what the load consists of, as operations a second: registers above
-// all, by which outages are timed, and of each other kind as little as shows what a fault
-// does to it: one token or lease costs Vault as much as many writes to a register.
+// Mix returns the load's operations per second. Most are on registers, which time the outages. Each other kind has
+// the lowest rate that shows a fault's effect, because one token or lease costs Vault as much as many register writes.
 func (p *Access) Mix(registers float64) probe.Mix {
 	mix := probe.Mix{Registers: registers, Journals: 2, Tokens: 0.5}
 	if p.Engines.Transit != "" {
@@ -52,7 +51,7 @@ func (p *Access) Mix(registers float64) probe.Mix {
 	return mix
 }
 
-// Watch follows the labels and endpoints of the target, and tells the prober of its new pods.
+// Watch watches the target's labels and endpoints, and notifies the prober of new pods.
 func (p *Access) Watch(ctx context.Context, prober *probe.Prober, log *timeline.Log) (*probe.Watcher, error) {
 	watch, err := probe.Watch(ctx, p.target.Client, probe.WatchOptions{
 		Namespace: p.target.Namespace, Selector: p.target.Selector.String() + ",!" + target.RunLabel,

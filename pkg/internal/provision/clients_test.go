@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestClientsAreToldWhereTheTargetIs(t *testing.T) {
+func TestClientsOf(t *testing.T) {
 	vault := map[string]string{"app": "vault"}
 	found := &target.Target{
 		Client: fake.NewClientset(&corev1.Pod{
@@ -30,11 +30,11 @@ func TestClientsAreToldWhereTheTargetIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if clients.Address != "https://vault-active.ns.svc:8200" || clients.ServerName != found.ServerName || clients.Pods["vault-0"] != "10.0.0.1" || !slices.Equal(clients.Avoid, []string{"node-a"}) {
-		t.Errorf("clients are told %+v", clients)
+		t.Errorf("the client options are %+v", clients)
 	}
 	found.CA = nil
 	if _, err := clientsOf(t.Context(), found); err == nil || !strings.Contains(err.Error(), "set tls.caFile in a target file") {
-		t.Errorf("without a CA: %v, want what helps", err)
+		t.Errorf("without a CA: %v, want an error with the fix", err)
 	}
 	found.PublicCA = []byte("public")
 	if clients, err := clientsOf(t.Context(), found); err != nil || string(clients.CA) != "public" {
@@ -42,7 +42,7 @@ func TestClientsAreToldWhereTheTargetIs(t *testing.T) {
 	}
 }
 
-// What the target has no engine for is left out.
+// Operations without an engine are omitted.
 func TestMix(t *testing.T) {
 	if mix := (&Access{Options: probe.Options{Engines: probe.Engines{Transit: "transit", SSH: "ssh"}}}).Mix(25); mix.Registers != 25 || mix.Transit == 0 || mix.Leases == 0 {
 		t.Errorf("with all engines the mix is %+v", mix)

@@ -1,5 +1,5 @@
-// Package wholefile replaces files in one step. So does google/renameio, but not on Windows, where
-// reports and histories can be written and read as well.
+// Package wholefile replaces files atomically. google/renameio does not support Windows, where reports and histories
+// are also read and written.
 package wholefile
 
 import (
@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 )
 
-// Write puts what write writes into the file at path. Whoever reads it meanwhile, or after a crash or
-// a power cut, finds the old content or the new one. The file is readable by everybody.
+// Write replaces the file at path with the output of write. A reader sees either the old or the new content, even
+// after a crash or power loss. The file is world-readable.
 func Write(path string, write func(io.Writer) error) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {

@@ -25,7 +25,7 @@ func TestWrite(t *testing.T) {
 		}
 	}
 	if about, err := os.Stat(path); err != nil || about.Mode().Perm() != 0o644 {
-		t.Errorf("%v (%v), want a file that everybody can read", about, err)
+		t.Errorf("%v (%v), want a world-readable file", about, err)
 	}
 	broken := errors.New("no more")
 	half := func(w io.Writer) error { return errors.Join(content(long)(w), broken) }
@@ -36,7 +36,7 @@ func TestWrite(t *testing.T) {
 		t.Error("a write that fails replaces the file")
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
-		t.Errorf("the folder has %v (%v), want the file alone", files, err)
+		t.Errorf("the directory has %v (%v), want only the file", files, err)
 	}
 	if err := Write(dir, content("")); err == nil {
 		t.Error("a folder is replaced")
