@@ -10,17 +10,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// told says of each pod what it says of itself, and since when Kubernetes calls it Ready or not.
-func told(states []target.PodState) string {
+// describePods describes each pod's reported state and when its readiness last changed.
+func describePods(states []target.PodState) string {
 	words := make([]string, 0, len(states))
 	for _, s := range states {
-		words = append(words, s.Pod.Name+" "+said(s)+readiness(&s.Pod))
+		words = append(words, s.Pod.Name+" "+describeState(s)+readiness(&s.Pod))
 	}
 	return strings.Join(words, "; ")
 }
 
-// said is what a pod says of itself.
-func said(s target.PodState) string {
+// describeState describes the state that a pod reports.
+func describeState(s target.PodState) string {
 	switch {
 	case s.Err != nil:
 		return fmt.Sprintf("does not respond (%v)", s.Err)
@@ -35,7 +35,7 @@ func said(s target.PodState) string {
 	}
 }
 
-// readiness says since when a pod is Ready, or is not, if that is known.
+// readiness describes since when a pod has been Ready or not Ready, if that is known.
 func readiness(pod *corev1.Pod) string {
 	if pod.DeletionTimestamp != nil {
 		return ", being deleted"

@@ -16,8 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaultmatch"
 )
 
-// A test that deletes the active pod, and wants a standby to take over and clients to be led to it
-// within seconds.
+// This example deletes the active pod and expects a standby to take over and receive client traffic within seconds.
 func Example() {
 	var t *testing.T // of the test
 	g, ctx := gomega.NewWithT(t), t.Context()
@@ -41,7 +40,7 @@ func Example() {
 // printing is a Gomega that prints why an assertion failed, as a test would.
 var printing = gomega.NewGomega(func(message string, _ ...int) { fmt.Println(message) })
 
-// state is what one pod says of itself.
+// state returns the state that one pod reports.
 func state(name string, active, sealed bool) target.PodState {
 	return target.PodState{Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}}, Initialized: true, IsSelf: active, Sealed: sealed}
 }

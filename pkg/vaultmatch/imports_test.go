@@ -10,15 +10,15 @@ import (
 	"testing"
 )
 
-// heavy are the beginnings of packages that no program gets for the sake of a matcher: what makes
-// clusters and charts, Prometheus, Ginkgo, and the flags of a run.
+// heavy lists the package prefixes that a matcher must not pull in: cluster and chart tooling, Prometheus, Ginkgo and
+// the run's flags.
 var heavy = []string{
 	"sigs.k8s.io/kind", "helm.sh/helm", "github.com/prometheus/", "github.com/onsi/ginkgo",
 	"github.com/vaultproof/vaultproof/pkg/conformance", "github.com/vaultproof/vaultproof/fixtures", "github.com/vaultproof/vaultproof/suites",
 }
 
 func TestMatchersImportLittle(t *testing.T) {
-	const control = "../conformance" // has most of them
+	const control = "../conformance" // imports most of them
 	list := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, ".", "./loadmatch", control)
 	list.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false")
 	var stderr bytes.Buffer
@@ -39,7 +39,7 @@ func TestMatchersImportLittle(t *testing.T) {
 			continue
 		}
 		if len(found) > 0 {
-			t.Errorf("%s imports %v, want nothing that is for more than matchers", imported[0], found)
+			t.Errorf("%s imports %v, want no heavy dependencies", imported[0], found)
 		}
 	}
 }

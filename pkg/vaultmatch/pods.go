@@ -30,13 +30,13 @@ import (
 // HaveOneActive succeeds if exactly one pod reports that it is active. Pods that do not respond are not
 // counted.
 func HaveOneActive() types.GomegaMatcher {
-	return ofPods("HaveOneActive", func(states []target.PodState) string {
+	return podsMatcher("HaveOneActive", func(states []target.PodState) string {
 		if found := pick(states, active); len(found) != 1 {
-			return fmt.Sprintf("%d of %d Vault pods report that they are active, want one: %s", len(found), len(states), told(states))
+			return fmt.Sprintf("%d of %d Vault pods report that they are active, want one: %s", len(found), len(states), describePods(states))
 		}
 		return ""
 	}, func(states []target.PodState) string {
-		return told(pick(states, active)) + ", and no other pod is"
+		return describePods(pick(states, active)) + ", and no other pod is"
 	})
 }
 
@@ -46,13 +46,13 @@ func HaveSuccessorOf(pod string) types.GomegaMatcher {
 	successors := func(states []target.PodState) []target.PodState {
 		return pick(states, func(s target.PodState) bool { return active(s) && s.Pod.Name != pod })
 	}
-	return ofPods("HaveSuccessorOf", func(states []target.PodState) string {
+	return podsMatcher("HaveSuccessorOf", func(states []target.PodState) string {
 		if len(successors(states)) == 0 {
-			return fmt.Sprintf("no pod has taken over from %s, want another pod to be active: %s", pod, told(states))
+			return fmt.Sprintf("no pod has taken over from %s, want another pod to be active: %s", pod, describePods(states))
 		}
 		return ""
 	}, func(states []target.PodState) string {
-		return fmt.Sprintf("another pod has taken over from %s: %s", pod, told(successors(states)))
+		return fmt.Sprintf("another pod has taken over from %s: %s", pod, describePods(successors(states)))
 	})
 }
 
@@ -70,18 +70,18 @@ func BeSealed() types.GomegaMatcher {
 // BeWhole succeeds if Vault is healthy: all replicas exist, each is Ready and unsealed, and exactly one is
 // active.
 func BeWhole(vault *target.Target) types.GomegaMatcher {
-	return ofPods("BeWhole", func(states []target.PodState) string {
+	return podsMatcher("BeWhole", func(states []target.PodState) string {
 		if err := vault.Whole(states); err != nil {
-			return fmt.Sprintf("%v, want all %d Vault pods Ready and unsealed and one of them active: %s", err, vault.Replicas, told(states))
+			return fmt.Sprintf("%v, want all %d Vault pods Ready and unsealed and one of them active: %s", err, vault.Replicas, describePods(states))
 		}
 		return ""
 	}, func(states []target.PodState) string {
-		return fmt.Sprintf("all %d Vault pods are Ready and unsealed, and one of them is active: %s", len(states), told(states))
+		return fmt.Sprintf("all %d Vault pods are Ready and unsealed, and one of them is active: %s", len(states), describePods(states))
 	})
 }
 
-// ofPods makes a matcher of the state of all pods. A Vault without pods matches nothing.
-func ofPods(name string, wrong, right func([]target.PodState) string) types.GomegaMatcher {
+// podsMatcher returns a matcher for the state of all pods. A Vault without pods never matches.
+func podsMatcher(name string, wrong, right func([]target.PodState) string) types.GomegaMatcher {
 	return matcher.Matcher[[]target.PodState]{
 		Name: name, From: "Target.State", Right: right,
 		Wrong: func(states []target.PodState) string {
@@ -93,20 +93,20 @@ func ofPods(name string, wrong, right func([]target.PodState) string) types.Gome
 	}
 }
 
-// allPods makes a matcher of something that has to be so of every pod.
+// allPods returns a matcher for a condition that every pod must meet.
 func allPods(name, what string, is func(target.PodState) bool) types.GomegaMatcher {
-	return ofPods(name, func(states []target.PodState) string {
+	return podsMatcher(name, func(states []target.PodState) string {
 		others := pick(states, func(s target.PodState) bool { return !is(s) })
 		if len(others) == 0 {
 			return ""
 		}
-		return fmt.Sprintf("%s; want all %d Vault pods %s", told(others), len(states), what)
+		return fmt.Sprintf("%s; want all %d Vault pods %s", describePods(others), len(states), what)
 	}, func(states []target.PodState) string {
 		return fmt.Sprintf("all %d Vault pods are %s", len(states), what)
 	})
 }
 
-// active reports whether a pod says that it is the active one.
+// active reports whether a pod reports itself as active.
 func active(s target.PodState) bool { return s.Err == nil && s.IsSelf }
 
 // pick returns the states for which is holds.

@@ -29,7 +29,7 @@ func HaveVoters(n int) types.GomegaMatcher {
 	}
 }
 
-// byVote sorts the ids of servers by whether they vote.
+// byVote splits the server IDs into voters and non-voters.
 func byVote(servers []target.RaftServer) (voters, others []string) {
 	for _, s := range servers {
 		if s.Voter {

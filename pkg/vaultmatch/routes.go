@@ -36,17 +36,17 @@ func RouteOnlyTo(pod string) types.GomegaMatcher {
 	}
 }
 
-// registered are the labels in which Vault and OpenBao say what a pod is.
+// registered lists the service registration labels of Vault and OpenBao.
 var registered = []string{target.ActiveLabel, "vault-sealed", "openbao-active", "openbao-sealed"}
 
-// owner says which pod has an address, and what its labels and Kubernetes say of it.
+// owner describes the pod that has an address, with its labels and readiness.
 func owner(pod *corev1.Pod) string {
 	if pod.Name == "" {
 		return "no Vault pod has this address"
 	}
 	words := pod.Name
 	for _, label := range registered {
-		if value, labelled := pod.Labels[label]; labelled {
+		if value, labeled := pod.Labels[label]; labeled {
 			words += fmt.Sprintf(", labeled %s=%s", label, value)
 		}
 	}

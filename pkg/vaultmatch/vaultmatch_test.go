@@ -18,7 +18,7 @@ import (
 
 var noon = metav1.NewTime(time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC))
 
-// pod is the state of an unsealed standby that is Ready since noon, as edit changes it.
+// pod returns the state of an unsealed standby that has been Ready since noon, modified by edit.
 func pod(name string, edit func(*target.PodState)) target.PodState {
 	s := target.PodState{Initialized: true, Pod: corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -52,10 +52,10 @@ func TestMatchers(t *testing.T) {
 		return target.Endpoint{Service: "vault-active", Address: address, Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod, Labels: map[string]string{"vault-active": "true"}}}}
 	}
 	for _, c := range []struct {
-		matcher types.GomegaMatcher
-		actual  any
-		matches bool
-		says    string // the message if the opposite is wanted
+		matcher     types.GomegaMatcher
+		actual      any
+		matches     bool
+		wantMessage string // the message of the opposite assertion
 	}{
 		{HaveOneActive(), calm, true, "vault-0 is active, Ready since 2026-05-01T12:00:00Z, and no other pod is, want the opposite"},
 		{HaveOneActive(), torn, false, "2 of 3 Vault pods report that they are active, want one: vault-0 is active, Ready since 2026-05-01T12:00:00Z; vault-1 is active, "},
@@ -83,27 +83,27 @@ func TestMatchers(t *testing.T) {
 	} {
 		got, err := c.matcher.Match(c.actual)
 		if err != nil || got != c.matches {
-			t.Errorf("%s matches: %t (%v), want %t, where one says %q", c.matcher, got, err, c.matches, c.says)
+			t.Errorf("%s matches: %t (%v), want %t, in the case with message %q", c.matcher, got, err, c.matches, c.wantMessage)
 			continue
 		}
-		said := c.matcher.FailureMessage
+		gotMessage := c.matcher.FailureMessage
 		if got {
-			said = c.matcher.NegatedFailureMessage
+			gotMessage = c.matcher.NegatedFailureMessage
 		}
-		if !strings.Contains(said(c.actual), c.says) {
-			t.Errorf("%s says %q, want %q", c.matcher, said(c.actual), c.says)
+		if !strings.Contains(gotMessage(c.actual), c.wantMessage) {
+			t.Errorf("%s reports %q, want %q", c.matcher, gotMessage(c.actual), c.wantMessage)
 		}
 	}
 }
 
-// How an assertion goes on that a matcher cannot satisfy.
+// Eventually keeps polling only if the matcher could still succeed.
 func TestEventually(t *testing.T) {
 	states := []target.PodState{pod("vault-0", nil)}
 	state := func(context.Context) ([]target.PodState, error) { return states, nil }
 	for name, c := range map[string]struct {
-		assert func(context.Context, gomega.Gomega)
-		lasts  time.Duration
-		says   string
+		assert      func(context.Context, gomega.Gomega)
+		lasts       time.Duration
+		wantMessage string
 	}{
 		"it may match yet": {func(ctx context.Context, g gomega.Gomega) {
 			g.Eventually(ctx, state).Within(time.Second).Should(HaveOneActive())
@@ -119,11 +119,11 @@ func TestEventually(t *testing.T) {
 		}, 0, "but got nil"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var said string
+			var gotMessage string
 			began := time.Now()
-			c.assert(t.Context(), gomega.NewGomega(func(message string, _ ...int) { said = message }))
-			if lasted := time.Since(began); lasted != c.lasts || !strings.Contains(said, c.says) {
-				t.Errorf("%s: after %s it says %q, want %q after %s", name, lasted, said, c.says, c.lasts)
+			c.assert(t.Context(), gomega.NewGomega(func(message string, _ ...int) { gotMessage = message }))
+			if lasted := time.Since(began); lasted != c.lasts || !strings.Contains(gotMessage, c.wantMessage) {
+				t.Errorf("%s: after %s the message is %q, want %q after %s", name, lasted, gotMessage, c.wantMessage, c.lasts)
 			}
 		})
 	}

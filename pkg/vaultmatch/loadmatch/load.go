@@ -26,7 +26,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Load is what clients observed.
+// Load holds the observations of the clients.
 type Load struct {
 	// Ops lists the completed operations, from Prober.Ops.
 	Ops []history.Op
@@ -121,8 +121,7 @@ func (l Load) Outages() ([]probe.Window, error) {
 			end = op.End()
 		}
 	}
-	// What is before the first failure shows how long the work on an operation usually takes, which is
-	// no part of an outage.
+	// The operations before the first failure establish the normal latency, which does not count as outage.
 	for _, op := range ops {
 		if !op.OK || took(op) >= probe.Patience {
 			return probe.Outages(ops, op.At, end.Add(time.Nanosecond)), nil
@@ -131,5 +130,5 @@ func (l Load) Outages() ([]probe.Window, error) {
 	return nil, nil
 }
 
-// took is the time from when an operation was due until it ended.
+// took returns the time from an operation's scheduled start to its end.
 func took(op timeline.Event) time.Duration { return op.End().Sub(op.At) }

@@ -15,11 +15,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// begin is when loads of tests begin.
+// begin is the start time of the test loads.
 var begin = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 
-// reads is a load of one read every 10 ms for 10 s. Each takes 3 ms, and fails for so many ms from
-// the fourth second on.
+// reads returns a load of one read every 10 ms for 10 s. Each takes 3 ms. Starting at 4 s, reads fail for the given
+// number of milliseconds.
 func reads(failing float64) Load {
 	load := Load{Events: []timeline.Event{{At: begin, Kind: timeline.Leader, Subject: "vault-0", Value: "active"}}}
 	for ms := 0.0; ms < 10_000; ms += 10 {
@@ -32,7 +32,7 @@ func reads(failing float64) Load {
 	return load
 }
 
-// writes is a load with one acknowledged write and one entry, of which this was there at the end.
+// writes returns a load with one acknowledged write and one acknowledged append, and the given final state.
 func writes(value string, entries ...string) Load {
 	return Load{
 		Ops: []history.Op{
@@ -52,37 +52,37 @@ func TestMatchers(t *testing.T) {
 	final := writes("a", "e1")
 	final.Final = nil
 	for name, c := range map[string]struct {
-		assert func(gomega.Gomega)
-		says   string // empty if the assertion holds
+		assert      func(gomega.Gomega)
+		wantMessage string // empty if the assertion holds
 	}{
 		"all writes are there": {func(g gomega.Gomega) { g.Expect(writes("a", "e1").Writes()).To(LoseNoWrite()) }, ""},
-		"and should not be":    {func(g gomega.Gomega) { g.Expect(writes("a", "e1").Writes()).NotTo(LoseNoWrite()) }, "all 2 acknowledged writes were present at the end"},
+		"no loss, negated":     {func(g gomega.Gomega) { g.Expect(writes("a", "e1").Writes()).NotTo(LoseNoWrite()) }, "all 2 acknowledged writes were present at the end"},
 		"a write is lost":      {func(g gomega.Gomega) { g.Expect(writes("b", "e1").Writes()).To(LoseNoWrite()) }, "1 of 2 acknowledged writes were lost, want none: key k1, version 1"},
 		"an entry is lost":     {func(g gomega.Gomega) { g.Expect(writes("a", "e2").Writes()).To(LoseNoWrite()) }, "j1, entry e1"},
 		"nothing was written":  {func(g gomega.Gomega) { g.Expect(reads(0).Writes()).To(LoseNoWrite()) }, "Vault acknowledged no write"},
 		"nothing was compared": {func(g gomega.Gomega) { g.Expect(Writes{}).To(LoseNoWrite()) }, "Vault acknowledged no write"},
-		"nobody looked":        {func(g gomega.Gomega) { g.Expect(final.Writes()).NotTo(LoseNoWrite()) }, "the final state was not read"},
+		"no final state":       {func(g gomega.Gomega) { g.Expect(final.Writes()).NotTo(LoseNoWrite()) }, "the final state was not read"},
 
-		"all are quick":        {func(g gomega.Gomega) { g.Expect(reads(0).Answers()).To(AnswerWithin(5 * time.Millisecond)) }, ""},
-		"and should not be so": {func(g gomega.Gomega) { g.Expect(reads(0).Answers()).NotTo(AnswerWithin(time.Second)) }, "all 1000 operations succeeded within 1s"},
-		"one is slow":          {func(g gomega.Gomega) { g.Expect(slow.Answers()).To(AnswerWithin(200 * time.Millisecond)) }, "1 of 1000 operations did not succeed within 200ms, want none; the first, a read scheduled for 12:00:04.990, took 250ms"},
-		"two fail":             {func(g gomega.Gomega) { g.Expect(reads(20).Answers()).To(AnswerWithin(time.Second)) }, "2 of 1000 operations did not succeed within 1s, want none; the first, a read scheduled for 12:00:04.000, failed after 3ms: connection refused"},
-		"the timeline itself":  {func(g gomega.Gomega) { g.Expect(reads(0).Events).To(AnswerWithin(time.Second)) }, ""},
-		"nobody asked":         {func(g gomega.Gomega) { g.Expect([]timeline.Event{}).To(AnswerWithin(time.Second)) }, "has no operations"},
+		"all are quick":          {func(g gomega.Gomega) { g.Expect(reads(0).Answers()).To(AnswerWithin(5 * time.Millisecond)) }, ""},
+		"all are quick, negated": {func(g gomega.Gomega) { g.Expect(reads(0).Answers()).NotTo(AnswerWithin(time.Second)) }, "all 1000 operations succeeded within 1s"},
+		"one is slow":            {func(g gomega.Gomega) { g.Expect(slow.Answers()).To(AnswerWithin(200 * time.Millisecond)) }, "1 of 1000 operations did not succeed within 200ms, want none; the first, a read scheduled for 12:00:04.990, took 250ms"},
+		"two fail":               {func(g gomega.Gomega) { g.Expect(reads(20).Answers()).To(AnswerWithin(time.Second)) }, "2 of 1000 operations did not succeed within 1s, want none; the first, a read scheduled for 12:00:04.000, failed after 3ms: connection refused"},
+		"the timeline itself":    {func(g gomega.Gomega) { g.Expect(reads(0).Events).To(AnswerWithin(time.Second)) }, ""},
+		"no operations":          {func(g gomega.Gomega) { g.Expect([]timeline.Event{}).To(AnswerWithin(time.Second)) }, "has no operations"},
 
-		"no outage":             {func(g gomega.Gomega) { g.Expect(reads(0).Outages()).To(RecoverWithin(time.Second)) }, ""},
-		"though one was wanted": {func(g gomega.Gomega) { g.Expect(reads(0).Outages()).NotTo(RecoverWithin(time.Second)) }, "there was no outage"},
-		"a short one":           {func(g gomega.Gomega) { g.Expect(reads(2000).Outages()).To(RecoverWithin(2 * time.Second)) }, ""},
-		"and a longer wanted":   {func(g gomega.Gomega) { g.Expect(reads(2000).Outages()).NotTo(RecoverWithin(2 * time.Second)) }, "the longest outage lasted 2s, starting at 12:00:04.000"},
-		"a long one":            {func(g gomega.Gomega) { g.Expect(reads(2000).Outages()).To(RecoverWithin(time.Second)) }, "an outage began at 12:00:04.000 and lasted 2s, want at most 1s; 200 operations failed, first error: read: connection refused"},
-		"one without end":       {func(g gomega.Gomega) { g.Expect(reads(6000).Outages()).To(RecoverWithin(time.Minute)) }, "requests were still failing when the load ended, 5.993s after the first failure at 12:00:04.000"},
-		"a pause":               {func(g gomega.Gomega) { g.Expect(gap.Outages()).To(RecoverWithin(time.Minute)) }, "no operation was scheduled between 12:00:02.980 and 12:00:04.990"},
-		"no load":               {func(g gomega.Gomega) { g.Expect(Load{}.Outages()).To(RecoverWithin(time.Minute)) }, "has no operations"},
+		"no outage":            {func(g gomega.Gomega) { g.Expect(reads(0).Outages()).To(RecoverWithin(time.Second)) }, ""},
+		"no outage, negated":   {func(g gomega.Gomega) { g.Expect(reads(0).Outages()).NotTo(RecoverWithin(time.Second)) }, "there was no outage"},
+		"a short one":          {func(g gomega.Gomega) { g.Expect(reads(2000).Outages()).To(RecoverWithin(2 * time.Second)) }, ""},
+		"a short one, negated": {func(g gomega.Gomega) { g.Expect(reads(2000).Outages()).NotTo(RecoverWithin(2 * time.Second)) }, "the longest outage lasted 2s, starting at 12:00:04.000"},
+		"a long one":           {func(g gomega.Gomega) { g.Expect(reads(2000).Outages()).To(RecoverWithin(time.Second)) }, "an outage began at 12:00:04.000 and lasted 2s, want at most 1s; 200 operations failed, first error: read: connection refused"},
+		"one without end":      {func(g gomega.Gomega) { g.Expect(reads(6000).Outages()).To(RecoverWithin(time.Minute)) }, "requests were still failing when the load ended, 5.993s after the first failure at 12:00:04.000"},
+		"a pause":              {func(g gomega.Gomega) { g.Expect(gap.Outages()).To(RecoverWithin(time.Minute)) }, "no operation was scheduled between 12:00:02.980 and 12:00:04.990"},
+		"no load":              {func(g gomega.Gomega) { g.Expect(Load{}.Outages()).To(RecoverWithin(time.Minute)) }, "has no operations"},
 	} {
-		var said string
-		c.assert(gomega.NewGomega(func(message string, _ ...int) { said = message }))
-		if (c.says == "") != (said == "") || !strings.Contains(said, c.says) {
-			t.Errorf("%s: it says %q, want %q", name, said, c.says)
+		var got string
+		c.assert(gomega.NewGomega(func(message string, _ ...int) { got = message }))
+		if (c.wantMessage == "") != (got == "") || !strings.Contains(got, c.wantMessage) {
+			t.Errorf("%s: the message is %q, want %q", name, got, c.wantMessage)
 		}
 	}
 }

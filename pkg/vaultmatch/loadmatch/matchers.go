@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaultmatch/internal/matcher"
 )
 
-// shown is how many lost writes are told in full.
+// shown is the number of lost writes that a failure message lists.
 const shown = 5
 
 // LoseNoWrite takes the result of Load.Writes and succeeds if every acknowledged write was present at the
@@ -113,8 +113,8 @@ func longestOf(outages []probe.Window) probe.Window {
 	return slices.MaxFunc(outages, func(a, b probe.Window) int { return cmp.Compare(a.Length(), b.Length()) })
 }
 
-// round makes a duration fit for a message.
+// round rounds a duration for a message.
 func round(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
-// clock makes an instant fit for a message.
+// clock formats a time for a message.
 func clock(at time.Time) string { return at.UTC().Format("15:04:05.000") }

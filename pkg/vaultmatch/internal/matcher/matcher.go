@@ -1,4 +1,4 @@
-// Package matcher makes Gomega matchers of functions that judge values of one type.
+// Package matcher builds Gomega matchers from functions that evaluate values of one type.
 package matcher
 
 import (
@@ -8,20 +8,19 @@ import (
 	"github.com/onsi/gomega"
 )
 
-// Matcher judges values of type T, each by itself.
+// Matcher evaluates each value of type T independently.
 type Matcher[T any] struct {
-	// Name is that of the function which makes the matcher.
+	// Name is the name of the matcher's constructor.
 	Name string
-	// From says what such values come from.
+	// From names the method that returns such values.
 	From string
-	// Wrong says in a sentence what is wrong with a value, and nothing if it matches.
+	// Wrong describes why a value does not match. It returns "" for a match.
 	Wrong func(T) string
-	// Right says in a sentence how a value is that matches, for assertions that want none to.
+	// Right describes a matching value, for negated assertions.
 	Right func(T) string
 }
 
-// Match reports whether a value matches. One of another type never will, which ends an Eventually at
-// once.
+// Match reports whether a value matches. A value of another type stops Eventually immediately.
 func (m Matcher[T]) Match(actual any) (bool, error) {
 	value, ok := actual.(T)
 	if !ok {
@@ -34,21 +33,21 @@ func (m Matcher[T]) Match(actual any) (bool, error) {
 	return m.Wrong(value) == "", nil
 }
 
-// FailureMessage says what is wrong with a value.
+// FailureMessage describes why a value does not match.
 func (m Matcher[T]) FailureMessage(actual any) string {
 	value, _ := actual.(T)
 	return m.Wrong(value)
 }
 
-// NegatedFailureMessage says how a value is that should not match.
+// NegatedFailureMessage describes a value that matched unexpectedly.
 func (m Matcher[T]) NegatedFailureMessage(actual any) string {
 	value, _ := actual.(T)
 	return m.Right(value) + ", want the opposite"
 }
 
-// MatchMayChangeInTheFuture is false, since values are snapshots. Eventually and Consistently only ask
-// if they were given a value in place of the function that returns it, and end at once then.
+// MatchMayChangeInTheFuture returns false, because values are snapshots. Eventually and Consistently call it only if
+// they were given a value instead of a function, and then stop immediately.
 func (m Matcher[T]) MatchMayChangeInTheFuture(any) bool { return false }
 
-// String is the name, for the messages of Gomega's And and Or.
+// String returns the name, for the messages of Gomega's And and Or.
 func (m Matcher[T]) String() string { return m.Name }
