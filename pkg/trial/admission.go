@@ -12,7 +12,7 @@ import (
 const (
 	// admissionTimeout is how long one trial may wait in total for an overloaded machine.
 	admissionTimeout = 2 * time.Minute
-	// admissionInterval is how often it looks at the machine meanwhile.
+	// admissionInterval is how often the machine's load is checked during that wait.
 	admissionInterval = 500 * time.Millisecond
 )
 
@@ -33,7 +33,7 @@ type admission struct {
 // wait returns once the machine has not been overloaded for the length of a trial's baseline. If it had to wait, it
 // reports the attempt as discarded.
 func (a *admission) wait(ctx context.Context) (discarded bool, err error) {
-	current := func() string { return a.overload(time.Now().Add(-share), time.Now()) }
+	current := func() string { return a.overload(time.Now().Add(-minBaseline), time.Now()) }
 	why := current()
 	if why == "" {
 		return false, nil

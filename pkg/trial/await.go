@@ -11,18 +11,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// successorEvery is how often the pods are asked who is active. Each question takes a port-forward, and so
-// processor time from the election. When that ended is known from the prober.
-const successorEvery = 500 * time.Millisecond
+// successorPollInterval is how often the pods are polled for the active one. Each poll needs a port-forward, which takes
+// CPU time from the election. The prober records the exact end of the election.
+const successorPollInterval = 500 * time.Millisecond
 
 // AwaitSuccessor waits until a pod other than old reports that it is active, and returns its name. It
 // returns "" if the context ends first.
 func AwaitSuccessor(ctx context.Context, t *target.Target, old string) string {
 	var successor string
-	_ = wait.PollUntilContextCancel(ctx, successorEvery, true, func(ctx context.Context) (bool, error) {
+	_ = wait.PollUntilContextCancel(ctx, successorPollInterval, true, func(ctx context.Context) (bool, error) {
 		states, err := t.State(ctx)
 		if err != nil {
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		for _, s := range states {
 			if s.IsSelf && s.Pod.Name != old {

@@ -16,11 +16,10 @@ import (
 )
 
 const (
-	// backOffMemory is how long after its last restart the kubelet holds a container back that
-	// ends again.
-	backOffMemory = 10 * time.Minute
-	// noPause is how long that may take at most to be nothing beside a start of Vault.
-	noPause = 2 * time.Second
+	// backoffResetPeriod is how long after a container's last restart the kubelet resets its back-off.
+	backoffResetPeriod = 10 * time.Minute
+	// negligibleBackoff is the longest back-off that is insignificant compared with Vault's startup time.
+	negligibleBackoff = 2 * time.Second
 )
 
 // Freshen replaces the pod that the last trial targeted if its container was restarted. The kubelet delays
@@ -28,11 +27,11 @@ const (
 // ten minutes without a restart. The next trial on that pod would measure the back-off instead of Vault.
 func Freshen(ctx context.Context, r *conformance.Case, last Result) error {
 	if last.Kind == (&fault.PowerOff{}).Kind() {
-		return nil // the kubelet went down too, and what it remembers is in its memory
+		return nil // the kubelet restarted too, which reset its in-memory back-off
 	}
 	pod, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).Get(ctx, last.Active, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) && r.Traits.Deployment {
-		return nil // its replacement has another name, and is new
+		return nil // the replacement pod has a new name and no back-off
 	}
 	if err != nil {
 		return fmt.Errorf("reading pod %s/%s between two trials: %w", r.Target.Namespace, last.Active, err)
@@ -41,8 +40,8 @@ func Freshen(ctx context.Context, r *conformance.Case, last Result) error {
 	return err
 }
 
-// freshenAll does so with all pods, one after another.
-func freshenAll(ctx context.Context, r *conformance.Case) error {
+// resetAllBackoffs applies Freshen's pod replacement to all pods, one at a time.
+func resetAllBackoffs(ctx context.Context, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
 		return err
@@ -55,18 +54,18 @@ func freshenAll(ctx context.Context, r *conformance.Case) error {
 	return nil
 }
 
-// replace deletes a pod whose container the kubelet would hold back, and waits until Vault is whole again.
+// replace deletes a pod whose next container restart the kubelet would delay, and waits until Vault is healthy.
 func replace(ctx context.Context, r *conformance.Case, pod corev1.Pod) (replaced bool, err error) {
-	if !heldBack(pod, r.Target.Container, time.Now()) {
+	if !inBackoff(pod, r.Target.Container, time.Now()) {
 		return false, nil
 	}
 	fresh := &fault.PodDelete{Env: r.Faults, Pod: pod.Name}
-	if err := keepsData(ctx, r, fresh); errors.Is(err, fault.ErrUnavailable) {
-		return false, nil // rather a slow start than an empty Vault
+	if err := checkDataSafety(ctx, r, fresh); errors.Is(err, fault.ErrUnavailable) {
+		return false, nil // a slow start is better than data loss
 	} else if err != nil {
 		return false, err
 	}
-	if pause, err := kube.RestartPause(ctx, r.Target.Client, pod.Spec.NodeName); err == nil && pause <= noPause {
+	if pause, err := kube.RestartPause(ctx, r.Target.Client, pod.Spec.NodeName); err == nil && pause <= negligibleBackoff {
 		return false, nil
 	}
 	defer Disturb(r, "pod "+pod.Name+" is replaced between two trials")()
@@ -83,14 +82,14 @@ func replace(ctx context.Context, r *conformance.Case, pod corev1.Pod) (replaced
 	return true, nil
 }
 
-// heldBack reports whether the kubelet has restarted the container of this pod, and remembers.
-func heldBack(pod corev1.Pod, container string, now time.Time) bool {
+// inBackoff reports whether the container restarted so recently that the kubelet would delay its next restart.
+func inBackoff(pod corev1.Pod, container string, now time.Time) bool {
 	for _, c := range pod.Status.ContainerStatuses {
 		if c.Name != container || c.RestartCount == 0 {
 			continue
 		}
 		ended := c.LastTerminationState.Terminated
-		return ended == nil || now.Sub(ended.FinishedAt.Time) < backOffMemory
+		return ended == nil || now.Sub(ended.FinishedAt.Time) < backoffResetPeriod
 	}
 	return false
 }

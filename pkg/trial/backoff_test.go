@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestHeldBack(t *testing.T) {
+func TestInBackoff(t *testing.T) {
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	ended := func(before time.Duration) corev1.ContainerState {
 		return corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{FinishedAt: metav1.NewTime(now.Add(-before))}}
@@ -28,18 +28,18 @@ func TestHeldBack(t *testing.T) {
 	}{
 		"never restarted":              {pod(0, 0, corev1.ContainerState{}), false},
 		"restarted once":               {pod(1, 0, ended(time.Minute)), true},
-		"restarted, nobody tells when": {pod(1, 0, corev1.ContainerState{}), true},
+		"restarted at an unknown time": {pod(1, 0, corev1.ContainerState{}), true},
 		"long ago":                     {pod(3, 0, ended(11*time.Minute)), false},
 		"another one restarted":        {pod(0, 3, corev1.ContainerState{}), false},
 		"nothing known":                {corev1.Pod{}, false},
 	} {
-		if got := heldBack(c.pod, "vault", now); got != c.want {
+		if got := inBackoff(c.pod, "vault", now); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
 }
 
-// A power-off takes the kubelet's memory along.
+// A power-off resets the kubelet's back-off.
 func TestFreshen(t *testing.T) {
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0"},
@@ -52,6 +52,6 @@ func TestFreshen(t *testing.T) {
 		}
 	}
 	if Freshen(t.Context(), r, Result{Kind: "process-kill", Active: "vault-9"}) == nil {
-		t.Error("a pod that is not there was readied")
+		t.Error("got no error for a missing pod")
 	}
 }

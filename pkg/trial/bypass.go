@@ -9,44 +9,44 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// bypassEvery is how often the timeline is searched for a failover.
-const bypassEvery = 500 * time.Millisecond
+// bypassPollInterval is how often the timeline is searched for a failover.
+const bypassPollInterval = 500 * time.Millisecond
 
 // FlowUntilBypassed keeps the load running until the active Service routes to another pod and that pod has
 // served clients for a few seconds, or until limit. A fault that only has to outlast the failover can end
 // at that point.
 func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit Struck, limit time.Time) error {
 	for time.Now().Before(limit) {
-		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-sampled), Active: hit.Active, Service: r.Target.ActiveService}
+		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-samplingDelay), Active: hit.Active, Service: r.Target.ActiveService}
 		events := r.Log.Since(hit.At)
 		if LeadsToActive(r.Traits) && bypassed(events, seen, r.Traffic.Rate()) || !LeadsToActive(r.Traits) && succeeded(events, seen, r.Traffic.Rate()) {
 			return nil
 		}
-		if err := r.Traffic.Flow(ctx, min(bypassEvery, time.Until(limit))); err != nil {
+		if err := r.Traffic.Flow(ctx, min(bypassPollInterval, time.Until(limit))); err != nil {
 			return r.CannotTell(err)
 		}
 	}
 	return nil
 }
 
-// bypassed reports whether the Service had a new active pod alone, and no operation failed, for share
-// before hit.Until.
+// bypassed reports whether, for the last minBaseline before hit.Until, the Service routed only to a new active pod
+// and no operation failed.
 func bypassed(events []timeline.Event, hit probe.Hit, rate float64) bool {
 	return servedSince(Result{At: hit.At, Phases: probe.Phases(events, hit)}.Routed(), events, hit, rate)
 }
 
-// succeeded is bypassed for a Service that selects all pods, where any other pod that is active serves clients.
+// succeeded is like bypassed for a Service that selects all pods, where electing another pod is sufficient.
 func succeeded(events []timeline.Event, hit probe.Hit, rate float64) bool {
 	return servedSince(Result{At: hit.At, Phases: probe.Phases(events, hit)}.Elected(), events, hit, rate)
 }
 
 func servedSince(takeover time.Time, events []timeline.Event, hit probe.Hit, rate float64) bool {
-	since := hit.Until.Add(-share)
+	since := hit.Until.Add(-minBaseline)
 	if takeover.IsZero() || takeover.After(since) {
 		return false
 	}
-	// Operations that hang on a connection to the old pod are in the timeline only once they have timed out.
-	// A single one goes unnoticed here: see due.
+	// Operations that hang on a connection to the old pod appear in the timeline only after they time out.
+	// A single hanging operation is not detected here; see expectedOperations.
 	answered := probe.Measure(events, hit.At, hit.Until).Total
-	return answered >= due(rate, hit.Until.Sub(hit.At)) && len(probe.Outages(events, since, hit.Until)) == 0
+	return answered >= expectedOperations(rate, hit.Until.Sub(hit.At)) && len(probe.Outages(events, since, hit.Until)) == 0
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// A fault that ends before clients are served again would shorten the outage that it is to show.
+// Ending a fault before service resumes would shorten the measured outage.
 func TestBypassed(t *testing.T) {
 	const rate = 10
 	at := func(s float64) time.Time { return time.Unix(100, 0).Add(time.Duration(s * float64(time.Second))) }
 	outage := func(s float64) bool { return s < 4 }
 	for name, c := range map[string]struct {
 		endpoints    string  // of the Service
-		from         float64 // on
+		from         float64 // when the endpoints change
 		fails, hangs func(s float64) bool
 		want         bool
 	}{
@@ -24,7 +24,7 @@ func TestBypassed(t *testing.T) {
 		"the old pod is listed still":   {endpoints: "vault-0,vault-1", from: 4, fails: outage},
 		"no pod is listed":              {endpoints: "", from: 4, fails: outage},
 		"some clients fail still":       {endpoints: "vault-1", from: 4, fails: func(s float64) bool { return outage(s) || s == 6 }},
-		"some clients have no answer":   {endpoints: "vault-1", from: 4, fails: outage, hangs: func(s float64) bool { return s == 6 || s == 7 }},
+		"some requests hang":            {endpoints: "vault-1", from: 4, fails: outage, hangs: func(s float64) bool { return s == 6 || s == 7 }},
 		"clients were served only late": {endpoints: "vault-1", from: 4, fails: func(s float64) bool { return s < 5.5 }},
 	} {
 		events := []timeline.Event{

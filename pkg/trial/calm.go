@@ -9,9 +9,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// calmSince is since when nothing has become of Vault by a timeline, for Calm at most: what
-// clients saw long before a fault says nothing of it. The load that shows that they are served
-// after one fault shows that they are before the next, whichever check that is of.
+// calmSince returns the time of the last fault or state change in the timeline, but at most Calm before now, because
+// older traffic is not a useful baseline. The load that shows recovery from one fault also serves as the baseline of
+// the next, even if that belongs to another check.
 func calmSince(events []timeline.Event, now time.Time) time.Time {
 	since := now.Add(-Calm)
 	for _, e := range events {
@@ -25,9 +25,9 @@ func calmSince(events []timeline.Event, now time.Time) time.Time {
 	return since
 }
 
-// sampled is how long what a pod says of itself may take to be in the timeline: the time
-// that it has for its answer, and the poll of the prober.
-const sampled = 600 * time.Millisecond
+// samplingDelay is how long a pod's state may take to reach the timeline: the request timeout plus the prober's
+// poll interval.
+const samplingDelay = 600 * time.Millisecond
 
 // CaughtUp waits until the timeline contains the pod states and the reads and writes through the Service
 // up to now, except for at most one operation. Unless several operations hang, it returns sooner than
@@ -37,22 +37,24 @@ func CaughtUp(ctx context.Context, r *conformance.Case) error {
 	return caughtUp(ctx, r, probe.Span{Fault: now.Add(-probe.Lag), End: now})
 }
 
-// caughtUp waits until the timeline has everything that clients and pods saw from a fault until the end of its trial.
+// caughtUp waits until the timeline has all operations and pod states from a fault to the end of its trial.
 func caughtUp(ctx context.Context, r *conformance.Case, span probe.Span) error {
 	return awaitOperations(func(d time.Duration) error { return r.Traffic.Flow(ctx, d) }, func() bool {
-		return r.Log.Operations(span.Fault, span.End) >= due(r.Traffic.Rate(), span.End.Sub(span.Fault))
+		return r.Log.Operations(span.Fault, span.End) >= expectedOperations(r.Traffic.Rate(), span.End.Sub(span.Fault))
 	})
 }
 
-// awaitOperations lets the load flow until all operations that were due have arrived, or for as long as one can take.
+// awaitOperations runs the load until all expected operations are recorded, or for the longest time one can take.
 func awaitOperations(flow func(time.Duration) error, arrived func() bool) error {
 	for limit := time.Now().Add(probe.Lag); ; {
-		if err := flow(sampled); err != nil || arrived() || !time.Now().Before(limit) {
+		if err := flow(samplingDelay); err != nil || arrived() || !time.Now().Before(limit) {
 			return err
 		}
 	}
 }
 
-// due is how many operations are due in some time at a rate a second, but for one: a
-// schedule may meet both ends or none, and clocks are compared anew now and then.
-func due(rate float64, length time.Duration) int { return int(rate*length.Seconds()) - 1 }
+// expectedOperations returns the number of operations in a period at the given rate per second. It subtracts one,
+// because the schedule may include both ends of the period or neither, and clocks are resynchronized periodically.
+func expectedOperations(rate float64, length time.Duration) int {
+	return int(rate*length.Seconds()) - 1
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Vault is left alone since what became of it last, and load is none of that.
+// The calm period starts at the last state change. Load is not a state change.
 func TestCalmSince(t *testing.T) {
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	before := func(kind timeline.Kind, d time.Duration) timeline.Event {
@@ -29,8 +29,8 @@ func TestCalmSince(t *testing.T) {
 	}
 }
 
-// A fault that is injected into a Vault that elects just then hits a standby, or is blamed for what was before.
-func TestRestless(t *testing.T) {
+// A fault injected during an election hits a standby, or is blamed for an earlier outage.
+func TestCheckStable(t *testing.T) {
 	at := func(s float64) time.Time { return time.Unix(0, 0).Add(time.Duration(s * float64(time.Second))) }
 	leader := func(pod, says string, s float64) timeline.Event {
 		return timeline.Event{Kind: timeline.Leader, Subject: pod, Value: says, At: at(s)}
@@ -43,33 +43,33 @@ func TestRestless(t *testing.T) {
 	}{
 		"calm":                         {nil, 0, ""},
 		"one stray failure":            {nil, 2, ""},
-		"clients had no Vault":         {nil, 4, "only 98.7 % of the operations succeeded in 3s, want at least 99 %"},
+		"an outage":                    {nil, 4, "only 98.7 % of the operations succeeded in 3s, want at least 99 %"},
 		"a smooth handover":            {[]timeline.Event{leader("vault-1", "standby", 1), leader("vault-0", "active", 1.1)}, 0, "pod vault-0 became active instead of vault-1"},
-		"it had no time for an answer": {[]timeline.Event{leader("vault-1", "unreachable", 1), leader("vault-1", "active", 1.5)}, 0, ""},
-		"one that says it still":       {[]timeline.Event{leader("vault-0", "active", -90)}, 0, ""},
+		"one status request timed out": {[]timeline.Event{leader("vault-1", "unreachable", 1), leader("vault-1", "active", 1.5)}, 0, ""},
+		"a stale active status":        {[]timeline.Event{leader("vault-0", "active", -90)}, 0, ""},
 	} {
 		events := append(before[:2:2], c.events...)
 		for i := range 300 {
 			events = append(events, timeline.Event{Kind: timeline.Operation, At: at(float64(i) / 100), OK: i >= c.failed})
 		}
 		timeline.Sort(events)
-		err := restless(events, probe.Span{Start: at(0), Fault: at(3)}, "vault-1")
+		err := checkStable(events, probe.Span{Start: at(0), Fault: at(3)}, "vault-1")
 		if (c.want == "") != (err == nil) || err != nil && err.Error() != c.want {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-func TestDue(t *testing.T) {
+func TestExpectedOperations(t *testing.T) {
 	for length, want := range map[time.Duration]int{10 * time.Second: 999, 10*time.Second + 9*time.Millisecond: 999, 5 * time.Millisecond: -1} {
-		if got := due(probe.DefaultRate, length); got != want {
-			t.Errorf("in %s %d operations have to be there, want %d", length, got, want)
+		if got := expectedOperations(probe.DefaultRate, length); got != want {
+			t.Errorf("in %s: got %d expected operations, want %d", length, got, want)
 		}
 	}
 }
 
 func TestAwaitOperationsEndsOnceTheyHaveArrived(t *testing.T) {
-	for arrival, want := range map[time.Duration]time.Duration{0: sampled, time.Second: 2 * sampled, time.Hour: probe.Lag} {
+	for arrival, want := range map[time.Duration]time.Duration{0: samplingDelay, time.Second: 2 * samplingDelay, time.Hour: probe.Lag} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			err := awaitOperations(func(d time.Duration) error { time.Sleep(d); return nil }, func() bool { return time.Since(began) >= arrival })

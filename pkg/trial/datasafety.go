@@ -10,17 +10,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// choose makes the fault of a plan, unless that could cost Vault its data.
+// choose creates the plan's fault. It returns an error if the fault could destroy Vault's data.
 func (p Plan) choose(ctx context.Context, r *conformance.Case, states []target.PodState, active target.PodState) (fault.Fault, error) {
 	f, err := p.Make(ctx, states, active)
 	if err != nil {
 		return nil, err
 	}
-	return f, keepsData(ctx, r, f)
+	return f, checkDataSafety(ctx, r, f)
 }
 
-// keepsData is fault.ErrUnavailable if a fault could cost Vault its data.
-func keepsData(ctx context.Context, r *conformance.Case, f fault.Fault) error {
+// checkDataSafety returns fault.ErrUnavailable if a fault could destroy Vault's data.
+func checkDataSafety(ctx context.Context, r *conformance.Case, f fault.Fault) error {
 	err := datasafe.Check(ctx, r.Target, func(context.Context) (target.Traits, error) { return r.Traits, nil }, f)
 	if errors.Is(err, fault.ErrUnavailable) {
 		return err

@@ -28,8 +28,8 @@ var (
 	onNode  = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
 )
 
-// vaultOn is a Vault of so many pods with a storage in /vault/data, which is on a volume. The first two
-// pods share a node.
+// vaultOn returns a case for a Vault whose storage is in /vault/data on the given volume. The first two pods share
+// a node.
 func vaultOn(storage string, pods int, volume corev1.VolumeSource) *conformance.Case {
 	config := corev1.Volume{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vault-config"}}}}
 	spec := corev1.PodSpec{
@@ -57,19 +57,19 @@ func vaultOn(storage string, pods int, volume corev1.VolumeSource) *conformance.
 	}
 }
 
-func TestNoFaultCostsVaultItsData(t *testing.T) {
+func TestFaultsThatDestroyDataAreRefused(t *testing.T) {
 	all := &fault.AllPodsDelete{Pods: []string{"vault-0", "vault-1", "vault-2"}}
 	only := &fault.PodDelete{Pod: "vault-0"}
 	crash := &fault.ProcessKill{Pod: "vault-0"}
 	for name, c := range map[string]struct {
 		vault *conformance.Case
 		fault fault.Fault
-		want  string // why it is not injected; "" means that it is
+		want  string // why the fault is refused, or "" if it is allowed
 	}{
 		"all, on claims":                 {vaultOn("raft", 3, onClaim), all, ""},
 		"all, in pods":                   {vaultOn("raft", 3, onNode), all, "all-pods-delete of vault-0, vault-1, vault-2 leaves only 0 of 3 pods"},
 		"all, elsewhere":                 {vaultOn("postgresql", 3, onNode), all, ""},
-		"all, nobody knows where":        {vaultOn("", 3, onClaim), all, "cannot determine where Vault stores its data"},
+		"all, unknown storage":           {vaultOn("", 3, onClaim), all, "cannot determine where Vault stores its data"},
 		"one of three":                   {vaultOn("raft", 3, onNode), only, ""},
 		"one of two":                     {vaultOn("raft", 2, onNode), only, "leaves only 1 of 2"},
 		"the only one":                   {vaultOn("file", 1, onNode), only, "an emptyDir, which is deleted with the pod"},
@@ -78,7 +78,7 @@ func TestNoFaultCostsVaultItsData(t *testing.T) {
 		"a node with two of three":       {vaultOn("raft", 3, onNode), &fault.NodeDrain{Node: "node-1"}, "leaves only 1 of 3"},
 		"a node with one of three":       {vaultOn("raft", 3, onNode), &fault.PowerOff{Node: "node-2"}, ""},
 		"two, one after the other":       {vaultOn("raft", 3, onNode), &schedule.Overlap{First: only, Second: &fault.CrashLoop{Pod: "vault-1"}}, "leaves only 1 of 3"},
-		"a crash beside a partition":     {vaultOn("raft", 1, onNode), &schedule.Overlap{First: &fault.ZonePartition{}, Second: crash}, "leaves only 0 of 1"},
+		"a crash during a partition":     {vaultOn("raft", 1, onNode), &schedule.Overlap{First: &fault.ZonePartition{}, Second: crash}, "leaves only 0 of 1"},
 		"the sidecar of the only one":    {vaultOn("file", 1, onNode), &fault.ContainerKill{Env: &fault.Env{Container: "vault"}, Pod: "vault-0", Container: "bootstrap"}, ""},
 		"a partition of all, which ends": {vaultOn("raft", 3, onNode), &fault.QuorumLoss{Pods: all.Pods}, ""},
 	} {
@@ -90,16 +90,16 @@ func TestNoFaultCostsVaultItsData(t *testing.T) {
 	}
 }
 
-// Clients may have had no Vault for a part of a fault: a page that shows the outage has to show why.
-func TestAFaultThatWasInjectedInPartIsReported(t *testing.T) {
+// A partial injection can cause an outage, and the report must show its cause.
+func TestPartialInjectionIsReported(t *testing.T) {
 	at := time.Unix(100, 0)
 	var events []timeline.Event
 	for i := range 100 {
 		events = append(events, timeline.Event{Kind: timeline.Operation, At: at.Add(time.Duration(i) * 100 * time.Millisecond), OK: i < 10 || i >= 60})
 	}
-	got := halfway(report.Fault{ID: "RES-07#1", InjectedAt: at, RecoveredAt: at.Add(10 * time.Second)}, events)
+	got := partialInjection(report.Fault{ID: "RES-07#1", InjectedAt: at, RecoveredAt: at.Add(10 * time.Second)}, events)
 	if got.Unjudged == "" || got.Witnessed() || got.OutageMS < 4900 || got.OutageMS > 5100 {
-		t.Errorf("it is reported as %+v, want an outage of 5 s that is not judged, and no witness", got)
+		t.Errorf("got %+v, want an unevaluated outage of 5 s and no witness", got)
 	}
 	for err, want := range map[error]bool{
 		errors.New("2 of 3 pods were cut off"):                 true,
@@ -107,17 +107,17 @@ func TestAFaultThatWasInjectedInPartIsReported(t *testing.T) {
 		fmt.Errorf("sealing: %w", target.ErrNoPrivilege):       false,
 		fmt.Errorf("no shares there: %w", target.ErrNoCustody): false,
 	} {
-		if begun(err) != want {
-			t.Errorf("%v: something was done to Vault is said to be %t", err, !want)
+		if mayHaveStarted(err) != want {
+			t.Errorf("%v: mayHaveStarted is %t", err, !want)
 		}
 	}
 }
 
-// Whoever strikes, or replaces a pod between two trials, deletes no data either.
-func TestPodsWithTheirDataStay(t *testing.T) {
+// Neither Strike nor the pod replacement between trials destroys data.
+func TestPodsWithEphemeralDataAreNotDeleted(t *testing.T) {
 	r := vaultOn("file", 1, onNode)
 	if _, err := Strike(t.Context(), r, 1, &fault.PodDelete{Env: r.Faults, Pod: "vault-0"}); !errors.Is(err, fault.ErrUnavailable) {
-		t.Errorf("a strike: %v, want it unavailable", err)
+		t.Errorf("Strike: %v, want ErrUnavailable", err)
 	}
 	pod, err := r.Target.Client.CoreV1().Pods("vault").Get(t.Context(), "vault-0", metav1.GetOptions{})
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 // Timeline notes from which Lulls learns what a check did to Vault, in addition to the steps of its
 // faults. They are stored and read back, so their text must not change.
 const (
-	disturbed = "Vault is disturbed on purpose: "
-	leftAlone = "Vault is left alone again"
+	disturbed       = "Vault is disturbed on purpose: "
+	disruptionEnded = "Vault is left alone again"
 )
 
 // Disturb records in the timeline that a check disrupts Vault outside a trial, for example "pod vault-1 is
@@ -24,17 +24,17 @@ const (
 // outage counts against Vault.
 func Disturb(r *conformance.Case, what string) (over func()) {
 	r.Note("%s%s", disturbed, what)
-	return func() { leave(r, r.Check.ID, time.Now()) }
+	return func() { noteDisruptionEnd(r, r.Check.ID, time.Now()) }
 }
 
-// leave notes since when the doer, a check or a fault, has nothing to do any more with what becomes of Vault.
-func leave(r *conformance.Case, doer string, at time.Time) {
-	r.Log.Append(timeline.Event{At: at, Kind: timeline.Note, Subject: doer, Value: leftAlone})
+// noteDisruptionEnd records when a check or fault stopped affecting Vault.
+func noteDisruptionEnd(r *conformance.Case, subject string, at time.Time) {
+	r.Log.Append(timeline.Event{At: at, Kind: timeline.Note, Subject: subject, Value: disruptionEnded})
 }
 
-// undoing returns what undoes a fault, and what its check puts off until its end. A check that ends in the
-// midst of its fault says nothing more of it, and all outages until the end of the run would be the fault's.
-func undoing(r *conformance.Case, id string, injected fault.Injected) (now, atLast func(context.Context) error) {
+// undoFuncs returns one function that undoes a fault and one for the check to defer. The second also records the end
+// of the fault. Otherwise, if a check returned during its fault, all later outages would be attributed to that fault.
+func undoFuncs(r *conformance.Case, id string, injected fault.Injected) (now, cleanup func(context.Context) error) {
 	undo := fault.Undo(injected)
 	var undone atomic.Bool
 	now = func(ctx context.Context) error {
@@ -48,7 +48,7 @@ func undoing(r *conformance.Case, id string, injected fault.Injected) (now, atLa
 		}
 		err := undo(ctx)
 		if err == nil {
-			leave(r, id, time.Now())
+			noteDisruptionEnd(r, id, time.Now())
 		}
 		return err
 	}
@@ -60,21 +60,21 @@ type Lull struct{ From, To time.Time }
 // Lulls returns the lulls between from and to, given events in time order. A disruption that was never
 // undone lasts until the end.
 func Lulls(events []timeline.Event, from, to time.Time) []Lull {
-	var deeds []Lull
-	last := map[string]int{} // the position of the latest of each fault or check
+	var disruptions []Lull
+	last := map[string]int{} // index of the latest disruption by each fault or check
 	for _, e := range events {
 		step := e.Kind == timeline.Fault
 		i, known := last[e.Subject]
 		switch {
 		case step && e.Value == "injecting", !step && strings.HasPrefix(e.Value, disturbed):
-			last[e.Subject] = len(deeds)
-			deeds = append(deeds, Lull{From: e.At, To: to})
-		case known && (step && e.Value == "recovered" || e.Value == leftAlone):
-			deeds[i].To = e.At // of a trial there are two such steps, and the second counts
+			last[e.Subject] = len(disruptions)
+			disruptions = append(disruptions, Lull{From: e.At, To: to})
+		case known && (step && e.Value == "recovered" || e.Value == disruptionEnded):
+			disruptions[i].To = e.At // a trial has two such events; the second one counts
 		}
 	}
 	var lulls []Lull
-	for _, d := range deeds {
+	for _, d := range disruptions {
 		if d.From.After(from) {
 			lulls = append(lulls, Lull{From: from, To: d.From})
 		}

@@ -12,14 +12,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// What comes of a fault belongs to it until the end of its trial, and no longer.
+// A disruption lasts from the injection to the end of the trial.
 func TestLulls(t *testing.T) {
 	sec := func(s int) time.Time { return time.Unix(int64(s), 0) }
 	step := func(id, value string, at int) timeline.Event {
 		return timeline.Event{Kind: timeline.Fault, Subject: id, Value: value, At: sec(at)}
 	}
 	over := func(id string, at int) timeline.Event {
-		return timeline.Event{Kind: timeline.Note, Subject: id, Value: leftAlone, At: sec(at)}
+		return timeline.Event{Kind: timeline.Note, Subject: id, Value: disruptionEnded, At: sec(at)}
 	}
 	for name, c := range map[string]struct {
 		events []timeline.Event
@@ -44,38 +44,38 @@ func TestDisturb(t *testing.T) {
 	began := time.Now()
 	over := Disturb(r, "pod vault-1 is replaced")
 	if got := Lulls(r.Log.Events(), began, began.Add(time.Hour)); len(got) != 1 || got[0].To.After(time.Now()) {
-		t.Errorf("while it goes on, Vault is left alone at %v", got)
+		t.Errorf("during the disruption: got quiet periods %v", got)
 	}
 	over()
 	if got := Lulls(r.Log.Events(), began, began.Add(time.Hour)); len(got) != 2 {
-		t.Errorf("once it is over, Vault is left alone at %v, want that before and after", got)
+		t.Errorf("after the disruption: got quiet periods %v, want one before and one after", got)
 	}
 }
 
-// brief is a fault in force that can be undone, or cannot.
-type brief struct{ err error }
+// fakeInjected is an injected fault whose Recover returns err.
+type fakeInjected struct{ err error }
 
-func (brief) Witness(context.Context) (fault.Witness, error) { return fault.Witness{}, nil }
-func (b brief) Recover(context.Context) error                { return b.err }
+func (fakeInjected) Witness(context.Context) (fault.Witness, error) { return fault.Witness{}, nil }
+func (b fakeInjected) Recover(context.Context) error                { return b.err }
 
-// What happens after a check that ended in the midst of its fault is Vault's doing again.
-func TestAFaultIsOverOnceItWasUndoneAtTheEndOfItsCheck(t *testing.T) {
+// Outages count against Vault again after a check that returned during its fault has been cleaned up.
+func TestDeferredUndoEndsTheDisruption(t *testing.T) {
 	for name, c := range map[string]struct {
-		hit  brief
-		want int // times in which Vault is left alone
+		hit  fakeInjected
+		want int // number of quiet periods
 	}{
-		"undone":   {brief{}, 2},
-		"in force": {brief{errors.New("Chaos Mesh is gone")}, 1},
+		"undone":   {fakeInjected{}, 2},
+		"in force": {fakeInjected{errors.New("Chaos Mesh is gone")}, 1},
 	} {
 		r := &conformance.Case{Log: timeline.New(nil)}
 		began := time.Now()
 		r.Log.Append(timeline.Event{At: began.Add(time.Nanosecond), Kind: timeline.Fault, Subject: "RES-09#1", Value: "injecting"})
-		_, atLast := undoing(r, "RES-09#1", c.hit)
-		if err := atLast(t.Context()); !errors.Is(err, c.hit.err) {
+		_, cleanup := undoFuncs(r, "RES-09#1", c.hit)
+		if err := cleanup(t.Context()); !errors.Is(err, c.hit.err) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if got := Lulls(r.Log.Events(), began, began.Add(time.Hour)); len(got) != c.want {
-			t.Errorf("%s: Vault is left alone at %v, want %d such times", name, got, c.want)
+			t.Errorf("%s: got quiet periods %v, want %d", name, got, c.want)
 		}
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// notInjected ends a fault whose injection failed, and returns the verdict. A part of it may have hit, for which
-// clients had no Vault: then it is in the report, and over when Vault is whole again.
+// notInjected handles a failed injection and returns the verdict. If the fault may have partly taken effect and
+// caused an outage, it is added to the report and ends when Vault is healthy again.
 func notInjected(ctx context.Context, r *conformance.Case, f report.Fault, note func(state string), why error) error {
-	if !begun(why) {
+	if !mayHaveStarted(why) {
 		note("recovered")
 		if errors.Is(why, fault.ErrUnavailable) {
 			return why
@@ -24,14 +24,14 @@ func notInjected(ctx context.Context, r *conformance.Case, f report.Fault, note 
 		return r.CannotTell(why)
 	}
 	verdict := timedOutSince(ctx, r, f.InjectedAt, r.CannotTell(why))
-	_, _ = WaitHealthy(ctx, r.Target) // whoever breaks something next waits for it too
+	_, _ = WaitHealthy(ctx, r.Target) // the next injection also waits for this
 	f.RecoveredAt = time.Now()
 	note("recovered")
 	var events []timeline.Event
 	if r.Traffic != nil && r.Traffic.Caught(ctx) == nil {
 		events = r.Log.Since(f.InjectedAt)
 	}
-	r.Fault(halfway(f, events))
+	r.Fault(partialInjection(f, events))
 	return verdict
 }
 
@@ -53,8 +53,8 @@ func timedOut(r *conformance.Case, err error, overload string) error {
 	return r.Spoiled("%w; but the machine was overloaded: %s", err, overload)
 }
 
-// begun reports whether anything was done to Vault before an injection failed.
-func begun(why error) bool {
+// mayHaveStarted reports whether an injection may have affected Vault before it failed with the given error.
+func mayHaveStarted(why error) bool {
 	for _, refusal := range []error{fault.ErrUnavailable, target.ErrNoPrivilege, target.ErrNoCustody} {
 		if errors.Is(why, refusal) {
 			return false
@@ -63,8 +63,8 @@ func begun(why error) bool {
 	return true
 }
 
-// halfway is what the report says of a fault of which only a part may have hit.
-func halfway(f report.Fault, events []timeline.Event) report.Fault {
+// partialInjection returns the report entry for a fault that may have partly taken effect.
+func partialInjection(f report.Fault, events []timeline.Event) report.Fault {
 	f.Unjudged = "the injection failed or was incomplete"
 	f.OutageMS = probe.Outage(events, f.InjectedAt, f.RecoveredAt).MS()
 	return f

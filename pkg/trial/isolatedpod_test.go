@@ -8,8 +8,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe"
 )
 
-// vault-0 is cut off until 10 s, and vault-1 active from 0 s on.
-func TestOwnAnswers(t *testing.T) {
+// vault-0 is isolated until 10 s, and vault-1 is active from 0 s.
+func TestOperationsServedByIsolatedPod(t *testing.T) {
 	start := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	alone := Alone{Pod: "vault-0", From: start, Until: start.Add(10 * time.Second), End: start.Add(30 * time.Second)}
 	op := func(route, pod string, after time.Duration, outcome history.Outcome) probe.Operation {
@@ -20,21 +20,21 @@ func TestOwnAnswers(t *testing.T) {
 		ops         []probe.Operation
 		own, judged int
 	}{
-		"nothing":                         {nil, 0, 0},
-		"the successor":                   {[]probe.Operation{op(service, "vault-1", time.Second, history.OK)}, 0, 1},
-		"the pod itself":                  {[]probe.Operation{op(service, "vault-0", time.Second, history.OK)}, 1, 1},
-		"before the successor":            {[]probe.Operation{op(service, "vault-0", -time.Second, history.OK)}, 0, 0},
-		"when it may be active again":     {[]probe.Operation{op(service, "vault-0", time.Minute, history.OK)}, 0, 0},
-		"answers without a name":          {[]probe.Operation{op(service, "", time.Second, history.OK)}, 0, 0},
-		"asked itself, and it is silent":  {[]probe.Operation{op(service, "", time.Second, history.OK), op("vault-0", "", time.Second, history.Unknown)}, 0, 1},
-		"asked itself, and it answers":    {[]probe.Operation{op(service, "", time.Second, history.OK), op("vault-0", "", time.Second, history.OK)}, 1, 1},
-		"asked itself, and it passes on":  {[]probe.Operation{op("vault-0", "", 11*time.Second, history.OK)}, 0, 0},
-		"another one is asked itself":     {[]probe.Operation{op("vault-1", "", time.Second, history.OK)}, 0, 0},
-		"named, and silent when asked":    {[]probe.Operation{op(service, "vault-0", time.Second, history.OK), op("vault-0", "", time.Second, history.Unknown)}, 1, 1},
-		"nobody is served, and it itself": {[]probe.Operation{op("vault-0", "vault-0", time.Second, history.OK)}, 1, 1},
+		"nothing":                        {nil, 0, 0},
+		"the successor":                  {[]probe.Operation{op(service, "vault-1", time.Second, history.OK)}, 0, 1},
+		"the pod itself":                 {[]probe.Operation{op(service, "vault-0", time.Second, history.OK)}, 1, 1},
+		"before the successor":           {[]probe.Operation{op(service, "vault-0", -time.Second, history.OK)}, 0, 0},
+		"when it may be active again":    {[]probe.Operation{op(service, "vault-0", time.Minute, history.OK)}, 0, 0},
+		"responses without a pod name":   {[]probe.Operation{op(service, "", time.Second, history.OK)}, 0, 0},
+		"direct request, no response":    {[]probe.Operation{op(service, "", time.Second, history.OK), op("vault-0", "", time.Second, history.Unknown)}, 0, 1},
+		"direct request, served":         {[]probe.Operation{op(service, "", time.Second, history.OK), op("vault-0", "", time.Second, history.OK)}, 1, 1},
+		"direct request, forwarded":      {[]probe.Operation{op("vault-0", "", 11*time.Second, history.OK)}, 0, 0},
+		"direct request to another pod":  {[]probe.Operation{op("vault-1", "", time.Second, history.OK)}, 0, 0},
+		"named, no direct response":      {[]probe.Operation{op(service, "vault-0", time.Second, history.OK), op("vault-0", "", time.Second, history.Unknown)}, 1, 1},
+		"only a direct request succeeds": {[]probe.Operation{op("vault-0", "vault-0", time.Second, history.OK)}, 1, 1},
 	} {
 		if own, judged := alone.Own(c.ops); len(own) != c.own || judged != c.judged {
-			t.Errorf("%s: %d answers of its own among %d, want %d among %d", name, len(own), judged, c.own, c.judged)
+			t.Errorf("%s: the pod served %d of %d operations, want %d of %d", name, len(own), judged, c.own, c.judged)
 		}
 	}
 }

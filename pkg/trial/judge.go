@@ -28,15 +28,15 @@ func Repeat(ctx context.Context, r *conformance.Case, p Plan, judge func(Result)
 type runner struct {
 	r   *conformance.Case
 	run func(ctx context.Context, n int, p Plan) (Result, error)
-	// freshen prepares Vault for the next trial.
-	freshen func(ctx context.Context, last Result) error
+	// resetBackoff prepares Vault for the next trial.
+	resetBackoff func(ctx context.Context, last Result) error
 }
 
 func onCluster(r *conformance.Case) runner {
 	return runner{
-		r:       r,
-		run:     func(ctx context.Context, n int, p Plan) (Result, error) { return Run(ctx, r, n, p) },
-		freshen: func(ctx context.Context, last Result) error { return Freshen(ctx, r, last) },
+		r:            r,
+		run:          func(ctx context.Context, n int, p Plan) (Result, error) { return Run(ctx, r, n, p) },
+		resetBackoff: func(ctx context.Context, last Result) error { return Freshen(ctx, r, last) },
 	}
 }
 
@@ -62,11 +62,11 @@ func (t runner) collect(ctx context.Context, p Plan, judge func(Result) error) (
 		if err := judge(res); err != nil {
 			bad = append(bad, err)
 		}
-		results = append(results, res.judged())
+		results = append(results, res.withoutEvents())
 		if enough(bad, len(results), t.r.Trials) {
-			return results, someOf(bad, len(results))
+			return results, summarizeTrials(bad, len(results))
 		}
-		if err := t.freshen(ctx, res); err != nil {
+		if err := t.resetBackoff(ctx, res); err != nil {
 			return results, Weigh(append(bad, t.r.CannotTell(err)))
 		}
 	}
@@ -95,13 +95,13 @@ func Each[T any](trials []T, judge func(n int, one T) error) error {
 			bad = append(bad, err)
 		}
 	}
-	return someOf(bad, len(trials))
+	return summarizeTrials(bad, len(trials))
 }
 
-// someOf sums up what was wrong with some of the trials. A promise that was broken in one
-// outweighs others that could not be judged.
-func someOf(bad []error, trials int) error {
-	bad = weighAgain(bad, trials)
+// summarizeTrials combines the errors of the trials that did not pass. A failure takes precedence over
+// inconclusive trials.
+func summarizeTrials(bad []error, trials int) error {
+	bad = resolveReelections(bad, trials)
 	switch broken := slices.IndexFunc(bad, conformance.Broken); {
 	case len(bad) == 0:
 		return nil
@@ -119,8 +119,8 @@ func someOf(bad []error, trials int) error {
 // inconclusive.
 func Weigh(errs []error) error {
 	errs = slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return err == nil })
-	if slices.ContainsFunc(errs, func(err error) bool { return !isWonAgain(err) }) {
-		errs = slices.DeleteFunc(errs, isWonAgain) // other trials may settle that one, but not the rest
+	if slices.ContainsFunc(errs, func(err error) bool { return !isReelected(err) }) {
+		errs = slices.DeleteFunc(errs, isReelected) // other trials may settle that one, but not the rest
 	}
 	broken := slices.IndexFunc(errs, conformance.Broken)
 	if broken < 0 || len(errs) == 1 {
@@ -148,7 +148,7 @@ func HeldToBudget(r *conformance.Case, results []Result, budget time.Duration) e
 
 func heldToBudget(r *conformance.Case, results []Result, budget, median time.Duration) error {
 	judge := func(results []Result, budget time.Duration) error {
-		return errors.Join(WithinBudget(results, budget), asUsual(results, median))
+		return errors.Join(WithinBudget(results, budget), checkMedian(results, median))
 	}
 	err := judge(results, budget)
 	if err == nil {
@@ -163,11 +163,10 @@ func heldToBudget(r *conformance.Case, results []Result, budget, median time.Dur
 	return excused(r, results, err)
 }
 
-// asUsual judges the median of the outages. One of two trials, or a single one, may be the odd
-// one out. Raft may hand over to a pod that gets no vote, as often as every fifth time after many faults,
-// and only our sidecar sees that soon: of a Vault without it one handover in five is enough to show that
-// it makes them.
-func asUsual(results []Result, usual time.Duration) error {
+// checkMedian checks the median outage. It needs at least three trials, because one may be an outlier. Raft can
+// transfer leadership to a pod that gets no votes, as often as one time in five after many faults, and only our
+// sidecar detects that quickly. Without the sidecar, one fast transfer in five is enough to show that transfers work.
+func checkMedian(results []Result, usual time.Duration) error {
 	if usual <= 0 || len(results) < 3 {
 		return nil
 	}
@@ -180,7 +179,7 @@ func asUsual(results []Result, usual time.Duration) error {
 		return nil
 	}
 	return fmt.Errorf("%s of %d outages lasted %s (%s of %s, %s) or longer, want at most %s%s%s",
-		part, len(results), one.lasted(), one.Kind, one.Target, one.ID, usual, where(one.Phases), one.because())
+		part, len(results), one.lasted(), one.Kind, one.Target, one.ID, usual, describeMilestones(one.Phases), one.slowRecoveryHint())
 }
 
 // WithinBudget checks the 95th percentile of the outages against budget. With fewer than twenty trials,
@@ -203,7 +202,7 @@ func WithinBudget(results []Result, budget time.Duration) error {
 	}
 	return fmt.Errorf("after %s (%s of %s), an outage began at %s and lasted %s, budget %s; %d operations failed, first error: %s%s%s",
 		worst.ID, worst.Kind, worst.Target, Clock(worst.Outage.Start), worst.lasted(), budget,
-		worst.Outage.Failed, worst.Outage.FirstError, where(worst.Phases), worst.because())
+		worst.Outage.Failed, worst.Outage.FirstError, describeMilestones(worst.Phases), worst.slowRecoveryHint())
 }
 
 // Ended returns an error if requests were still failing at the end of the trial.
@@ -222,8 +221,8 @@ func byOutage(results []Result) []Result {
 // milestoneText turns the name of a milestone, which is part of metric names, into words for a message.
 var milestoneText = strings.NewReplacer("_", " ", "labelled", "labeled")
 
-// where lists when each milestone of the recovery was reached, as the end of a message.
-func where(p report.Phases) string {
+// describeMilestones lists when each milestone of the recovery was reached, as the end of a message.
+func describeMilestones(p report.Phases) string {
 	text := ""
 	for _, m := range milestones {
 		name, at := milestoneText.Replace(m.name), m.at(p)

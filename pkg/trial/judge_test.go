@@ -54,9 +54,9 @@ func TestWithinBudget(t *testing.T) {
 	}
 }
 
-// A hand-over that never works is no faster than a SIGKILL, and must not pass for one that
+// A leadership transfer that never works is no faster than a SIGKILL, and must not be mistaken for one that
 // failed once.
-func TestAsUsual(t *testing.T) {
+func TestCheckMedian(t *testing.T) {
 	usual := 2 * time.Second
 	fast, slow := outage(time.Second), outage(5*time.Second)
 	plainly := func(res Result) Result { res.Vault = target.Traits{Product: target.ProductVault}; return res }
@@ -68,7 +68,7 @@ func TestAsUsual(t *testing.T) {
 		"no sidecar, never":    {[]Result{plainly(slow), plainly(slow), plainly(slow)}, "four fifths of 3 outages lasted 5s"},
 		"as usual":             {[]Result{fast, fast, fast, fast, slow}, ""},
 		"most are slow":        {[]Result{fast, slow, fast, slow, slow}, "half of 5 outages lasted 5s"},
-		"too few to tell":      {[]Result{slow, slow}, ""},
+		"too few trials":       {[]Result{slow, slow}, ""},
 		"three, the most slow": {[]Result{fast, slow, slow}, "want at most 2s; after the injection"},
 	} {
 		err := HeldToBudget(&conformance.Case{Usual: usual}, c.results, 7*time.Second)
@@ -77,7 +77,7 @@ func TestAsUsual(t *testing.T) {
 		}
 	}
 	if err := HeldToBudget(&conformance.Case{}, []Result{slow, slow, slow}, 7*time.Second); err != nil {
-		t.Errorf("nothing says what is usual, and: %v", err)
+		t.Errorf("without a median budget: %v", err)
 	}
 }
 
@@ -92,41 +92,41 @@ func TestMilestonesOfAResult(t *testing.T) {
 	}
 }
 
-func TestSomeOf(t *testing.T) {
+func TestSummarizeTrials(t *testing.T) {
 	first, second := errors.New("first"), errors.New("second")
 	for want, err := range map[string]error{
-		"first": someOf([]error{first}, 1),
-		"2 of 20 trials did not pass; first: first": someOf([]error{first, second}, 20),
+		"first": summarizeTrials([]error{first}, 1),
+		"2 of 20 trials did not pass; first: first": summarizeTrials([]error{first, second}, 20),
 	} {
 		if err == nil || err.Error() != want || !errors.Is(err, first) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	if err := someOf(nil, 20); err != nil {
+	if err := summarizeTrials(nil, 20); err != nil {
 		t.Error(err)
 	}
 }
 
-// A trial that could not be judged takes nothing back from one that broke a promise.
-func TestABrokenPromiseOutweighsWhatCouldNotBeJudged(t *testing.T) {
+// An inconclusive trial does not hide a failed one.
+func TestFailureTakesPrecedenceOverInconclusive(t *testing.T) {
 	r := &conformance.Case{}
 	broken, starved, unproved := errors.New("two pods were active"), r.Inconclusive("too little traffic"), fmt.Errorf("trial 3: %w", fault.ErrNoWitness)
 	for name, err := range map[string]error{
-		"some, the first broken": someOf([]error{broken, starved}, 20),
-		"some, the last broken":  someOf([]error{starved, broken}, 20),
+		"some, the first broken": summarizeTrials([]error{broken, starved}, 20),
+		"some, the last broken":  summarizeTrials([]error{starved, broken}, 20),
 		"ended by another":       Weigh([]error{broken, unproved}),
 		"the last of three":      Weigh([]error{starved, unproved, broken}),
 	} {
 		if !conformance.Broken(err) || !errors.Is(err, broken) {
-			t.Errorf("%s: %v counts as not judged", name, err)
+			t.Errorf("%s: %v is inconclusive, want a failure", name, err)
 		}
 	}
 	err := Weigh([]error{starved, unproved})
 	if conformance.Broken(err) || !errors.Is(err, fault.ErrNoWitness) {
-		t.Errorf("%v counts as a broken promise", err)
+		t.Errorf("%v is a failure, want inconclusive", err)
 	}
 	if text := Weigh([]error{starved, broken}).Error(); !strings.Contains(text, starved.Error()) {
-		t.Errorf("%q keeps silent about the other trial", text)
+		t.Errorf("%q does not mention the other trial", text)
 	}
 }
 

@@ -18,28 +18,28 @@ func NoneFailed(r *conformance.Case, ops []history.Op) error {
 	})
 }
 
-func noneFailed(r *conformance.Case, ops []history.Op, stoodStill func(history.Op) bool) error {
+func noneFailed(r *conformance.Case, ops []history.Op, stalled func(history.Op) bool) error {
 	failed := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op.Outcome == history.OK })
 	if len(failed) == 0 {
 		return nil
 	}
-	say := func(op history.Op) error {
+	describe := func(op history.Op) error {
 		return fmt.Errorf("%d of %d operations failed, want none; one (%s) sent at %s ended with outcome %s after %s: %s",
 			len(failed), len(ops), op.Kind, Clock(time.Unix(0, op.Call)), op.Outcome, Round(time.Duration(op.Return-op.Call)), op.Error)
 	}
 	for _, op := range failed {
-		if !Hung(op) || !stoodStill(op) {
-			return say(op)
+		if !Hung(op) || !stalled(op) {
+			return describe(op)
 		}
 	}
-	return r.Spoiled("%w; but the machine was overloaded at that time: rerun with less load on it", say(failed[0]))
+	return r.Spoiled("%w; but the machine was overloaded at that time: rerun with less load on it", describe(failed[0]))
 }
 
-// hang is how long an operation waits at least that shows that nobody answers it.
-const hang = time.Second
+// hangThreshold is the minimum duration of an operation that counts as hung.
+const hangThreshold = time.Second
 
 // Hung reports whether an operation was sent and got no response. A refused operation ends immediately and
 // does not count.
 func Hung(op history.Op) bool {
-	return op.Outcome != history.OK && op.Pod == "" && time.Duration(op.Return-op.Call) >= hang
+	return op.Outcome != history.OK && op.Pod == "" && time.Duration(op.Return-op.Call) >= hangThreshold
 }

@@ -32,9 +32,8 @@ func (r Result) slowdown() float64 {
 	return max(leastSlowdown, r.Contention/conformance.MaxContention)
 }
 
-// pause is how much longer a time may be because the machine stood still: by as long as it did, and by
-// one election if raft's leader gave its place up because it heard of nobody meanwhile. Where Vault is
-// Apart, the prober alone stood still.
+// pause returns the delay that a stall of the machine can explain: the length of the stall, plus one election if it
+// outlasted the raft leader's lease. If Vault runs on another machine (Apart), only the prober stalled.
 func (r Result) pause() time.Duration {
 	switch {
 	case r.Late <= conformance.MaxLateness:
@@ -46,8 +45,8 @@ func (r Result) pause() time.Duration {
 	}
 }
 
-// atBest is the shortest that the outage of a trial may have been on a machine of its own. One
-// that is still open at the end is none that a busy machine only made longer: it was waited for.
+// atBest returns the shortest outage that the trial might have had on an idle machine. An outage that is still
+// open is not shortened, because the trial already waited for it to end.
 func (r Result) atBest() probe.Window {
 	w := r.Outage
 	if w.Open {
@@ -58,8 +57,7 @@ func (r Result) atBest() probe.Window {
 	return w
 }
 
-// atWorst is the longest that something may take here which is to be over within a budget on a machine of
-// its own.
+// atWorst returns the budget extended by the delay that the machine's load can explain.
 func (r Result) atWorst(budget time.Duration) time.Duration {
 	return max(time.Duration(float64(budget)*r.slowdown()), budget+r.pause())
 }
@@ -80,7 +78,7 @@ func onlySlow(res Result, overloadSince func(time.Time) string) error {
 	if !res.Outage.Open {
 		return nil
 	}
-	from := res.End.Add(-share)
+	from := res.End.Add(-minBaseline)
 	total, succeeded := 0, 0
 	for _, e := range res.Events {
 		if e.Kind != timeline.Operation || e.At.Before(from) || !e.At.Before(res.End) {
@@ -100,7 +98,7 @@ func onlySlow(res Result, overloadSince func(time.Time) string) error {
 	return fmt.Errorf("after %s, requests were still slow when the trial ended, but %d of the last %d succeeded and %s", res.ID, succeeded, total, overload)
 }
 
-// atBest are the results as they would be if no trial had waited for its machine.
+// atBest returns the results with the delay that the machine's load can explain subtracted from each outage.
 func atBest(results []Result) []Result {
 	best := slices.Clone(results)
 	for i, res := range best {
@@ -110,8 +108,8 @@ func atBest(results []Result) []Result {
 	return best
 }
 
-// lasted is the length of the outage for a message: what clients saw, as in the report's table of faults,
-// and what was judged if that is less.
+// lasted formats the outage length for a message: the measured value, as in the report's fault table, and the
+// evaluated value if that is shorter.
 func (r Result) lasted() string {
 	judged := r.Outage.Length()
 	if r.deducted == 0 {

@@ -17,16 +17,15 @@ func TestExcused(t *testing.T) {
 	r := &conformance.Case{}
 	calm := []Result{{ID: "RES-01#1", Late: 30 * time.Millisecond}, {ID: "RES-01#2"}}
 	if err := excused(r, calm, beyond); err != beyond { //nolint:errorlint // the very error is wanted
-		t.Errorf("on a machine with time the outage is %v, want %v", err, beyond)
+		t.Errorf("on an idle machine: got %v, want %v", err, beyond)
 	}
 	starved := append(calm, Result{ID: "RES-01#3", Late: time.Second})
 	if err := excused(r, starved, beyond); !errors.Is(err, beyond) || !strings.Contains(err.Error(), "RES-01#3") || err.Error() == beyond.Error() {
-		t.Errorf("on a starved machine the outage is %v, want no judgement that names the trial", err)
+		t.Errorf("on an overloaded machine: got %v, want an inconclusive error that names the trial", err)
 	}
 }
 
-// TestStarvedTrialsExcuseOnlyThemselves: one late tick must not hide an outage of a trial
-// that had all its time.
+// A late tick in one trial must not hide the outage of another trial.
 func TestStarvedTrialsExcuseOnlyThemselves(t *testing.T) {
 	r := &conformance.Case{}
 	took := func(id string, outage, late time.Duration) Result {
@@ -37,12 +36,12 @@ func TestStarvedTrialsExcuseOnlyThemselves(t *testing.T) {
 		t.Errorf("%v, want the budget broken by %s", err, long.ID)
 	}
 	if err := HeldToBudget(r, []Result{took("RES-01#1", time.Second, 0), starved}, 4*time.Second); err == nil || conformance.Broken(err) {
-		t.Errorf("%v, want no judgement, since only a starved trial took long", err)
+		t.Errorf("%v, want inconclusive, because only a starved trial was slow", err)
 	}
 }
 
-// A machine that stood still explains as much, and one election if raft's leader gave up meanwhile.
-func TestAMachineThatStoodStillExcusesNoMoreThanThat(t *testing.T) {
+// A stall explains its own length, plus one election if it outlasted the raft leader's lease.
+func TestStallExplainsOnlyABoundedDelay(t *testing.T) {
 	r := &conformance.Case{}
 	const budget = 8 * time.Second
 	slow := target.Traits{Product: target.ProductVault, PerformanceMultiplier: 5}
@@ -58,10 +57,10 @@ func TestAMachineThatStoodStillExcusesNoMoreThanThat(t *testing.T) {
 		"a second, and an election":           {time.Second, 14 * time.Second, target.Traits{}, true, false},
 		"a second, and more than an election": {time.Second, 16 * time.Second, target.Traits{}, false, false},
 		"ten seconds":                         {10 * time.Second, 23 * time.Second, target.Traits{}, true, false},
-		"a leader that is more patient":       {time.Second, 14 * time.Second, slow, false, false},
-		"it gave up too":                      {3 * time.Second, 30 * time.Second, slow, true, false},
-		"the prober's machine alone":          {time.Second, 14 * time.Second, target.Traits{}, false, true},
-		"nobody elects":                       {time.Second, 10 * time.Second, target.Traits{Standalone: true}, false, false},
+		"a longer leader lease":               {time.Second, 14 * time.Second, slow, false, false},
+		"the longer lease expired too":        {3 * time.Second, 30 * time.Second, slow, true, false},
+		"only the prober's machine":           {time.Second, 14 * time.Second, target.Traits{}, false, true},
+		"standalone":                          {time.Second, 10 * time.Second, target.Traits{Standalone: true}, false, false},
 	} {
 		res := Result{ID: "RES-01#1", Late: c.late, Vault: c.vault, Apart: c.apart, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(0, 0).Add(c.outage)}}
 		inTime := InTime(r, res, budget, func(budget time.Duration) error { return WithinBudget([]Result{res}, budget) })
@@ -77,7 +76,7 @@ func TestAMachineThatStoodStillExcusesNoMoreThanThat(t *testing.T) {
 }
 
 // The contention of two cores explains no overrun. An overloaded machine explains twice the budget, or more.
-func TestACrowdedMachineExcusesNoMoreThanItCosts(t *testing.T) {
+func TestContentionExplainsOnlyABoundedDelay(t *testing.T) {
 	r := &conformance.Case{}
 	const budget = 4 * time.Second
 	for name, c := range map[string]struct {
@@ -86,17 +85,17 @@ func TestACrowdedMachineExcusesNoMoreThanItCosts(t *testing.T) {
 		open       bool
 		want       string // failed, unsure or nothing
 	}{
-		"in time":                         {3 * time.Second, 2, false, ""},
-		"late, on a machine of its own":   {5 * time.Second, 1.1, false, "failed"},
-		"late, on two cores":              {5 * time.Second, 2.5, false, "failed"},
-		"late, on a crowded one":          {7 * time.Second, 6, false, "unsure"},
-		"too late for that":               {9 * time.Second, 6, false, "failed"},
-		"too late for two busy cores":     {9 * time.Second, 10, false, "failed"},
-		"late, on an overloaded machine":  {11 * time.Second, 27, false, "unsure"},
-		"too late even for that":          {22 * time.Second, 27, false, "failed"},
-		"not over, on an overloaded one":  {5 * time.Second, 27, true, "failed"},
-		"not over, on a crowded machine":  {5 * time.Second, 2, true, "failed"},
-		"late, and nobody measured it so": {5 * time.Second, 0, false, "failed"},
+		"in time":                        {3 * time.Second, 2, false, ""},
+		"late, on a machine of its own":  {5 * time.Second, 1.1, false, "failed"},
+		"late, on two cores":             {5 * time.Second, 2.5, false, "failed"},
+		"late, on a crowded one":         {7 * time.Second, 6, false, "unsure"},
+		"too late for that":              {9 * time.Second, 6, false, "failed"},
+		"too late for two busy cores":    {9 * time.Second, 10, false, "failed"},
+		"late, on an overloaded machine": {11 * time.Second, 27, false, "unsure"},
+		"too late even for that":         {22 * time.Second, 27, false, "failed"},
+		"not over, on an overloaded one": {5 * time.Second, 27, true, "failed"},
+		"not over, on a crowded machine": {5 * time.Second, 2, true, "failed"},
+		"late, contention not measured":  {5 * time.Second, 0, false, "failed"},
 	} {
 		end := time.Unix(0, 0).Add(c.outage)
 		res := Result{ID: "RES-01#1", Contention: c.contention, Outage: probe.Window{Start: time.Unix(0, 0), End: end, Open: c.open}}
@@ -121,8 +120,8 @@ func TestACrowdedMachineExcusesNoMoreThanItCosts(t *testing.T) {
 	}
 }
 
-// The owner has to read how long clients were without Vault, also where less than that was judged.
-func TestAFindingOnACrowdedMachineTellsTheWholeOutage(t *testing.T) {
+// The message must give the measured outage even if a shorter one was evaluated.
+func TestFailureOnOverloadedMachineReportsTheFullOutage(t *testing.T) {
 	for want, c := range map[string]struct {
 		contention    float64
 		budget, usual time.Duration
@@ -164,13 +163,13 @@ func TestCrowded(t *testing.T) {
 		return []timeline.Event{{At: at, Kind: timeline.Contention, Value: ratio}, {At: at.Add(time.Minute), Kind: timeline.Contention, Value: "99"}}
 	}
 	if err := Crowded(r, sample("30"), at, at.Add(time.Second), nil); err != nil {
-		t.Errorf("nothing was wrong, and it says %v", err)
+		t.Errorf("without a failure: got %v", err)
 	}
 	if err := Crowded(r, sample("2"), at, at.Add(time.Second), broken); !conformance.Broken(err) {
 		t.Errorf("on a machine that is a little busy: %v, want it to fail", err)
 	}
 	if err := Crowded(r, sample("30"), at, at.Add(time.Second), broken); !errors.Is(err, broken) || conformance.Broken(err) {
-		t.Errorf("on a machine that stands still: %v, want no judgement", err)
+		t.Errorf("on an overloaded machine: %v, want inconclusive", err)
 	}
 	r.Traffic = &conformance.Traffic{Apart: true}
 	if err := Crowded(r, sample("30"), at, at.Add(time.Second), broken); !conformance.Broken(err) {
@@ -181,10 +180,10 @@ func TestCrowded(t *testing.T) {
 func TestFelt(t *testing.T) {
 	at := time.Unix(100, 0)
 	for name, c := range map[string]struct{ start, want time.Time }{
-		"clients failed a while later":     {at.Add(2 * time.Second), at.Add(2 * time.Second)},
-		"they never did":                   {time.Time{}, at},
-		"they did before":                  {at.Add(-time.Second), at},
-		"they did when it was long proved": {at.Add(time.Minute), at},
+		"clients failed a while later":  {at.Add(2 * time.Second), at.Add(2 * time.Second)},
+		"they never did":                {time.Time{}, at},
+		"they did before":               {at.Add(-time.Second), at},
+		"they failed after the witness": {at.Add(time.Minute), at},
 	} {
 		res := Result{At: at, Hit: at.Add(5 * time.Second), Outage: probe.Window{Start: c.start}}
 		if got := res.Felt(); !got.Equal(c.want) {

@@ -19,9 +19,8 @@ var milestones = []struct {
 	{"unsealed", func(p report.Phases) *float64 { return p.Unsealed }},
 }
 
-// spread is the median and the 95th percentile of many trials: of the outages, and of
-// each milestone over the trials that reached it. The names end in the unit. One trial has
-// none.
+// spread returns the median and 95th percentile of the outages, and of each milestone over the trials that reached
+// it. Each name ends in its unit. The result is empty for a single trial.
 func spread(results []Result) map[string]float64 {
 	figures := map[string]float64{}
 	if len(results) < 2 {

@@ -26,15 +26,14 @@ import (
 const (
 	// Calm is the length of the period before a fault that serves as its baseline.
 	Calm = 5 * time.Second
-	// share is how long the load flows at least before a fault and after its end, to
-	// show that what is seen in between comes from the fault; as long as whoever judges
-	// the whole run asks for (pkg/judge). Between two faults it is both.
-	share = 3 * time.Second
+	// minBaseline is the minimum time that the load runs before and after a fault, to show that the fault caused what
+	// happened in between. It matches what pkg/judge requires. Between two faults, one period serves both.
+	minBaseline = 3 * time.Second
 	// WholeTimeout is how long Vault may take to become healthy again. It matches the timeout for a standby
 	// restart in the rehearsal, because moving a cloud disk to another node takes minutes. Clients must be
 	// served much sooner, which the budgets enforce.
 	WholeTimeout = 5 * time.Minute
-	// faultTime is what a trial may take beside waiting for a whole Vault before its fault and after it.
+	// faultTime is how long a trial may take, excluding the waits for a healthy Vault before and after the fault.
 	faultTime = 4 * time.Minute
 )
 
@@ -54,8 +53,8 @@ type Plan struct {
 	Outage time.Duration
 }
 
-// patience is how long Vault may take to be whole again after the fault: no less than clients may wait.
-func (p Plan) patience() time.Duration { return max(WholeTimeout, p.Outage) }
+// recoveryTimeout is how long Vault may take to become healthy after the fault. It is at least the outage budget.
+func (p Plan) recoveryTimeout() time.Duration { return max(WholeTimeout, p.Outage) }
 
 // Struck describes a fault that has taken effect.
 type Struck struct {
@@ -91,9 +90,8 @@ type Result struct {
 	deducted time.Duration
 }
 
-// judged is what is kept of a result that was judged: the events of many trials together
-// would take more memory than all the rest.
-func (r Result) judged() Result {
+// withoutEvents returns the result without its events, which would dominate memory use over many trials.
+func (r Result) withoutEvents() Result {
 	r.Events = nil
 	return r
 }

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// darkFor is how long the node stays off unless its pod is bypassed sooner: longer than the budgets of its
-	// endpoint and of its clients, and shorter than the time after which Kubernetes itself notices (50 s, and
-	// 40 s in older versions), so that what helps is the stack's own doing. A node needs as long again to boot.
-	darkFor = 12 * time.Second
-	// darkUnfenced is how long it stays off at most for a Vault without a label fence: longer than Kubernetes takes to
-	// notice, because nothing else takes the pod out of its Service.
-	darkUnfenced = 75 * time.Second
-	// powerOffCheck is the check that the faults are reported under, whoever asks first.
+	// powerOffDuration is how long the node stays off unless its pod is bypassed sooner. It exceeds the endpoint and
+	// outage budgets, but not the time Kubernetes takes to detect the failure (50 s, or 40 s in older versions), so any
+	// recovery is due to the stack itself. The node takes about as long again to boot.
+	powerOffDuration = 12 * time.Second
+	// unfencedPowerOffDuration is the limit for a Vault without a label fence. It is longer than Kubernetes takes to
+	// detect the failure, because nothing else removes the pod from its Service.
+	unfencedPowerOffDuration = 75 * time.Second
+	// powerOffCheck is the check that the faults are reported under, regardless of which check runs them.
 	powerOffCheck = "RES-04"
 )
 
@@ -57,14 +57,14 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 			},
 			Hold: func(ctx context.Context, hit Struck) error {
 				if Learnt(r.Traits) && (!r.Traits.Fence || !r.Traits.ActiveRoute) {
-					return FlowUntilBypassed(ctx, r, hit, hit.At.Add(darkUnfenced))
+					return FlowUntilBypassed(ctx, r, hit, hit.At.Add(unfencedPowerOffDuration))
 				}
-				return FlowUntilBypassed(ctx, r, hit, hit.At.Add(darkFor))
+				return FlowUntilBypassed(ctx, r, hit, hit.At.Add(powerOffDuration))
 			},
 			Outage: r.BudgetOf(powerOffCheck),
 		}, func(res Result) error {
 			after, err := r.Target.Client.CoreV1().Pods(before.Namespace).Get(ctx, before.Name, metav1.GetOptions{})
-			if apierrors.IsNotFound(err) && r.Traits.Deployment { // which may replace it
+			if apierrors.IsNotFound(err) && r.Traits.Deployment { // a Deployment may replace the pod
 				after, err = &before, nil
 			}
 			if err != nil {

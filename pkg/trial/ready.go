@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// attempts is how often Vault may be restless just before a fault until the trial is given up.
-	attempts = 3
-	// calmRatio is which part of the operations has to succeed before a fault, as probe.CheckTraffic
-	// demands afterwards.
+	// maxUnstableAttempts is how often Vault may be unstable just before a fault until the trial is abandoned.
+	maxUnstableAttempts = 3
+	// calmRatio is the fraction of operations that must succeed before a fault. probe.CheckTraffic later requires
+	// the same.
 	calmRatio = 0.99
 )
 
@@ -28,7 +28,7 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 	machine := admission{r: r, id: res.ID, overload: func(from, to time.Time) string { return Overload(r, from, to) }}
 	admit := func() (discarded bool, err error) {
 		if discarded, err = machine.wait(ctx); discarded {
-			span.Fault = time.Now().Add(-share) // the baseline starts after the overload
+			span.Fault = time.Now().Add(-minBaseline) // the baseline starts after the overload
 		}
 		return discarded, err
 	}
@@ -53,12 +53,11 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 		res.Kind, res.Target = broken.Kind(), broken.Target()
 
 		now := time.Now()
-		// What went wrong in the last attempt, which ended at span.Fault, is not seen again.
+		// Exclude the previous attempt, which ended at span.Fault.
 		span = probe.Span{Start: later(calmSince(r.Log.Since(now), now), span.Fault)}
-		// A moment that the seed decides, so that faults do not all hit in step
-		// with some timer of Vault.
+		// Add seeded jitter so that faults do not synchronize with one of Vault's timers.
 		jitter := time.Duration(r.Rand.Int64N(int64(time.Second)))
-		if err := FlowUntil(ctx, r, span.Start.Add(share+jitter)); err != nil {
+		if err := FlowUntil(ctx, r, span.Start.Add(minBaseline+jitter)); err != nil {
 			return nil, span, err
 		}
 		if discarded, err := admit(); err != nil {
@@ -67,19 +66,19 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 			continue
 		}
 		span.Fault = time.Now()
-		why := restless(r.Log.Since(span.Start), span, res.Active)
+		why := checkStable(r.Log.Since(span.Start), span, res.Active)
 		if why == nil {
 			return broken, span, nil
 		}
-		if unstable++; unstable == attempts {
-			return nil, span, r.Inconclusive("Vault was not stable before the fault, %d times in a row: %w", attempts, why)
+		if unstable++; unstable == maxUnstableAttempts {
+			return nil, span, r.Inconclusive("Vault was not stable before the fault, %d times in a row: %w", maxUnstableAttempts, why)
 		}
 		r.Repeat(fmt.Errorf("%s was discarded before its injection, because Vault was not stable: %w", res.ID, why))
 	}
 }
 
-// restless says what went wrong between the start of a span and its fault; nil if nothing did.
-func restless(events []timeline.Event, span probe.Span, active string) error {
+// checkStable returns an error if the leader changed or too many operations failed in a span before its fault.
+func checkStable(events []timeline.Event, span probe.Span, active string) error {
 	says := map[string]string{}
 	leads := ""
 	for _, e := range events {

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// watchReturn calls Return aside. The function that it gives ends that, and returns its error.
+// watchReturn runs p.Return in the background. The returned function stops it and returns its error.
 func (p Plan) watchReturn(ctx context.Context, hit Struck) func() error {
 	if p.Return == nil {
 		return func() error { return nil }
@@ -27,15 +27,15 @@ func (p Plan) watchReturn(ctx context.Context, hit Struck) func() error {
 	}
 }
 
-// notWhole judges a Vault that is not whole in time. On a machine that stands still its pods may only be
-// slow to say what they are: that is no judgement, as long as Kubernetes takes all of them for ready and
-// clients are served again. Where all of them do answer, it is the active one that is wrong.
-func notWhole(r *conformance.Case, res Result, left []target.PodState, wrong error) error {
+// unhealthyResult evaluates a Vault that did not become healthy in time. On an overloaded machine, status requests
+// may merely be slow, so the result is inconclusive if all pods are Ready and the outage has ended. If all pods did
+// respond, the problem is with the active pod, and the check fails.
+func unhealthyResult(r *conformance.Case, res Result, left []target.PodState, wrong error) error {
 	why := res.Overload()
 	if why == "" || res.Outage.Open || left != nil && len(left) != r.Target.Replicas {
 		return wrong
 	}
-	silent := left == nil // so is the API server
+	silent := left == nil // the API server did not respond
 	for _, s := range left {
 		if !s.Ready() || s.Err == nil && !s.Unsealed() {
 			return wrong
@@ -48,8 +48,7 @@ func notWhole(r *conformance.Case, res Result, left []target.PodState, wrong err
 	return r.Spoiled("%w; but %s", wrong, why)
 }
 
-// stillSealed names who was to unseal the pods that stayed sealed, as the end of a message; it is
-// empty if there is none.
+// stillSealed returns a message suffix that names the unsealer responsible for a sealed pod, or "" if there is none.
 func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodState) string {
 	for _, s := range states {
 		if s.Err != nil || !s.Initialized || !s.Sealed {
@@ -64,7 +63,7 @@ func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodSt
 	return ""
 }
 
-// leftSealed says what an unsealer missed.
+// leftSealed returns a message suffix that describes what the unsealer missed.
 func leftSealed(pod corev1.Pod, container, unsealer string) string {
 	for _, c := range pod.Status.ContainerStatuses {
 		if c.Name == container && c.RestartCount > 0 {
@@ -89,7 +88,7 @@ func reopened(res Result, pod string, budget time.Duration) error {
 	if budget <= 0 {
 		return errors.New("no budget is set for unsealing a pod: set the budget of " + allPodsCheck)
 	}
-	var since time.Time // zero while it is not sealed
+	var since time.Time // zero unless the pod is sealed
 	for _, e := range res.Events {
 		if e.Kind != timeline.Seal || e.Subject != pod || e.At.Before(res.At) {
 			continue

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// An unsealer that looks once a minute leaves a pod sealed that long, which an outage does not show.
+// An unsealer that polls once a minute leaves a pod sealed for that long without causing an outage.
 func TestReopened(t *testing.T) {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	seal := func(value string, after time.Duration) timeline.Event {
@@ -25,11 +25,11 @@ func TestReopened(t *testing.T) {
 		events []timeline.Event
 		want   string
 	}{
-		"at once":             {[]timeline.Event{seal("unreachable", time.Second), seal("sealed", 3*time.Second), seal("unsealed", 4*time.Second)}, ""},
-		"a minute later":      {[]timeline.Event{seal("sealed", 3*time.Second), seal("unsealed", 58*time.Second)}, "pod vault-0 stayed sealed for 55s, starting at 12:00:03.000"},
-		"slow to start alone": {[]timeline.Event{seal("unreachable", time.Second), seal("unsealed", time.Minute)}, ""},
-		"it was so before":    {[]timeline.Event{seal("sealed", -time.Hour), seal("unsealed", -time.Minute)}, ""},
-		"never":               {nil, ""},
+		"at once":            {[]timeline.Event{seal("unreachable", time.Second), seal("sealed", 3*time.Second), seal("unsealed", 4*time.Second)}, ""},
+		"a minute later":     {[]timeline.Event{seal("sealed", 3*time.Second), seal("unsealed", 58*time.Second)}, "pod vault-0 stayed sealed for 55s, starting at 12:00:03.000"},
+		"only slow to start": {[]timeline.Event{seal("unreachable", time.Second), seal("unsealed", time.Minute)}, ""},
+		"it was so before":   {[]timeline.Event{seal("sealed", -time.Hour), seal("unsealed", -time.Minute)}, ""},
+		"never":              {nil, ""},
 	} {
 		err := reopened(Result{ID: "RES-02#1", Kind: "process-kill", Target: "vault-0", At: at, Events: c.events}, "vault-0", 20*time.Second)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -41,30 +41,30 @@ func TestReopened(t *testing.T) {
 	}
 }
 
-// A container that restarts alone is no new pod to whoever waits for one.
-func TestWhoLeftAPodSealed(t *testing.T) {
+// An unsealer that watches only for new pods misses a container restart.
+func TestLeftSealedNamesTheUnsealer(t *testing.T) {
 	pod := func(restarts int32) corev1.Pod {
 		return corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", RestartCount: restarts}}}}
 	}
 	if got := leftSealed(pod(1), "vault", "bank-vaults"); !strings.Contains(got, "restarted in the same pod, and bank-vaults did not unseal it") {
-		t.Errorf("of a container that restarted it says %q", got)
+		t.Errorf("restarted container: got %q", got)
 	}
 	if got := leftSealed(pod(0), "vault", "a script"); got != "; a script did not unseal it" {
-		t.Errorf("of a new pod it says %q", got)
+		t.Errorf("new pod: got %q", got)
 	}
 }
 
-// A disk that follows its pod takes minutes, and who allows clients more than that allows it the pods too.
-func TestPatience(t *testing.T) {
+// Moving a disk with its pod takes minutes. A longer outage budget also extends the recovery timeout.
+func TestRecoveryTimeout(t *testing.T) {
 	for outage, want := range map[time.Duration]time.Duration{0: WholeTimeout, 8 * time.Second: 5 * time.Minute, 10 * time.Minute: 10 * time.Minute} {
-		if got := (Plan{Outage: outage}).patience(); got != want {
+		if got := (Plan{Outage: outage}).recoveryTimeout(); got != want {
 			t.Errorf("with a budget of %s pods have %s to be back, want %s", outage, got, want)
 		}
 	}
 }
 
-// A machine that stands still keeps sound pods from answering in time, and seals none.
-func TestNotWholeInTime(t *testing.T) {
+// An overloaded machine delays the responses of healthy pods, but does not seal them.
+func TestUnhealthyResult(t *testing.T) {
 	pod := func(ready corev1.ConditionStatus, silent, sealed bool) target.PodState {
 		s := target.PodState{Initialized: true, Sealed: sealed}
 		s.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
@@ -91,9 +91,9 @@ func TestNotWholeInTime(t *testing.T) {
 		"none of them is active":          {time.Second, []target.PodState{sound, sound}, false, false},
 		"silence to clients too":          {time.Second, []target.PodState{slow, slow}, false, true},
 	} {
-		err := notWhole(r, Result{Late: c.late, Outage: probe.Window{Open: c.open}}, c.left, errors.New("pod vault-0 does not answer"))
+		err := unhealthyResult(r, Result{Late: c.late, Outage: probe.Window{Open: c.open}}, c.left, errors.New("pod vault-0 does not answer"))
 		if conformance.IsSpoiled(err) != c.spoiled || conformance.Broken(err) == c.spoiled {
-			t.Errorf("%s: %v, want it to be no judgement: %t", name, err, c.spoiled)
+			t.Errorf("%s: %v, want inconclusive=%t", name, err, c.spoiled)
 		}
 	}
 }

@@ -21,11 +21,11 @@ import (
 // for an overloaded machine before the injection. It returns an error, which the check should return as its
 // result, if there was no witness, too little traffic or no recovery.
 func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, admissionTimeout+WholeTimeout+p.patience()+faultTime)
+	ctx, cancel := context.WithTimeout(ctx, admissionTimeout+WholeTimeout+p.recoveryTimeout()+faultTime)
 	defer cancel()
 	check := cmp.Or(p.Check, r.Check.ID)
 	res := Result{ID: r.FaultID(check, n), Vault: TraitsOf(ctx, r)}
-	// Whatever else is wrong with asking, the pods' states tell better.
+	// Other errors are ignored here, because the pod states report them more clearly.
 	if _, err := r.Target.Unsealer(ctx); errors.Is(err, target.ErrNoUnsealer) {
 		return res, r.Skip("a fault could leave Vault sealed: %v", err)
 	}
@@ -49,8 +49,8 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		return res, notInjected(ctx, r, record, note, err)
 	}
 	note("injected")
-	undo, atLast := undoing(r, res.ID, injected)
-	r.Defer(atLast)
+	undo, cleanup := undoFuncs(r, res.ID, injected)
+	r.Defer(cleanup)
 	hit := Struck{Trial: n, At: res.At, Active: res.Active}
 	verdict := func() error {
 		witness, err := Witness(ctx, injected)
@@ -76,15 +76,15 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		record.RecoveredAt = time.Now()
 	}
 	seen := p.watchReturn(ctx, hit)
-	left, wholeErr := waitHealthy(ctx, r.Target, p.patience())
+	left, healthErr := waitHealthy(ctx, r.Target, p.recoveryTimeout())
 	span.Recovered = time.Now()
 	returnErr := seen()
-	if p.Hold == nil && wholeErr == nil {
+	if p.Hold == nil && healthErr == nil {
 		note("recovered")
 		record.RecoveredAt = span.Recovered
 	}
 	flow := func(d time.Duration) error { return r.Traffic.Flow(ctx, d) }
-	flowErr := errors.Join(flow(share), probe.Settle(func() (open bool, err error) {
+	flowErr := errors.Join(flow(minBaseline), probe.Settle(func() (open bool, err error) {
 		span.End = time.Now()
 		err = caughtUp(ctx, r, span)
 		res.Events = r.Log.Since(span.Start)
@@ -92,12 +92,12 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		return res.Outage.Open, err
 	}, flow))
 
-	leave(r, res.ID, span.End)
+	noteDisruptionEnd(r, res.ID, span.End)
 	res.Hit, res.Ending, res.Undone, res.End = record.WitnessedAt, record.EndingAt, record.RecoveredAt, span.End
 	machine := r.Traffic.Machine(res.Events, span.Fault, span.End)
 	res.Late, res.Contention, res.Apart = machine.Late, machine.Contention, r.Traffic.Apart
 	res.Phases = probe.Phases(res.Events, probe.Hit{At: res.At, Until: span.End, Active: res.Active, Service: r.Target.ActiveService})
-	// Too little traffic could not have seen an outage.
+	// Too little traffic could miss an outage.
 	trafficErr := probe.CheckTraffic(res.Events, span, r.Traffic.RateDuring(span))
 	record.OutageMS, record.Phases, record.Overload = res.Outage.MS(), res.Phases, res.Overload()
 	expired := r.Traffic.Expired(span.End)
@@ -114,15 +114,15 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		r.Measure(Name(r, n, what), value)
 	}
 	switch {
-	case wholeErr != nil && ctx.Err() != nil:
-		wholeErr = r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, wholeErr)
-	case wholeErr != nil:
-		wholeErr = notWhole(r, res, left, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.patience(), res.Kind, res.Target, wholeErr, stillSealed(ctx, r, left)))
+	case healthErr != nil && ctx.Err() != nil:
+		healthErr = r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, healthErr)
+	case healthErr != nil:
+		healthErr = unhealthyResult(r, res, left, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.recoveryTimeout(), res.Kind, res.Target, healthErr, stillSealed(ctx, r, left)))
 	}
 	if slowErr != nil {
 		slowErr = r.Spoiled("%w", slowErr)
 	}
-	err = firstFailure(r.CannotTell(expired), verdict, returnErr, wholeErr, r.CannotTell(flowErr), slowErr, Crowded(r, res.Events, span.Start, span.End, r.CannotTell(trafficErr)))
+	err = firstFailure(r.CannotTell(expired), verdict, returnErr, healthErr, r.CannotTell(flowErr), slowErr, Crowded(r, res.Events, span.Start, span.End, r.CannotTell(trafficErr)))
 	if err == nil || !record.Witnessed() {
 		return res, err
 	}
@@ -199,7 +199,7 @@ func waitHealthy(ctx context.Context, t *target.Target, within time.Duration) ([
 	return t.AwaitWhole(ctx)
 }
 
-// measure puts the numbers of a trial into the report.
+// measure adds a trial's measurements to the report.
 func measure(r *conformance.Case, n int, res Result, a probe.Availability) {
 	name := func(what string) string { return Name(r, n, what) }
 	r.Measure(name("outage_ms"), math.Round(res.Outage.MS()))

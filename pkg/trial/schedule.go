@@ -25,12 +25,12 @@ type Followed struct {
 // injection.
 func Follow(ctx context.Context, r *conformance.Case, steps []schedule.Step, plan func(schedule.Step) Plan, judge func(schedule.Step, Result) error) (Followed, error) {
 	t := onCluster(r)
-	t.freshen = func(ctx context.Context, _ Result) error { return freshenAll(ctx, r) }
+	t.resetBackoff = func(ctx context.Context, _ Result) error { return resetAllBackoffs(ctx, r) }
 	return t.follow(ctx, steps, plan, judge)
 }
 
 func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(schedule.Step) Plan, judge func(schedule.Step, Result) error) (Followed, error) {
-	t.r.Trials = len(steps) // a step is a trial, and is named as one
+	t.r.Trials = len(steps) // each step is reported as a trial
 	var f Followed
 	var bad []error
 	var budget time.Duration // the longest of any step
@@ -48,12 +48,12 @@ func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(sch
 			if err := judge(s, res); err != nil {
 				bad = append(bad, fmt.Errorf("%s: %w", s, err))
 			}
-			f.Results = append(f.Results, res.judged())
+			f.Results = append(f.Results, res.withoutEvents())
 		}
 		if s.N == len(steps) {
 			return nil
 		}
-		return t.r.CannotTell(t.freshen(ctx, res))
+		return t.r.CannotTell(t.resetBackoff(ctx, res))
 	})
 	for name, ms := range spread(f.Results) {
 		t.r.Measure(name, ms)
@@ -61,5 +61,5 @@ func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(sch
 	if err != nil {
 		return f, orOverrun(t.r, Weigh(append(bad, err)), f.Results, budget)
 	}
-	return f, orOverrun(t.r, someOf(bad, len(steps)), f.Results, budget)
+	return f, orOverrun(t.r, summarizeTrials(bad, len(steps)), f.Results, budget)
 }

@@ -18,9 +18,9 @@ func simulatedCase(trials int) *conformance.Case {
 
 func simulatedRunner(r *conformance.Case, run func(ctx context.Context, n int) (Result, error)) runner {
 	return runner{
-		r:       r,
-		run:     func(ctx context.Context, n int, _ Plan) (Result, error) { return run(ctx, n) },
-		freshen: func(context.Context, Result) error { return nil },
+		r:            r,
+		run:          func(ctx context.Context, n int, _ Plan) (Result, error) { return run(ctx, n) },
+		resetBackoff: func(context.Context, Result) error { return nil },
 	}
 }
 

@@ -23,7 +23,7 @@ type Blow struct {
 // Strike injects the n-th fault of a check. The fault is undone however the check ends. The check should
 // return the error as its result.
 func Strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*Blow, error) {
-	if err := keepsData(ctx, r, f); err != nil {
+	if err := checkDataSafety(ctx, r, f); err != nil {
 		return nil, err
 	}
 	b := &Blow{r: r, fault: f, record: report.Fault{
@@ -36,9 +36,9 @@ func Strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*Bl
 	}
 	b.note("injected")
 	b.hit = hit
-	var atLast func(context.Context) error
-	b.undo, atLast = undoing(r, b.record.ID, hit)
-	r.Defer(atLast)
+	var cleanup func(context.Context) error
+	b.undo, cleanup = undoFuncs(r, b.record.ID, hit)
+	r.Defer(cleanup)
 	return b, nil
 }
 
@@ -78,7 +78,7 @@ func (b *Blow) Over() {
 // injected.
 func (b *Blow) Report(ctx context.Context) {
 	if !b.record.RecoveredAt.IsZero() {
-		defer func() { leave(b.r, b.record.ID, time.Now()) }()
+		defer func() { noteDisruptionEnd(b.r, b.record.ID, time.Now()) }()
 	}
 	// The verdict on the run needs some load after every fault, also after the last one.
 	if b.r.Traffic != nil && FlowUntil(ctx, b.r, b.record.RecoveredAt.Add(probe.Calm)) == nil && CaughtUp(ctx, b.r) == nil {

@@ -11,20 +11,19 @@ import (
 )
 
 const (
-	// enoughAgain is in how many trials, and in no other, the pod that was hit has to win the election
-	// again until it counts as shown that no standby can: a sound one wins up to one in three.
-	enoughAgain = 4
-	// surelyElected is after how long standbys that are left to themselves have elected one of them,
-	// with raft's performance_multiplier 1.
-	surelyElected = 10 * time.Second
+	// maxReelections is the number of trials, all won by the faulted pod, after which no standby is considered able to
+	// take over. In a healthy cluster, the faulted pod wins up to one election in three.
+	maxReelections = 4
+	// maxElectionTime is the time within which the standbys elect a leader, with raft's performance_multiplier 1.
+	maxElectionTime = 10 * time.Second
 )
 
-// wonAgain is that nobody but the pod that was hit became active after a fault. With raft's default
-// performance_multiplier standbys wait for 5 s and more before they ask for votes, and a pod that is
-// back by then may win by right: one trial does not tell whether a standby could.
-type wonAgain struct{ what string }
+// reelectedError means that only the faulted pod became active after a fault. With raft's default
+// performance_multiplier, standbys wait 5 s or more before they request votes, and a pod that is back by then can win
+// legitimately. One trial therefore does not show whether a standby can take over.
+type reelectedError struct{ what string }
 
-func (e wonAgain) Error() string { return e.what }
+func (e reelectedError) Error() string { return e.what }
 
 // TookOver checks that another pod took over from the faulted one. A Vault that only recovers on the same
 // pod is not highly available. If that pod returned soon enough to win the election legitimately, the
@@ -33,18 +32,18 @@ func TookOver(res Result) error {
 	if res.Phases.Elected == nil {
 		return fmt.Errorf("no pod became active after %s (%s of %s); want a standby to take over from %s", res.ID, res.Kind, res.Target, res.Active)
 	}
-	if res.Vault.Standalone || !res.againAlone() {
+	if res.Vault.Standalone || !res.onlyFaultedPodReelected() {
 		return nil
 	}
-	again := wonAgain{fmt.Sprintf("after %s (%s of %s), only %s itself became active again; want a standby to take over", res.ID, res.Kind, res.Target, res.Active)}
-	if away := res.back().Sub(res.At); away >= ElectionTime(res.Vault, surelyElected) {
+	again := reelectedError{fmt.Sprintf("after %s (%s of %s), only %s itself became active again; want a standby to take over", res.ID, res.Kind, res.Target, res.Active)}
+	if away := res.electableAt().Sub(res.At); away >= ElectionTime(res.Vault, maxElectionTime) {
 		return fmt.Errorf("%s while that pod is down, which it was for %s", again, Round(away))
 	}
 	return new(conformance.Case).CannotTell(again)
 }
 
-// againAlone reports whether the pod that was hit became active again, and no other did.
-func (r Result) againAlone() bool {
+// onlyFaultedPodReelected reports whether the faulted pod, and no other, became active after the fault.
+func (r Result) onlyFaultedPodReelected() bool {
 	var active []string
 	for _, e := range r.Events {
 		if e.Kind == timeline.Leader && e.Value == "active" && !e.At.Before(r.At) && (r.End.IsZero() || e.At.Before(r.End)) {
@@ -54,9 +53,9 @@ func (r Result) againAlone() bool {
 	return len(active) > 0 && !slices.ContainsFunc(active, func(pod string) bool { return pod != r.Active })
 }
 
-// back is when the pod that was hit could stand for election again: when it was unsealed, or when the
-// fault began to be undone if it never was sealed. To be out of reach for a moment is neither.
-func (r Result) back() time.Time {
+// electableAt returns when the faulted pod could be elected again: when it was unsealed or, if it was never sealed,
+// when the undo started. Being briefly unreachable does not count.
+func (r Result) electableAt() time.Time {
 	sealed := false
 	for _, e := range r.Events {
 		if e.Kind != timeline.Seal || e.Subject != r.Active || e.At.Before(r.At) {
@@ -70,29 +69,29 @@ func (r Result) back() time.Time {
 	return r.Ending
 }
 
-// enough reports whether as many trials were made as were asked for, and others where those do not tell
-// whether a standby can take over.
+// enough reports whether the requested number of trials has run, plus any extra trials needed to determine whether
+// a standby can take over.
 func enough(bad []error, made, asked int) bool {
-	return made >= asked && (made >= enoughAgain || !untold(bad, made))
+	return made >= asked && (made >= maxReelections || !allReelected(bad, made))
 }
 
-// untold reports whether all of so many trials ended with nobody but the pod that was hit active again.
-func untold(bad []error, trials int) bool {
-	return len(bad) == trials && !slices.ContainsFunc(bad, func(err error) bool { return !isWonAgain(err) })
+// allReelected reports whether every trial ended with only the faulted pod active again.
+func allReelected(bad []error, trials int) bool {
+	return len(bad) == trials && !slices.ContainsFunc(bad, func(err error) bool { return !isReelected(err) })
 }
 
-func isWonAgain(err error) bool {
-	var again wonAgain
+func isReelected(err error) bool {
+	var again reelectedError
 	return errors.As(err, &again)
 }
 
-// weighAgain leaves out trials that the pod that was hit won again, since another pod took over in
-// others. If none did in enough of them, that is no chance.
-func weighAgain(bad []error, trials int) []error {
+// resolveReelections drops the reelection errors if another pod took over in some trial. If none did in
+// maxReelections trials, it returns a failure.
+func resolveReelections(bad []error, trials int) []error {
 	switch {
-	case !untold(bad, trials):
-		return slices.DeleteFunc(slices.Clone(bad), isWonAgain)
-	case trials >= enoughAgain:
+	case !allReelected(bad, trials):
+		return slices.DeleteFunc(slices.Clone(bad), isReelected)
+	case trials >= maxReelections:
 		return []error{fmt.Errorf("no standby took over in any of %d trials; first: %v", trials, bad[0])}
 	default:
 		return bad

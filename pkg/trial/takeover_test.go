@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// killed is a trial in which vault-0 was killed and unsealed again after back, and pods became active
-// after some seconds.
+// killed returns a trial in which vault-0 was killed and unsealed after the given delay, and the given pods became
+// active some seconds later.
 func killed(vault target.Traits, back time.Duration, active ...string) Result {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	event := func(after time.Duration, kind timeline.Kind, pod, value string) timeline.Event {
@@ -39,19 +39,19 @@ func TestTookOver(t *testing.T) {
 	chart := target.Traits{Product: target.ProductVault, PerformanceMultiplier: 5}
 	quick, alone := chart, chart
 	quick.PerformanceMultiplier, alone.Standalone = 1, true
-	cutOff := killed(quick, time.Second, "vault-0") // it stepped down, was out of reach for a moment and never sealed
+	cutOff := killed(quick, time.Second, "vault-0") // stepped down and was briefly unreachable, but never sealed
 	cutOff.Events = slices.DeleteFunc(cutOff.Events, func(e timeline.Event) bool { return e.Kind == timeline.Seal && e.Value == "sealed" })
 	cutOff.Ending = cutOff.At.Add(25 * time.Second)
 	forgotten := killed(chart, 3*time.Second, "vault-0")
 	forgotten.Events = nil
 	for name, c := range map[string]struct {
-		res    Result
-		want   string
-		untold bool
+		res          Result
+		want         string
+		allReelected bool
 	}{
 		"a standby":                             {killed(chart, 3*time.Second, "vault-1"), "", false},
 		"a standby, and it again":               {killed(chart, 3*time.Second, "vault-1", "vault-0"), "", false},
-		"nobody":                                {killed(chart, 3*time.Second), "no pod became active after RES-02#1 (process-kill of vault-0); want a standby to take over from vault-0", false},
+		"no pod":                                {killed(chart, 3*time.Second), "no pod became active after RES-02#1 (process-kill of vault-0); want a standby to take over from vault-0", false},
 		"itself, back before others ask":        {killed(chart, 3*time.Second, "vault-0"), "only vault-0 itself became active again", true},
 		"itself, away for long":                 {killed(chart, 40*time.Second, "vault-0"), "while that pod is down, which it was for 40s", false},
 		"itself, away for long for this raft":   {killed(quick, 12*time.Second, "vault-0"), "while that pod is down, which it was for 12s", false},
@@ -63,14 +63,14 @@ func TestTookOver(t *testing.T) {
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-		if isWonAgain(err) != c.untold || conformance.Broken(err) != (c.want != "" && !c.untold) {
-			t.Errorf("%s: %v, want it left to other trials: %t", name, err, c.untold)
+		if isReelected(err) != c.allReelected || conformance.Broken(err) != (c.want != "" && !c.allReelected) {
+			t.Errorf("%s: %v, want it left to other trials: %t", name, err, c.allReelected)
 		}
 	}
 }
 
-// A pod that is back soon may win by right, but not every time.
-func TestWhoWinsAgainIsJudgedByAllTrials(t *testing.T) {
+// A pod that returns quickly can be reelected legitimately, but not every time.
+func TestReelectionIsEvaluatedAcrossTrials(t *testing.T) {
 	again := TookOver(killed(target.Traits{PerformanceMultiplier: 5}, 3*time.Second, "vault-0"))
 	other := errors.New("no operation succeeded")
 	for name, c := range map[string]struct {
@@ -78,26 +78,26 @@ func TestWhoWinsAgainIsJudgedByAllTrials(t *testing.T) {
 		trials  []error
 		more    bool
 		want    string
-		neither bool // good nor bad
+		neither bool // inconclusive
 	}{
-		"one of five":            {5, []error{nil, again, nil, nil, nil}, false, "", false},
-		"the only one":           {1, []error{again}, true, "only vault-0", true},
-		"then a standby":         {1, []error{again, nil}, false, "", false},
-		"four times":             {1, []error{again, again, again, again}, false, "no standby took over in any of 4 trials", false},
-		"every time":             {5, []error{again, again, again, again, fmt.Errorf("step 5: %w", again)}, false, "in any of 5 trials", false},
-		"fewer than asked for":   {5, []error{nil, again}, true, "", false},
-		"something else is bad":  {2, []error{again, other}, false, "no operation succeeded", false},
-		"with something else":    {2, []error{nil, Weigh([]error{again, other})}, false, "no operation succeeded", false},
-		"with what nobody knows": {2, []error{nil, Weigh([]error{again, new(conformance.Case).CannotTell(other)})}, false, "no operation succeeded", true},
-		"as one of two findings": {2, []error{nil, Weigh([]error{again, nil})}, false, "", false},
+		"one of five":                {5, []error{nil, again, nil, nil, nil}, false, "", false},
+		"the only one":               {1, []error{again}, true, "only vault-0", true},
+		"then a standby":             {1, []error{again, nil}, false, "", false},
+		"four times":                 {1, []error{again, again, again, again}, false, "no standby took over in any of 4 trials", false},
+		"every time":                 {5, []error{again, again, again, again, fmt.Errorf("step 5: %w", again)}, false, "in any of 5 trials", false},
+		"fewer than asked for":       {5, []error{nil, again}, true, "", false},
+		"something else is bad":      {2, []error{again, other}, false, "no operation succeeded", false},
+		"with something else":        {2, []error{nil, Weigh([]error{again, other})}, false, "no operation succeeded", false},
+		"with an inconclusive error": {2, []error{nil, Weigh([]error{again, new(conformance.Case).CannotTell(other)})}, false, "no operation succeeded", true},
+		"as one of two findings":     {2, []error{nil, Weigh([]error{again, nil})}, false, "", false},
 	} {
 		bad := slices.DeleteFunc(slices.Clone(c.trials), func(err error) bool { return err == nil })
 		if got := enough(bad, len(c.trials), c.asked); got == c.more {
 			t.Errorf("%s: enough trials: %t, want %t", name, got, !c.more)
 		}
-		err := someOf(bad, len(c.trials))
+		err := summarizeTrials(bad, len(c.trials))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || conformance.Broken(err) != (c.want != "" && !c.neither) {
-			t.Errorf("%s: %v (a broken promise: %t), want %q", name, err, conformance.Broken(err), c.want)
+			t.Errorf("%s: %v (failure: %t), want %q", name, err, conformance.Broken(err), c.want)
 		}
 	}
 }

@@ -58,8 +58,8 @@ func Setting(t target.Traits) string {
 	return fmt.Sprintf("; raft's performance_multiplier is %d: with 1, which is recommended for production, the other pods detect the loss of the active pod %d times as fast", m, m)
 }
 
-// because names what is known to make the recovery of this Vault slow, as the end of a message.
-func (r Result) because() string {
+// slowRecoveryHint returns a message suffix with the known causes of this Vault's slow recovery.
+func (r Result) slowRecoveryHint() string {
 	text := Setting(r.Vault)
 	if Learnt(r.Vault) && r.Vault.ActiveRoute && !r.Vault.Fence && r.routedLate() {
 		text += "; the Service switched late, which is a limitation of Vault itself: the label of a pod that cannot update it stays wrong (hashicorp/vault#18117), unless a sidecar such as vaultproof's corrects it"
@@ -67,18 +67,18 @@ func (r Result) because() string {
 	return text
 }
 
-// lateRoute is how long after an election the Service follows at most if labels are right: one
-// change a second, and the way of the change.
-const lateRoute = 2 * time.Second
+// maxRoutingDelay is how long the Service may take to follow an election if the labels are correct: one update per
+// second, plus propagation.
+const maxRoutingDelay = 2 * time.Second
 
-// routedLate reports whether the Service had the new active pod alone long after that was elected.
+// routedLate reports whether the Service switched to the new active pod long after its election, or never.
 func (r Result) routedLate() bool {
-	return r.Phases.Elected != nil && (r.Phases.Routed == nil || r.Routed().Sub(r.Elected()) > lateRoute)
+	return r.Phases.Elected != nil && (r.Phases.Routed == nil || r.Routed().Sub(r.Elected()) > maxRoutingDelay)
 }
 
-// explained adds to what was wrong with a trial why that may be.
+// explained appends the known causes of a slow recovery to a trial's error.
 func (r Result) explained(wrong error) error {
-	if why := r.because(); wrong != nil && why != "" {
+	if why := r.slowRecoveryHint(); wrong != nil && why != "" {
 		return fmt.Errorf("%w%s", wrong, why)
 	}
 	return wrong

@@ -18,7 +18,7 @@ func TestActiveLabel(t *testing.T) {
 	for want, traits := range map[string]target.Traits{
 		"vault-active":   {}, // nothing is known
 		"openbao-active": {Product: target.ProductOpenBao, ActiveLabel: "openbao-active", ActiveRoute: true},
-		"":               {Product: target.ProductVault, ActiveLabel: "vault-active"}, // and no Service follows it
+		"":               {Product: target.ProductVault, ActiveLabel: "vault-active"}, // no Service selects on it
 	} {
 		if got := ActiveLabel(traits); got != want || LeadsToActive(traits) != (want != "") {
 			t.Errorf("%+v: the label is %q, want %q", traits, got, want)
@@ -26,8 +26,7 @@ func TestActiveLabel(t *testing.T) {
 	}
 }
 
-// Whoever reads of a slow recovery has to be told of the setting that makes it slow, and what no
-// setting mends.
+// The error for a slow recovery must name the setting that causes it, and any cause that no setting fixes.
 func TestASlowRecoveryIsExplained(t *testing.T) {
 	ours := target.Traits{Product: target.ProductVault, PerformanceMultiplier: 1, ActiveRoute: true, Fence: true}
 	chart := target.Traits{Product: target.ProductVault, PerformanceMultiplier: 5, ActiveRoute: true}
@@ -47,7 +46,7 @@ func TestASlowRecoveryIsExplained(t *testing.T) {
 		"the chart's":                {slow(chart, 9300), []string{setting}, []string{weakness}},
 		"the chart's, with no label": {slow(chart, 30000), []string{setting, weakness}, nil},
 		"on Consul":                  {slow(consul, 9300), []string{"stored in consul, where a dead pod's lock lasts up to 50s"}, []string{setting, weakness}},
-		"of nobody knows what":       {slow(target.Traits{}, 30000), nil, []string{"performance_multiplier", weakness}},
+		"unknown traits":             {slow(target.Traits{}, 30000), nil, []string{"performance_multiplier", weakness}},
 	} {
 		inTime := InTime(&conformance.Case{}, c.results[0], time.Second, func(time.Duration) error { return errors.New("too late") })
 		for _, err := range []error{HeldToBudget(&conformance.Case{}, c.results, 7*time.Second), inTime} {
@@ -72,15 +71,15 @@ func TestASlowRecoveryIsExplained(t *testing.T) {
 func TestElectionTime(t *testing.T) {
 	for multiplier, want := range map[int]time.Duration{0: 25 * time.Second, 1: 25 * time.Second, 5: 41 * time.Second, 10: 61 * time.Second} {
 		if got := ElectionTime(target.Traits{PerformanceMultiplier: multiplier}, 25*time.Second); got != want {
-			t.Errorf("with multiplier %d it is waited for %s, want %s", multiplier, got, want)
+			t.Errorf("with multiplier %d: got %s, want %s", multiplier, got, want)
 		}
 	}
 	if got := ElectionTime(target.Traits{HAStorage: "postgresql"}, 25*time.Second); got != 45*time.Second {
-		t.Errorf("with a lock of 20 s it is waited for %s, want 45s", got)
+		t.Errorf("with a lock of 20 s: got %s, want 45s", got)
 	}
 }
 
-// What is about raft's majority is skipped with another storage, and not begun in the dark.
+// A fault that assumes raft is skipped with other storage, and not injected if the storage is unknown.
 func TestInRaft(t *testing.T) {
 	r := &conformance.Case{}
 	if err := inRaft(r, "raft", nil); err != nil {
@@ -90,25 +89,25 @@ func TestInRaft(t *testing.T) {
 		t.Errorf("on Consul: %v, want it skipped", err)
 	}
 	if err := inRaft(r, "", errors.New("no pod answers")); err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "no fault was injected") {
-		t.Errorf("on nobody knows what: %v, want no judgement", err)
+		t.Errorf("on unknown storage: %v, want inconclusive", err)
 	}
 }
 
-// A Vault in one zone, or two, can be judged by a pod that is cut off by itself.
+// With one or two zones, only the active pod is partitioned.
 func TestCutOff(t *testing.T) {
 	state := func(name, zone string) target.PodState {
 		return target.PodState{Zone: zone, Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}}}
 	}
 	for name, c := range map[string]struct {
 		states []target.PodState
-		want   string // what the report says was hit; empty if nothing can be
+		want   string // the reported target, or "" if the check is skipped
 	}{
-		"three zones":                 {[]target.PodState{state("vault-0", "a"), state("vault-1", "b"), state("vault-2", "c")}, "a (vault-0)"},
-		"two, with the most":          {[]target.PodState{state("vault-0", "a"), state("vault-1", "a"), state("vault-2", "b")}, "vault-0"},
-		"one zone":                    {[]target.PodState{state("vault-0", "a"), state("vault-1", "a"), state("vault-2", "a")}, "vault-0"},
-		"no zones":                    {[]target.PodState{state("vault-0", ""), state("vault-1", ""), state("vault-2", "")}, "vault-0"},
-		"no majority without it":      {[]target.PodState{state("vault-0", "a"), state("vault-1", "b")}, ""},
-		"nobody else is there at all": {[]target.PodState{state("vault-0", "a")}, ""},
+		"three zones":            {[]target.PodState{state("vault-0", "a"), state("vault-1", "b"), state("vault-2", "c")}, "a (vault-0)"},
+		"two, with the most":     {[]target.PodState{state("vault-0", "a"), state("vault-1", "a"), state("vault-2", "b")}, "vault-0"},
+		"one zone":               {[]target.PodState{state("vault-0", "a"), state("vault-1", "a"), state("vault-2", "a")}, "vault-0"},
+		"no zones":               {[]target.PodState{state("vault-0", ""), state("vault-1", ""), state("vault-2", "")}, "vault-0"},
+		"no majority without it": {[]target.PodState{state("vault-0", "a"), state("vault-1", "b")}, ""},
+		"a single pod":           {[]target.PodState{state("vault-0", "a")}, ""},
 	} {
 		cut, err := CutOff(&conformance.Case{}, c.states, c.states[0], time.Minute)
 		if c.want == "" {

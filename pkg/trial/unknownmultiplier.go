@@ -7,8 +7,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// unsure turns a time beyond its budget into no judgement if nothing is wrong by the budget for raft's
-// default performance_multiplier, and it is not known whether this Vault has another.
+// unsure makes a budget overrun inconclusive if this Vault's performance_multiplier is unknown and the time is within
+// the budget for raft's default value.
 func unsure(r *conformance.Case, beyond, byDefault error) error {
 	if r.Unsure == 0 || byDefault != nil {
 		return beyond

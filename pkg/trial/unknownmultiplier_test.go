@@ -10,9 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// While nobody may read raft's performance_multiplier, an outage that is usual with the default one is no
-// fault of Vault, and no proof that it is sound.
-func TestAnUnknownMultiplierIsNoFault(t *testing.T) {
+// If raft's performance_multiplier cannot be read, an outage that is normal for the default value is inconclusive.
+func TestUnknownMultiplierIsInconclusive(t *testing.T) {
 	const budget = 7 * time.Second
 	hidden := target.Traits{Product: target.ProductVault, Unknown: map[string]string{target.TraitMultiplier: "Secret vault-raw-config may not be read"}}
 	unsure := &conformance.Case{Budget: budget, Unsure: 24 * time.Second, Traits: hidden}
@@ -51,6 +50,6 @@ func TestAnUnknownMultiplierIsNoFault(t *testing.T) {
 		}
 	}
 	if got := ElectionTime(hidden, 25*time.Second); got != 41*time.Second {
-		t.Errorf("an election is waited for %s, want 41s as with the default", got)
+		t.Errorf("the election timeout is %s, want 41s as with the default", got)
 	}
 }
