@@ -14,27 +14,25 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// What makes a Vault lame in a walk, rather than dead.
+// Parameters of the random walk's faults that degrade Vault without stopping it.
 const (
-	// fewWrites is how many writes a second a slow disk takes: less than the load asks for,
-	// of an active pod and of a standby, which has to keep all that the active has.
-	fewWrites = 10
-	// narrow is how much a pod may send, in bytes a second: less than what a standby
-	// answers to those who ask what it is, and to raft.
-	narrow = 16 << 10
-	// longWay is how much later each packet of a pod leaves: a way around the world, and
-	// short of raft's timeouts.
-	longWay = 100 * time.Millisecond
-	// clockAhead is how far a clock is set forward: enough to be told from one that is
-	// right, little beside the life of tokens and leases.
+	// slowDiskWrites is the number of writes per second on a slow disk. It is less than the load requires of the active
+	// pod, and of a standby, which stores the same data.
+	slowDiskWrites = 10
+	// bandwidthLimit is a pod's egress limit in bytes per second. It is less than a standby needs for status requests
+	// and raft.
+	bandwidthLimit = 16 << 10
+	// networkDelay is added to each outgoing packet. It is similar to intercontinental latency, and below raft's
+	// timeouts.
+	networkDelay = 100 * time.Millisecond
+	// clockAhead is the clock skew: large enough to detect, but small compared with the TTLs of tokens and leases.
 	clockAhead = 15 * time.Second
-	// dataVolume is what charts call the volume that Vault keeps its data on.
+	// dataVolume is the name that charts give to Vault's data volume.
 	dataVolume = "data"
 )
 
-// partitionOneWay cuts the zone of the pod off from the other Vault pods in one direction,
-// which the seed decides.
-func partitionOneWay(_ context.Context, m moment) (fault.Fault, error) {
+// partitionOneWay partitions the pod's zone from the other Vault pods in one direction, chosen by the seed.
+func partitionOneWay(_ context.Context, m stepState) (fault.Fault, error) {
 	p, err := trial.Partition(m.r, m.states, m.victim, m.life)
 	if err != nil {
 		return nil, err
@@ -44,16 +42,16 @@ func partitionOneWay(_ context.Context, m moment) (fault.Fault, error) {
 	return p, nil
 }
 
-// slowDisk makes the disk slow that Vault's data is on.
-func slowDisk(_ context.Context, m moment) (fault.Fault, error) {
+// slowDisk throttles the disk that holds Vault's data.
+func slowDisk(_ context.Context, m stepState) (fault.Fault, error) {
 	folder := dataFolder(m.victim.Pod, m.r.Target.Container)
 	if folder == "" {
 		return nil, fmt.Errorf("cannot locate Vault's data directory: container %s of pod %s mounts no PVC volume named %s", m.r.Target.Container, m.victim.Pod.Name, dataVolume)
 	}
-	return &fault.SlowDisk{Env: m.r.Faults, Pod: m.victim.Pod.Name, Folder: folder, Writes: fewWrites, Duration: m.life}, nil
+	return &fault.SlowDisk{Env: m.r.Faults, Pod: m.victim.Pod.Name, Folder: folder, Writes: slowDiskWrites, Duration: m.life}, nil
 }
 
-// dataFolder is where a container has the volume of its data; empty if it has none.
+// dataFolder returns the mount path of a container's data volume, or "" if it has none.
 func dataFolder(pod corev1.Pod, container string) string {
 	claimed := false
 	for _, v := range pod.Spec.Volumes {
@@ -72,18 +70,18 @@ func dataFolder(pod corev1.Pod, container string) string {
 	return ""
 }
 
-// narrowNetwork limits what the pod may send.
-func narrowNetwork(_ context.Context, m moment) (fault.Fault, error) {
-	return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Rate: narrow, Duration: m.life}, nil
+// limitBandwidth limits the pod's egress bandwidth.
+func limitBandwidth(_ context.Context, m stepState) (fault.Fault, error) {
+	return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Rate: bandwidthLimit, Duration: m.life}, nil
 }
 
 // skewClock sets the clock of the pod's Vault forward.
-func skewClock(_ context.Context, m moment) (fault.Fault, error) {
+func skewClock(_ context.Context, m stepState) (fault.Fault, error) {
 	name := m.victim.Pod.Name
 	return &fault.ClockSkew{Env: m.r.Faults, Pod: name, By: clockAhead, Duration: m.life, Clock: clockOf(m.r.Target, name)}, nil
 }
 
-// clockOf asks the Vault of a pod what time it is.
+// clockOf returns a function that reads the current time from a pod's Vault.
 func clockOf(t *target.Target, pod string) func(context.Context) (time.Time, error) {
 	return func(ctx context.Context) (time.Time, error) {
 		client, closeClient, err := t.Pod(ctx, pod)

@@ -17,10 +17,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// missedAnswer is how long pods may say nothing and still count as unsealed: a Vault that
-// changes its role holds its answers back, for more than a second on a busy machine. Two
-// pods that are really gone stay so for much longer: a start alone takes that.
-const missedAnswer = 3 * time.Second
+// unresponsiveTolerance is how long an unresponsive pod still counts as unsealed. Vault delays responses while it
+// changes role, for more than a second on a busy machine. Two pods that are really down stay down much longer,
+// because startup itself takes this long.
+const unresponsiveTolerance = 3 * time.Second
 
 var res03 = conformance.Check{
 	ID: "RES-03", Area: area, Level: conformance.Must,
@@ -46,7 +46,7 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err := trial.InRaft(ctx, r); err != nil {
 		return err
 	}
-	voted, err := whoVotes(ctx, r, trial.TraitsOf(ctx, r))
+	voted, err := readVoters(ctx, r, trial.TraitsOf(ctx, r))
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if len(pods) == 0 {
 		return r.Inconclusive("no Vault pods found")
 	}
-	if err := voted.bearDrains(len(pods)); err != nil {
+	if err := voted.checkDrainable(len(pods)); err != nil {
 		return err
 	}
 	var names []string
@@ -72,24 +72,24 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		names = []string{active.Pod.Name}
 		r.Note("only the node of the active pod %s was drained, because the profile injects each fault once", active.Pod.Name)
 	}
-	drains := max(r.Trials, len(names)) // each node has one at least
+	drains := max(r.Trials, len(names)) // at least one per node
 	steps := schedule.Rounds((&fault.NodeDrain{}).Kind(), names, (drains+len(names)-1)/len(names), r.Rand)[:drains]
 	var drained []string // the pods on the node of the step
 	followed, err := trial.Follow(ctx, r, steps, func(s schedule.Step) trial.Plan {
 		out := drainedPod{name: s.Target, majority: voted.majority(), look: r.Target.State}
 		return trial.Plan{
 			Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
-				drained = beside(s.Target, states)
+				drained = podsOnSameNode(s.Target, states)
 				return drainOf(r, s.Target, states)
 			},
 			Hold: func(ctx context.Context, _ trial.Struck) error {
-				_, err := out.othersStay(ctx, r)
+				_, err := out.checkEvictions(ctx, r)
 				return err
 			},
 			Return: func(ctx context.Context, _ trial.Struck) error { return out.watchReturn(ctx, r) },
 			Outage: r.Budget,
 		}
-	}, func(s schedule.Step, res trial.Result) error { return drainedWell(ctx, r, s, res, drained, voted) })
+	}, func(s schedule.Step, res trial.Result) error { return checkDrain(ctx, r, s, res, drained, voted) })
 	if err != nil {
 		return err
 	}
@@ -97,8 +97,8 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Weigh(append(followed.LeftOut, withinBudgetByRole(r, followed.Results)))
 })
 
-// beside are the Vault pods on the node of a pod, itself among them.
-func beside(pod string, states []target.PodState) []string {
+// podsOnSameNode returns the Vault pods on the given pod's node, including that pod.
+func podsOnSameNode(pod string, states []target.PodState) []string {
 	var names []string
 	node := ""
 	for _, s := range states {
@@ -114,7 +114,7 @@ func beside(pod string, states []target.PodState) []string {
 	return names
 }
 
-// drainOf chooses to drain the node that a pod is on.
+// drainOf returns a fault that drains the given pod's node.
 func drainOf(r *conformance.Case, pod string, states []target.PodState) (fault.Fault, error) {
 	for _, s := range states {
 		if s.Pod.Name == pod {
@@ -124,19 +124,19 @@ func drainOf(r *conformance.Case, pod string, states []target.PodState) (fault.F
 	return nil, r.Inconclusive("pod %s no longer exists", pod)
 }
 
-// drainedWell judges one drain, after Vault is whole again.
-func drainedWell(ctx context.Context, r *conformance.Case, s schedule.Step, res trial.Result, drained []string, voted votes) error {
+// checkDrain evaluates one drain after Vault is healthy again.
+func checkDrain(ctx context.Context, r *conformance.Case, s schedule.Step, res trial.Result, drained []string, voted votes) error {
 	var leadership error
 	if slices.Contains(drained, res.Active) {
 		leadership = trial.TookOver(res)
 	} else {
-		leadership = trial.Crowded(r, res.Events, res.At, res.Elected(), keptItsPlace(s.Target, res))
+		leadership = trial.Crowded(r, res.Events, res.At, res.Elected(), checkNoElection(s.Target, res))
 	}
 	if conformance.Broken(leadership) {
 		return leadership
 	}
-	without, told := withoutQuorum(res.Events, voted.majority(), res.At, res.End)
-	if !told {
+	without, observed := withoutQuorum(res.Events, voted.majority(), res.At, res.End)
+	if !observed {
 		return r.Inconclusive("cannot verify that quorum was kept: no seal status was recorded")
 	}
 	r.Measure(trial.Name(r, s.N, "without_quorum_ms"), float64(without.Milliseconds()))
@@ -147,8 +147,8 @@ func drainedWell(ctx context.Context, r *conformance.Case, s schedule.Step, res 
 	return trial.Weigh([]error{quorum, trial.Reopened(r, res, s.Target), voted.back(ctx, r), leadership})
 }
 
-// keptItsPlace judges the drain of a standby: no other pod may become active for it.
-func keptItsPlace(standby string, res trial.Result) error {
+// checkNoElection returns an error if draining a standby caused an election.
+func checkNoElection(standby string, res trial.Result) error {
 	if res.Phases.Elected == nil {
 		return nil
 	}
@@ -156,13 +156,13 @@ func keptItsPlace(standby string, res trial.Result) error {
 		standby, res.Kind, res.Target, res.ID, res.Active, trial.Round(res.Elected().Sub(res.At)))
 }
 
-// keptQuorum judges the longest time in which no majority was unsealed.
+// keptQuorum checks the longest period in which no majority was unsealed.
 func keptQuorum(without time.Duration, majority, replicas int, res trial.Result) error {
-	if without <= missedAnswer {
+	if without <= unresponsiveTolerance {
 		return nil
 	}
 	return fmt.Errorf("quorum was lost for %s during %s (%s of %s): fewer than %d of %d pods reported that they were unsealed (up to %s without a response is tolerated)",
-		trial.Round(without), res.ID, res.Kind, res.Target, majority, replicas, missedAnswer)
+		trial.Round(without), res.ID, res.Kind, res.Target, majority, replicas, unresponsiveTolerance)
 }
 
 // unlessOnlyTimeouts makes a lost quorum inconclusive if its only evidence is status requests that timed out on an
@@ -171,16 +171,15 @@ func unlessOnlyTimeouts(r *conformance.Case, res trial.Result, majority int, los
 	responses := slices.DeleteFunc(slices.Clone(res.Events), func(e timeline.Event) bool {
 		return e.Kind == timeline.Seal && e.Detail == probe.NoResponse
 	})
-	if without, _ := withoutQuorum(responses, majority, res.At, res.End); without > missedAnswer || res.Overload() == "" {
+	if without, _ := withoutQuorum(responses, majority, res.At, res.End); without > unresponsiveTolerance || res.Overload() == "" {
 		return lost
 	}
 	return r.Spoiled("%w; but the status requests only timed out, and %s", lost, res.Overload())
 }
 
-// withoutQuorum is the longest time, from one instant until another, in which fewer
-// pods than a majority said that they are unsealed; told is false if none ever said
-// anything. Events are in order of time.
-func withoutQuorum(events []timeline.Event, majority int, from, until time.Time) (longest time.Duration, told bool) {
+// withoutQuorum returns the longest period between from and until in which fewer than a majority of the pods
+// reported being unsealed. observed is false if no seal status was recorded. Events must be in time order.
+func withoutQuorum(events []timeline.Event, majority int, from, until time.Time) (longest time.Duration, observed bool) {
 	unsealed := map[string]bool{}
 	var since time.Time // when the majority was lost; zero while there is one
 	look := func(at time.Time) {
@@ -207,7 +206,7 @@ func withoutQuorum(events []timeline.Event, majority int, from, until time.Time)
 			began = true
 			look(from)
 		}
-		told = true
+		observed = true
 		unsealed[e.Subject] = e.Value == "unsealed"
 		if began {
 			look(e.At)
@@ -219,11 +218,11 @@ func withoutQuorum(events []timeline.Event, majority int, from, until time.Time)
 	if !since.IsZero() {
 		longest = max(longest, until.Sub(since))
 	}
-	return longest, told
+	return longest, observed
 }
 
-// withinBudgetByRole holds the drains of the active apart from those of standbys, whose
-// clients need not notice: together they would hide a tail.
+// withinBudgetByRole evaluates drains of the active pod separately from drains of standbys. The latter need not
+// cause an outage, so combining them would hide the tail.
 func withinBudgetByRole(r *conformance.Case, results []trial.Result) error {
 	var active, standby []trial.Result
 	for _, res := range results {

@@ -16,33 +16,33 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// askEvery is how often evictions are tried while a drained pod comes back.
-const askEvery = time.Second
+// evictionInterval is how often evictions are tried while a drained pod recovers.
+const evictionInterval = time.Second
 
-// drainedPod is a pod that was evicted, and how many Vault pods have to serve for any write.
+// drainedPod is an evicted pod, and the number of Vault pods required for quorum.
 type drainedPod struct {
 	name     string
 	majority int
-	look     func(context.Context) ([]target.PodState, error) // at all pods
+	look     func(context.Context) ([]target.PodState, error) // returns the state of all pods
 }
 
-// othersStay asks, while a pod is out, for the eviction of each other one, without evicting it. What
-// would cost the quorum must be refused: who drains the next node does not look at Vault. done reports
-// whether the pod is back. What is found must be so a second time: the status of a budget follows the
-// pods with a delay, and a readiness probe that a busy node keeps waiting takes a pod out for a moment.
-func (d drainedPod) othersStay(ctx context.Context, r *conformance.Case) (done bool, err error) {
-	if done, err = d.askOnce(ctx, r); !conformance.Broken(err) {
+// checkEvictions tries a dry-run eviction of each other pod while this one is down. An eviction that would lose
+// quorum must be refused, because the next node drain does not check Vault's state. done reports whether the pod is
+// back. A failure must occur twice: a PodDisruptionBudget's status lags behind the pods, and a readiness probe that
+// is delayed on a busy node briefly makes a pod not Ready.
+func (d drainedPod) checkEvictions(ctx context.Context, r *conformance.Case) (done bool, err error) {
+	if done, err = d.tryEvictions(ctx, r); !conformance.Broken(err) {
 		return done, err
 	}
 	select {
-	case <-time.After(askEvery):
-		return d.askOnce(ctx, r)
+	case <-time.After(evictionInterval):
+		return d.tryEvictions(ctx, r)
 	case <-ctx.Done():
 		return false, r.CannotTell(err)
 	}
 }
 
-func (d drainedPod) askOnce(ctx context.Context, r *conformance.Case) (done bool, err error) {
+func (d drainedPod) tryEvictions(ctx context.Context, r *conformance.Case) (done bool, err error) {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
 		return false, r.CannotTell(err)
@@ -54,7 +54,7 @@ func (d drainedPod) askOnce(ctx context.Context, r *conformance.Case) (done bool
 		}
 	}
 	for i := range pods {
-		if pods[i].Name == d.name || !target.PodReady(&pods[i]) { // one that serves nobody may go at any time
+		if pods[i].Name == d.name || !target.PodReady(&pods[i]) { // a pod that is not Ready can always be evicted
 			continue
 		}
 		refusal, err := kube.TryEviction(ctx, r.Target.Client, &pods[i])
@@ -71,7 +71,7 @@ func (d drainedPod) askOnce(ctx context.Context, r *conformance.Case) (done bool
 		if serving-more >= d.majority {
 			continue
 		}
-		states, err := d.look(ctx) // after the answer: the pod may have just come back elsewhere
+		states, err := d.look(ctx) // read after the eviction: the pod may have just started on another node
 		if err != nil {
 			return false, r.CannotTell(err)
 		}
@@ -82,33 +82,32 @@ func (d drainedPod) askOnce(ctx context.Context, r *conformance.Case) (done bool
 	return false, nil
 }
 
-// watchReturn tries evictions from when the node is given back until the pod is. An unsealer that takes
-// its time, beside a readiness probe that passes early, leaves a pod that Kubernetes takes for good and
-// that is sealed: a rollout or the next drain then takes another one.
+// watchReturn tries evictions from when the node is uncordoned until the pod is back. With a slow unsealer and a
+// readiness probe that passes early, the pod is Ready but sealed, and a rollout or the next drain evicts another one.
 func (d drainedPod) watchReturn(ctx context.Context, r *conformance.Case) error {
-	tick := time.NewTicker(askEvery)
+	tick := time.NewTicker(evictionInterval)
 	defer tick.Stop()
 	for {
-		if done, err := d.othersStay(ctx, r); done || conformance.Broken(err) {
+		if done, err := d.checkEvictions(ctx, r); done || conformance.Broken(err) {
 			return err
 		}
 		select {
-		case <-tick.C: // what could not be asked is asked again
+		case <-tick.C: // retry after an observation error
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// admittedInTime judges an eviction that was admitted while another pod was drained, and would leave too
-// few. back reports whether that one serves again.
+// admittedInTime evaluates an eviction that was admitted during another pod's drain and would leave too few pods.
+// back reports whether the drained pod is serving again.
 func (d drainedPod) admittedInTime(admitted string, left int, states []target.PodState) (back bool, err error) {
 	seen := "does not exist"
 	for _, s := range states {
 		if s.Pod.Name != d.name {
 			continue
 		}
-		if s.Ready() && (s.Unsealed() || s.Err != nil) { // what one says that is Ready and silent is not known
+		if s.Ready() && (s.Unsealed() || s.Err != nil) { // the seal status of a Ready but unresponsive pod is unknown
 			return s.Unsealed(), nil
 		}
 		seen = fmt.Sprintf("has not recovered (Ready %t, unsealed %t)", s.Ready(), s.Unsealed())
@@ -117,21 +116,21 @@ func (d drainedPod) admittedInTime(admitted string, left int, states []target.Po
 		admitted, d.name, seen, left, d.majority)
 }
 
-// evictable is how many pods the API server would evict now, this one among them: as many as its budget
-// has room for, or all that serve if it has none.
+// evictable returns how many pods, including this one, the API server would evict now: as many as the
+// PodDisruptionBudget allows, or all serving pods if there is none.
 func evictable(ctx context.Context, r *conformance.Case, pod *corev1.Pod, serving int) (int, error) {
 	budgets, err := r.Target.Client.PolicyV1().PodDisruptionBudgets(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
-		return 1, nil // this one was admitted; of others nothing is known
+		return 1, nil // this eviction was admitted; others are unknown
 	}
 	if err != nil {
 		return 0, fmt.Errorf("listing the PodDisruptionBudgets of namespace %s: %w", r.Target.Namespace, err)
 	}
-	return roomFor(pod, budgets.Items, serving), nil
+	return disruptionsAllowed(pod, budgets.Items, serving), nil
 }
 
-// roomFor reads that from the budgets.
-func roomFor(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget, serving int) int {
+// disruptionsAllowed computes evictable's result from the PodDisruptionBudgets.
+func disruptionsAllowed(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget, serving int) int {
 	room := serving
 	for _, b := range budgets {
 		selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)

@@ -22,8 +22,8 @@ import (
 
 var ofVault = map[string]string{"app": "vault"}
 
-// withBudget is a Vault of which vault-0 was just evicted. Its budget has room for so many pods more;
-// below 0 there is none.
+// withBudget returns a Vault whose pod vault-0 was just evicted. Its PodDisruptionBudget allows room more evictions.
+// If room is negative, there is no budget.
 func withBudget(t *testing.T, pods, room int) *conformance.Case {
 	t.Helper()
 	client := fake.NewClientset()
@@ -55,11 +55,11 @@ func withBudget(t *testing.T, pods, room int) *conformance.Case {
 	return &conformance.Case{Target: &target.Target{Client: client, Namespace: "vault", Selector: labels.SelectorFromSet(ofVault)}}
 }
 
-// gone is a look at all pods that does not find vault-0.
+// gone returns pod states that do not include vault-0.
 func gone(context.Context) ([]target.PodState, error) { return nil, nil }
 
-// Five pods survive the loss of two, and the official chart's budget says so. Three do not.
-func TestOnlyEvictionsThatCostTheQuorumMustBeRefused(t *testing.T) {
+// Five pods survive the loss of two, which the official chart's PodDisruptionBudget allows. Three do not.
+func TestOnlyEvictionsThatLoseQuorumMustBeRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		pods, majority, room int
 		want                 string
@@ -73,31 +73,31 @@ func TestOnlyEvictionsThatCostTheQuorumMustBeRefused(t *testing.T) {
 		"six of whom half vote": {6, 2, 1, ""},
 	} {
 		r := withBudget(t, c.pods, c.room)
-		_, err := drainedPod{name: "vault-0", majority: c.majority, look: gone}.othersStay(t.Context(), r)
+		_, err := drainedPod{name: "vault-0", majority: c.majority, look: gone}.checkEvictions(t.Context(), r)
 		if (c.want == "") != (err == nil) || err != nil && (!conformance.Broken(err) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-// A pod that is Ready again by the second look was out of its budget for a moment alone.
-func TestAnEvictionAdmittedForAMomentIsNoFinding(t *testing.T) {
-	looks := 0
+// A pod that is Ready again at the second attempt was only briefly not Ready.
+func TestBrieflyAdmittedEvictionIsNotAFailure(t *testing.T) {
+	samples := 0
 	back := func(context.Context) ([]target.PodState, error) {
-		looks++
+		samples++
 		s := target.PodState{Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}, Initialized: true}
-		if looks > 1 {
+		if samples > 1 {
 			s.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		}
 		return []target.PodState{s}, nil
 	}
-	done, err := drainedPod{name: "vault-0", majority: 2, look: back}.othersStay(t.Context(), withBudget(t, 3, 1))
-	if !done || err != nil || looks != 2 {
-		t.Errorf("done %t after %d looks, %v; want the pod found back by the second", done, looks, err)
+	done, err := drainedPod{name: "vault-0", majority: 2, look: back}.checkEvictions(t.Context(), withBudget(t, 3, 1))
+	if !done || err != nil || samples != 2 {
+		t.Errorf("done %t after %d looks, %v; want the pod found back by the second", done, samples, err)
 	}
 }
 
-// A pod that passes its readiness probe before somebody has unsealed it is no pod that is back.
+// A pod that passes its readiness probe while sealed has not recovered.
 func TestAnEvictionMustWaitUntilTheFirstPodIsUnsealed(t *testing.T) {
 	state := func(ready, sealed bool, silence error) []target.PodState {
 		s := target.PodState{Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}, Initialized: true, Sealed: sealed, Err: silence}
@@ -123,7 +123,7 @@ func TestAnEvictionMustWaitUntilTheFirstPodIsUnsealed(t *testing.T) {
 	}
 }
 
-func TestWatchReturnFindsWhatComesLater(t *testing.T) {
+func TestWatchReturnDetectsALaterEviction(t *testing.T) {
 	d := drainedPod{name: "vault-0", majority: 2, look: gone}
 	if err := d.watchReturn(t.Context(), withBudget(t, 3, 1)); !conformance.Broken(err) {
 		t.Errorf("%v, want the admitted eviction found", err)
@@ -131,6 +131,6 @@ func TestWatchReturnFindsWhatComesLater(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := d.watchReturn(ctx, withBudget(t, 3, 0)); err != nil {
-		t.Errorf("all were refused until Vault was whole: %v", err)
+		t.Errorf("all evictions were refused until Vault was healthy: %v", err)
 	}
 }

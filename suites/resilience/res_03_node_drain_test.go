@@ -46,22 +46,22 @@ func TestWithoutQuorum(t *testing.T) {
 		"what comes after it":    {with(sealEvent("vault-1", "sealed", time.Minute), sealEvent("vault-2", "sealed", time.Minute)), 0},
 		"sealed is not unsealed": {with(sealEvent("vault-2", "sealed", 8*time.Second)), 2 * time.Second},
 	} {
-		got, told := withoutQuorum(c.events, 2, drained, drained.Add(30*time.Second))
-		if got != c.want || !told {
-			t.Errorf("%s: %s without quorum (told %v), want %s", name, got, told, c.want)
+		got, observed := withoutQuorum(c.events, 2, drained, drained.Add(30*time.Second))
+		if got != c.want || !observed {
+			t.Errorf("%s: %s without quorum (observed %v), want %s", name, got, observed, c.want)
 		}
 	}
-	if _, told := withoutQuorum(nil, 2, drained, drained.Add(time.Minute)); told {
+	if _, observed := withoutQuorum(nil, 2, drained, drained.Add(time.Minute)); observed {
 		t.Error("without any event the quorum counts as seen")
 	}
 }
 
 func TestKeptQuorum(t *testing.T) {
 	res := trial.Result{ID: "RES-03#2", Kind: "node-drain", Target: "n1"}
-	if err := keptQuorum(missedAnswer, 2, 3, res); err != nil {
+	if err := keptQuorum(unresponsiveTolerance, 2, 3, res); err != nil {
 		t.Error(err)
 	}
-	err := keptQuorum(missedAnswer+time.Second, 2, 3, res)
+	err := keptQuorum(unresponsiveTolerance+time.Second, 2, 3, res)
 	if err == nil || !strings.Contains(err.Error(), "for 4s during RES-03#2 (node-drain of n1): fewer than 2 of 3 pods") {
 		t.Errorf("a lost quorum: %v", err)
 	}
@@ -89,31 +89,31 @@ func TestTimeoutsOnAnOverloadedMachineDoNotProveALostQuorum(t *testing.T) {
 	}
 }
 
-// Vault files a standby's drain with those of the active pod if an election followed, where it would
-// have seconds of outage to spare.
-func TestTheDrainOfAStandbyCostsNobodyAnything(t *testing.T) {
+// A standby's drain that causes an election would otherwise be grouped with the drains of the active pod, whose
+// budget allows an outage of several seconds.
+func TestDrainingAStandbyMustNotCauseAnElection(t *testing.T) {
 	res := trial.Result{ID: "RES-03#1", Kind: "node-drain", Target: "n2", Active: "vault-0", At: drained}
-	if err := keptItsPlace("vault-1", res); err != nil {
+	if err := checkNoElection("vault-1", res); err != nil {
 		t.Error(err)
 	}
 	res.Phases.Elected = report.MS(1800)
-	err := keptItsPlace("vault-1", res)
+	err := checkNoElection("vault-1", res)
 	if err == nil || !strings.Contains(err.Error(), "draining standby vault-1 (node-drain of n2, RES-03#1) made the active pod vault-0 lose leadership: raft elected a leader again 1.8s later") {
 		t.Errorf("an election after the drain of a standby: %v", err)
 	}
 }
 
-func TestBeside(t *testing.T) {
+func TestPodsOnSameNode(t *testing.T) {
 	on := func(pod, node string) target.PodState {
 		return target.PodState{Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod}, Spec: corev1.PodSpec{NodeName: node}}}
 	}
 	states := []target.PodState{on("vault-0", "a"), on("vault-1", "b"), on("vault-2", "a")}
-	if got := beside("vault-0", states); !slices.Equal(got, []string{"vault-0", "vault-2"}) {
+	if got := podsOnSameNode("vault-0", states); !slices.Equal(got, []string{"vault-0", "vault-2"}) {
 		t.Errorf("a drain of the node of vault-0 takes %v", got)
 	}
 }
 
-func TestDrainsOfTheActiveAreHeldApart(t *testing.T) {
+func TestDrainsOfTheActivePodAreEvaluatedSeparately(t *testing.T) {
 	took := func(active bool, length time.Duration) trial.Result {
 		res := trial.Result{ID: "RES-03#1", Outage: probe.Window{Start: drained, End: drained.Add(length)}}
 		if active {
@@ -122,7 +122,7 @@ func TestDrainsOfTheActiveAreHeldApart(t *testing.T) {
 		return res
 	}
 	var results []trial.Result
-	for range 40 { // enough for one of the active to be beyond the 95th percentile of all
+	for range 40 { // enough to put one drain of the active pod above the overall 95th percentile
 		results = append(results, took(false, 0))
 	}
 	r := &conformance.Case{Budget: 2 * time.Second}

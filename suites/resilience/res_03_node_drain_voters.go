@@ -12,19 +12,18 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
-// votes is who votes in raft before any pod is drained.
+// votes is the raft configuration before the first drain.
 type votes struct {
 	servers []target.RaftServer
-	// spares reports whether servers may be there that do not vote: with redundancy zones one of
-	// them gets the vote of another one that is gone.
+	// spares is true if non-voters are expected. With redundancy zones, one is promoted when a voter is lost.
 	spares bool
 }
 
-// majority is how many servers have to be there for any write.
+// majority returns the quorum size.
 func (v votes) majority() int { return len(target.Voters(v.servers))/2 + 1 }
 
-// whoVotes reads raft's configuration before anything is drained. Its error is the verdict.
-func whoVotes(ctx context.Context, r *conformance.Case, traits target.Traits) (votes, error) {
+// readVoters reads the raft configuration before the first drain. Its error is the check's result.
+func readVoters(ctx context.Context, r *conformance.Case, traits target.Traits) (votes, error) {
 	v := votes{spares: traits.MayHaveSpares()}
 	var err error
 	v.servers, err = standby.AwaitVotes(ctx, r, func(now []target.RaftServer) error {
@@ -42,9 +41,9 @@ func whoVotes(ctx context.Context, r *conformance.Case, traits target.Traits) (v
 	return v, err
 }
 
-// bearDrains judges whether a pod can be taken away at all. With servers in raft's configuration that
-// are gone, or with two pods, any drain would cost the quorum.
-func (v votes) bearDrains(pods int) error {
+// checkDrainable returns an error if removing any one pod would lose quorum, as it does with two pods or with dead
+// servers in the raft configuration.
+func (v votes) checkDrainable(pods int) error {
 	if pods-1 >= v.majority() {
 		return nil
 	}
@@ -52,7 +51,7 @@ func (v votes) bearDrains(pods int) error {
 		len(target.Voters(v.servers)), idsOf(target.Voters(v.servers)), pods, v.majority())
 }
 
-// back judges raft's configuration after a drain.
+// back checks the raft configuration after a drain.
 func (v votes) back(ctx context.Context, r *conformance.Case) error {
 	if v.spares {
 		_, err := standby.AwaitVotes(ctx, r, v.asBefore)
@@ -65,7 +64,7 @@ func (v votes) back(ctx context.Context, r *conformance.Case) error {
 	return v.asBefore(now)
 }
 
-// asBefore judges whether all vote again. With spares the vote may have gone to another one.
+// asBefore checks that all voters are back. With spares, another server may have been promoted instead.
 func (v votes) asBefore(now []target.RaftServer) error {
 	if !v.spares {
 		return target.AllVote(now, len(v.servers))
@@ -77,7 +76,7 @@ func (v votes) asBefore(now []target.RaftServer) error {
 	return nil
 }
 
-// idsOf lists servers by their ids, in order.
+// idsOf returns the sorted server IDs as a comma-separated list.
 func idsOf(servers []target.RaftServer) string {
 	var ids []string
 	for _, s := range servers {

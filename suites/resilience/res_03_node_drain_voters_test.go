@@ -7,7 +7,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// servers are so many that vote, and so many that do not.
+// servers returns the given numbers of voters and non-voters.
 func servers(vote, spare int) []target.RaftServer {
 	var all []target.RaftServer
 	for i := range vote + spare {
@@ -17,7 +17,7 @@ func servers(vote, spare int) []target.RaftServer {
 }
 
 // With redundancy zones half of the servers do not vote, by design.
-func TestVotesAreComparedWithThoseBefore(t *testing.T) {
+func TestVotersAreComparedWithTheInitialConfiguration(t *testing.T) {
 	moved := servers(3, 3)
 	moved[0].Voter, moved[3].Voter = false, true
 	for name, c := range map[string]struct {
@@ -40,8 +40,8 @@ func TestVotesAreComparedWithThoseBefore(t *testing.T) {
 	}
 }
 
-// Nothing is drained if that alone would cost the quorum, be it that the dead still vote.
-func TestNoDrainThatCostsTheQuorum(t *testing.T) {
+// No node is drained if one drain would lose quorum, for example because dead servers are still voters.
+func TestDrainThatWouldLoseQuorumIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		vote, spare, pods int
 		want              string
@@ -52,7 +52,7 @@ func TestNoDrainThatCostsTheQuorum(t *testing.T) {
 		"scaled down, and five vote": {5, 0, 3, "raft has 5 voters (a, b, c, d, e) and there are 3 Vault pods"},
 		"two":                        {2, 0, 2, "no node was drained"},
 	} {
-		err := votes{servers: servers(c.vote, c.spare)}.bearDrains(c.pods)
+		err := votes{servers: servers(c.vote, c.spare)}.checkDrainable(c.pods)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -11,11 +11,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// RES-04 also pins down what replaces a pod whose node is dead: nothing, until
-// the node is back or somebody deletes the Node object. A StatefulSet never
-// runs two pods of one name, and a dead kubelet cannot confirm that its pod is
-// gone, so the pod would hang in Terminating. Two of three pods keep the
-// quorum; the third comes back with its node, its volume and its name.
+// RES-04 also verifies that the pod of a dead node is not replaced until the node returns or an operator deletes the
+// Node object. A StatefulSet never runs two pods with the same name, and a dead kubelet cannot confirm that its pod
+// has stopped, so the pod would stay in Terminating. Two of three pods keep quorum; the third returns with its node,
+// volume and name.
 var res04 = conformance.Check{
 	ID: "RES-04", Area: area, Level: conformance.Must,
 	Assertion:       "after the active pod's node is powered off, service resumes within the budget, and the pod returns with its node and is not replaced elsewhere",
@@ -53,7 +52,7 @@ var _ = conformance.It(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Weigh([]error{runErr, err, trial.Measured(r, results)})
 })
 
-// cameBack judges what became of the pod of a dead node.
+// cameBack checks that the same pod returned on the same node.
 func cameBack(before, after corev1.Pod) error {
 	if after.Spec.NodeName != before.Spec.NodeName {
 		return fmt.Errorf("pod %s was recreated on node %s while its node %s was powered off; it must wait for its node, because Kubernetes cannot confirm that the old pod has stopped (kubernetes/kubernetes#96090)",

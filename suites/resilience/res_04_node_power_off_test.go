@@ -32,7 +32,7 @@ func TestCameBack(t *testing.T) {
 	}
 }
 
-func TestPowerOffIsSkippedIfNobodyCan(t *testing.T) {
+func TestPowerOffIsSkippedWithoutNodePowerControl(t *testing.T) {
 	r := &conformance.Case{Target: &target.Target{ClusterName: "gke"}}
 	if f, err := trial.PowerOff(t.Context(), r, target.PodState{}); f != nil || err == nil || !strings.Contains(err.Error(), "--kind-cluster") {
 		t.Errorf("fault %v, error %v", f, err)

@@ -18,14 +18,12 @@ import (
 )
 
 const (
-	// partitionLife is after how long the partition ends by itself, should the
-	// run die: longer than it is ever held.
+	// partitionLife is when the partition expires if the run is killed. It is longer than the partition is ever held.
 	partitionLife = 2 * time.Minute
-	// electionTimeout is how long the majority may take to elect while the
-	// partition is held.
+	// electionTimeout is how long the majority may take to elect a leader during the partition.
 	electionTimeout = 25 * time.Second
-	// afterElection is how long the partition is held on: time for a cut-off
-	// pod that still thinks it is active to do harm.
+	// afterElection is how long the partition continues after the election, so that an isolated pod that still
+	// considers itself active has time to misbehave.
 	afterElection = 4 * time.Second
 	// refusalTimeout is how long the cut-off pod may take to refuse a write.
 	refusalTimeout = 8 * time.Second
@@ -62,7 +60,7 @@ var _ = conformance.It(res05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			p, err := trial.CutOff(r, states, active, partitionLife)
 			if err != nil {
-				return nil, err // not p: a nil partition is no nil fault
+				return nil, err // not p: a nil pointer would be a non-nil interface
 			}
 			return p, nil
 		},
@@ -84,13 +82,13 @@ var _ = conformance.It(res05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	})
 })
 
-// holdPartition keeps the partition until another pod is active and a while
-// longer, and tries to write to the cut-off pod meanwhile.
+// holdPartition keeps the partition until shortly after another pod is active, and sends writes to the isolated pod
+// during that time.
 func holdPartition(ctx context.Context, r *conformance.Case, hit trial.Struck) ([]attempt, error) {
 	election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), electionTimeout))
 	defer cancel()
 	if trial.AwaitSuccessor(election, r.Target, hit.Active) == "" && ctx.Err() == nil {
-		return nil, nil // the judgement of the trial says that nobody took over
+		return nil, nil // trial.TookOver reports the missing takeover
 	}
 	var attempts []attempt
 	for end := time.Now().Add(afterElection); time.Now().Before(end); {
@@ -108,8 +106,7 @@ func holdPartition(ctx context.Context, r *conformance.Case, hit trial.Struck) (
 	return attempts, nil
 }
 
-// reelected is when the cut-off pod was active again by right, after the
-// partition; if it was not, the end of the trial.
+// reelected returns when the isolated pod legitimately became active again, or the end of the trial if it did not.
 func reelected(res trial.Result, elected time.Time) time.Time {
 	for _, e := range res.Events {
 		if e.Kind == timeline.Leader && e.Subject == res.Active && e.Value == "active" && e.At.After(elected) && e.At.Before(res.End) {
@@ -119,14 +116,13 @@ func reelected(res trial.Result, elected time.Time) time.Time {
 	return res.End
 }
 
-// attempt is one write straight to the cut-off pod; err is how it was refused.
+// attempt is a direct write to the isolated pod. err is nil if the write was acknowledged.
 type attempt struct {
 	at  time.Time
 	err error
 }
 
-// refusedWrites judges the writes straight to the cut-off pod after the
-// election.
+// refusedWrites checks that the isolated pod rejected all direct writes after the election.
 func refusedWrites(r *conformance.Case, cutOff string, elected time.Time, attempts []attempt) error {
 	tried := 0
 	for _, a := range attempts {
@@ -145,9 +141,8 @@ func refusedWrites(r *conformance.Case, cutOff string, elected time.Time, attemp
 	return nil
 }
 
-// noneAcknowledged judges what clients saw: once another pod is elected, the pod that was hit
-// acknowledges nothing that was asked after it, until it is active again by right. Reads count too,
-// because they would be stale, unless standbys answer them by design.
+// noneAcknowledged checks that the faulted pod acknowledged no request between another pod's election and its own
+// reelection. Reads count too, because they would be stale, unless standbys serve reads by design.
 func noneAcknowledged(r *conformance.Case, res trial.Result, ops []probe.Operation) error {
 	elected := res.Elected()
 	own, judged := res.Alone(elected, reelected(res, elected)).Own(ops)

@@ -61,18 +61,18 @@ func TestNoneAcknowledged(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "acknowledged a request (write) at 12:00:01.200, 1.2s after") {
 		t.Errorf("a split brain: %v", err)
 	}
-	// By default answers do not name their pod, which proves nothing of it.
+	// By default, responses do not name their pod, so they prove nothing about it.
 	unnamed := []probe.Operation{op(service, "", time.Second, history.OK)}
 	if err := noneAcknowledged(r, res, unnamed); err == nil || conformance.Broken(err) {
-		t.Errorf("nobody knows who answered: %v, want no judgement", err)
+		t.Errorf("responses without a pod name: %v, want inconclusive", err)
 	}
 	if err := noneAcknowledged(r, res, append(unnamed, op("vault-0", "", time.Second, history.Unknown))); err != nil {
-		t.Errorf("the pod was asked itself, and is silent: %v", err)
+		t.Errorf("a direct request got no response: %v", err)
 	}
 	if err := noneAcknowledged(r, res, append(unnamed, op("vault-0", "", time.Second, history.OK))); !conformance.Broken(err) {
-		t.Errorf("the pod was asked itself, and acknowledged a write: %v", err)
+		t.Errorf("a direct write was acknowledged: %v", err)
 	}
-	// Standbys may answer reads by design, and no writes.
+	// Standbys may serve reads by design, but not writes.
 	res.Vault.StandbyReads = true
 	read := split
 	read.Kind = history.Read

@@ -16,19 +16,17 @@ import (
 )
 
 const (
-	// zoneLife is after how long the zone comes back by itself, should the run die:
-	// longer than it is ever held.
+	// zoneLife is when the fault expires if the run is killed. It is longer than the fault is ever held.
 	zoneLife = 2 * time.Minute
-	// zoneAfter is how long the zone stays lost after the election: time for the others
-	// to show that they need nothing from it.
+	// zoneAfter is how long the zone stays down after the election, to show that the other pods do not depend on it.
 	zoneAfter = 6 * time.Second
-	// zoneLookEvery is how often the pods are looked at meanwhile.
-	zoneLookEvery = 2 * time.Second
+	// zonePollInterval is how often the pods are queried during that time.
+	zonePollInterval = 2 * time.Second
 )
 
-// RES-05 cuts Vault's pods off from each other alone. Here those of the zone lose clients,
-// custody, DNS and the API server too, and the kubelet cannot probe them any more: to Vault
-// the zone is gone. What else runs in it is not touched, for it may be a stranger's.
+// RES-05 only partitions the Vault pods from each other. Here the zone's pods also lose their clients, the key store,
+// DNS, the API server and the kubelet's probes, so to Vault the zone is down. Other workloads in the zone are not
+// affected, because they may belong to other users.
 var res06 = conformance.Check{
 	ID: "RES-06", Area: area, Level: conformance.Must,
 	Assertion:       "when the active pod's zone is lost, service resumes within the budget, the other zones keep quorum, and the zone rejoins afterward",
@@ -51,8 +49,8 @@ var res06 = conformance.Check{
 }
 
 var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	var lost *fault.ZonePartition // who is where
-	var looks []zoneLook
+	var lost *fault.ZonePartition // lists the pods inside and outside the zone
+	var samples []zoneSample
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			var err error
@@ -63,20 +61,20 @@ var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		},
 		Hold: func(ctx context.Context, hit trial.Struck) error {
 			var err error
-			if looks, err = watchSurvivors(ctx, r, hit); err != nil || !r.MeasuresOnly() {
+			if samples, err = watchSurvivors(ctx, r, hit); err != nil || !r.MeasuresOnly() {
 				return err
 			}
-			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(longestStop)) // the readiness probe has to notice
+			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(longestStop)) // wait for the readiness probe to fail
 		},
 		Outage: r.Budget,
 	}, func(res trial.Result) error {
 		if err := trial.TookOver(res); err != nil {
 			return err
 		}
-		if len(looks) == 0 {
+		if len(samples) == 0 {
 			return r.Inconclusive("cannot verify that pods %s kept quorum: they were not queried while zone %s was down", strings.Join(lost.Outside, ", "), lost.Zone)
 		}
-		if err := quorumKept(lost.Zone, lost.Outside, looks); err != nil {
+		if err := quorumKept(lost.Zone, lost.Outside, samples); err != nil {
 			return err
 		}
 		return noneAcknowledged(r, res, r.Traffic.Operations())
@@ -88,44 +86,44 @@ var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Measured(r, results)
 })
 
-// zoneLook is what all pods said of themselves once.
-type zoneLook struct {
+// zoneSample is the state that all pods reported at one time.
+type zoneSample struct {
 	at     time.Time
 	states []target.PodState
 }
 
-// watchSurvivors waits for the election and then looks at the pods for a while.
-func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.Struck) ([]zoneLook, error) {
+// watchSurvivors waits for the election and then samples the pods for a while.
+func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.Struck) ([]zoneSample, error) {
 	election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), electionTimeout))
 	defer cancel()
 	if trial.AwaitSuccessor(election, r.Target, hit.Active) == "" && ctx.Err() == nil {
-		return nil, nil // the judgement of the trial says that nobody took over
+		return nil, nil // trial.TookOver reports the missing takeover
 	}
-	var looks []zoneLook
+	var samples []zoneSample
 	for end := time.Now().Add(zoneAfter); time.Now().Before(end); {
-		if err := r.Traffic.Flow(ctx, zoneLookEvery); err != nil {
-			return looks, r.CannotTell(err)
+		if err := r.Traffic.Flow(ctx, zonePollInterval); err != nil {
+			return samples, r.CannotTell(err)
 		}
 		at := time.Now()
 		states, err := r.Target.State(ctx)
 		if err != nil {
-			return looks, r.CannotTell(err)
+			return samples, r.CannotTell(err)
 		}
-		looks = append(looks, zoneLook{at, states})
+		samples = append(samples, zoneSample{at, states})
 	}
-	return looks, nil
+	return samples, nil
 }
 
-// quorumKept judges the pods outside of the lost zone: all unsealed, and one of them
-// active. That goes for every look in which all of them answered: one that did not may have been
-// asked in vain by a busy machine, and clients show whether anybody serves.
-func quorumKept(zone string, outside []string, looks []zoneLook) error {
-	if len(looks) == 0 {
+// quorumKept checks that the pods outside the lost zone are all unsealed and that one is active. It uses only the
+// samples in which all of them responded: a busy machine can cause a missed response, and the load shows whether
+// Vault is serving.
+func quorumKept(zone string, outside []string, samples []zoneSample) error {
+	if len(samples) == 0 {
 		return fmt.Errorf("cannot verify that pods %s kept quorum: they were not queried while zone %s was down", strings.Join(outside, ", "), zone)
 	}
-	answered := slices.DeleteFunc(slices.Clone(looks), func(l zoneLook) bool { return unanswered(zone, outside, l) != nil })
+	answered := slices.DeleteFunc(slices.Clone(samples), func(l zoneSample) bool { return unanswered(zone, outside, l) != nil })
 	if len(answered) == 0 {
-		return unanswered(zone, outside, looks[len(looks)-1])
+		return unanswered(zone, outside, samples[len(samples)-1])
 	}
 	for _, look := range answered {
 		var active []string
@@ -149,8 +147,8 @@ func quorumKept(zone string, outside []string, looks []zoneLook) error {
 	return nil
 }
 
-// unanswered names a pod outside of the lost zone that did not answer.
-func unanswered(zone string, outside []string, look zoneLook) error {
+// unanswered returns an error that names a pod outside the lost zone that did not respond, if there is one.
+func unanswered(zone string, outside []string, look zoneSample) error {
 	for _, s := range look.states {
 		if s.Err != nil && slices.Contains(outside, s.Pod.Name) {
 			return fmt.Errorf("at %s, pod %s did not respond while another zone (%s) was down, and the remaining pods never all responded at once: %w", trial.Clock(look.at), s.Pod.Name, zone, s.Err)

@@ -21,21 +21,21 @@ func TestQuorumKept(t *testing.T) {
 	}
 	well := func(*target.PodState) {}
 	active := func(s *target.PodState) { s.IsSelf = true }
-	look := func(states ...target.PodState) zoneLook { return zoneLook{at, states} }
+	look := func(states ...target.PodState) zoneSample { return zoneSample{at, states} }
 	fine := look(pod("vault-0", active), pod("vault-1", active), pod("vault-2", well)) // vault-0 does not know yet
 	for name, c := range map[string]struct {
-		looks []zoneLook
-		want  string
+		samples []zoneSample
+		want    string
 	}{
-		"kept":        {[]zoneLook{fine, fine}, ""},
+		"kept":        {[]zoneSample{fine, fine}, ""},
 		"not looked":  {nil, "cannot verify"},
-		"one sealed":  {[]zoneLook{fine, look(pod("vault-1", active), pod("vault-2", func(s *target.PodState) { s.Sealed = true }))}, "pod vault-2 reported initialized=true, sealed=true"},
-		"one silent":  {[]zoneLook{look(pod("vault-1", active), pod("vault-2", func(s *target.PodState) { s.Err = errors.New("EOF") }))}, "at 12:00:00.000, pod vault-2 did not respond"},
-		"once silent": {[]zoneLook{fine, look(pod("vault-1", active), pod("vault-2", func(s *target.PodState) { s.Err = errors.New("EOF") }))}, ""},
-		"none active": {[]zoneLook{look(pod("vault-0", active), pod("vault-1", well), pod("vault-2", well))}, "is_self on 0 of the remaining pods vault-1, vault-2"},
-		"two active":  {[]zoneLook{look(pod("vault-1", active), pod("vault-2", active))}, "is_self on 2 of the remaining pods"},
+		"one sealed":  {[]zoneSample{fine, look(pod("vault-1", active), pod("vault-2", func(s *target.PodState) { s.Sealed = true }))}, "pod vault-2 reported initialized=true, sealed=true"},
+		"one silent":  {[]zoneSample{look(pod("vault-1", active), pod("vault-2", func(s *target.PodState) { s.Err = errors.New("EOF") }))}, "at 12:00:00.000, pod vault-2 did not respond"},
+		"once silent": {[]zoneSample{fine, look(pod("vault-1", active), pod("vault-2", func(s *target.PodState) { s.Err = errors.New("EOF") }))}, ""},
+		"none active": {[]zoneSample{look(pod("vault-0", active), pod("vault-1", well), pod("vault-2", well))}, "is_self on 0 of the remaining pods vault-1, vault-2"},
+		"two active":  {[]zoneSample{look(pod("vault-1", active), pod("vault-2", active))}, "is_self on 2 of the remaining pods"},
 	} {
-		err := quorumKept("a", []string{"vault-1", "vault-2"}, c.looks)
+		err := quorumKept("a", []string{"vault-1", "vault-2"}, c.samples)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// quorumOutFor is how long no pod has a majority: long enough for the active to give
-	// up (2.5 s), and for elections that nobody can win.
+	// quorumOutFor is how long quorum is lost: long enough for the active pod to step down (2.5 s) and for several
+	// elections to fail.
 	quorumOutFor = 15 * time.Second
-	// quorumLossLife is after how long it ends by itself, should the run die.
+	// quorumLossLife is when the fault expires if the run is killed.
 	quorumLossLife = 3 * time.Minute
-	// lostWriteTimeout is how long a pod may take to refuse a write: short, so that all
-	// pods are asked more than once.
+	// lostWriteTimeout is how long a pod may take to reject a write. It is short so that every pod is tried more
+	// than once.
 	lostWriteTimeout = 2 * time.Second
 )
 
@@ -54,7 +54,7 @@ var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return err
 	}
 	var loss quorumLoss
-	var returned []trial.Result // as seen from the return of the quorum
+	var returned []trial.Result // measured from when quorum is restored
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 			loss = quorumLoss{}
@@ -65,7 +65,7 @@ var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		},
 		Hold: func(ctx context.Context, hit trial.Struck) error { return loss.hold(ctx, r, hit.Trial) },
 	}, func(res trial.Result) error {
-		late := endOf(res, loss.until)
+		late := outageAfter(res, loss.until)
 		r.Measure(trial.Name(r, len(returned)+1, "return_ms"), late.Outage.MS())
 		returned = append(returned, late)
 		if err := loss.refused(r); err != nil {
@@ -87,14 +87,14 @@ var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Weigh([]error{err, trial.HeldToBudget(r, returned, r.Budget)})
 })
 
-// quorumLoss is what was done while there was no quorum, and when that was.
+// quorumLoss records the period without quorum and the writes attempted in it.
 type quorumLoss struct {
 	pods        []string
-	from, until time.Time // from the witness until the pods begin to be connected again
+	from, until time.Time // from the witness until reconnection starts
 	attempts    map[string][]attempt
 }
 
-// hold keeps the quorum away and tries to write to each pod in turn meanwhile.
+// hold keeps the fault in place and sends a write to each pod in turn.
 func (l *quorumLoss) hold(ctx context.Context, r *conformance.Case, n int) error {
 	l.from, l.attempts = time.Now(), map[string][]attempt{}
 	defer func() { l.until = time.Now() }()
@@ -114,7 +114,7 @@ func (l *quorumLoss) hold(ctx context.Context, r *conformance.Case, n int) error
 	return nil
 }
 
-// refused judges the writes straight to the pods.
+// refused checks that every direct write was rejected.
 func (l *quorumLoss) refused(r *conformance.Case) error {
 	for _, pod := range l.pods {
 		for _, a := range l.attempts[pod] {
@@ -130,8 +130,7 @@ func (l *quorumLoss) refused(r *conformance.Case) error {
 	return nil
 }
 
-// unacknowledged judges what clients were told: nothing that was asked and answered while
-// there was no quorum may be a write's acknowledgement.
+// unacknowledged checks that no write that was sent and completed without quorum was acknowledged.
 func (l *quorumLoss) unacknowledged(ops []probe.Operation) error {
 	for _, op := range ops {
 		if op.Kind != history.Write && op.Kind != history.Append || op.Outcome != history.OK {
@@ -147,10 +146,9 @@ func (l *quorumLoss) unacknowledged(ops []probe.Operation) error {
 	return nil
 }
 
-// readAgain judges what clients read after the return: no key may be at a version below
-// the last that was acknowledged before the loss. It counts the keys that were read. Where
-// standbys answer reads themselves they have to catch up first, so that only the newest
-// version that was read of a key counts.
+// readAgain checks that no read after recovery returns a version older than the last one acknowledged before the
+// fault, and returns the number of keys read. Standbys that serve reads must catch up first, so with mayBeOld only the
+// newest version read of each key counts.
 func (l *quorumLoss) readAgain(ops []history.Op, mayBeOld bool) (keys int, err error) {
 	acknowledged := map[string]int{} // version by key
 	for _, op := range ops {
@@ -175,9 +173,9 @@ func (l *quorumLoss) readAgain(ops []history.Op, mayBeOld bool) (keys int, err e
 	return len(read), err
 }
 
-// endOf leaves of a trial's outages the longest after an instant: how long it took to end
-// once it could. Nothing else of the trial is needed any more.
-func endOf(res trial.Result, from time.Time) trial.Result {
+// outageAfter sets the result's outage to the longest one after from, which is the time to recover once recovery
+// was possible. It drops the events, which are no longer needed.
+func outageAfter(res trial.Result, from time.Time) trial.Result {
 	windows := probe.Outages(res.Events, res.At, res.End)
 	for i, w := range windows {
 		windows[i] = restOf(w, from)
@@ -186,7 +184,7 @@ func endOf(res trial.Result, from time.Time) trial.Result {
 	return res
 }
 
-// restOf is what of an outage comes after an instant.
+// restOf returns the part of an outage after from.
 func restOf(w probe.Window, from time.Time) probe.Window {
 	switch {
 	case !w.Open && !w.End.After(from):

@@ -47,7 +47,7 @@ func TestNoPodTakesAWriteWithoutQuorum(t *testing.T) {
 	}
 }
 
-// anOp is an operation on key a, asked and answered so long after the loss.
+// anOp returns an operation on key a, with its call and return times relative to the loss of quorum.
 func anOp(kind history.Kind, version int, asked, answered time.Duration) history.Op {
 	return history.Op{
 		Kind: kind, Key: "a", Version: version, Outcome: history.OK, Pod: "vault-1",
@@ -55,13 +55,13 @@ func anOp(kind history.Kind, version int, asked, answered time.Duration) history
 	}
 }
 
-func TestClientsAreToldOfNoWriteWithoutQuorum(t *testing.T) {
+func TestNoWriteIsAcknowledgedWithoutQuorum(t *testing.T) {
 	l := aLoss()
 	refused := anOp(history.Write, 0, 5*time.Second, 6*time.Second)
 	refused.Outcome = history.Fail
 	fine := []probe.Operation{
-		{Op: anOp(history.Write, 3, -time.Second, time.Second)},      // asked before
-		{Op: anOp(history.Write, 4, 19*time.Second, 21*time.Second)}, // answered after
+		{Op: anOp(history.Write, 3, -time.Second, time.Second)},      // sent before the loss
+		{Op: anOp(history.Write, 4, 19*time.Second, 21*time.Second)}, // completed after recovery
 		{Op: anOp(history.Read, 3, time.Second, 2*time.Second)}, {Op: refused},
 	}
 	if err := l.unacknowledged(fine); err != nil {
@@ -75,11 +75,11 @@ func TestClientsAreToldOfNoWriteWithoutQuorum(t *testing.T) {
 	}
 }
 
-func TestWhatWasAcknowledgedIsReadAgain(t *testing.T) {
+func TestAcknowledgedWritesSurviveQuorumLoss(t *testing.T) {
 	l := aLoss()
 	before := []history.Op{
 		anOp(history.Write, 3, -2*time.Second, -time.Second),
-		anOp(history.Write, 4, -time.Second, time.Second),   // nobody knows
+		anOp(history.Write, 4, -time.Second, time.Second),   // may or may not have been applied
 		anOp(history.Read, 1, 5*time.Second, 6*time.Second), // not after the return
 	}
 	for name, c := range map[string]struct {
@@ -100,8 +100,7 @@ func TestWhatWasAcknowledgedIsReadAgain(t *testing.T) {
 	}
 }
 
-// A standby that serves reads has to catch up when the quorum is back. What no read ever shows again is
-// lost all the same.
+// A standby that serves reads must catch up after quorum is restored. A version that is never read again is lost.
 func TestStandbysCatchUpAfterTheLoss(t *testing.T) {
 	l := aLoss()
 	written := anOp(history.Write, 3, -2*time.Second, -time.Second)
@@ -110,10 +109,10 @@ func TestStandbysCatchUpAfterTheLoss(t *testing.T) {
 		t.Errorf("it was read again: %v", err)
 	}
 	if _, err := l.readAgain([]history.Op{written, old, caughtUp}, false); err == nil {
-		t.Error("no standby may answer, and an old read passes")
+		t.Error("a stale read passes although standbys do not serve reads")
 	}
 	if _, err := l.readAgain([]history.Op{written, old}, true); err == nil {
-		t.Error("nothing shows the write again, and it passes for kept")
+		t.Error("a write that is never read again passes")
 	}
 }
 
@@ -140,15 +139,14 @@ func TestRestOf(t *testing.T) {
 	}
 }
 
-// TestEndOf has a long outage during the fault and a shorter one after its end, which the
-// first must not hide.
-func TestEndOf(t *testing.T) {
+// A long outage during the fault must not hide a shorter one after it.
+func TestOutageAfter(t *testing.T) {
 	res := trial.Result{At: lostFrom, End: lostFrom.Add(40 * time.Second)}
 	for at := time.Duration(0); at < 40*time.Second; at += 100 * time.Millisecond {
 		failing := at > 2*time.Second && at < 12*time.Second || at > 21*time.Second && at < 25*time.Second
 		res.Events = append(res.Events, timeline.Event{Kind: timeline.Operation, At: lostFrom.Add(at), OK: !failing, LatencyMS: 1})
 	}
-	got := endOf(res, lostFrom.Add(20*time.Second)).Outage.Length()
+	got := outageAfter(res, lostFrom.Add(20*time.Second)).Outage.Length()
 	if got < 3900*time.Millisecond || got > 4100*time.Millisecond {
 		t.Errorf("the outage after the fault is taken for one of %s, want 4 s", got)
 	}

@@ -62,13 +62,13 @@ var _ = conformance.It(res08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	set, readErr := r.Target.Client.AppsV1().StatefulSets(r.Target.Namespace).Get(ctx, r.Target.StatefulSet, metav1.GetOptions{})
 	if readErr != nil {
-		return err // which needs no more than it says
+		return err // the hint is optional
 	}
 	return fmt.Errorf("%w%s", err, startsInOrder(set))
 })
 
-// startsInOrder names the setting by which pods wait for each other, as the end of a message; it is empty if
-// they do not.
+// startsInOrder returns a message suffix that names the setting that starts pods one at a time, or "" if they start
+// in parallel.
 func startsInOrder(set *appsv1.StatefulSet) string {
 	if set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement || set.Spec.Replicas != nil && *set.Spec.Replicas < 2 {
 		return ""
@@ -76,8 +76,7 @@ func startsInOrder(set *appsv1.StatefulSet) string {
 	return fmt.Sprintf("; StatefulSet %s starts each pod only after the previous one is unsealed and Ready (podManagementPolicy OrderedReady): recreate it with podManagementPolicy Parallel to restore quorum sooner", set.Name)
 }
 
-// cluster is by what one Vault is told from another: what each pod says, and how often
-// each share was ever stored.
+// cluster identifies a Vault cluster by the ID that each pod reports and the number of versions of each unseal key.
 type cluster struct {
 	ids      map[string]string // cluster_id by pod
 	versions map[string]int    // by secret
@@ -90,7 +89,7 @@ func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodStat
 			return c, r.CannotTell(fmt.Errorf("pod %s: %w", s.Pod.Name, s.Err))
 		}
 		name := s.Pod.Name
-		if r.Traits.Deployment { // whose pods change their names
+		if r.Traits.Deployment { // a Deployment's pods get new names
 			name = fmt.Sprintf("%d of %s", i+1, r.Target.Workload())
 		}
 		c.ids[name] = s.ClusterID
@@ -103,7 +102,7 @@ func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodStat
 	if err != nil {
 		return c, r.CannotTell(err)
 	}
-	// The shares alone: a token may be due for renewal just then.
+	// Compare only the unseal keys, because a token may be renewed during the trial.
 	maps.DeleteFunc(all, func(name string, _ int) bool {
 		return !strings.HasPrefix(name, r.Target.CustodyPrefix+"-"+target.ShareSecret)
 	})
@@ -111,7 +110,7 @@ func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodStat
 	return c, nil
 }
 
-// stillTheSame judges whether the Vault that runs now is the one that ran before a fault.
+// stillTheSame checks that the running Vault is the same cluster as before the fault.
 func stillTheSame(ctx context.Context, r *conformance.Case, before cluster) error {
 	states, err := r.Target.State(ctx)
 	if err != nil {
@@ -121,11 +120,11 @@ func stillTheSame(ctx context.Context, r *conformance.Case, before cluster) erro
 	if err != nil {
 		return err
 	}
-	return sameAgain(before, after)
+	return sameCluster(before, after)
 }
 
-// sameAgain judges whether the cluster is the one that was there before.
-func sameAgain(before, after cluster) error {
+// sameCluster returns an error if a cluster ID or an unseal key changed.
+func sameCluster(before, after cluster) error {
 	for _, pod := range slices.Sorted(maps.Keys(before.ids)) {
 		if after.ids[pod] != before.ids[pod] {
 			return fmt.Errorf("pod %s reports cluster_id %q after all pods were killed, previously %q: this is a different cluster", pod, after.ids[pod], before.ids[pod])

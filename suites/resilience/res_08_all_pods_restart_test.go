@@ -7,9 +7,9 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 )
 
-func TestSameAgain(t *testing.T) {
+func TestSameCluster(t *testing.T) {
 	before := cluster{ids: map[string]string{"vault-0": "a", "vault-1": "a"}, versions: map[string]int{"vault-unseal-share-0": 1}}
-	if err := sameAgain(before, before); err != nil {
+	if err := sameCluster(before, before); err != nil {
 		t.Error(err)
 	}
 	for name, c := range map[string]struct {
@@ -21,14 +21,14 @@ func TestSameAgain(t *testing.T) {
 		"a new share":     {cluster{ids: before.ids, versions: map[string]int{"vault-unseal-share-0": 2}}, "from 1 to 2 versions"},
 		"more shares":     {cluster{ids: before.ids, versions: map[string]int{"vault-unseal-share-0": 1, "vault-unseal-share-1": 1}}, "vault-unseal-share-1 went from 0 to 1"},
 	} {
-		if err := sameAgain(before, c.after); err == nil || !strings.Contains(err.Error(), c.want) {
+		if err := sameCluster(before, c.after); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-// OpenBao's chart has pods wait for each other.
-func TestPodsThatWaitForEachOther(t *testing.T) {
+// OpenBao's chart starts pods one at a time.
+func TestOrderedReadyHint(t *testing.T) {
 	for policy, want := range map[appsv1.PodManagementPolicyType]string{appsv1.ParallelPodManagement: "", appsv1.OrderedReadyPodManagement: "podManagementPolicy OrderedReady", "": "podManagementPolicy"} {
 		set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{PodManagementPolicy: policy}}
 		if got := startsInOrder(set); !strings.Contains(got, want) || (got == "") != (want == "") {

@@ -18,26 +18,25 @@ import (
 )
 
 const (
-	// custodyDownFor is how long a restarted pod is watched in each failure mode.
-	custodyDownFor = 16 * time.Second
+	// failureModeDuration is how long a restarted pod is watched in each failure mode.
+	failureModeDuration = 16 * time.Second
 	// sealedFor is how long the pod stays sealed at least. OPS-04 needs a pod that was sealed for the minute of its
 	// alert and four scrapes, and otherwise spends that time on a fault of its own.
 	sealedFor = time.Minute + 4*alert.Every + 3*time.Second
-	// restartedFor is how long a deleted pod's successor may take to answer.
-	restartedFor = 90 * time.Second
-	// sealLookEvery is how often the pod is looked at.
-	sealLookEvery = 250 * time.Millisecond
-	// recoverWithin is how long the pod may take once custody is back, unless a budget
-	// is set: 5 s for a call that was waiting just then, 5 s of pause before the next
-	// attempt, and a second to unseal.
+	// restartTimeout is how long the replacement of a deleted pod may take to respond.
+	restartTimeout = 90 * time.Second
+	// sealPollInterval is how often the pod's seal status is read.
+	sealPollInterval = 250 * time.Millisecond
+	// recoverWithin is the default budget for unsealing after the key store recovers: 5 s for a pending call, 5 s of
+	// back-off before the next attempt, and 1 s to unseal.
 	recoverWithin = 11 * time.Second
-	// quotaPerMinute is what Secret Manager allows a project of calls other than
-	// reading payloads, the lowest of its quotas. All pods together must stay below.
+	// quotaPerMinute is Secret Manager's lowest per-project quota, for calls other than payload reads. It applies to
+	// all pods together.
 	quotaPerMinute = 600
 )
 
-// outages are the ways in which custody fails here, one after the other. The seed decides which
-// is the last: the one that custody comes back from.
+// outages are the key store's failure modes, which are injected in turn. The seed chooses the order, and so the mode
+// that the key store recovers from.
 var outages = []string{"deny", "unavailable", "quota", "deadline"}
 
 var res09 = conformance.Check{
@@ -73,7 +72,7 @@ var _ = conformance.It(res09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	s := &sealedStandby{pod: pod}
 	for n, i := range r.Rand.Perm(len(outages)) {
-		if err := s.outlive(ctx, r, n, outages[i]); err != nil {
+		if err := s.runMode(ctx, r, n, outages[i]); err != nil {
 			return err
 		}
 	}
@@ -86,9 +85,9 @@ type sealedStandby struct {
 	restarted time.Time
 }
 
-// outlive judges a standby while custody fails in one way, the n-th from 0 on. It is restarted
-// into the first, and let in after the last.
-func (s *sealedStandby) outlive(ctx context.Context, r *conformance.Case, n int, mode string) error {
+// runMode evaluates the standby during the n-th failure mode, counting from 0. The pod is restarted during the first
+// mode, and the key store recovers after the last.
+func (s *sealedStandby) runMode(ctx context.Context, r *conformance.Case, n int, mode string) error {
 	pod := s.pod
 	down, err := trial.Strike(ctx, r, n+1, &fault.CustodyOutage{
 		Switch: r.CustodySwitch, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod),
@@ -108,15 +107,15 @@ func (s *sealedStandby) outlive(ctx context.Context, r *conformance.Case, n int,
 	}
 	if asked := time.Since(down.At()); n > 0 {
 		r.Measure(mode+"_asked_again_ms", float64(asked.Milliseconds()))
-		if err := goesOn(pod.Name, mode, asked, cmp.Or(r.Budget, recoverWithin)); err != nil {
+		if err := checkRetry(pod.Name, mode, asked, cmp.Or(r.Budget, recoverWithin)); err != nil {
 			return err
 		}
 	}
-	last, watch := n == len(outages)-1, custodyDownFor
+	last, watch := n == len(outages)-1, failureModeDuration
 	if last {
 		watch = max(watch, sealedFor-time.Since(s.restarted))
 	}
-	if err := shutOut(ctx, r, pod, mode, watch); err != nil {
+	if err := observeOutage(ctx, r, pod, mode, watch); err != nil {
 		return err
 	}
 	if !last {
@@ -126,22 +125,22 @@ func (s *sealedStandby) outlive(ctx context.Context, r *conformance.Case, n int,
 	if err := down.Undo(ctx); err != nil {
 		return err
 	}
-	return opens(ctx, r, pod.Name, mode)
+	return awaitUnseal(ctx, r, pod.Name, mode)
 }
 
-// goesOn judges when a sidecar was heard of again after custody had begun to fail in another
-// way: had custody come back instead, the pod would have stayed sealed until then.
-func goesOn(pod, mode string, asked, budget time.Duration) error {
+// checkRetry checks how soon the sidecar retried after the failure mode changed. If the key store had recovered
+// instead, the pod would have stayed sealed until that retry.
+func checkRetry(pod, mode string, asked, budget time.Duration) error {
 	if asked <= budget {
 		return nil
 	}
 	return fmt.Errorf("the sidecar of pod %s retried %s after the key store's failure mode changed to %s; want a retry within %s", pod, trial.Round(asked), mode, budget)
 }
 
-// principal is who the sidecar is to custody.
+// principal returns the sidecar's identity in the key store.
 func principal(pod *corev1.Pod) string { return pod.Namespace + "/" + pod.Spec.ServiceAccountName }
 
-// restartInto deletes the pod and waits until its successor's Vault answers.
+// restartInto deletes the pod and waits until Vault responds in its replacement.
 func restartInto(ctx context.Context, r *conformance.Case, pod string) error {
 	defer trial.Disturb(r, "standby "+pod+" is restarted")()
 	deleted, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
@@ -151,32 +150,32 @@ func restartInto(ctx context.Context, r *conformance.Case, pod string) error {
 	if _, err := trial.Witness(ctx, deleted); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, restartedFor)
+	ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 	defer cancel()
-	if _, err := r.Target.WatchSeal(ctx, pod, sealLookEvery, func(l target.SealLook) bool { return l.Err == nil }); err != nil {
-		return r.Inconclusive("Vault in the restarted pod %s did not respond within %s: %w", pod, restartedFor, err)
+	if _, err := r.Target.WatchSeal(ctx, pod, sealPollInterval, func(l target.SealLook) bool { return l.Err == nil }); err != nil {
+		return r.Inconclusive("Vault in the restarted pod %s did not respond within %s: %w", pod, restartTimeout, err)
 	}
 	return nil
 }
 
-// waited is what a pod did while custody was down.
-type waited struct {
+// outageObservation records a pod's behavior during the key store outage.
+type outageObservation struct {
 	pod, mode string
-	looks     []target.SealLook
-	// ready is set if Kubernetes ever took the pod for Ready.
+	samples   []target.SealLook
+	// ready is true if the pod was ever Ready.
 	ready bool
 	calls int
-	// pods share the quota.
+	// pods is the number of pods that share the quota.
 	pods int
 	span time.Duration
 }
 
-// shutOut watches the pod for a while and evaluates it.
-func shutOut(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode string, watch time.Duration) error {
-	w := waited{pod: pod.Name, mode: mode, pods: r.Target.Replicas}
+// observeOutage watches the pod for the given time and evaluates its behavior.
+func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode string, watch time.Duration) error {
+	w := outageObservation{pod: pod.Name, mode: mode, pods: r.Target.Replicas}
 	began := time.Now()
 	var unread error
-	looks, err := r.Target.WatchSeal(ctx, pod.Name, sealLookEvery, func(target.SealLook) bool {
+	samples, err := r.Target.WatchSeal(ctx, pod.Name, sealPollInterval, func(target.SealLook) bool {
 		now, err := r.Target.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 		if err != nil {
 			unread = fmt.Errorf("reading pod %s/%s: %w", pod.Namespace, pod.Name, err)
@@ -191,7 +190,7 @@ func shutOut(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode stri
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	w.looks, w.span = looks, time.Since(began)
+	w.samples, w.span = samples, time.Since(began)
 	calls, err := r.CustodySwitch.Calls(ctx, began)
 	if err != nil {
 		return r.CannotTell(err)
@@ -205,14 +204,14 @@ func shutOut(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode stri
 	if w.answers() == 0 {
 		return r.Inconclusive("cannot verify that pod %s stayed sealed: it never responded during the key store outage (%s)", pod.Name, mode)
 	}
-	return patient(w)
+	return checkOutageBehavior(w)
 }
 
-// rate is the calls to custody in a minute.
-func (w waited) rate() float64 { return float64(w.calls) / w.span.Minutes() }
+// rate returns the key store calls per minute.
+func (w outageObservation) rate() float64 { return float64(w.calls) / w.span.Minutes() }
 
-func (w waited) answers() (n int) {
-	for _, l := range w.looks {
+func (w outageObservation) answers() (n int) {
+	for _, l := range w.samples {
 		if l.Err == nil {
 			n++
 		}
@@ -220,9 +219,9 @@ func (w waited) answers() (n int) {
 	return n
 }
 
-// patient judges what a pod did while custody was down.
-func patient(w waited) error {
-	for _, l := range w.looks {
+// checkOutageBehavior checks that the pod stayed sealed, not Ready and within its part of the quota.
+func checkOutageBehavior(w outageObservation) error {
+	for _, l := range w.samples {
 		if l.Err == nil && !l.Sealed() {
 			return fmt.Errorf("during the key store outage (%s), the restarted pod %s did not stay initialized and sealed: %s", w.mode, w.pod, l)
 		}
@@ -238,19 +237,19 @@ func patient(w waited) error {
 	return nil
 }
 
-// opens times the unsealing of the pod after custody was healed.
-func opens(ctx context.Context, r *conformance.Case, pod, mode string) error {
+// awaitUnseal measures how long the pod takes to unseal after the key store recovers.
+func awaitUnseal(ctx context.Context, r *conformance.Case, pod, mode string) error {
 	healed := time.Now()
 	watched, cancel := context.WithTimeout(ctx, trial.WholeTimeout)
 	defer cancel()
-	looks, err := r.Target.WatchSeal(watched, pod, sealLookEvery, target.SealLook.Open)
+	samples, err := r.Target.WatchSeal(watched, pod, sealPollInterval, target.SealLook.Open)
 	if err != nil && ctx.Err() != nil {
 		return r.CannotTell(err)
 	}
 	if err != nil {
 		return fmt.Errorf("pod %s is still sealed %s after the key store outage (%s) ended: %w", pod, trial.WholeTimeout, mode, err)
 	}
-	took := looks[len(looks)-1].At.Sub(healed)
+	took := samples[len(samples)-1].At.Sub(healed)
 	r.Measure(mode+"_unseal_ms", float64(took.Milliseconds()))
 	if err := recovered(pod, mode, took, cmp.Or(r.Budget, recoverWithin)); err != nil {
 		return err

@@ -11,35 +11,35 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestPatient(t *testing.T) {
+func TestCheckOutageBehavior(t *testing.T) {
 	sealed := target.SealLook{Status: &api.SealStatusResponse{Initialized: true, Sealed: true}}
 	open := target.SealLook{Status: &api.SealStatusResponse{Initialized: true}}
 	empty := target.SealLook{Status: &api.SealStatusResponse{Sealed: true}}
 	silent := target.SealLook{Err: errors.New("refused")}
-	good := func(edit func(*waited)) waited {
-		w := waited{pod: "vault-1", mode: "deny", looks: []target.SealLook{sealed, silent, sealed}, calls: 40, pods: 3, span: 15 * time.Second}
+	good := func(edit func(*outageObservation)) outageObservation {
+		w := outageObservation{pod: "vault-1", mode: "deny", samples: []target.SealLook{sealed, silent, sealed}, calls: 40, pods: 3, span: 15 * time.Second}
 		edit(&w)
 		return w
 	}
 	for name, c := range map[string]struct {
-		w    waited
+		w    outageObservation
 		want string
 	}{
-		"patient":            {good(func(*waited) {}), ""},
-		"at the limit":       {good(func(w *waited) { w.calls = 50 }), ""},
-		"above it":           {good(func(w *waited) { w.calls = 51 }), "51 calls in 15s (204 per minute); want at most 200"},
-		"polls":              {good(func(w *waited) { w.calls = 3000 }), "3000 calls"},
-		"alone, a whole":     {good(func(w *waited) { w.calls, w.pods = 150, 1 }), ""},
-		"unsealed":           {good(func(w *waited) { w.looks = append(w.looks, open) }), "did not stay initialized and sealed"},
-		"lost its data":      {good(func(w *waited) { w.looks = append(w.looks, empty) }), "initialized=false"},
-		"Ready all the same": {good(func(w *waited) { w.ready = true }), "was Ready although sealed"},
+		"patient":                    {good(func(*outageObservation) {}), ""},
+		"at the limit":               {good(func(w *outageObservation) { w.calls = 50 }), ""},
+		"above it":                   {good(func(w *outageObservation) { w.calls = 51 }), "51 calls in 15s (204 per minute); want at most 200"},
+		"polls":                      {good(func(w *outageObservation) { w.calls = 3000 }), "3000 calls"},
+		"one pod has the full quota": {good(func(w *outageObservation) { w.calls, w.pods = 150, 1 }), ""},
+		"unsealed":                   {good(func(w *outageObservation) { w.samples = append(w.samples, open) }), "did not stay initialized and sealed"},
+		"lost its data":              {good(func(w *outageObservation) { w.samples = append(w.samples, empty) }), "initialized=false"},
+		"Ready all the same":         {good(func(w *outageObservation) { w.ready = true }), "was Ready although sealed"},
 	} {
-		err := patient(c.w)
+		err := checkOutageBehavior(c.w)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if n := (waited{looks: []target.SealLook{silent}}).answers(); n != 0 {
+	if n := (outageObservation{samples: []target.SealLook{silent}}).answers(); n != 0 {
 		t.Errorf("silence counts as %d answers", n)
 	}
 }
@@ -53,11 +53,11 @@ func TestRecovered(t *testing.T) {
 	}
 }
 
-func TestGoesOn(t *testing.T) {
-	if err := goesOn("vault-1", "quota", 10*time.Second, 11*time.Second); err != nil {
+func TestCheckRetry(t *testing.T) {
+	if err := checkRetry("vault-1", "quota", 10*time.Second, 11*time.Second); err != nil {
 		t.Error(err)
 	}
-	if err := goesOn("vault-1", "quota", 12*time.Second, 11*time.Second); err == nil || !strings.Contains(err.Error(), "retried 12s after") {
+	if err := checkRetry("vault-1", "quota", 12*time.Second, 11*time.Second); err == nil || !strings.Contains(err.Error(), "retried 12s after") {
 		t.Errorf("a sidecar that gave up for a while: %v", err)
 	}
 }

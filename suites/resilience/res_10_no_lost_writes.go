@@ -21,8 +21,8 @@ import (
 const (
 	// finalTimeout is how long reading every key may take.
 	finalTimeout = time.Minute
-	// judgeTimeout is how long the judgement may take: a minute for each million operations,
-	// of which a night has some.
+	// judgeTimeout is how long the evaluation may take. It needs a minute per million operations, and an overnight run
+	// has several million.
 	judgeTimeout = 15 * time.Minute
 )
 
@@ -53,7 +53,7 @@ var _ = conformance.It(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	// The history is stored by now. With this all is there to judge it again.
+	// The history is already saved. Saving the final state too allows the run to be evaluated again.
 	final.Rate = r.Traffic.Rate()
 	final.OldReads = oldReads(ctx, r)
 	if final.Storage, err = trial.StorageOf(ctx, r); err != nil {
@@ -79,7 +79,7 @@ var _ = conformance.It(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return verdictOf(r, j)
 })
 
-// oldReads says whose reads may be old by design, so that they break no promise.
+// oldReads returns which pods may serve stale reads by design.
 func oldReads(ctx context.Context, r *conformance.Case) history.OldReads {
 	if !trial.TraitsOf(ctx, r).StandbyReads {
 		return ""
@@ -94,19 +94,19 @@ func oldReads(ctx context.Context, r *conformance.Case) history.OldReads {
 	}
 	defer closeClient()
 	health, err := client.Sys().HealthWithContext(ctx)
-	return behind(health, err)
+	return staleReadScope(health, err)
 }
 
-// behind reads from sys/health of the active pod whether the whole cluster follows another one. What is
-// not known accuses nobody.
-func behind(health *api.HealthResponse, err error) history.OldReads {
+// staleReadScope determines from the active pod's sys/health whether the cluster is a performance secondary. If that
+// is unknown, it allows stale reads from all pods, to avoid a false failure.
+func staleReadScope(health *api.HealthResponse, err error) history.OldReads {
 	if err != nil || health.ReplicationPerformanceMode == "secondary" {
 		return history.OfAll
 	}
 	return history.OfStandbys
 }
 
-// verdictOf makes the verdict on the check of the judgement.
+// verdictOf converts the evaluation to the check's result.
 func verdictOf(r *conformance.Case, j judge.Judgement) error {
 	var broken []error
 	for _, p := range j.Broken() {
@@ -121,8 +121,7 @@ func verdictOf(r *conformance.Case, j judge.Judgement) error {
 	return nil
 }
 
-// blame writes each loss to the fault that came next after its
-// acknowledgement, or to the last one.
+// blame attributes each lost write to the first fault after its acknowledgement, or to the last fault.
 func blame(r *conformance.Case, losses []history.Loss) {
 	if len(losses) == 0 {
 		return
@@ -139,8 +138,8 @@ func blame(r *conformance.Case, losses []history.Loss) {
 	r.AmendFaults(func(f *report.Fault) { f.AckedWritesLost = counts[i]; i++ })
 }
 
-// nextFault is the index of the first fault after at, else of the last one; -1
-// if there is none. Faults are in order of time.
+// nextFault returns the index of the first fault after at, or else of the last fault, or -1 if there are no faults.
+// Faults must be in time order.
 func nextFault(faults []time.Time, at time.Time) int {
 	next := slices.IndexFunc(faults, func(f time.Time) bool { return !f.Before(at) })
 	if next < 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/judge"
 )
 
-func TestWhatTheJudgementComesTo(t *testing.T) {
+func TestVerdictOf(t *testing.T) {
 	broken := judge.Promise{Text: "acknowledged writes are not lost", Judged: 10, Of: "acknowledged writes", Broken: []string{"key a, version 3: it is at version 2"}}
 	for name, c := range map[string]struct {
 		judgement judge.Judgement
@@ -43,14 +43,14 @@ func TestNextFault(t *testing.T) {
 	}
 }
 
-// Standbys of a primary may be behind; the active pod is, if its cluster follows another one.
-func TestWhoseReadsMayBeOld(t *testing.T) {
+// The standbys of a primary may lag. On a secondary, the active pod may lag too.
+func TestStaleReadScope(t *testing.T) {
 	for mode, want := range map[string]history.OldReads{"primary": history.OfStandbys, "disabled": history.OfStandbys, "": history.OfStandbys, "secondary": history.OfAll} {
-		if got := behind(&api.HealthResponse{ReplicationPerformanceMode: mode}, nil); got != want {
+		if got := staleReadScope(&api.HealthResponse{ReplicationPerformanceMode: mode}, nil); got != want {
 			t.Errorf("replication mode %q: %q, want %q", mode, got, want)
 		}
 	}
-	if got := behind(nil, errors.New("no answer")); got != history.OfAll {
-		t.Errorf("without an answer: %q, want nobody accused", got)
+	if got := staleReadScope(nil, errors.New("no answer")); got != history.OfAll {
+		t.Errorf("without a response: %q, want stale reads allowed from all pods", got)
 	}
 }

@@ -16,20 +16,18 @@ import (
 )
 
 const (
-	// stoppedFor is how long the active stays stopped unless it is bypassed sooner: shorter than the
-	// minute or more after which its liveness probe has it restarted, so that what helps is not that.
+	// stoppedFor is how long the active Vault stays frozen unless it is bypassed sooner. The liveness probe needs a
+	// minute or more to restart it, so a restart cannot explain the recovery.
 	stoppedFor = 15 * time.Second
-	// longestStop is how long it may stay so where elections take longer.
+	// longestStop is the upper limit for a Vault with slower elections.
 	longestStop = 45 * time.Second
-	// stopMargin is how much longer than the stop its node waits before it ends it
-	// itself.
+	// stopMargin is how long after the planned end the node resumes the process itself.
 	stopMargin = 20 * time.Second
 )
 
-// A process that is stopped, or waits for a disk for ever, is worse than a dead one: its
-// pod is Ready for some seconds more, its connections stand, and it still thinks that it
-// is the active one when it wakes up. A disk that stalls under a process that lives is not
-// judged: raft sends its heartbeats past the disk, so the others have no reason to elect.
+// A process that is frozen or blocked on a disk is worse than a dead one: its pod stays Ready for several seconds, its
+// connections stay open, and it still considers itself active when it resumes. A stalled disk under a running process
+// is not tested: raft heartbeats bypass the disk, so the other pods do not start an election.
 var res11 = conformance.Check{
 	ID: "RES-11", Area: area, Level: conformance.Should,
 	Assertion:       "when the active Vault hangs, traffic moves to another pod within the budget, and the old pod acknowledges nothing when it resumes",
@@ -78,13 +76,12 @@ var _ = conformance.It(res11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	})
 })
 
-// stopOf is how long the active pod of such a Vault is stopped.
+// stopOf returns how long to freeze the active pod of a Vault with these traits.
 func stopOf(t target.Traits) time.Duration {
 	return min(trial.ElectionTime(t, stoppedFor), longestStop)
 }
 
-// bypassed judges that clients were served again before the process went on, and not
-// because it did.
+// bypassed checks that service was restored before the process resumed, and not because it resumed.
 func bypassed(res trial.Result) error {
 	routed := res.Routed()
 	if routed.IsZero() || routed.After(res.Undone) {

@@ -24,11 +24,11 @@ func TestBypassed(t *testing.T) {
 		res  trial.Result
 		want string
 	}{
-		"bypassed":       {result(report.MS(2500), 5*time.Second), ""},
-		"nobody noticed": {untouched, ""},
-		"never routed":   {result(nil, 5*time.Second), "did not switch away from pod vault-0"},
-		"woken up":       {result(report.MS(16000), 5*time.Second), "did not switch away from pod vault-0"},
-		"clients hung":   {result(report.MS(2500), 16*time.Second), "operations failed until 12:00:16.000"},
+		"bypassed":     {result(report.MS(2500), 5*time.Second), ""},
+		"no outage":    {untouched, ""},
+		"never routed": {result(nil, 5*time.Second), "did not switch away from pod vault-0"},
+		"woken up":     {result(report.MS(16000), 5*time.Second), "did not switch away from pod vault-0"},
+		"clients hung": {result(report.MS(2500), 16*time.Second), "operations failed until 12:00:16.000"},
 	} {
 		err := bypassed(c.res)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {

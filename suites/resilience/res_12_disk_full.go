@@ -21,13 +21,11 @@ import (
 const (
 	// fullFor is how long the disk stays full: several scrapes of the metrics.
 	fullFor = 6 * alert.Every
-	// fullMargin is how much longer than that its node waits before it makes room
-	// itself.
+	// fullMargin is how long after the planned end the node removes the limit itself.
 	fullMargin = 20 * time.Second
 )
 
-// diskAlerts are those of the stack that tell of a disk or of what a full one does: to
-// the audit device, to the pod, to the quorum that counts on it.
+// diskAlerts are the stack's alerts for a full disk and its effects on the audit device, the pod and the quorum.
 var diskAlerts = []string{
 	"VaultDiskFilling", "VaultAuditDeviceFailing", "VaultAuditBlocked", "VaultRefusesRequests", "VaultQuorumAtRisk",
 	"VaultSilent", "VaultSealed", "VaultNotReady",
@@ -58,7 +56,7 @@ var _ = conformance.It(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	var full time.Time // when it was proved to be
+	var full time.Time // when the disk was confirmed full
 	return once(ctx, r, trial.Plan{
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 			return &fault.DiskFull{Env: r.Faults, Pod: active.Pod.Name, Duration: fullFor + fullMargin}, nil
@@ -82,13 +80,12 @@ var _ = conformance.It(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		if err != nil {
 			return r.CannotTell(err)
 		}
-		return told(res, fired)
+		return checkAlerted(res, fired)
 	})
 })
 
-// failedClosed judges that the pod acknowledged no write that was asked for while it had
-// no room for one, until it was active again by right. An answer that names no pod is its own if it
-// came before another one was active.
+// failedClosed checks that the pod acknowledged no write sent while its disk was full, until it was legitimately
+// reelected. A response that names no pod is attributed to it if it arrived before another pod was active.
 func failedClosed(r *conformance.Case, res trial.Result, full, until time.Time, ops []history.Op) error {
 	asked := 0
 	for _, op := range ops {
@@ -111,8 +108,8 @@ func failedClosed(r *conformance.Case, res trial.Result, full, until time.Time, 
 	return nil
 }
 
-// wouldFire replays the alert rules on what the run recorded during the fault. A rule
-// that waits for minutes is taken to fire as soon as it holds: the fault lasts half of one.
+// wouldFire replays the alert rules on the metrics recorded during the fault. It ignores their `for` durations,
+// which are minutes, because the fault lasts only half a minute.
 func wouldFire(ctx context.Context, r *conformance.Case, rules alert.Rules, res trial.Result) ([]alert.Firing, error) {
 	recording, err := alert.Load(filepath.Join(r.Dir, alert.File), r.Target.Namespace)
 	if err != nil {
@@ -128,8 +125,8 @@ func wouldFire(ctx context.Context, r *conformance.Case, rules alert.Rules, res 
 	return alert.Replay(ctx, rules, recording.Series, alert.Span{From: res.At.Add(-2 * alert.Every), To: res.Undone, Every: alert.Every})
 }
 
-// told judges whether an alert began during the fault that tells of it.
-func told(res trial.Result, fired []alert.Firing) error {
+// checkAlerted checks that one of diskAlerts began to fire during the fault.
+func checkAlerted(res trial.Result, fired []alert.Firing) error {
 	var others []string
 	for _, f := range fired {
 		if !slices.Contains(diskAlerts, f.Alert) || f.At.Before(res.At) {

@@ -34,26 +34,26 @@ func TestFailedClosed(t *testing.T) {
 		"with room again": {op(history.Write, "vault-0", 40*time.Second, history.OK), ""},
 		"acknowledged":    {op(history.Write, "vault-0", 1500*time.Millisecond, history.OK), "vault-0 acknowledged a change (write) at 12:00:02.500, 1.5s after"},
 		"an entry":        {op(history.Append, "vault-0", time.Second, history.OK), "acknowledged a change (append)"},
-		// By default answers name no pod.
-		"by whoever is active still": {op(history.Write, "", 1500*time.Millisecond, history.OK), "vault-0 acknowledged a change (write)"},
-		"by the successor":           {op(history.Write, "", 6*time.Second, history.OK), ""},
+		// By default, responses name no pod.
+		"unnamed, before the election": {op(history.Write, "", 1500*time.Millisecond, history.OK), "vault-0 acknowledged a change (write)"},
+		"by the successor":             {op(history.Write, "", 6*time.Second, history.OK), ""},
 	} {
 		err := failedClosed(r, fullDisk, full, fullDisk.Undone.Add(time.Minute), []history.Op{refused, c.op})
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	// The container was restarted, which gave it room, and is active by right.
+	// A container restart removed the limit, and the pod was legitimately reelected.
 	late := []history.Op{op(history.Write, "vault-0", 10*time.Second, history.OK)}
 	if err := failedClosed(r, fullDisk, full, full.Add(5*time.Second), append(late, refused)); err != nil {
 		t.Error(err)
 	}
 	if err := failedClosed(r, fullDisk, full, full.Add(5*time.Second), late); err == nil || conformance.Broken(err) {
-		t.Errorf("nobody wrote while the disk was full: %v, want no judgement", err)
+		t.Errorf("no write was sent while the disk was full: %v, want inconclusive", err)
 	}
 }
 
-func TestTold(t *testing.T) {
+func TestCheckAlerted(t *testing.T) {
 	firing := func(name string, after time.Duration) alert.Firing {
 		return alert.Firing{Alert: name, At: fullDisk.At.Add(after)}
 	}
@@ -61,12 +61,12 @@ func TestTold(t *testing.T) {
 		fired []alert.Firing
 		want  string
 	}{
-		"told":            {[]alert.Firing{firing("VaultNoActive", 5*time.Second), firing("VaultQuorumAtRisk", 10*time.Second)}, ""},
+		"alerted":         {[]alert.Firing{firing("VaultNoActive", 5*time.Second), firing("VaultQuorumAtRisk", 10*time.Second)}, ""},
 		"silence":         {nil, "no alert reported that the disk of pod vault-0 was full"},
 		"of other things": {[]alert.Firing{firing("VaultNoActive", 5*time.Second)}, "rules that matched: [VaultNoActive]"},
 		"since before":    {[]alert.Firing{firing("VaultDiskFilling", -5*time.Second)}, "no alert reported"},
 	} {
-		err := told(fullDisk, c.fired)
+		err := checkAlerted(fullDisk, c.fired)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -18,11 +18,10 @@ import (
 )
 
 const (
-	// walkPace is the time of one fault in a walk: the longest are held for 20 s, and
-	// the pods that they hit are back within half a minute.
+	// walkPace is the time allotted to each fault of a walk. Faults are held for up to 20 s, and the affected pods
+	// recover within 30 s.
 	walkPace = time.Minute
-	// walkLife is how much longer than it is held a fault lasts if the run dies: its
-	// witness may take a minute.
+	// walkLife is how long a fault outlasts its hold time if the run is killed. Its witness may take a minute.
 	walkLife = 2 * time.Minute
 )
 
@@ -54,7 +53,7 @@ func walk(ctx context.Context, r *conformance.Case) error {
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	way := schedule.Walk{Kinds: kindsOf(chances), Faults: int(r.Walk / walkPace), Length: r.Walk}
+	way := schedule.Walk{Kinds: kindsOf(walkFaults), Faults: int(r.Walk / walkPace), Length: r.Walk}
 	for _, p := range pods {
 		way.Targets = append(way.Targets, p.Name)
 	}
@@ -65,13 +64,13 @@ func walk(ctx context.Context, r *conformance.Case) error {
 	for _, s := range steps {
 		r.Note("planned: %s", s)
 	}
-	var released time.Time   // when the fault of the step, if it lasts, began to be undone
-	var freed []trial.Result // from then on
+	var released time.Time   // when the undo of the step's fault started, if it is held
+	var freed []trial.Result // outages measured from that time
 	followed, err := trial.Follow(ctx, r, steps, func(s schedule.Step) trial.Plan {
 		released = time.Time{}
 		p := trial.Plan{
 			Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-				return take(ctx, s, moment{r: r, states: states, active: active, life: s.Hold + walkLife})
+				return faultForStep(ctx, s, stepState{r: r, states: states, active: active, life: s.Hold + walkLife})
 			},
 		}
 		if s.Hold > 0 {
@@ -83,7 +82,7 @@ func walk(ctx context.Context, r *conformance.Case) error {
 		}
 		return p
 	}, func(_ schedule.Step, res trial.Result) error {
-		freed = append(freed, endOf(res, released))
+		freed = append(freed, outageAfter(res, released))
 		return trial.Ended(res)
 	})
 	r.Measure("faults_total", float64(len(followed.Results)))
@@ -100,19 +99,19 @@ func walk(ctx context.Context, r *conformance.Case) error {
 	if err := trial.Weigh([]error{err, trial.HeldToBudget(r, freed, r.Budget)}); err != nil {
 		return err
 	}
-	return r.CannotTell(mostWereMade(len(steps), followed.LeftOut))
+	return r.CannotTell(checkEnoughInjected(len(steps), followed.LeftOut))
 }
 
-// mostWereMade reports whether a walk was the one that was planned: some faults cannot be had
-// everywhere, but where most are missing the means of making them are gone.
-func mostWereMade(planned int, leftOutFor []error) error {
+// checkEnoughInjected returns an error if more than half of the planned faults were skipped. Not every cluster
+// supports every fault, but that many skips mean that fault injection is broken.
+func checkEnoughInjected(planned int, leftOutFor []error) error {
 	if 2*len(leftOutFor) <= planned {
 		return nil
 	}
 	return fmt.Errorf("%d of the %d faults of the walk could not be injected and evaluated, and at least half are required: %s", len(leftOutFor), planned, leftOut(leftOutFor))
 }
 
-// leftOut joins why faults were left out, each reason once.
+// leftOut joins the distinct reasons for which faults were skipped.
 func leftOut(reasons []error) string {
 	var texts []string
 	for _, err := range reasons {

@@ -17,9 +17,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func aMoment() moment {
+func newStepState() stepState {
 	client := fake.NewClientset(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-b"}})
-	m := moment{life: time.Minute, r: &conformance.Case{
+	m := stepState{life: time.Minute, r: &conformance.Case{
 		ID: "run-1", Rand: rand.New(rand.NewPCG(1, 2)),
 		Target: &target.Target{Client: client, Container: "vault", SidecarContainer: "bootstrap", ClusterName: "gke"},
 		Faults: &fault.Env{Client: client, Namespace: "vault", Container: "vault"},
@@ -45,13 +45,12 @@ func aMoment() moment {
 	return m
 }
 
-// Every kind that a walk can plan must be one that can be made, and be called what the
-// report calls it.
-func TestEveryChanceCanBeTaken(t *testing.T) {
-	for _, c := range chances {
-		m := aMoment()
+// Every kind that a walk can plan must produce a fault that reports the same kind.
+func TestEveryWalkFaultCanBeCreated(t *testing.T) {
+	for _, c := range walkFaults {
+		m := newStepState()
 		m.r.Power = powers{}
-		f, err := take(t.Context(), schedule.Step{Kind: c.kind, Target: "vault-1"}, m)
+		f, err := faultForStep(t.Context(), schedule.Step{Kind: c.kind, Target: "vault-1"}, m)
 		if err != nil {
 			t.Errorf("%s: %v", c.kind, err)
 			continue
@@ -69,7 +68,7 @@ func TestEveryChanceCanBeTaken(t *testing.T) {
 type powers struct{ fault.NodePower }
 
 func TestPartitionInFailoverTakesASurvivor(t *testing.T) {
-	f, err := take(t.Context(), schedule.Step{Kind: "partition-in-failover", Target: "vault-0"}, aMoment())
+	f, err := faultForStep(t.Context(), schedule.Step{Kind: "partition-in-failover", Target: "vault-0"}, newStepState())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,35 +78,35 @@ func TestPartitionInFailoverTakesASurvivor(t *testing.T) {
 	}
 }
 
-func TestAWalkGoesOnWithoutWhatCannotBe(t *testing.T) {
-	if _, err := take(t.Context(), schedule.Step{Kind: "node-power-off", Target: "vault-1"}, aMoment()); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "--kind-cluster") {
-		t.Errorf("nobody can turn nodes off: %v, want ErrUnavailable", err)
+func TestWalkSkipsUnavailableFaults(t *testing.T) {
+	if _, err := faultForStep(t.Context(), schedule.Step{Kind: "node-power-off", Target: "vault-1"}, newStepState()); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "--kind-cluster") {
+		t.Errorf("without node power control: %v, want ErrUnavailable", err)
 	}
 	for name, s := range map[string]schedule.Step{
-		"a pod that is gone": {Kind: "pod-delete", Target: "vault-9"}, "a kind of nobody": {Kind: "flood", Target: "vault-1"},
+		"a pod that is gone": {Kind: "pod-delete", Target: "vault-9"}, "an unknown kind": {Kind: "flood", Target: "vault-1"},
 	} {
-		if _, err := take(t.Context(), s, aMoment()); err == nil || errors.Is(err, fault.ErrUnavailable) {
+		if _, err := faultForStep(t.Context(), s, newStepState()); err == nil || errors.Is(err, fault.ErrUnavailable) {
 			t.Errorf("%s: %v, want the walk to end", name, err)
 		}
 	}
 }
 
-func TestASlowDiskIsThatOfTheData(t *testing.T) {
-	m := aMoment()
-	f, err := take(t.Context(), schedule.Step{Kind: "slow-disk", Target: "vault-1"}, m)
+func TestSlowDiskTargetsTheDataVolume(t *testing.T) {
+	m := newStepState()
+	f, err := faultForStep(t.Context(), schedule.Step{Kind: "slow-disk", Target: "vault-1"}, m)
 	if err != nil || f.Target() != "vault-1 (/vault/data)" {
 		t.Errorf("slow is %v (%v), want the disk of /vault/data", f, err)
 	}
 	for i := range m.states {
 		m.states[i].Pod.Spec.Volumes = nil // in memory, or on the node
 	}
-	if _, err := take(t.Context(), schedule.Step{Kind: "slow-disk", Target: "vault-1"}, m); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "no PVC volume named data") {
+	if _, err := faultForStep(t.Context(), schedule.Step{Kind: "slow-disk", Target: "vault-1"}, m); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "no PVC volume named data") {
 		t.Errorf("without a volume: %v, want ErrUnavailable that says so", err)
 	}
 }
 
-// The report of a walk tells what it could not do, and why, once for each kind.
-func TestWhatAWalkLeftOut(t *testing.T) {
+// A walk reports each reason for a skipped fault once.
+func TestSkipReasonsAreDeduplicated(t *testing.T) {
 	netem := errors.New("the kernel does not take netem")
 	got := leftOut([]error{netem, errors.New("no volume data"), netem})
 	if want := "the kernel does not take netem; no volume data"; got != want {
@@ -117,7 +116,7 @@ func TestWhatAWalkLeftOut(t *testing.T) {
 
 func TestTheWalkOfTheRunCanBePlanned(t *testing.T) {
 	for _, length := range []time.Duration{time.Minute, 10 * time.Minute, 8 * time.Hour} {
-		w := schedule.Walk{Kinds: kindsOf(chances), Targets: []string{"vault-0"}, Faults: int(length / walkPace), Length: length}
+		w := schedule.Walk{Kinds: kindsOf(walkFaults), Targets: []string{"vault-0"}, Faults: int(length / walkPace), Length: length}
 		steps, err := w.Plan(rand.New(rand.NewPCG(1, 2)))
 		if err != nil || len(steps) != int(length/time.Minute) {
 			t.Errorf("a walk of %s has %d steps (%v), want one a minute", length, len(steps), err)
@@ -127,10 +126,10 @@ func TestTheWalkOfTheRunCanBePlanned(t *testing.T) {
 
 func TestAWalkWithoutItsFaultsProvesNothing(t *testing.T) {
 	gone := errors.New("no daemon")
-	if err := mostWereMade(4, []error{gone, gone}); err != nil {
+	if err := checkEnoughInjected(4, []error{gone, gone}); err != nil {
 		t.Errorf("half of the faults: %v", err)
 	}
-	if err := mostWereMade(5, []error{gone, gone, gone}); err == nil || !strings.Contains(err.Error(), "3 of the 5 faults") || !strings.Contains(err.Error(), "no daemon") {
+	if err := checkEnoughInjected(5, []error{gone, gone, gone}); err == nil || !strings.Contains(err.Error(), "3 of the 5 faults") || !strings.Contains(err.Error(), "no daemon") {
 		t.Errorf("two of five faults: %v", err)
 	}
 }

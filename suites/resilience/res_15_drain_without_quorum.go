@@ -76,7 +76,7 @@ var _ = conformance.It(res15, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Measured(r, results)
 })
 
-// mayBeEvicted judges whether the pod of a healthy Vault may be evicted within some time.
+// mayBeEvicted checks that the pod of a healthy Vault becomes evictable within the given time.
 func mayBeEvicted(ctx context.Context, r *conformance.Case, client kubernetes.Interface, pod *corev1.Pod, within time.Duration) error {
 	var refusal string
 	err := wait.PollUntilContextTimeout(ctx, time.Second, within, true, func(context.Context) (allowed bool, err error) {

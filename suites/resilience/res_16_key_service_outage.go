@@ -17,7 +17,7 @@ import (
 const (
 	// keyServiceDown is how long the key service stays unreachable after the restarted Vault has first tried it.
 	keyServiceDown = 5 * time.Second
-	// keyServiceLife is after how long it is reachable again if the run is killed.
+	// keyServiceLife is when the fault expires if the run is killed.
 	keyServiceLife = 3 * time.Minute
 	// standbyOutage is the check whose budget applies when only a standby is affected: clients of a Service that selects
 	// all pods lose their connections to it.
@@ -83,7 +83,7 @@ var _ = conformance.It(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Measured(r, results)
 })
 
-// withoutKeyService judges the pods while one of them cannot reach the key service.
+// withoutKeyService checks the pods while one of them cannot reach the key service.
 func withoutKeyService(r *conformance.Case, pod, host string, states []target.PodState) error {
 	for _, s := range states {
 		switch {

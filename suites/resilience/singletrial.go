@@ -7,8 +7,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// once makes one trial and judges it, its outage included. Many trials are for what must
-// hold, and take their time.
+// once runs and evaluates a single trial, including its outage. Repeated trials are slow, so they are reserved for
+// Must checks.
 func once(ctx context.Context, r *conformance.Case, p trial.Plan, judge func(trial.Result) error) error {
 	res, err := trial.Run(ctx, r, 1, p)
 	if err != nil {

@@ -13,92 +13,90 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// How long a fault of a walk lasts that does not end by itself: long enough for an
-// election, short of what Kubernetes itself would do about it.
+// Hold times for faults that must be undone: long enough for an election, but too short for Kubernetes to react.
 const (
 	leastHold = 10 * time.Second
 	mostHold  = 20 * time.Second
 )
 
-// chance is one kind of fault that a walk may take.
-type chance struct {
+// walkFault is a kind of fault that a walk can inject.
+type walkFault struct {
 	kind  string
 	lasts bool
-	// choose makes the fault for the pod that was drawn.
-	choose func(ctx context.Context, m moment) (fault.Fault, error)
+	// choose creates the fault for the selected pod.
+	choose func(ctx context.Context, m stepState) (fault.Fault, error)
 }
 
-// moment is how Vault is when a step of a walk is due.
-type moment struct {
+// stepState is the state of Vault when a step of a walk starts.
+type stepState struct {
 	r      *conformance.Case
 	states []target.PodState
 	active target.PodState
-	victim target.PodState // the one that was drawn
-	life   time.Duration   // of a fault that ends by itself if nobody undoes it
+	victim target.PodState // the selected pod
+	life   time.Duration   // when the fault expires if it is not undone
 }
 
-// chances are all that a walk may take; what a cluster cannot be given is left out when
-// it comes to that. Kinds that combine two faults are named for it, the others as they
-// name themselves.
-var chances = []chance{
-	{kind: "pod-delete", choose: func(_ context.Context, m moment) (fault.Fault, error) {
+// walkFaults lists all faults of a walk. One that the cluster does not support is skipped when its step starts.
+// Combinations of two faults have their own names; the others use the fault's Kind.
+var walkFaults = []walkFault{
+	{kind: "pod-delete", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.PodDelete{Env: m.r.Faults, Pod: m.victim.Pod.Name}, nil
 	}},
-	{kind: "pod-delete-forced", choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "pod-delete-forced", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.PodDelete{Env: m.r.Faults, Pod: m.victim.Pod.Name, Force: true}, nil
 	}},
-	{kind: "process-kill", choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "process-kill", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.ProcessKill{Env: m.r.Faults, Pod: m.victim.Pod.Name}, nil
 	}},
-	{kind: "process-stop", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "process-stop", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.ProcessStop{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.life}, nil
 	}},
 	{kind: "container-kill", choose: killSidecar},
-	{kind: "node-drain", choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "node-drain", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.NodeDrain{Env: m.r.Faults, Node: m.victim.Pod.Spec.NodeName, Pods: m.r.Target.Selector}, nil
 	}},
-	{kind: "node-power-off", lasts: true, choose: func(ctx context.Context, m moment) (fault.Fault, error) {
+	{kind: "node-power-off", lasts: true, choose: func(ctx context.Context, m stepState) (fault.Fault, error) {
 		return trial.PowerOff(ctx, m.r, m.victim)
 	}},
-	{kind: "zone-partition", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "zone-partition", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return partitionOf(m, m.victim)
 	}},
 	{kind: "zone-loss", lasts: true, choose: loseZone},
-	{kind: "api-partition", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "api-partition", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.APIPartition{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Duration: m.life}, nil
 	}},
-	{kind: "quorum-loss", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "quorum-loss", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.QuorumLoss{Env: m.r.Faults, Pods: namesOf(m.states), Duration: m.life}, nil
 	}},
-	{kind: "all-pods-delete", choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "all-pods-delete", choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.AllPodsDelete{Env: m.r.Faults, Pods: namesOf(m.states)}, nil
 	}},
 	{kind: "one-way-partition", lasts: true, choose: partitionOneWay},
-	{kind: "client-partition", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
-		ours := target.RunLabel + "=" + m.r.ID // the clients that are watched
+	{kind: "client-partition", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
+		ours := target.RunLabel + "=" + m.r.ID // the run's own clients
 		return &fault.ClientPartition{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Clients: ours, Duration: m.life}, nil
 	}},
-	{kind: "dns-outage", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "dns-outage", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.DNSOutage{Env: m.r.Faults, Pods: []string{m.victim.Pod.Name}, Duration: m.life}, nil
 	}},
-	{kind: "crash-loop", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "crash-loop", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.CrashLoop{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.life}, nil
 	}},
-	{kind: "disk-full", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
+	{kind: "disk-full", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
 		return &fault.DiskFull{Env: m.r.Faults, Pod: m.victim.Pod.Name, Duration: m.life}, nil
 	}},
 	{kind: "slow-disk", lasts: true, choose: slowDisk},
-	{kind: "bandwidth-limit", lasts: true, choose: narrowNetwork},
-	{kind: "network-delay", lasts: true, choose: func(_ context.Context, m moment) (fault.Fault, error) {
-		return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Delay: longWay, Duration: m.life}, nil
+	{kind: "bandwidth-limit", lasts: true, choose: limitBandwidth},
+	{kind: "network-delay", lasts: true, choose: func(_ context.Context, m stepState) (fault.Fault, error) {
+		return &fault.SlowNetwork{Env: m.r.Faults, Pod: m.victim.Pod.Name, Delay: networkDelay, Duration: m.life}, nil
 	}},
 	{kind: "clock-skew", lasts: true, choose: skewClock},
 	{kind: "partition-in-failover", lasts: true, choose: partitionInFailover},
 	{kind: "kill-in-unseal", choose: killInUnseal},
 }
 
-// killSidecar ends the container that unseals; Vault itself must not notice.
-func killSidecar(_ context.Context, m moment) (fault.Fault, error) {
+// killSidecar kills the unsealer container, which must not affect Vault.
+func killSidecar(_ context.Context, m stepState) (fault.Fault, error) {
 	if m.r.Target.SidecarContainer == "" {
 		return nil, fmt.Errorf("%w: the pods have no bootstrap sidecar", fault.ErrUnavailable)
 	}
@@ -106,16 +104,16 @@ func killSidecar(_ context.Context, m moment) (fault.Fault, error) {
 }
 
 // partitionOf cuts the zone of a pod off from the other Vault pods.
-func partitionOf(m moment, pod target.PodState) (fault.Fault, error) {
+func partitionOf(m stepState, pod target.PodState) (fault.Fault, error) {
 	p, err := trial.Partition(m.r, m.states, pod, m.life)
 	if err != nil {
-		return nil, err // not p: a nil partition is no nil fault
+		return nil, err // not p: a nil pointer would be a non-nil interface
 	}
 	return p, nil
 }
 
 // loseZone cuts the Vault pods in the zone of the pod off from everything.
-func loseZone(_ context.Context, m moment) (fault.Fault, error) {
+func loseZone(_ context.Context, m stepState) (fault.Fault, error) {
 	p, err := trial.Partition(m.r, m.states, m.victim, m.life)
 	if err != nil {
 		return nil, err
@@ -123,9 +121,9 @@ func loseZone(_ context.Context, m moment) (fault.Fault, error) {
 	return &fault.ZoneLoss{Env: m.r.Faults, Zone: p.Zone, Pods: p.Inside, Duration: m.life}, nil
 }
 
-// partitionInFailover kills the active and cuts a survivor off while the others elect:
-// nobody has a majority until the killed one is back.
-func partitionInFailover(_ context.Context, m moment) (fault.Fault, error) {
+// partitionInFailover kills the active Vault and partitions another pod during the election, so that there is no
+// quorum until the killed one is back.
+func partitionInFailover(_ context.Context, m stepState) (fault.Fault, error) {
 	survivor := m.victim
 	for _, s := range m.states {
 		if survivor.Pod.Name == m.active.Pod.Name {
@@ -144,9 +142,8 @@ func partitionInFailover(_ context.Context, m moment) (fault.Fault, error) {
 	}, nil
 }
 
-// killInUnseal replaces a pod and kills the Vault of its successor while that is started
-// and unsealed.
-func killInUnseal(_ context.Context, m moment) (fault.Fault, error) {
+// killInUnseal replaces a pod and kills Vault in the new pod while it is starting and being unsealed.
+func killInUnseal(_ context.Context, m stepState) (fault.Fault, error) {
 	pod := m.victim.Pod
 	return &schedule.Overlap{
 		Name:   "kill-in-unseal",
@@ -156,8 +153,8 @@ func killInUnseal(_ context.Context, m moment) (fault.Fault, error) {
 	}, nil
 }
 
-// kindsOf are the chances as a walk is planned by.
-func kindsOf(all []chance) []schedule.Kind {
+// kindsOf converts the faults to the kinds that a walk is planned from.
+func kindsOf(all []walkFault) []schedule.Kind {
 	kinds := make([]schedule.Kind, 0, len(all))
 	for _, c := range all {
 		k := schedule.Kind{Name: c.kind}
@@ -169,9 +166,9 @@ func kindsOf(all []chance) []schedule.Kind {
 	return kinds
 }
 
-// take makes the fault of a step. What this target cannot be given is unavailable: a walk
-// goes on without it.
-func take(ctx context.Context, s schedule.Step, m moment) (fault.Fault, error) {
+// faultForStep creates the fault of a step. It returns fault.ErrUnavailable if the target does not support the fault,
+// so that the walk continues.
+func faultForStep(ctx context.Context, s schedule.Step, m stepState) (fault.Fault, error) {
 	found := false
 	for _, state := range m.states {
 		if state.Pod.Name == s.Target {
@@ -181,7 +178,7 @@ func take(ctx context.Context, s schedule.Step, m moment) (fault.Fault, error) {
 	if !found {
 		return nil, m.r.Inconclusive("pod %s no longer exists", s.Target)
 	}
-	for _, c := range chances {
+	for _, c := range walkFaults {
 		if c.kind != s.Kind {
 			continue
 		}
