@@ -41,25 +41,25 @@ var _ = conformance.It(act01, conformance.Conformance, func(ctx ginkgo.SpecConte
 		claims = append(claims, c)
 	}
 	err = oneActive(label, claims)
-	if errors.Is(err, errSilent) {
+	if errors.Is(err, errNoResponse) {
 		return r.CannotTell(err)
 	}
 	return err
 })
 
-// errSilent means that a pod gave no answer, be it that the way to it is out of order.
-var errSilent = errors.New("no response")
+// errNoResponse means that a pod did not respond or is unreachable.
+var errNoResponse = errors.New("no response")
 
-// claim is what the label of a pod and the pod itself say of it.
+// claim holds a pod's label and the leadership status that the pod reports.
 type claim struct {
 	pod    string
-	label  string // the value of the label of the active pod, empty if absent
+	label  string // value of the active label, or "" if absent
 	isSelf bool
-	silent string // why the pod does not answer
+	silent string // why the pod did not respond
 }
 
-// oneActive judges labels against what the pods say. The name of the label is empty if no Service
-// follows one: then it leads nobody astray.
+// oneActive compares the labels with the status that the pods report. label is "" if no Service selects on one, in
+// which case labels do not affect routing.
 func oneActive(label string, claims []claim) error {
 	var labelled, active []string
 	var silent error
@@ -71,13 +71,13 @@ func oneActive(label string, claims []claim) error {
 			active = append(active, c.pod)
 		}
 		if c.silent != "" {
-			silent = fmt.Errorf("cannot query sys/leader on pod %s: %w: %s", c.pod, errSilent, c.silent)
+			silent = fmt.Errorf("cannot query sys/leader on pod %s: %w: %s", c.pod, errNoResponse, c.silent)
 		}
 	}
 	switch {
 	case len(claims) == 0:
 		return errors.New("no Vault pods found")
-	case silent != nil && len(labelled) < 2 && len(active) < 2: // what it would say may make it right
+	case silent != nil && len(labelled) < 2 && len(active) < 2: // the missing response could make the state valid
 		return silent
 	case len(labelled) > 1 && len(active) == 0:
 		return fmt.Errorf("found %s with the label %s=true; only the active pod must have it (hashicorp/vault#18117)", names(labelled), label)

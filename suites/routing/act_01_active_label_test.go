@@ -21,21 +21,21 @@ func TestOneActive(t *testing.T) {
 		"a silent":    {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", silent: "connection refused"}}, "cannot query sys/leader on pod vault-1"},
 		"none":        {nil, "no Vault pod"},
 
-		"a silent beside two labels":  {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", label: "true", silent: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
-		"two labels and none answers": {[]claim{{pod: "vault-0", label: "true", silent: "timeout"}, {pod: "vault-1", label: "true", silent: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
+		"two labels, one pod unresponsive": {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", label: "true", silent: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
+		"two labels and none answers":      {[]claim{{pod: "vault-0", label: "true", silent: "timeout"}, {pod: "vault-1", label: "true", silent: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
 	} {
 		err := oneActive("vault-active", c.claims)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-		if (name == "a silent") != errors.Is(err, errSilent) {
+		if (name == "a silent") != errors.Is(err, errNoResponse) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-// Where no Service follows a label, as by default with bank-vaults, pods need none. OpenBao's has
-// another name.
+// Pods need no label if no Service selects on one, which is the default with bank-vaults. OpenBao's label has a
+// different name.
 func TestOneActiveWithoutLabels(t *testing.T) {
 	one := []claim{{pod: "vault-0", isSelf: true}, {pod: "vault-1"}}
 	two := []claim{{pod: "vault-0", isSelf: true}, {pod: "vault-1", isSelf: true}}
@@ -46,6 +46,6 @@ func TestOneActiveWithoutLabels(t *testing.T) {
 		t.Errorf("two active pods and no label: %v", err)
 	}
 	if err := oneActive("openbao-active", one); err == nil || !strings.Contains(err.Error(), "no pod with the label openbao-active=true") {
-		t.Errorf("a Service follows openbao-active, which no pod bears: %v", err)
+		t.Errorf("a Service selects openbao-active, which no pod has: %v", err)
 	}
 }

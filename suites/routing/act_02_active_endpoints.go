@@ -40,7 +40,7 @@ var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecC
 	active, err := target.OnlyActive(states)
 	if err != nil {
 		for _, s := range states {
-			if s.Err != nil { // it may be the one
+			if s.Err != nil { // this pod may be the active one
 				return r.CannotTell(fmt.Errorf("%w; pod %s: %w", err, s.Pod.Name, s.Err))
 			}
 		}

@@ -14,18 +14,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// passedOn is a path that a standby does not answer itself. Nobody may read it without a token, so that
-// a refusal shows that somebody active had the request.
-const passedOn = "auth/token/lookup-self"
+// forwardedPath is a path that standbys forward. It requires a token, so a denial shows that the request reached the
+// active pod.
+const forwardedPath = "auth/token/lookup-self"
 
-// endpoint is an address that a Service leads to, and what its pod does with a request.
+// endpoint is an address of a Service, and the result of a request to its pod.
 type endpoint struct {
-	address, owner string // the owner is empty if it is no Vault pod
-	refused        error  // why clients are not served there
+	address, owner string // owner is "" if the address is not a Vault pod's
+	refused        error  // why the pod does not serve requests
 }
 
-// allServe judges a Service that leads to all pods, as that of bank-vaults does by default: standbys
-// pass on what they are asked, so that each of them has to be able to.
+// allServe checks a Service that routes to all pods, which is the default with bank-vaults. Every standby must be
+// able to forward requests.
 func allServe(ctx context.Context, r *conformance.Case, states []target.PodState, ready []string) error {
 	var endpoints []endpoint
 	for _, address := range ready {
@@ -42,7 +42,7 @@ func allServe(ctx context.Context, r *conformance.Case, states []target.PodState
 			if err != nil {
 				return r.CannotTell(err)
 			}
-			_, err = client.Logical().ReadWithContext(ctx, passedOn)
+			_, err = client.Logical().ReadWithContext(ctx, forwardedPath)
 			closeClient()
 			e.refused = unserved(err)
 		}
@@ -59,8 +59,8 @@ func addressesOf(s target.PodState) []string {
 	return addresses
 }
 
-// unserved reads the answer to a request without a token. A client is served if it is refused as such,
-// or sent to the active pod, whose address it is told.
+// unserved interprets the response to a request without a token. It returns nil if Vault rejected the request with a
+// client error, or redirected it to the active pod's address.
 func unserved(err error) error {
 	var answer *api.ResponseError
 	var elsewhere *target.Elsewhere
@@ -74,7 +74,7 @@ func unserved(err error) error {
 	}
 }
 
-// eachServes judges the endpoints.
+// eachServes checks that every endpoint is a Vault pod that serves requests.
 func eachServes(service string, endpoints []endpoint) error {
 	if len(endpoints) == 0 {
 		return fmt.Errorf("the EndpointSlices of Service %s have no ready address; want the addresses of pods that serve clients", service)

@@ -11,8 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// A Service that leads to all pods is as good as one that leads to the active one, as long as every
-// pod serves.
+// A Service that routes to all pods is acceptable as long as every pod serves requests.
 func TestEachEndpointServes(t *testing.T) {
 	good := []endpoint{{address: "10.0.0.1", owner: "vault-0, active"}, {address: "10.0.0.2", owner: "vault-1, standby"}}
 	for name, c := range map[string]struct {
@@ -36,12 +35,12 @@ func TestUnserved(t *testing.T) {
 		err    error
 		served bool
 	}{
-		"refused without a token": {&api.ResponseError{StatusCode: 403}, true},
-		"sealed":                  {&api.ResponseError{StatusCode: 503}, false},
-		"nobody to pass it on to": {&api.ResponseError{StatusCode: 500, Errors: []string{"local node not active but active cluster node not found"}}, false},
-		"sent to the active pod":  {&target.Elsewhere{Code: 307, URL: &url.URL{Scheme: "https", Host: "vault-0.vault-internal:8200"}}, true},
-		"sent nowhere":            {&target.Elsewhere{Code: 307}, false},
-		"no answer":               {errors.New("connection refused"), false},
+		"refused without a token":     {&api.ResponseError{StatusCode: 403}, true},
+		"sealed":                      {&api.ResponseError{StatusCode: 503}, false},
+		"no active pod to forward to": {&api.ResponseError{StatusCode: 500, Errors: []string{"local node not active but active cluster node not found"}}, false},
+		"sent to the active pod":      {&target.Elsewhere{Code: 307, URL: &url.URL{Scheme: "https", Host: "vault-0.vault-internal:8200"}}, true},
+		"sent nowhere":                {&target.Elsewhere{Code: 307}, false},
+		"no answer":                   {errors.New("connection refused"), false},
 	} {
 		if got := unserved(c.err) == nil; got != c.served {
 			t.Errorf("%s: served %t, want %t", name, got, c.served)

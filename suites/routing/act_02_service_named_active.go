@@ -14,8 +14,8 @@ import (
 // activeSuffix ends the name of the Service that the common charts create for the active pod.
 const activeSuffix = "-active"
 
-// namedActive judges the Services whose name promises the active pod, where none has a selector for it. Clients choose a
-// Service by its name.
+// namedActive checks the Services named *-active when no Service selects on the active label, because clients choose
+// a Service by its name.
 func namedActive(ctx context.Context, r *conformance.Case, active string) error {
 	list, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -36,7 +36,7 @@ func namedActive(ctx context.Context, r *conformance.Case, active string) error 
 	return nil
 }
 
-// noStandby judges the endpoints of one such Service. Those of another Vault in the namespace have no pod here.
+// noStandby checks that such a Service routes to no standby. Endpoints of another Vault have an empty Pod.
 func noStandby(service string, endpoints []target.Endpoint, active string) error {
 	var standbys []string
 	for _, e := range endpoints {

@@ -44,7 +44,7 @@ var _ = conformance.It(act03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	for _, name := range forBrowsers(list.Items, r.Target.ClientServices) {
+	for _, name := range uiServices(list.Items, r.Target.ClientServices) {
 		r.Note("Service %s is for the web UI, so it may route to sealed pods: operators use it to unseal them", name)
 	}
 	published := publishing(list.Items, r.Target)
@@ -55,9 +55,9 @@ var _ = conformance.It(act03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return errors.Join(published, sealed)
 })
 
-// forBrowsers are those of some Services that HashiCorp's chart makes for the browser interface. If
-// there is no other one, clients have to use them.
-func forBrowsers(services []corev1.Service, names []string) []string {
+// uiServices returns those of the named Services that HashiCorp's chart creates for the web UI. It returns nil if
+// there are no others, because clients must then use them.
+func uiServices(services []corev1.Service, names []string) []string {
 	var found []string
 	for _, s := range services {
 		if slices.Contains(names, s.Name) && strings.HasSuffix(s.Labels[target.NameLabel], "-ui") {
@@ -70,15 +70,15 @@ func forBrowsers(services []corev1.Service, names []string) []string {
 	return found
 }
 
-// onlyUnsealed judges whether a sealed pod counts as ready, and a Service takes it for that. It is
-// readiness.ErrUnclear if that cannot be told. Vault takes the active label off a pod that is sealed, so a
-// Service that asks for the label is safe.
+// onlyUnsealed returns an error if a sealed pod counts as Ready and a client Service would route to it, or
+// readiness.ErrUnclear if that cannot be determined. Vault removes the active label from a sealed pod, so a Service
+// that selects on the label is safe.
 func onlyUnsealed(services []corev1.Service, spec corev1.PodSpec, t *target.Target, active string) error {
 	why, err := readiness.OfSealed(spec, t.Container, t.SidecarContainer)
 	if why == "" && err == nil {
 		return nil
 	}
-	browsers := forBrowsers(services, t.ClientServices)
+	browsers := uiServices(services, t.ClientServices)
 	for _, s := range services {
 		if slices.Contains(t.ClientServices, s.Name) && !slices.Contains(browsers, s.Name) && s.Spec.Selector[active] == "" {
 			if err != nil {
@@ -90,7 +90,7 @@ func onlyUnsealed(services []corev1.Service, spec corev1.PodSpec, t *target.Targ
 	return nil
 }
 
-// publishing judges publishNotReadyAddresses of the Services of a Vault.
+// publishing checks publishNotReadyAddresses on Vault's Services.
 func publishing(services []corev1.Service, t *target.Target) error {
 	specs := map[string]corev1.ServiceSpec{}
 	for _, s := range services {
@@ -99,7 +99,7 @@ func publishing(services []corev1.Service, t *target.Target) error {
 	if len(t.ClientServices) == 0 {
 		return errors.New("no client Service selects the Vault pods")
 	}
-	browsers := forBrowsers(services, t.ClientServices)
+	browsers := uiServices(services, t.ClientServices)
 	for _, name := range t.ClientServices {
 		spec, ok := specs[name]
 		if !ok {
@@ -109,7 +109,7 @@ func publishing(services []corev1.Service, t *target.Target) error {
 			return fmt.Errorf("Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name)
 		}
 	}
-	if t.Deployment != "" || t.Replicas == 1 { // no peer has to find a pod by its name
+	if t.Deployment != "" || t.Replicas == 1 { // no peer needs to resolve a pod's name
 		return nil
 	}
 	spec, ok := specs[t.HeadlessService]
@@ -122,8 +122,8 @@ func publishing(services []corev1.Service, t *target.Target) error {
 	return nil
 }
 
-// eachPublished judges the Services of single pods, by which peers find each other where
-// there is no headless one: bank-vaults makes one for each replica.
+// eachPublished checks the per-pod Services that peers use when there is no headless Service. bank-vaults creates one
+// for each replica.
 func eachPublished(services []corev1.Service, t *target.Target) error {
 	for i := range t.Replicas {
 		pod := fmt.Sprintf("%s-%d", t.StatefulSet, i)

@@ -15,8 +15,8 @@ func service(name string, publish bool) corev1.Service {
 	return corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{PublishNotReadyAddresses: publish}}
 }
 
-// ofPod is the Service of one pod, as bank-vaults makes it.
-func ofPod(name string, publish bool) corev1.Service {
+// podService returns a per-pod Service like those of bank-vaults.
+func podService(name string, publish bool) corev1.Service {
 	s := service(name, publish)
 	s.Spec.Selector = map[string]string{"vault_cr": "vault", appsv1.StatefulSetPodNameLabel: name}
 	return s
@@ -32,9 +32,9 @@ func TestPublishing(t *testing.T) {
 		"client publishes": {[]corev1.Service{service("vault-active", true), service("vault-internal", true)}, "vault-internal", "Service vault-active has publishNotReadyAddresses=true"},
 		"peers hidden":     {[]corev1.Service{service("vault-active", false), service("vault-internal", false)}, "vault-internal", "headless Service vault-internal has publishNotReadyAddresses=false"},
 		"no headless":      {[]corev1.Service{service("vault-active", false)}, "", "no headless Service"},
-		"one for each pod": {[]corev1.Service{service("vault-active", false), ofPod("vault-0", true), ofPod("vault-1", true)}, "", ""},
-		"a pod has none":   {[]corev1.Service{service("vault-active", false), ofPod("vault-0", true)}, "", "selects only pod vault-1"},
-		"a pod is hidden":  {[]corev1.Service{service("vault-active", false), ofPod("vault-0", false), ofPod("vault-1", true)}, "", "selects only pod vault-0"},
+		"one for each pod": {[]corev1.Service{service("vault-active", false), podService("vault-0", true), podService("vault-1", true)}, "", ""},
+		"a pod has none":   {[]corev1.Service{service("vault-active", false), podService("vault-0", true)}, "", "selects only pod vault-1"},
+		"a pod is hidden":  {[]corev1.Service{service("vault-active", false), podService("vault-0", false), podService("vault-1", true)}, "", "selects only pod vault-0"},
 		"client gone":      {[]corev1.Service{service("vault-internal", true)}, "vault-internal", "Service vault-active no longer exists"},
 	} {
 		vault := &target.Target{StatefulSet: "vault", Replicas: 2, ClientServices: []string{"vault-active"}, HeadlessService: c.headless}
@@ -48,14 +48,14 @@ func TestPublishing(t *testing.T) {
 	}
 }
 
-// HashiCorp's chart publishes sealed pods to browsers on purpose: people unseal them there.
-func TestAServiceForTheBrowserInterface(t *testing.T) {
+// HashiCorp's chart deliberately exposes sealed pods through the UI Service, so that operators can unseal them.
+func TestUIServiceMayPublishSealedPods(t *testing.T) {
 	ui := service("vault-ui", true)
 	ui.Labels = map[string]string{target.NameLabel: "vault-ui"}
 	all := []corev1.Service{service("vault-active", false), ui, service("vault-internal", true)}
 	vault := &target.Target{ClientServices: []string{"vault-active", "vault-ui"}, HeadlessService: "vault-internal"}
 	if err := publishing(all, vault); err != nil {
-		t.Errorf("beside a Service for clients: %v", err)
+		t.Errorf("with a separate client Service: %v", err)
 	}
 	vault.ClientServices = []string{"vault-ui"}
 	if err := publishing(all, vault); err == nil || !strings.Contains(err.Error(), "vault-ui has publishNotReadyAddresses=true") {
@@ -68,8 +68,7 @@ func TestAServiceForTheBrowserInterface(t *testing.T) {
 	}
 }
 
-// A probe may call a sealed pod ready. Then every Service leads there that does not ask for the
-// active pod.
+// If a sealed pod passes its readiness probe, every Service that does not select on the active label routes to it.
 func TestOnlyUnsealed(t *testing.T) {
 	spec := func(path string) corev1.PodSpec {
 		return corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: &corev1.Probe{
@@ -88,7 +87,7 @@ func TestOnlyUnsealed(t *testing.T) {
 		"a sound probe":        {[]corev1.Service{active, all}, sound, ""},
 		"the active pod alone": {[]corev1.Service{active}, lenient, ""},
 		"all pods":             {[]corev1.Service{active, all}, lenient, "sealedcode=204: Service vault routes clients to it"},
-		"a path of nobody":     {[]corev1.Service{active, all}, "/ready", "Service vault routes clients to every Ready pod, and cannot determine whether the readiness probe passes while Vault is sealed"},
+		"an unknown path":      {[]corev1.Service{active, all}, "/ready", "Service vault routes clients to every Ready pod, and cannot determine whether the readiness probe passes while Vault is sealed"},
 		"the same, unused":     {[]corev1.Service{active}, "/ready", ""},
 	} {
 		err := onlyUnsealed(c.services, spec(c.path), vault, target.ActiveLabel)

@@ -40,9 +40,8 @@ var act04 = conformance.Check{
 	},
 }
 
-// A standby that passes a request on answers with the active pod's headers, its
-// X-Vault-Hostname among them. So the name in an answer is that of the pod which
-// carried the request out, and forwarding does not look like a stale answer.
+// A standby that forwards a request returns the active pod's headers, including X-Vault-Hostname. A response
+// therefore names the pod that executed the request, and forwarding does not look like a stale response.
 var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	if err := trial.CaughtUp(ctx, r); err != nil {
 		return r.CannotTell(err)
@@ -55,7 +54,7 @@ var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if failovers == 0 {
 		return r.Inconclusive("no failover happened in this run: run this check together with checks that inject faults, such as RES-*")
 	}
-	from, to := loadIn(events)
+	from, to := loadPeriod(events)
 	seen := probe.Route(events, r.Target.ActiveService, from, to)
 	r.Measure("answers_total", float64(seen.Answers))
 	for name, value := range seen.Measurements() {
@@ -65,7 +64,7 @@ var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return r.Inconclusive("cannot determine which pods respond: no operation succeeded")
 	}
 	traits := trial.TraitsOf(ctx, r)
-	if err := onlyActiveAnswered(byDesign(seen.Strays, traits)); err != nil {
+	if err := onlyActiveAnswered(withoutStandbyReads(seen.Strays, traits)); err != nil {
 		return err
 	}
 	if seen.Answers == 0 && !traits.StandbyReads {
@@ -73,20 +72,19 @@ var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return err
 		}
 	}
-	return trial.Weigh([]error{budgetsKept(r, faults, traits), leftInPeace(r, events, from, to, traits)})
+	return trial.Weigh([]error{budgetsKept(r, faults, traits), checkUnprovokedOutages(r, events, from, to, traits)})
 })
 
-// byDesign leaves out reads by standbys that answer them themselves. A pod that is sealed, or out of
-// reach while another one is active, answers nothing by design.
-func byDesign(strays []probe.Answer, traits target.Traits) []probe.Answer {
+// withoutStandbyReads drops the reads served by standbys if this Vault supports that. It keeps responses from a pod
+// that was sealed, or unreachable while another pod was active, which are never legitimate.
+func withoutStandbyReads(strays []probe.Answer, traits target.Traits) []probe.Answer {
 	return slices.DeleteFunc(slices.Clone(strays), func(a probe.Answer) bool {
-		standby := a.Pod == "" || !slices.ContainsFunc(a.Said, func(said string) bool { return said != "standby" })
+		standby := a.Pod == "" || !slices.ContainsFunc(a.Said, func(status string) bool { return status != "standby" })
 		return traits.StandbyReads && a.Operation == string(history.Read) && standby
 	})
 }
 
-// noneStale judges the answers that do not tell who gave them: a pod that was not active would show by
-// data that others had changed.
+// noneStale evaluates responses that do not name their pod. An inactive pod would reveal itself by stale data.
 func noneStale(stale []history.Finding) error {
 	if len(stale) == 0 {
 		return nil
@@ -94,8 +92,8 @@ func noneStale(stale []history.Finding) error {
 	return fmt.Errorf("%d reads returned stale data, which indicates a pod that is no longer active; first: %s (hashicorp/vault#21473)", len(stale), stale[0])
 }
 
-// loadIn is from when to when there was load, and pods were asked what they are.
-func loadIn(events []timeline.Event) (from, to time.Time) {
+// loadPeriod returns the period in which the load ran and the pods were polled.
+func loadPeriod(events []timeline.Event) (from, to time.Time) {
 	for _, e := range events {
 		if e.Kind != timeline.Operation {
 			continue
@@ -108,7 +106,7 @@ func loadIn(events []timeline.Event) (from, to time.Time) {
 	return from, to
 }
 
-// failoversIn counts how often another pod became active than the one before.
+// failoversIn counts the changes of the active pod.
 func failoversIn(events []timeline.Event) (n int) {
 	active := ""
 	for _, e := range events {
@@ -123,7 +121,7 @@ func failoversIn(events []timeline.Event) (n int) {
 	return n
 }
 
-// onlyActiveAnswered judges the answers of pods that were not active by their own word.
+// onlyActiveAnswered returns an error if a pod served a request while it reported that it was not active.
 func onlyActiveAnswered(strays []probe.Answer) error {
 	if len(strays) == 0 {
 		return nil
@@ -133,15 +131,15 @@ func onlyActiveAnswered(strays []probe.Answer) error {
 		return fmt.Errorf("%d responses came from a pod that was not active; first: a request (%s) scheduled for %s succeeded at %s, while every pod reported that it was not active; only the active pod may serve requests (hashicorp/vault#21473)",
 			len(strays), first.Operation, trial.Clock(first.Due), trial.Clock(first.At))
 	}
-	said := "reported no status"
+	status := "reported no status"
 	if len(first.Said) > 0 {
-		said = "reported " + strings.Join(first.Said, ", then ")
+		status = "reported " + strings.Join(first.Said, ", then ")
 	}
 	return fmt.Errorf("%d responses came from a pod that was not active; first: pod %s served a request (%s) at %s, although since %s it had %s, while %s active; only the active pod may serve requests (hashicorp/vault#21473)",
-		len(strays), first.Pod, first.Operation, trial.Clock(first.At), trial.Clock(first.Due), said, are(first.Active))
+		len(strays), first.Pod, first.Operation, trial.Clock(first.At), trial.Clock(first.Due), status, are(first.Active))
 }
 
-// are puts pods before a word.
+// are formats pods as a subject with the matching verb, such as "a and b were".
 func are(pods []string) string {
 	switch len(pods) {
 	case 0:

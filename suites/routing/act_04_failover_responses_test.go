@@ -16,13 +16,12 @@ func answer(pod string, call, ret float64, outcome history.Outcome) history.Op {
 	return history.Op{Kind: history.Read, Key: "k1", Pod: pod, Call: sec(call).UnixNano(), Return: sec(ret).UnixNano(), Outcome: outcome}
 }
 
-// served is an operation that was due and answered at these seconds.
+// served returns an operation that was scheduled and completed at the given seconds.
 func served(pod string, due, at float64, ok bool) timeline.Event {
 	return timeline.Event{At: sec(due), Kind: timeline.Operation, Subject: "read", Value: pod, OK: ok, LatencyMS: (at - due) * 1000}
 }
 
-// takeover is a failover from a to b at 10 s: a is out of reach from 9 s on and
-// a standby from 20 s on.
+// takeover returns a failover from a to b at 10 s. Pod a is unreachable from 9 s and a standby from 20 s.
 func takeover() []timeline.Event {
 	return []timeline.Event{
 		leader("a", "active", 0), leader("b", "standby", 0), leader("a", "unreachable", 9), leader("b", "active", 10), leader("a", "standby", 20),
@@ -38,7 +37,7 @@ func TestOnlyActiveAnswered(t *testing.T) {
 		"the new active":                 {served("b", 11, 11.1, true), ""},
 		"just before its sample arrived": {served("b", 9.9, 9.96, true), ""},
 		"a slow answer across it":        {served("a", 8.9, 10.5, true), ""},
-		"out of reach, nobody active":    {served("a", 9.4, 9.49, true), ""},
+		"unreachable, no pod active":     {served("a", 9.4, 9.49, true), ""},
 		"a failure of a standby":         {served("b", 5, 5.1, false), ""},
 		"a pod never seen":               {served("c", 9.2, 9.3, true), ""},
 		"a standby":                      {served("b", 5, 5.1, true), ", although since 12:00:05.000 it had reported standby, while a was active"},
@@ -48,7 +47,7 @@ func TestOnlyActiveAnswered(t *testing.T) {
 		"a pod never seen, other active": {served("c", 12, 12.1, true), "it had reported no status, while b was active"},
 	} {
 		events := append(takeover(), c.op)
-		from, to := loadIn(events)
+		from, to := loadPeriod(events)
 		err := onlyActiveAnswered(probe.Route(events, "vault-active", from, to).Strays)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
@@ -92,19 +91,19 @@ func TestBudgetsKept(t *testing.T) {
 	}
 }
 
-// By default no answer names its pod. One that came while nobody was active convicts all the same.
-func TestAnswersWithoutNamesAreJudged(t *testing.T) {
+// By default, responses do not name their pod. A success while no pod was active still fails the check.
+func TestResponsesWithoutPodNamesAreEvaluated(t *testing.T) {
 	stepDown := []timeline.Event{leader("a", "active", 0), leader("b", "standby", 0), leader("a", "standby", 9), leader("b", "active", 12)}
 	for name, c := range map[string]struct {
 		op   timeline.Event
 		want string
 	}{
-		"somebody was active": {served("", 5, 5.1, true), ""},
-		"it waited for one":   {served("", 10, 12.1, true), ""},
-		"nobody was":          {served("", 10, 10.1, true), "scheduled for 12:00:10.000 succeeded at 12:00:10."},
+		"a pod was active":  {served("", 5, 5.1, true), ""},
+		"it waited for one": {served("", 10, 12.1, true), ""},
+		"no pod was active": {served("", 10, 10.1, true), "scheduled for 12:00:10.000 succeeded at 12:00:10."},
 	} {
 		events := append(stepDown[:4:4], c.op)
-		from, to := loadIn(events)
+		from, to := loadPeriod(events)
 		seen := probe.Route(events, "vault-active", from, to)
 		err := onlyActiveAnswered(seen.Strays)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || seen.Unnamed != 1 {
@@ -119,11 +118,11 @@ func TestAnswersWithoutNamesAreJudged(t *testing.T) {
 	}
 }
 
-// A standby that serves reads itself does what it is for. Writes are the active pod's.
+// A standby may serve reads if it is designed to. Only the active pod may serve writes.
 func TestReadsByStandbysThatServeThem(t *testing.T) {
 	reads := target.Traits{Product: target.ProductOpenBao, StandbyReads: true}
-	stray := func(operation string, said ...string) []probe.Answer {
-		return []probe.Answer{{Pod: "b", Operation: operation, Said: said}}
+	stray := func(operation string, status ...string) []probe.Answer {
+		return []probe.Answer{{Pod: "b", Operation: operation, Said: status}}
 	}
 	for name, c := range map[string]struct {
 		strays []probe.Answer
@@ -138,7 +137,7 @@ func TestReadsByStandbysThatServeThem(t *testing.T) {
 		"a read by one that has no name":  {[]probe.Answer{{Operation: "read"}}, reads, 0},
 		"a write by one that has no name": {[]probe.Answer{{Operation: "write"}}, reads, 1},
 	} {
-		if left := byDesign(c.strays, c.traits); len(left) != c.want {
+		if left := withoutStandbyReads(c.strays, c.traits); len(left) != c.want {
 			t.Errorf("%s: %d strays are left, want %d", name, len(left), c.want)
 		}
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// before is how long before a lull operations are looked at, to tell an outage that begins in it from
-// the end of one that a fault began.
+// before is how far operations are examined before a quiet period, to distinguish an outage that starts in it from
+// the tail of one that a fault caused.
 const before = 10 * time.Second
 
-// unprovoked are the outages of clients that began while no check did anything to Vault, by events in
-// order. No trial judges these: each ends soon after its fault, and the next begins when all is well.
+// unprovoked returns the outages that began while no check was disrupting Vault. Events must be in time order. No
+// trial covers these outages: a trial ends soon after its fault, and the next starts only when Vault is healthy.
 func unprovoked(events []timeline.Event, from, to time.Time) []probe.Window {
 	var found []probe.Window
 	since := func(at time.Time) int {
@@ -36,9 +36,9 @@ func unprovoked(events []timeline.Event, from, to time.Time) []probe.Window {
 	return found
 }
 
-// leftInPeace judges the outages of the whole load that began while nothing was being broken: none may last
-// longer than the check's budget. The report notes the longest one.
-func leftInPeace(r *conformance.Case, events []timeline.Event, from, to time.Time, traits target.Traits) error {
+// checkUnprovokedOutages checks that no outage that began without a fault exceeds the check's budget. It notes the
+// longest one in the report.
+func checkUnprovokedOutages(r *conformance.Case, events []timeline.Event, from, to time.Time, traits target.Traits) error {
 	var worst probe.Window
 	var alone []trial.Result
 	for _, w := range unprovoked(events, from, to) {
@@ -80,13 +80,13 @@ func attributed(res trial.Result, budget time.Duration) string {
 func noneTooLong(r *conformance.Case, outages []trial.Result) error {
 	var wrong []error
 	for _, res := range outages {
-		wrong = append(wrong, trial.InTime(r, res, r.Budget, func(budget time.Duration) error { return ofItself(res.Outage, budget) }))
+		wrong = append(wrong, trial.InTime(r, res, r.Budget, func(budget time.Duration) error { return checkUnprovokedOutage(res.Outage, budget) }))
 	}
 	return trial.Weigh(wrong)
 }
 
-// ofItself judges one of them.
-func ofItself(w probe.Window, budget time.Duration) error {
+// checkUnprovokedOutage checks one such outage against the budget.
+func checkUnprovokedOutage(w probe.Window, budget time.Duration) error {
 	if w.Length() <= budget {
 		return nil
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// A pod that is back may force an election when its trial is over. The next one begins when all is well
-// again, so that no trial sees the outage.
+// A returning pod may force an election after its trial has ended. The next trial starts only when Vault is healthy,
+// so no trial sees that outage.
 func TestUnprovokedOutages(t *testing.T) {
 	load := func(failsFrom, failsTo float64) []timeline.Event {
 		var events []timeline.Event

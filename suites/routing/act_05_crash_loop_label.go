@@ -15,18 +15,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// crashing is how long each new container of the pod is killed. The kubelet restarts
-// the first at once and the second after 10 s, in which nothing of the pod is there to
-// correct its own label: long enough for any budget, and a third death would only have it
-// wait for 20 s more.
-const crashing = 10 * time.Second
+// crashLoopDuration is how long every new container of the pod is killed. The kubelet restarts the first immediately
+// and the second after 10 s, during which the pod cannot correct its own label. That covers any budget, and a third
+// kill would only add a back-off of 20 s.
+const crashLoopDuration = 10 * time.Second
 
 var act05 = conformance.Check{
 	ID: "ACT-05", Area: area, Level: conformance.Must,
 	Assertion:       "while the active pod's container is in a crash loop, its stale label is cleared within the budget and the Service recovers",
 	Source:          "hashicorp/vault serviceregistration/kubernetes/retry_handler.go: only a new process resets the label",
 	Observe:         "SIGKILL of every new container of the active pod for 10 s; labels and EndpointSlices in the timeline",
-	Timeout:         60 * time.Minute, // for many trials; each has its own
+	Timeout:         60 * time.Minute, // covers many trials; each has its own timeout
 	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
 	Breaks:          "sends SIGKILL to the active Vault repeatedly for 10 s",
 	Uses:            conformance.ChaosMesh,
@@ -47,44 +46,43 @@ var _ = conformance.It(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	n := 0
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			return &fault.CrashLoop{Env: r.Faults, Pod: active.Pod.Name, Duration: crashing}, nil
+			return &fault.CrashLoop{Env: r.Faults, Pod: active.Pod.Name, Duration: crashLoopDuration}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.Struck) error {
-			return trial.FlowUntil(ctx, r, hit.At.Add(crashing))
+			return trial.FlowUntil(ctx, r, hit.At.Add(crashLoopDuration))
 		},
 	}, func(res trial.Result) error {
 		n++
-		if err := boreLabel(r, res); err != nil {
+		if err := wasLabeled(r, res); err != nil {
 			return err
 		}
-		stale := lastEnd(labelled(res.Events, res.Active, res.At, rightful(res)), res.Felt()).Sub(res.Felt())
+		stale := lastEnd(labelled(res.Events, res.Active, res.At, reelectedAt(res)), res.Felt()).Sub(res.Felt())
 		r.Measure(trial.Name(r, n, "stale_label_ms"), math.Round(float64(stale.Milliseconds())))
 		if r.MeasuresOnly() {
 			return trial.Weigh([]error{trial.TookOver(res), trial.Ended(res)})
 		}
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-			return trial.Weigh([]error{trial.TookOver(res), neutralised(res, budget), recovered(res, r.Target.ActiveService, budget), trial.Ended(res)})
+			return trial.Weigh([]error{trial.TookOver(res), labelCleared(res, budget), recovered(res, r.Target.ActiveService, budget), trial.Ended(res)})
 		})
 	})
 	return err
 })
 
-// boreLabel makes sure that the pod that was hit bore the label of the active pod when it was: that it
-// bears it no more proves nothing else.
-func boreLabel(r *conformance.Case, res trial.Result) error {
+// wasLabeled verifies that the faulted pod had the active label before the fault. Otherwise its absence afterward
+// would prove nothing.
+func wasLabeled(r *conformance.Case, res trial.Result) error {
 	if len(labelled(res.Events, res.Active, res.At.Add(-trial.Calm), res.At)) == 0 {
 		return r.Inconclusive("cannot verify that the label is cleared: pod %s was active but not labeled %s=true before %s", res.Active, trial.ActiveLabel(res.Vault), res.ID)
 	}
 	return nil
 }
 
-// neutralised judges how long the pod that was hit bore vault-active=true
-// without being active.
-func neutralised(res trial.Result, budget time.Duration) error {
+// labelCleared checks how long the faulted pod kept vault-active=true without being active.
+func labelCleared(res trial.Result, budget time.Duration) error {
 	if budget <= 0 {
 		return errors.New("no budget is set for the stale label")
 	}
-	until := rightful(res)
+	until := reelectedAt(res)
 	for _, s := range labelled(res.Events, res.Active, res.At, until) {
 		if stale := s.to.Sub(res.Felt()); stale > budget {
 			return fmt.Errorf("pod %s was labeled %s=true from %s to %s, until %s after %s (%s); want the label cleared within %s",
@@ -94,10 +92,10 @@ func neutralised(res trial.Result, budget time.Duration) error {
 	return nil
 }
 
-// recovered judges whether, within the budget and for good, the Service had no
-// ready endpoint that is the pod that was hit, and had its successor.
+// recovered checks that, within the budget, the Service permanently dropped the faulted pod and routed to its
+// successor.
 func recovered(res trial.Result, service string, budget time.Duration) error {
-	if err := notListed(res, service, res.Felt().Add(budget), rightful(res)); err != nil {
+	if err := notListed(res, service, res.Felt().Add(budget), reelectedAt(res)); err != nil {
 		return err
 	}
 	routed := res.Routed()
@@ -111,8 +109,7 @@ func recovered(res trial.Result, service string, budget time.Duration) error {
 	return nil
 }
 
-// notListed judges that a Service does not list the pod that was hit as ready
-// between from and until.
+// notListed checks that a Service does not list the faulted pod as ready between from and until.
 func notListed(res trial.Result, service string, from, until time.Time) error {
 	spans := listed(res.Events, service, res.Active, from, until)
 	if len(spans) == 0 {

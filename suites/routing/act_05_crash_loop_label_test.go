@@ -22,7 +22,7 @@ func crash(events ...timeline.Event) trial.Result {
 	}
 }
 
-func TestNeutralised(t *testing.T) {
+func TestLabelCleared(t *testing.T) {
 	budget := 5 * time.Second
 	for name, c := range map[string]struct {
 		res  trial.Result
@@ -37,12 +37,12 @@ func TestNeutralised(t *testing.T) {
 		"back as standby":  {crash(label("vault-0", "false", 1), leader("vault-0", "standby", 10), label("vault-0", "true", 12)), "from 12:00:12.000"},
 		"a blink of reach": {crash(leader("vault-0", "unreachable", 0.1), leader("vault-0", "active", 0.2)), "until 1m0s"},
 	} {
-		err := neutralised(c.res, budget)
+		err := labelCleared(c.res, budget)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := neutralised(crash(label("vault-0", "false", 1)), 0); err == nil {
+	if err := labelCleared(crash(label("vault-0", "false", 1)), 0); err == nil {
 		t.Error("without a budget everything passes")
 	}
 }
@@ -60,7 +60,7 @@ func TestRecovered(t *testing.T) {
 		"in time":         {routed(crash(endpoints("", 1), endpoints("vault-1", 3)), 3000), ""},
 		"both for long":   {routed(crash(endpoints("vault-0,vault-1", 3), endpoints("vault-1", 8)), 8000), "list pod vault-0 as ready 5s after ACT-05#1"},
 		"listed again":    {routed(crash(endpoints("vault-1", 3), endpoints("vault-0,vault-1", 15), endpoints("vault-1", 16)), 3000), "list pod vault-0 as ready 15s after"},
-		"nobody at all":   {crash(endpoints("", 1)), "switched to only the new active pod: never"},
+		"no endpoints":    {crash(endpoints("", 1)), "switched to only the new active pod: never"},
 		"routed too late": {routed(crash(endpoints("", 1), endpoints("vault-1", 9)), 9000), "only the new active pod: 9s after"},
 	} {
 		err := recovered(c.res, "vault-active", budget)
@@ -70,17 +70,17 @@ func TestRecovered(t *testing.T) {
 	}
 }
 
-// That a label is gone shows nothing if it never was there.
-func TestThePodBoreItsLabelAndWasListed(t *testing.T) {
+// A missing label proves nothing if the pod never had it.
+func TestPodMustBeLabeledAndListedBeforeTheFault(t *testing.T) {
 	r := &conformance.Case{Target: &target.Target{ActiveService: "vault-active"}}
-	if err := errors.Join(boreLabel(r, crash()), wasListed(r, crash())); err != nil {
+	if err := errors.Join(wasLabeled(r, crash()), wasListed(r, crash())); err != nil {
 		t.Error(err)
 	}
 	never := crash()
-	never.Events = never.Events[:1] // it was active
-	for _, err := range []error{boreLabel(r, never), wasListed(r, never)} {
+	never.Events = never.Events[:1] // keep only the leader event
+	for _, err := range []error{wasLabeled(r, never), wasListed(r, never)} {
 		if err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "cannot verify") {
-			t.Errorf("%v, want no judgement", err)
+			t.Errorf("%v, want inconclusive", err)
 		}
 	}
 }

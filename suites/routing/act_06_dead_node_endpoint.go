@@ -17,7 +17,7 @@ var act06 = conformance.Check{
 	Source:          "kubernetes/kubernetes#126287, kubernetes/kubernetes#118952",
 	Observe:         "power-off of the active pod's node; changes to the EndpointSlices of the active Service",
 	Trials:          5,
-	Timeout:         60 * time.Minute, // for many trials; each has its own
+	Timeout:         60 * time.Minute, // covers many trials; each has its own timeout
 	Needs:           conformance.NeedStandby | conformance.NeedActiveRoute | conformance.NeedFence,
 	Breaks:          "powers off the node of the active pod (the trials of RES-04)",
 	Uses:            conformance.KindCluster,
@@ -45,20 +45,20 @@ var _ = conformance.It(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		if err := wasListed(r, res); err != nil {
 			return err
 		}
-		dead := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, res.At, rightful(res)), res.Felt()).Sub(res.Felt())
+		dead := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, res.At, reelectedAt(res)), res.Felt()).Sub(res.Felt())
 		r.Measure(trial.Name(r, n, "dead_endpoint_ms"), math.Round(float64(dead.Milliseconds())))
 		if r.MeasuresOnly() {
 			return trial.Weigh([]error{trial.TookOver(res), trial.Ended(res)})
 		}
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-			return trial.Weigh([]error{trial.TookOver(res), cleaned(res, r.Target.ActiveService, budget), trial.Ended(res)})
+			return trial.Weigh([]error{trial.TookOver(res), endpointRemoved(res, r.Target.ActiveService, budget), trial.Ended(res)})
 		})
 	})
 	return trial.Weigh([]error{runErr, err})
 })
 
-// wasListed makes sure that the Service led to the pod that was hit: that it does so no more proves
-// nothing else.
+// wasListed verifies that the Service routed to the faulted pod before the fault. Otherwise its absence afterward
+// would prove nothing.
 func wasListed(r *conformance.Case, res trial.Result) error {
 	if len(listed(res.Events, r.Target.ActiveService, res.Active, res.At.Add(-trial.Calm), res.At)) == 0 {
 		return r.Inconclusive("cannot verify that the endpoint is removed: the EndpointSlices of Service %s did not list pod %s as ready before %s", r.Target.ActiveService, res.Active, res.ID)
@@ -66,10 +66,10 @@ func wasListed(r *conformance.Case, res trial.Result) error {
 	return nil
 }
 
-// cleaned judges until when the pod on the dead node was a ready endpoint.
-func cleaned(res trial.Result, service string, budget time.Duration) error {
+// endpointRemoved checks that the pod on the dead node stopped being a ready endpoint within the budget.
+func endpointRemoved(res trial.Result, service string, budget time.Duration) error {
 	if budget <= 0 {
 		return errors.New("no budget is set for the dead endpoint")
 	}
-	return notListed(res, service, res.Felt().Add(budget), rightful(res))
+	return notListed(res, service, res.Felt().Add(budget), reelectedAt(res))
 }

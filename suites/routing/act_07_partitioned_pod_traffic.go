@@ -18,22 +18,20 @@ import (
 )
 
 const (
-	// isolationLife is after how long the partition ends by itself, should the
-	// run die: longer than it is ever held.
+	// isolationLife is when the partition expires if the run is killed. It is longer than the partition is ever held.
 	isolationLife = 2 * time.Minute
-	// isolationElection is how long the others may take to elect meanwhile.
+	// isolationElection is how long the other pods may take to elect a leader.
 	isolationElection = 25 * time.Second
-	// isolationAfter is how long the partition is held on: time for a stale
-	// label to do harm.
+	// isolationAfter is how long the partition continues after the election, so that a stale label can have an effect.
 	isolationAfter = 10 * time.Second
-	// letGo is how long clients may take to leave a pod that they are connected
-	// to: a second of errors, and one for kube-proxy to route new connections.
-	letGo = 2 * time.Second
+	// disconnectTime is how long clients may take to leave a pod that they are connected to: one second of errors, and
+	// one for kube-proxy to route new connections.
+	disconnectTime = 2 * time.Second
 )
 
-// The pod is cut off from its peers and from the API server, and clients, custody
-// and the kubelet still reach it. That is the worst case for routing: the pod
-// stays Ready, cannot correct its own label, and would be served for ever.
+// The pod is partitioned from its peers and the API server, but clients, the key store and the kubelet can still reach
+// it. That is the worst case for routing: the pod stays Ready, cannot correct its own label, and would receive
+// traffic indefinitely.
 var act07 = conformance.Check{
 	ID: "ACT-07", Area: area, Level: conformance.Must,
 	Assertion:       "an active pod that is partitioned from its peers and the API server receives no Service traffic once its successor is labeled",
@@ -67,14 +65,14 @@ var _ = conformance.It(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		Hold: func(ctx context.Context, hit trial.Struck) error {
 			election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), isolationElection))
 			defer cancel()
-			trial.AwaitSuccessor(election, r.Target, hit.Active) // the judgement says if there was none
+			trial.AwaitSuccessor(election, r.Target, hit.Active) // trial.TookOver reports a missing successor
 			return trial.FlowUntil(ctx, r, time.Now().Add(isolationAfter))
 		},
 	}, func(res trial.Result) error {
 		if err := trial.Weigh([]error{trial.TookOver(res), wasListed(r, res)}); err != nil {
 			return err
 		}
-		cut, err := severed(res)
+		cut, err := newCutOff(res)
 		if err != nil {
 			return err
 		}
@@ -89,8 +87,7 @@ var _ = conformance.It(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return err
 })
 
-// isolation cuts the active pod off from the other Vault pods and the API server, with its zone if it
-// can.
+// isolation partitions the active pod, with its zone if possible, from the other Vault pods and the API server.
 func isolation(ctx context.Context, r *conformance.Case, states []target.PodState, active target.PodState) (fault.Fault, error) {
 	p, err := trial.CutOff(r, states, active, isolationLife)
 	if err != nil {
@@ -102,17 +99,17 @@ func isolation(ctx context.Context, r *conformance.Case, states []target.PodStat
 	return p, nil
 }
 
-// cutOff is what is judged of a pod that was cut off and replaced.
+// cutOff describes a trial in which a partitioned pod was replaced by a successor.
 type cutOff struct {
 	res      trial.Result
 	pod      string    // the successor
-	labelled time.Time // the successor was labelled and active
-	until    time.Time // the pod was reconnected, or active again
+	labelled time.Time // when the successor was both labeled and active
+	until    time.Time // when the partitioned pod was reconnected or reelected
 }
 
-// severed finds the successor and when it bore the label and was active.
-func severed(res trial.Result) (cutOff, error) {
-	cut := cutOff{res: res, until: rightful(res)}
+// newCutOff finds the successor and the time at which it was both labeled and active.
+func newCutOff(res trial.Result) (cutOff, error) {
+	cut := cutOff{res: res, until: reelectedAt(res)}
 	if res.Undone.Before(cut.until) && !res.Undone.IsZero() {
 		cut.until = res.Undone
 	}
@@ -130,7 +127,7 @@ func severed(res trial.Result) (cutOff, error) {
 	return cut, nil
 }
 
-// endpoints judges that the Service lets go of the pod within the budget.
+// endpoints checks that the Service drops the pod within the budget.
 func (c cutOff) endpoints(service string, budget time.Duration) error {
 	if budget <= 0 {
 		return errors.New("no budget is set for the stale endpoint")
@@ -144,14 +141,14 @@ func (c cutOff) endpoints(service string, budget time.Duration) error {
 		service, c.res.Active, trial.Clock(until), trial.Round(until.Sub(c.labelled)), c.pod, budget)
 }
 
-// answers judges what clients got: no success from the pod once its successor
-// is there, and no answer at all once clients have had time to leave it.
+// answers checks that the pod returned no success after its successor took over, and no response at all once clients
+// had had time to disconnect.
 func (c cutOff) answers(r *conformance.Case, ops []probe.Operation, budget time.Duration) error {
 	success := c.noSuccess(r, ops)
 	if conformance.Broken(success) {
 		return success
 	}
-	left := c.labelled.Add(budget + letGo)
+	left := c.labelled.Add(budget + disconnectTime)
 	for _, op := range ops {
 		called := time.Unix(0, op.Call)
 		register := op.Route == probe.RouteService && (op.Kind == history.Read || op.Kind == history.Write)
@@ -163,7 +160,7 @@ func (c cutOff) answers(r *conformance.Case, ops []probe.Operation, budget time.
 	return success
 }
 
-// noSuccess judges that the pod answered nothing with success once its successor was there.
+// noSuccess checks that the pod served no request after its successor took over.
 func (c cutOff) noSuccess(r *conformance.Case, ops []probe.Operation) error {
 	own, judged := c.res.Alone(c.labelled, c.until.Add(-1)).Own(ops)
 	for _, op := range own {

@@ -18,22 +18,22 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-func severedAt(t *testing.T, events ...timeline.Event) cutOff {
+func cutOffWith(t *testing.T, events ...timeline.Event) cutOff {
 	t.Helper()
 	taken := []timeline.Event{leader("vault-0", "standby", 2.6), label("vault-1", "true", 3), leader("vault-1", "active", 3.2)}
-	cut, err := severed(crash(append(taken, events...)...))
+	cut, err := newCutOff(crash(append(taken, events...)...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return cut
 }
 
-func TestSevered(t *testing.T) {
-	cut := severedAt(t)
+func TestNewCutOff(t *testing.T) {
+	cut := cutOffWith(t)
 	if cut.pod != "vault-1" || !cut.labelled.Equal(sec(3.2)) || !cut.until.Equal(sec(30)) {
 		t.Errorf("successor %s from %v until %v, want vault-1 from 3.2 s to 30 s", cut.pod, cut.labelled, cut.until)
 	}
-	_, err := severed(crash(leader("vault-1", "active", 3.2)))
+	_, err := newCutOff(crash(leader("vault-1", "active", 3.2)))
 	if err == nil || !strings.Contains(err.Error(), "was still not labeled") {
 		t.Errorf("a successor without label: %v", err)
 	}
@@ -50,17 +50,17 @@ func TestEndpointsOfACutOffPod(t *testing.T) {
 		"kept":              {[]timeline.Event{endpoints("vault-0,vault-1", 3.3)}, "list the partitioned pod vault-0 as ready until 12:00:30.000, 26.8s after its successor vault-1 was labeled"},
 		"back while it was": {[]timeline.Event{endpoints("vault-1", 3.3), endpoints("vault-0,vault-1", 20), endpoints("vault-1", 21)}, "until 12:00:21.000"},
 	} {
-		err := severedAt(t, c.events...).endpoints("vault-active", time.Second)
+		err := cutOffWith(t, c.events...).endpoints("vault-active", time.Second)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := severedAt(t, endpoints("vault-1", 3.3)).endpoints("vault-active", 0); err == nil {
+	if err := cutOffWith(t, endpoints("vault-1", 3.3)).endpoints("vault-active", 0); err == nil {
 		t.Error("without a budget everything passes")
 	}
 }
 
-func TestAnswersOfACutOffPod(t *testing.T) {
+func TestResponsesOfAPartitionedPod(t *testing.T) {
 	r := &conformance.Case{}
 	through := func(route string, op history.Op) probe.Operation { return probe.Operation{Route: route, Op: op} }
 	for name, c := range map[string]struct {
@@ -75,29 +75,29 @@ func TestAnswersOfACutOffPod(t *testing.T) {
 		"routed there still":   {answer("vault-0", 9, 9.1, history.Fail), "still reached the partitioned pod vault-0, 5.8s after"},
 	} {
 		served := answer("vault-1", 5, 5.1, history.OK)
-		err := severedAt(t).answers(r, []probe.Operation{through(probe.RouteService, served), through(probe.RouteService, c.op)}, time.Second)
+		err := cutOffWith(t).answers(r, []probe.Operation{through(probe.RouteService, served), through(probe.RouteService, c.op)}, time.Second)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	// By default answers do not name their pod. Then it is what the pod says when it is asked itself.
+	// By default, responses do not name their pod, so the direct requests to the pod decide.
 	unnamed := through(probe.RouteService, answer("", 5, 5.1, history.OK))
 	for name, c := range map[string]struct {
 		op     history.Op
 		want   string
 		unsure bool
 	}{
-		"it is silent": {answer("", 6, 8, history.Unknown), "", false},
-		"it answers":   {answer("", 6, 6.1, history.OK), "partitioned pod vault-0 served a request (read) at 12:00:06.000", false},
-		"nobody asks":  {answer("", 31, 31.1, history.OK), "cannot verify", true},
+		"it is silent":      {answer("", 6, 8, history.Unknown), "", false},
+		"it answers":        {answer("", 6, 6.1, history.OK), "partitioned pod vault-0 served a request (read) at 12:00:06.000", false},
+		"no direct request": {answer("", 31, 31.1, history.OK), "cannot verify", true},
 	} {
-		err := severedAt(t).answers(r, []probe.Operation{unnamed, through("vault-0", c.op)}, time.Second)
+		err := cutOffWith(t).answers(r, []probe.Operation{unnamed, through("vault-0", c.op)}, time.Second)
 		if (c.want == "") != (err == nil) || err != nil && (!strings.Contains(err.Error(), c.want) || conformance.Broken(err) == c.unsure) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 	// A standby that serves reads itself may do so while it is cut off.
-	cut := severedAt(t)
+	cut := cutOffWith(t)
 	cut.res.Vault.StandbyReads = true
 	read := answer("vault-0", 6, 6.1, history.OK)
 	if err := cut.answers(r, []probe.Operation{through(probe.RouteService, read)}, time.Second); err != nil {
@@ -109,7 +109,7 @@ func TestAnswersOfACutOffPod(t *testing.T) {
 	}
 }
 
-// The API server is what is named besides the other pods, whether a zone is cut off or a pod.
+// The partition includes the API server, whether it isolates a zone or a single pod.
 func TestIsolation(t *testing.T) {
 	state := func(name, zone string) target.PodState {
 		return target.PodState{Zone: zone, Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}}}

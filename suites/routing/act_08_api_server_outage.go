@@ -16,18 +16,18 @@ import (
 )
 
 const (
-	// apiOutage is how long the API server stays out of reach after the active
-	// is killed: long enough that Vault's own retries back off to half a minute.
+	// apiOutage is how long the API server stays unreachable after the active Vault is killed: long enough for Vault's
+	// retries to back off to 30 s.
 	apiOutage = 45 * time.Second
-	// apiOutageLife is after how long it ends by itself, should the run die.
+	// apiOutageLife is when the partition expires if the run is killed.
 	apiOutageLife = 2 * time.Minute
 	// apiOutageWait is how long the kill may be delayed without the partition ending before apiOutage has passed.
 	apiOutageWait = apiOutageLife - apiOutage - 15*time.Second
-	// converge is how long labels may take once the API server is back: Vault's
-	// longest pause between two tries, 30 s, and 5 s until its next look.
+	// converge is how long the labels may take once the API server is back: Vault's maximum back-off of 30 s, plus its
+	// poll interval of 5 s.
 	converge = 35 * time.Second
-	// directWrite bounds one write straight to the new active pod.
-	directWrite = 5 * time.Second
+	// directWriteTimeout bounds a direct write to the new active pod.
+	directWriteTimeout = 5 * time.Second
 )
 
 var act08 = conformance.Check{
@@ -77,8 +77,7 @@ var _ = conformance.It(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	})
 })
 
-// apiOut is an outage of the API server, for the Vault pods alone, around the
-// death of the active one.
+// apiOut partitions only the Vault pods from the API server while the active Vault is killed.
 type apiOut struct {
 	r   *conformance.Case
 	cut interface { // a trial.Blow
@@ -88,11 +87,10 @@ type apiOut struct {
 	}
 	began   time.Time
 	back    time.Time // when it was undone
-	refused error     // of the write to the new active pod
+	refused error     // result of the write to the new active pod
 }
 
-// start begins the outage and chooses the active pod's process as what dies in
-// it.
+// start partitions the pods and returns the fault that kills the active Vault.
 func (o *apiOut) start(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 	dies := &fault.ProcessKill{Env: o.r.Faults, Pod: active.Pod.Name}
 	if o.cut != nil { // an earlier attempt was discarded
@@ -114,19 +112,18 @@ func (o *apiOut) start(ctx context.Context, states []target.PodState, active tar
 	return dies, nil
 }
 
-// hold waits for a new active pod, writes to it, proves the outage and ends it.
+// hold waits for a new active pod, writes to it, finds the partition's witness and undoes the partition.
 func (o *apiOut) hold(ctx context.Context, hit trial.Struck) error {
 	defer o.cut.Report(ctx)
 	end := hit.At.Add(apiOutage)
 	outage, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	if pod := trial.AwaitSuccessor(outage, o.r.Target, hit.Active); pod != "" {
-		write, cancel := context.WithTimeout(ctx, directWrite)
+		write, cancel := context.WithTimeout(ctx, directWriteTimeout)
 		o.refused = o.r.Traffic.WriteTo(write, pod, "api-out/1")
 		cancel()
 	}
-	// Whoever takes over wants to change its label, so that there are packets to
-	// be dropped, whether it succeeded or not.
+	// A pod that takes over tries to change its label, so there are dropped packets whether or not it succeeded.
 	err := o.cut.Witness(ctx)
 	if err == nil {
 		err = trial.FlowUntil(ctx, o.r, end)
@@ -136,7 +133,7 @@ func (o *apiOut) hold(ctx context.Context, hit trial.Struck) error {
 	return err
 }
 
-// end ends an outage in which no pod died, since Vault was not calm or the pod could not be killed.
+// end undoes the partition if no pod was killed, because Vault was unstable or the kill failed.
 func (o *apiOut) end(ctx context.Context) error {
 	if o.cut == nil || !o.back.IsZero() {
 		return nil
@@ -147,7 +144,7 @@ func (o *apiOut) end(ctx context.Context) error {
 	return err
 }
 
-// served judges the write straight to the new active pod.
+// served checks the direct write to the new active pod.
 func (o *apiOut) served(res trial.Result) error {
 	switch {
 	case o.refused == nil:
@@ -163,8 +160,7 @@ func nameOf(res trial.Result) string {
 	return pod
 }
 
-// activated judges how long it took until another pod was active; back is when
-// the API server was in reach again.
+// activated checks how long another pod took to become active. back is when the API server was reachable again.
 func activated(res trial.Result, back time.Time, budget time.Duration) error {
 	if budget <= 0 {
 		return errors.New("no budget is set for the activation")
@@ -183,7 +179,7 @@ func activated(res trial.Result, back time.Time, budget time.Duration) error {
 	return nil
 }
 
-// labelsRight is when the new active pod alone bore the label; zero if never.
+// labelsRight returns when only the new active pod had the label, or the zero time if that never happened.
 func labelsRight(res trial.Result) time.Time {
 	if res.Phases.Labelled == nil {
 		return time.Time{}
@@ -191,7 +187,7 @@ func labelsRight(res trial.Result) time.Time {
 	return res.At.Add(time.Duration(*res.Phases.Labelled * float64(time.Millisecond)))
 }
 
-// converged judges how long the labels took once the API server was back.
+// converged checks how long the labels took to become correct after the API server was back.
 func converged(res trial.Result, back time.Time) error {
 	right := labelsRight(res)
 	switch {

@@ -71,27 +71,27 @@ func TestServed(t *testing.T) {
 	}
 	err = (&apiOut{r: &conformance.Case{}, refused: fmt.Errorf("%w: no port-forward", conformance.ErrNotSent)}).served(crash())
 	if err == nil || conformance.Broken(err) {
-		t.Errorf("a write that never reached the pod: %v, want no judgement", err)
+		t.Errorf("a write that never reached the pod: %v, want inconclusive", err)
 	}
 }
 
-// steps are those of an outage of the API server.
+// steps records the calls on an API server partition.
 type steps []string
 
 func (s *steps) Witness(context.Context) error { *s = append(*s, "witness"); return nil }
 func (s *steps) Undo(context.Context) error    { *s = append(*s, "undo"); return nil }
 func (s *steps) Report(context.Context)        { *s = append(*s, "report") }
 
-// The check is repeated where the machine had no time, and its next outage must not have this one beside it.
-func TestAnOutageInWhichNobodyDiedEnds(t *testing.T) {
+// A partition must not outlast an attempt that killed no pod, or it would overlap the next attempt's partition.
+func TestPartitionIsUndoneIfNoPodWasKilled(t *testing.T) {
 	if err := (&apiOut{}).end(t.Context()); err != nil {
 		t.Errorf("without any outage: %v", err)
 	}
 	var did steps
 	o := &apiOut{cut: &did}
-	for range 2 { // the second time it is over
+	for range 2 { // the second call does nothing
 		if err := o.end(t.Context()); err != nil || !slices.Equal(did, []string{"witness", "undo", "report"}) {
-			t.Errorf("it went %v (%v)", did, err)
+			t.Errorf("got the calls %v (%v)", did, err)
 		}
 	}
 }

@@ -43,7 +43,7 @@ var _ = conformance.It(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if r.Target.SidecarContainer == "" {
 		return r.Skip("the pods of StatefulSet %s have no bootstrap sidecar, and Vault itself has no metric for label errors", r.Target.StatefulSet)
 	}
-	standby, err := aStandby(ctx, r)
+	standby, err := randomStandby(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ var _ = conformance.It(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return err
 	}
 	defer cut.Report(ctx)
-	// A wrong label gives the sidecar of the active pod a reason to try.
+	// A wrong label makes the active pod's sidecar try to correct it.
 	tamper := &fault.LabelTamper{Env: r.Faults, Pod: standby, Label: trial.ActiveLabel(trial.TraitsOf(ctx, r))}
 	wrong, err := strike(ctx, r, 2, tamper)
 	if err != nil {
@@ -74,7 +74,7 @@ var _ = conformance.It(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		r.Measure("alert_ms", float64(time.Since(started).Milliseconds()))
 	}
 	r.Measure("label_errors_total", after-before)
-	// Given back first, the right lets the sidecar put the label right itself.
+	// Restore the permission first, so that the sidecar can correct the label itself.
 	for _, b := range []*trial.Blow{cut, wrong} {
 		if err := b.Undo(ctx); err != nil {
 			return err
@@ -96,8 +96,8 @@ func strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*tr
 	return b, nil
 }
 
-// aStandby draws one of the standbys of a whole Vault.
-func aStandby(ctx context.Context, r *conformance.Case) (string, error) {
+// randomStandby waits until Vault is healthy and picks one of its standbys.
+func randomStandby(ctx context.Context, r *conformance.Case) (string, error) {
 	states, err := trial.WaitHealthy(ctx, r.Target)
 	if err != nil {
 		return "", r.Inconclusive("Vault was not healthy before the fault: %w", err)
@@ -106,8 +106,8 @@ func aStandby(ctx context.Context, r *conformance.Case) (string, error) {
 	return standby.Name, err
 }
 
-// firstCount is how the counters stand before the fault. A sidecar that has used secrets
-// starts itself anew a few seconds later, and does not listen for a moment.
+// firstCount reads the counters before the fault. It retries because a sidecar restarts itself a few seconds after
+// using secrets, and briefly stops listening.
 func firstCount(ctx context.Context, t *target.Target) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*scrapeTimeout)
 	defer cancel()
@@ -115,12 +115,12 @@ func firstCount(ctx context.Context, t *target.Target) (float64, error) {
 	err := errors.New("no sidecar has been queried yet")
 	_ = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
 		n, err = countLabelErrors(ctx, t)
-		return err == nil, nil // the last error tells more than the deadline
+		return err == nil, nil // the last error is more useful than the timeout
 	})
 	return n, err
 }
 
-// awaitLabelErrors waits until the counters of all sidecars together have grown.
+// awaitLabelErrors waits until the sum of all sidecars' counters has increased.
 func awaitLabelErrors(ctx context.Context, r *conformance.Case, before float64) (float64, error) {
 	if r.Budget <= 0 {
 		return before, errors.New("no budget is set for the alert")
@@ -135,7 +135,7 @@ func awaitLabelErrors(ctx context.Context, r *conformance.Case, before float64) 
 			if ctx.Err() == nil {
 				last = err
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		after = now
 		return after > before, nil
@@ -146,7 +146,7 @@ func awaitLabelErrors(ctx context.Context, r *conformance.Case, before float64) 
 	return after, grew(before, after, r.Budget)
 }
 
-// grew judges the counters.
+// grew returns an error unless the counter increased.
 func grew(before, after float64, within time.Duration) error {
 	if after > before {
 		return nil

@@ -16,8 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// settle is how long after a repair clients may still be routed by the old
-// endpoints: kube-proxy follows changes once a second.
+// settle is how long after a repair the old endpoints may still be in use. kube-proxy syncs once per second.
 const settle = 2 * time.Second
 
 var act10 = conformance.Check{
@@ -65,7 +64,7 @@ var _ = conformance.It(act10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return err
 })
 
-// repaired judges how long the pod bore a label that is not its own.
+// repaired checks that the wrong label was reverted within the budget.
 func repaired(res trial.Result, budget time.Duration) error {
 	spans := labelled(res.Events, res.Target, res.At.Add(budget), res.Undone)
 	if len(spans) == 0 {
@@ -76,7 +75,7 @@ func repaired(res trial.Result, budget time.Duration) error {
 		res.Target, trial.ActiveLabel(res.Vault), trial.Clock(still), trial.Round(still.Sub(res.At)), budget)
 }
 
-// unharmed judges what clients saw from the tampering until after the repair.
+// unharmed checks that no operation failed between the label change and the end of the repair.
 func unharmed(pod string, seen probe.Availability) error {
 	if seen.Total == seen.OK {
 		return nil

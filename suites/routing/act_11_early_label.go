@@ -40,7 +40,7 @@ var _ = conformance.It(act11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	events := r.Log.Events()
 	published := publications(events)
 	r.Measure("labels_published_total", float64(len(published)))
-	if len(published) < 2 { // the first is how the run found it
+	if len(published) < 2 { // the first is the initial state
 		return r.Inconclusive("no pod was newly labeled active in this run: run this check together with checks that inject faults, such as RES-*")
 	}
 	worst := time.Duration(0)
@@ -55,15 +55,15 @@ var _ = conformance.It(act11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Weigh(errs)
 })
 
-// publication is one time that a pod was labelled active.
+// publication is a period in which a pod was labeled active.
 type publication struct {
 	pod     string
-	at, end time.Time // the label was true
-	serves  time.Time // the pod could serve; never before at, zero if it could not until end
+	at, end time.Time // when the label was true
+	serves  time.Time // when the pod could serve: never before at, and zero if not before end
 	failed  []timeline.Event
 }
 
-// publications finds them all, those that a check made by hand left out.
+// publications returns all such periods, except those in which a check set the label.
 func publications(events []timeline.Event) []publication {
 	if len(events) == 0 {
 		return nil
@@ -89,7 +89,7 @@ func publications(events []timeline.Event) []publication {
 	return found
 }
 
-// watch finds when the pod could serve, and what failed on it until then.
+// watch finds when the pod could first serve, and the operations that failed on it before that.
 func (p *publication) watch(events []timeline.Event) {
 	isActive := func(v string) bool { return v == "active" }
 	if active := held(events, timeline.Leader, p.pod, isActive, p.at, p.end); len(active) > 0 {
@@ -114,7 +114,7 @@ func (p *publication) watch(events []timeline.Event) {
 	}
 }
 
-// early judges one publication.
+// early returns an error if the pod was labeled too long before it could serve, or an operation failed meanwhile.
 func (p publication) early(budget time.Duration) error {
 	switch {
 	case p.serves.IsZero() && p.end.Sub(p.at) > budget:
@@ -128,7 +128,7 @@ func (p publication) early(budget time.Duration) error {
 	return nil
 }
 
-// over is when the pod could serve, or was no longer labelled.
+// over returns when the pod could serve or, if it never could, when it lost the label.
 func (p publication) over() time.Time {
 	if p.serves.IsZero() {
 		return p.end
@@ -136,7 +136,7 @@ func (p publication) over() time.Time {
 	return p.serves
 }
 
-// tamperings are the times in which a check set the labels of a pod by hand.
+// tamperings returns the periods in which a check overrode a pod's labels.
 func tamperings(events []timeline.Event, pod string, end time.Time) []span {
 	what := (&fault.LabelTamper{}).Kind() + " of " + pod
 	var spans []span

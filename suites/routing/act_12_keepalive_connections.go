@@ -15,9 +15,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// The load keeps its connections alive. A node that loses its power resets none
-// of them, so clients find out only by their own timeout: that is the moment
-// when they must be led elsewhere.
+// The load uses keep-alive connections. A node that loses power resets none of them, so clients notice only through
+// their own timeout. By then, the Service must route them to another pod.
 var act12 = conformance.Check{
 	ID: "ACT-12", Area: area, Level: conformance.Should,
 	Assertion: "clients with a keep-alive connection to a failed node reach the new active pod within their timeout after the Service switches to it",
@@ -43,9 +42,9 @@ var _ = conformance.It(act12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return r.CannotTell(err)
 	}
 	ops := r.Traffic.Ops()
-	var dead []silence
+	var dead []staleConnections
 	r.AmendFaults(func(f *report.Fault) {
-		if s, ok := silenceOf(*f, ops); ok {
+		if s, ok := staleConnectionsOf(*f, ops); ok {
 			dead = append(dead, s)
 		}
 	})
@@ -62,31 +61,29 @@ var _ = conformance.It(act12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return errors.Join(errs...)
 })
 
-// silence is what a power-off did to clients with connections to the node.
-type silence struct {
+// staleConnections describes the effect of a power-off on clients that were connected to the node.
+type staleConnections struct {
 	fault  string
-	hung   int       // operations sent on a connection and never answered
-	routed time.Time // the Service had the new active pod alone
-	last   time.Time // the last operation failed
+	hung   int       // operations that were sent and got no response
+	routed time.Time // when the Service routed only to the new active pod
+	last   time.Time // when the last operation failed
 	error  string    // of that operation
 }
 
-// silenceOf sums up one fault; ok is false if it is none of this kind, or hung
-// no operation.
-func silenceOf(f report.Fault, ops []history.Op) (s silence, ok bool) {
+// staleConnectionsOf summarizes one fault. ok is false if it is not a power-off or left no operation hanging.
+func staleConnectionsOf(f report.Fault, ops []history.Op) (s staleConnections, ok bool) {
 	if f.Kind != (&fault.PowerOff{}).Kind() || f.Phases.Routed == nil || f.EndingAt.IsZero() {
 		return s, false
 	}
-	s = silence{fault: f.ID, routed: f.InjectedAt.Add(time.Duration(*f.Phases.Routed * float64(time.Millisecond)))}
+	s = staleConnections{fault: f.ID, routed: f.InjectedAt.Add(time.Duration(*f.Phases.Routed * float64(time.Millisecond)))}
 	for _, op := range ops {
 		called, ended := time.Unix(0, op.Call), time.Unix(0, op.Return)
-		// Once the node is being turned on it refuses what it does not know, and clients hear
-		// of it; what is slow then is so because the machine boots.
+		// Once the node is powering on, it resets unknown connections, which clients notice. Delays after that are
+		// caused by the boot.
 		if op.Outcome == history.OK || ended.Before(f.InjectedAt) || called.After(f.EndingAt) {
 			continue
 		}
-		// A write whose fate is unknown and that nobody answered had got a
-		// connection.
+		// A write with an unknown outcome and no response was sent on an established connection.
 		if op.Outcome == history.Unknown && trial.Hung(op) {
 			s.hung++
 		}
@@ -97,11 +94,11 @@ func silenceOf(f report.Fault, ops []history.Op) (s silence, ok bool) {
 	return s, s.hung > 0
 }
 
-// length is how long clients went on failing although they could be served.
-func (s silence) length() time.Duration { return max(0, s.last.Sub(s.routed)) }
+// length returns how long requests kept failing after the Service had switched.
+func (s staleConnections) length() time.Duration { return max(0, s.last.Sub(s.routed)) }
 
-// short judges it.
-func (s silence) short(budget time.Duration) error {
+// short checks that length against the budget.
+func (s staleConnections) short(budget time.Duration) error {
 	if s.length() <= budget {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-func TestSilence(t *testing.T) {
+func TestStaleConnections(t *testing.T) {
 	off := report.Fault{ID: "ACT-06#1", Kind: "node-power-off", InjectedAt: sec(0), EndingAt: sec(60), Phases: report.Phases{Routed: report.MS(3000)}}
 	hung := answer("", 0.5, 2.5, history.Unknown)
 	for name, c := range map[string]struct {
@@ -21,9 +21,9 @@ func TestSilence(t *testing.T) {
 		"conntrack":       {[]history.Op{hung, answer("", 20, 22, history.Unknown)}, "left 2 operations hanging on their connections, an operation still failed at 12:00:22.000 (), 19s after"},
 		"one straggler":   {[]history.Op{hung, answer("vault-2", 9.9, 10, history.Fail)}, "7s after the Service routed only to the new active pod"},
 	} {
-		s, ok := silenceOf(off, c.ops)
+		s, ok := staleConnectionsOf(off, c.ops)
 		if !ok {
-			t.Fatalf("%s: no silence was seen", name)
+			t.Fatalf("%s: no stale connection was detected", name)
 		}
 		err := s.short(3 * time.Second)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -32,8 +32,8 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-// Without a hung operation nothing was shown, and the check must not pass.
-func TestSilenceNeedsAConnectionThatHung(t *testing.T) {
+// Without a hung operation there is no evidence, and the check must not pass.
+func TestStaleConnectionsRequireAHungOperation(t *testing.T) {
 	off := report.Fault{Kind: "node-power-off", InjectedAt: sec(0), EndingAt: sec(60), Phases: report.Phases{Routed: report.MS(3000)}}
 	kill := off
 	kill.Kind = "process-kill"
@@ -48,7 +48,7 @@ func TestSilenceNeedsAConnectionThatHung(t *testing.T) {
 		"another fault":            {kill, hung},
 		"never routed":             {lost, hung},
 	} {
-		if s, ok := silenceOf(c.fault, c.ops); ok {
+		if s, ok := staleConnectionsOf(c.fault, c.ops); ok {
 			t.Errorf("%s: %+v counts", name, s)
 		}
 	}

@@ -9,11 +9,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// span is a time in which something held, [from, to).
+// span is the interval [from, to).
 type span struct{ from, to time.Time }
 
-// held finds when the state of a subject was one that is accepts, between from
-// and to. Events are in order of time; a state holds until the next event.
+// held returns the intervals between from and to in which a subject's state satisfied the predicate is. Events must
+// be in time order, and a state lasts until the next event.
 func held(events []timeline.Event, kind timeline.Kind, subject string, is func(value string) bool, from, to time.Time) []span {
 	var spans []span
 	var since time.Time // zero while it does not hold
@@ -42,19 +42,19 @@ func held(events []timeline.Event, kind timeline.Kind, subject string, is func(v
 	return spans
 }
 
-// labelled is when a pod bore vault-active=true.
+// labelled returns the intervals in which a pod had vault-active=true.
 func labelled(events []timeline.Event, pod string, from, to time.Time) []span {
 	return held(events, timeline.Label, pod, func(v string) bool { return v == "true" }, from, to)
 }
 
-// listed is when a pod was a ready endpoint of a Service.
+// listed returns the intervals in which a pod was a ready endpoint of a Service.
 func listed(events []timeline.Event, service, pod string, from, to time.Time) []span {
 	return held(events, timeline.Endpoints, service, func(v string) bool {
 		return slices.Contains(strings.Split(v, ","), pod)
 	}, from, to)
 }
 
-// lastEnd is when the last of the spans ended; from if there is none.
+// lastEnd returns the latest end of the spans, or from if there are none.
 func lastEnd(spans []span, from time.Time) time.Time {
 	last := from
 	for _, s := range spans {
@@ -65,8 +65,7 @@ func lastEnd(spans []span, from time.Time) time.Time {
 	return last
 }
 
-// successor is the first pod but the old active to become active after a fault,
-// and when it said so.
+// successor returns the first pod other than old that reported being active after a fault, and when it did.
 func successor(events []timeline.Event, old string, from, to time.Time) (pod string, at time.Time) {
 	for _, e := range events {
 		if e.Kind == timeline.Leader && e.Value == "active" && e.Subject != old && !e.At.Before(from) && e.At.Before(to) {
@@ -76,10 +75,9 @@ func successor(events []timeline.Event, old string, from, to time.Time) (pod str
 	return "", time.Time{}
 }
 
-// rightful is until when the pod that was hit has no right to be routed to: it
-// is active again after it was something else by its own word, or the trial is
-// over. Being out of reach for a while is no loss of that right.
-func rightful(res trial.Result) time.Time {
+// reelectedAt returns when the faulted pod may receive traffic again: when it became active after reporting standby or
+// sealed, or else the end of the trial. Being temporarily unreachable does not count as losing leadership.
+func reelectedAt(res trial.Result) time.Time {
 	lost := false
 	for _, e := range res.Events {
 		if e.Kind != timeline.Leader || e.Subject != res.Active || e.At.Before(res.At) || !e.At.Before(res.End) {

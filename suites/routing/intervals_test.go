@@ -49,15 +49,15 @@ func TestHeld(t *testing.T) {
 	}
 }
 
-func TestRightful(t *testing.T) {
+func TestReelectedAt(t *testing.T) {
 	res := trial.Result{Active: "a", At: sec(0), End: sec(60), Events: []timeline.Event{
 		leader("a", "active", -60), leader("a", "unreachable", 0.2), leader("a", "active", 0.4), leader("a", "unreachable", 1),
 	}}
-	if got := rightful(res); !got.Equal(sec(60)) {
-		t.Errorf("a pod that was out of reach for a moment is active by right from %v on", got)
+	if got := reelectedAt(res); !got.Equal(sec(60)) {
+		t.Errorf("a briefly unreachable pod counts as reelected at %v", got)
 	}
 	res.Events = append(res.Events, leader("a", "sealed", 10), leader("a", "active", 20))
-	if got := rightful(res); !got.Equal(sec(20)) {
+	if got := reelectedAt(res); !got.Equal(sec(20)) {
 		t.Errorf("elected again at %v, want 20 s", got)
 	}
 }

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// scrapeTimeout bounds one look at the metrics of one pod.
+	// scrapeTimeout bounds one scrape of one pod.
 	scrapeTimeout = 5 * time.Second
-	// metricsLimit bounds what is read of one answer, in bytes.
+	// metricsLimit is the maximum response size in bytes.
 	metricsLimit = 4 << 20
 )
 
@@ -80,13 +80,12 @@ func scrape(ctx context.Context, t *target.Target, pod string, port int) (float6
 	return n, nil
 }
 
-// refusals are what a label of the counter says of a change that the API server
-// would not make: a conflict or an unreachable API server is something else.
+// refusals are the counter's label values for a change that the API server rejected, as opposed to a conflict or a
+// connection error.
 var refusals = []string{"forbidden", "invalid", "403", "422"}
 
-// total adds up the series of a counter in Prometheus' text format that count
-// refusals; a series without labels counts. A counter with labels has no series
-// before it counts, so that its absence is zero.
+// total sums the series of a counter that count refusals, given Prometheus text format. A series without labels is
+// included. A counter with labels has no series until it is first incremented, so a missing counter is zero.
 func total(metrics io.Reader, name string) (float64, error) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(metrics)

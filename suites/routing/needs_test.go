@@ -7,9 +7,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// Vault alone cannot take the label off a pod that is dead or cut off, and raft alone has its majority
-// in the pods. A Vault without these is not held to what they bring, and every one to the rest.
-func TestWhoIsAskedForWhat(t *testing.T) {
+// Vault itself cannot remove the label from a dead or partitioned pod, and only raft needs a majority of the pods.
+// The checks that depend on these must declare them, and all other checks must apply to every Vault.
+func TestChecksDeclareTheirNeeds(t *testing.T) {
 	for _, c := range conformance.Checks() {
 		fence := slices.Contains([]string{"ACT-05", "ACT-06", "ACT-07", "ACT-08", "ACT-09", "ACT-10", "ACT-11"}, c.ID)
 		if got := c.Needs.Include(conformance.NeedFence); got != fence {
