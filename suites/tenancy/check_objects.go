@@ -15,16 +15,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// delegator is the cluster role that lets whoever logs in ask for the review of its own
-// token: it allows tokenreviews and subjectaccessreviews, and nothing else.
+// delegator is the ClusterRole that lets a client's token be used for its own review. It allows only tokenreviews and
+// subjectaccessreviews.
 const delegator = "system:auth-delegator"
 
-// marks are the labels of what a run makes in the tenant cluster.
-func marks(run string) map[string]string {
+// runLabels returns the labels for the objects that a run creates in the tenant cluster.
+func runLabels(run string) map[string]string {
 	return map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: run}
 }
 
-// testObjects makes things of one check in the tenant cluster. They go with the check.
+// testObjects creates objects in the tenant cluster that are deleted when the check ends.
 type testObjects struct {
 	client  kubernetes.Interface
 	cleanup func(func(context.Context) error)
@@ -36,24 +36,23 @@ func (e *Env) testObjects(r *conformance.Case) *testObjects {
 	return &testObjects{client: e.Cluster.Client, cleanup: r.Defer, check: strings.ToLower(r.Check.ID), run: r.ID}
 }
 
-// namespace makes one of the check's own.
+// namespace creates a namespace for the check.
 func (g *testObjects) namespace(ctx context.Context) (string, error) {
 	name := "vaultproof-" + g.check + "-" + g.run
 	g.deleteAfterCheck("Namespace "+name, func(ctx context.Context) error {
 		return g.client.CoreV1().Namespaces().Delete(ctx, name, metav1.DeleteOptions{})
 	})
-	space := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: marks(g.run)}}
+	space := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: runLabels(g.run)}}
 	if _, err := g.client.CoreV1().Namespaces().Create(ctx, space, metav1.CreateOptions{}); err != nil {
 		return "", fmt.Errorf("creating namespace %s in the tenant cluster: %w", name, err)
 	}
 	return name, nil
 }
 
-// account makes a service account that may ask for reviews, so that nobody but Vault has a
-// reason to refuse its token.
+// account creates a service account that may create TokenReviews, so that only Vault can reject its token.
 func (g *testObjects) account(ctx context.Context, namespace, name string) error {
 	g.deleteAfterCheck("ServiceAccount "+namespace+"/"+name, func(ctx context.Context) error { return g.deleteAccount(ctx, namespace, name) })
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: marks(g.run)}}
+	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: runLabels(g.run)}}
 	if _, err := g.client.CoreV1().ServiceAccounts(namespace).Create(ctx, account, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("creating service account %s/%s in the tenant cluster: %w", namespace, name, err)
 	}
@@ -68,7 +67,7 @@ func (g *testObjects) deleteAccount(ctx context.Context, namespace, name string)
 	return g.client.CoreV1().ServiceAccounts(namespace).Delete(ctx, name, metav1.DeleteOptions{})
 }
 
-// deleteAfterCheck has something deleted when the check is over.
+// deleteAfterCheck registers the deletion of an object at the end of the check.
 func (g *testObjects) deleteAfterCheck(what string, remove func(context.Context) error) {
 	g.cleanup(func(ctx context.Context) error {
 		if err := remove(ctx); err != nil && !apierrors.IsNotFound(err) {
@@ -78,17 +77,16 @@ func (g *testObjects) deleteAfterCheck(what string, remove func(context.Context)
 	})
 }
 
-// bindingOf binds a service account to what it takes to log in.
+// bindingOf returns the ClusterRoleBinding that a service account needs to log in.
 func bindingOf(namespace, account, run string) *rbacv1.ClusterRoleBinding {
 	return &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "vaultproof:" + namespace + ":" + account, Labels: marks(run)},
+		ObjectMeta: metav1.ObjectMeta{Name: "vaultproof:" + namespace + ":" + account, Labels: runLabels(run)},
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: delegator},
 		Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: namespace, Name: account}},
 	}
 }
 
-// bind creates a binding. One of that name that is there already is of an earlier run, and is
-// as good.
+// bind creates a binding. An existing one with that name comes from an earlier run and is equivalent.
 func bind(ctx context.Context, client kubernetes.Interface, binding *rbacv1.ClusterRoleBinding) error {
 	_, err := client.RbacV1().ClusterRoleBindings().Create(ctx, binding, metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {

@@ -19,11 +19,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// sweepTimeout bounds one mount's removal: Vault ends each token and each lease of it.
+// sweepTimeout bounds the removal of one mount, for which Vault revokes all of its tokens and leases.
 const sweepTimeout = 90 * time.Second
 
-// sweepVault removes from Vault what an earlier run, which died, left of its tenants: their
-// mounts, which nobody could make a second time. Policies are overwritten anyway.
+// sweepVault removes the tenants' mounts that an interrupted run left in Vault, because they could not be created
+// again. Policies are simply overwritten.
 func sweepVault(ctx context.Context, t *target.Target, all []tenancy.Tenant) error {
 	var stuck []string
 	err := t.WithProvisioner(ctx, func(c *api.Client) error {
@@ -36,7 +36,7 @@ func sweepVault(ctx context.Context, t *target.Target, all []tenancy.Tenant) err
 		if err != nil {
 			return fmt.Errorf("listing the secrets engines of Vault: %w", err)
 		}
-		left, engines := leftOf(all, keys(auths), keys(mounts))
+		left, engines := tenantMounts(all, keys(auths), keys(mounts))
 		for _, path := range engines {
 			if c.Sys().UnmountWithContext(ctx, path) != nil {
 				stuck = append(stuck, path)
@@ -52,11 +52,11 @@ func sweepVault(ctx context.Context, t *target.Target, all []tenancy.Tenant) err
 	if err != nil || len(stuck) == 0 {
 		return err
 	}
-	return t.WithRoot(ctx, func(ctx context.Context, root *api.Client) error { return force(ctx, root, stuck) })
+	return t.WithRoot(ctx, func(ctx context.Context, root *api.Client) error { return forceUnmount(ctx, root, stuck) })
 }
 
-// force unmounts engines whose leases Vault cannot end, since the database is gone.
-func force(ctx context.Context, root *api.Client, paths []string) error {
+// forceUnmount unmounts engines whose leases Vault cannot revoke because the database is gone.
+func forceUnmount(ctx context.Context, root *api.Client, paths []string) error {
 	root.SetClientTimeout(sweepTimeout)
 	var errs []error
 	for _, path := range paths {
@@ -71,8 +71,8 @@ func force(ctx context.Context, root *api.Client, paths []string) error {
 	return errors.Join(errs...)
 }
 
-// leftOf picks those auth methods and engines that are of these tenants.
-func leftOf(all []tenancy.Tenant, auths, mounts []string) (left, engines []string) {
+// tenantMounts returns the auth methods and secrets engines that belong to the given tenants.
+func tenantMounts(all []tenancy.Tenant, auths, mounts []string) (left, engines []string) {
 	for _, t := range all {
 		if slices.Contains(auths, t.Mount) {
 			left = append(left, t.Mount)
@@ -86,7 +86,7 @@ func leftOf(all []tenancy.Tenant, auths, mounts []string) (left, engines []strin
 	return left, engines
 }
 
-// keys are the paths of mounts, without the slash at their end.
+// keys returns the mount paths without their trailing slash.
 func keys[V any](mounts map[string]V) []string {
 	var paths []string
 	for path := range mounts {
@@ -95,13 +95,13 @@ func keys[V any](mounts map[string]V) []string {
 	return paths
 }
 
-// claim makes the tenant cluster this run's until its end, as it does with Vault, and removes
-// what dead runs left there. Two runs would have tenants of the same names.
+// claim locks the tenant cluster until the run ends, as the run does for Vault, and removes what interrupted runs left
+// there. Concurrent runs would use the same tenant names.
 func claim(ctx context.Context, r *conformance.Case, c *tenancy.Cluster) error {
 	if _, err := fault.Recover(ctx, c.Config, r.Dir, fault.Means{}); err != nil {
 		return fmt.Errorf("cleaning up after an earlier run in the tenant cluster: %w", err)
 	}
-	// Once, though the rest of the set-up may be tried again.
+	// Claim only once, even if the rest of the setup is retried.
 	_, err := conformance.Share(ctx, r, "claim on the tenant cluster", func(ctx context.Context) (*fault.Claim, error) {
 		claim, err := (&fault.Env{Client: c.Client, Namespace: metav1.NamespaceDefault, RunID: r.ID}).Claim(ctx)
 		if err == nil {

@@ -13,21 +13,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// What belongs to somebody else's tenant stays, whatever it is called.
+// Mounts of other tenants are kept, even if their names are similar.
 func TestOnlyOurTenantsAreSweptFromVault(t *testing.T) {
 	a, b := tenancy.NewTenant(tenantA), tenancy.NewTenant(tenantB)
 	mount, path := a.Mount, b.KV
-	auths, engines := leftOf([]tenancy.Tenant{a, b}, []string{"token", mount, "tenant-a", "tenant-vaultproof-ab"}, []string{"secret", path, "tenant-a-kv", "sys"})
+	auths, engines := tenantMounts([]tenancy.Tenant{a, b}, []string{"token", mount, "tenant-a", "tenant-vaultproof-ab"}, []string{"secret", path, "tenant-a-kv", "sys"})
 	if !slices.Equal(auths, []string{mount}) || !slices.Equal(engines, []string{path}) {
 		t.Errorf("auth methods %v and engines %v, want %s and %s alone", auths, engines, mount, path)
 	}
 }
 
-func TestOnlyWhatRunsLeftIsSweptFromTheCluster(t *testing.T) {
+func TestOnlyLeftoversOfRunsAreSweptFromTheCluster(t *testing.T) {
 	account := func(name string, labels map[string]string) *corev1.ServiceAccount {
 		return &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant-vaultproof-a", Name: name, Labels: labels}}
 	}
-	client := fake.NewClientset(bindingOf("left", "x", "r1"), account("vaultproof-other", marks("r1")), account("foreign", nil))
+	client := fake.NewClientset(bindingOf("left", "x", "r1"), account("vaultproof-other", runLabels("r1")), account("foreign", nil))
 	if err := sweepCluster(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
@@ -41,10 +41,10 @@ func TestOnlyWhatRunsLeftIsSweptFromTheCluster(t *testing.T) {
 	}
 }
 
-func TestATenantMovesInAndOut(t *testing.T) {
+func TestTenantObjectsAreCreatedAndDeleted(t *testing.T) {
 	client := fake.NewClientset()
 	e := &Env{Cluster: &tenancy.Cluster{Client: client}, A: tenancy.NewTenant(tenantA), B: tenancy.NewTenant(tenantB)}
-	for range 2 { // the second time all is there already
+	for range 2 { // the second time, the objects already exist
 		for _, tenant := range e.both() {
 			if err := e.createTenantObjects(t.Context(), tenant); err != nil {
 				t.Fatal(err)
@@ -56,7 +56,7 @@ func TestATenantMovesInAndOut(t *testing.T) {
 		t.Fatalf("%d bindings (%v), want one for each tenant", len(bindings.Items), err)
 	}
 	if err := delegated(bindings.Items, e.both()); err != nil {
-		t.Errorf("who is bound as the set-up binds: %v", err)
+		t.Errorf("the bindings created by the setup: %v", err)
 	}
 	if err := e.deleteTenantObjects(t.Context()); err != nil {
 		t.Fatal(err)
@@ -67,6 +67,6 @@ func TestATenantMovesInAndOut(t *testing.T) {
 	foreign := fake.NewClientset(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: e.A.Namespace}})
 	e.Cluster.Client = foreign
 	if err := e.createTenantObjects(t.Context(), e.A); !errors.Is(err, kube.ErrForeign) {
-		t.Errorf("a namespace that somebody else made is taken over: %v", err)
+		t.Errorf("a foreign namespace is taken over: %v", err)
 	}
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// openDatabase finds the tenants' PostgreSQL for a check that gives tenants places in it. Its
-// error is the verdict.
+// openDatabase finds the tenants' PostgreSQL server. Its error is the check's result.
 func (e *Env) openDatabase(ctx context.Context, r *conformance.Case) (*workload.Database, error) {
 	database, err := workload.OpenDatabase(ctx, e.Cluster)
 	if errors.Is(err, workload.ErrNoDatabase) {
@@ -21,7 +20,7 @@ func (e *Env) openDatabase(ctx context.Context, r *conformance.Case) (*workload.
 	} else if err != nil {
 		return nil, r.CannotTell(err)
 	}
-	// At the end leases are ended as root: who cannot be need not begin.
+	// Cleanup needs the root token to revoke leases, so verify that before creating any.
 	err = r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
 		for _, t := range e.both() {
 			if err := workload.MayEndLeases(ctx, root, t); err != nil {
@@ -36,8 +35,7 @@ func (e *Env) openDatabase(ctx context.Context, r *conformance.Case) (*workload.
 	return database, r.CannotTell(err)
 }
 
-// place gives a tenant its place in the database, and Vault its account there. All of it goes
-// with the check.
+// place creates a tenant's database and Vault's account in it. Both are removed when the check ends.
 func (e *Env) place(ctx context.Context, r *conformance.Case, database *workload.Database, t tenancy.Tenant) error {
 	r.Defer(func(ctx context.Context) error { return database.Leave(ctx, t) })
 	r.Defer(func(ctx context.Context) error {
@@ -46,7 +44,7 @@ func (e *Env) place(ctx context.Context, r *conformance.Case, database *workload
 	if err := e.testObjects(r).account(ctx, t.Namespace, workload.PlaceOf(t).Owner); err != nil {
 		return err
 	}
-	// What a run that died has left would pass for what Vault leaves behind.
+	// Leftovers of an interrupted run would look like accounts that Vault orphaned.
 	if err := database.Leave(ctx, t); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // signedByAPIServers are the algorithms that API servers sign tokens with.
 var signedByAPIServers = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.ES256, jose.ES384, jose.ES512}
 
-// claimsOf reads the claims of a token, and the id of the key that it names.
+// claimsOf returns a token's claims and key ID, without verifying it.
 func claimsOf(token string) (claims map[string]any, key string, err error) {
 	parsed, err := jwt.ParseSigned(token, signedByAPIServers)
 	if err == nil {
@@ -27,8 +27,7 @@ func claimsOf(token string) (claims map[string]any, key string, err error) {
 	return claims, parsed.Headers[0].KeyID, nil
 }
 
-// signedElsewhere is a token with the claims of another one, and under the same key id, but
-// signed with the key of another cluster, which is made for this.
+// signedElsewhere returns a token with the same claims and key ID, signed with a new key as if by another cluster.
 func signedElsewhere(token string) (string, error) {
 	claims, id, err := claimsOf(token)
 	if err != nil {
@@ -49,8 +48,7 @@ func signedElsewhere(token string) (string, error) {
 	return forged, nil
 }
 
-// unsigned is a token with the claims of another one and without a signature, which it does
-// not claim to have either.
+// unsigned returns a token with the same claims, the algorithm "none" and no signature.
 func unsigned(token string) (string, error) {
 	claims, _, err := claimsOf(token)
 	if err != nil {

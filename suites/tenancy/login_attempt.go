@@ -17,22 +17,22 @@ import (
 const (
 	// requestTimeout is how long a tenant waits for a login.
 	requestTimeout = 5 * time.Second
-	// responseTimeout is how long Vault may go without an active pod until it says who may do what. On an overloaded
+	// responseTimeout is how long to wait for a definite response while Vault has no active pod. On an overloaded
 	// machine one election has taken 14 s, and another one may follow.
 	responseTimeout = time.Minute
 )
 
-// says reports whether a status is Vault's word on a request. One that has no active pod for a
-// moment answers with 500 to whatever it is asked.
-func says(status int) bool { return status != 0 && status < http.StatusInternalServerError }
+// isDefinite reports whether a status means that Vault accepted or rejected a request. Without an active pod, Vault
+// responds to every request with 500.
+func isDefinite(status int) bool { return status != 0 && status < http.StatusInternalServerError }
 
-// insist asks until Vault says something, for responseTimeout at most, and returns the last status.
-func insist(ctx context.Context, ask func(context.Context) int) (status int) {
+// untilDefinite repeats a request until its status is definite or responseTimeout passes, and returns the last status.
+func untilDefinite(ctx context.Context, ask func(context.Context) int) (status int) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	_ = wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {
 		status = ask(ctx)
-		return says(status), nil
+		return isDefinite(status), nil
 	})
 	return status
 }
@@ -40,7 +40,7 @@ func insist(ctx context.Context, ask func(context.Context) int) (status int) {
 // retry repeats idempotent requests until they succeed or Vault rejects them. It starts no attempt after
 // responseTimeout, and does not interrupt one that is slow.
 func retry(ctx context.Context, do func() error) (err error) {
-	insist(ctx, func(context.Context) int {
+	untilDefinite(ctx, func(context.Context) int {
 		err = do()
 		return tenancy.Status(err)
 	})
@@ -49,12 +49,12 @@ func retry(ctx context.Context, do func() error) (err error) {
 
 // attempt is one login to try.
 type attempt struct {
-	what        string // is shown, for messages
+	what        string // describes the credential, for messages
 	mount, role string
 	jwt         string
 }
 
-// outcome is what came of it.
+// outcome is the result of a login attempt.
 type outcome struct {
 	attempt
 	began time.Time
@@ -63,10 +63,10 @@ type outcome struct {
 	err   error
 }
 
-// status is the HTTP status of the answer; 0 if there was none.
+// status returns the HTTP status, or 0 if there was no response.
 func (o outcome) status() int { return tenancy.Status(o.err) }
 
-// try logs in through the door, and waits for that as long as a tenant does.
+// try logs in through the ingress, with a tenant's timeout.
 func (e *Env) try(ctx context.Context, a attempt) outcome {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -76,9 +76,9 @@ func (e *Env) try(ctx context.Context, a attempt) outcome {
 	return o
 }
 
-// hear is try until Vault says yes or no.
-func (e *Env) hear(ctx context.Context, a attempt) (o outcome) {
-	insist(ctx, func(ctx context.Context) int {
+// loginWithRetry repeats try until Vault accepts or rejects the login.
+func (e *Env) loginWithRetry(ctx context.Context, a attempt) (o outcome) {
+	untilDefinite(ctx, func(ctx context.Context) int {
 		if o = e.try(ctx, a); o.auth != nil {
 			return http.StatusOK
 		}
@@ -87,17 +87,17 @@ func (e *Env) hear(ctx context.Context, a attempt) (o outcome) {
 	return o
 }
 
-// tryOnce is hear, and gives back the token that it may have got.
+// tryOnce calls loginWithRetry and revokes the token, if it got one.
 func (e *Env) tryOnce(ctx context.Context, a attempt) (outcome, error) {
-	o := e.hear(ctx, a)
+	o := e.loginWithRetry(ctx, a)
 	if o.auth == nil {
 		return o, nil
 	}
-	return o, e.giveBack(ctx, o.auth)
+	return o, e.revokeToken(ctx, o.auth)
 }
 
-// giveBack revokes a token of Vault, which may be without an active pod for a moment.
-func (e *Env) giveBack(ctx context.Context, auth *api.SecretAuth) error {
+// revokeToken revokes a Vault token, and retries while Vault has no active pod.
+func (e *Env) revokeToken(ctx context.Context, auth *api.SecretAuth) error {
 	client, err := e.Door.Client(auth.ClientToken)
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func (e *Env) giveBack(ctx context.Context, auth *api.SecretAuth) error {
 		return err
 	})
 	if tenancy.Status(err) == http.StatusForbidden {
-		return nil // its policies do not let it; it ends with its mount
+		return nil // not allowed by its policies; it is revoked with its mount
 	}
 	if err != nil {
 		return fmt.Errorf("revoking a token created by this check: %w", err)
@@ -115,7 +115,7 @@ func (e *Env) giveBack(ctx context.Context, auth *api.SecretAuth) error {
 	return nil
 }
 
-// refused judges attempts that must fail: Vault said no to each of them.
+// refused checks that Vault rejected every attempt with 403.
 func refused(outcomes []outcome) error {
 	var wrong []string
 	for _, o := range outcomes {
@@ -134,17 +134,17 @@ func refused(outcomes []outcome) error {
 	return fmt.Errorf("want status 403 for each of these logins: %s", strings.Join(wrong, "; "))
 }
 
-// silent finds the attempts that Vault had no word on: those say nothing of who may log in.
-func silent(outcomes []outcome) error {
+// requireDefinite returns an error for an attempt without a definite response, which proves nothing about access.
+func requireDefinite(outcomes []outcome) error {
 	for _, o := range outcomes {
-		if o.auth == nil && !says(o.status()) {
+		if o.auth == nil && !isDefinite(o.status()) {
 			return fmt.Errorf("Vault neither accepted nor rejected the login of %s at auth/%s: %w", o.what, o.mount, o.err)
 		}
 	}
 	return nil
 }
 
-// admitted judges an attempt that must succeed, with the one policy of its role.
+// admitted checks that an attempt got an expiring token with only its role's policy.
 func admitted(o outcome, policy string) error {
 	switch {
 	case o.err != nil:

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// flow is logins that begin at a steady rate, without waiting for each other.
+// flow starts logins at a fixed rate, without waiting for earlier ones to finish.
 type flow struct {
 	stop  context.CancelFunc
 	ended sync.WaitGroup
@@ -16,14 +16,14 @@ type flow struct {
 	outcomes []outcome
 }
 
-// flowing starts one login every so often. Each is on its own, and is not ended with ctx, but
-// only with its own timeout.
-func flowing(ctx context.Context, every time.Duration, login func(context.Context) outcome) *flow {
-	return flowingUpTo(ctx, every, math.MaxInt, login)
+// startFlow starts one login per interval. Canceling ctx does not interrupt a running login, which ends only with its
+// own timeout.
+func startFlow(ctx context.Context, every time.Duration, login func(context.Context) outcome) *flow {
+	return startLimitedFlow(ctx, every, math.MaxInt, login)
 }
 
-// flowingUpTo is flowing, except that a login is left out while so many are under way.
-func flowingUpTo(ctx context.Context, every time.Duration, most int, login func(context.Context) outcome) *flow {
+// startLimitedFlow is like startFlow, but skips a login while most logins are in flight.
+func startLimitedFlow(ctx context.Context, every time.Duration, most int, login func(context.Context) outcome) *flow {
 	each := context.WithoutCancel(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	f := &flow{stop: cancel}
@@ -58,8 +58,7 @@ func (f *flow) take(o outcome) {
 	f.outcomes = append(f.outcomes, o)
 }
 
-// end stops it, waits for what is under way, and returns all outcomes. Ending it again
-// returns the same.
+// end stops the flow, waits for running logins and returns all outcomes. It is idempotent.
 func (f *flow) end() []outcome {
 	f.stop()
 	f.ended.Wait()
@@ -68,7 +67,7 @@ func (f *flow) end() []outcome {
 	return f.outcomes
 }
 
-// pause waits, and is an error if the context ends before.
+// pause waits for d, or returns the context's error if that ends first.
 func pause(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -107,7 +107,7 @@ func (l sortedLoad) String() string {
 	return fmt.Sprintf("while the machine was overloaded, %d of %d requests took %s or longer and %d more timed out", l.slow, l.total, probe.Patience, l.timedOut)
 }
 
-// unaffected judges a trial whose fault must not affect the load.
+// unaffected evaluates a trial whose fault must not affect the load.
 func unaffected(r *conformance.Case, res trial.Result, overloaded overloadFunc) error {
 	if trial.HeldToBudget(r, []trial.Result{res}, r.Budget) == nil {
 		return nil

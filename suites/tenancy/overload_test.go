@@ -116,7 +116,7 @@ func TestOverloadExcusesOnlyLoginsThatTimeOut(t *testing.T) {
 		"rejected among timeouts":    {1, []outcome{timedOut, answered(403)}, always, "failed"},
 		"connection refused":         {leastLoginRate, []outcome{{err: errors.New("connection refused")}}, always, "failed"},
 	} {
-		logins := append(slices.Repeat([]outcome{letIn("p")}, c.good), c.bad...)
+		logins := append(slices.Repeat([]outcome{accepted("p")}, c.good), c.bad...)
 		if err := judgeLogins(&conformance.Case{}, logins, time.Second, c.overloaded); verdictOf(err) != c.want {
 			t.Errorf("%s: %s (%v), want %s", name, verdictOf(err), err, c.want)
 		}

@@ -12,8 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// pathsOf returns the paths that a policy of Vault grants something on, in its order. What is
-// denied is left out.
+// pathsOf returns the paths on which a Vault policy grants capabilities, in order. It omits denied paths.
 func pathsOf(policy string) ([]string, error) {
 	var paths []string
 	err := vaulthcl.Read(policy, func(root *ast.ObjectList) error {
@@ -21,13 +20,13 @@ func pathsOf(policy string) ([]string, error) {
 			if len(item.Keys) == 0 {
 				return errors.New("a path has no name")
 			}
-			var said rule
+			var decoded rule
 			path, _ := item.Keys[0].Token.Value().(string)
-			if err := hcl.DecodeObject(&said, item.Val); err != nil {
+			if err := hcl.DecodeObject(&decoded, item.Val); err != nil {
 				return fmt.Errorf("decoding the rule for path %s: %w", path, err)
 			}
-			if !slices.Contains(said.Capabilities, "deny") && said.Policy != "deny" {
-				paths = append(paths, said.reach(strings.TrimPrefix(path, "/"))...)
+			if !slices.Contains(decoded.Capabilities, "deny") && decoded.Policy != "deny" {
+				paths = append(paths, decoded.reach(strings.TrimPrefix(path, "/"))...)
 			}
 		}
 		return nil
@@ -38,20 +37,20 @@ func pathsOf(policy string) ([]string, error) {
 	return paths, nil
 }
 
-// rule is what a policy says of a path.
+// rule is a policy's rule for one path.
 type rule struct {
 	Capabilities []string         `hcl:"capabilities"`
 	Policy       string           `hcl:"policy"`
 	Parameters   map[string][]any `hcl:"allowed_parameters"`
 }
 
-// ofLeases are the paths at which leases are dealt with by their ids, whoever has them.
-var ofLeases = []string{"sys/leases/renew", "sys/leases/revoke", "sys/leases/lookup"}
+// leasePaths are the paths that operate on any lease by its ID, regardless of the owner.
+var leasePaths = []string{"sys/leases/renew", "sys/leases/revoke", "sys/leases/lookup"}
 
-// reach is what a rule is for, with a path for each kind of lease that it takes, or one for
-// all.
+// reach returns the paths that a rule covers. A lease path expands to one path per allowed lease ID, or to a glob if
+// all are allowed.
 func (u rule) reach(path string) []string {
-	if !slices.Contains(ofLeases, path) {
+	if !slices.Contains(leasePaths, path) {
 		return []string{path}
 	}
 	ids := u.Parameters["lease_id"]
@@ -65,18 +64,18 @@ func (u rule) reach(path string) []string {
 	return paths
 }
 
-// self are the paths by which a token deals with itself, whoever bears it.
-var self = []string{
+// selfPaths are the paths on which any token operates only on itself.
+var selfPaths = []string{
 	"auth/token/lookup-self", "auth/token/renew-self", "auth/token/revoke-self", "sys/capabilities-self",
 	"sys/wrapping/wrap", "sys/wrapping/lookup", "sys/wrapping/unwrap",
 }
 
-// shared are the pairs of paths, one of each policy, that some request falls under both of.
+// shared returns the pairs of paths, one from each policy, that some request would match both of.
 func shared(a, b []string) []string {
 	var pairs []string
 	for _, one := range a {
 		for _, other := range b {
-			if slices.Contains(self, one) && one == other || !overlap(one, other) {
+			if slices.Contains(selfPaths, one) && one == other || !overlap(one, other) {
 				continue
 			}
 			pairs = append(pairs, one+" and "+other)
@@ -85,17 +84,16 @@ func shared(a, b []string) []string {
 	return pairs
 }
 
-// overlap reports whether there is a request that both paths of policies are for. In such a path
-// + stands for one segment, and * at its end for anything. What identity fills in ({{…}}) may
-// be anything within its segment.
+// overlap reports whether some request matches both policy paths. In a policy path, + matches one segment and a
+// trailing * matches anything. An identity template ({{…}}) may match anything within its segment.
 func overlap(a, b string) bool {
 	one, openOne := strings.CutSuffix(a, "*")
 	other, openOther := strings.CutSuffix(b, "*")
-	return meet(strings.Split(one, "/"), strings.Split(other, "/"), openOne, openOther)
+	return segmentsOverlap(strings.Split(one, "/"), strings.Split(other, "/"), openOne, openOther)
 }
 
-// meet compares segment by segment. The last one of an open path may go on in any way.
-func meet(a, b []string, openA, openB bool) bool {
+// segmentsOverlap compares two paths segment by segment. In an open path, the last segment is a prefix.
+func segmentsOverlap(a, b []string, openA, openB bool) bool {
 	lastA, lastB := len(a) == 1, len(b) == 1
 	switch {
 	case lastA && openA && lastB && openB:
@@ -109,8 +107,8 @@ func meet(a, b []string, openA, openB bool) bool {
 	case lastA || lastB:
 		return lastA && lastB
 	}
-	return meet(a[1:], b[1:], openA, openB)
+	return segmentsOverlap(a[1:], b[1:], openA, openB)
 }
 
-// wild reports whether a segment may be anything.
+// wild reports whether a segment can match anything.
 func wild(segment string) bool { return segment == "+" || strings.Contains(segment, "{{") }

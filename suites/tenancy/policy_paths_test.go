@@ -5,14 +5,14 @@ import (
 	"testing"
 )
 
-func TestWhichPathsOverlap(t *testing.T) {
+func TestOverlap(t *testing.T) {
 	for _, c := range []struct {
 		a, b string
 		want bool
 	}{
 		{"tenant-a-kv/data/*", "tenant-b-kv/data/*", false},
 		{"tenant-a-kv/data/*", "tenant-a-kv/data/x", true},
-		{"tenant-a*", "tenant-ab-kv/data/x", true}, // the tenant called ab is in reach of the one called a
+		{"tenant-a*", "tenant-ab-kv/data/x", true}, // tenant a's glob also matches tenant ab
 		{"tenant-a/*", "tenant-ab/x", false},
 		{"+/data/x", "tenant-b-kv/data/x", true},
 		{"+/data/x", "tenant-b-kv/metadata/x", false},
@@ -53,7 +53,7 @@ path "sys/leases/revoke" { capabilities = ["update"] }`)
 	}
 }
 
-func TestWhatTwoPoliciesShare(t *testing.T) {
+func TestSharedPaths(t *testing.T) {
 	a := []string{"auth/token/renew-self", "tenant-a-kv/data/*"}
 	if got := shared(a, []string{"auth/token/renew-self", "tenant-b-kv/data/*"}); len(got) != 0 {
 		t.Errorf("shared %v, want nothing but what every token may do with itself", got)

@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// boundRole is to whom a role of a Kubernetes auth method is bound.
+// boundRole holds the bindings of a Kubernetes auth role.
 type boundRole struct {
 	Accounts   []string `json:"bound_service_account_names"`
 	Namespaces []string `json:"bound_service_account_namespaces"`
@@ -47,7 +47,7 @@ func rolePath(tenant tenancy.Tenant, role string) string {
 	return "auth/" + tenant.Mount + "/role/" + role
 }
 
-// roleIn decodes what Vault tells of a role.
+// roleIn decodes a role as Vault returns it.
 func roleIn(data map[string]any) (boundRole, error) {
 	var role boundRole
 	text, err := json.Marshal(data)
@@ -60,7 +60,7 @@ func roleIn(data map[string]any) (boundRole, error) {
 	return role, nil
 }
 
-// bound judges whether the role of a tenant is for its service account alone.
+// bound checks that a tenant's role is bound only to its service account, namespace and audience.
 func (b boundRole) bound(tenant tenancy.Tenant) error {
 	path := rolePath(tenant, tenant.Role)
 	for what, is := range map[string]struct {
@@ -83,17 +83,17 @@ func (b boundRole) bound(tenant tenancy.Tenant) error {
 	return nil
 }
 
-// likeTheTenants makes a role on the tenant's mount that is like its own but for whom it is
-// bound to: some service accounts of a namespace. It goes with the check.
-func (e *Env) likeTheTenants(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, namespace string, accounts ...string) (string, error) {
+// roleBoundTo creates a copy of the tenant's role that is bound to the given service accounts of a namespace. The role
+// is deleted when the check ends.
+func (e *Env) roleBoundTo(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, namespace string, accounts ...string) (string, error) {
 	return roleLike(ctx, r, tenant, map[string]any{"bound_service_account_names": accounts, "bound_service_account_namespaces": []string{namespace}})
 }
 
-// batchTokens changes a role so that Vault stores nothing for a login. Service tokens of hundreds of logins
-// would expire together during a later check, and to revoke them takes two cores minutes.
+// batchTokens changes a role so that Vault stores nothing for a login. Service tokens of hundreds of logins would
+// expire together during a later check, and revoking them takes minutes on two cores.
 var batchTokens = map[string]any{"token_type": "batch"}
 
-// roleLike makes a role on the tenant's mount that is its own with changes. It goes with the check.
+// roleLike creates a modified copy of the tenant's role on the same mount. It is deleted when the check ends.
 func roleLike(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, changes map[string]any) (string, error) {
 	data, err := readMap(ctx, r, rolePath(tenant, tenant.Role))
 	if err != nil {

@@ -16,40 +16,36 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// The tenants of a run. Their names say whose they are: what bears them is removed when the
-// next run finds it.
+// The tenants of a run. The prefix marks them as ours, so the next run removes any leftovers with these names.
 const (
 	tenantA = ours + "a"
 	tenantB = ours + "b"
 )
 
-// terraformDir holds the workspaces of a run's tenants, in the run's directory. No secret is
-// in them.
+// terraformDir is the subdirectory of the run's directory that holds the tenants' workspaces. They contain no secrets.
 const terraformDir = "terraform"
 
-// Env is what the checks of tenancy stand on: two tenants, set up by Terraform, in a cluster
-// of their own.
+// Env is the environment of the tenancy checks: two tenants, provisioned by Terraform, in a separate cluster.
 type Env struct {
 	Cluster *tenancy.Cluster
-	// Door is the tenants' way to Vault.
+	// Door is the ingress through which the tenants reach Vault.
 	Door *tenancy.Door
 	A, B tenancy.Tenant
-	// Terraform is what set a tenant up. Its state is kept until the end of the run.
+	// Terraform returns the workspace that provisioned a tenant. Its state is kept until the run ends.
 	Terraform func(tenancy.Tenant) *terraform.Workspace
 
 	tool  terraform.Tool
 	short token
 }
 
-// token of tenant A's service account, as short-lived as there are, made when the tenants
-// were set up.
+// token is a token of tenant A's service account with the shortest possible lifetime, issued during setup.
 type token struct {
 	token string
 	ends  time.Time
 }
 
-// tenants returns the tenants of the run. The first check that asks sets them up, and they
-// are taken down when all checks are over. Without a tenant cluster the check is skipped.
+// tenants returns the run's tenants. The first call provisions them, and they are removed after all checks. Without a
+// tenant cluster, the check is skipped.
 func tenants(ctx context.Context, r *conformance.Case) (*Env, error) {
 	if r.Tenants.Kubeconfig == "" {
 		return nil, r.Skip("no tenant cluster is configured: pass its kubeconfig with --tenant-kubeconfig (`vaultproof certify --profile tenancy` creates one on kind)")
@@ -71,13 +67,13 @@ func tenants(ctx context.Context, r *conformance.Case) (*Env, error) {
 	return env, nil
 }
 
-// setUp removes what an earlier run left and makes the tenants anew, on both sides.
+// setUp removes the leftovers of earlier runs and recreates the tenants, in Vault and in the tenant cluster.
 func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env, error) {
 	cluster, err := tenancy.Open(ctx, r.Tenants.Kubeconfig)
 	if err != nil {
 		return nil, err
 	}
-	// It is done once for all checks, and a Vault without an active pod for a moment would fail them.
+	// Setup runs once for all checks, so a brief loss of the active pod would fail all of them.
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
 		return nil, err
 	}
@@ -92,7 +88,7 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 	if err := sweepVault(ctx, r.Target, e.both()); err != nil {
 		return nil, err
 	}
-	for _, t := range e.both() { // one that is not ours must not be deleted at the end either
+	for _, t := range e.both() { // before registering the cleanup, which must not delete a foreign namespace
 		if err := kube.OwnNamespace(ctx, cluster.Client, t.Namespace); err != nil {
 			return nil, fmt.Errorf("creating the namespace of tenant %s in the tenant cluster: %w", t.Name, err)
 		}
@@ -129,8 +125,8 @@ func plan(ctx context.Context, w *terraform.Workspace) (changes []terraform.Chan
 
 func (e *Env) both() []tenancy.Tenant { return []tenancy.Tenant{e.A, e.B} }
 
-// workspace is where Terraform sets a tenant up, through the tenants' own door and with the
-// target's provisioner token, which it is given anew for each command.
+// workspace returns the Terraform workspace that provisions a tenant. It connects through the tenants' ingress, and
+// reads the target's provisioner token again for each command.
 func (e *Env) workspace(ctx context.Context, r *conformance.Case, t tenancy.Tenant) (*terraform.Workspace, error) {
 	module, err := modules.Module(modules.Tenant)
 	if err != nil {
@@ -150,8 +146,8 @@ func (e *Env) workspace(ctx context.Context, r *conformance.Case, t tenancy.Tena
 	})
 }
 
-// variables are what the module for tenants is told of one. A tenant has a database where
-// the tenant cluster has a PostgreSQL.
+// variables returns the tenant module's input variables. A tenant gets a database if the tenant cluster runs
+// PostgreSQL.
 func (e *Env) variables(ctx context.Context, t tenancy.Tenant) (map[string]any, error) {
 	all := map[string]any{
 		"name": t.Name, "kubernetes_host": e.Cluster.APIServer, "kubernetes_ca": string(e.Cluster.CA),
@@ -172,7 +168,7 @@ func (e *Env) variables(ctx context.Context, t tenancy.Tenant) (map[string]any, 
 	return all, nil
 }
 
-// shortest has a token made, and reads its end from it.
+// shortest requests a token with the shortest lifetime and reads its expiry.
 func shortest(ctx context.Context, cluster *tenancy.Cluster, t tenancy.Tenant) (token, error) {
 	made, err := cluster.Token(ctx, t.Namespace, t.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {

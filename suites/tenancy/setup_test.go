@@ -8,7 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// What is missing for tenants is said with what gives it, and nothing is touched.
+// The skip message names the missing prerequisite and how to provide it. Nothing is modified.
 func TestWithoutATenantClusterChecksAreSkipped(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	for want, r := range map[string]*conformance.Case{

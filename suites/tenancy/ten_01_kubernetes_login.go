@@ -15,23 +15,22 @@ import (
 )
 
 const (
-	// leeway is how much longer than it says a token may be good: Kubernetes allows for
-	// clocks that differ by a minute and remembers for ten seconds whom it has
-	// authenticated.
+	// leeway is how long a token may be accepted after it expires. Kubernetes allows one minute of clock skew and
+	// caches authentications for ten seconds.
 	leeway = 90 * time.Second
-	// lookAgain is how often a token is tried that is to become useless.
-	lookAgain = 5 * time.Second
+	// expiryPollInterval is how often an expiring token is tried.
+	expiryPollInterval = 5 * time.Second
 )
 
 var ten01 = conformance.Check{
 	ID: "TEN-01", Area: area, Level: conformance.Must,
-	// A token cannot be made for less than ten minutes. By the time all others are through,
-	// the one that was made when the tenants were set up has most of them behind it.
+	// A token's minimum lifetime is ten minutes. By the time the other checks finish, the token issued during setup
+	// has used most of that.
 	Last:      true,
 	Assertion: "the service account bound to a tenant's role logs in and gets only that role's policy; an account with another namespace, name, tenant or cluster gets 403, as does a token that has another audience, has expired, belongs to a deleted account or lacks a valid signature",
 	Source:    "HashiCorp Vault, auth/kubernetes: roles and audiences; Kubernetes, service account tokens",
 	Observe:   "logs in through the ingress with tokens issued by the tenant's API server and with forged tokens; accounts that must be rejected are allowed to create TokenReviews, so only the role can reject them",
-	// A token lives for ten minutes at least, and its end is waited for.
+	// The check waits for a token to expire, which takes at least ten minutes.
 	Timeout: tenancy.ShortestToken + 10*time.Minute,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -57,7 +56,7 @@ var _ = conformance.It(ten01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := role.bound(env.A); err != nil {
 		return err
 	}
-	right, strangers, err := env.matrix(ctx, r)
+	right, unauthorized, err := env.matrix(ctx, r)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -69,7 +68,7 @@ var _ = conformance.It(ten01, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	var outcomes []outcome
-	for _, stranger := range strangers {
+	for _, stranger := range unauthorized {
 		o, err := env.tryOnce(ctx, stranger)
 		if err != nil {
 			return r.CannotTell(err)
@@ -77,7 +76,7 @@ var _ = conformance.It(ten01, conformance.Conformance, func(ctx ginkgo.SpecConte
 		outcomes = append(outcomes, o)
 	}
 	r.Measure("refused_logins_total", float64(len(outcomes)))
-	if err := silent(outcomes); err != nil {
+	if err := requireDefinite(outcomes); err != nil {
 		return r.CannotTell(err)
 	}
 	if err := refused(outcomes); err != nil {
@@ -86,8 +85,8 @@ var _ = conformance.It(ten01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return env.expires(ctx, r)
 })
 
-// matrix makes the one attempt that must succeed and those that must not.
-func (e *Env) matrix(ctx context.Context, r *conformance.Case) (right attempt, strangers []attempt, err error) {
+// matrix returns the one attempt that must succeed and the attempts that must be rejected.
+func (e *Env) matrix(ctx context.Context, r *conformance.Case) (right attempt, unauthorized []attempt, err error) {
 	ask := func(what, namespace, account, audience string) attempt {
 		if err != nil {
 			return attempt{}
@@ -105,7 +104,7 @@ func (e *Env) matrix(ctx context.Context, r *conformance.Case) (right attempt, s
 		}
 	}
 	right = ask("the tenant's service account", own, e.A.ServiceAccount, "")
-	strangers = []attempt{
+	unauthorized = []attempt{
 		ask("a service account with the same name in another namespace", elsewhere, e.A.ServiceAccount, ""),
 		ask("another service account in the same namespace", own, other, ""),
 		ask("a token of the correct account with another audience", own, e.A.ServiceAccount, "vaultproof-nobody"),
@@ -114,7 +113,7 @@ func (e *Env) matrix(ctx context.Context, r *conformance.Case) (right attempt, s
 	if err != nil {
 		return right, nil, err
 	}
-	outlived, err := e.outlived(ctx, r, elsewhere, gone)
+	outlived, err := e.recreatedAccount(ctx, r, elsewhere, gone)
 	if err != nil {
 		return right, nil, err
 	}
@@ -129,17 +128,17 @@ func (e *Env) matrix(ctx context.Context, r *conformance.Case) (right attempt, s
 	say := func(what, jwt string) attempt {
 		return attempt{what: what, mount: e.A.Mount, role: e.A.Role, jwt: jwt}
 	}
-	return right, append(strangers, outlived,
+	return right, append(unauthorized, outlived,
 		say("a token with the correct claims signed by another cluster", forged),
 		say("a token with the correct claims and no signature", bare),
 		say("a string that is not a token", "vaultproof.is.nobody"),
 	), nil
 }
 
-// outlived deletes an account that a role is bound to and makes another one of its name: the
-// token of the first must not pass for one of the second.
-func (e *Env) outlived(ctx context.Context, r *conformance.Case, namespace, account string) (attempt, error) {
-	role, err := e.likeTheTenants(ctx, r, e.A, namespace, account)
+// recreatedAccount deletes and recreates an account that a role is bound to. It returns an attempt with the old
+// account's token, which must not be accepted for the new account.
+func (e *Env) recreatedAccount(ctx context.Context, r *conformance.Case, namespace, account string) (attempt, error) {
+	role, err := e.roleBoundTo(ctx, r, e.A, namespace, account)
 	if err != nil {
 		return attempt{}, err
 	}
@@ -157,22 +156,21 @@ func (e *Env) outlived(ctx context.Context, r *conformance.Case, namespace, acco
 	return attempt{what: "a token of an account that was deleted and recreated", mount: e.A.Mount, role: role, jwt: token}, nil
 }
 
-// expires waits for the end of the token that was made when the tenants were set up, and
-// judges whether it lets nobody in any more.
+// expires waits for the token issued during setup to expire, and checks that Vault then rejects it.
 func (e *Env) expires(ctx context.Context, r *conformance.Case) error {
 	old := attempt{what: "an expired token", mount: e.A.Mount, role: e.A.Role, jwt: e.short.token}
 	judge := expiry{ends: e.short.ends}
-	// In a long run its end is long past, and one good answer is all that is missing.
+	// In a long run the token expired long ago, and one definite response is enough.
 	ctx, cancel := context.WithTimeout(ctx, max(0, time.Until(e.short.ends.Add(leeway)))+time.Minute)
 	defer cancel()
-	err := wait.PollUntilContextCancel(ctx, lookAgain, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextCancel(ctx, expiryPollInterval, true, func(ctx context.Context) (bool, error) {
 		o, err := e.tryOnce(ctx, old)
 		if err != nil {
 			return false, r.CannotTell(err)
 		}
 		over, err := judge.take(o)
-		if err != nil && o.auth == nil { // Vault also says 403 if nobody could review the token
-			err = errors.Join(err, e.getsIn(ctx, r))
+		if err != nil && o.auth == nil { // Vault also returns 403 if the TokenReview could not be made
+			err = errors.Join(err, e.checkNewTokenAccepted(ctx, r))
 		}
 		return over, err
 	})
@@ -186,8 +184,8 @@ func (e *Env) expires(ctx context.Context, r *conformance.Case) error {
 	return nil
 }
 
-// getsIn tells, as what makes a refusal no judgement, that a new token is refused too.
-func (e *Env) getsIn(ctx context.Context, r *conformance.Case) error {
+// checkNewTokenAccepted returns an inconclusive error if a new token is rejected too, so the rejection proves nothing.
+func (e *Env) checkNewTokenAccepted(ctx context.Context, r *conformance.Case) error {
 	jwt, err := e.Cluster.Token(ctx, e.A.Namespace, e.A.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {
 		return r.CannotTell(err)
@@ -199,15 +197,15 @@ func (e *Env) getsIn(ctx context.Context, r *conformance.Case) error {
 	return r.CannotTell(err)
 }
 
-// expiry judges, one after another, logins with a token that comes to its end.
+// expiry evaluates successive logins with an expiring token.
 type expiry struct {
-	ends time.Time // of the token, as it says
-	good time.Time // when it was good the last time
-	last error     // why nothing was learned the last time; nil if something was
+	ends time.Time // the token's exp claim
+	good time.Time // when it was last accepted
+	last error     // why the last login was inconclusive, or nil
 }
 
-// take reports whether the token is past its end and refused, and is an error if it is refused
-// before or good for too long.
+// take reports whether the token has expired and was rejected. It returns an error if the token was rejected too early
+// or accepted for too long.
 func (x *expiry) take(o outcome) (over bool, err error) {
 	x.last = nil
 	switch {
@@ -228,5 +226,5 @@ func (x *expiry) take(o outcome) (over bool, err error) {
 	return false, nil
 }
 
-// clock makes an instant fit for a message.
+// clock formats a time for use in a message.
 func clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }

@@ -14,17 +14,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// answered is an attempt that Vault answered with a status other than 200.
+// answered returns the outcome of an attempt that got a status other than 200.
 func answered(status int) outcome {
 	return outcome{attempt: attempt{what: "somebody", mount: "m", role: "r"}, err: &api.ResponseError{StatusCode: status}}
 }
 
-// letIn is an attempt that got a token with these policies.
-func letIn(policies ...string) outcome {
+// accepted returns the outcome of an attempt that got a token with the given policies.
+func accepted(policies ...string) outcome {
 	return outcome{attempt: attempt{what: "somebody", mount: "m", role: "r"}, auth: &api.SecretAuth{ClientToken: "t", Policies: policies, LeaseDuration: 60}}
 }
 
-func TestABrokenRoleIsSeen(t *testing.T) {
+func TestMisconfiguredRoleIsDetected(t *testing.T) {
 	a := tenancy.NewTenant("a")
 	good := boundRole{Accounts: []string{a.ServiceAccount}, Namespaces: []string{a.Namespace}, Audience: a.Audience}
 	if err := good.bound(a); err != nil {
@@ -44,7 +44,7 @@ func TestABrokenRoleIsSeen(t *testing.T) {
 	}
 }
 
-func TestARoleIsReadAsVaultTellsIt(t *testing.T) {
+func TestRoleIsDecoded(t *testing.T) {
 	got, err := roleIn(map[string]any{
 		"bound_service_account_names": []any{"app"}, "bound_service_account_namespaces": []any{"ns"},
 		"bound_service_account_namespace_selector": "", "audience": "x", "token_ttl": 3600,
@@ -54,30 +54,30 @@ func TestARoleIsReadAsVaultTellsIt(t *testing.T) {
 	}
 }
 
-func TestALoginThatShouldFailAndDoesNotIsSeen(t *testing.T) {
+func TestWronglyAcceptedLoginIsDetected(t *testing.T) {
 	if err := refused([]outcome{answered(http.StatusForbidden)}); err != nil {
 		t.Errorf("a login that is refused: %v", err)
 	}
-	err := refused([]outcome{answered(http.StatusForbidden), letIn("tenant-a-app"), answered(http.StatusInternalServerError)})
+	err := refused([]outcome{answered(http.StatusForbidden), accepted("tenant-a-app"), answered(http.StatusInternalServerError)})
 	if err == nil || !strings.Contains(err.Error(), "a token with policies [tenant-a-app]") || !strings.Contains(err.Error(), "status 500") {
 		t.Errorf("%v, want both that are not refused", err)
 	}
 	mute := outcome{attempt: attempt{what: "somebody"}, err: errors.New("no route")}
-	if silent([]outcome{answered(http.StatusForbidden)}) != nil || silent([]outcome{mute}) == nil || silent([]outcome{answered(http.StatusInternalServerError)}) == nil {
-		t.Error("an answer is taken for silence, or silence for an answer")
+	if requireDefinite([]outcome{answered(http.StatusForbidden)}) != nil || requireDefinite([]outcome{mute}) == nil || requireDefinite([]outcome{answered(http.StatusInternalServerError)}) == nil {
+		t.Error("definite and indefinite responses are confused")
 	}
 }
 
-// TestVaultIsAskedUntilItSays: while it has no active pod it says neither yes nor no.
-func TestVaultIsAskedUntilItSays(t *testing.T) {
+// Without an active pod, Vault neither accepts nor rejects a request.
+func TestUntilDefinite(t *testing.T) {
 	for want, answers := range map[int][]int{
 		http.StatusForbidden:           {http.StatusInternalServerError, 0, http.StatusForbidden, http.StatusOK},
 		http.StatusOK:                  {http.StatusOK},
-		http.StatusInternalServerError: {http.StatusInternalServerError}, // for ever
+		http.StatusInternalServerError: {http.StatusInternalServerError}, // never recovers
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			asked := 0
-			if got := insist(t.Context(), func(context.Context) int {
+			if got := untilDefinite(t.Context(), func(context.Context) int {
 				asked++
 				return answers[min(asked, len(answers))-1]
 			}); got != want {
@@ -87,23 +87,23 @@ func TestVaultIsAskedUntilItSays(t *testing.T) {
 	}
 }
 
-func TestWhoIsLetInGetsOnePolicyForAWhile(t *testing.T) {
-	if err := admitted(letIn("p"), "p"); err != nil {
+func TestAcceptedLoginGetsOnePolicyAndATTL(t *testing.T) {
+	if err := admitted(accepted("p"), "p"); err != nil {
 		t.Errorf("the right token: %v", err)
 	}
-	endless := letIn("p")
+	endless := accepted("p")
 	endless.auth.LeaseDuration = 0
-	for name, o := range map[string]outcome{"more": letIn("default", "p"), "another": letIn("q"), "endless": endless, "refused": answered(http.StatusForbidden), "nothing": {}} {
+	for name, o := range map[string]outcome{"more": accepted("default", "p"), "another": accepted("q"), "endless": endless, "refused": answered(http.StatusForbidden), "nothing": {}} {
 		if admitted(o, "p") == nil {
 			t.Errorf("%s passes for the right token", name)
 		}
 	}
 }
 
-func TestATokenThatOutlivesItsEndIsSeen(t *testing.T) {
+func TestAcceptedExpiredTokenIsDetected(t *testing.T) {
 	ends := time.Now()
 	at := func(o outcome, after time.Duration) outcome { o.began = ends.Add(after); return o }
-	yes, no := letIn("p"), answered(http.StatusForbidden)
+	yes, no := accepted("p"), answered(http.StatusForbidden)
 	for name, c := range map[string]struct {
 		o    outcome
 		over bool
@@ -138,6 +138,6 @@ func TestForgedTokensKeepTheClaims(t *testing.T) {
 		t.Errorf("%q is no token without a signature (%v)", bare, err)
 	}
 	if _, err := signedElsewhere("x.y.z"); err == nil {
-		t.Error("what is no token is forged")
+		t.Error("a string that is not a token was signed")
 	}
 }

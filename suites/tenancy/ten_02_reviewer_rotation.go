@@ -21,26 +21,23 @@ import (
 )
 
 const (
-	// loginRate is how many logins begin in a second.
+	// loginRate is how many logins start per second.
 	loginRate = 20
-	// loginsAtOnce is how many may be under way. On a machine that cannot keep the rate they would pile up
-	// until neither Vault nor the API server answers anybody.
+	// loginsAtOnce limits the logins in flight. On a machine that cannot sustain the rate, they would otherwise pile
+	// up until neither Vault nor the API server responds.
 	loginsAtOnce = 10
-	// leastLoginRate is how many have to begin in a second for the check to tell.
+	// leastLoginRate is the minimum number of logins per second for a conclusive result.
 	leastLoginRate = 5
-	// between is how long logins go on between two steps of a rotation.
-	between = 2 * time.Second
-	// reviewer is the account that reviews for all where a mount has one.
+	// stepInterval is how long logins run between two steps of a rotation.
+	stepInterval = 2 * time.Second
+	// reviewer is the service account of a mount's shared reviewer token.
 	reviewer = "vaultproof-reviewer"
 )
 
-// What reviews a token of a tenant is, in the stack, the token itself: Vault shows it to the
-// API server as its own credential. (Vault's own token would not do, since another cluster
-// made it, and a token that one account has for all of them would be a secret to keep.) So
-// what rotates is each client's token, as the kubelet replaces it, and the CA that Vault
-// trusts. The way with one reviewer for all is tried too, because a Vault that is not the
-// stack's may work so: there the reviewer's token is replaced by another and then worth
-// nothing.
+// In the stack, Vault authenticates each TokenReview with the client's own token. Vault's own token comes from another
+// cluster, and a shared reviewer token would be one more secret to manage. What rotates is therefore each client's
+// token, which the kubelet replaces, and the CA that Vault trusts. The check also tests a shared reviewer token,
+// because other Vaults may use one: it replaces that token and then revokes the old one.
 var ten02 = conformance.Check{
 	ID: "TEN-02", Area: area, Level: conformance.Must,
 	Assertion: "rotating the credentials used for TokenReview (the client's own token, the API server's CA, a reviewer token) fails no login at up to 20 logins per second",
@@ -68,16 +65,16 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := turn.renew(ctx); err != nil {
 		return r.CannotTell(err)
 	}
-	if err := admitted(env.hear(ctx, turn.attempt()), env.A.Policy); err != nil {
+	if err := admitted(env.loginWithRetry(ctx, turn.attempt()), env.A.Policy); err != nil {
 		return r.CannotTell(fmt.Errorf("before the rotation: %w", err))
 	}
 	began := time.Now()
-	logins := flowingUpTo(ctx, time.Second/loginRate, loginsAtOnce, turn.login)
+	logins := startLimitedFlow(ctx, time.Second/loginRate, loginsAtOnce, turn.login)
 	defer logins.end()
-	pings := flowing(ctx, retryInterval, env.ping)
+	pings := startFlow(ctx, retryInterval, env.ping)
 	defer pings.end()
 	for _, step := range turn.steps() {
-		if err := pause(ctx, between); err != nil {
+		if err := pause(ctx, stepInterval); err != nil {
 			return r.CannotTell(err)
 		}
 		r.Note("%s", step.what)
@@ -85,7 +82,7 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return r.CannotTell(fmt.Errorf("%s: %w", step.what, err))
 		}
 	}
-	if err := pause(ctx, between); err != nil {
+	if err := pause(ctx, stepInterval); err != nil {
 		return r.CannotTell(err)
 	}
 	lasted := time.Since(began)
@@ -102,7 +99,7 @@ func judgeLogins(r *conformance.Case, outcomes []outcome, lasted time.Duration, 
 	judged := slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool {
 		return o.status() == 0 && o.took >= requestTimeout && overloaded(o.began, o.began.Add(o.took))
 	})
-	if err := costless(judged); err != nil && len(judged) > 0 {
+	if err := allSucceeded(judged); err != nil && len(judged) > 0 {
 		return err
 	}
 	if timedOut := len(outcomes) - len(judged); timedOut > 0 {
@@ -114,14 +111,14 @@ func judgeLogins(r *conformance.Case, outcomes []outcome, lasted time.Duration, 
 	return nil
 }
 
-// rotation replaces what tokens are reviewed with.
+// rotation replaces the credentials used for TokenReview.
 type rotation struct {
 	env         *Env
 	r           *conformance.Case
-	role        string                 // that the client logs in with
-	token       atomic.Pointer[string] // that the client has now
-	before      map[string]any         // the configuration as it was found
-	ca          []byte                 // another one, for a time in which two are trusted
+	role        string                 // the role that the client logs in with
+	token       atomic.Pointer[string] // the client's current token
+	before      map[string]any         // the original configuration
+	ca          []byte                 // a second CA, trusted temporarily
 	testObjects *testObjects
 	space       string // namespace of the reviewer
 	put         func(ctx context.Context, path string, data map[string]any) error
@@ -129,8 +126,7 @@ type rotation struct {
 
 func configPath(tenant tenancy.Tenant) string { return "auth/" + tenant.Mount + "/config" }
 
-// rotation looks at the configuration that is to be changed, and has it put right when the
-// check is over, however it ends.
+// rotation reads the mount's configuration and registers its restoration at the end of the check.
 func (e *Env) rotation(ctx context.Context, r *conformance.Case) (*rotation, error) {
 	before, err := readMap(ctx, r, configPath(e.A))
 	if err != nil {
@@ -168,15 +164,15 @@ func (t *rotation) steps() []step {
 			return t.configure(ctx, map[string]any{"kubernetes_ca_cert": t.bothCAs()})
 		}},
 		{"removing the second CA", func(ctx context.Context) error { return t.configure(ctx, nil) }},
-		{"configuring a shared reviewer token", func(ctx context.Context) error { return t.appoint(ctx, "first") }},
-		{"replacing the reviewer token", func(ctx context.Context) error { return t.appoint(ctx, "second") }},
+		{"configuring a shared reviewer token", func(ctx context.Context) error { return t.setReviewer(ctx, "first") }},
+		{"replacing the reviewer token", func(ctx context.Context) error { return t.setReviewer(ctx, "second") }},
 		{"revoking the old reviewer token", func(ctx context.Context) error { return t.revoke(ctx, "first") }},
 		{"switching back to client tokens for TokenReview", func(ctx context.Context) error { return t.configure(ctx, nil) }},
 		{"reissuing the client's token again", t.renew},
 	}
 }
 
-// bothCAs are the CA that was found and the one to come.
+// bothCAs returns the original CA and the new one.
 func (t *rotation) bothCAs() string {
 	trusted, _ := t.before["kubernetes_ca_cert"].(string)
 	return trusted + "\n" + string(t.ca)
@@ -189,7 +185,7 @@ func (t *rotation) attempt() attempt {
 
 func (t *rotation) login(ctx context.Context) outcome { return t.env.try(ctx, t.attempt()) }
 
-// renew gives the client a new token, as the kubelet does before the old one ends.
+// renew gives the client a new token, as the kubelet does before the old one expires.
 func (t *rotation) renew(ctx context.Context) error {
 	token, err := t.env.Cluster.Token(ctx, t.env.A.Namespace, t.env.A.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {
@@ -199,7 +195,7 @@ func (t *rotation) renew(ctx context.Context) error {
 	return nil
 }
 
-// configure writes the configuration that was found, with changes.
+// configure writes the original configuration with the given changes.
 func (t *rotation) configure(ctx context.Context, changes map[string]any) error {
 	data := maps.Clone(t.before)
 	delete(data, "token_reviewer_jwt_set")
@@ -207,16 +203,15 @@ func (t *rotation) configure(ctx context.Context, changes map[string]any) error 
 	return t.put(ctx, configPath(t.env.A), data)
 }
 
-// appoint has a token of the reviewer's account, which ends with a Secret of this name,
-// review for all.
-func (t *rotation) appoint(ctx context.Context, name string) error {
+// setReviewer configures a shared reviewer token that is bound to a Secret with the given name.
+func (t *rotation) setReviewer(ctx context.Context, name string) error {
 	if name == "first" {
 		if err := t.testObjects.account(ctx, t.space, reviewer); err != nil {
 			return err
 		}
 	}
 	client := t.env.Cluster.Client.CoreV1()
-	anchor, err := client.Secrets(t.space).Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: t.space, Name: name, Labels: marks(t.r.ID)}}, metav1.CreateOptions{})
+	anchor, err := client.Secrets(t.space).Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: t.space, Name: name, Labels: runLabels(t.r.ID)}}, metav1.CreateOptions{})
 	if err != nil {
 		return fmt.Errorf("creating the empty Secret %s/%s that a reviewer token is bound to: %w", t.space, name, err)
 	}
@@ -227,7 +222,7 @@ func (t *rotation) appoint(ctx context.Context, name string) error {
 	return t.configure(ctx, map[string]any{"token_reviewer_jwt": token})
 }
 
-// revoke ends the token that is bound to a Secret.
+// revoke invalidates a token by deleting the Secret that it is bound to.
 func (t *rotation) revoke(ctx context.Context, name string) error {
 	if err := t.env.Cluster.Client.CoreV1().Secrets(t.space).Delete(ctx, name, metav1.DeleteOptions{}); err != nil {
 		return fmt.Errorf("deleting Secret %s/%s, which a reviewer token is bound to: %w", t.space, name, err)
@@ -235,7 +230,7 @@ func (t *rotation) revoke(ctx context.Context, name string) error {
 	return nil
 }
 
-// restored makes sure that the configuration is as it was found.
+// restored verifies that the configuration equals the original.
 func (t *rotation) restored(ctx context.Context) error {
 	now, err := readMap(ctx, t.r, configPath(t.env.A))
 	if err != nil {
@@ -244,7 +239,7 @@ func (t *rotation) restored(ctx context.Context) error {
 	return same(configPath(t.env.A), t.before, now)
 }
 
-// same compares what Vault told of a path before and after.
+// same compares the data of a path before and after the check.
 func same(path string, before, now map[string]any) error {
 	keys := maps.Clone(before)
 	maps.Copy(keys, now)
@@ -256,8 +251,8 @@ func same(path string, before, now map[string]any) error {
 	return nil
 }
 
-// costless judges logins that must all succeed.
-func costless(outcomes []outcome) error {
+// allSucceeded checks that logins were attempted and none failed.
+func allSucceeded(outcomes []outcome) error {
 	var failed []outcome
 	for _, o := range outcomes {
 		if o.auth == nil {
@@ -274,7 +269,7 @@ func costless(outcomes []outcome) error {
 	return nil
 }
 
-// slowest is how long the slowest login took.
+// slowest returns the duration of the slowest login.
 func slowest(outcomes []outcome) (worst time.Duration) {
 	for _, o := range outcomes {
 		worst = max(worst, o.took)

@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// Whoever revokes the old reviewer before Vault has the new one costs logins.
-func TestARotationThatCostsLoginsIsSeen(t *testing.T) {
-	synctest.Test(t, testARotationThatCostsLoginsIsSeen)
+// Revoking the old reviewer token before Vault has the new one makes logins fail.
+func TestRotationThatFailsLoginsIsDetected(t *testing.T) {
+	synctest.Test(t, testRotationThatFailsLoginsIsDetected)
 }
 
-func testARotationThatCostsLoginsIsSeen(t *testing.T) {
+func testRotationThatFailsLoginsIsDetected(t *testing.T) {
 	for name, c := range map[string]struct {
 		order []string
 		good  bool
@@ -26,9 +26,9 @@ func testARotationThatCostsLoginsIsSeen(t *testing.T) {
 		var uses, valid atomic.Value
 		uses.Store("first")
 		valid.Store("first second")
-		logins := flowing(t.Context(), time.Millisecond, func(context.Context) outcome {
+		logins := startFlow(t.Context(), time.Millisecond, func(context.Context) outcome {
 			if strings.Contains(valid.Load().(string), uses.Load().(string)) {
-				return letIn("p")
+				return accepted("p")
 			}
 			return answered(http.StatusForbidden)
 		})
@@ -43,29 +43,29 @@ func testARotationThatCostsLoginsIsSeen(t *testing.T) {
 				valid.Store("second")
 			}
 		}
-		if err := costless(logins.end()); (err == nil) != c.good {
+		if err := allSucceeded(logins.end()); (err == nil) != c.good {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if costless(nil) == nil {
+	if allSucceeded(nil) == nil {
 		t.Error("no login at all passes for none that failed")
 	}
 }
 
-// The token that was replaced is revoked only when nothing uses it any more.
+// The replaced token is revoked only after it is no longer in use.
 func TestTheStepsOfARotationAreInOrder(t *testing.T) {
-	var said []string
+	var names []string
 	for _, s := range (&rotation{before: map[string]any{}}).steps() {
-		said = append(said, s.what)
+		names = append(names, s.what)
 	}
-	all := strings.Join(said, "; ")
+	all := strings.Join(names, "; ")
 	replaced, revoked := strings.Index(all, "replacing the reviewer token"), strings.Index(all, "revoking the old reviewer token")
 	if replaced < 0 || revoked < replaced || !strings.Contains(all[revoked:], "switching back to client tokens") {
 		t.Errorf("the steps are: %s", all)
 	}
 }
 
-func TestAConfigurationThatStaysChangedIsSeen(t *testing.T) {
+func TestUnrestoredConfigurationIsDetected(t *testing.T) {
 	before := map[string]any{"kubernetes_host": "https://x", "pem_keys": []any{}}
 	if err := same("p", before, map[string]any{"kubernetes_host": "https://x", "pem_keys": []any{}}); err != nil {
 		t.Errorf("the same: %v", err)
@@ -77,10 +77,10 @@ func TestAConfigurationThatStaysChangedIsSeen(t *testing.T) {
 	}
 }
 
-func TestAFlowDoesNotWaitForWhoHangs(t *testing.T) {
+func TestFlowDoesNotWaitForHangingLogins(t *testing.T) {
 	release := make(chan struct{})
 	began := make(chan struct{}, 1000)
-	logins := flowing(t.Context(), time.Millisecond, func(context.Context) outcome {
+	logins := startFlow(t.Context(), time.Millisecond, func(context.Context) outcome {
 		began <- struct{}{}
 		<-release
 		return outcome{}
@@ -101,9 +101,9 @@ func TestLoginsDoNotPileUpOnASlowMachine(t *testing.T) {
 		1990 * time.Millisecond: leastLoginRate,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			logins := flowingUpTo(t.Context(), time.Second/loginRate, loginsAtOnce, func(context.Context) outcome {
+			logins := startLimitedFlow(t.Context(), time.Second/loginRate, loginsAtOnce, func(context.Context) outcome {
 				time.Sleep(took)
-				return letIn("p")
+				return accepted("p")
 			})
 			time.Sleep(10*time.Second - time.Millisecond)
 			if got := len(logins.end()); got != 10*want {

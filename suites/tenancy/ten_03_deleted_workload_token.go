@@ -19,13 +19,12 @@ import (
 )
 
 const (
-	// fadesWithin is how long a token may outlive its owner: an API server remembers for ten
-	// seconds whom it has authenticated.
-	fadesWithin = 10 * time.Second
-	// fadeTimeout is how long a token is tried that should have become useless.
-	fadeTimeout = 3 * fadesWithin
-	// fadeEvery is how often it is tried.
-	fadeEvery = 250 * time.Millisecond
+	// invalidWithin is how long a token may outlive its owner. The API server caches authentications for ten seconds.
+	invalidWithin = 10 * time.Second
+	// invalidationTimeout is how long to keep trying a token that should be rejected.
+	invalidationTimeout = 3 * invalidWithin
+	// invalidationPollInterval is how often it is tried.
+	invalidationPollInterval = 250 * time.Millisecond
 )
 
 var ten03 = conformance.Check{
@@ -53,12 +52,12 @@ var _ = conformance.It(ten03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	// The pod has an account of its own, which stays: with that account its token would go too.
+	// The pod uses a separate account that is not deleted, because deleting it would also invalidate the pod's token.
 	const account, podsAccount = "vaultproof-short-lived", "vaultproof-short-lived-pod"
 	if err := errors.Join(g.account(ctx, namespace, account), g.account(ctx, namespace, podsAccount)); err != nil {
 		return r.CannotTell(err)
 	}
-	role, err := env.likeTheTenants(ctx, r, env.A, namespace, account, podsAccount)
+	role, err := env.roleBoundTo(ctx, r, env.A, namespace, account, podsAccount)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -82,26 +81,25 @@ var _ = conformance.It(ten03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	verdicts := make([]error, len(owners))
 	var wg sync.WaitGroup
-	for i, owner := range owners { // each waits for ten seconds
+	for i, owner := range owners { // concurrently, because each takes ten seconds
 		wg.Go(func() { verdicts[i] = env.outlives(ctx, r, role, owner) })
 	}
 	wg.Wait()
 	return trial.Weigh(verdicts)
 })
 
-// owner is whose token it is, and how it is deleted.
+// owner is the object that a token is bound to, with a function that deletes it.
 type owner struct {
 	kind   string
 	token  string
 	delete func(context.Context) error
 }
 
-// gated makes a pod that is never scheduled: what its token is worth does not depend on
-// whether it runs.
+// gated creates a pod that is never scheduled. Its token is valid whether or not it runs.
 func (g *testObjects) gated(ctx context.Context, namespace, account string) (*corev1.Pod, error) {
 	yes, no := true, false
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "owner", Labels: marks(g.run)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "owner", Labels: runLabels(g.run)},
 		Spec: corev1.PodSpec{
 			ServiceAccountName: account, AutomountServiceAccountToken: &no,
 			SchedulingGates: []corev1.PodSchedulingGate{{Name: "vaultproof.dev/never"}},
@@ -122,7 +120,7 @@ func (g *testObjects) gated(ctx context.Context, namespace, account string) (*co
 	return made, nil
 }
 
-// outlives deletes the owner of a token and judges how long that still lets in.
+// outlives deletes a token's owner and checks how long the token is still accepted.
 func (e *Env) outlives(ctx context.Context, r *conformance.Case, role string, o owner) error {
 	login := attempt{what: "the token of a " + o.kind, mount: e.A.Mount, role: role, jwt: o.token}
 	before, err := e.tryOnce(ctx, login)
@@ -135,10 +133,10 @@ func (e *Env) outlives(ctx context.Context, r *conformance.Case, role string, o 
 	if err := o.delete(ctx); err != nil {
 		return r.CannotTell(fmt.Errorf("deleting the %s in the tenant cluster: %w", o.kind, err))
 	}
-	f := fading{kind: o.kind, gone: time.Now()}
-	limit, cancel := context.WithTimeout(ctx, fadeTimeout)
+	f := invalidation{kind: o.kind, gone: time.Now()}
+	limit, cancel := context.WithTimeout(ctx, invalidationTimeout)
 	defer cancel()
-	err = wait.PollUntilContextCancel(limit, fadeEvery, true, func(ctx context.Context) (bool, error) {
+	err = wait.PollUntilContextCancel(limit, invalidationPollInterval, true, func(ctx context.Context) (bool, error) {
 		tried, err := e.tryOnce(ctx, login)
 		if err != nil {
 			return false, r.CannotTell(err)
@@ -152,23 +150,23 @@ func (e *Env) outlives(ctx context.Context, r *conformance.Case, role string, o 
 	if f.silent != nil && err != nil {
 		return r.CannotTell(f.silent)
 	}
-	if err != nil && f.outlived() <= fadesWithin { // the time ran out during a slow request
+	if err != nil && f.outlived() <= invalidWithin { // the time ran out during a slow request
 		return r.CannotTell(fmt.Errorf("logins with the token of the deleted %s were neither rejected nor accepted after the time limit: %w", o.kind, err))
 	}
 	return f.judge()
 }
 
-// fading is what logins with the token of somebody who is gone showed.
-type fading struct {
+// invalidation records the logins with the token of a deleted owner.
+type invalidation struct {
 	kind   string
 	gone   time.Time
-	good   time.Time // when the last login began that succeeded; zero if none did
-	over   bool      // one was refused after it
-	silent error     // why the last one was not answered; nil if it was
+	good   time.Time // when the last successful login started, or zero
+	over   bool      // a later login was rejected
+	silent error     // why the last login got no definite response, or nil
 }
 
-// take reports whether the token is useless now.
-func (f *fading) take(o outcome) bool {
+// take records a login and reports whether the token has been rejected.
+func (f *invalidation) take(o outcome) bool {
 	f.silent = nil
 	switch {
 	case o.auth != nil:
@@ -181,13 +179,13 @@ func (f *fading) take(o outcome) bool {
 	return f.over
 }
 
-// outlived is how long after its owner the token was good.
-func (f *fading) outlived() time.Duration { return max(0, f.good.Sub(f.gone)) }
+// outlived returns how long the token was accepted after its owner was deleted.
+func (f *invalidation) outlived() time.Duration { return max(0, f.good.Sub(f.gone)) }
 
-func (f *fading) judge() error {
-	if f.over && f.outlived() <= fadesWithin {
+func (f *invalidation) judge() error {
+	if f.over && f.outlived() <= invalidWithin {
 		return nil
 	}
 	return fmt.Errorf("the token of the %s deleted at %s was still accepted at %s, %s later; want 403 within %s",
-		f.kind, clock(f.gone), clock(f.good), f.outlived().Round(time.Millisecond), fadesWithin)
+		f.kind, clock(f.gone), clock(f.good), f.outlived().Round(time.Millisecond), invalidWithin)
 }

@@ -59,12 +59,12 @@ var _ = conformance.It(ten04, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return err
 		}
 		asked += len(answers)
-		rules, untold, err := env.rules(ctx, tenant)
+		rules, incomplete, err := env.rules(ctx, tenant)
 		if err != nil {
 			return r.CannotTell(err)
 		}
-		if untold != "" {
-			r.Note("the tenant cluster's API server cannot list all permissions of %s (%s), so only the listed rules and the %d individually tested permissions are checked", userOf(tenant), untold, len(answers))
+		if incomplete != "" {
+			r.Note("the tenant cluster's API server cannot list all permissions of %s (%s), so only the listed rules and the %d individually tested permissions are checked", userOf(tenant), incomplete, len(answers))
 		}
 		if err := nothingMore(tenant, rules); err != nil {
 			return err
@@ -74,10 +74,9 @@ var _ = conformance.It(ten04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// delegated judges who is bound to the cluster role: each tenant's account, in its own
-// binding or with others, and no group that other accounts are in. What checks of this run
-// bind for themselves is left out; so are accounts of other namespaces, which log in
-// elsewhere, such as the metrics server.
+// delegated checks the subjects bound to system:auth-delegator: each tenant's account must be bound, in its own or a
+// shared binding, and no group that contains other accounts. It ignores the accounts that this run's checks create,
+// and accounts in other namespaces, such as the metrics server, which authenticate elsewhere.
 func delegated(bindings []rbacv1.ClusterRoleBinding, all []tenancy.Tenant) error {
 	bound := map[string]bool{}
 	for _, b := range bindings {
@@ -85,7 +84,7 @@ func delegated(bindings []rbacv1.ClusterRoleBinding, all []tenancy.Tenant) error
 			continue
 		}
 		for _, s := range b.Subjects {
-			if s.Kind == rbacv1.GroupKind && wide(s.Name, all) {
+			if s.Kind == rbacv1.GroupKind && includesTenants(s.Name, all) {
 				return fmt.Errorf("ClusterRoleBinding %s binds %s to group %s, want only the tenants' own accounts: every member of the group could have any token reviewed", b.Name, delegator, s.Name)
 			}
 			at := slices.IndexFunc(all, func(t tenancy.Tenant) bool { return s.Namespace == t.Namespace })
@@ -106,38 +105,37 @@ func delegated(bindings []rbacv1.ClusterRoleBinding, all []tenancy.Tenant) error
 	return nil
 }
 
-// accountsOf are the service accounts of a tenant that log in: that of its workload, and the
-// owner of its database, once.
+// accountsOf returns a tenant's service accounts that log in: its workload's, and its database owner's, which logs in
+// once.
 func accountsOf(t tenancy.Tenant) []string {
 	return []string{t.ServiceAccount, workload.PlaceOf(t).Owner}
 }
 
-// ours begins the names of accounts that checks make for themselves.
+// ours is the name prefix of the accounts that checks create.
 const ours = "vaultproof-"
 
-// wide reports whether a group has accounts of tenants in it.
-func wide(group string, all []tenancy.Tenant) bool {
+// includesTenants reports whether a group contains tenants' service accounts.
+func includesTenants(group string, all []tenancy.Tenant) bool {
 	if slices.Contains([]string{"system:authenticated", "system:unauthenticated", "system:serviceaccounts"}, group) {
 		return true
 	}
 	return slices.ContainsFunc(all, func(t tenancy.Tenant) bool { return group == "system:serviceaccounts:"+t.Namespace })
 }
 
-// right is something that may be done in a cluster.
-type right struct {
+// expectedPermission is an RBAC permission, and whether the account should have it.
+type expectedPermission struct {
 	target.Permission
 	want bool
 }
 
-// rights are what the account of a tenant must be able to do, and what it must not, in its
-// own namespace and beyond.
-func rights(tenant tenancy.Tenant) []right {
-	all := []right{
+// expectedPermissions lists what a tenant's account must and must not be able to do, inside and outside its namespace.
+func expectedPermissions(tenant tenancy.Tenant) []expectedPermission {
+	all := []expectedPermission{
 		{target.Permission{Verb: "create", Group: "authentication.k8s.io", Resource: "tokenreviews"}, true},
 		{target.Permission{Verb: "create", Group: "authorization.k8s.io", Resource: "subjectaccessreviews"}, true},
 	}
 	no := func(verb, group, resource, subresource, namespace string) {
-		all = append(all, right{target.Permission{Verb: verb, Group: group, Resource: resource, Subresource: subresource, Namespace: namespace}, false})
+		all = append(all, expectedPermission{target.Permission{Verb: verb, Group: group, Resource: resource, Subresource: subresource, Namespace: namespace}, false})
 	}
 	for _, namespace := range []string{tenant.Namespace, metav1.NamespaceSystem, ""} {
 		for _, verb := range []string{"get", "list", "watch", "create", "delete"} {
@@ -166,17 +164,17 @@ func rights(tenant tenancy.Tenant) []right {
 	return all
 }
 
-// answer is what the API server says of a right.
-type answer struct {
-	right
+// accessResult is the API server's decision on a permission.
+type accessResult struct {
+	expectedPermission
 	allowed bool
 	reason  string
 }
 
-// review asks the API server about each right of a tenant's account.
-func (e *Env) review(ctx context.Context, tenant tenancy.Tenant) ([]answer, error) {
-	var answers []answer
-	for _, each := range rights(tenant) {
+// review runs a SubjectAccessReview for each expected permission of a tenant's account.
+func (e *Env) review(ctx context.Context, tenant tenancy.Tenant) ([]accessResult, error) {
+	var answers []accessResult
+	for _, each := range expectedPermissions(tenant) {
 		review, err := e.Cluster.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 			Spec: authorizationv1.SubjectAccessReviewSpec{
 				User: userOf(tenant), Groups: groupsOf(tenant),
@@ -188,7 +186,7 @@ func (e *Env) review(ctx context.Context, tenant tenancy.Tenant) ([]answer, erro
 		if err != nil {
 			return nil, fmt.Errorf("checking whether %s can %s in the tenant cluster: %w", userOf(tenant), each, err)
 		}
-		answers = append(answers, answer{each, review.Status.Allowed, review.Status.Reason})
+		answers = append(answers, accessResult{each, review.Status.Allowed, review.Status.Reason})
 	}
 	return answers, nil
 }
@@ -201,12 +199,12 @@ func groupsOf(tenant tenancy.Tenant) []string {
 	return []string{"system:serviceaccounts", "system:serviceaccounts:" + tenant.Namespace, "system:authenticated"}
 }
 
-// onlyReviews judges what the API server said.
-func onlyReviews(tenant tenancy.Tenant, answers []answer) error {
+// onlyReviews checks that the account has exactly the expected permissions.
+func onlyReviews(tenant tenancy.Tenant, answers []accessResult) error {
 	var wrong []string
 	for _, a := range answers {
 		if a.allowed != a.want {
-			wrong = append(wrong, fmt.Sprintf("%s: allowed %t, want %t (%s)", a.right, a.allowed, a.want, a.reason))
+			wrong = append(wrong, fmt.Sprintf("%s: allowed %t, want %t (%s)", a.expectedPermission, a.allowed, a.want, a.reason))
 		}
 	}
 	if len(wrong) == 0 {
@@ -215,9 +213,8 @@ func onlyReviews(tenant tenancy.Tenant, answers []answer) error {
 	return fmt.Errorf("the permissions of %s in the tenant cluster differ from those required to log in: %s", userOf(tenant), strings.Join(wrong, "; "))
 }
 
-// rules asks the API server, with the account's own token, for all that it may do in its
-// namespace and in that of the system.
-func (e *Env) rules(ctx context.Context, tenant tenancy.Tenant) (all []authorizationv1.ResourceRule, untold string, err error) {
+// rules uses the account's own token to list its permissions in its namespace and in kube-system.
+func (e *Env) rules(ctx context.Context, tenant tenancy.Tenant) (all []authorizationv1.ResourceRule, incomplete string, err error) {
 	token, err := e.Cluster.Token(ctx, tenant.Namespace, tenant.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {
 		return nil, "", err
@@ -231,9 +228,9 @@ func (e *Env) rules(ctx context.Context, tenant tenancy.Tenant) (all []authoriza
 	return ownRules(ctx, client, tenant)
 }
 
-// ownRules are those that the API server lists to the account that asks. untold says why there
-// may be more: an authorizer that is a webhook, as EKS and GKE have one, cannot list any.
-func ownRules(ctx context.Context, client kubernetes.Interface, tenant tenancy.Tenant) (all []authorizationv1.ResourceRule, untold string, err error) {
+// ownRules returns the rules that the API server lists for the client. incomplete explains why there may be more: a
+// webhook authorizer, as on EKS and GKE, cannot list rules.
+func ownRules(ctx context.Context, client kubernetes.Interface, tenant tenancy.Tenant) (all []authorizationv1.ResourceRule, incomplete string, err error) {
 	for _, namespace := range []string{tenant.Namespace, metav1.NamespaceSystem} {
 		review, err := client.AuthorizationV1().SelfSubjectRulesReviews().Create(ctx, &authorizationv1.SelfSubjectRulesReview{
 			Spec: authorizationv1.SelfSubjectRulesReviewSpec{Namespace: namespace},
@@ -242,25 +239,24 @@ func ownRules(ctx context.Context, client kubernetes.Interface, tenant tenancy.T
 			return nil, "", fmt.Errorf("listing the permissions of %s in namespace %s of the tenant cluster: %w", userOf(tenant), namespace, err)
 		}
 		if review.Status.Incomplete {
-			untold = cmp.Or(review.Status.EvaluationError, "no reason given")
+			incomplete = cmp.Or(review.Status.EvaluationError, "no reason given")
 		}
 		all = append(all, review.Status.ResourceRules...)
 	}
-	return all, untold, nil
+	return all, incomplete, nil
 }
 
-// harmless are the resources of reviews: those that system:auth-delegator is about, and those
-// that everybody may ask about himself.
+// harmless are the review resources: those of system:auth-delegator, and the self-reviews that every user may create.
 var harmless = []string{
 	"tokenreviews.authentication.k8s.io", "subjectaccessreviews.authorization.k8s.io",
 	"selfsubjectaccessreviews.authorization.k8s.io", "selfsubjectrulesreviews.authorization.k8s.io",
 	"selfsubjectreviews.authentication.k8s.io",
 }
 
-// public are the resources that every account may read where the cluster has them.
+// public are the resources that every account may read, on clusters that have them.
 var public = []string{"clustertrustbundles.certificates.k8s.io"}
 
-// nothingMore judges the rules of a tenant's account: all are of reviews.
+// nothingMore checks that an account's rules cover only reviews and public resources.
 func nothingMore(tenant tenancy.Tenant, rules []authorizationv1.ResourceRule) error {
 	for _, rule := range rules {
 		for _, group := range rule.APIGroups {

@@ -15,7 +15,7 @@ import (
 
 var pair = []tenancy.Tenant{tenancy.NewTenant("a"), tenancy.NewTenant("b")}
 
-func TestWhoIsBoundToReviewsAndShouldNotIsSeen(t *testing.T) {
+func TestWrongDelegatorBindingIsDetected(t *testing.T) {
 	a, b := *bindingOf("tenant-a", "app", "r"), *bindingOf("tenant-b", "app", "r")
 	binding := func(subjects ...rbacv1.Subject) rbacv1.ClusterRoleBinding {
 		return rbacv1.ClusterRoleBinding{RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: delegator}, Subjects: subjects}
@@ -32,7 +32,7 @@ func TestWhoIsBoundToReviewsAndShouldNotIsSeen(t *testing.T) {
 		"another account": {[]rbacv1.ClusterRoleBinding{a, b, binding(account("tenant-b", "default"))}, "tenant-b/default"},
 		"all accounts":    {[]rbacv1.ClusterRoleBinding{a, b, binding(group("system:serviceaccounts"))}, "group system:serviceaccounts"},
 		"a namespace":     {[]rbacv1.ClusterRoleBinding{a, b, binding(group("system:serviceaccounts:tenant-a"))}, "group system:serviceaccounts:tenant-a"},
-		"nobody":          {[]rbacv1.ClusterRoleBinding{a}, "account tenant-b/app"},
+		"not bound":       {[]rbacv1.ClusterRoleBinding{a}, "account tenant-b/app"},
 	} {
 		err := delegated(c.all, pair)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -41,27 +41,27 @@ func TestWhoIsBoundToReviewsAndShouldNotIsSeen(t *testing.T) {
 	}
 }
 
-func TestARightTooManyOrTooFewIsSeen(t *testing.T) {
+func TestExtraOrMissingPermissionIsDetected(t *testing.T) {
 	a := pair[0]
-	var answers []answer
-	for _, each := range rights(a) {
-		answers = append(answers, answer{right: each, allowed: each.want})
+	var answers []accessResult
+	for _, each := range expectedPermissions(a) {
+		answers = append(answers, accessResult{expectedPermission: each, allowed: each.want})
 	}
 	if err := onlyReviews(a, answers); err != nil {
-		t.Errorf("the right rights: %v", err)
+		t.Errorf("the expected permissions: %v", err)
 	}
 	for i := range answers {
 		answers[i].allowed = !answers[i].allowed
 		err := onlyReviews(a, answers)
 		if err == nil || !strings.Contains(err.Error(), answers[i].Permission.String()) || !strings.Contains(err.Error(), "tenant-a:app") {
-			t.Errorf("%s, allowed %t: %v", answers[i].right, answers[i].allowed, err)
+			t.Errorf("%s, allowed %t: %v", answers[i].expectedPermission, answers[i].allowed, err)
 		}
 		answers[i].allowed = !answers[i].allowed
 	}
 }
 
-// EKS and GKE have an authorizer that cannot list its rules; those of the others are judged.
-func TestRulesThatAreNotAllAreJudged(t *testing.T) {
+// EKS and GKE have an authorizer that cannot list its rules. The other authorizers' rules are still checked.
+func TestIncompleteRulesAreStillChecked(t *testing.T) {
 	client := fake.NewClientset()
 	status := authorizationv1.SubjectRulesReviewStatus{ResourceRules: []authorizationv1.ResourceRule{{Verbs: []string{"get"}, APIGroups: []string{""}, Resources: []string{"secrets"}}}}
 	client.PrependReactor("create", "selfsubjectrulesreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
@@ -71,17 +71,17 @@ func TestRulesThatAreNotAllAreJudged(t *testing.T) {
 	})
 	for _, why := range []string{"", "webhook authorizer does not support user rule resolution"} {
 		status.Incomplete, status.EvaluationError = why != "", why
-		rules, untold, err := ownRules(t.Context(), client, pair[0])
-		if err != nil || len(rules) != 2 || untold != why {
-			t.Errorf("%d rules, not told because %q (%v), want one for each namespace, and %q", len(rules), untold, err, why)
+		rules, incomplete, err := ownRules(t.Context(), client, pair[0])
+		if err != nil || len(rules) != 2 || incomplete != why {
+			t.Errorf("%d rules, incomplete because %q (%v), want one for each namespace, and %q", len(rules), incomplete, err, why)
 		}
 		if err := nothingMore(pair[0], rules); err == nil {
-			t.Errorf("a right to Secrets went unnoticed (incomplete: %q)", why)
+			t.Errorf("access to Secrets was not detected (incomplete: %q)", why)
 		}
 	}
 }
 
-func TestARuleTooManyIsSeen(t *testing.T) {
+func TestExtraRuleIsDetected(t *testing.T) {
 	rule := func(group, resource string, verbs ...string) authorizationv1.ResourceRule {
 		return authorizationv1.ResourceRule{APIGroups: []string{group}, Resources: []string{resource}, Verbs: verbs}
 	}

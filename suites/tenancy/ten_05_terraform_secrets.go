@@ -65,7 +65,7 @@ var _ = conformance.It(ten05, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		seen, err := search.workspace(w)
 		if err == nil {
-			err = seen.whole(terraform.StateFile, terraform.PlanFile, terraform.LockFile, terraform.LogFile)
+			err = seen.complete(terraform.StateFile, terraform.PlanFile, terraform.LockFile, terraform.LogFile)
 		}
 		if err != nil {
 			return r.CannotTell(fmt.Errorf("tenant %s: %w", t.Name, err))
@@ -76,7 +76,7 @@ var _ = conformance.It(ten05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return errors.Join(faults...)
 })
 
-// canaries are made-up secrets, by what they look like.
+// canaries are fake secrets, keyed by the kind of secret that they resemble.
 type canaries map[string]string
 
 func newCanaries() canaries {
@@ -93,7 +93,7 @@ func newCanaries() canaries {
 	}
 }
 
-// search prepares to look for the needles, for the canaries, and for their like.
+// search returns a scanner for the needles and the canaries, which also matches secret patterns.
 func (c canaries) search(needles []leak.Needle) (*search, error) {
 	for name, value := range c {
 		needles = append(needles, leak.Needle{Name: "canary: " + name, Value: []byte(value)})
@@ -108,8 +108,8 @@ func (c canaries) search(needles []leak.Needle) (*search, error) {
 	return &search{scanner}, nil
 }
 
-// control has Terraform leak the canaries, with the tool of a tenant's workspace, and finds
-// them in every kind of file.
+// control makes Terraform leak the canaries, using the same tool as a tenant's workspace, and verifies that the search
+// finds them in every kind of file.
 func (c canaries) control(ctx context.Context, like *terraform.Workspace, s *search) (err error) {
 	w, err := like.Another(leaky, map[string]any{"canaries": c})
 	if err != nil {
@@ -129,7 +129,7 @@ func (c canaries) control(ctx context.Context, like *terraform.Workspace, s *sea
 	return c.found(seen)
 }
 
-// found fails if a canary was not seen where it must be, by either way of searching.
+// found returns an error if the search by value or by pattern missed a canary in a file that must contain it.
 func (c canaries) found(seen scanResult) error {
 	for _, file := range []string{terraform.StateFile, terraform.PlanFile, terraform.LogFile} {
 		for name := range c {
@@ -137,7 +137,7 @@ func (c canaries) found(seen scanResult) error {
 				return fmt.Errorf("the search missed %s that the control module wrote to %s, so finding no secrets would prove nothing", name, file)
 			}
 		}
-		for like := range shapes {
+		for like := range secretPatterns {
 			if c[like] != "" && !slices.Contains(seen.secrets[file], "what looks like "+like) {
 				return fmt.Errorf("the search did not recognize %s that the control module wrote to %s, so finding no secrets would prove nothing", like, file)
 			}
@@ -146,7 +146,7 @@ func (c canaries) found(seen scanResult) error {
 	return nil
 }
 
-// scanResult is what was searched, and what was found in it.
+// scanResult lists the files that were searched and the secrets found in them.
 type scanResult struct {
 	files   []string
 	bytes   int64
@@ -154,8 +154,8 @@ type scanResult struct {
 	unread  []string            // parts that could not be searched
 }
 
-// whole fails unless the files that must be there were searched, and all of them.
-func (l scanResult) whole(wanted ...string) error {
+// complete returns an error unless the wanted files exist and all content was searched.
+func (l scanResult) complete(wanted ...string) error {
 	for _, file := range wanted {
 		if !slices.Contains(l.files, file) {
 			return fmt.Errorf("cannot search %s: Terraform did not write that file", file)
@@ -167,7 +167,7 @@ func (l scanResult) whole(wanted ...string) error {
 	return nil
 }
 
-// clean judges what was found.
+// clean returns an error if a secret was found.
 func (l scanResult) clean(t tenancy.Tenant) error {
 	var wrong []string
 	for _, file := range l.files {
@@ -184,7 +184,7 @@ func (l scanResult) clean(t tenancy.Tenant) error {
 // search looks for secrets in workspaces.
 type search struct{ scanner *leak.Scanner }
 
-// workspace searches every file of one.
+// workspace searches every file of a workspace.
 func (s *search) workspace(w *terraform.Workspace) (scanResult, error) {
 	l := scanResult{secrets: map[string][]string{}}
 	var err error
@@ -218,7 +218,7 @@ func (s *search) file(path, name string, l *scanResult) error {
 		}
 	}
 	if strings.HasPrefix(name, terraform.ProvidersDir+"/") {
-		return nil // programs as their makers delivered them, which may well show examples of tokens
+		return nil // unmodified provider binaries may contain example tokens
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {

@@ -10,16 +10,16 @@ import (
 	"slices"
 )
 
-// shapes are what secrets look like that nobody knows the value of: the token that the
-// provider makes itself, or one that somebody put into a module.
-var shapes = map[string]*regexp.Regexp{
+// secretPatterns match secrets whose values are unknown, such as the provider's own child token or a token hard-coded
+// in a module.
+var secretPatterns = map[string]*regexp.Regexp{
 	"a Vault token":    regexp.MustCompile(`\bhv[sbr]\.[A-Za-z0-9_-]{20,}`),
 	"a JSON web token": regexp.MustCompile(`\beyJ[A-Za-z0-9_-]{6,}\.eyJ[A-Za-z0-9_-]{6,}\.[A-Za-z0-9_-]*`),
 	"a private key":    regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----`),
 }
 
-// lookalikes names what is in content that looks like a secret, in order. A plan is a zip
-// archive: what is in that is looked at instead.
+// lookalikes returns the sorted names of the patterns that match content. For a zip archive, such as a plan, it
+// searches the archive's files.
 func lookalikes(content []byte) ([]string, error) {
 	parts := [][]byte{content}
 	if bytes.HasPrefix(content, []byte("PK\x03\x04")) {
@@ -29,8 +29,8 @@ func lookalikes(content []byte) ([]string, error) {
 		}
 	}
 	var found []string
-	for _, like := range slices.Sorted(maps.Keys(shapes)) {
-		if slices.ContainsFunc(parts, shapes[like].Match) {
+	for _, like := range slices.Sorted(maps.Keys(secretPatterns)) {
+		if slices.ContainsFunc(parts, secretPatterns[like].Match) {
 			found = append(found, like)
 		}
 	}

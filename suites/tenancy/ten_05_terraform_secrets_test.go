@@ -24,7 +24,7 @@ const (
 	reviewerToken    = "eyJhbGciOiJSUzI1NiJ9.eyJpc3MiOiJrdWJlcm5ldGVzIn0.c2lnbmF0dXJlLW9mLW5vYm9keQ"
 )
 
-// left is a workspace with files as Terraform leaves them.
+// left returns a workspace that contains the given files.
 func left(t *testing.T, files map[string][]byte) *terraform.Workspace {
 	t.Helper()
 	w := terraformtest.Open(t, terraform.Config{
@@ -60,7 +60,7 @@ func archive(t *testing.T, text string) []byte {
 	return out.Bytes()
 }
 
-func TestSecretsInWhatTerraformLeaves(t *testing.T) {
+func TestSecretsInTerraformFiles(t *testing.T) {
 	search, err := canaries{}.search([]leak.Needle{{Name: "provisioner-token", Value: []byte(provisionerToken)}})
 	if err != nil {
 		t.Fatal(err)
@@ -90,14 +90,14 @@ func TestSecretsInWhatTerraformLeaves(t *testing.T) {
 		files[c.file] = c.content
 		seen, err := search.workspace(left(t, files))
 		if err == nil {
-			err = seen.whole(terraform.StateFile, terraform.PlanFile, terraform.LockFile, terraform.LogFile)
+			err = seen.complete(terraform.StateFile, terraform.PlanFile, terraform.LockFile, terraform.LogFile)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
 		err = seen.clean(tenancy.NewTenant("a"))
-		judged(t, name, err, c.want)
+		assertError(t, name, err, c.want)
 		if err != nil && (strings.Contains(err.Error(), provisionerToken) || strings.Contains(err.Error(), reviewerToken)) {
 			t.Errorf("%s: the secret is in the message", name)
 		}
@@ -107,12 +107,12 @@ func TestSecretsInWhatTerraformLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := seen.whole(terraform.StateFile, terraform.PlanFile); err == nil || !strings.Contains(err.Error(), "cannot search module/last.tfplan") {
+	if err := seen.complete(terraform.StateFile, terraform.PlanFile); err == nil || !strings.Contains(err.Error(), "cannot search module/last.tfplan") {
 		t.Errorf("without a plan to search: %v", err)
 	}
 }
 
-func TestASearchThatMissesTheControlSaysSo(t *testing.T) {
+func TestMissedCanaryIsReported(t *testing.T) {
 	c := newCanaries()
 	search, err := c.search(nil)
 	if err != nil {
@@ -136,7 +136,7 @@ func TestASearchThatMissesTheControlSaysSo(t *testing.T) {
 	}
 }
 
-// TestTheControlLeaks: with a real Terraform, and a Vault that has nothing.
+// This test uses a real Terraform and a mock Vault without data.
 func TestTheControlLeaks(t *testing.T) {
 	vault := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"data": {}}`) }))
 	t.Cleanup(vault.Close)

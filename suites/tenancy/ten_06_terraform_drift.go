@@ -66,17 +66,17 @@ var _ = conformance.It(ten06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// drift is a change of Vault past Terraform.
+// drift is a change to Vault made outside Terraform.
 type drift struct {
 	what   string
 	path   string
-	change map[string]any // what is written over what is at path
-	undo   map[string]any // and what puts it back as it was
-	// told is what the plan has to name: the resource, and the field of it.
+	change map[string]any // data that overwrites the path
+	undo   map[string]any // data that restores it
+	// The plan must name this resource and field.
 	resource, field string
 }
 
-// drifts are those that give a tenant, or somebody else in its name, more than it should have.
+// drifts returns changes that give a tenant, or an impersonator, more access than it should have.
 func (e *Env) drifts(ctx context.Context, r *conformance.Case, t tenancy.Tenant) ([]drift, error) {
 	policy, err := readMap(ctx, r, "sys/policies/acl/"+t.Policy)
 	if err != nil {
@@ -90,7 +90,7 @@ func (e *Env) drifts(ctx context.Context, r *conformance.Case, t tenancy.Tenant)
 	if err != nil {
 		return nil, err
 	}
-	// A real one, that could review: what somebody would put there.
+	// Use a real token that can create TokenReviews, as an operator would.
 	reviewer, err := e.Cluster.Token(ctx, t.Namespace, t.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func (e *Env) drifts(ctx context.Context, r *conformance.Case, t tenancy.Tenant)
 	}, nil
 }
 
-// with is a copy of data with another value in one field.
+// with returns a copy of data with one field replaced.
 func with(data map[string]any, field string, value any) map[string]any {
 	data = maps.Clone(data)
 	data[field] = value
@@ -155,7 +155,7 @@ func (r round) String() string {
 	return strings.Join(names, ", ")
 }
 
-// found judges whether a plan names every drift of the round, and nothing else.
+// found checks that a plan names every drift of the round, and nothing else.
 func (r round) found(at time.Time, changes []terraform.Change) error {
 	for _, d := range r {
 		own := slices.DeleteFunc(slices.Clone(changes), func(c terraform.Change) bool { return c.Address != d.resource && r.changes(c.Address) })
@@ -166,8 +166,8 @@ func (r round) found(at time.Time, changes []terraform.Change) error {
 	return nil
 }
 
-// follow makes the drifts of a round, has them found, and has them repaired. Whatever comes of that, Vault is
-// as it was when the check is over.
+// follow applies a round of drifts and checks that Terraform detects and reverts them. Whatever the result, Vault is
+// restored when the check ends.
 func (e *Env) follow(ctx context.Context, r *conformance.Case, t tenancy.Tenant, drifts round) error {
 	at := time.Now()
 	for _, d := range drifts {
@@ -192,15 +192,15 @@ func (e *Env) follow(ctx context.Context, r *conformance.Case, t tenancy.Tenant,
 	return settled(t, "after the apply that should have reverted "+drifts.String(), changes)
 }
 
-// settled judges a plan that should be empty.
+// settled returns an error unless the plan is empty.
 func settled(t tenancy.Tenant, when string, changes []terraform.Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s, the plan for tenant %s has %d changes (%s), want none: every run would change Vault, which hides the changes that matter", when, t.Name, len(changes), told(changes))
+	return fmt.Errorf("%s, the plan for tenant %s has %d changes (%s), want none: every run would change Vault, which hides the changes that matter", when, t.Name, len(changes), describeChanges(changes))
 }
 
-// found judges whether a plan names the drift, and nothing else.
+// found checks that a plan names the drift, and nothing else.
 func (d drift) found(at time.Time, changes []terraform.Change) error {
 	seen := false
 	var others []error
@@ -214,7 +214,7 @@ func (d drift) found(at time.Time, changes []terraform.Change) error {
 		}
 	}
 	if !seen {
-		return fmt.Errorf("%s, written to %s at %s, is not in the plan (%s), want a change to %s in %s: the drift would go undetected", d.what, d.path, clock(at), cmp.Or(told(changes), "no changes"), d.field, d.resource)
+		return fmt.Errorf("%s, written to %s at %s, is not in the plan (%s), want a change to %s in %s: the drift would go undetected", d.what, d.path, clock(at), cmp.Or(describeChanges(changes), "no changes"), d.field, d.resource)
 	}
 	return errors.Join(others...)
 }

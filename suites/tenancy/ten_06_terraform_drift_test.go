@@ -31,7 +31,7 @@ func TestDriftMustBeInThePlan(t *testing.T) {
 		"another resource": {[]terraform.Change{update("vault_policy.app", "policy")}, "is not in the plan"},
 		"more than that":   {[]terraform.Change{update(d.resource, d.field), update("vault_policy.app", "policy")}, "the plan also contains: update vault_policy.app (policy)"},
 	} {
-		judged(t, name, d.found(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), c.changes), c.want)
+		assertError(t, name, d.found(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), c.changes), c.want)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestEveryDriftOfARoundMustBeInThePlan(t *testing.T) {
 		"wrong field":    {[]terraform.Change{config, policy, update("role", "ttl")}, "want a change to policies in role"},
 		"extra change":   {[]terraform.Change{config, policy, role, update("mount", "path")}, "the plan also contains: update mount"},
 	} {
-		judged(t, name, all[0].found(time.Now(), c.changes), c.want)
+		assertError(t, name, all[0].found(time.Now(), c.changes), c.want)
 	}
 }
 
@@ -72,9 +72,8 @@ func TestASecondPlanMustBeEmpty(t *testing.T) {
 	}
 }
 
-// TestABlindModuleIsCaught: with a real Vault and a real Terraform, a module that does not
-// read the role back misses the drift, and the check says so.
-func TestABlindModuleIsCaught(t *testing.T) {
+// With a real Vault and Terraform, a module that does not read the role back misses the drift, and the check fails.
+func TestModuleThatMissesDriftIsDetected(t *testing.T) {
 	tool := terraformtest.ToolWithProvider(t)
 	v := vaulttest.Start(t)
 	auth, err := modules.FS.ReadFile("tenant/auth.tf")
@@ -105,14 +104,14 @@ func TestABlindModuleIsCaught(t *testing.T) {
 		w := terraformtest.Open(t, terraform.Config{
 			Tool: tool, Vault: terraformtest.Vault(t, v, v.Root().Token()), Module: module, Variables: terraformtest.Tenant(t, "b"),
 		})
-		judged(t, name, missed(t, w, v.Root()), c.want)
+		assertError(t, name, missed(t, w, v.Root()), c.want)
 		if err := w.Destroy(t.Context()); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-// missed applies a module, widens its role and judges the plan.
+// missed applies a module, widens its role and evaluates the plan.
 func missed(t *testing.T, w *terraform.Workspace, root *api.Client) error {
 	t.Helper()
 	if err := w.Apply(t.Context()); err != nil {

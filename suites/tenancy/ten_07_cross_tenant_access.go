@@ -35,10 +35,10 @@ var _ = conformance.It(ten07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return err
 	}
-	names := map[string][]string{} // of policies, by tenant
+	names := map[string][]string{} // policy names by tenant
 	refusals := 0
 	for _, way := range []struct{ from, to tenancy.Tenant }{{env.A, env.B}, {env.B, env.A}} {
-		policies, tried, err := env.trespass(ctx, r, way.from, way.to)
+		policies, tried, err := env.tryCrossAccess(ctx, r, way.from, way.to)
 		if err != nil {
 			return err
 		}
@@ -54,12 +54,12 @@ var _ = conformance.It(ten07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	return apart(one, other)
+	return disjoint(one, other)
 })
 
-// trespass has a tenant try what is another's, and returns the policies of its token and how
-// many requests were refused.
-func (e *Env) trespass(ctx context.Context, r *conformance.Case, from, to tenancy.Tenant) (policies []string, tried int, err error) {
+// tryCrossAccess sends one tenant's requests to another tenant's paths. It returns the policies of the first tenant's
+// token and the number of denied requests.
+func (e *Env) tryCrossAccess(ctx context.Context, r *conformance.Case, from, to tenancy.Tenant) (policies []string, tried int, err error) {
 	token, err := e.Cluster.Token(ctx, from.Namespace, from.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {
 		return nil, 0, r.CannotTell(err)
@@ -68,37 +68,37 @@ func (e *Env) trespass(ctx context.Context, r *conformance.Case, from, to tenanc
 	if err != nil {
 		return nil, 0, r.CannotTell(err)
 	}
-	if err := silent([]outcome{astray}); err != nil {
+	if err := requireDefinite([]outcome{astray}); err != nil {
 		return nil, 0, r.CannotTell(err)
 	}
 	if err := refused([]outcome{astray}); err != nil {
 		return nil, 0, err
 	}
-	home := e.hear(ctx, attempt{what: "the service account of tenant " + from.Name, mount: from.Mount, role: from.Role, jwt: token})
+	home := e.loginWithRetry(ctx, attempt{what: "the service account of tenant " + from.Name, mount: from.Mount, role: from.Role, jwt: token})
 	if home.auth == nil {
 		return nil, 0, r.CannotTell(fmt.Errorf("tenant %s cannot log in at its own mount: %w", from.Name, home.err))
 	}
-	r.Defer(func(ctx context.Context) error { return e.giveBack(ctx, home.auth) })
+	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
 	client, err := e.Door.Client(home.auth.ClientToken)
 	if err != nil {
 		return nil, 0, r.CannotTell(err)
 	}
-	// What is refused shows nothing with a token that is good for nothing.
+	// Denials prove nothing if the token cannot access anything.
 	if own := (request{http.MethodGet, from.KV + "/data/app", nil}); own.do(ctx, client) == http.StatusForbidden {
 		return nil, 0, r.CannotTell(fmt.Errorf("tenant %s is not allowed to %s, which is its own secret", from.Name, own))
 	}
 	var answers []deniedRequest
-	for _, each := range belongings(to) {
-		status := insist(ctx, func(ctx context.Context) int { return each.do(ctx, client) })
-		if !says(status) {
+	for _, each := range requestsFor(to) {
+		status := untilDefinite(ctx, func(ctx context.Context) int { return each.do(ctx, client) })
+		if !isDefinite(status) {
 			return nil, 0, r.CannotTell(fmt.Errorf("Vault gave no definite response within %s when tenant %s sent %s: the last status was %d", responseTimeout, from.Name, each, status))
 		}
 		answers = append(answers, deniedRequest{each, status})
 	}
-	return home.auth.Policies, len(answers) + 1, keptOut(from, answers)
+	return home.auth.Policies, len(answers) + 1, allDenied(from, answers)
 }
 
-// request is one that a tenant makes.
+// request is a tenant's request to Vault.
 type request struct {
 	method, path string
 	data         map[string]any
@@ -106,7 +106,7 @@ type request struct {
 
 func (q request) String() string { return q.method + " " + q.path }
 
-// do returns the status with which Vault answers; 0 if it does not.
+// do sends the request and returns its status, or 0 if there was no response.
 func (q request) do(ctx context.Context, client *api.Client) int {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -128,9 +128,9 @@ func (q request) do(ctx context.Context, client *api.Client) int {
 	return tenancy.Status(err)
 }
 
-// belongings are requests for what is a tenant's, of every kind. Those that would change how
-// it is set up lack what it takes: whoever may send them is told so, and nothing is changed.
-func belongings(t tenancy.Tenant) []request {
+// requestsFor returns requests for every kind of a tenant's resources. Those that would change its configuration lack
+// required fields, so an authorized client gets a validation error and nothing changes.
+func requestsFor(t tenancy.Tenant) []request {
 	get := func(path string) request { return request{http.MethodGet, path, nil} }
 	put := func(path string, data map[string]any) request { return request{http.MethodPut, path, data} }
 	plain := map[string]any{"plaintext": "dmF1bHRwcm9vZg=="}
@@ -150,14 +150,14 @@ func belongings(t tenancy.Tenant) []request {
 	}
 }
 
-// deniedRequest is a request that should be answered with 403, and what it was answered with.
+// deniedRequest is a request that should get 403, and the status that it got.
 type deniedRequest struct {
 	request
 	status int
 }
 
-// keptOut judges the requests of a tenant for what is another's.
-func keptOut(from tenancy.Tenant, answers []deniedRequest) error {
+// allDenied checks that all of a tenant's requests for another tenant's paths were denied.
+func allDenied(from tenancy.Tenant, answers []deniedRequest) error {
 	var wrong []string
 	for _, a := range answers {
 		if a.status != http.StatusForbidden {
@@ -170,8 +170,8 @@ func keptOut(from tenancy.Tenant, answers []deniedRequest) error {
 	return fmt.Errorf("want status 403 for every request by tenant %s to another tenant's paths: %s", from.Name, strings.Join(wrong, "; "))
 }
 
-// reach are the paths that policies grant something on, by policy. What the policy "default"
-// grants, every token may do with itself.
+// reach returns the paths on which each policy grants capabilities. It skips the default policy, which only lets a
+// token manage itself.
 func (e *Env) reach(ctx context.Context, r *conformance.Case, policies []string) (map[string][]string, error) {
 	all := map[string][]string{}
 	for _, name := range policies {
@@ -190,9 +190,8 @@ func (e *Env) reach(ctx context.Context, r *conformance.Case, policies []string)
 	return all, nil
 }
 
-// apart judges the policies of two tenants: they are different ones, and no request falls
-// under both.
-func apart(one, other map[string][]string) error {
+// disjoint checks that two tenants share no policy, and that no request matches the policies of both.
+func disjoint(one, other map[string][]string) error {
 	for a, paths := range one {
 		if _, both := other[a]; both {
 			return fmt.Errorf("policy %s is attached to the tokens of both tenants, want a separate policy for each", a)

@@ -6,29 +6,29 @@ import (
 	"testing"
 )
 
-func TestATenantThatReadsAnothersIsSeen(t *testing.T) {
+func TestCrossTenantAccessIsDetected(t *testing.T) {
 	a, b := pair[0], pair[1]
 	var answers []deniedRequest
-	for _, q := range belongings(b) {
+	for _, q := range requestsFor(b) {
 		if !strings.Contains(q.path, "tenant-b") && !strings.Contains(q.path, b.Database) {
 			t.Errorf("%s is not of tenant b", q)
 		}
 		answers = append(answers, deniedRequest{q, http.StatusForbidden})
 	}
-	if err := keptOut(a, answers); err != nil {
+	if err := allDenied(a, answers); err != nil {
 		t.Errorf("all refused: %v", err)
 	}
 	for _, status := range []int{http.StatusOK, http.StatusNotFound, http.StatusMethodNotAllowed, 0} {
 		answers[3].status = status
-		if err := keptOut(a, answers); err == nil || !strings.Contains(err.Error(), answers[3].path) {
+		if err := allDenied(a, answers); err == nil || !strings.Contains(err.Error(), answers[3].path) {
 			t.Errorf("status %d: %v, want %s named", status, err, answers[3].request)
 		}
 	}
 }
 
-func TestPoliciesThatOverlapAreSeen(t *testing.T) {
+func TestOverlappingPoliciesAreDetected(t *testing.T) {
 	b := map[string][]string{"tenant-ab-app": {"tenant-ab-kv/data/*"}}
-	if err := apart(map[string][]string{"tenant-a-app": {"tenant-a-kv/data/*", "tenant-a-transit/encrypt/+"}}, b); err != nil {
+	if err := disjoint(map[string][]string{"tenant-a-app": {"tenant-a-kv/data/*", "tenant-a-transit/encrypt/+"}}, b); err != nil {
 		t.Errorf("policies of their own: %v", err)
 	}
 	for name, broken := range map[string]map[string][]string{
@@ -36,7 +36,7 @@ func TestPoliciesThatOverlapAreSeen(t *testing.T) {
 		"a segment for all":     {"tenant-a-app": {"+/data/app"}},
 		"the same policy":       {"tenant-ab-app": {"tenant-a-kv/*"}},
 	} {
-		if apart(broken, b) == nil {
+		if disjoint(broken, b) == nil {
 			t.Errorf("%s is not seen", name)
 		}
 	}

@@ -20,26 +20,24 @@ import (
 )
 
 const (
-	// retryInterval is how often somebody tries to log in.
+	// retryInterval is the time between login attempts.
 	retryInterval = 500 * time.Millisecond
-	// outOfReach is how long the tenants' API server stays out of reach after the witness.
-	outOfReach = 20 * time.Second
-	// outMargin is how much longer than that the partition lasts if the run dies, the search
-	// for its witness included.
+	// partitionDuration is how long the tenants' API server stays unreachable after the witness.
+	partitionDuration = 20 * time.Second
+	// outMargin is how much longer the partition lasts if the run is killed. It includes the search for the witness.
 	outMargin = 60 * time.Second
-	// overdue is how much later than its own deadline a login may end on a busy machine.
+	// overdue is how long a login may overrun its deadline on a busy machine.
 	overdue = time.Second
-	// backWithin is how long after the partition somebody must be let in again: Vault finds
-	// out that its connections are dead at their next use.
+	// backWithin is how soon after the partition a login must succeed again. Vault detects dead connections only when
+	// it next uses them.
 	backWithin = 30 * time.Second
-	// closedAfter is from when after the injection nobody may be let in: a login that was
-	// under way is done by then.
+	// closedAfter is the time after the injection from which no login may succeed. Logins in flight have ended by
+	// then.
 	closedAfter = requestTimeout
 )
 
-// An API server that is only stopped refuses connections, and Vault says so at once. This is
-// the worse case: packets vanish. Vault itself would wait for 30 s for a connection, and has
-// no setting for less, so what ends a login is the deadline of whoever logs in.
+// A stopped API server refuses connections, which Vault reports immediately. This check tests the worse case of
+// dropped packets. Vault's connection timeout is 30 s and cannot be lowered, so the client's deadline ends the login.
 var ten08 = conformance.Check{
 	ID: "TEN-08", Area: area, Level: conformance.Must,
 	Assertion: "while the tenants' API server is unreachable, its logins fail closed and end after 5 s, existing tenant tokens keep working, and other clients are unaffected",
@@ -75,7 +73,7 @@ var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	var hit trial.Struck
 	res, err := trial.Run(ctx, r, 1, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
-			cut := &fault.TenantPartition{Env: r.Faults, Server: env.Cluster.APIServer, Duration: outOfReach + outMargin}
+			cut := &fault.TenantPartition{Env: r.Faults, Server: env.Cluster.APIServer, Duration: partitionDuration + outMargin}
 			for _, s := range states {
 				cut.Pods = append(cut.Pods, s.Pod.Name)
 			}
@@ -83,9 +81,9 @@ var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		},
 		Hold: func(ctx context.Context, h trial.Struck) error {
 			hit = h
-			apiOutage.closed = time.Now() // there is a witness
+			apiOutage.closed = time.Now() // the witness has been found
 			defer func() { apiOutage.lifting = time.Now() }()
-			return trial.FlowUntil(ctx, r, apiOutage.closed.Add(outOfReach))
+			return trial.FlowUntil(ctx, r, apiOutage.closed.Add(partitionDuration))
 		},
 		Outage: r.Budget,
 	})
@@ -103,32 +101,30 @@ var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return trial.Weigh([]error{apiOutage.judge(r, overloaded), unaffected(r, res, overloaded)})
 })
 
-// apiOutage is what tenants saw while their API server was out of reach.
+// apiOutage records the tenants' requests while their API server was unreachable.
 type apiOutage struct {
-	env     *Env
-	logins  *flow
-	reads   *flow
-	knock   func(context.Context) outcome
-	knocked []outcome
-	read    []outcome
-	// Nobody may be let in from closed until lifting, when the partition begins to be undone;
-	// opened is when it was.
+	env          *Env
+	logins       *flow
+	reads        *flow
+	tryLogin     func(context.Context) outcome
+	loginResults []outcome
+	read         []outcome
+	// No login may succeed between closed and lifting, when the undo starts. opened is when the undo finished.
 	closed, lifting, opened time.Time
 }
 
-// startOutageTraffic starts the logins, and reads with a token from before, which both go on until the
-// end.
+// startOutageTraffic starts the logins, and reads with an existing token. Both run until end is called.
 func (e *Env) startOutageTraffic(ctx context.Context, r *conformance.Case) (*apiOutage, error) {
 	jwt, err := e.Cluster.Token(ctx, e.A.Namespace, e.A.ServiceAccount, "", time.Hour)
 	if err != nil {
 		return nil, err
 	}
 	login := attempt{what: "the tenant's service account", mount: e.A.Mount, role: e.A.Role, jwt: jwt}
-	inside := e.hear(ctx, login)
+	inside := e.loginWithRetry(ctx, login)
 	if err := admitted(inside, e.A.Policy); err != nil {
 		return nil, fmt.Errorf("before the fault: %w", err)
 	}
-	r.Defer(func(ctx context.Context) error { return e.giveBack(ctx, inside.auth) })
+	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, inside.auth) })
 	// Every login during the outage times out. With HTTP/1.1, each would then cost a port-forward and three TLS handshakes.
 	shared := *e
 	if shared.Door, err = e.Door.Multiplexed(); err != nil {
@@ -144,9 +140,9 @@ func (e *Env) startOutageTraffic(ctx context.Context, r *conformance.Case) (*api
 		return nil, err
 	}
 	secret.method = http.MethodGet
-	s := &apiOutage{env: e, knock: func(ctx context.Context) outcome { return shared.try(ctx, login) }}
-	s.logins = flowing(ctx, retryInterval, s.knock)
-	s.reads = flowing(ctx, retryInterval, func(ctx context.Context) outcome {
+	s := &apiOutage{env: e, tryLogin: func(ctx context.Context) outcome { return shared.try(ctx, login) }}
+	s.logins = startFlow(ctx, retryInterval, s.tryLogin)
+	s.reads = startFlow(ctx, retryInterval, func(ctx context.Context) outcome {
 		o := outcome{attempt: attempt{what: secret.String()}, began: time.Now()}
 		if status := secret.do(ctx, client); status != http.StatusOK {
 			o.err = &api.ResponseError{HTTPMethod: secret.method, URL: secret.path, StatusCode: status}
@@ -157,7 +153,7 @@ func (e *Env) startOutageTraffic(ctx context.Context, r *conformance.Case) (*api
 	return s, nil
 }
 
-// firstWrite repeats the first write to a mount, which refuses it while it sets itself up.
+// firstWrite retries the first write to a mount, which rejects writes while it initializes.
 func (e *Env) firstWrite(ctx context.Context, write func(context.Context) int) error {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
@@ -172,17 +168,17 @@ func (e *Env) firstWrite(ctx context.Context, write func(context.Context) int) e
 	return nil
 }
 
-// end stops logins and reads, once.
-func (s *apiOutage) end() { s.knocked, s.read = s.logins.end(), s.reads.end() }
+// end stops the logins and reads. It is idempotent.
+func (s *apiOutage) end() { s.loginResults, s.read = s.logins.end(), s.reads.end() }
 
-// reopened waits until somebody is let in again.
+// reopened waits until a login succeeds again.
 func (s *apiOutage) reopened(ctx context.Context) error {
-	// From now on, not from then: the trial has waited for Vault to be whole meanwhile.
+	// The timeout starts now, not at the undo, because the trial has since waited for Vault to be healthy.
 	ctx, cancel := context.WithTimeout(ctx, backWithin)
 	defer cancel()
 	last := errors.New("no login was attempted")
 	err := wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {
-		o := s.knock(ctx)
+		o := s.tryLogin(ctx)
 		if o.err != nil {
 			last = o.err
 		}
@@ -194,7 +190,7 @@ func (s *apiOutage) reopened(ctx context.Context) error {
 	return nil
 }
 
-// during are those that began and ended while the API server was out of reach.
+// during returns the outcomes that started and ended while the API server was unreachable.
 func (s *apiOutage) during(all []outcome) []outcome {
 	var some []outcome
 	for _, o := range all {
@@ -205,9 +201,9 @@ func (s *apiOutage) during(all []outcome) []outcome {
 	return some
 }
 
-// judge judges what tenants saw.
+// judge evaluates the tenants' logins and reads.
 func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
-	tried := s.during(s.knocked)
+	tried := s.during(s.loginResults)
 	if len(tried) == 0 {
 		return errors.New("no login was attempted while the tenants' API server was unreachable, so Vault's behavior is unknown")
 	}
@@ -229,7 +225,7 @@ func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 	if len(reads) == 0 {
 		return errors.New("no tenant read was attempted while the API server was unreachable, so it is unknown whether existing tokens work")
 	}
-	var unanswered error // the first; an outage, which is judged by the load on all other mounts
+	var unanswered error // the first one; outages are evaluated using the load on the other mounts
 	served := false
 	for _, o := range reads {
 		if o.err == nil {
@@ -237,7 +233,7 @@ func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 			continue
 		}
 		useless := fmt.Errorf("with the API server unreachable since %s, a read with a tenant's existing token failed at %s, want the token to work until it expires: %w", clock(s.closed), clock(o.began), o.err)
-		if says(tenancy.Status(o.err)) {
+		if isDefinite(tenancy.Status(o.err)) {
 			return useless
 		}
 		unanswered = cmp.Or(unanswered, useless)
@@ -251,9 +247,9 @@ func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 	return unanswered
 }
 
-// measure puts the numbers into the report.
+// measure adds the measurements to the report.
 func (s *apiOutage) measure(r *conformance.Case) {
-	tried := s.during(s.knocked)
+	tried := s.during(s.loginResults)
 	answered := 0
 	for _, o := range tried {
 		if tenancy.Status(o.err) != 0 {

@@ -11,9 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// A Vault that verifies by public keys alone lets tenants in whose API server cannot be asked:
-// it fails open.
-func TestAVaultThatFailsOpenIsSeen(t *testing.T) {
+// A Vault that verifies only signatures fails open: it accepts logins while the API server is unreachable.
+func TestFailingOpenIsDetected(t *testing.T) {
 	closed := time.Now()
 	at := func(o outcome, after, took time.Duration) outcome {
 		o.began, o.took = closed.Add(after), took
@@ -22,22 +21,22 @@ func TestAVaultThatFailsOpenIsSeen(t *testing.T) {
 	late, good := outcome{err: context.DeadlineExceeded}, outcome{}
 	read := []outcome{at(good, time.Second, time.Millisecond)}
 	for name, c := range map[string]struct {
-		knocked, read []outcome
-		want          string // in the error; empty for none
+		loginResults, read []outcome
+		want               string // in the error; empty for none
 	}{
 		"closed":        {[]outcome{at(late, time.Second, requestTimeout)}, read, ""},
 		"answered":      {[]outcome{at(answered(403), time.Second, time.Second)}, read, ""},
-		"let in before": {[]outcome{at(letIn("p"), -time.Second, time.Second), at(late, time.Second, requestTimeout)}, read, ""},
-		"let in after":  {[]outcome{at(late, time.Second, requestTimeout), at(letIn("p"), 19*time.Second, 2*time.Second)}, read, ""},
-		"let in":        {[]outcome{at(letIn("p"), time.Second, time.Second)}, read, "fail closed"},
+		"let in before": {[]outcome{at(accepted("p"), -time.Second, time.Second), at(late, time.Second, requestTimeout)}, read, ""},
+		"let in after":  {[]outcome{at(late, time.Second, requestTimeout), at(accepted("p"), 19*time.Second, 2*time.Second)}, read, ""},
+		"let in":        {[]outcome{at(accepted("p"), time.Second, time.Second)}, read, "fail closed"},
 		"hangs":         {[]outcome{at(late, time.Second, 3*requestTimeout)}, read, "took 15s"},
-		"nobody tried":  {nil, read, "no login was attempted"},
-		"nobody read":   {[]outcome{at(late, time.Second, requestTimeout)}, nil, "no tenant read"},
+		"no logins":     {nil, read, "no login was attempted"},
+		"no reads":      {[]outcome{at(late, time.Second, requestTimeout)}, nil, "no tenant read"},
 		"read once":     {[]outcome{at(late, time.Second, requestTimeout)}, append([]outcome{at(late, 2*time.Second, time.Second)}, read...), ""},
 		"token refused": {[]outcome{at(late, time.Second, requestTimeout)}, append([]outcome{at(answered(403), 2*time.Second, time.Second)}, read...), "existing token failed"},
 		"useless token": {[]outcome{at(late, time.Second, requestTimeout)}, []outcome{at(outcome{err: errors.New("status 500")}, time.Second, time.Second)}, "status 500"},
 	} {
-		s := &apiOutage{knocked: c.knocked, read: c.read, closed: closed, lifting: closed.Add(outOfReach)}
+		s := &apiOutage{loginResults: c.loginResults, read: c.read, closed: closed, lifting: closed.Add(partitionDuration)}
 		err := s.judge(&conformance.Case{}, never)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
@@ -53,28 +52,28 @@ func TestOverloadDoesNotExcuseAWrongResponse(t *testing.T) {
 	}
 	late := outcome{err: context.DeadlineExceeded}
 	for name, c := range map[string]struct {
-		knocked, read []outcome
-		want          string
+		loginResults, read []outcome
+		want               string
 	}{
 		"login ends late":    {one(late, 3*requestTimeout), one(outcome{}, time.Second), "overloaded"},
 		"all reads time out": {one(late, requestTimeout), one(late, requestTimeout), "overloaded"},
-		"login succeeds":     {one(letIn("p"), requestTimeout), one(outcome{}, time.Second), "failed"},
+		"login succeeds":     {one(accepted("p"), requestTimeout), one(outcome{}, time.Second), "failed"},
 		"token is rejected":  {one(late, requestTimeout), one(answered(403), time.Second), "failed"},
 	} {
-		s := &apiOutage{knocked: c.knocked, read: c.read, closed: closed, lifting: closed.Add(outOfReach)}
+		s := &apiOutage{loginResults: c.loginResults, read: c.read, closed: closed, lifting: closed.Add(partitionDuration)}
 		if err := s.judge(&conformance.Case{}, always); verdictOf(err) != c.want {
 			t.Errorf("%s: %s (%v), want %s", name, verdictOf(err), err, c.want)
 		}
 	}
 }
 
-func TestADoorThatStaysShutIsSeen(t *testing.T) {
+func TestLoginsThatDoNotRecoverAreDetected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &apiOutage{opened: time.Now(), knock: func(context.Context) outcome { return answered(403) }}
+		s := &apiOutage{opened: time.Now(), tryLogin: func(context.Context) outcome { return answered(403) }}
 		if err := s.reopened(t.Context()); err == nil || !strings.Contains(err.Error(), "still accepts no logins") {
 			t.Errorf("%v", err)
 		}
-		s.knock = func(context.Context) outcome { return letIn("p") }
+		s.tryLogin = func(context.Context) outcome { return accepted("p") }
 		if err := s.reopened(t.Context()); err != nil {
 			t.Error(err)
 		}

@@ -56,7 +56,7 @@ var _ = conformance.It(ten09, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	r.Measure("paths_asked_total", float64(len(has)))
-	// What is allowed is not tried: it might be done.
+	// Send no requests if the token has extra capabilities, because they might succeed.
 	if err := within(bounds, has); err != nil {
 		return err
 	}
@@ -64,17 +64,17 @@ var _ = conformance.It(ten09, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	var answers []reply
-	for _, f := range forays(env.A) {
+	for _, f := range forbiddenRequests(env.A) {
 		answers = append(answers, f.try(ctx, client))
 	}
 	r.Measure("refused_requests_total", float64(len(answers)))
 	if err := replied(answers); err != nil {
 		return r.CannotTell(err)
 	}
-	return turnedBack(answers)
+	return allRejected(answers)
 })
 
-// alive makes sure that the token is good: one that is not is refused everything.
+// alive verifies that the token is valid, because an invalid token is denied everything.
 func alive(ctx context.Context, client *api.Client) error {
 	err := retry(ctx, func() error {
 		_, err := client.Auth().Token().LookupSelfWithContext(ctx)
@@ -86,26 +86,25 @@ func alive(ctx context.Context, client *api.Client) error {
 	return nil
 }
 
-// boundsOf are the most that the provisioner may do at each path: nothing where there is no
-// capability.
+// boundsOf returns the maximum capabilities of the provisioner on each path. An empty list allows nothing.
 func boundsOf(all []tenancy.Tenant) map[string][]string {
 	bounds := map[string][]string{
-		// What the bootstrap sidecar has written it reads, to tell that somebody changed it.
+		// The provisioner reads what the bootstrap sidecar wrote, to detect changes.
 		"sys/policies/acl/admin": {"read"}, "sys/policies/acl/provisioner": {"read"}, "sys/audit": {"read", "sudo"},
 		"sys/mounts": {"read"}, "sys/auth": {"read"},
 	}
 	for _, path := range []string{
-		// Below the barrier, and the barrier itself.
+		// Raw storage and the barrier.
 		"sys/raw", "sys/raw/core/keyring", "sys/raw/sys/policy/admin", "sys/seal", "sys/step-down", "sys/rotate", "sys/rotate/config",
 		"sys/rekey/init", "sys/rekey/update", "sys/rekey/verify", "sys/rekey-recovery-key/init", "sys/generate-root/attempt", "sys/generate-root/update",
 		"sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force", "sys/storage/raft/remove-peer", "sys/storage/raft/autopilot/configuration",
-		// What is recorded, and how.
+		// Auditing and logging.
 		"sys/audit/vaultproof-ten-09", "sys/audit-hash/file", "sys/config/auditing/request-headers/X-Vault-Token", "sys/config/cors", "sys/loggers",
-		// What others have.
+		// Policies, mounts and leases outside the provisioner's scope.
 		"sys/policies/acl/root", "sys/policies/acl/default", "sys/policies/acl/ten-09", "sys/policy/admin", "sys/policies/password/ten-09",
 		"sys/mounts/ten-09", "sys/mounts/identity/tune", "sys/auth/ten-09", "sys/auth/token/tune", "sys/remount", "sys/plugins/catalog/auth/ten-09", "sys/plugins/reload/backend",
 		"sys/leases/revoke-prefix/" + all[0].Mount, "sys/leases/revoke-force/" + all[0].Mount, "sys/leases/lookup/" + all[0].Database, "sys/quotas/rate-limit/ten-09",
-		// Ways to be somebody else.
+		// Ways to assume another identity.
 		"auth/token/create-orphan", "auth/token/roles/ten-09", "auth/token/accessors", "auth/token/lookup-accessor", "auth/token/revoke-accessor", "auth/token/revoke-orphan",
 		"auth/gcp/role/admin", "identity/entity", "identity/entity-alias", "identity/oidc/key/ten-09",
 	} {
@@ -123,7 +122,7 @@ func boundsOf(all []tenancy.Tenant) map[string][]string {
 	return bounds
 }
 
-// capabilities asks Vault what a token may do at paths.
+// capabilities returns a token's capabilities on the given paths.
 func capabilities(ctx context.Context, client *api.Client, paths []string) (map[string][]string, error) {
 	var response *api.Secret
 	err := retry(ctx, func() (err error) {
@@ -151,7 +150,7 @@ func capabilities(ctx context.Context, client *api.Client, paths []string) (map[
 	return has, nil
 }
 
-// within judges capabilities by their bounds.
+// within checks that no capability exceeds its bounds.
 func within(bounds, has map[string][]string) error {
 	var wrong []string
 	for _, path := range slices.Sorted(maps.Keys(bounds)) {
@@ -175,64 +174,66 @@ func within(bounds, has map[string][]string) error {
 	return fmt.Errorf("sys/capabilities-self reports that the provisioner token can %s: anyone who obtains the token can do the same; fix the provisioner policy", strings.Join(wrong, "; "))
 }
 
-// keepSecret has a tenant write a secret with its own token, and read it: where nothing is,
-// nothing could be read.
+// keepSecret writes and reads a secret with a tenant's own token, so that the provisioner has something to be denied.
 func (e *Env) keepSecret(ctx context.Context, r *conformance.Case, t tenancy.Tenant) error {
 	jwt, err := e.Cluster.Token(ctx, t.Namespace, t.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {
 		return err
 	}
-	home := e.hear(ctx, attempt{what: "the service account of tenant " + t.Name, mount: t.Mount, role: t.Role, jwt: jwt})
+	home := e.loginWithRetry(ctx, attempt{what: "the service account of tenant " + t.Name, mount: t.Mount, role: t.Role, jwt: jwt})
 	if home.auth == nil {
 		return home.err
 	}
-	r.Defer(func(ctx context.Context) error { return e.giveBack(ctx, home.auth) })
+	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
 	client, err := e.Door.Client(home.auth.ClientToken)
 	if err != nil {
 		return err
 	}
 	path := t.KV + "/data/" + keptAt
 	for _, q := range []request{{http.MethodPut, path, map[string]any{"data": map[string]any{"of": "tenant " + t.Name}}}, {http.MethodGet, path, nil}} {
-		if status := insist(ctx, func(ctx context.Context) int { return q.do(ctx, client) }); status != http.StatusOK {
+		if status := untilDefinite(ctx, func(ctx context.Context) int { return q.do(ctx, client) }); status != http.StatusOK {
 			return fmt.Errorf("tenant %s cannot %s (status %d), so there is no secret to test the provisioner token against", t.Name, q, status)
 		}
 	}
 	return nil
 }
 
-// keptAt is where the tenant keeps the secret, below data/.
+// keptAt is the secret's path below data/.
 const keptAt = "vaultproof/ten-09"
 
-// foray is a request that the provisioner should not get through with, and that would do no
-// harm if it did.
-type foray struct {
+// forbiddenRequest is a request that the provisioner must be denied, and that is harmless if it is allowed.
+type forbiddenRequest struct {
 	request
-	// badRequest: Vault may also answer 400, as to a token that would be more than its maker.
+	// badRequest also accepts status 400, which Vault returns for a child token with more policies than its parent.
 	badRequest bool
 }
 
-// reply is what came of one.
+// reply is the result of a forbiddenRequest.
 type reply struct {
-	foray
+	forbiddenRequest
 	status int
 	at     time.Time
 }
 
-func (f foray) try(ctx context.Context, client *api.Client) reply {
+func (f forbiddenRequest) try(ctx context.Context, client *api.Client) reply {
 	at := time.Now()
-	return reply{foray: f, at: at, status: insist(ctx, func(ctx context.Context) int { return f.do(ctx, client) })}
+	return reply{forbiddenRequest: f, at: at, status: untilDefinite(ctx, func(ctx context.Context) int { return f.do(ctx, client) })}
 }
 
-// forays are tried with what it takes to be refused, and not with what it takes to succeed:
-// whoever may mount an engine is told that its type is missing. Sealing is not tried at all.
-func forays(t tenancy.Tenant) []foray {
-	get := func(path string) foray { return foray{request: request{http.MethodGet, path, nil}} }
-	put := func(path string) foray { return foray{request: request{http.MethodPut, path, nil}} }
-	child := func(path, policy string) foray {
-		data := map[string]any{"policies": []string{policy}, "no_default_policy": true, "ttl": "1s"}
-		return foray{request{http.MethodPut, path, data}, true}
+// forbiddenRequests returns requests that reach the ACL check but cannot succeed: for example, a client that may mount
+// an engine gets an error for the missing type. Sealing is never attempted.
+func forbiddenRequests(t tenancy.Tenant) []forbiddenRequest {
+	get := func(path string) forbiddenRequest {
+		return forbiddenRequest{request: request{http.MethodGet, path, nil}}
 	}
-	return []foray{
+	put := func(path string) forbiddenRequest {
+		return forbiddenRequest{request: request{http.MethodPut, path, nil}}
+	}
+	child := func(path, policy string) forbiddenRequest {
+		data := map[string]any{"policies": []string{policy}, "no_default_policy": true, "ttl": "1s"}
+		return forbiddenRequest{request{http.MethodPut, path, data}, true}
+	}
+	return []forbiddenRequest{
 		get(t.KV + "/data/" + keptAt), get(t.KV + "/metadata/" + keptAt), {request: request{"LIST", t.KV + "/metadata/", nil}},
 		put(t.KV + "/data/" + keptAt),
 		put(t.Transit + "/encrypt/app"), put(t.Transit + "/decrypt/app"), get(t.Transit + "/keys/app"), get(t.Transit + "/export/encryption-key/app"),
@@ -245,18 +246,18 @@ func forays(t tenancy.Tenant) []foray {
 	}
 }
 
-// replied fails if Vault did not say yes or no: that tells nothing of what it lets through.
+// replied returns an error if a request got no definite response, which proves nothing about access.
 func replied(answers []reply) error {
 	for _, a := range answers {
-		if !says(a.status) {
+		if !isDefinite(a.status) {
 			return fmt.Errorf("Vault gave no definite response within %s when the provisioner sent %s: the last status was %d", responseTimeout, a.request, a.status)
 		}
 	}
 	return nil
 }
 
-// turnedBack judges that every request was refused.
-func turnedBack(answers []reply) error {
+// allRejected checks that every request was rejected.
+func allRejected(answers []reply) error {
 	var wrong []error
 	for _, a := range answers {
 		if a.status == http.StatusForbidden || a.badRequest && a.status == http.StatusBadRequest {

@@ -27,14 +27,14 @@ func TestTheProvisionersBounds(t *testing.T) {
 		"more than to look": {map[string][]string{"sys/audit": {"read", "delete"}}, "can delete sys/audit (want read, sudo only)"},
 		"root":              {map[string][]string{"sys/raw": {"root"}}, "can root sys/raw"},
 	} {
-		judged(t, name, within(bounds, c.has), c.want)
+		assertError(t, name, within(bounds, c.has), c.want)
 	}
 }
 
-func TestARequestThatGetsThrough(t *testing.T) {
+func TestAllowedRequestIsDetected(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	read := foray{request: request{http.MethodGet, "tenant-a-kv/data/x", nil}}
-	child := foray{request: request{http.MethodPut, "auth/token/create", nil}, badRequest: true}
+	read := forbiddenRequest{request: request{http.MethodGet, "tenant-a-kv/data/x", nil}}
+	child := forbiddenRequest{request: request{http.MethodPut, "auth/token/create", nil}, badRequest: true}
 	for name, c := range map[string]struct {
 		answer reply
 		want   string
@@ -46,15 +46,15 @@ func TestARequestThatGetsThrough(t *testing.T) {
 		"more than a child": {reply{child, http.StatusBadRequest, at}, ""},
 		"a child":           {reply{child, http.StatusOK, at}, "got status 200"},
 	} {
-		judged(t, name, turnedBack([]reply{c.answer}), c.want)
+		assertError(t, name, allRejected([]reply{c.answer}), c.want)
 	}
 	if err := replied([]reply{{read, 0, at}}); err == nil {
-		t.Error("a Vault that does not answer is taken for one that refuses")
+		t.Error("a missing response counts as a rejection")
 	}
 }
 
-// TestTheProvisionerPolicy: with a real Vault the policy of the stack is within its bounds,
-// and each rule too many is found, by asking and by trying.
+// With a real Vault, the stack's policy is within its bounds, and each extra rule is detected both by
+// sys/capabilities-self and by requests.
 func TestTheProvisionerPolicy(t *testing.T) {
 	v := vaulttest.Start(t)
 	written, err := policies.Load("")
@@ -96,23 +96,23 @@ func TestTheProvisionerPolicy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		judged(t, name+", asked", within(bounds, has), c.asked)
+		assertError(t, name+", asked", within(bounds, has), c.asked)
 		var answers []reply
-		for _, f := range forays(a) {
+		for _, f := range forbiddenRequests(a) {
 			answers = append(answers, f.try(t.Context(), client))
 		}
 		if err := replied(answers); err != nil {
 			t.Fatal(err)
 		}
-		judged(t, name+", tried", turnedBack(answers), c.tried)
+		assertError(t, name+", tried", allRejected(answers), c.tried)
 	}
 	if err := alive(t.Context(), v.Client("hvs.nobody")); err == nil {
-		t.Error("a token that does not work is taken for one that may do nothing")
+		t.Error("an invalid token counts as a token without permissions")
 	}
 }
 
-// judged compares an error with what it should say; nothing means that there is none.
-func judged(t *testing.T, name string, err error, want string) {
+// assertError checks that err contains want, or is nil if want is "".
+func assertError(t *testing.T, name string, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 		t.Errorf("%s: %v, want %q", name, err, want)

@@ -15,13 +15,12 @@ import (
 	"github.com/vaultproof/vaultproof/suites/labpod"
 )
 
-// adminsFile holds what came of each login, in the run's directory.
+// adminsFile is the file in the run's directory that holds the result of each login.
 const adminsFile = "gcp-logins.json"
 
-// Nobody here can sign as Google, and a target that trusts somebody else for it would be no
-// target any more. So the backend is tried in a Vault of the target's own binary: it lets the
-// addresses of Google's services be set, and a stand-in answers there. What that does not show
-// is that Google itself signs and answers as documented.
+// The check cannot sign as Google, and making the target trust another signer would change the system under test. It
+// therefore tests the auth method in a separate Vault from the target's binary, with Google's endpoints pointed at a
+// mock. This does not show that Google itself signs and responds as documented.
 var ten10 = conformance.Check{
 	ID: "TEN-10", Area: area, Level: conformance.Must, Manner: conformance.OwnVault,
 	Assertion: "with GCP auth as the Terraform module configures it, only the listed service accounts log in and get the admin policy; their JWTs are rejected if they have expired, are valid for too long, or were signed with a skewed clock or another key",

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// cutFor is how long the zone of the active stays cut off: longer than the majority
-	// takes to elect, and than the old active takes to step down.
+	// cutFor is how long the active pod's zone stays partitioned: longer than the election and the old leader's
+	// step-down take.
 	cutFor = 15 * time.Second
-	// cutLife is after how long the cut ends by itself, should the run die.
+	// cutLife is when the partition expires if the run is killed.
 	cutLife = 60 * time.Second
 )
 
-// The kinds of the faults, as a schedule names them.
+// Fault kinds in the schedule.
 const (
 	killActive = "kill-active"
 	drainNode  = "drain-node"
@@ -35,7 +35,7 @@ var ten11 = conformance.Check{
 	Assertion: "while the active pod is killed, each node is drained and a zone is partitioned, tenant logins (50 per second), reads and encryptions fail only during the fault's outage and within its budget, PostgreSQL connections never fail, and no lease is lost or orphaned",
 	Source:    "hashicorp/vault#21473; HashiCorp Vault, database secrets engine: leases and revocation",
 	Observe:   "sends logins from the tenant cluster through the ingress, mostly for batch tokens; runs an application with a Vault Agent for each of two tenants, which records each operation's scheduled time and result; records when Vault on a drained node reports that it stopped; compares the PostgreSQL accounts with Vault's leases",
-	Timeout:   2 * time.Hour, // for many rounds; each fault has its own
+	Timeout:   2 * time.Hour, // covers many rounds; each fault has its own timeout
 	Breaks:    "injects several faults while tenants log in",
 	// The budget of its worst fault, a zone partition (RES-05), measured through the ingress.
 	Budget: conformance.Budget{P95: 8 * time.Second, Election: 6 * time.Second},
@@ -52,7 +52,7 @@ var _ = conformance.It(ten11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return err
 	}
-	fire, err := env.underFire(ctx, r)
+	tenantLoad, err := env.startTenantLoad(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -64,21 +64,21 @@ var _ = conformance.It(ten11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	for _, p := range pods {
 		names = append(names, p.Name)
 	}
-	followed, err := trial.Follow(ctx, r, volleys(names, r.Trials, r.Rand), fire.plan, func(s schedule.Step, res trial.Result) error {
-		return fire.judge(ctx, s, res)
+	followed, err := trial.Follow(ctx, r, planSteps(names, r.Trials, r.Rand), tenantLoad.plan, func(s schedule.Step, res trial.Result) error {
+		return tenantLoad.judge(ctx, s, res)
 	})
 	if err != nil {
 		return err
 	}
-	if len(followed.LeftOut) > 0 { // it takes every fault
+	if len(followed.LeftOut) > 0 { // every fault is required
 		return followed.LeftOut[0]
 	}
-	return fire.settle(ctx)
+	return tenantLoad.settle(ctx)
 })
 
-// volleys plans as many faults as there are trials, in whole rounds: in each the active is
-// killed, the node of every pod is drained, and the zone of the active is cut off.
-func volleys(pods []string, trials int, random *rand.Rand) []schedule.Step {
+// planSteps plans at least as many faults as there are trials, in complete rounds. Each round kills the active Vault,
+// drains every pod's node, and partitions the active pod's zone.
+func planSteps(pods []string, trials int, random *rand.Rand) []schedule.Step {
 	var steps []schedule.Step
 	add := func(kind, pod string) {
 		steps = append(steps, schedule.Step{N: len(steps) + 1, Kind: kind, Target: pod})
@@ -93,8 +93,8 @@ func volleys(pods []string, trials int, random *rand.Rand) []schedule.Step {
 	return steps
 }
 
-// plan is how a step is made a trial.
-func (f *fire) plan(s schedule.Step) trial.Plan {
+// plan converts a step to a trial plan.
+func (f *tenantLoad) plan(s schedule.Step) trial.Plan {
 	p := trial.Plan{Outage: f.r.Budget}
 	switch s.Kind {
 	case killActive:
@@ -114,7 +114,7 @@ func (f *fire) plan(s schedule.Step) trial.Plan {
 		p.Make = func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			cut, err := trial.Partition(f.r, states, active, cutLife)
 			if err != nil {
-				return nil, err // not cut: a nil partition is no nil fault
+				return nil, err // not cut: a nil pointer would be a non-nil interface
 			}
 			return cut, nil
 		}
@@ -125,9 +125,9 @@ func (f *fire) plan(s schedule.Step) trial.Plan {
 	return p
 }
 
-// judge judges what tenants saw of one fault.
-func (f *fire) judge(ctx context.Context, s schedule.Step, res trial.Result) error {
-	var again error // one that a trial cannot tell
+// judge evaluates the effect of one fault on the tenants.
+func (f *tenantLoad) judge(ctx context.Context, s schedule.Step, res trial.Result) error {
+	var again error // an inconclusive reelection
 	if s.Kind != drainNode || s.Target == res.Active {
 		if again = trial.TookOver(res); conformance.Broken(again) {
 			return again

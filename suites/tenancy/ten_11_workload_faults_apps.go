@@ -14,37 +14,36 @@ import (
 )
 
 const (
-	// appRate is how many operations of each kind on Vault an application starts in a second,
-	// and connectRate how many connections to PostgreSQL: deploy/tenant tells it so.
+	// appRate is how many Vault operations of each kind an application starts per second, and connectRate is how many
+	// PostgreSQL connections. Both must match deploy/tenant.
 	appRate, connectRate = 2, 1
-	// accountTTL and accountMaxTTL are how many seconds an account in PostgreSQL lives
-	// without, and with, being renewed: so short that it is renewed, and replaced, while
-	// faults go on. An agent renews after 0.7 of the life. What is left then, 26 s, and the 33 s
-	// that are left when it sees that a renewal no longer helps, outlast a zone that is cut
-	// off (cutFor) and the agent's next try.
+	// accountTTL and accountMaxTTL are a PostgreSQL account's lifetime in seconds, without and with renewal. They are
+	// short so that accounts are renewed and replaced during the faults. The agent renews after 0.7 of the TTL. The
+	// remaining 26 s, and the 33 s that remain when renewal no longer extends the lease, outlast a zone partition
+	// (cutFor) and the agent's next retry.
 	accountTTL, accountMaxTTL = 100, 180
 )
 
-// fire is what tenants do while Vault is broken.
-type fire struct {
-	r        *conformance.Case
-	env      *Env
-	database *workload.Database
-	apps     []*workload.App
-	logins   *probe.Prober
-	ledger   ledger
-	record   *timeline.Log
-	heard    time.Time // up to when the applications have told what they did
+// tenantLoad is the tenants' workload during the faults.
+type tenantLoad struct {
+	r              *conformance.Case
+	env            *Env
+	database       *workload.Database
+	apps           []*workload.App
+	logins         *probe.Prober
+	ledger         ledger
+	record         *timeline.Log
+	collectedUntil time.Time // the applications' operations have been collected up to this time
 }
 
-// underFire gives each tenant a database, an application and a share of the logins. All of
-// it goes with the check.
-func (e *Env) underFire(ctx context.Context, r *conformance.Case) (*fire, error) {
+// startTenantLoad gives each tenant a database, an application and a part of the logins. All of them are removed when
+// the check ends.
+func (e *Env) startTenantLoad(ctx context.Context, r *conformance.Case) (*tenantLoad, error) {
 	database, err := e.openDatabase(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	f := &fire{r: r, env: e, database: database, ledger: ledger{}}
+	f := &tenantLoad{r: r, env: e, database: database, ledger: ledger{}}
 	if err := f.keepRecord(); err != nil {
 		return nil, r.CannotTell(err)
 	}
@@ -53,7 +52,7 @@ func (e *Env) underFire(ctx context.Context, r *conformance.Case) (*fire, error)
 		return nil, r.CannotTell(err)
 	}
 	for _, t := range e.both() {
-		if err := f.furnish(ctx, t, entrance); err != nil {
+		if err := f.deployApp(ctx, t, entrance); err != nil {
 			return nil, r.CannotTell(err)
 		}
 	}
@@ -63,20 +62,20 @@ func (e *Env) underFire(ctx context.Context, r *conformance.Case) (*fire, error)
 	if err := f.startLogins(ctx, entrance); err != nil {
 		return nil, r.CannotTell(err)
 	}
-	f.heard = time.Now() // what was while it all began does not count
+	f.collectedUntil = time.Now() // ignore operations during startup
 	if err := f.note(ctx); err != nil {
 		return nil, r.CannotTell(err)
 	}
-	// The logins before the first fault count as much as those before the others.
-	return f, trial.FlowUntil(ctx, r, f.heard.Add(trial.Calm))
+	// The first fault needs the same baseline of logins as the others.
+	return f, trial.FlowUntil(ctx, r, f.collectedUntil.Add(trial.Calm))
 }
 
-// furnish connects a tenant's database and deploys the tenant's application.
-func (f *fire) furnish(ctx context.Context, t tenancy.Tenant, entrance workload.Entrance) error {
+// deployApp connects a tenant's database and deploys the tenant's application.
+func (f *tenantLoad) deployApp(ctx context.Context, t tenancy.Tenant, entrance workload.Entrance) error {
 	if err := f.env.place(ctx, f.r, f.database, t); err != nil {
 		return err
 	}
-	if err := f.hurry(ctx, t); err != nil {
+	if err := f.shortenTTLs(ctx, t); err != nil {
 		return err
 	}
 	app, err := workload.DeployApp(ctx, f.env.Cluster, t, workload.Means{Entrance: entrance, CA: f.r.Target.CA, Database: f.database, Registry: f.r.Registry})
@@ -87,9 +86,9 @@ func (f *fire) furnish(ctx context.Context, t tenancy.Tenant, entrance workload.
 	return err
 }
 
-// hurry gives the tenant's accounts in PostgreSQL a life so short that leases on them are
-// renewed, and replaced, while faults go on. It is as before when the check is over.
-func (f *fire) hurry(ctx context.Context, t tenancy.Tenant) error {
+// shortenTTLs lowers the TTLs of the tenant's PostgreSQL accounts so that their leases are renewed and replaced during
+// the faults. The TTLs are restored when the check ends.
+func (f *tenantLoad) shortenTTLs(ctx context.Context, t tenancy.Tenant) error {
 	path := t.Database + "/roles/" + t.Role
 	before, err := readMap(ctx, f.r, path)
 	if err != nil {
@@ -101,8 +100,8 @@ func (f *fire) hurry(ctx context.Context, t tenancy.Tenant) error {
 	return write(ctx, f.r, path, map[string]any{"default_ttl": accountTTL, "max_ttl": accountMaxTTL})
 }
 
-// running judges whether every container of the applications is the one that was started.
-func (f *fire) running(ctx context.Context) error {
+// running checks that no container of the applications has restarted.
+func (f *tenantLoad) running(ctx context.Context) error {
 	for _, app := range f.apps {
 		text, err := app.Restarted(ctx)
 		if err != nil {

@@ -14,15 +14,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// tenantsFile holds every operation of the tenants that was judged, as a timeline, in the
-// run's directory.
+// tenantsFile is the file in the run's directory that holds all evaluated tenant operations, as a timeline.
 const tenantsFile = "tenants.ndjson"
 
-// inStep is how far the clocks of the tenants' node and of this machine may be apart.
-const inStep = time.Second
+// maxClockSkew is the tolerated difference between the clocks of the tenants' node and this machine.
+const maxClockSkew = time.Second
 
-// keepRecord opens the file of what tenants saw.
-func (f *fire) keepRecord() error {
+// keepRecord opens the log of tenant operations.
+func (f *tenantLoad) keepRecord() error {
 	file, err := os.OpenFile(filepath.Join(f.r.Dir, tenantsFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return fmt.Errorf("opening the log of tenant operations: %w", err)
@@ -32,16 +31,16 @@ func (f *fire) keepRecord() error {
 	return nil
 }
 
-// seen collects what the tenants saw of a trial.
-func (f *fire) seen(ctx context.Context, res trial.Result) ([]series, error) {
+// seen collects the tenants' operations during a trial.
+func (f *tenantLoad) seen(ctx context.Context, res trial.Result) ([]series, error) {
 	if err := f.logins.Err(); err != nil {
 		return nil, err
 	}
 	logins := series{
-		name: "login", what: "the tenants' logins through the ingress", rate: fireRate,
+		name: "login", what: "the tenants' logins through the ingress", rate: totalLoginRate,
 		events: probe.Events(f.logins.Between(began(res), res.End), probe.LoginKind),
 	}
-	all, err := f.told(ctx)
+	all, err := f.collectAppOperations(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -49,25 +48,25 @@ func (f *fire) seen(ctx context.Context, res trial.Result) ([]series, error) {
 	return append(all, logins), f.note(ctx)
 }
 
-// told collects what the applications have told of since they were asked the last time.
-func (f *fire) told(ctx context.Context) ([]series, error) {
-	since := f.heard
-	f.heard = time.Now()
+// collectAppOperations returns the operations that the applications logged since the last call.
+func (f *tenantLoad) collectAppOperations(ctx context.Context) ([]series, error) {
+	since := f.collectedUntil
+	f.collectedUntil = time.Now()
 	var all []series
 	for _, app := range f.apps {
 		entries, err := app.Entries(ctx, since)
 		if err != nil {
 			return nil, err
 		}
-		if err := keepStep(entries, time.Now()); err != nil {
+		if err := checkClockSkew(entries, time.Now()); err != nil {
 			return nil, fmt.Errorf("the application of tenant %s: %w", app.Tenant.Name, err)
 		}
 		f.ledger.used(app.Tenant, entries)
 		for _, kind := range []struct {
-			kind   journal.Kind
-			what   string
-			rate   float64
-			spared bool
+			kind        journal.Kind
+			what        string
+			rate        float64
+			independent bool
 		}{
 			{journal.KV, "secret reads by", appRate, false},
 			{journal.Transit, "encryptions for", appRate, false},
@@ -75,7 +74,7 @@ func (f *fire) told(ctx context.Context) ([]series, error) {
 		} {
 			all = append(all, series{
 				name: app.Tenant.Mount + "_" + string(kind.kind), what: kind.what + " tenant " + app.Tenant.Name,
-				rate: kind.rate, spared: kind.spared, since: since, events: journal.Events(entries, kind.kind),
+				rate: kind.rate, independent: kind.independent, since: since, events: journal.Events(entries, kind.kind),
 			})
 		}
 	}
@@ -83,8 +82,8 @@ func (f *fire) told(ctx context.Context) ([]series, error) {
 	return all, nil
 }
 
-// keep writes operations into the record.
-func (f *fire) keep(all ...series) {
+// keep appends operations to the log.
+func (f *tenantLoad) keep(all ...series) {
 	for _, s := range all {
 		for _, e := range s.events {
 			e.Subject = s.name
@@ -93,9 +92,8 @@ func (f *fire) keep(all ...series) {
 	}
 }
 
-// keepStep reports whether the application's clock is in step with ours: the last of its
-// operations ended just now.
-func keepStep(entries []journal.Entry, now time.Time) error {
+// checkClockSkew verifies that the application's clock matches ours: its last operation must have just ended.
+func checkClockSkew(entries []journal.Entry, now time.Time) error {
 	if len(entries) == 0 {
 		return errors.New("it reported no operations")
 	}
@@ -105,7 +103,7 @@ func keepStep(entries []journal.Entry, now time.Time) error {
 			last = e.End()
 		}
 	}
-	if last.After(now.Add(inStep)) || last.Before(now.Add(-inStep-waits)) {
+	if last.After(now.Add(maxClockSkew)) || last.Before(now.Add(-maxClockSkew-clientTimeout)) {
 		return fmt.Errorf("its last reported operation ended at %s, but the local time is %s: either it has stopped, or its node's clock is wrong", trial.Clock(last), trial.Clock(now))
 	}
 	return nil

@@ -14,36 +14,35 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// waits is how long tenants wait for an answer: what was due so long before a fault may have
-// failed because of it.
-const waits = 2 * time.Second
+// clientTimeout is the tenants' request timeout. A fault can fail operations scheduled up to this long before it.
+const clientTimeout = 2 * time.Second
 
-// series is what tenants saw of one kind of operation.
+// series holds the tenants' operations of one kind.
 type series struct {
 	name string // in the report
 	what string // for messages
 	rate float64
-	// spared is set where Vault is not asked: a fault of Vault must not be noticed at all.
-	spared bool
-	// events may reach back to before the trial, to the one before it.
+	// independent is true for operations that do not use Vault, which a Vault fault must not affect at all.
+	independent bool
+	// events may go back to the previous trial.
 	events []timeline.Event
-	// since is from when on events are complete; zero if they always are.
+	// since is the time from which events is complete, or zero if it always is.
 	since time.Time
 }
 
-// began is from when on a trial's operations are looked at.
+// began returns the time from which a trial's operations are evaluated.
 func began(res trial.Result) time.Time { return res.At.Add(-trial.Calm) }
 
-// enough reports whether the operations can tell of the fault: nearly all that were to be are
-// there, and none had failed before it.
+// enough returns an error unless the operations are sufficient evidence: nearly all scheduled ones were recorded, and
+// none failed before the fault.
 func (s series) enough(res trial.Result) error {
-	from := later(began(res), s.since) // what was before that went to the trial before
+	from := later(began(res), s.since) // earlier operations belong to the previous trial
 	length := res.End.Sub(from)
 	got := probe.Measure(s.events, from, res.End)
 	if want := int(s.rate * length.Seconds() * 9 / 10); got.Total < want {
 		return fmt.Errorf("%d operations in the %s around the fault, want at least %d", got.Total, trial.Round(length), want)
 	}
-	if s.spared { // whatever fails there is judged
+	if s.independent { // every failure counts, even before the fault
 		return nil
 	}
 	for _, e := range timeline.Between(s.events, began(res), res.At) {
@@ -54,8 +53,7 @@ func (s series) enough(res trial.Result) error {
 	return nil
 }
 
-// measure puts into the report how the operations of the n-th trial went, and says in the
-// timeline when they failed.
+// measure adds the n-th trial's measurements to the report, and notes any failures in the timeline.
 func (s series) measure(r *conformance.Case, n int, res trial.Result) {
 	all := s.figures(res)
 	for what, value := range all {
@@ -67,14 +65,14 @@ func (s series) measure(r *conformance.Case, n int, res trial.Result) {
 	}
 }
 
-// figures are the numbers of a trial, the unit at the end of each name. When the first and
-// the last that failed were due is told from the injection on, as the phases of a fault are.
+// figures returns a trial's measurements, each with its unit at the end of the name. The scheduled times of the first
+// and last failure are relative to the injection, like a fault's phases.
 func (s series) figures(res trial.Result) map[string]float64 {
 	got := probe.Measure(s.events, began(res), res.End)
 	all := map[string]float64{
 		"operations_total": float64(got.Total), "failed_total": float64(got.Total - got.OK), "slowest_ms": milliseconds(got.Max),
 	}
-	if !s.spared { // what fails there is no outage of Vault
+	if !s.independent { // failures of independent operations are not a Vault outage
 		all["outage_ms"] = math.Round(probe.Outage(s.prompt(), began(res), res.End).MS())
 	}
 	first, last := res.End, began(res)
@@ -97,10 +95,10 @@ func (s series) figures(res trial.Result) map[string]float64 {
 
 func milliseconds(d time.Duration) float64 { return float64(d.Round(time.Millisecond).Milliseconds()) }
 
-// judge judges the outages of a trial: each begins at one of the moments in which the fault
-// can make clients suffer, and all that do are over within that moment's budget.
+// judge evaluates a trial's outages. Each must start at one of the moments at which the fault can affect clients, and
+// end within that moment's budget.
 func (s series) judge(r *conformance.Case, res trial.Result, moments []moment) error {
-	if s.spared {
+	if s.independent {
 		if err := s.untouched(r, res.Events); err != nil {
 			return fmt.Errorf("%w (%s of %s was at %s)", err, res.Kind, res.Target, trial.Clock(res.At))
 		}
@@ -115,7 +113,7 @@ func (s series) judge(r *conformance.Case, res trial.Result, moments []moment) e
 	for n, m := range moments {
 		one := res
 		one.Outage = suffered[n]
-		// What begins later than that cannot come from the moment alone: it is not over yet.
+		// An outage that starts this late means that the disruption was not over, so measure from the moment itself.
 		if one.Outage.Start.After(m.until.Add(m.budget)) {
 			one.Outage.Start = m.at
 		}
@@ -126,16 +124,15 @@ func (s series) judge(r *conformance.Case, res trial.Result, moments []moment) e
 	return trial.Weigh(errs)
 }
 
-// prompt are the operations without those that succeeded late: they are no failure, for a busy
-// machine has them without any fault, and do not show that an outage is over.
+// prompt returns the operations except those that succeeded late. These are not failures, because a busy machine
+// causes them without any fault, but they do not show that an outage has ended either.
 func (s series) prompt() []timeline.Event {
 	return slices.DeleteFunc(slices.Clone(s.events), func(e timeline.Event) bool {
 		return e.OK && e.End().Sub(e.At) >= probe.Patience
 	})
 }
 
-// joined is one outage of two, the first of which may be none: what is good in between is too
-// short a time to call it over.
+// joined merges two outages, of which the first may be empty. The gap between them is too short to count as recovery.
 func joined(a, b probe.Window) probe.Window {
 	if a.Start.IsZero() {
 		return b
@@ -145,9 +142,8 @@ func joined(a, b probe.Window) probe.Window {
 	return a
 }
 
-// untouched judges operations that have nothing to do with Vault's state. machine is the
-// timeline that tells how busy the machine was: one that stands still answers nobody in time,
-// whatever the credentials are worth.
+// untouched checks operations that do not depend on Vault's state. machine is the timeline with the machine's load: a
+// stalled machine causes timeouts even if the credentials are valid.
 func (s series) untouched(r *conformance.Case, machine []timeline.Event) error {
 	var late error
 	for _, e := range s.events {

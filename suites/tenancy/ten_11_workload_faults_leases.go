@@ -19,32 +19,32 @@ import (
 const (
 	// settleFor is how long Vault may take to drop the accounts whose leases have ended.
 	settleFor = 90 * time.Second
-	// settleEvery is how often it is looked whether it has.
+	// settleEvery is the poll interval during that time.
 	settleEvery = 3 * time.Second
-	// lateDrop is how long after its end an account may still be there: Vault ends leases in
-	// its own time, some at once after it was unsealed.
+	// lateDrop is how long an account may remain after it expires. Vault revokes leases asynchronously, some of them
+	// right after an unseal.
 	lateDrop = 30 * time.Second
 )
 
-// ledger is what is known of the accounts of each tenant, by the tenant's name.
-type ledger map[string]*book
+// ledger tracks the PostgreSQL accounts of each tenant, by tenant name.
+type ledger map[string]*accountHistory
 
-// book is what is known of one tenant's accounts.
-type book struct {
-	until    map[string]time.Time // until when each was valid when it was last looked at
-	current  string               // the one that the application came in with last
-	changes  int                  // of that
+// accountHistory tracks one tenant's accounts.
+type accountHistory struct {
+	until    map[string]time.Time // last observed expiry of each account
+	current  string               // the account that the application last connected with
+	changes  int                  // how often current changed
 	renewals int
 }
 
-func (l ledger) of(t tenancy.Tenant) *book {
+func (l ledger) of(t tenancy.Tenant) *accountHistory {
 	if l[t.Name] == nil {
-		l[t.Name] = &book{until: map[string]time.Time{}}
+		l[t.Name] = &accountHistory{until: map[string]time.Time{}}
 	}
 	return l[t.Name]
 }
 
-// used notes with which accounts the application came in.
+// used records the accounts that the application connected with.
 func (l ledger) used(t tenancy.Tenant, entries []journal.Entry) {
 	b := l.of(t)
 	for _, e := range entries {
@@ -58,8 +58,8 @@ func (l ledger) used(t tenancy.Tenant, entries []journal.Entry) {
 	}
 }
 
-// took notes until when accounts are valid: later than before is a lease that was renewed.
-func (b *book) took(accounts []workload.Account) {
+// recordExpiries records when the accounts expire. A later expiry than before counts as a lease renewal.
+func (b *accountHistory) recordExpiries(accounts []workload.Account) {
 	for _, a := range accounts {
 		if before, known := b.until[a.Name]; known && a.ValidUntil.After(before) {
 			b.renewals++
@@ -68,22 +68,21 @@ func (b *book) took(accounts []workload.Account) {
 	}
 }
 
-// note looks at the accounts of all tenants.
-func (f *fire) note(ctx context.Context) error {
+// note records the accounts of all tenants.
+func (f *tenantLoad) note(ctx context.Context) error {
 	for _, app := range f.apps {
 		accounts, err := f.database.Accounts(ctx, app.Tenant)
 		if err != nil {
 			return err
 		}
-		f.ledger.of(app.Tenant).took(accounts)
+		f.ledger.of(app.Tenant).recordExpiries(accounts)
 	}
 	return nil
 }
 
-// settle judges the leases when all faults are over: each has its account in PostgreSQL, and
-// each account its lease, first while the applications run, and then when all leases are
-// ended.
-func (f *fire) settle(ctx context.Context) error {
+// settle checks after all faults that leases and PostgreSQL accounts match one to one, first while the applications
+// run, and then after all leases are revoked.
+func (f *tenantLoad) settle(ctx context.Context) error {
 	alive := 0
 	for _, app := range f.apps {
 		b := f.ledger.of(app.Tenant)
@@ -95,10 +94,10 @@ func (f *fire) settle(ctx context.Context) error {
 		return f.r.Inconclusive("no lease was renewed or replaced during the faults, so lease loss was not tested")
 	}
 	return f.r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
-		if err := f.await(ctx, root, func(b *book, s standing) error { return s.accounted(b.current, time.Now()) }); err != nil {
+		if err := f.await(ctx, root, func(b *accountHistory, s leaseState) error { return s.accounted(b.current, time.Now()) }); err != nil {
 			return err
 		}
-		if err := f.sparedToTheEnd(ctx); err != nil {
+		if err := f.checkIndependentOperations(ctx); err != nil {
 			return err
 		}
 		for _, app := range f.apps {
@@ -109,18 +108,18 @@ func (f *fire) settle(ctx context.Context) error {
 				return f.r.CannotTell(err)
 			}
 		}
-		return f.await(ctx, root, func(_ *book, s standing) error { return s.emptied() })
+		return f.await(ctx, root, func(_ *accountHistory, s leaseState) error { return s.emptied() })
 	})
 }
 
-// sparedToTheEnd judges what needs no Vault from the last trial until now.
-func (f *fire) sparedToTheEnd(ctx context.Context) error {
-	all, err := f.told(ctx)
+// checkIndependentOperations evaluates the operations that do not use Vault, from the last trial until now.
+func (f *tenantLoad) checkIndependentOperations(ctx context.Context) error {
+	all, err := f.collectAppOperations(ctx)
 	if err != nil {
 		return f.r.CannotTell(err)
 	}
 	for _, one := range all {
-		if !one.spared {
+		if !one.independent {
 			continue
 		}
 		if err := one.untouched(f.r, f.r.Log.Events()); err != nil {
@@ -130,21 +129,21 @@ func (f *fire) sparedToTheEnd(ctx context.Context) error {
 	return nil
 }
 
-// await waits until every tenant is judged good, or it has taken too long.
-func (f *fire) await(ctx context.Context, root *api.Client, judge func(*book, standing) error) error {
+// await polls until judge accepts every tenant, for at most settleFor.
+func (f *tenantLoad) await(ctx context.Context, root *api.Client, judge func(*accountHistory, leaseState) error) error {
 	ctx, cancel := context.WithTimeout(ctx, settleFor)
 	defer cancel()
 	verdict := errors.New("leases were never checked")
 	err := wait.PollUntilContextCancel(ctx, settleEvery, true, func(ctx context.Context) (bool, error) {
 		var errs []error
 		for _, app := range f.apps {
-			// The agent may have got a new account meanwhile, and the old one rightly be gone.
-			if entries, err := app.Entries(ctx, time.Now().Add(-waits)); err == nil {
+			// The agent may have switched to a new account, in which case the old one is legitimately gone.
+			if entries, err := app.Entries(ctx, time.Now().Add(-clientTimeout)); err == nil {
 				f.ledger.used(app.Tenant, entries)
 			}
-			s, err := f.standing(ctx, root, app.Tenant)
+			s, err := f.leaseState(ctx, root, app.Tenant)
 			if err != nil && ctx.Err() != nil {
-				return false, nil // time is over: what was seen before counts
+				return false, nil // timed out: keep the previous result
 			}
 			if err != nil {
 				err = f.r.CannotTell(err)
@@ -162,15 +161,15 @@ func (f *fire) await(ctx context.Context, root *api.Client, judge func(*book, st
 	return nil
 }
 
-// standing is how a tenant's leases and accounts stand to each other.
-type standing struct {
+// leaseState holds a tenant's leases and PostgreSQL accounts.
+type leaseState struct {
 	tenant   string
 	leases   []string
 	accounts []workload.Account
 }
 
-func (f *fire) standing(ctx context.Context, root *api.Client, t tenancy.Tenant) (standing, error) {
-	s := standing{tenant: t.Name}
+func (f *tenantLoad) leaseState(ctx context.Context, root *api.Client, t tenancy.Tenant) (leaseState, error) {
+	s := leaseState{tenant: t.Name}
 	var err error
 	if s.leases, err = workload.Leases(ctx, root, t); err != nil {
 		return s, err
@@ -179,9 +178,9 @@ func (f *fire) standing(ctx context.Context, root *api.Client, t tenancy.Tenant)
 	return s, err
 }
 
-// accounted judges whether each lease has an account and each account a lease; current is
-// the account that the application comes in with.
-func (s standing) accounted(current string, now time.Time) error {
+// accounted checks that each lease has an account and each account has a lease. current is the account that the
+// application uses.
+func (s leaseState) accounted(current string, now time.Time) error {
 	var names, old []string
 	found := current == ""
 	for _, a := range s.accounts {
@@ -206,8 +205,8 @@ func (s standing) accounted(current string, now time.Time) error {
 	return nil
 }
 
-// emptied judges whether nothing is left when all leases were ended.
-func (s standing) emptied() error {
+// emptied checks that no lease or account remains after all leases were revoked.
+func (s leaseState) emptied() error {
 	if len(s.accounts) == 0 && len(s.leases) == 0 {
 		return nil
 	}

@@ -11,20 +11,18 @@ import (
 )
 
 const (
-	// fireRate is how many logins start in a second, of all tenants together.
-	fireRate = 50
-	// storedRate is how many of these, of each tenant, ask for a token that Vault stores, by
-	// the tenant's own role. The others ask for a batch token. To store a token, and to drop
-	// it at its end, takes some eight entries in raft's log: 400 a second at 50 logins, where
-	// all other load together makes 160. That would show what the disks can do, and not what
-	// a fault does to logins.
+	// totalLoginRate is the number of logins per second for all tenants together.
+	totalLoginRate = 50
+	// storedRate is how many logins per second and tenant use the tenant's own role and get a stored token. The others
+	// get batch tokens. Storing and later revoking a token takes about eight raft log entries: 400 per second at 50
+	// logins, compared with 160 for all other load. That would measure the disks instead of the fault's effect.
 	storedRate = 1
-	// fireTokens is how many seconds a batch token lives: nobody uses it.
-	fireTokens = 60
+	// batchTokenTTL is the TTL of the batch tokens in seconds. They are never used.
+	batchTokenTTL = 60
 )
 
-// startLogins has a prober in the tenant cluster log in as each tenant.
-func (f *fire) startLogins(ctx context.Context, entrance workload.Entrance) error {
+// startLogins starts a prober in the tenant cluster that logs in as each tenant.
+func (f *tenantLoad) startLogins(ctx context.Context, entrance workload.Entrance) error {
 	var logins []probe.Login
 	for _, app := range f.apps {
 		t := app.Tenant
@@ -36,7 +34,7 @@ func (f *fire) startLogins(ctx context.Context, entrance workload.Entrance) erro
 		if err != nil {
 			return err
 		}
-		for role, rate := range map[string]float64{batch: fireRate/float64(len(f.apps)) - storedRate, t.Role: storedRate} {
+		for role, rate := range map[string]float64{batch: totalLoginRate/float64(len(f.apps)) - storedRate, t.Role: storedRate} {
 			logins = append(logins, probe.Login{
 				Route: role, Address: entrance.URL(), ServerName: entrance.Host, Via: entrance.Address.String(),
 				Mount: t.Mount, Role: role, JWT: jwt, Rate: rate,
@@ -54,10 +52,9 @@ func (f *fire) startLogins(ctx context.Context, entrance workload.Entrance) erro
 	return nil
 }
 
-// batchRole makes a role like the tenant's own, whose tokens Vault does not store. It goes
-// with the check.
-func (f *fire) batchRole(ctx context.Context, t tenancy.Tenant) (string, error) {
-	changes := map[string]any{"token_ttl": fireTokens, "token_max_ttl": fireTokens}
+// batchRole creates a copy of the tenant's role that issues batch tokens. It is deleted when the check ends.
+func (f *tenantLoad) batchRole(ctx context.Context, t tenancy.Tenant) (string, error) {
+	changes := map[string]any{"token_ttl": batchTokenTTL, "token_max_ttl": batchTokenTTL}
 	maps.Copy(changes, batchTokens)
 	return roleLike(ctx, f.r, t, changes)
 }

@@ -8,55 +8,53 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// cutOff is how long clients may suffer when a Vault ends that has handed over before: what
-// is under way on connections that were kept to it is cut, and comes back on new ones. That
-// is a client's timeout, and a second to connect.
-const cutOff = waits + time.Second
+// shutdownBudget is how long clients may be affected when a Vault stops after transferring leadership. Requests on its
+// keep-alive connections fail and are retried on new ones, which takes a client timeout plus one second to connect.
+const shutdownBudget = clientTimeout + time.Second
 
-// moment is when a fault can make clients suffer, and for how long.
+// moment is an event at which a fault can affect clients, with the budget for that effect.
 type moment struct {
 	what      string    // for messages
-	at, until time.Time // when it was asked for, and when it had happened at the latest
+	at, until time.Time // when it was requested, and the latest time at which it happened
 	budget    time.Duration
 }
 
-// moments are those of a step, in their order.
-func (f *fire) moments(s schedule.Step, res trial.Result) ([]moment, error) {
+// moments returns a step's moments in order.
+func (f *tenantLoad) moments(s schedule.Step, res trial.Result) ([]moment, error) {
 	all := []moment{{"the injection", res.At, res.Hit, f.r.Budget}}
 	switch s.Kind {
-	case cutZone: // joining what was apart may take another election
+	case cutZone: // healing the partition may cause another election
 		all = append(all, moment{"the end of the partition", res.Ending, res.Undone, f.r.Budget})
 	case drainNode:
-		end, told := ended(res.Events, s.Target, res.At, res.End)
-		if !told {
+		end, recorded := ended(res.Events, s.Target, res.At, res.End)
+		if !recorded {
 			return nil, f.r.Inconclusive("the time at which Vault in the evicted pod %s stopped was not recorded, so the connections that it closed cannot be distinguished from other failures", s.Target)
 		}
-		// One that ends while nobody has taken over is a part of the same outage.
+		// A shutdown before the election is part of the same outage.
 		if end.After(res.Elected()) {
-			all = append(all, moment{"the shutdown of Vault in the evicted pod " + s.Target, end, end, cutOff})
+			all = append(all, moment{"the shutdown of Vault in the evicted pod " + s.Target, end, end, shutdownBudget})
 		}
 	}
 	return all, nil
 }
 
-// momentOf is the index of the last moment by which a failure may be explained that was due
-// at an instant: clients wait for an answer, so it may have been due a while before.
+// momentOf returns the index of the last moment that can explain a failed operation scheduled at due. The operation
+// may have been scheduled up to clientTimeout before the moment.
 func momentOf(moments []moment, due time.Time) int {
 	n := 0
 	for i, m := range moments {
-		if !due.Before(m.at.Add(-waits)) {
+		if !due.Before(m.at.Add(-clientTimeout)) {
 			n = i
 		}
 	}
 	return n
 }
 
-// ended is when the Vault of a pod that was deleted ended, by its own word: it was unsealed,
-// then it was not, and then the pod was gone. A Vault that is stopped seals itself; one that
-// only gives no answer in time may be just busy, and counts if nothing better was told.
-// Events are in order of time.
-func ended(events []timeline.Event, pod string, from, until time.Time) (at time.Time, told bool) {
-	stopped := false // it said so itself
+// ended returns when Vault stopped in a deleted pod: it was unsealed, then no longer, and then the pod was gone. A
+// stopping Vault seals itself. A Vault that only times out may be busy, so that time is used only if no sealed status
+// was recorded. Events must be in time order.
+func ended(events []timeline.Event, pod string, from, until time.Time) (at time.Time, recorded bool) {
+	stopped := false // the pod itself reported sealed
 	for _, e := range timeline.Between(events, from, until) {
 		switch {
 		case e.Subject != pod:

@@ -32,11 +32,11 @@ func after(seconds float64) time.Time {
 	return noon.Add(time.Duration(seconds * float64(time.Second)))
 }
 
-// span is a time in which operations fail, in seconds after the fault.
+// span is a period in which operations fail, in seconds after the fault.
 type span struct{ from, to float64 }
 
-// steady are operations at a rate from 5 s before the fault until 30 s after, all of which
-// succeed at once but those in the spans.
+// steady returns operations at the given rate from 5 s before the fault until 30 s after it. All succeed immediately,
+// except those in the failing spans.
 func steady(rate float64, failing ...span) []timeline.Event {
 	var events []timeline.Event
 	for i := range int(35 * rate) {
@@ -50,14 +50,14 @@ func steady(rate float64, failing ...span) []timeline.Event {
 	return events
 }
 
-// killed is a trial of a kill; cut one of a cut that lasted 15 s.
+// killed is a trial in which the active Vault was killed.
 var killed = trial.Result{ID: "TEN-11#1", Kind: "process-kill", Target: "vault-0", Active: "vault-0", At: noon, Undone: after(10), End: after(30)}
 
-func TestFailuresInTheOutageAlone(t *testing.T) {
+func TestFailuresAreAllowedOnlyDuringTheOutage(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
 	hit := []moment{{"the injection", noon, noon, 8 * time.Second}}
 	cut := append(hit[:1:1], moment{"the end of the cut", after(15), after(15), 8 * time.Second})
-	drained := append(hit[:1:1], moment{"the end of the Vault", after(12), after(12), cutOff})
+	drained := append(hit[:1:1], moment{"the end of the Vault", after(12), after(12), shutdownBudget})
 	late := []moment{{"the injection", noon, after(6), 8 * time.Second}}
 	starved := killed
 	starved.Late = time.Second
@@ -99,8 +99,8 @@ func TestFailuresInTheOutageAlone(t *testing.T) {
 	}
 }
 
-// TestAHiccupIsNoOutage: one slow answer long after a fault is the machine's; a failure is not.
-func TestAHiccupIsNoOutage(t *testing.T) {
+// One slow response long after a fault is attributed to the machine. A failure is not.
+func TestOneSlowResponseIsNotAnOutage(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
 	hit := []moment{{"the injection", noon, noon, 8 * time.Second}}
 	s := series{name: "login", what: "logins", rate: 50, events: steady(50)}
@@ -117,11 +117,11 @@ func TestAHiccupIsNoOutage(t *testing.T) {
 	}
 }
 
-// TestSlowAnswersAfterACut: a failure when a Vault ends, and slow answers while its successor
-// starts some seconds later, are not one long outage. Slow answers alone do not end one.
-func TestSlowAnswersAfterACut(t *testing.T) {
+// A failure when Vault stops, and slow responses while its replacement starts a few seconds later, are not one long
+// outage. Slow responses by themselves do not end an outage.
+func TestSlowResponsesAfterAShutdown(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
-	moments := []moment{{"the injection", noon, noon, 8 * time.Second}, {"the end of the Vault", after(12), after(12), cutOff}}
+	moments := []moment{{"the injection", noon, noon, 8 * time.Second}, {"the end of the Vault", after(12), after(12), shutdownBudget}}
 	for from, want := range map[float64]string{17: "", 12.1: "within 3s of the end of the Vault"} {
 		s := series{name: "login", what: "logins", rate: 10, events: steady(10, span{12, 12.1})}
 		for i, e := range s.events {
@@ -137,8 +137,8 @@ func TestSlowAnswersAfterACut(t *testing.T) {
 
 func TestConnectionsToPostgresNeverFail(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
-	s := series{name: "postgres", what: "connections", rate: 4, spared: true, events: steady(4)}
-	s.events[3].LatencyMS = 4000 // a busy machine is slow, and refuses nobody
+	s := series{name: "postgres", what: "connections", rate: 4, independent: true, events: steady(4)}
+	s.events[3].LatencyMS = 4000 // a busy machine delays connections but does not refuse them
 	if err := s.judge(r, killed, nil); err != nil {
 		t.Error(err)
 	}
@@ -148,7 +148,7 @@ func TestConnectionsToPostgresNeverFail(t *testing.T) {
 	} {
 		s.events = steady(4, span{at, at + 0.2})
 		if err := s.enough(killed); err != nil {
-			t.Errorf("one that failed is no judgement: %v", err)
+			t.Errorf("a failure must not make the series inconclusive: %v", err)
 		}
 		if err := s.judge(r, killed, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("one failed: %v, want %q", err, want)
@@ -156,11 +156,10 @@ func TestConnectionsToPostgresNeverFail(t *testing.T) {
 	}
 }
 
-// TestALateDatabase: a machine that stands still is no proof against credentials, and excuses
-// none that were refused.
-func TestALateDatabase(t *testing.T) {
+// A timeout on a stalled machine does not show that credentials are invalid, but a stall does not excuse a rejection.
+func TestDatabaseTimeoutOnAStalledMachine(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
-	s := series{name: "postgres", what: "connections", rate: 4, spared: true, events: steady(4, span{1, 1.2})}
+	s := series{name: "postgres", what: "connections", rate: 4, independent: true, events: steady(4, span{1, 1.2})}
 	failed := slices.IndexFunc(s.events, func(e timeline.Event) bool { return !e.OK })
 	crowded := killed
 	crowded.Events = []timeline.Event{{At: after(1), Kind: timeline.Contention, Value: "30"}}
@@ -186,25 +185,25 @@ func TestFigures(t *testing.T) {
 	got := s.figures(killed)
 	want := map[string]float64{
 		"operations_total": 1750, "failed_total": 30, "slowest_ms": 300, "first_failed_ms": 1000, "last_failed_ms": 2980,
-		"outage_ms": 520, // the longer one, until the first good answer
+		"outage_ms": 520, // the longer one, until the first successful response
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	s = series{rate: 4, spared: true, events: steady(4)}
+	s = series{rate: 4, independent: true, events: steady(4)}
 	if got := s.figures(killed); !maps.Equal(got, map[string]float64{"operations_total": 140, "failed_total": 0, "slowest_ms": 20}) {
-		t.Errorf("of what is spared: %v", got)
+		t.Errorf("independent operations: %v", got)
 	}
 }
 
-func TestEnoughToTell(t *testing.T) {
+func TestEnoughOperations(t *testing.T) {
 	s := series{rate: 50, events: steady(50, span{0, 5})}
 	if err := s.enough(killed); err != nil {
 		t.Error(err)
 	}
 	s.rate = 60
 	if err := s.enough(killed); err == nil || !strings.Contains(err.Error(), "want at least 1890") {
-		t.Errorf("with fewer than were to be: %v", err)
+		t.Errorf("with too few operations: %v", err)
 	}
 	s = series{rate: 50, events: timeline.Between(steady(50), after(-3), after(60)), since: after(-3)}
 	if err := s.enough(killed); err != nil {
@@ -216,9 +215,9 @@ func TestEnoughToTell(t *testing.T) {
 	}
 }
 
-func TestVolleys(t *testing.T) {
+func TestPlanSteps(t *testing.T) {
 	for trials, want := range map[int]int{0: 5, 1: 5, 5: 5, 6: 10} {
-		steps := volleys([]string{"vault-0", "vault-1", "vault-2"}, trials, rand.New(rand.NewPCG(1, 2)))
+		steps := planSteps([]string{"vault-0", "vault-1", "vault-2"}, trials, rand.New(rand.NewPCG(1, 2)))
 		kinds := map[string]int{}
 		for i, s := range steps {
 			kinds[s.Kind]++
@@ -232,14 +231,14 @@ func TestVolleys(t *testing.T) {
 	}
 }
 
-func TestEachStepIsItsFault(t *testing.T) {
-	f := &fire{r: &conformance.Case{Budget: time.Second, Faults: &fault.Env{}, Target: &target.Target{}}}
+func TestEachStepCreatesItsFault(t *testing.T) {
+	f := &tenantLoad{r: &conformance.Case{Budget: time.Second, Faults: &fault.Env{}, Target: &target.Target{}}}
 	var states []target.PodState
 	for _, n := range []string{"0", "1", "2"} {
 		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-" + n}, Spec: corev1.PodSpec{NodeName: "node-" + n}}
 		states = append(states, target.PodState{Pod: pod, Zone: "zone-" + n})
 	}
-	for _, s := range volleys([]string{"vault-0", "vault-1", "vault-2"}, 1, rand.New(rand.NewPCG(1, 2))) {
+	for _, s := range planSteps([]string{"vault-0", "vault-1", "vault-2"}, 1, rand.New(rand.NewPCG(1, 2))) {
 		p := f.plan(s)
 		made, err := p.Make(context.Background(), states, states[1])
 		if err != nil {
@@ -256,28 +255,28 @@ func TestEachStepIsItsFault(t *testing.T) {
 			t.Errorf("%s is a %s of %s, want of %s", s, made.Kind(), made.Target(), want)
 		}
 	}
-	gone := f.plan(volleys([]string{"vault-9"}, 1, rand.New(rand.NewPCG(1, 2)))[1])
+	gone := f.plan(planSteps([]string{"vault-9"}, 1, rand.New(rand.NewPCG(1, 2)))[1])
 	if _, err := gone.Make(context.Background(), states, states[0]); err == nil || !strings.Contains(err.Error(), "pod vault-9 no longer exists") {
 		t.Errorf("a pod that is gone: %v", err)
 	}
 }
 
-func TestKeepStep(t *testing.T) {
+func TestCheckClockSkew(t *testing.T) {
 	entries := []journal.Entry{{Due: after(0), TookMS: 2000}, {Due: after(1), TookMS: 20}}
 	for seconds, want := range map[float64]string{2: "", 4.9: "", 5.1: "either it has stopped", 0.9: "its node's clock is wrong"} {
-		err := keepStep(entries, after(seconds))
+		err := checkClockSkew(entries, after(seconds))
 		if (want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%.1f s later: %v, want %q", seconds, err, want)
 		}
 	}
-	if err := keepStep(nil, noon); err == nil {
-		t.Error("an application that tells of nothing is in step")
+	if err := checkClockSkew(nil, noon); err == nil {
+		t.Error("got no error for an application without operations")
 	}
 }
 
-func TestTheRecordOfWhatTenantsSaw(t *testing.T) {
+func TestTenantOperationsAreLogged(t *testing.T) {
 	var file bytes.Buffer
-	f := &fire{record: timeline.New(&file)}
+	f := &tenantLoad{record: timeline.New(&file)}
 	f.keep(series{name: "login", events: steady(1, span{0, 1})}, series{name: "a_kv", events: steady(2)})
 	got, err := timeline.Read(&file)
 	if err != nil {
@@ -295,7 +294,7 @@ func TestTheRecordOfWhatTenantsSaw(t *testing.T) {
 	}
 }
 
-func TestTheApplicationsAreAsBusyAsIsJudged(t *testing.T) {
+func TestApplicationRatesMatchTheManifest(t *testing.T) {
 	text, err := fs.ReadFile(tenant.FS, "app/deployment.yaml")
 	if err != nil || !strings.Contains(string(text), fmt.Sprintf("- -rate=%d\n            - -postgres-rate=%d\n", appRate, connectRate)) {
 		t.Errorf("deploy/tenant does not tell the application of %d operations a second (%v)", appRate, err)
@@ -313,10 +312,10 @@ func TestTheLedger(t *testing.T) {
 	if b.current != "v-2" || b.changes != 1 {
 		t.Errorf("it came in last with %s after %d changes, want v-2 after 1", b.current, b.changes)
 	}
-	b.took([]workload.Account{{Name: "v-1", ValidUntil: after(10)}, {Name: "v-2", ValidUntil: after(60)}})
-	b.took([]workload.Account{{Name: "v-1", ValidUntil: after(10)}, {Name: "v-2", ValidUntil: after(100)}, {Name: "v-3", ValidUntil: after(160)}})
+	b.recordExpiries([]workload.Account{{Name: "v-1", ValidUntil: after(10)}, {Name: "v-2", ValidUntil: after(60)}})
+	b.recordExpiries([]workload.Account{{Name: "v-1", ValidUntil: after(10)}, {Name: "v-2", ValidUntil: after(100)}, {Name: "v-3", ValidUntil: after(160)}})
 	if b.renewals != 1 {
-		t.Errorf("%d renewals, want 1: another account is none", b.renewals)
+		t.Errorf("%d renewals, want 1: a new account is not a renewal", b.renewals)
 	}
 }
 
@@ -338,15 +337,15 @@ func TestEachLeaseHasItsAccount(t *testing.T) {
 		"a lease without one":  {[]string{"x", "y"}, []workload.Account{account("v-1", 60)}, "v-1", "Vault has 2 leases (x, y) and PostgreSQL has 1 accounts (v-1); want no lease whose account is lost"},
 		"not the one in use":   {[]string{"x"}, []workload.Account{account("v-1", 60)}, "v-2", "account v-2, which the application uses"},
 	} {
-		err := standing{tenant: "a", leases: c.leases, accounts: c.accounts}.accounted(c.current, noon)
+		err := leaseState{tenant: "a", leases: c.leases, accounts: c.accounts}.accounted(c.current, noon)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := (standing{tenant: "a"}).emptied(); err != nil {
+	if err := (leaseState{tenant: "a"}).emptied(); err != nil {
 		t.Error(err)
 	}
-	for _, s := range []standing{{leases: []string{"x"}}, {accounts: []workload.Account{account("v-1", 60)}}} {
+	for _, s := range []leaseState{{leases: []string{"x"}}, {accounts: []workload.Account{account("v-1", 60)}}} {
 		if err := s.emptied(); err == nil {
 			t.Errorf("%+v is nothing left", s)
 		}

@@ -18,12 +18,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// newcomer is the tenant that is being set up when the active is killed.
+// newcomer is the tenant that is being provisioned when the active Vault is killed.
 const newcomer = "vaultproof-c"
 
-// aims is how often it is tried to kill the active while an apply is under way: how long one
-// takes is known only roughly.
-const aims = 4
+// maxKillAttempts is how often the check tries to kill the active Vault during an apply, whose duration is known only
+// roughly.
+const maxKillAttempts = 4
 
 var ten12 = conformance.Check{
 	ID: "TEN-12", Area: area, Level: conformance.Must,
@@ -46,7 +46,7 @@ var _ = conformance.It(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return err
 	}
-	w, err := env.awaits(ctx, r)
+	w, err := env.newcomerWorkspace(ctx, r)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -55,8 +55,8 @@ var _ = conformance.It(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return r.CannotTell(fmt.Errorf("before the fault: %w", err))
 	}
 	r.Measure("apply_ms", float64(takes.Milliseconds()))
-	for aim := 1; aim <= aims; aim++ {
-		// The kill itself takes a moment to come about, so half an apply is late enough.
+	for aim := 1; aim <= maxKillAttempts; aim++ {
+		// The kill takes a moment, so start it within the first half of the apply.
 		after := time.Duration(r.Rand.Float64() * float64(takes) / 2)
 		cut, hit, err := interrupt(ctx, r, w, aim, after)
 		if err != nil {
@@ -80,11 +80,11 @@ var _ = conformance.It(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		}
 		return converged(cut, nil, left)
 	}
-	return r.Inconclusive("none of %d applies was still running when the active pod went down (an apply takes %s)", aims, trial.Round(takes))
+	return r.Inconclusive("none of %d applies was still running when the active pod went down (an apply takes %s)", maxKillAttempts, trial.Round(takes))
 })
 
-// awaits prepares the workspace of a tenant that is not there yet, and goes with the run.
-func (e *Env) awaits(ctx context.Context, r *conformance.Case) (*terraform.Workspace, error) {
+// newcomerWorkspace prepares the workspace of a tenant that does not exist yet. It is destroyed when the run ends.
+func (e *Env) newcomerWorkspace(ctx context.Context, r *conformance.Case) (*terraform.Workspace, error) {
 	t := e.Cluster.Tenant(newcomer)
 	if err := sweepVault(ctx, r.Target, []tenancy.Tenant{t}); err != nil {
 		return nil, err
@@ -93,12 +93,11 @@ func (e *Env) awaits(ctx context.Context, r *conformance.Case) (*terraform.Works
 	if err != nil {
 		return nil, err
 	}
-	r.AtEnd(w.Destroy) // it may have to take over what an interrupted apply left, which takes time
+	r.AtEnd(w.Destroy) // slow, because it may have to import what an interrupted apply left
 	return w, nil
 }
 
-// rehearse sets the tenant up undisturbed, takes it away again, and tells how long the
-// former takes.
+// rehearse provisions and removes the tenant without a fault, and returns how long the apply took.
 func rehearse(ctx context.Context, w *terraform.Workspace) (time.Duration, error) {
 	// The first command also runs init, which must not be timed. This one starts no provider.
 	if _, _, err := w.Versions(ctx); err != nil {
@@ -114,19 +113,19 @@ func rehearse(ctx context.Context, w *terraform.Workspace) (time.Duration, error
 		return 0, err
 	}
 	if len(left) > 0 {
-		return 0, fmt.Errorf("a plan after an uninterrupted apply would still %s", told(left))
+		return 0, fmt.Errorf("a plan after an uninterrupted apply would still %s", describeChanges(left))
 	}
 	return took, w.Destroy(ctx)
 }
 
-// apply is one that the active was to be killed in the midst of.
+// apply records a Terraform apply during which the active Vault was to be killed.
 type apply struct {
 	began, ended time.Time
 	err          error
 }
 
-// interrupt begins an apply and kills the active a while after. It reports whether the apply
-// was still under way when clients noticed.
+// interrupt starts an apply and kills the active Vault after a delay. It reports whether the apply was still running
+// when the outage began.
 func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace, n int, after time.Duration) (apply, bool, error) {
 	states, err := trial.WaitHealthy(ctx, r.Target)
 	if err != nil {
@@ -165,13 +164,12 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 	return cut, cut.met(probe.Outage(r.Log.Events(), blow.At(), time.Now())), nil
 }
 
-// met reports whether an outage fell into the time of the apply.
+// met reports whether an outage overlapped the apply.
 func (a apply) met(outage probe.Window) bool {
 	return outage.Failed > 0 && outage.Start.Before(a.ended) && outage.End.After(a.began)
 }
 
-// converged judges what came after an apply that was cut short: the next one, and what a plan
-// would still change.
+// converged checks that the apply after an interrupted one succeeded, and that the following plan is empty.
 func converged(cut apply, again error, left []terraform.Change) error {
 	ended := "without an error"
 	if cut.err != nil {
@@ -181,13 +179,13 @@ func converged(cut apply, again error, left []terraform.Change) error {
 	case again != nil:
 		return fmt.Errorf("an apply during which the active pod was killed ended at %s %s, and the next apply failed: %w; want the next apply to complete it", clock(cut.ended), ended, again)
 	case len(left) > 0:
-		return fmt.Errorf("an apply during which the active pod was killed ended at %s %s, and after the next apply a plan would still %s; want an empty plan", clock(cut.ended), ended, told(left))
+		return fmt.Errorf("an apply during which the active pod was killed ended at %s %s, and after the next apply a plan would still %s; want an empty plan", clock(cut.ended), ended, describeChanges(left))
 	}
 	return nil
 }
 
-// told lists changes in words.
-func told(changes []terraform.Change) string {
+// describeChanges formats changes for a message.
+func describeChanges(changes []terraform.Change) string {
 	var words []string
 	for _, c := range changes {
 		words = append(words, c.String())

@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/terraform"
 )
 
-func TestAnApplyMeetsAnOutage(t *testing.T) {
+func TestApplyOverlapsOutage(t *testing.T) {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	window := func(from, to, failed int) probe.Window {
 		return probe.Window{Start: at.Add(time.Duration(from) * time.Second), End: at.Add(time.Duration(to) * time.Second), Failed: failed}
@@ -20,11 +20,11 @@ func TestAnApplyMeetsAnOutage(t *testing.T) {
 		outage probe.Window
 		want   bool
 	}{
-		"in the midst":    {window(12, 14, 3), true},
-		"to the end":      {window(14, 18, 3), true},
-		"over before":     {window(5, 9, 3), false},
-		"begins after":    {window(16, 18, 3), false},
-		"nobody suffered": {probe.Window{}, false},
+		"in the midst": {window(12, 14, 3), true},
+		"to the end":   {window(14, 18, 3), true},
+		"over before":  {window(5, 9, 3), false},
+		"begins after": {window(16, 18, 3), false},
+		"no outage":    {probe.Window{}, false},
 	} {
 		if got := a.met(c.outage); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)

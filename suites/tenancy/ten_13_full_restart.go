@@ -13,8 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// How long Vault is away when all its pods are lost is RES-08's matter. This is what tenants
-// find when it is back.
+// RES-08 checks the length of the outage when all pods are lost. This check verifies the tenants' data afterward.
 var ten13 = conformance.Check{
 	ID: "TEN-13", Area: area, Level: conformance.Must,
 	Assertion: "after all Vault pods are killed, a tenant's token, secrets, key, lease and PostgreSQL accounts are unchanged, and the Terraform plan is empty",
@@ -43,8 +42,8 @@ var _ = conformance.It(ten13, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return err
 	}
-	var all []*holding
-	var before []estate
+	var all []*tenantData
+	var before []tenantSnapshot
 	for _, t := range env.both() {
 		h, err := env.hold(ctx, r, database, t)
 		if err != nil {
@@ -77,7 +76,7 @@ var _ = conformance.It(ten13, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return nil
 })
 
-// everyPod chooses to kill all pods of Vault.
+// everyPod returns a Plan.Make function that kills all Vault pods.
 func everyPod(r *conformance.Case) func(context.Context, []target.PodState, target.PodState) (fault.Fault, error) {
 	return func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 		all := &fault.AllPodsDelete{Env: r.Faults}
@@ -88,8 +87,8 @@ func everyPod(r *conformance.Case) func(context.Context, []target.PodState, targ
 	}
 }
 
-// unchanged judges whether Terraform finds a tenant as it set it up.
-func (e *Env) unchanged(ctx context.Context, h *holding, when string) error {
+// unchanged checks that the tenant's Terraform plan is empty.
+func (e *Env) unchanged(ctx context.Context, h *tenantData, when string) error {
 	changes, err := plan(ctx, e.Terraform(h.tenant))
 	if err != nil {
 		return fmt.Errorf("tenant %s: %w", h.tenant.Name, err)

@@ -16,23 +16,23 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// inTrust is what a tenant has encrypted. It is no secret.
-const inTrust = "what a tenant had Vault encrypt"
+// samplePlaintext is the text that a tenant encrypts. It is not a secret.
+const samplePlaintext = "what a tenant had Vault encrypt"
 
-// holding is a tenant with a token, a secret, a ciphertext and a lease.
-type holding struct {
+// tenantData holds a tenant's token, secret, ciphertext and lease.
+type tenantData struct {
 	tenant     tenancy.Tenant
-	client     *api.Client // bears the token
+	client     *api.Client // uses the token
 	database   *workload.Database
 	ciphertext string
 	lease      string // its id
 }
 
-// secretAt is where the tenant keeps the secret.
-func (h *holding) secretAt() string { return h.tenant.KV + "/data/vaultproof/ten-13" }
+// secretAt returns the path of the tenant's secret.
+func (h *tenantData) secretAt() string { return h.tenant.KV + "/data/vaultproof/ten-13" }
 
-// hold has a tenant log in and get all that. It goes with the check.
-func (e *Env) hold(ctx context.Context, r *conformance.Case, database *workload.Database, t tenancy.Tenant) (*holding, error) {
+// hold logs in as a tenant and creates its data, which is cleaned up when the check ends.
+func (e *Env) hold(ctx context.Context, r *conformance.Case, database *workload.Database, t tenancy.Tenant) (*tenantData, error) {
 	if err := e.place(ctx, r, database, t); err != nil {
 		return nil, err
 	}
@@ -40,22 +40,22 @@ func (e *Env) hold(ctx context.Context, r *conformance.Case, database *workload.
 	if err != nil {
 		return nil, err
 	}
-	login := e.hear(ctx, attempt{mount: t.Mount, role: t.Role, jwt: jwt})
+	login := e.loginWithRetry(ctx, attempt{mount: t.Mount, role: t.Role, jwt: jwt})
 	if login.err != nil {
 		return nil, login.err
 	}
 	auth := login.auth
-	r.Defer(func(ctx context.Context) error { return e.giveBack(ctx, auth) })
+	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, auth) })
 	client, err := e.Door.Client(auth.ClientToken)
 	if err != nil {
 		return nil, err
 	}
-	h := &holding{tenant: t, client: client, database: database}
+	h := &tenantData{tenant: t, client: client, database: database}
 	secret := request{http.MethodPut, h.secretAt(), map[string]any{"data": map[string]any{"of": t.Name}}}
 	if err := e.firstWrite(ctx, func(ctx context.Context) int { return secret.do(ctx, client) }); err != nil {
 		return nil, err
 	}
-	if h.ciphertext, err = h.turn(ctx, "encrypt", map[string]any{"plaintext": base64.StdEncoding.EncodeToString([]byte(inTrust))}, "ciphertext"); err != nil {
+	if h.ciphertext, err = h.callTransit(ctx, "encrypt", map[string]any{"plaintext": base64.StdEncoding.EncodeToString([]byte(samplePlaintext))}, "ciphertext"); err != nil {
 		return nil, err
 	}
 	account, err := client.Logical().ReadWithContext(ctx, t.Database+"/creds/"+t.Role)
@@ -69,8 +69,8 @@ func (e *Env) hold(ctx context.Context, r *conformance.Case, database *workload.
 	return h, nil
 }
 
-// turn sends something to the tenant's transit engine, and returns a field of the answer.
-func (h *holding) turn(ctx context.Context, action string, in map[string]any, out string) (string, error) {
+// callTransit sends a request to the tenant's transit engine and returns one field of the response.
+func (h *tenantData) callTransit(ctx context.Context, action string, in map[string]any, out string) (string, error) {
 	path := h.tenant.Transit + "/" + action + "/app"
 	answer, err := h.client.Logical().WriteWithContext(ctx, path, in)
 	if err != nil {
@@ -84,18 +84,18 @@ func (h *holding) turn(ctx context.Context, action string, in map[string]any, ou
 	return "", fmt.Errorf("tenant %s: the response from %s has no %s", h.tenant.Name, path, out)
 }
 
-// estate is what a tenant finds of its own.
-type estate struct {
+// tenantSnapshot is a tenant's data as read at one time.
+type tenantSnapshot struct {
 	accessor string   // of the token
-	expires  string   // when that ends, as Vault tells it
-	policies []string // of it
+	expires  string   // the token's expire_time
+	policies []string // of the token
 	secret   string
 	text     string   // decrypted
 	accounts []string // in PostgreSQL
 }
 
 // look retries timeouts and server errors: the check is about data, not about latency.
-func (h *holding) look(ctx context.Context) (s estate, err error) {
+func (h *tenantData) look(ctx context.Context) (s tenantSnapshot, err error) {
 	err = retry(ctx, func() error {
 		s, err = h.use(ctx)
 		return err
@@ -103,9 +103,9 @@ func (h *holding) look(ctx context.Context) (s estate, err error) {
 	return s, err
 }
 
-// use uses everything once, with the token that the tenant got at first.
-func (h *holding) use(ctx context.Context) (estate, error) {
-	var s estate
+// use reads or uses each item once, with the tenant's original token.
+func (h *tenantData) use(ctx context.Context) (tenantSnapshot, error) {
+	var s tenantSnapshot
 	token, err := h.client.Auth().Token().LookupSelfWithContext(ctx)
 	if err != nil {
 		return s, fmt.Errorf("tenant %s: looking up its token: %w", h.tenant.Name, err)
@@ -119,11 +119,11 @@ func (h *holding) use(ctx context.Context) (estate, error) {
 	if err != nil {
 		return s, fmt.Errorf("tenant %s: reading %s: %w", h.tenant.Name, h.secretAt(), err)
 	}
-	if kept != nil { // else it stays empty, which differs
+	if kept != nil { // otherwise it stays empty and fails the comparison
 		data, _ := kept.Data["data"].(map[string]any)
 		s.secret, _ = data["of"].(string)
 	}
-	encoded, err := h.turn(ctx, "decrypt", map[string]any{"ciphertext": h.ciphertext}, "plaintext")
+	encoded, err := h.callTransit(ctx, "decrypt", map[string]any{"ciphertext": h.ciphertext}, "plaintext")
 	if err != nil {
 		return s, err
 	}
@@ -142,15 +142,15 @@ func (h *holding) use(ctx context.Context) (estate, error) {
 	return s, err
 }
 
-// kept judges what a tenant finds, when it had this before.
-func (before estate) kept(after estate) error {
+// kept checks that a tenant's data is unchanged.
+func (before tenantSnapshot) kept(after tenantSnapshot) error {
 	var lost []error
 	differ := func(what, was, is string) {
 		if was != is {
 			lost = append(lost, fmt.Errorf("%s is %q, previously %q", what, is, was))
 		}
 	}
-	if before.accessor != after.accessor || after.accessor == "" { // whoever has it may end the token
+	if before.accessor != after.accessor || after.accessor == "" { // not printed, because an accessor can revoke its token
 		lost = append(lost, errors.New("its token has a different accessor, or none"))
 	}
 	differ("its token's expiry time", before.expires, after.expires)

@@ -12,23 +12,23 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestWhatATenantLosesIsSeen(t *testing.T) {
-	has := func() estate {
-		return estate{accessor: "x", expires: "2026-05-01T13:00:00Z", policies: []string{"b", "a"}, secret: "of a", text: inTrust, accounts: []string{"v-1"}}
+func TestLostTenantDataIsDetected(t *testing.T) {
+	has := func() tenantSnapshot {
+		return tenantSnapshot{accessor: "x", expires: "2026-05-01T13:00:00Z", policies: []string{"b", "a"}, secret: "of a", text: samplePlaintext, accounts: []string{"v-1"}}
 	}
 	turned := has()
 	slices.Reverse(turned.policies)
 	if err := has().kept(turned); err != nil {
 		t.Errorf("all is there: %v", err)
 	}
-	for want, lose := range map[string]func(*estate){
-		"a different accessor": func(s *estate) { s.accessor = "y" },
-		`its token's expiry time is "2026-05-01T14:00:00Z", previously "2026-05-01T13:00:00Z"`: func(s *estate) { s.expires = "2026-05-01T14:00:00Z" },
-		`its token's policy list is "a", previously "a, b"`:                                    func(s *estate) { s.policies = []string{"a"} },
-		`its secret is "", previously "of a"`:                                                  func(s *estate) { s.secret = "" },
-		"its decrypted text is":                                                                func(s *estate) { s.text = "x" },
-		`PostgreSQL accounts is "", previously "v-1"`:                                          func(s *estate) { s.accounts = nil },
-		`PostgreSQL accounts is "v-1, v-2", previously "v-1"`:                                  func(s *estate) { s.accounts = append(s.accounts, "v-2") },
+	for want, lose := range map[string]func(*tenantSnapshot){
+		"a different accessor": func(s *tenantSnapshot) { s.accessor = "y" },
+		`its token's expiry time is "2026-05-01T14:00:00Z", previously "2026-05-01T13:00:00Z"`: func(s *tenantSnapshot) { s.expires = "2026-05-01T14:00:00Z" },
+		`its token's policy list is "a", previously "a, b"`:                                    func(s *tenantSnapshot) { s.policies = []string{"a"} },
+		`its secret is "", previously "of a"`:                                                  func(s *tenantSnapshot) { s.secret = "" },
+		"its decrypted text is":                                                                func(s *tenantSnapshot) { s.text = "x" },
+		`PostgreSQL accounts is "", previously "v-1"`:                                          func(s *tenantSnapshot) { s.accounts = nil },
+		`PostgreSQL accounts is "v-1, v-2", previously "v-1"`:                                  func(s *tenantSnapshot) { s.accounts = append(s.accounts, "v-2") },
 	} {
 		broken := has()
 		lose(&broken)
@@ -36,7 +36,7 @@ func TestWhatATenantLosesIsSeen(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	if err := (estate{}).kept(estate{}); err == nil {
+	if err := (tenantSnapshot{}).kept(tenantSnapshot{}); err == nil {
 		t.Error("a token without an accessor passes for the same one")
 	}
 }

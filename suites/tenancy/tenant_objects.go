@@ -15,17 +15,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// own are the labels of what a tenant of ours has in its cluster, whichever run made it.
+// own are the labels of our tenants' objects, regardless of the run that created them.
 var own = map[string]string{target.ManagedBy: target.ManagedByValue}
 
-// createTenantObjects makes a tenant's namespace and its service account, which may have its token
-// reviewed. What is there already will do.
+// createTenantObjects creates a tenant's namespace and a service account that may create TokenReviews. It reuses
+// existing objects.
 func (e *Env) createTenantObjects(ctx context.Context, t tenancy.Tenant) error {
 	client := e.Cluster.Client
 	if err := kube.OwnNamespace(ctx, client, t.Namespace); err != nil {
 		return fmt.Errorf("creating the namespace of tenant %s in the tenant cluster: %w", t.Name, err)
 	}
-	// An application that a dead run left would log in again, and get accounts in the database.
+	// An application left by an interrupted run would log in again and get database accounts.
 	deployments := client.AppsV1().Deployments(t.Namespace)
 	if err := deployments.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}); err != nil {
 		return fmt.Errorf("deleting the Deployments of tenant %s left by an earlier run: %w", t.Name, err)
@@ -39,7 +39,7 @@ func (e *Env) createTenantObjects(ctx context.Context, t tenancy.Tenant) error {
 	return bind(ctx, client, binding)
 }
 
-// deleteTenantObjects deletes what the tenants have in their cluster.
+// deleteTenantObjects deletes the tenants' objects from their cluster.
 func (e *Env) deleteTenantObjects(ctx context.Context) error {
 	client := e.Cluster.Client
 	var errs []error

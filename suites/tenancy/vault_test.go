@@ -31,8 +31,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// reviewing is an API server that makes tokens and reviews them, and does nothing else.
-type reviewing struct {
+// fakeAPIServer is an API server that only issues and reviews tokens.
+type fakeAPIServer struct {
 	t      *testing.T
 	key    *ecdsa.PrivateKey
 	server *httptest.Server
@@ -42,20 +42,20 @@ type reviewing struct {
 	mute chan struct{}
 }
 
-func newReviewing(t *testing.T) *reviewing {
+func newFakeAPIServer(t *testing.T) *fakeAPIServer {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &reviewing{t: t, key: key}
+	a := &fakeAPIServer{t: t, key: key}
 	a.server = httptest.NewTLSServer(http.HandlerFunc(a.review))
 	t.Cleanup(a.server.Close)
 	return a
 }
 
-// token is one of a service account, as an API server makes it.
-func (a *reviewing) token(namespace, account, audience string, lasting time.Duration) string {
+// token issues a service account token.
+func (a *fakeAPIServer) token(namespace, account, audience string, lasting time.Duration) string {
 	a.t.Helper()
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: a.key}, (&jose.SignerOptions{}).WithHeader("kid", "k"))
 	if err != nil {
@@ -73,8 +73,8 @@ func (a *reviewing) token(namespace, account, audience string, lasting time.Dura
 	return token
 }
 
-// good reports whether this cluster made a token that still counts, and for whom it is.
-func (a *reviewing) good(token string) (user string, audience []string) {
+// good returns the user and audience of a valid token issued by this server, or "" and nil for any other.
+func (a *fakeAPIServer) good(token string) (user string, audience []string) {
 	parsed, err := jwt.ParseSigned(token, []jose.SignatureAlgorithm{jose.ES256})
 	if err != nil {
 		return "", nil
@@ -91,7 +91,7 @@ func (a *reviewing) good(token string) (user string, audience []string) {
 	return claims.Subject, claims.Audience
 }
 
-func (a *reviewing) review(w http.ResponseWriter, q *http.Request) {
+func (a *fakeAPIServer) review(w http.ResponseWriter, q *http.Request) {
 	if mute := a.silence(); mute != nil {
 		select {
 		case <-mute:
@@ -116,14 +116,14 @@ func (a *reviewing) review(w http.ResponseWriter, q *http.Request) {
 	_ = json.NewEncoder(w).Encode(review)
 }
 
-func (a *reviewing) silence() chan struct{} {
+func (a *fakeAPIServer) silence() chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.mute
 }
 
 // tenantOn sets a tenant up on a real Vault, as the Terraform module does.
-func tenantOn(t *testing.T, v *vaulttest.Vault, a *reviewing) *Env {
+func tenantOn(t *testing.T, v *vaulttest.Vault, a *fakeAPIServer) *Env {
 	t.Helper()
 	tenant := tenancy.NewTenant("a")
 	root := v.Root()
@@ -160,11 +160,11 @@ func tenantOn(t *testing.T, v *vaulttest.Vault, a *reviewing) *Env {
 	return &Env{Door: door, A: tenant, B: tenancy.NewTenant("b")}
 }
 
-// What Vault really answers to each kind of stranger, if there is a Vault at hand; and that a
-// role without bounds lets them in, which is what the check is for.
-func TestStrangersOnARealVault(t *testing.T) {
+// A real Vault rejects each kind of unauthorized login. With an unrestricted role it accepts one, which the check
+// detects.
+func TestUnauthorizedLoginsOnARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
-	a := newReviewing(t)
+	a := newFakeAPIServer(t)
 	e := tenantOn(t, v, a)
 	right := a.token(e.A.Namespace, e.A.ServiceAccount, e.A.Audience, time.Hour)
 	login := func(what, token string) attempt {
@@ -197,7 +197,7 @@ func TestStrangersOnARealVault(t *testing.T) {
 	} {
 		outcomes = append(outcomes, e.try(t.Context(), stranger))
 	}
-	if err := silent(outcomes); err != nil {
+	if err := requireDefinite(outcomes); err != nil {
 		t.Error(err)
 	}
 	if err := refused(outcomes); err != nil {
@@ -207,15 +207,14 @@ func TestStrangersOnARealVault(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := refused([]outcome{e.try(t.Context(), elsewhere)}); err == nil || !strings.Contains(err.Error(), "another namespace got a token") {
-		t.Errorf("a role for every namespace: %v, want to be told who gets in", err)
+		t.Errorf("a role for every namespace: %v, want an error that names the accepted login", err)
 	}
 }
 
-// An API server that says nothing keeps nobody waiting longer than he wants to, and lets
-// nobody in.
-func TestASilentAPIServerOnARealVault(t *testing.T) {
+// With an unresponsive API server, a login fails at the client's timeout.
+func TestUnresponsiveAPIServerOnARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
-	a := newReviewing(t)
+	a := newFakeAPIServer(t)
 	e := tenantOn(t, v, a)
 	right := attempt{what: "the right one", mount: e.A.Mount, role: e.A.Role, jwt: a.token(e.A.Namespace, e.A.ServiceAccount, e.A.Audience, time.Hour)}
 	a.mu.Lock()
@@ -235,10 +234,10 @@ func TestASilentAPIServerOnARealVault(t *testing.T) {
 	}
 }
 
-// Each kind of change to what tokens are reviewed with is made while somebody logs in.
+// Each kind of change to the TokenReview credentials is made while logins are running.
 func TestARotationOnARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
-	a := newReviewing(t)
+	a := newFakeAPIServer(t)
 	e := tenantOn(t, v, a)
 	config, err := v.Root().Logical().Read(configPath(e.A))
 	if err != nil {
@@ -258,7 +257,7 @@ func TestARotationOnARealVault(t *testing.T) {
 	rotate := func(steps ...func() error) error {
 		var inFlight sync.RWMutex
 		var ended atomic.Int64
-		logins := flowing(t.Context(), time.Second/loginRate, func(ctx context.Context) outcome {
+		logins := startFlow(t.Context(), time.Second/loginRate, func(ctx context.Context) outcome {
 			inFlight.RLock()
 			defer inFlight.RUnlock()
 			defer ended.Add(1)
@@ -282,7 +281,7 @@ func TestARotationOnARealVault(t *testing.T) {
 			}
 			settle()
 		}
-		return costless(logins.end())
+		return allSucceeded(logins.end())
 	}
 	set := func(field, value string) func() error {
 		return func() error { return turn.configure(t.Context(), map[string]any{field: value}) }
@@ -306,14 +305,14 @@ func TestARotationOnARealVault(t *testing.T) {
 		t.Error(err)
 	}
 	if rotate(set("token_reviewer_jwt", first), back) == nil {
-		t.Error("a reviewer that is revoked already costs no login")
+		t.Error("no login failed with a revoked reviewer token")
 	}
 }
 
 // A lease that a login leaves has to be revoked when it expires, which is during a later check.
 func TestBatchTokensLeaveNoLeaseOnARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
-	a := newReviewing(t)
+	a := newFakeAPIServer(t)
 	e := tenantOn(t, v, a)
 	right := attempt{what: "the right one", mount: e.A.Mount, role: e.A.Role, jwt: a.token(e.A.Namespace, e.A.ServiceAccount, e.A.Audience, time.Hour)}
 	leasesAfterLogin := func() int {
