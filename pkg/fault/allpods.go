@@ -58,7 +58,7 @@ type allDeleted struct {
 	owners map[string]types.UID
 }
 
-// successor returns the pod that replaces the one with this name, other than those that are taken.
+// successor returns the replacement of the named pod, skipping the pods in taken.
 func (d *allDeleted) successor(ctx context.Context, name string, taken map[types.UID]bool) (*corev1.Pod, error) {
 	pods := d.fault.Env.Client.CoreV1().Pods(d.fault.Env.Namespace)
 	owner, renamed := d.owners[name]
@@ -79,12 +79,11 @@ func (d *allDeleted) successor(ctx context.Context, name string, taken map[types
 	return nil, fmt.Errorf("no replacement of pod %s is running yet", name)
 }
 
-// Patience is what the successors may take to be placed and started.
+// Patience returns the time that the replacements may take to be scheduled and started.
 func (d *allDeleted) Patience() time.Duration { return successorTimeout }
 
-// Witness waits until every pod has a successor whose container the kubelet
-// started. That a forced pod is gone from the API server
-// would prove nothing: it is taken off the list before it is stopped.
+// Witness waits until every pod has a replacement with a running container. A force-deleted pod disappears from the
+// API server before it is stopped, so its absence proves nothing.
 func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
 	seen := "the API server did not respond in time"
 	var started []string
@@ -97,9 +96,9 @@ func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
 				if ctx.Err() == nil {
 					seen = err.Error()
 				}
-				return false, nil // the deadline decides
+				return false, nil // retry until the deadline
 			}
-			evidence, ok := succeeded(pod, d.uids[name], d.fault.Env.Container)
+			evidence, ok := replacementRunning(pod, d.uids[name], d.fault.Env.Container)
 			if !ok {
 				seen = evidence
 				return false, nil
@@ -114,9 +113,9 @@ func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
 	return Witness{Evidence: strings.Join(started, "; "), At: time.Now()}, nil
 }
 
-// succeeded judges whether pod is another one than that with the UID, with a
-// container that runs. When it was started is by the node's clock, and proves nothing.
-func succeeded(pod *corev1.Pod, old types.UID, container string) (evidence string, ok bool) {
+// replacementRunning reports whether pod has a UID other than old and a running container. It ignores the start time,
+// which comes from the node's clock.
+func replacementRunning(pod *corev1.Pod, old types.UID, container string) (evidence string, ok bool) {
 	if evidence, gone := replaced(pod.Name, old, pod.UID); !gone {
 		return evidence, false
 	}

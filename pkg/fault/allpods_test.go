@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-func TestSucceeded(t *testing.T) {
+func TestReplacementRunning(t *testing.T) {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 5e8, time.UTC)
 	running := func(since time.Time) corev1.ContainerState {
 		return corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(since)}}
@@ -22,7 +22,7 @@ func TestSucceeded(t *testing.T) {
 		state corev1.ContainerState
 		want  bool
 	}{
-		"started anew":         {"new", running(at.Add(3 * time.Second)), true},
+		"replaced":             {"new", running(at.Add(3 * time.Second)), true},
 		"in the same second":   {"new", running(at.Truncate(time.Second)), true},
 		"the same pod":         {"old", running(at.Add(3 * time.Second)), false},
 		"not started":          {"new", corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{}}, false},
@@ -35,11 +35,11 @@ func TestSucceeded(t *testing.T) {
 			pod.UID = "old"
 		}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "vault", State: c.state}}
-		if evidence, got := succeeded(pod, "old", "vault"); got != c.want {
+		if evidence, got := replacementRunning(pod, "old", "vault"); got != c.want {
 			t.Errorf("%s: %t (%s), want %t", name, got, evidence, c.want)
 		}
 	}
-	if _, ok := succeeded(&corev1.Pod{}, "old", "vault"); ok {
+	if _, ok := replacementRunning(&corev1.Pod{}, "old", "vault"); ok {
 		t.Error("a pod without containers counts as started")
 	}
 }
@@ -69,8 +69,8 @@ func TestAllPodsDelete(t *testing.T) {
 	}
 }
 
-// The witness of a forced deletion is the start of the next pod, whose disk a cloud may have to move first.
-func TestForcedDeletionsWaitForADiskThatMoves(t *testing.T) {
+// The witness of a forced deletion is the start of the replacement, whose cloud disk may have to be reattached first.
+func TestForcedDeletionsAllowTimeToReattachDisks(t *testing.T) {
 	for name, hit := range map[string]Patient{"one pod": &podDeleted{fault: &PodDelete{Force: true}}, "all pods": &allDeleted{}} {
 		if got := hit.Patience(); got < 5*time.Minute {
 			t.Errorf("%s: the next one has %s to start, want some minutes", name, got)

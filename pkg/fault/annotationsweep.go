@@ -14,22 +14,22 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// sweepMarks undoes what runs did to objects that are not their own, by the marks that
-// they left there: a journal may be gone with the machine that it was on.
+// sweepMarks uses the runs' annotations to undo their changes to objects that they do not own, because a journal may
+// have been lost with its machine.
 func (r *recovery) sweepMarks(ctx context.Context) {
 	r.fail(r.sweepCordons(ctx))
 	r.fail(r.sweepHolds(ctx))
 	r.fail(r.sweepRoles(ctx))
 }
 
-// whose reports whether a mark may be taken away.
-type whose func(ctx context.Context, mark string) bool
+// markFilter reports whether an annotation with this value may be removed.
+type markFilter func(ctx context.Context, mark string) bool
 
-// ofRun reports whether a run set the mark: a person's has other words.
+// ofRun reports whether a run, rather than an operator, set the annotation.
 func ofRun(_ context.Context, mark string) bool { return strings.HasPrefix(mark, reason("")) }
 
-// deadMark reports whether a run set the mark that is not alive. What a journal has open may
-// have been undone from elsewhere, and done again by a run that is alive.
+// deadMark reports whether a dead run set the annotation. An open journal entry is not enough: it may have been undone
+// from another machine, and a live run may have made the same change since.
 func (r *recovery) deadMark(ctx context.Context, mark string) bool {
 	return ofRun(ctx, mark) && !r.spares(ctx, strings.TrimPrefix(mark, reason("")))
 }
@@ -37,7 +37,7 @@ func (r *recovery) deadMark(ctx context.Context, mark string) bool {
 func (r *recovery) sweepCordons(ctx context.Context) error {
 	nodes, err := r.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return unlisted("nodes", err)
+		return listError("nodes", err)
 	}
 	for _, n := range nodes.Items {
 		if r.deadMark(ctx, n.Annotations[cordonAnnotation]) {
@@ -50,7 +50,7 @@ func (r *recovery) sweepCordons(ctx context.Context) error {
 func (r *recovery) sweepHolds(ctx context.Context) error {
 	pods, err := r.client.CoreV1().Pods("").List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return unlisted("pods", err)
+		return listError("pods", err)
 	}
 	for _, p := range pods.Items {
 		if r.deadMark(ctx, p.Annotations[HoldAnnotation]) {
@@ -63,7 +63,7 @@ func (r *recovery) sweepHolds(ctx context.Context) error {
 func (r *recovery) sweepRoles(ctx context.Context) error {
 	roles, err := r.client.RbacV1().Roles("").List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return unlisted("Roles", err)
+		return listError("Roles", err)
 	}
 	for _, role := range roles.Items {
 		if _, marked := role.Annotations[rulesAnnotation]; !marked || r.spares(ctx, role.Annotations[runLabel]) {
@@ -80,9 +80,9 @@ func (r *recovery) sweepRoles(ctx context.Context) error {
 	return nil
 }
 
-// lacksPatch reports whether the rules that a Role had, by its mark, are those it has and
-// the right to patch pods, no more. Without a journal the mark is all there is, and
-// whoever may annotate a Role could have himself given any right by it.
+// lacksPatch reports whether the original rules in a Role's annotation differ from its current rules only by the
+// permission to patch pods. Without a journal the annotation is the only evidence, and a user who may annotate a Role
+// must not be able to gain other permissions through it.
 func lacksPatch(role *rbacv1.Role) bool {
 	var before []rbacv1.PolicyRule
 	if err := json.Unmarshal([]byte(role.Annotations[rulesAnnotation]), &before); err != nil {
@@ -90,8 +90,8 @@ func lacksPatch(role *rbacv1.Role) bool {
 	}
 	for _, rule := range before {
 		_, cut := withoutPatch([]rbacv1.PolicyRule{rule})
-		podsAlone := slices.Equal(rule.APIGroups, []string{""}) && slices.Equal(rule.Resources, []string{"pods"})
-		if cut && (!podsAlone || slices.Contains(rule.Verbs, rbacv1.VerbAll)) {
+		onlyPods := slices.Equal(rule.APIGroups, []string{""}) && slices.Equal(rule.Resources, []string{"pods"})
+		if cut && (!onlyPods || slices.Contains(rule.Verbs, rbacv1.VerbAll)) {
 			return false
 		}
 	}
@@ -99,9 +99,9 @@ func lacksPatch(role *rbacv1.Role) bool {
 	return cut && equality.Semantic.DeepEqual(left, role.Rules)
 }
 
-// unlisted is what becomes of a list that failed. A user without the right to it can
-// hardly have left a mark there.
-func unlisted(what string, err error) error {
+// listError wraps the error of a list request, and only logs a missing permission. A user who may not list a resource
+// is unlikely to have annotated it.
+func listError(what string, err error) error {
 	if apierrors.IsForbidden(err) {
 		slog.Warn("cannot check "+what+" for changes left by dead runs: grant permission to list them", "why", err.Error())
 		return nil

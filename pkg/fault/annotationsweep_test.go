@@ -23,7 +23,7 @@ func marked(name, annotation, value string) metav1.ObjectMeta {
 	return meta
 }
 
-// cutRole is a Role that has these rules now, and had others by its mark.
+// cutRole returns a Role with the rules now, whose annotation records the rules before.
 func cutRole(t *testing.T, name string, before, now []rbacv1.PolicyRule) *rbacv1.Role {
 	t.Helper()
 	text, err := json.Marshal(before)
@@ -33,7 +33,7 @@ func cutRole(t *testing.T, name string, before, now []rbacv1.PolicyRule) *rbacv1
 	return &rbacv1.Role{ObjectMeta: marked(name, rulesAnnotation, string(text)), Rules: now}
 }
 
-// markedCluster has what runs and people did to nodes, pods and Roles.
+// markedCluster has nodes, pods and Roles that runs and operators have changed.
 func markedCluster(t *testing.T) *fake.Clientset {
 	t.Helper()
 	whole, cut := []rbacv1.PolicyRule{rule("get", "patch")}, []rbacv1.PolicyRule{rule("get")}
@@ -49,7 +49,7 @@ func markedCluster(t *testing.T) *fake.Clientset {
 	)
 }
 
-// A workspace that is thrown away takes the journal with it.
+// The journal is lost when its workspace is deleted.
 func TestRecoverFindsMarksWithoutAJournal(t *testing.T) {
 	client := markedCluster(t)
 	r := &recovery{client: client, chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()}
@@ -72,7 +72,7 @@ func TestRecoverFindsMarksWithoutAJournal(t *testing.T) {
 	}
 }
 
-func TestRecoverGoesOnWithoutTheRightToList(t *testing.T) {
+func TestRecoverContinuesWithoutListPermissions(t *testing.T) {
 	client := markedCluster(t)
 	for _, resource := range []string{"nodes", "roles"} {
 		client.PrependReactor("list", resource, func(clienttesting.Action) (bool, runtime.Object, error) {
@@ -86,8 +86,8 @@ func TestRecoverGoesOnWithoutTheRightToList(t *testing.T) {
 	}
 }
 
-// Whoever may annotate a Role must not be given rights by that.
-func TestAMarkGivesBackPatchingPodsAlone(t *testing.T) {
+// Permission to annotate a Role must not allow privilege escalation.
+func TestAnnotationRestoresOnlyThePodPatchPermission(t *testing.T) {
 	others := rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods", "secrets"}, Verbs: []string{"patch"}}
 	for name, test := range map[string]struct {
 		before, now []rbacv1.PolicyRule

@@ -53,7 +53,7 @@ func (f *APIPartition) Inject(ctx context.Context) (Injected, error) {
 	}
 	cut, err := f.Env.isolate(ctx, f.Env.cutOff("api", f.Pods, addresses, f.Duration), f.Pods)
 	if err != nil {
-		return nil, err // not cut: a nil partition is no nil Injected
+		return nil, err // returning cut would make a non-nil interface
 	}
 	return cut, nil
 }
@@ -85,7 +85,7 @@ func (e *Env) APIServerAddresses(ctx context.Context) ([]string, error) {
 	return addresses, nil
 }
 
-// victims reads the pods and makes sure that Chaos Mesh can act on their nodes.
+// victims reads the pods and checks that Chaos Mesh can partition them.
 func (e *Env) victims(ctx context.Context, names []string) ([]*corev1.Pod, error) {
 	var victims []*corev1.Pod
 	for _, name := range names {
@@ -107,9 +107,8 @@ func (e *Env) victims(ctx context.Context, names []string) ([]*corev1.Pod, error
 	return victims, nil
 }
 
-// onlyIPv4 makes sure that a partition can cut the pod off. Chaos Mesh (up to 2.8) drops packets by
-// the first address of a pod, and of IPv4 alone: a pod that has another one goes on speaking by it,
-// and its sound Vault would look like one with two active pods.
+// onlyIPv4 checks that a partition can isolate the pod. Chaos Mesh (up to 2.8) matches only a pod's first address, and
+// only IPv4. A pod with an IPv6 address would stay connected, and a healthy Vault would appear to have two active pods.
 func onlyIPv4(pod *corev1.Pod) error {
 	for _, ip := range pod.Status.PodIPs {
 		if address, err := netip.ParseAddr(ip.IP); err == nil && address.Is6() {
@@ -119,25 +118,25 @@ func onlyIPv4(pod *corev1.Pod) error {
 	return nil
 }
 
-// settle waits until Chaos Mesh says that the fault is in force everywhere. It
-// is no witness, only the sign that one may be looked for.
+// settle waits until Chaos Mesh reports that the fault is injected everywhere. That is not a witness, only the signal
+// to start looking for one.
 func (o *chaosObject) settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
 		if err := o.env.Chaos.Get(ctx, ctrl.ObjectKeyFromObject(o.object), o.object); err != nil {
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		inner, ok := o.object.(v1alpha1.InnerObject)
 		return ok && inForce(inner.GetStatus()), nil
 	})
 	if err != nil {
-		return fmt.Errorf("waiting for Chaos Mesh to apply %s: %w%s", o.ref, err, o.complaint(ctx))
+		return fmt.Errorf("waiting for Chaos Mesh to apply %s: %w%s", o.ref, err, o.diagnostics(ctx))
 	}
 	return nil
 }
 
-// inForce reads the status of a chaos object.
+// inForce reports whether a chaos object has the condition AllInjected.
 func inForce(status *v1alpha1.ChaosStatus) bool {
 	return slices.ContainsFunc(status.Conditions, func(c v1alpha1.ChaosCondition) bool {
 		return c.Type == v1alpha1.ConditionAllInjected && c.Status == corev1.ConditionTrue

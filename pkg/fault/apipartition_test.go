@@ -25,8 +25,8 @@ func apiServer() (*corev1.Service, *discoveryv1.EndpointSlice) {
 		}
 }
 
-// Both the Service's address and those behind it must be dropped: which of them
-// a pod's packet filter sees depends on how the pod reaches the API server.
+// Both the Service address and its endpoints must be blocked. Which of them a pod's packet filter sees depends on how
+// the pod reaches the API server.
 func TestAPIServerAddresses(t *testing.T) {
 	service, slice := apiServer()
 	got, err := (&Env{Client: fake.NewClientset(service, slice)}).APIServerAddresses(t.Context())
@@ -42,7 +42,7 @@ func TestAPIServerAddresses(t *testing.T) {
 	}
 }
 
-func TestAPIPartitionIsUndoneIfItNeverComesIntoForce(t *testing.T) {
+func TestAPIPartitionIsUndoneIfItIsNeverApplied(t *testing.T) {
 	service, slice := apiServer()
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
@@ -68,6 +68,6 @@ func TestInForce(t *testing.T) {
 		return &v1alpha1.ChaosStatus{Conditions: []v1alpha1.ChaosCondition{{Type: v1alpha1.ConditionAllInjected, Status: s}}}
 	}
 	if !inForce(status(corev1.ConditionTrue)) || inForce(status(corev1.ConditionFalse)) || inForce(&v1alpha1.ChaosStatus{}) {
-		t.Error("a fault is taken to be in force without Chaos Mesh saying so, or the other way round")
+		t.Error("inForce does not match the AllInjected condition")
 	}
 }

@@ -20,12 +20,11 @@ import (
 // daemonLabel selects the pods of Chaos Mesh's daemon, in any namespace.
 const daemonLabel = "app.kubernetes.io/component=chaos-daemon"
 
-// stripAfter is how long Chaos Mesh gets to undo a fault after its object was
-// deleted; undone faults were measured at half a second, and on a machine that is overloaded at
-// a good part of a minute.
+// stripAfter is how long Chaos Mesh may take to undo a fault after its object is deleted. That was measured at half a
+// second, and at a large part of a minute on an overloaded machine.
 var stripAfter = time.Minute
 
-// chaosObject is a Chaos Mesh object that stands for a fault.
+// chaosObject is the Chaos Mesh object that implements a fault.
 type chaosObject struct {
 	env    *Env
 	object ctrl.Object
@@ -55,13 +54,13 @@ func (e *Env) create(ctx context.Context, object ctrl.Object) (*chaosObject, err
 		if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
 			return nil, errors.Join(fmt.Errorf("%w: the cluster has no %s CRD; install Chaos Mesh", ErrUnavailable, gvk.Kind), created.done())
 		}
-		// The answer may have been lost, and the object be there all the same.
+		// The object may have been created even though the response was lost.
 		return nil, errors.Join(fmt.Errorf("creating %s: %w", ref, err), created.Recover(context.WithoutCancel(ctx)))
 	}
 	return created, nil
 }
 
-// done tells the journal that the object is gone.
+// done records in the journal that the object was deleted.
 func (o *chaosObject) done() error { return o.env.Journal.Done(o.ref) }
 
 // Recover deletes the object and waits until it is gone, which is when Chaos
@@ -70,7 +69,7 @@ func (o *chaosObject) Recover(ctx context.Context) error {
 	return o.undone(o.env.remove(ctx, o.object, o.ref))
 }
 
-// undone tells the journal that the object is gone, unless undoing it failed.
+// undone marks the object as done in the journal, unless err means that undoing it failed.
 func (o *chaosObject) undone(err error) error {
 	if err != nil && !errors.Is(err, ErrStripped) {
 		return err
@@ -78,17 +77,17 @@ func (o *chaosObject) undone(err error) error {
 	return errors.Join(err, o.done())
 }
 
-// remove deletes object and waits until it is gone, or frees it.
+// remove deletes object and waits until it is gone. It removes a stuck object by force.
 func (e *Env) remove(ctx context.Context, object ctrl.Object, ref Ref) error {
-	stuck, err := e.withdraw(ctx, object, ref)
+	stuck, err := e.deleteAndWait(ctx, object, ref)
 	if stuck {
-		return e.free(ctx, object, ref)
+		return e.forceRemove(ctx, object, ref)
 	}
 	return err
 }
 
-// withdraw deletes object and waits until it is gone. It is stuck if it is there after stripAfter.
-func (e *Env) withdraw(ctx context.Context, object ctrl.Object, ref Ref) (stuck bool, err error) {
+// deleteAndWait deletes object and waits until it is gone. The object is stuck if it still exists after stripAfter.
+func (e *Env) deleteAndWait(ctx context.Context, object ctrl.Object, ref Ref) (stuck bool, err error) {
 	if err := e.Chaos.Delete(ctx, object); ctrl.IgnoreNotFound(err) != nil {
 		return false, fmt.Errorf("deleting %s: %w", ref, err)
 	}
@@ -97,7 +96,7 @@ func (e *Env) withdraw(ctx context.Context, object ctrl.Object, ref Ref) (stuck 
 		if last = e.Chaos.Get(ctx, ctrl.ObjectKeyFromObject(object), object); last == nil {
 			e.replaceStuck(ctx, object)
 		}
-		return apierrors.IsNotFound(last), nil // other errors pass; the deadline decides
+		return apierrors.IsNotFound(last), nil // retry other errors until the deadline
 	}
 	patient, cancel := context.WithTimeout(ctx, stripAfter)
 	defer cancel()
@@ -107,7 +106,7 @@ func (e *Env) withdraw(ctx context.Context, object ctrl.Object, ref Ref) (stuck 
 	if err := ctx.Err(); err != nil {
 		return false, fmt.Errorf("waiting for %s to be deleted: %w", ref, err)
 	}
-	// What was read before the API server fell silent is no reason to replace a pod.
+	// Read it again: a stale result from before an API server outage must not cause a pod to be replaced.
 	if is, _ := gone(ctx); is {
 		return false, nil
 	}
@@ -117,17 +116,17 @@ func (e *Env) withdraw(ctx context.Context, object ctrl.Object, ref Ref) (stuck 
 	return true, nil
 }
 
-// free replaces the pods in which a fault is in force that Chaos Mesh did not undo, removes the finalizers
-// of its object by force, and says so with ErrStripped. If a pod cannot be replaced, the object stays:
-// by it Chaos Mesh undoes the fault when it works again.
-func (e *Env) free(ctx context.Context, object ctrl.Object, ref Ref) error {
-	pods, err := e.replaceHit(ctx, object)
+// forceRemove replaces the pods that still have a fault which Chaos Mesh did not undo, removes the object's finalizers
+// and returns ErrStripped. If a pod cannot be replaced, it keeps the object, so that Chaos Mesh can undo the fault once
+// it works again.
+func (e *Env) forceRemove(ctx context.Context, object ctrl.Object, ref Ref) error {
+	pods, err := e.replaceAffected(ctx, object)
 	if err != nil {
 		return fmt.Errorf("%s is still in effect, because Chaos Mesh did not undo it within %s: %w; make sure that Chaos Mesh is running, or delete the pod manually", ref, stripAfter, err)
 	}
 	patch := ctrl.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"finalizers":null}}`))
 	if err := e.Chaos.Patch(ctx, object, patch); apierrors.IsNotFound(err) {
-		return nil // it was undone after all
+		return nil // Chaos Mesh has undone it in the meantime
 	} else if err != nil {
 		return fmt.Errorf("%s is stuck in deletion, and its finalizers cannot be removed: %w", ref, err)
 	}
@@ -150,7 +149,7 @@ func (e *Env) ChaosMeshOn(ctx context.Context, nodes ...string) error {
 	return nil
 }
 
-// daemonOn makes sure that Chaos Mesh can act on a node.
+// daemonOn checks that Chaos Mesh has a ready daemon on a node.
 func (e *Env) daemonOn(ctx context.Context, node string) error {
 	_, err := e.daemonPod(ctx, node)
 	return err
@@ -180,9 +179,9 @@ func ready(pod *corev1.Pod) bool {
 	})
 }
 
-// complaint is what Chaos Mesh itself says went wrong with the object, for
-// messages; it is never a witness.
-func (o *chaosObject) complaint(ctx context.Context) string {
+// diagnostics returns the problems that Chaos Mesh reports for the object, as a suffix for error messages. It is never
+// a witness.
+func (o *chaosObject) diagnostics(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if err := o.env.Chaos.Get(ctx, ctrl.ObjectKeyFromObject(o.object), o.object); err != nil {
@@ -207,7 +206,7 @@ func (o *chaosObject) complaint(ctx context.Context) string {
 	return ""
 }
 
-// chaosFailures joins the failures in the records of a chaos object, once each.
+// chaosFailures joins the distinct failures in the records of a chaos object.
 func chaosFailures(status *v1alpha1.ChaosStatus) string {
 	var messages []string
 	seen := map[string]bool{}
@@ -229,7 +228,7 @@ func podSelector(namespace string, pods []string) v1alpha1.PodSelector {
 	}
 }
 
-// short is a container id without its runtime, cut as command-line tools do.
+// short returns a container ID without its runtime prefix, abbreviated as in command-line tools.
 func short(id string) string {
 	if _, rest, ok := strings.Cut(id, "://"); ok {
 		id = rest

@@ -50,8 +50,8 @@ func (f *ClientPartition) Inject(ctx context.Context) (Injected, error) {
 	return cut, nil
 }
 
-// clientAddresses are those of pods that run, apart from the Vault pods themselves and
-// from pods with the address of their node, from which the kubelet's probes come too.
+// clientAddresses returns the addresses of the running pods. It excludes the Vault pods, and host network pods, whose
+// address is also the source of the kubelet's probes.
 func clientAddresses(pods []corev1.Pod, namespace string, vault []string) []string {
 	var addresses []string
 	for _, p := range pods {

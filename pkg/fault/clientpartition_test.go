@@ -25,8 +25,7 @@ func clientPod(namespace, name, ip string) corev1.Pod {
 	}
 }
 
-// To cut off a Vault pod would be a partition between peers; to cut off the address of a
-// node, one from the kubelet.
+// Blocking a Vault pod would partition peers, and blocking a node's address would block the kubelet.
 func TestClientAddresses(t *testing.T) {
 	vault, host, over := clientPod("vault", "vault-0", "10.0.0.1"), clientPod("x", "host", "172.18.0.3"), clientPod("x", "over", "10.0.0.9")
 	host.Spec.HostNetwork = true
@@ -38,7 +37,7 @@ func TestClientAddresses(t *testing.T) {
 	}
 }
 
-func TestClientPartitionLeavesPeersAlone(t *testing.T) {
+func TestClientPartitionDoesNotBlockPeers(t *testing.T) {
 	fastSettling(t)
 	prober := clientPod("b", "prober", "10.0.0.7")
 	vault := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
@@ -54,7 +53,7 @@ func TestClientPartitionLeavesPeersAlone(t *testing.T) {
 	}
 	spec := list.Items[0].Spec
 	if spec.Target != nil || !slices.Equal(spec.ExternalTargets, []string{"10.0.0.7"}) || *spec.Duration != "1m0s" {
-		t.Errorf("target %v, addresses %v, duration %s; want the prober's address alone, for a minute", spec.Target, spec.ExternalTargets, *spec.Duration)
+		t.Errorf("target %v, addresses %v, duration %s; want only the prober's address, for a minute", spec.Target, spec.ExternalTargets, *spec.Duration)
 	}
 	if err := cut.Recover(t.Context()); err != nil {
 		t.Fatal(err)
@@ -66,8 +65,8 @@ func TestClientPartitionLeavesPeersAlone(t *testing.T) {
 	}
 }
 
-// The proof is what the kernel of the Vault pod dropped, not what Chaos Mesh says.
-func TestClientPartitionIsSeenByWhatIsDropped(t *testing.T) {
+// The witness is the drop counter in the Vault pod's kernel, not Chaos Mesh's status.
+func TestClientPartitionIsWitnessedByDroppedPackets(t *testing.T) {
 	prober := clientPod("b", "prober", "10.0.0.7")
 	dropped, grows := 7, 1
 	env := aCluster(t, func(string, kube.Command) (string, error) {

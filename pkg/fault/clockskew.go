@@ -13,15 +13,13 @@ import (
 
 var _ = madeOf(v1alpha1.KindTimeChaos)
 
-// fakeClock is the code that Chaos Mesh puts in the place of a process's clock, by the
-// name under which its daemon has it built in.
+// fakeClock is the name of the object file, embedded in the Chaos Mesh daemon, that replaces a process's clock.
 const fakeClock = "fakeclock/fake_clock_gettime.o"
 
-// clockScript reports whether the daemon, whose program is $1, has it.
+// clockScript succeeds if the daemon binary $1 contains fakeClock.
 const clockScript = `grep -qaF "` + fakeClock + `" "$1"`
 
-// clockError is how far Vault's clock may seem off for other reasons: it tells whole
-// seconds, some while ago.
+// clockError is the measurement error of Vault's clock, which is reported in whole seconds and with some latency.
 const clockError = 3 * time.Second
 
 // ClockSkew moves the clock of Vault in one pod forward or back. Monotonic time, which raft uses for its
@@ -77,8 +75,7 @@ func (f *ClockSkew) Inject(ctx context.Context) (Injected, error) {
 	return &skewed{chaosObject: created, fault: f, before: before}, nil
 }
 
-// hasFakeClock makes sure that Chaos Mesh's daemon on a node was built with what a clock
-// is replaced by.
+// hasFakeClock checks that the Chaos Mesh daemon on a node was built with fakeClock.
 func (e *Env) hasFakeClock(ctx context.Context, node string) error {
 	daemon, err := e.daemonPod(ctx, node)
 	if err != nil {
@@ -92,7 +89,7 @@ func (e *Env) hasFakeClock(ctx context.Context, node string) error {
 	return nil
 }
 
-// offset is how far Vault's clock is ahead of ours.
+// offset returns how far Vault's clock is ahead of the local clock.
 func (f *ClockSkew) offset(ctx context.Context) (time.Duration, error) {
 	if f.Clock == nil {
 		return 0, errors.New("cannot query Vault's time: ClockSkew.Clock is not set")
@@ -107,10 +104,10 @@ func (f *ClockSkew) offset(ctx context.Context) (time.Duration, error) {
 type skewed struct {
 	*chaosObject
 	fault  *ClockSkew
-	before time.Duration // how far Vault's clock was ahead of ours
+	before time.Duration // the offset before the fault
 }
 
-// Witness waits until Vault itself tells a time that is off by as much as was asked for.
+// Witness waits until the time that Vault reports has shifted by the requested offset.
 func (s *skewed) Witness(ctx context.Context) (Witness, error) {
 	seen := "could not be read"
 	var witness Witness
@@ -120,7 +117,7 @@ func (s *skewed) Witness(ctx context.Context) (Witness, error) {
 			if ctx.Err() == nil {
 				seen = "could not be read: " + err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		evidence, moved := movedBy(s.fault.By, s.before, now)
 		seen = evidence
@@ -128,12 +125,12 @@ func (s *skewed) Witness(ctx context.Context) (Witness, error) {
 		return moved, nil
 	})
 	if err != nil {
-		return Witness{}, fmt.Errorf("%w: the clock of Vault in pod %s %s%s", ErrNoWitness, s.fault.Pod, seen, s.complaint(ctx))
+		return Witness{}, fmt.Errorf("%w: the clock of Vault in pod %s %s%s", ErrNoWitness, s.fault.Pod, seen, s.diagnostics(ctx))
 	}
 	return witness, nil
 }
 
-// movedBy judges how far a clock has moved against ours between two looks.
+// movedBy reports whether the offset changed by the requested amount between two readings.
 func movedBy(by, before, now time.Duration) (evidence string, moved bool) {
 	got := now - before
 	evidence = fmt.Sprintf("has moved by %s relative to the local clock", got.Round(time.Second))

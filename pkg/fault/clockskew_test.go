@@ -41,7 +41,7 @@ func TestASmallSkewIsRefused(t *testing.T) {
 		t.Errorf("%v, want ErrUnavailable", err)
 	}
 	if _, err := f.offset(t.Context()); err == nil {
-		t.Error("a Vault that nobody can ask tells the time")
+		t.Error("offset succeeded without a Clock")
 	}
 	f.Clock = func(context.Context) (time.Time, error) { return time.Now().Add(time.Hour), nil }
 	if got, err := f.offset(t.Context()); err != nil || got < 59*time.Minute {
@@ -65,16 +65,16 @@ func TestADaemonWithoutTheFakeClock(t *testing.T) {
 	}
 }
 
-// The proof is Vault's own word on what time it is.
-func TestClockSkewIsSeenByVaultsOwnTime(t *testing.T) {
+// The witness is the time that Vault itself reports.
+func TestClockSkewIsWitnessedByVaultsReportedTime(t *testing.T) {
 	built := true
-	env := aCluster(t, func(said string, _ kube.Command) (string, error) {
-		if said == clockScript && !built {
+	env := aCluster(t, func(output string, _ kube.Command) (string, error) {
+		if output == clockScript && !built {
 			return "", errors.New("command terminated with exit code 1")
 		}
 		return "", nil
 	})
-	obeys := true // the process to the object
+	obeys := true // the TimeChaos takes effect
 	f := &ClockSkew{Env: env, Pod: "vault-0", By: 15 * time.Second, Duration: time.Minute, Clock: func(ctx context.Context) (time.Time, error) {
 		var list v1alpha1.TimeChaosList
 		if err := env.Chaos.List(ctx, &list); err != nil {
@@ -90,6 +90,6 @@ func TestClockSkewIsSeenByVaultsOwnTime(t *testing.T) {
 	mustMiss(t, f, 3*pollEvery)
 	built = false
 	if _, err := f.Inject(t.Context()); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), fakeClock) {
-		t.Errorf("a daemon without the fake clock: %v, want ErrUnavailable that says so", err)
+		t.Errorf("a daemon without the fake clock: %v, want ErrUnavailable with the reason", err)
 	}
 }

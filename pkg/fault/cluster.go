@@ -14,7 +14,7 @@ import (
 // ClusterID returns a unique ID for the cluster: the UID of the kube-system namespace, which exists for
 // the life of the cluster.
 func ClusterID(ctx context.Context, client kubernetes.Interface) (string, error) {
-	// A list, because who recovers has to be allowed that anyway.
+	// List instead of Get, because recovery needs the list permission anyway.
 	list, err := client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + metav1.NamespaceSystem})
 	if err != nil {
 		return "", fmt.Errorf("finding namespace %s, which identifies the cluster: %w", metav1.NamespaceSystem, err)
@@ -27,8 +27,8 @@ func ClusterID(ctx context.Context, client kubernetes.Interface) (string, error)
 	return "", fmt.Errorf("cannot identify the cluster: it has no namespace %s", metav1.NamespaceSystem)
 }
 
-// elsewhere reports whether the entry is of another cluster than the one with this
-// id. Older journals do not name theirs: it counts as this one.
+// elsewhere reports whether the entry belongs to a cluster other than the one with this ID. Entries in older journals
+// have no cluster ID and count as local.
 func (e Entry) elsewhere(cluster string) bool { return e.Cluster != "" && e.Cluster != cluster }
 
 // OpenElsewhere reports whether the journal at path has open entries for a cluster other than the one with

@@ -19,14 +19,14 @@ func TestClusterID(t *testing.T) {
 		t.Errorf("the cluster is %q (%v), want a", id, err)
 	}
 	if id, err := ClusterID(t.Context(), fake.NewClientset()); err == nil {
-		t.Errorf("a cluster that cannot be told apart is %q", id)
+		t.Errorf("a cluster without kube-system has the ID %q", id)
 	}
 }
 
-// A node of the same name may be on several clusters; on one of them it has the cordon.
-func TestRecoverLeavesOtherClustersToThemselves(t *testing.T) {
+// Several clusters may have a node with the same name, and the entry applies to only one of them.
+func TestRecoverSkipsEntriesOfOtherClusters(t *testing.T) {
 	for name, test := range map[string]struct {
-		of       string // which cluster the entry is of
+		of       string // the entry's cluster
 		released bool
 	}{
 		"this cluster":     {"a", true},

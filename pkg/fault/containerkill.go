@@ -10,9 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// restartPatience is how long the kubelet may hold the restart of a container back
-// that was killed for the third time in a row.
-const restartPatience = time.Minute
+// restartTimeout covers the kubelet's backoff for a container that was killed three times in a row.
+const restartTimeout = time.Minute
 
 // ContainerKill kills any one container of a pod. Its witness is the replacement container that the
 // kubelet starts. ProcessKill differs in that it kills only Vault's container, and its witness is the
@@ -50,16 +49,16 @@ type containerKilled struct {
 }
 
 // Patience covers the kubelet's back-off.
-func (k *containerKilled) Patience() time.Duration { return restartPatience }
+func (k *containerKilled) Patience() time.Duration { return restartTimeout }
 
-// Witness waits until the kubelet runs another container in its place.
+// Witness waits until the kubelet runs a replacement container.
 func (k *containerKilled) Witness(ctx context.Context) (Witness, error) {
-	return k.env.awaitRenewed(ctx, k.fault.Pod, k.before, k.complaint)
+	return k.env.awaitRenewed(ctx, k.fault.Pod, k.before, k.diagnostics)
 }
 
-// awaitRenewed waits until the kubelet runs another container of a pod in the place of before. Without any,
-// complaint says what whoever was to end it has to say.
-func (e *Env) awaitRenewed(ctx context.Context, name string, before corev1.ContainerStatus, complaint func(context.Context) string) (Witness, error) {
+// awaitRenewed waits until the kubelet runs a replacement for the container before. On a timeout, it appends the
+// injector's diagnostics to the error.
+func (e *Env) awaitRenewed(ctx context.Context, name string, before corev1.ContainerStatus, diagnostics func(context.Context) string) (Witness, error) {
 	seen := "the API server did not respond in time"
 	var witness Witness
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
@@ -68,7 +67,7 @@ func (e *Env) awaitRenewed(ctx context.Context, name string, before corev1.Conta
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		now, _ := containerStatus(pod, before.Name)
 		evidence, renewed := renewed(before, now)
@@ -77,13 +76,13 @@ func (e *Env) awaitRenewed(ctx context.Context, name string, before corev1.Conta
 		return renewed, nil
 	})
 	if err != nil {
-		return Witness{}, fmt.Errorf("%w: in pod %s %s%s", ErrNoWitness, name, seen, complaint(ctx))
+		return Witness{}, fmt.Errorf("%w: in pod %s %s%s", ErrNoWitness, name, seen, diagnostics(ctx))
 	}
 	return witness, nil
 }
 
-// renewed judges a container's status against the one before: a younger container must
-// run. Both times are of the node's clock, from which that of this machine may differ.
+// renewed reports whether a newer container than before is running. It compares only times from the node's clock,
+// which may differ from the local one.
 func renewed(before, now corev1.ContainerStatus) (evidence string, ok bool) {
 	switch {
 	case now.ContainerID == "" || now.State.Running == nil:

@@ -13,7 +13,7 @@ import (
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
-// runningSince is the status of a container that runs.
+// runningSince returns the status of a running container.
 func runningSince(name, id string, started time.Time) corev1.ContainerStatus {
 	return corev1.ContainerStatus{Name: name, ContainerID: id, State: corev1.ContainerState{
 		Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(started)},
@@ -43,7 +43,7 @@ func TestRenewed(t *testing.T) {
 	}
 }
 
-func TestContainerKillTakesTheContainerThatIsNamed(t *testing.T) {
+func TestContainerKillTargetsTheNamedContainer(t *testing.T) {
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{
 		runningSince("vault", "containerd://v", time.Now()), runningSince("bootstrap", "containerd://b", time.Now()),

@@ -24,8 +24,7 @@ var _ = undoneBy(KindCordon, func(ctx context.Context, r *recovery, ref Ref) (bo
 // cordonAnnotation marks a node that a run cordoned; the value names the run.
 const cordonAnnotation = "vaultproof.dev/cordon"
 
-// cordon journals the node and makes it unschedulable, with a mark that says
-// who did.
+// cordon records the node in the journal, makes it unschedulable and annotates it with the run.
 func (e *Env) cordon(ctx context.Context, ref Ref) error {
 	if err := e.Journal.Begin(ref); err != nil {
 		return err
@@ -45,12 +44,12 @@ func (e *Env) cordon(ctx context.Context, ref Ref) error {
 	}
 	if err != nil {
 		err = fmt.Errorf("cordoning node %s: %w", ref.Name, err)
-		return errors.Join(err, e.release(context.WithoutCancel(ctx), ref)) // it may have been done all the same
+		return errors.Join(err, e.release(context.WithoutCancel(ctx), ref)) // the patch may have been applied despite the error
 	}
 	return nil
 }
 
-// release uncordons the node and tells the journal.
+// release uncordons the node and records that in the journal.
 func (e *Env) release(ctx context.Context, ref Ref) error {
 	if _, err := uncordon(ctx, e.Client, ref, ofRun); err != nil {
 		return err
@@ -58,9 +57,9 @@ func (e *Env) release(ctx context.Context, ref Ref) error {
 	return e.Journal.Done(ref)
 }
 
-// uncordon makes a node schedulable that bears a mark which is ours, and reports whether it
-// did. A node that a person cordoned does not bear one and is left alone.
-func uncordon(ctx context.Context, client kubernetes.Interface, ref Ref, ours whose) (undone bool, err error) {
+// uncordon makes a node schedulable if ours accepts its annotation, and reports whether it did. A node that an operator
+// cordoned has no annotation and is not changed.
+func uncordon(ctx context.Context, client kubernetes.Interface, ref Ref, ours markFilter) (undone bool, err error) {
 	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		node, err := client.CoreV1().Nodes().Get(ctx, ref.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -82,8 +81,7 @@ func uncordon(ctx context.Context, client kubernetes.Interface, ref Ref, ours wh
 	return undone, nil
 }
 
-// setCordon changes the node that was read, and no later state of it; an empty
-// mark uncordons.
+// setCordon cordons the node, or uncordons it if mark is empty. It fails if the node has changed since it was read.
 func setCordon(ctx context.Context, client kubernetes.Interface, node *corev1.Node, mark string) error {
 	var annotation any // null removes it
 	if mark != "" {

@@ -12,10 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// deaths is how often a container must have died to be in a crash loop.
-const deaths = 2
+// crashLoopRestarts is how many restarts count as a crash loop.
+const crashLoopRestarts = 2
 
-// backOff is the kubelet's word for a container that it does not restart yet.
+// backOff is the waiting reason of a container whose restart the kubelet is delaying.
 const backOff = "CrashLoopBackOff"
 
 // CrashLoop sends SIGKILL to the Vault process of a pod, and to each restarted process as soon as it runs,
@@ -54,14 +54,14 @@ type crashing struct {
 	fault  *CrashLoop
 	before corev1.ContainerStatus
 	stop   context.CancelFunc
-	over   chan struct{} // closed when nothing is killed any more
+	over   chan struct{} // closed when the kill loop has stopped
 
 	mu      sync.Mutex
 	kills   []*chaosObject
-	problem error // why the last kill could not be asked for
+	problem error // the error of the last kill request
 }
 
-// loop kills each container that runs, once.
+// loop kills each new container once.
 func (c *crashing) loop(ctx context.Context) {
 	defer close(c.over)
 	killed := map[string]bool{c.before.ContainerID: true}
@@ -79,7 +79,7 @@ func (c *crashing) loop(ctx context.Context) {
 	})
 }
 
-// kill asks for one SIGKILL.
+// kill requests one SIGKILL.
 func (c *crashing) kill(ctx context.Context) error {
 	env := c.fault.Env
 	object, err := env.create(ctx, env.sigkill("crash", c.fault.Pod, env.Container))
@@ -113,7 +113,7 @@ func (c *crashing) Witness(ctx context.Context) (Witness, error) {
 		status, err := c.status(ctx)
 		if err != nil {
 			seen = err.Error()
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		evidence, looping := crashLooped(c.before, status)
 		seen = evidence
@@ -128,11 +128,11 @@ func (c *crashing) Witness(ctx context.Context) (Witness, error) {
 	if c.problem != nil {
 		seen += "; " + c.problem.Error()
 	}
-	return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, c.kills[len(c.kills)-1].complaint(ctx))
+	return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, c.kills[len(c.kills)-1].diagnostics(ctx))
 }
 
-// crashLooped judges a container's status against the one before: it died by
-// SIGKILL often enough, or the kubelet holds its restart back for that.
+// crashLooped reports whether SIGKILL has restarted the container often enough since before, or has put it in
+// CrashLoopBackOff.
 func crashLooped(before, now corev1.ContainerStatus) (evidence string, ok bool) {
 	ended := now.LastTerminationState.Terminated
 	if now.State.Terminated != nil {
@@ -145,7 +145,7 @@ func crashLooped(before, now corev1.ContainerStatus) (evidence string, ok bool) 
 		return fmt.Sprintf("container %s has not exited", short(before.ContainerID)), false
 	case ended.ExitCode != sigkillExit:
 		return fmt.Sprintf("container %s exited with code %d, not %d", short(ended.ContainerID), ended.ExitCode, sigkillExit), false
-	case restarts < deaths && !waiting:
+	case restarts < crashLoopRestarts && !waiting:
 		return fmt.Sprintf("the kubelet reports %d restarts since the injection, the last after exit code %d", restarts, ended.ExitCode), false
 	case waiting:
 		return fmt.Sprintf("the kubelet reports %s after %d restarts, the last container ended with exit code %d", backOff, restarts, ended.ExitCode), true
@@ -153,12 +153,10 @@ func crashLooped(before, now corev1.ContainerStatus) (evidence string, ok bool) 
 	return fmt.Sprintf("the kubelet reports %d restarts since the injection, the last after exit code %d", restarts, ended.ExitCode), true
 }
 
-// Patience is the time of the loop: until then the kubelet may hold the next
-// restart back.
+// Patience covers the fault's duration, because the kubelet may delay the next restart for that long.
 func (c *crashing) Patience() time.Duration { return c.fault.Duration + 20*time.Second }
 
-// Recover ends the killing and removes what stood for it. The kubelet restarts
-// the container after its back-off.
+// Recover stops the kill loop and deletes its PodChaos objects. The kubelet restarts the container after its backoff.
 func (c *crashing) Recover(ctx context.Context) error {
 	c.stop()
 	select {

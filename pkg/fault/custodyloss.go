@@ -86,7 +86,7 @@ func (l *custodyLost) disable(ctx context.Context) error {
 	return nil
 }
 
-// Witness reads the list of versions back: none of any secret may be enabled.
+// Witness lists the versions again and checks that none is enabled.
 func (l *custodyLost) Witness(ctx context.Context) (Witness, error) {
 	for _, id := range l.fault.Secrets {
 		versions, err := l.fault.Custody.Versions(ctx, id)
@@ -102,8 +102,7 @@ func (l *custodyLost) Witness(ctx context.Context) (Witness, error) {
 	return Witness{Evidence: "the key store lists no enabled version of " + l.fault.Target(), At: time.Now()}, nil
 }
 
-// Recover enables the versions again; doing so twice does no harm. What could
-// not be enabled stays in the journal.
+// Recover enables the versions again and is idempotent. A version that cannot be enabled stays in the journal.
 func (l *custodyLost) Recover(ctx context.Context) error {
 	var errs []error
 	for _, ref := range l.disabled {

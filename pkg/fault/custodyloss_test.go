@@ -10,12 +10,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// fakeVersions is a custody of versions; refuse is the error of Disable for a
-// secret.
+// fakeVersions is an in-memory key store. refuse holds the error that Disable returns for a secret.
 type fakeVersions struct {
-	state  map[string][]custody.Version
-	refuse map[string]error
-	deaf   bool // Disable says yes and does nothing
+	state          map[string][]custody.Version
+	refuse         map[string]error
+	ignoresDisable bool // Disable succeeds without any effect
 }
 
 func (f *fakeVersions) Versions(_ context.Context, id string) ([]custody.Version, error) {
@@ -35,7 +34,7 @@ func (f *fakeVersions) set(id, version string, s custody.State) {
 }
 
 func (f *fakeVersions) Disable(_ context.Context, id, version string) error {
-	if err := f.refuse[id]; err != nil || f.deaf {
+	if err := f.refuse[id]; err != nil || f.ignoresDisable {
 		return err
 	}
 	f.set(id, version, custody.Disabled)
@@ -76,7 +75,7 @@ func journalled(t *testing.T) (*Journal, func() []Entry) {
 	}
 }
 
-func TestCustodyLossAndBack(t *testing.T) {
+func TestCustodyLossIsInjectedAndRecovered(t *testing.T) {
 	store := twoShares()
 	journal, open := journalled(t)
 	lost, err := (&CustodyLoss{Custody: store, Journal: journal, Secrets: []string{"share-0", "share-1"}}).Inject(t.Context())
@@ -102,7 +101,7 @@ func TestCustodyLossAndBack(t *testing.T) {
 
 func TestCustodyLossWithoutEffectHasNoWitness(t *testing.T) {
 	store := twoShares()
-	store.deaf = true
+	store.ignoresDisable = true
 	lost, err := (&CustodyLoss{Custody: store, Secrets: []string{"share-1"}}).Inject(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -131,7 +130,7 @@ func TestCustodyLossThatIsRefusedIsUndone(t *testing.T) {
 	}
 }
 
-func TestEnableVersionTellsWhetherItHadTo(t *testing.T) {
+func TestEnableVersionReportsWhetherItChangedAnything(t *testing.T) {
 	for ref, want := range map[Ref]bool{
 		{Namespace: "share-0", Name: "1"}: true,
 		{Namespace: "gone", Name: "1"}:    false,

@@ -11,13 +11,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// healTimeout bounds the healing of a custody that could not be broken as
-// asked for.
+// healTimeout bounds restoring the key store after a failed injection.
 const healTimeout = 10 * time.Second
 
-// failureCodes are the gRPC codes by which a mode shows in custody's log. A
-// delay is not among them: its calls succeed, so nothing would prove it. A
-// caller that gives up before its deadline is over cancels the call.
+// failureCodes maps each mode to the gRPC codes that it leaves in the key store's access log. The delay mode is
+// missing because its calls succeed, so it has no witness. Canceled is logged if the caller gives up before its deadline.
 var failureCodes = map[string][]string{
 	"deny":        {"PermissionDenied"},
 	"unavailable": {"Unavailable"},
@@ -72,8 +70,7 @@ type custodyOut struct {
 	at    time.Time
 }
 
-// Witness waits until custody's own log has a call that failed in the way that
-// was asked for.
+// Witness waits until the key store's access log has a call that failed in the requested mode.
 func (o *custodyOut) Witness(ctx context.Context) (Witness, error) {
 	seen := "the key store's access log was not read in time"
 	var witness Witness
@@ -83,7 +80,7 @@ func (o *custodyOut) Witness(ctx context.Context) (Witness, error) {
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		evidence, failed := o.fault.failedCall(calls)
 		seen = evidence
@@ -114,7 +111,7 @@ func (f *CustodyOutage) failedCall(calls []CustodyCall) (evidence string, found 
 		strings.Join(failureCodes[f.Fault.Mode], " or ")), false
 }
 
-// Recover heals custody.
+// Recover restores the key store.
 func (o *custodyOut) Recover(ctx context.Context) error {
 	if err := o.fault.Switch.Heal(ctx); err != nil {
 		return fmt.Errorf("restoring the key store after %s: %w", o.fault.Kind(), err)
@@ -122,7 +119,7 @@ func (o *custodyOut) Recover(ctx context.Context) error {
 	return nil
 }
 
-// hits reports whether a fault is about a call.
+// hits reports whether a fault applies to a call.
 func hits(f CustodyFault, c CustodyCall) bool {
 	if f.Method != "" && c.Method != f.Method {
 		return false

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// fakeSwitch is a custody that remembers what it was told and has the calls
-// that a test gives it.
+// fakeSwitch is a key store that records the faults set on it and returns a fixed access log.
 type fakeSwitch struct {
 	set    []CustodyFault
 	heals  int
@@ -40,7 +39,7 @@ func TestCustodyOutageIsWitnessedByAFailedCall(t *testing.T) {
 		"denied":            {call(func(*CustodyCall) {}), true},
 		"answered":          {call(func(c *CustodyCall) { c.Code = "OK" }), false},
 		"failed otherwise":  {call(func(c *CustodyCall) { c.Code = "Unavailable" }), false},
-		"of somebody else":  {call(func(c *CustodyCall) { c.Principal = "tenant/app" }), false},
+		"another principal": {call(func(c *CustodyCall) { c.Principal = "tenant/app" }), false},
 		"another method":    {call(func(c *CustodyCall) { c.Method = "CreateSecret" }), false},
 		"of another secret": {call(func(c *CustodyCall) { c.Secret = "other-share" }), false},
 	} {
@@ -88,11 +87,11 @@ func TestCustodyOutage(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*pollEvery)
 	defer cancel()
 	if _, err := injected.Witness(ctx); !errors.Is(err, ErrNoWitness) {
-		t.Errorf("nobody called custody: %v, want ErrNoWitness", err)
+		t.Errorf("without any key store call: %v, want ErrNoWitness", err)
 	}
 }
 
-func TestCustodyOutageThatCannotBe(t *testing.T) {
+func TestCustodyOutageInjectionErrors(t *testing.T) {
 	for name, f := range map[string]*CustodyOutage{
 		"no switch":       {Fault: CustodyFault{Mode: "deny"}},
 		"a mute mode":     {Switch: &fakeSwitch{}, Fault: CustodyFault{Mode: "delay"}},

@@ -20,8 +20,8 @@ const KindFileLimit = "FileLimit"
 
 var _ = undoneBy(KindFileLimit, released(emptyScript))
 
-// limitOf defines a shell function that sets how large a file a process may write,
-// in bytes. It does so as the process's own user, who needs no privilege for it.
+// limitOf defines a shell function that sets a process's maximum file size, in bytes. It runs as the process's own
+// user, which requires no privileges.
 const limitOf = `
 limit() {
   user=$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$1/status")
@@ -30,20 +30,19 @@ limit() {
 }
 `
 
-// keeper is in the command line of what keeps a disk full, with the pod after it.
-const keeper = "disk-full-of-"
+// fillMarker, followed by the pod, identifies the command line of the process that keeps the limit in place.
+const fillMarker = "disk-full-of-"
 
 const (
-	// readLimitsScript prints what the kernel has of each process of the pod.
+	// readLimitsScript prints the file size limit of each process in the pod.
 	readLimitsScript = `
 for pid in $(mates "no container"); do
   sed -n "s/^Max file size/$pid &/p" "/proc/$pid/limits" 2>/dev/null
 done
 true`
 
-	// fillScript leaves the processes of the pod no byte to write, apart from those of
-	// the containers $2, and those that start within $3 seconds neither: a Vault that
-	// dies of it does not find room when it starts anew.
+	// fillScript sets the limit to 0 for the pod's processes, except those of the containers $2. It repeats that for $3
+	// seconds, so that a Vault that crashes and restarts still cannot write.
 	fillScript = limitOf + `
 end=$(($(date +%s) + $3))
 while [ "$(date +%s)" -lt "$end" ]; do
@@ -53,9 +52,9 @@ while [ "$(date +%s)" -lt "$end" ]; do
   sleep 0.3
 done`
 
-	// emptyScript ends that, takes the limits away where they are, and prints where.
+	// emptyScript stops fillScript, removes the limits, and prints the affected processes.
 	emptyScript = limitOf + `
-for file in $(grep -laF "` + keeper + `$pod" /proc/[0-9]*/cmdline 2>/dev/null); do
+for file in $(grep -laF "` + fillMarker + `$pod" /proc/[0-9]*/cmdline 2>/dev/null); do
   pid=${file#/proc/}
   pid=${pid%/cmdline}
   grep -qF mates "$file" 2>/dev/null && kill "$pid" && echo "process $pid, which keeps it full"
@@ -104,19 +103,19 @@ func (f *DiskFull) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	lasting := strconv.Itoa(int(f.Duration.Seconds()))
-	held, _, err := where.seize(ctx, grip{ref: Ref{Kind: KindFileLimit}, release: emptyScript}, f.Duration,
+	held, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindFileLimit}, release: emptyScript}, f.Duration,
 		func(ctx context.Context) (string, error) {
-			return where.later(ctx, 0, fillScript, where.others(), lasting, keeper+where.cgroup())
+			return where.later(ctx, 0, fillScript, where.others(), lasting, fillMarker+where.cgroup())
 		})
 	if err != nil {
 		return nil, fmt.Errorf("blocking file writes in pod %s: %w", f.Pod, err)
 	}
-	return &diskFilled{grip: held, last: last}, nil
+	return &diskFilled{nodeAction: held, last: last}, nil
 }
 
-// others matches the ids of the pod's other containers.
+// others returns a pattern that matches the IDs of the pod's other containers.
 func (p place) others() string {
-	ids := []string{"no container"} // which none is called
+	ids := []string{"no container"} // a placeholder that matches nothing
 	for _, c := range p.pod.Status.ContainerStatuses {
 		if _, id, _ := strings.Cut(c.ContainerID, "://"); c.Name != p.env.Container && id != "" {
 			ids = append(ids, id)
@@ -125,7 +124,7 @@ func (p place) others() string {
 	return strings.Join(ids, "|")
 }
 
-// unlimited judges the limits that were there before: another one could not be put back.
+// unlimited checks that no process has a limit yet, because an existing limit could not be restored.
 func unlimited(limits string) error {
 	read := false
 	for line := range strings.Lines(limits) {
@@ -150,15 +149,15 @@ func fileSize(line string) string {
 }
 
 type diskFilled struct {
-	*grip
-	last time.Time // of a line in the log before, by the node's clock
+	*nodeAction
+	last time.Time // time of the last log line before the fault, by the node's clock
 }
 
-// tooLarge is how the kernel's refusal reads in the log of a Vault.
+// tooLarge is how the failed write appears in Vault's log.
 const tooLarge = "file too large"
 
-// Witness asks the kernel from within the container, through the kubelet, what its first
-// process may write. Where that process has died meanwhile, its last words will do.
+// Witness reads the file size limit of process 1 from inside the container, through the kubelet. If that process has
+// crashed, a write error in its log is also a witness.
 func (d *diskFilled) Witness(ctx context.Context) (Witness, error) {
 	seen := "the limits were not read"
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
@@ -167,14 +166,14 @@ func (d *diskFilled) Witness(ctx context.Context) (Witness, error) {
 			seen = "the file size limit of process 1 is 0 bytes"
 			return true, nil
 		}
-		if line, found := d.lastWords(ctx); found {
+		if line, found := d.lastMessage(ctx); found {
 			seen = "the log of the previous container contains: " + line
 			return true, nil
 		}
 		if ctx.Err() == nil {
 			seen = fmt.Sprintf("the file size limit of process 1 is %s bytes (%v), and no log contains %q", fileSize(limits), err, tooLarge)
 		}
-		return false, nil // the deadline decides
+		return false, nil // retry until the deadline
 	})
 	if err != nil {
 		return Witness{}, fmt.Errorf("%w: in pod %s %s", ErrNoWitness, d.pod.Name, seen)
@@ -182,17 +181,16 @@ func (d *diskFilled) Witness(ctx context.Context) (Witness, error) {
 	return Witness{Evidence: "in pod " + d.pod.Name + " " + seen, At: time.Now()}, nil
 }
 
-// lastWords looks for the kernel's refusal in the log of the container that ended last,
-// since the fault.
-func (d *diskFilled) lastWords(ctx context.Context) (line string, found bool) {
+// lastMessage searches the previous container's log, from the start of the fault, for a failed write.
+func (d *diskFilled) lastMessage(ctx context.Context) (line string, found bool) {
 	log, err := d.env.loggedAfter(ctx, d.pod.Name, true, d.last)
 	if err != nil {
-		return "", false // none has ended yet
+		return "", false // no container has exited yet
 	}
 	return refusal(log)
 }
 
-// refusal finds a line of the log that tells of a write that the kernel refused.
+// refusal returns the first log line that reports a write beyond the limit.
 func refusal(log io.Reader) (line string, found bool) {
 	for line, err := range bounded.Lines(log, bounded.LongestLine) {
 		if text := string(line.Text); err == nil && strings.Contains(text, tooLarge) {

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-func TestALimitThatWasThereBeforeIsLeftAlone(t *testing.T) {
+func TestExistingFileSizeLimitIsRejected(t *testing.T) {
 	const free = "17 Max file size             unlimited            unlimited            bytes     \n"
 	for name, c := range map[string]struct{ limits, want string }{
 		"none":             {free + strings.Replace(free, "17", "19", 1), ""},
@@ -27,8 +27,8 @@ func TestALimitThatWasThereBeforeIsLeftAlone(t *testing.T) {
 	}
 }
 
-// The scripts do to a real process what they say, without the privilege to set limits.
-func TestNoRoomForAProcess(t *testing.T) {
+// The scripts must work on a real process without the privilege to set limits.
+func TestFileLimitScriptsOnARealProcess(t *testing.T) {
 	for _, tool := range []string{"prlimit", "setpriv"} {
 		testprogram.System(t, tool)
 	}
@@ -46,20 +46,20 @@ func TestNoRoomForAProcess(t *testing.T) {
 	if got := shell(t, processesGiven+emptyScript, pid); got != "" {
 		t.Errorf("made room for %q, which has it", got)
 	}
-	shell(t, laterScript, "0", processesGiven+fillScript, "sh", pid, "no container", "60", keeper+pid)
+	shell(t, laterScript, "0", processesGiven+fillScript, "sh", pid, "no container", "60", fillMarker+pid)
 	eventually(t, "the limit", func() bool { return soft() == "0" })
 	if got := shell(t, processesGiven+emptyScript, pid); !strings.Contains(got, "which keeps it full\nprocess "+pid) || soft() != "unlimited" {
 		t.Errorf("made room for %q, which may now write %s bytes", got, soft())
 	}
-	time.Sleep(time.Second) // whoever kept it full would have looked again
+	time.Sleep(time.Second) // long enough for a surviving fillScript to set the limit again
 	if got := shell(t, processesGiven+emptyScript, pid); got != "" {
 		t.Errorf("there is still %q to undo", got)
 	}
 }
 
 func TestRefusal(t *testing.T) {
-	const said = `{"@message":"failed to commit logs","error":"write /vault/data/raft/raft.db: file too large"}`
-	if line, found := refusal(strings.NewReader("starting\n" + said + "\n")); !found || line != said {
+	const output = `{"@message":"failed to commit logs","error":"write /vault/data/raft/raft.db: file too large"}`
+	if line, found := refusal(strings.NewReader("starting\n" + output + "\n")); !found || line != output {
 		t.Errorf("found %v (%s)", found, line)
 	}
 	if _, found := refusal(strings.NewReader("panic: something else\n")); found {
@@ -67,8 +67,8 @@ func TestRefusal(t *testing.T) {
 	}
 }
 
-// The sidecar must be able to write: it is not its disk that is full.
-func TestOtherContainersAreToldApart(t *testing.T) {
+// The sidecar must still be able to write.
+func TestDiskFullExcludesOtherContainers(t *testing.T) {
 	status := func(name, id string) corev1.ContainerStatus {
 		return corev1.ContainerStatus{Name: name, ContainerID: id}
 	}
@@ -79,7 +79,7 @@ func TestOtherContainersAreToldApart(t *testing.T) {
 		}},
 	}}
 	if got := p.others(); got != "no container|abc" {
-		t.Errorf("other containers %q, want the sidecar's alone", got)
+		t.Errorf("other containers %q, want only the sidecar", got)
 	}
 	if got := p.cgroup(); got != "12[-_]34" {
 		t.Errorf("the pod's cgroup %q, want both ways to write it", got)

@@ -11,8 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// The cluster's DNS, by Kubernetes' convention: its Service bears this label whatever
-// serves it.
+// By Kubernetes convention, the cluster DNS Service has this label regardless of its implementation.
 const (
 	dnsNamespace = "kube-system"
 	dnsLabel     = "k8s-app=kube-dns"
@@ -42,7 +41,7 @@ func (f *DNSOutage) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := f.canAsk(ctx); err != nil {
+	if err := f.checkResolver(ctx); err != nil {
 		return nil, err
 	}
 	cut, err := f.Env.isolate(ctx, f.Env.cutOff("dns", f.Pods, addresses, f.Duration), f.Pods)
@@ -55,14 +54,14 @@ func (f *DNSOutage) Inject(ctx context.Context) (Injected, error) {
 // resolver is the program in Vault's container that looks names up.
 const resolver = "nslookup"
 
-// canAsk makes sure that somebody in the first pod can look names up: without that there
-// would be no packets to be dropped, and no witness.
-func (f *DNSOutage) canAsk(ctx context.Context) error {
+// checkResolver checks that the first pod has the resolver program. Without lookups, no packets are dropped and there
+// is no witness.
+func (f *DNSOutage) checkResolver(ctx context.Context) error {
 	where, err := f.Env.place(ctx, f.Pods[0])
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askFor)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if _, err := where.inside(ctx, resolver, "-version"); err != nil && strings.Contains(err.Error(), "executable file not found") {
 		return fmt.Errorf("%w: container %s of pod %s has no %s, which is required to verify that DNS packets are dropped", ErrUnavailable, f.Env.Container, f.Pods[0], resolver)
@@ -70,8 +69,7 @@ func (f *DNSOutage) canAsk(ctx context.Context) error {
 	return nil
 }
 
-// dnsAddresses are those of the DNS Service, as a pod's own packet filter sees it, and
-// those behind it.
+// dnsAddresses returns the DNS Service's addresses, which a pod's packet filter sees, and its endpoints.
 func (e *Env) dnsAddresses(ctx context.Context) ([]string, error) {
 	services, err := e.Client.CoreV1().Services(dnsNamespace).List(ctx, metav1.ListOptions{LabelSelector: dnsLabel})
 	if err != nil {
@@ -102,15 +100,14 @@ func (e *Env) dnsAddresses(ctx context.Context) ([]string, error) {
 
 type withoutDNS struct{ *partitioned }
 
-// Witness is that of a partition. A Vault whose connections stand asks the DNS
-// nothing, so names are looked up from within one of the pods until the packets that
-// the kernel drops show.
+// Witness waits for dropped packets, as for any partition. A Vault with established connections sends no DNS queries,
+// so Witness runs lookups in one of the pods meanwhile.
 func (w *withoutDNS) Witness(ctx context.Context) (Witness, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
-		w.ask(ctx)
+		w.sendLookups(ctx)
 	}()
 	witness, err := w.partitioned.Witness(ctx)
 	cancel()
@@ -118,17 +115,17 @@ func (w *withoutDNS) Witness(ctx context.Context) (Witness, error) {
 	return witness, err
 }
 
-// askFor bounds one look-up. It fails, which is what it is for.
-const askFor = 2 * time.Second
+// lookupTimeout bounds one lookup, which is expected to fail.
+const lookupTimeout = 2 * time.Second
 
-func (w *withoutDNS) ask(ctx context.Context) {
+func (w *withoutDNS) sendLookups(ctx context.Context) {
 	for ctx.Err() == nil {
 		where, err := w.env.place(ctx, w.victims[0].Name)
-		asking, cancel := context.WithTimeout(ctx, askFor)
+		lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 		if err == nil {
-			_, _ = where.inside(asking, resolver, apiService+"."+apiNamespace) // the counters tell
+			_, _ = where.inside(lookupCtx, resolver, apiService+"."+apiNamespace) // only the drop counters matter
 		}
-		<-asking.Done()
+		<-lookupCtx.Done()
 		cancel()
 	}
 }

@@ -44,29 +44,28 @@ func TestDNSAddresses(t *testing.T) {
 	}
 }
 
-func TestDNSOutageOfNobody(t *testing.T) {
+func TestDNSOutageRequiresPods(t *testing.T) {
 	if _, err := (&DNSOutage{Env: &Env{}}).Inject(t.Context()); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("%v, want ErrUnavailable", err)
 	}
 }
 
-// A Vault whose connections stand asks the DNS nothing: somebody has to, or nothing is
-// dropped that could be seen.
-func TestDNSOutageIsSeenByALookUp(t *testing.T) {
+// A Vault with established connections sends no DNS queries, so the witness has to send its own.
+func TestDNSOutageIsWitnessedByALookup(t *testing.T) {
 	service := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: dnsNamespace, Name: "kube-dns", Labels: map[string]string{"k8s-app": "kube-dns"}},
 		Spec:       corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.10"}},
 	}
 	var dropped atomic.Int64
 	dropped.Store(7)
-	reaches, lacks := false, false // names are looked up though the fault is there; there is no program for it
-	env := aCluster(t, func(said string, c kube.Command) (string, error) {
+	reaches, lacks := false, false // lookups succeed despite the fault; the resolver is missing
+	env := aCluster(t, func(output string, c kube.Command) (string, error) {
 		switch {
-		case said == resolver && lacks:
+		case output == resolver && lacks:
 			return "", errors.New(`exec: "nslookup": executable file not found in $PATH`)
-		case said == resolver && c.Args[1] == "-version":
+		case output == resolver && c.Args[1] == "-version":
 			return "", errors.New("usage: nslookup HOST")
-		case said == resolver && !reaches:
+		case output == resolver && !reaches:
 			dropped.Add(2)
 			return "", errors.New("no servers could be reached")
 		}
@@ -78,7 +77,7 @@ func TestDNSOutageIsSeenByALookUp(t *testing.T) {
 	mustMiss(t, f, 4*pollEvery)
 	lacks = true
 	if _, err := f.Inject(t.Context()); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "has no nslookup") {
-		t.Errorf("nobody can look names up: %v, want ErrUnavailable that says so", err)
+		t.Errorf("without a resolver: %v, want ErrUnavailable with the reason", err)
 	}
 	var list v1alpha1.NetworkChaosList
 	if err := env.Chaos.List(t.Context(), &list); err != nil || len(list.Items) > 0 {

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// evictEvery is how long a drain waits after a refusal before it asks again.
+	// evictEvery is the retry interval for a refused eviction.
 	evictEvery = time.Second
-	// evictTimeout bounds all evictions of a drain: a pod that another one must
-	// wait for comes back within that, or the budget has no room at all.
+	// evictTimeout bounds all evictions of a drain. A pod that blocks another's eviction is ready again within that
+	// time, unless the PodDisruptionBudget allows no disruption at all.
 	evictTimeout = 2 * time.Minute
 )
 
@@ -49,14 +49,14 @@ func (f *NodeDrain) Target() string { return f.Node }
 // Inject records the node in the journal, cordons it, and evicts its pods in the background, because an
 // eviction may be refused for a while.
 func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
-	said := &lastWords{}
+	output := &lastMessage{}
 	lasting, stop := context.WithCancel(context.WithoutCancel(ctx))
 	helper := &drain.Helper{
-		Ctx: lasting, Client: f.Env.Client, GracePeriodSeconds: -1, // the pod's own
-		IgnoreAllDaemonSets: true, DeleteEmptyDirData: true, // scratch space goes with every pod
-		Force:   true, // or a pod without a controller is refused also where it is not evicted
+		Ctx: lasting, Client: f.Env.Client, GracePeriodSeconds: -1, // use the pod's grace period
+		IgnoreAllDaemonSets: true, DeleteEmptyDirData: true, // a deleted pod always loses its emptyDir data
+		Force:   true, // otherwise a pod without a controller blocks the drain even if it is not evicted
 		Timeout: evictTimeout, EvictErrorRetryDelay: evictEvery,
-		Out: io.Discard, ErrOut: said,
+		Out: io.Discard, ErrOut: output,
 		AdditionalFilters: []drain.PodFilter{f.evicts},
 	}
 	if f.Pods != nil {
@@ -68,7 +68,7 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 		return nil, err
 	}
 	d := &draining{
-		fault: f, pods: pods, said: said, stop: stop, over: make(chan struct{}),
+		fault: f, pods: pods, output: output, stop: stop, over: make(chan struct{}),
 		ref: Ref{Kind: KindCordon, Name: f.Node},
 	}
 	if err := f.Env.cordon(ctx, d.ref); err != nil {
@@ -78,26 +78,25 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 	go func() {
 		defer close(d.over)
 		if err := helper.DeleteOrEvictPods(pods); err != nil {
-			_, _ = said.Write([]byte(err.Error()))
+			_, _ = output.Write([]byte(err.Error()))
 		}
 	}()
 	return d, nil
 }
 
-// evicts leaves the pods of others alone, and refuses those that nobody would replace.
+// evicts skips pods in other namespaces, and rejects pods that no controller would replace.
 func (f *NodeDrain) evicts(p corev1.Pod) drain.PodDeleteStatus {
 	if p.Namespace != f.Env.Namespace {
 		return drain.MakePodDeleteStatusSkip()
 	}
 	owner, ended := metav1.GetControllerOf(&p), p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-	if !ended && (owner == nil || owner.Kind == "DaemonSet") { // a pod of a DaemonSet gets here only if that is gone
+	if !ended && (owner == nil || owner.Kind == "DaemonSet") { // only an orphaned DaemonSet pod gets here
 		return drain.MakePodDeleteStatusWithError("pods that no controller would replace")
 	}
 	return drain.MakePodDeleteStatusOkay()
 }
 
-// evictable lists what a drain of the node would evict. Its errors are
-// ErrUnavailable where the node is one that cannot be drained.
+// evictable lists the pods that a drain would evict. It returns ErrUnavailable if the node cannot be drained.
 func (f *NodeDrain) evictable(ctx context.Context, helper *drain.Helper) ([]corev1.Pod, error) {
 	node, err := f.Env.Client.CoreV1().Nodes().Get(ctx, f.Node, metav1.GetOptions{})
 	if err != nil {
@@ -124,10 +123,10 @@ func (f *NodeDrain) evictable(ctx context.Context, helper *drain.Helper) ([]core
 	if len(pods) == 0 {
 		return nil, fmt.Errorf("%w: there is no pod on node %s to evict", ErrUnavailable, f.Node)
 	}
-	if err := f.Env.noneWatches(pods); err != nil {
+	if err := f.Env.checkNoObserverPods(pods); err != nil {
 		return nil, err
 	}
-	for i := range pods { // refusals for the sake of a budget are part of a drain
+	for i := range pods { // a refusal by a PodDisruptionBudget is expected and retried
 		if _, err := kube.TryEviction(ctx, f.Env.Client, &pods[i]); apierrors.IsForbidden(err) {
 			return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 		} else if err != nil {
@@ -138,15 +137,15 @@ func (f *NodeDrain) evictable(ctx context.Context, helper *drain.Helper) ([]core
 }
 
 type draining struct {
-	fault *NodeDrain
-	ref   Ref
-	pods  []corev1.Pod
-	said  *lastWords
-	stop  context.CancelFunc
-	over  chan struct{} // closed when nothing is evicted any more
+	fault  *NodeDrain
+	ref    Ref
+	pods   []corev1.Pod
+	output *lastMessage
+	stop   context.CancelFunc
+	over   chan struct{} // closed when the evictions have stopped
 }
 
-// Patience covers refusals, and the grace period of the slowest pod.
+// Patience covers refused evictions and the longest grace period.
 func (d *draining) Patience() time.Duration {
 	longest := corev1.DefaultTerminationGracePeriodSeconds * time.Second
 	for _, p := range d.pods {
@@ -157,9 +156,8 @@ func (d *draining) Patience() time.Duration {
 	return evictTimeout + longest
 }
 
-// Witness waits until the API server has the node unschedulable and none of the
-// pods that were on it. A pod that ends in its own time is forgotten only when its
-// kubelet has said that its containers are gone.
+// Witness waits until the node is unschedulable and none of the evicted pods exists. The API server removes a
+// gracefully deleted pod only after its kubelet has confirmed that the containers have stopped.
 func (d *draining) Witness(ctx context.Context) (Witness, error) {
 	seen := "the API server did not respond in time"
 	var witness Witness
@@ -169,14 +167,14 @@ func (d *draining) Witness(ctx context.Context) (Witness, error) {
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		seen = evidence
 		witness = Witness{Evidence: evidence, At: time.Now()}
 		return drained, nil
 	})
 	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, d.said)
+		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, d.output)
 	}
 	return witness, nil
 }
@@ -195,7 +193,7 @@ func (d *draining) look(ctx context.Context) (evidence string, drained bool, err
 	return evidence, drained, nil
 }
 
-// emptied judges a node by what is on it now, against the pods to be evicted.
+// emptied reports whether the node is cordoned and none of the evicted pods is still on it.
 func emptied(node *corev1.Node, evicted, now []corev1.Pod) (evidence string, ok bool) {
 	if !node.Spec.Unschedulable {
 		return fmt.Sprintf("node %s is schedulable", node.Name), false
@@ -219,8 +217,7 @@ func emptied(node *corev1.Node, evicted, now []corev1.Pod) (evidence string, ok 
 	return fmt.Sprintf("node %s is unschedulable, and these pods were evicted: %s", node.Name, strings.Join(gone, ", ")), true
 }
 
-// Recover ends the evictions and uncordons the node. Who waits for a place is
-// then placed.
+// Recover stops the evictions and uncordons the node, so that pending pods can be scheduled.
 func (d *draining) Recover(ctx context.Context) error {
 	d.stop()
 	select {
@@ -231,23 +228,22 @@ func (d *draining) Recover(ctx context.Context) error {
 	return d.fault.Env.release(ctx, d.ref)
 }
 
-// lastWords keeps the last that a drain had to complain of. It is safe for
-// several goroutines.
-type lastWords struct {
+// lastMessage keeps the last error message of a drain. It is safe for concurrent use.
+type lastMessage struct {
 	mu   sync.Mutex
 	text string
 }
 
-// Write takes one complaint.
-func (w *lastWords) Write(line []byte) (int, error) {
+// Write replaces the stored message.
+func (w *lastMessage) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.text = strings.TrimSpace(string(line))
 	return len(line), nil
 }
 
-// String is the end of a message.
-func (w *lastWords) String() string {
+// String returns the message as a suffix for an error.
+func (w *lastMessage) String() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.text == "" {

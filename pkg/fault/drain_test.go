@@ -22,7 +22,7 @@ import (
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
-// ownedPod is a pod on node n that a controller of the kind given replaces.
+// ownedPod returns a pod on node n with a controller of the given kind.
 func ownedPod(name, kind string) *corev1.Pod {
 	yes := true
 	pod := &corev1.Pod{ObjectMeta: labelled(name, nil), Spec: corev1.PodSpec{NodeName: "n"}}
@@ -31,8 +31,7 @@ func ownedPod(name, kind string) *corev1.Pod {
 	return pod
 }
 
-// evictingCluster has a node n, and an API server that refuses so many evictions as a
-// budget without room would.
+// evictingCluster returns an API server that refuses the first evictions, as an exhausted PodDisruptionBudget would.
 func evictingCluster(t *testing.T, refusals int, objects ...runtime.Object) *fake.Clientset {
 	t.Helper()
 	client := fake.NewClientset(append(objects, &appsv1.DaemonSet{ObjectMeta: labelled("owner", nil)})...)
@@ -70,7 +69,7 @@ func readNode(t *testing.T, client *fake.Clientset) *corev1.Node {
 	return node
 }
 
-// openEntries reads what a journal still has to undo.
+// openEntries returns the journal entries that have not been undone.
 func openEntries(t *testing.T, path string) []Entry {
 	t.Helper()
 	file, err := os.Open(path)
@@ -122,14 +121,14 @@ func TestDrainEvictsAndUncordons(t *testing.T) {
 	}
 }
 
-// TestADrainStopsShortOfOthers: a node that Vault shares may be cordoned, and no more.
-func TestADrainStopsShortOfOthers(t *testing.T) {
-	vault, beside, stranger := ownedPod("vault-0", "StatefulSet"), ownedPod("web", "ReplicaSet"), ownedPod("batch", "Job")
+// On a shared node, other workloads are affected only by the cordon.
+func TestDrainEvictsOnlySelectedPods(t *testing.T) {
+	vault, colocated, stranger := ownedPod("vault-0", "StatefulSet"), ownedPod("web", "ReplicaSet"), ownedPod("batch", "Job")
 	vault.Labels, stranger.Labels, stranger.Namespace = map[string]string{"app": "vault"}, map[string]string{"app": "vault"}, "others"
-	prober := ownedPod("prober", "") // of this run, and of no controller
+	prober := ownedPod("prober", "") // belongs to this run and has no controller
 	prober.Namespace, prober.OwnerReferences, prober.Labels = "vaultproof-system", nil, map[string]string{runLabel: "r1"}
 	for left, which := range map[int]labels.Selector{3: labels.SelectorFromSet(vault.Labels), 2: nil} {
-		client := evictingCluster(t, 0, nodeN(), vault.DeepCopy(), beside.DeepCopy(), stranger, prober)
+		client := evictingCluster(t, 0, nodeN(), vault.DeepCopy(), colocated.DeepCopy(), stranger, prober)
 		injected, err := (&NodeDrain{Env: &Env{Client: client, Namespace: "vault", RunID: "r1"}, Node: "n", Pods: which}).Inject(t.Context())
 		if err != nil {
 			t.Errorf("a drain of the pods with %v: %v", which, err)
@@ -203,12 +202,12 @@ func TestDrainIsRefusedBeforeItStarts(t *testing.T) {
 		client *fake.Clientset
 		want   string
 	}{
-		"cordoned already":  {evictingCluster(t, 0, theirs, ownedPod("vault-0", "StatefulSet")), "by another user or controller"},
-		"a pod of nobody":   {evictingCluster(t, 0, nodeN(), ownedPod("vault-0", "StatefulSet"), bare), "vault/bare"},
-		"its owner is gone": {evictingCluster(t, 0, nodeN(), orphan), "no controller would replace: vault/orphan"},
-		"nothing to evict":  {evictingCluster(t, 0, nodeN(), ownedPod("daemon", "DaemonSet")), "no pod on node n"},
-		"no eviction there": {noEviction, "pods/eviction"},
-		"nobody may evict":  {evictingCluster(t, 0, nodeN(), ownedPod("guarded", "StatefulSet")), "no right to evict"},
+		"cordoned already":           {evictingCluster(t, 0, theirs, ownedPod("vault-0", "StatefulSet")), "by another user or controller"},
+		"a pod without a controller": {evictingCluster(t, 0, nodeN(), ownedPod("vault-0", "StatefulSet"), bare), "vault/bare"},
+		"its owner is gone":          {evictingCluster(t, 0, nodeN(), orphan), "no controller would replace: vault/orphan"},
+		"nothing to evict":           {evictingCluster(t, 0, nodeN(), ownedPod("daemon", "DaemonSet")), "no pod on node n"},
+		"no eviction there":          {noEviction, "pods/eviction"},
+		"eviction is forbidden":      {evictingCluster(t, 0, nodeN(), ownedPod("guarded", "StatefulSet")), "no right to evict"},
 	} {
 		_, err := (&NodeDrain{Env: &Env{Client: c.client, Namespace: "vault", RunID: "r1"}, Node: "n"}).Inject(t.Context())
 		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), c.want) {
@@ -220,8 +219,8 @@ func TestDrainIsRefusedBeforeItStarts(t *testing.T) {
 	}
 }
 
-// A drain that takes the probes or the suites along leaves nobody to undo it.
-func TestADrainSparesWhoWatches(t *testing.T) {
+// If the drain evicted the probes or the suites, nothing would be left to undo it.
+func TestDrainRefusesToEvictObserverPods(t *testing.T) {
 	host, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
@@ -267,8 +266,8 @@ func TestRecoverUncordonsWhatARunCordoned(t *testing.T) {
 	}
 }
 
-// An API server that takes the cordon and loses its answer must not leave it behind.
-func TestACordonWithoutAnswerIsTakenBack(t *testing.T) {
+// A cordon must be undone if the API server applied it but the response was lost.
+func TestCordonIsUndoneAfterALostResponse(t *testing.T) {
 	client := evictingCluster(t, 0, nodeN(), ownedPod("vault-0", "StatefulSet"))
 	lost := errors.New("connection reset by peer")
 	client.PrependReactor("patch", "nodes", func(k8stesting.Action) (bool, runtime.Object, error) {
@@ -301,6 +300,6 @@ func TestADrainLeavesTimeForTheSlowestPod(t *testing.T) {
 	pod := ownedPod("vault-0", "StatefulSet")
 	pod.Spec.TerminationGracePeriodSeconds = &grace
 	if got := (&draining{pods: []corev1.Pod{*pod}}).Patience(); got != evictTimeout+45*time.Second {
-		t.Errorf("patience %s", got)
+		t.Errorf("timeout %s", got)
 	}
 }

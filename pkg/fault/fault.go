@@ -51,8 +51,7 @@ const (
 	runLabel       = "vaultproof.dev/run"
 )
 
-// pollEvery is how often a condition is looked at: often enough to time a
-// witness, rare enough not to load the API server.
+// pollEvery is the polling interval: short enough to time a witness, and long enough not to load the API server.
 const pollEvery = 200 * time.Millisecond
 
 // ErrNoWitness means that there is no proof that the fault took effect.
@@ -98,17 +97,16 @@ type Witness struct {
 	At       time.Time
 }
 
-// witnessTimeout is how long a fault may take to show, unless it asks for
-// more patience; Chaos Mesh needs a second.
+// witnessTimeout is the default time to wait for a witness. Chaos Mesh needs about a second.
 const witnessTimeout = 45 * time.Second
 
 // AwaitWitness waits for proof that a fault took effect. A Patient fault can extend the default timeout.
 func AwaitWitness(ctx context.Context, injected Injected) (Witness, error) {
-	patience := witnessTimeout
+	timeout := witnessTimeout
 	if p, ok := injected.(Patient); ok {
-		patience = max(patience, p.Patience())
+		timeout = max(timeout, p.Patience())
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return injected.Witness(ctx)
 }
@@ -144,7 +142,7 @@ type Env struct {
 	// WithoutChaosMesh makes faults behave as if Chaos Mesh were not installed.
 	WithoutChaosMesh bool
 
-	// commands runs what is to run in containers; nil means through the API server.
+	// commands runs commands in containers. Nil means exec through the API server.
 	commands func(context.Context, kube.Command) (string, error)
 }
 
@@ -169,7 +167,7 @@ func chaosClient(config *rest.Config) (ctrl.Client, error) {
 	if err := errors.Join(v1alpha1.AddToScheme(scheme), corev1.AddToScheme(scheme)); err != nil {
 		return nil, fmt.Errorf("registering the Chaos Mesh and pod types: %w", err)
 	}
-	// Without a logger of its own it prints a stack trace where the program has set none.
+	// Without a logger, controller-runtime prints a stack trace if the program has not set a global one.
 	client, err := ctrl.New(config, ctrl.Options{Scheme: scheme, Log: logr.FromSlogHandler(slog.Default().Handler())})
 	if err != nil {
 		return nil, fmt.Errorf("creating a Chaos Mesh client: %w", err)

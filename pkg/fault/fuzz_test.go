@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Two programs print the packet filter, and what both know is counted twice: so is a text that
-// comes twice.
+// Several iptables-save programs may print the same rule, and its counters are added. Repeating the input must
+// therefore double them.
 func FuzzHookedDrops(f *testing.F) {
 	f.Add(saved)
 	f.Add(strings.ReplaceAll(saved, "INPUT", "OUTPUT"))
@@ -31,7 +31,7 @@ func FuzzHookedDrops(f *testing.F) {
 	})
 }
 
-// What is open is still open when it is written down and read again, in the same order.
+// Writing the open entries and reading them again yields the same entries in the same order.
 func FuzzJournal(f *testing.F) {
 	const begin, done = `{"run":"r","ref":{"kind":"PodChaos","namespace":"vault","name":"a"}}`, `{"run":"r","ref":{"kind":"PodChaos","namespace":"vault","name":"a"},"done":true}`
 	f.Add(begin + "\n" + done + "\n" + begin)
@@ -66,11 +66,11 @@ func refs(entries []Entry) (all []Ref) {
 	return all
 }
 
-// A line that is longer than any of Vault's hides none that comes after it.
+// An oversized log line must not hide the lines after it.
 func TestALongLineHidesNoWitness(t *testing.T) {
 	log := strings.Repeat("x", 3<<20) + "\n" + `{"@message":"` + sealedMessage + `"}` + "\nwrite vault.db: " + tooLarge + "\n"
 	if lineWith(strings.NewReader(log), sealedMessage) == "" {
-		t.Error("Vault's word on its sealing is not found")
+		t.Error("the seal message was not found")
 	}
 	if _, found := refusal(strings.NewReader(log)); !found {
 		t.Error("the kernel's refusal is not found")

@@ -12,9 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// saveScript prints the counters of the packet filter in the network namespace
-// of the container whose id is $1. Its first process leads there. Both kinds of
-// iptables are read: which one a kernel's tools select differs between images.
+// saveScript prints the packet filter counters in the network namespace of container $1, which it enters through the
+// container's first process. It reads both iptables backends, because the default differs between images.
 const saveScript = `
 for pid in $(processes "$1"); do
   for save in iptables-save iptables-legacy-save iptables-nft-save; do
@@ -25,8 +24,8 @@ done
 echo "no process of the container is on this node" >&2
 exit 3`
 
-// drops reads the counters of the rules that cut a pod off. The pod is read anew,
-// because its container may have been restarted meanwhile.
+// drops reads the counters of the rules that partition a pod. It reads the pod again, because its container may have
+// restarted.
 func (e *Env) drops(ctx context.Context, victim *corev1.Pod) (map[string]uint64, error) {
 	where, err := e.place(ctx, victim.Name)
 	if err != nil {
@@ -111,8 +110,7 @@ func risingDrops(first, now map[string]uint64) (evidence string, rising bool) {
 	return strings.Join(words, "; "), len(words) > 0
 }
 
-// directed leaves those rules that drop packets of the direction: what a pod sends
-// leaves by a device, what it gets comes in by one.
+// directed keeps only the rules for the given direction. Outbound rules match with -o, and inbound rules with -i.
 func directed(drops map[string]uint64, direction v1alpha1.Direction) map[string]uint64 {
 	other := map[v1alpha1.Direction]string{v1alpha1.To: "-i", v1alpha1.From: "-o"}[direction]
 	maps.DeleteFunc(drops, func(rule string, _ uint64) bool {

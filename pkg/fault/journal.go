@@ -70,7 +70,7 @@ func OpenJournal(path, run string) (*Journal, error) {
 	return &Journal{file: file, run: run, torn: torn}, nil
 }
 
-// endsTorn reports whether the last line of a file has no end.
+// endsTorn reports whether a file's last line lacks a newline.
 func endsTorn(file *os.File) (bool, error) {
 	about, err := file.Stat()
 	if err != nil || about.Size() == 0 {
@@ -89,7 +89,7 @@ func (j *Journal) SetCluster(id string) {
 	j.cluster = id
 }
 
-// place is the journal's path, and the cluster that it is of.
+// place returns the journal's path and cluster ID.
 func (j *Journal) place() (path, cluster string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -118,7 +118,7 @@ func (j *Journal) write(e Entry) error {
 		return fmt.Errorf("encoding a journal entry: %w", err)
 	}
 	line = append(line, '\n')
-	if j.torn { // what comes after half a line would be lost with it
+	if j.torn { // an entry appended to a partial line would be unreadable
 		line = append([]byte{'\n'}, line...)
 	}
 	if _, err := j.file.Write(line); err != nil {
@@ -136,10 +136,10 @@ func (j *Journal) write(e Entry) error {
 // cannot be parsed are skipped and described in broken, for a warning. Skipping is safe: if a crash or a
 // full disk truncated a line, Begin had not returned and the change was never made.
 func Open(r io.Reader) (open []Entry, broken []string, err error) {
-	begun := map[Ref][]int{} // where in open; an entry that is done is empty there until the end
+	begun := map[Ref][]int{} // indexes into open; done entries are zeroed and removed at the end
 	for line, readErr := range bounded.Lines(r, bounded.LongestLine) {
 		if readErr != nil {
-			err = fmt.Errorf("reading the journal: %w", readErr) // what was read counts
+			err = fmt.Errorf("reading the journal: %w", readErr) // the entries read so far are still returned
 			break
 		}
 		if len(bytes.TrimSpace(line.Text)) == 0 {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestJournalKeepsWhatIsNotUndone(t *testing.T) {
+func TestJournalReturnsOpenEntries(t *testing.T) {
 	path := filepath.Join(t.TempDir(), JournalFile)
 	j, err := OpenJournal(path, "run-1")
 	if err != nil {
@@ -30,7 +30,7 @@ func TestJournalKeepsWhatIsNotUndone(t *testing.T) {
 	}
 }
 
-func TestABrokenLineHidesNoOther(t *testing.T) {
+func TestJournalSkipsOnlyCorruptLines(t *testing.T) {
 	whole := func(name string) string { return `{"run":"r","ref":{"kind":"PodChaos","name":"` + name + `"}}` + "\n" }
 	for name, test := range map[string]struct {
 		text   string
@@ -50,9 +50,8 @@ func TestABrokenLineHidesNoOther(t *testing.T) {
 	}
 }
 
-// A crash cuts the last line short, or a disk that is full for a while cuts one in the
-// middle: what is written next is a line of its own.
-func TestTheJournalGoesOnAfterATornLine(t *testing.T) {
+// A crash or a temporarily full disk can truncate a line. The next entry must start on a new line.
+func TestJournalAppendsAfterAPartialLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), JournalFile)
 	if err := os.WriteFile(path, []byte(`{"run":"r","re`), 0o600); err != nil {
 		t.Fatal(err)
@@ -67,15 +66,15 @@ func TestTheJournalGoesOnAfterATornLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk := j.file
-	if j.file, err = os.Open(path); err != nil { // takes no writes
+	if j.file, err = os.Open(path); err != nil { // read-only
 		t.Fatal(err)
 	}
 	if err := j.Begin(b); err == nil {
-		t.Fatal("a write that failed was not told")
+		t.Fatal("a failed write was not reported")
 	}
 	j.file.Close()
 	j.file = disk
-	if _, err := disk.WriteString(`{"run":"r","ref":{"kind`); err != nil { // as far as it came
+	if _, err := disk.WriteString(`{"run":"r","ref":{"kind`); err != nil { // the partial write
 		t.Fatal(err)
 	}
 	if err := j.Begin(b); err != nil {

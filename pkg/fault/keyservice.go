@@ -46,7 +46,7 @@ func (f *KeyServiceOutage) Inject(ctx context.Context) (Injected, error) {
 type keyServiceOut struct{ cut, restart Injected }
 
 // Patience covers the kubelet's back-off, and Vault's first attempts to connect.
-func (*keyServiceOut) Patience() time.Duration { return restartPatience + witnessTimeout }
+func (*keyServiceOut) Patience() time.Duration { return restartTimeout + witnessTimeout }
 
 // Witness waits for a new container, and then for dropped packets: the new Vault tries to reach the key service.
 func (k *keyServiceOut) Witness(ctx context.Context) (Witness, error) {

@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// vaultProcesses prints the ids of the processes called vault, or bao, which is OpenBao's. It
-// starts none itself: an image may have little more than a shell.
+// vaultProcesses prints the IDs of the processes named vault, or bao for OpenBao. It uses only shell builtins, because
+// an image may have little more than a shell.
 const vaultProcesses = `
 for file in /proc/[0-9]*/comm; do
   read -r name <"$file" || continue
@@ -22,8 +22,8 @@ for file in /proc/[0-9]*/comm; do
 done 2>/dev/null
 true`
 
-// killInside sends SIGKILL from within the container, for clusters without Chaos Mesh. The common
-// images start Vault below a shell or an init; the kernel spares the first process of a container.
+// killInside sends SIGKILL from inside the container, for clusters without Chaos Mesh. The kernel protects PID 1 from
+// that, but the common images start Vault under a shell or an init process.
 func (f *ProcessKill) killInside(ctx context.Context, before corev1.ContainerStatus, why error) (Injected, error) {
 	pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, f.Pod, metav1.GetOptions{})
 	if err != nil {
@@ -40,13 +40,13 @@ func (f *ProcessKill) killInside(ctx context.Context, before corev1.ContainerSta
 	return &killedInside{fault: f, before: before}, nil
 }
 
-// vaultInside are the ids that the processes of Vault have within its container.
+// vaultInside returns the IDs of Vault's processes as seen inside its container.
 func (e *Env) vaultInside(ctx context.Context, pod *corev1.Pod) ([]string, error) {
-	said, err := e.exec(ctx, e.inVault(pod.Name, "sh", "-c", vaultProcesses))
+	output, err := e.exec(ctx, e.inVault(pod.Name, "sh", "-c", vaultProcesses))
 	if err != nil {
 		return nil, fmt.Errorf("cannot kill Vault from inside its container either: %w", err)
 	}
-	processes := strings.Fields(said)
+	processes := strings.Fields(output)
 	if len(processes) == 0 {
 		return nil, fmt.Errorf("no process named vault or bao found in container %s", e.Container)
 	}
@@ -56,8 +56,8 @@ func (e *Env) vaultInside(ctx context.Context, pod *corev1.Pod) ([]string, error
 	return processes, nil
 }
 
-// signal sends a signal to processes within Vault's container. The command ends with the container: what it
-// says is no news, and the witness decides.
+// signal sends a signal to processes in Vault's container. The command dies with the container, so its result is
+// ignored and the witness determines success.
 func (e *Env) signal(ctx context.Context, pod, name string, processes []string) {
 	_, _ = e.exec(ctx, e.inVault(pod, append([]string{"sh", "-c", `kill -` + name + ` "$@"`, "sh"}, processes...)...))
 }
@@ -71,7 +71,7 @@ type killedInside struct {
 	before corev1.ContainerStatus
 }
 
-// Witness is that of any SIGKILL.
+// Witness waits until the kubelet has recorded the SIGKILL.
 func (k *killedInside) Witness(ctx context.Context) (Witness, error) {
 	return k.fault.witness(ctx, k.before, func(context.Context) string { return "" })
 }

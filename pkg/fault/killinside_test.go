@@ -20,8 +20,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// inContainer is a container without Chaos Mesh on its node, whose processes called vault have
-// these ids. A SIGKILL of one of them ends it, unless it is the first.
+// inContainer fakes a container on a node without Chaos Mesh, whose vault processes have the given IDs. Killing one of
+// them terminates the container.
 func inContainer(t *testing.T, processes string) *Env {
 	t.Helper()
 	pod := &corev1.Pod{
@@ -49,7 +49,7 @@ func inContainer(t *testing.T, processes string) *Env {
 	}}
 }
 
-// A cluster without Chaos Mesh, or one that refuses it, can be given a SIGKILL all the same.
+// SIGKILL must also work in a cluster that lacks or forbids Chaos Mesh.
 func TestAProcessIsKilledWithoutChaosMesh(t *testing.T) {
 	hit, err := (&ProcessKill{Env: inContainer(t, "8\n"), Pod: "vault-0"}).Inject(t.Context())
 	if err != nil {
@@ -69,8 +69,7 @@ func TestAProcessIsKilledWithoutChaosMesh(t *testing.T) {
 	}
 }
 
-// A kill that hit nothing has no witness.
-func TestAKillFromWithinThatHitsNothingIsNone(t *testing.T) {
+func TestFailedKillFromInsideHasNoWitness(t *testing.T) {
 	env := inContainer(t, "8\n")
 	env.commands = func(_ context.Context, c kube.Command) (string, error) {
 		if slices.Contains(c.Args, vaultProcesses) {

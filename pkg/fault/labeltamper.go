@@ -46,8 +46,8 @@ func (f *LabelTamper) Target() string { return f.Pod }
 func (f *LabelTamper) Inject(ctx context.Context) (Injected, error) {
 	env := f.Env
 	pods := env.Client.CoreV1().Pods(env.Namespace)
-	// A list tells the resource version of now. That of the pod is as old as its last change, and the API
-	// server refuses a watch that begins before the short history that it keeps.
+	// A list returns the current resource version. The pod's own version is as old as its last change, and the API
+	// server rejects a watch that starts before the short history that it keeps.
 	named := "metadata.name=" + f.Pod
 	list, err := pods.List(ctx, metav1.ListOptions{FieldSelector: named})
 	if err != nil {
@@ -56,7 +56,7 @@ func (f *LabelTamper) Inject(ctx context.Context) (Injected, error) {
 	if slices.ContainsFunc(list.Items, func(pod corev1.Pod) bool { return pod.Name == f.Pod && pod.Labels[f.Label] == "true" }) {
 		return nil, fmt.Errorf("%w: pod %s is already labeled %s=true", ErrUnavailable, f.Pod, f.Label)
 	}
-	// An API server ends watches as it likes, which must not cost the witness.
+	// The API server may close a watch at any time, which must not lose the witness.
 	seen, err := watchtools.NewRetryWatcherWithContext(ctx, list.ResourceVersion, &cache.ListWatch{
 		WatchFuncWithContext: func(ctx context.Context, opts metav1.ListOptions) (watch.Interface, error) {
 			opts.FieldSelector = named
@@ -71,7 +71,7 @@ func (f *LabelTamper) Inject(ctx context.Context) (Injected, error) {
 		seen.Stop()
 		return nil, err
 	}
-	if err := t.set(ctx); err != nil { // it may have been done all the same
+	if err := t.set(ctx); err != nil { // the patch may have been applied despite the error
 		return nil, errors.Join(err, t.Recover(context.WithoutCancel(ctx)))
 	}
 	return t, nil
@@ -94,7 +94,7 @@ func (t *tampered) set(ctx context.Context) error {
 	})
 }
 
-// Witness waits until the API server tells of the pod with the label.
+// Witness waits until the API server reports the pod with the label.
 func (t *tampered) Witness(ctx context.Context) (Witness, error) {
 	f := t.fault
 	last := "the API server reported no change"
@@ -123,8 +123,7 @@ func (t *tampered) Witness(ctx context.Context) (Witness, error) {
 	}
 }
 
-// Recover takes the label away, unless it was repaired or the pod bears it by
-// right by now.
+// Recover resets the label, unless it was already corrected or now belongs on this pod.
 func (t *tampered) Recover(ctx context.Context) error {
 	t.seen.Stop()
 	env := t.fault.Env
@@ -134,8 +133,8 @@ func (t *tampered) Recover(ctx context.Context) error {
 	return env.Journal.Done(t.ref)
 }
 
-// untamper sets the label of ref to false if another pod bears it as well: if
-// none does, the pod may have become its owner. It reports whether it did.
+// untamper sets the label in ref to false if another pod also has it, and reports whether it did. If no other pod has
+// it, the label may now be correct.
 func untamper(ctx context.Context, client kubernetes.Interface, ref Ref) (bool, error) {
 	name, label, ok := strings.Cut(ref.Name, "/")
 	if !ok {
@@ -149,7 +148,7 @@ func untamper(ctx context.Context, client kubernetes.Interface, ref Ref) (bool, 
 		if list.Items[i].Name == name && len(list.Items) > 1 {
 			err := setLabel(ctx, client, &list.Items[i], label, "false")
 			if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
-				return false, nil // somebody else has just changed it
+				return false, nil // changed concurrently
 			}
 			return err == nil, err
 		}
@@ -157,8 +156,7 @@ func untamper(ctx context.Context, client kubernetes.Interface, ref Ref) (bool, 
 	return false, nil
 }
 
-// setLabel changes one label of the pod that was read, and no later state of
-// it.
+// setLabel sets one label. It fails if the pod has changed since it was read.
 func setLabel(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod, label, value string) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"resourceVersion": pod.ResourceVersion, "uid": pod.UID, "labels": map[string]string{label: value},

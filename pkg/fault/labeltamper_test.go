@@ -36,8 +36,8 @@ func labelOf(t *testing.T, client *fake.Clientset, pod string) string {
 	return p.Labels[active]
 }
 
-// The API server ends the first watch, as it may, and tells all since then to the second.
-func TestLabelTamperIsSeenAndTakenBack(t *testing.T) {
+// The API server closes the first watch and delivers the change to the second.
+func TestLabelTamperIsWitnessedAndUndone(t *testing.T) {
 	client := labelledPods("true", "false")
 	done, watches := make(chan struct{}), 0
 	client.PrependWatchReactor("pods", func(k8stesting.Action) (bool, watch.Interface, error) {
@@ -104,13 +104,13 @@ func TestLabelTamperIsSeenOnAPodThatHasLongBeenUnchanged(t *testing.T) {
 	}
 }
 
-func TestLabelTamperSaysWhyItsWatchEnded(t *testing.T) {
+func TestLabelTamperReportsWatchErrors(t *testing.T) {
 	seen := watch.NewFakeWithOptions(watch.FakeOptions{ChannelSize: 1})
 	seen.Error(&apierrors.NewUnauthorized("the token has ended").ErrStatus)
 	seen.Stop()
 	refused := &tampered{fault: &LabelTamper{Pod: "vault-1", Label: active}, seen: seen}
 	if _, err := refused.Witness(t.Context()); !errors.Is(err, ErrNoWitness) || !strings.Contains(err.Error(), "the token has ended") {
-		t.Errorf("%v, want ErrNoWitness with what the API server said", err)
+		t.Errorf("%v, want ErrNoWitness with the API server's error", err)
 	}
 }
 
@@ -131,8 +131,8 @@ func TestLabelTamperWithoutAChangeHasNoWitness(t *testing.T) {
 	}
 }
 
-// A label whose answer is lost may be there all the same.
-func TestALabelWhoseAnswerIsLostIsTakenBack(t *testing.T) {
+// The label may have been set even though the response was lost.
+func TestLabelIsUndoneAfterALostResponse(t *testing.T) {
 	client := labelledPods("true", "false")
 	lost, first := errors.New("the connection was reset"), true
 	client.PrependReactor("patch", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
@@ -149,8 +149,8 @@ func TestALabelWhoseAnswerIsLostIsTakenBack(t *testing.T) {
 	}
 }
 
-// A pod that has become the owner of the label keeps it, however it came by it.
-func TestUntamperLeavesTheOnlyOneAlone(t *testing.T) {
+// If only one pod has the label, that pod keeps it.
+func TestUntamperKeepsTheOnlyLabeledPod(t *testing.T) {
 	ref := Ref{Kind: KindLabel, Namespace: "vault", Name: "vault-1/" + active}
 	client := labelledPods("false", "true")
 	if did, err := untamper(t.Context(), client, ref); did || err != nil || labelOf(t, client, "vault-1") != "true" {

@@ -17,23 +17,21 @@ import (
 )
 
 const (
-	// claimName is that of the Lease, one in a namespace: a Vault is tested by one run at
-	// a time.
+	// claimName is the name of the Lease. There is one per namespace, so only one run tests a Vault at a time.
 	claimName = "vaultproof-run"
-	// claimLife is how long a run may be silent before it counts as dead; its successor
-	// waits that long.
+	// claimLife is how long a Lease may go without renewal before its run counts as dead. The next run waits that long.
 	claimLife = 15 * time.Second
-	// claimEvery is the time between two signs of life.
+	// claimEvery is the renewal interval.
 	claimEvery = 5 * time.Second
 )
 
 // ErrClaimed means that another live run is testing the same Vault.
 var ErrClaimed = errors.New("another run is testing this Vault")
 
-// errBlind means that nobody may list Leases, so that a claim tells nothing.
-var errBlind = errors.New("permission to list Leases is missing")
+// errCannotListLeases means that claims cannot be evaluated, because listing Leases is forbidden.
+var errCannotListLeases = errors.New("permission to list Leases is missing")
 
-// errLapsed is what becomes of a claim that was not renewed in time.
+// errLapsed means that a claim was not renewed in time.
 var errLapsed = errors.New("this run did not renew its Lease in time, possibly because its machine was suspended: other runs may have undone its faults")
 
 // Claim tells other runs that a run is alive and which Vault it is testing. It is a Lease in Vault's
@@ -43,7 +41,7 @@ type Claim struct {
 	uid    types.UID
 	end    context.CancelFunc
 	ended  chan struct{}
-	lapsed bool // to be read when ended
+	lapsed bool // read only after ended is closed
 }
 
 // Claim claims the Env's Vault for this run. The claim outlives ctx. If a live run holds it, the error
@@ -52,12 +50,12 @@ type Claim struct {
 func (e *Env) Claim(ctx context.Context) (*Claim, error) {
 	lease, err := e.createClaim(ctx)
 	if apierrors.IsAlreadyExists(err) {
-		if err = e.succeed(ctx); err == nil {
+		if err = e.takeOver(ctx); err == nil {
 			lease, err = e.createClaim(ctx)
 		}
 	}
 	switch {
-	case apierrors.IsForbidden(err), errors.Is(err, errBlind):
+	case apierrors.IsForbidden(err), errors.Is(err, errCannotListLeases):
 		slog.Warn("other runs cannot detect this run and may undo its faults: grant permissions to list Leases, and to create, patch and delete them in Vault's namespace", "why", err.Error())
 		return nil, nil
 	case errors.Is(err, ErrClaimed):
@@ -83,16 +81,15 @@ func (e *Env) createClaim(ctx context.Context) (*coordinationv1.Lease, error) {
 	}, metav1.CreateOptions{})
 }
 
-// succeed deletes the claim that a run which died has left, and is ErrClaimed if the run
-// is alive.
-func (e *Env) succeed(ctx context.Context) error {
+// takeOver deletes the claim of a dead run. It returns ErrClaimed if the run is alive.
+func (e *Env) takeOver(ctx context.Context) error {
 	others := &runs{client: e.Client}
 	claims, err := others.claims(ctx)
 	if err != nil {
 		return err
 	}
 	if others.denied {
-		return errBlind
+		return errCannotListLeases
 	}
 	for _, lease := range claims {
 		if lease.Namespace != e.Namespace || lease.Name != claimName {
@@ -111,7 +108,7 @@ func (e *Env) succeed(ctx context.Context) error {
 	return nil
 }
 
-// keep renews the claim until ctx ends, or until it is another's.
+// keep renews the claim until ctx ends or the claim is lost.
 func (c *Claim) keep(ctx context.Context) {
 	defer close(c.ended)
 	tick := time.NewTicker(claimEvery)
@@ -129,19 +126,19 @@ func (c *Claim) keep(ctx context.Context) {
 			c.lapsed = true
 			return
 		}
-		if apierrors.IsForbidden(err) { // for a moment also after a restart of the API server
+		if apierrors.IsForbidden(err) { // also happens briefly after an API server restart
 			warn.Do(func() {
 				slog.Warn("other runs may treat this run as dead and undo its faults: grant permission to patch Leases in Vault's namespace", "why", err.Error())
 			})
 			continue
 		}
-		if err != nil && ctx.Err() == nil { // a fault may keep the API server away for a while
+		if err != nil && ctx.Err() == nil { // a fault may make the API server temporarily unreachable
 			slog.Debug("cannot renew the run's Lease", "error", err.Error())
 		}
 	}
 }
 
-// renew gives a sign of life, in the Lease of this run alone.
+// renew updates the Lease's renewal time, provided that it still belongs to this run.
 func (c *Claim) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, claimEvery)
 	defer cancel()

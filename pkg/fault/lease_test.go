@@ -82,7 +82,7 @@ func TestAClaimedClusterNamesItsRun(t *testing.T) {
 func TestTheSuccessorOfAKilledRunStartsSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := fake.NewClientset()
-		if _, err := runOn(client, "r1").createClaim(t.Context()); err != nil { // and nobody renews it
+		if _, err := runOn(client, "r1").createClaim(t.Context()); err != nil { // never renewed
 			t.Fatal(err)
 		}
 		began := time.Now()
@@ -99,7 +99,7 @@ func TestTheSuccessorOfAKilledRunStartsSoon(t *testing.T) {
 func TestAKilledRunIsNotAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := fake.NewClientset()
-		lease, err := runOn(client, "r1").createClaim(t.Context()) // and nobody renews it
+		lease, err := runOn(client, "r1").createClaim(t.Context()) // never renewed
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,13 +107,13 @@ func TestAKilledRunIsNotAlive(t *testing.T) {
 		if _, err := client.CoordinationV1().Leases("vault").Update(t.Context(), lease, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []time.Duration{claimLife, 0} { // once it is known to be dead, nobody waits again
+		for _, want := range []time.Duration{claimLife, 0} { // the second call uses the cached result
 			began := time.Now()
 			if run, err := Alive(t.Context(), client); run != "" || err != nil {
 				t.Errorf("%q is alive (%v), want none", run, err)
 			}
 			if took := time.Since(began); took < want || want == 0 && took > 0 {
-				t.Errorf("it took %s to tell, want %s", took, want)
+				t.Errorf("it took %s, want %s", took, want)
 			}
 		}
 		claim := mustClaim(t, runOn(client, "r2"))
@@ -126,7 +126,7 @@ func TestAKilledRunIsNotAlive(t *testing.T) {
 	})
 }
 
-func TestARunThatWasTakenForDeadSaysSo(t *testing.T) {
+func TestReleaseReportsALapsedClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := fake.NewClientset()
 		claim := mustClaim(t, runOn(client, "r1"))
@@ -135,12 +135,12 @@ func TestARunThatWasTakenForDeadSaysSo(t *testing.T) {
 		}
 		time.Sleep(2 * claimEvery)
 		if err := claim.Release(t.Context()); !errors.Is(err, errLapsed) {
-			t.Errorf("%v, want to be told that others may have undone its faults", err)
+			t.Errorf("%v, want errLapsed", err)
 		}
 	})
 }
 
-// leftovers of a run: one of everything that a recovery looks for.
+// leftoversOf returns one of each kind of object that recovery looks for.
 func leftoversOf(t *testing.T, run string) ([]runtime.Object, *v1alpha1.PodChaos) {
 	t.Helper()
 	labels := map[string]string{managedBy: managedByValue, runLabel: run}
@@ -169,7 +169,7 @@ func TestRecoverSparesRunsThatAreAlive(t *testing.T) {
 			t.Fatal(err)
 		}
 		dir := leftBy(t, Ref{Kind: KindCordon, Name: "node-r1"})
-		// Undone from elsewhere since, and done again by the run that is alive.
+		// This entry was undone from another machine, and the live run has cordoned the node since.
 		leaveIn(t, filepath.Join(dir, "r3", JournalFile), "", Ref{Kind: KindCordon, Name: "node-r1"})
 		heal := func(context.Context) error { t.Error("custody is healed, though a run is alive"); return nil }
 		done, err := (&recovery{client: client, chaos: chaos, means: Means{Heal: heal}}).all(t.Context(), dir)
@@ -186,8 +186,8 @@ func TestRecoverSparesRunsThatAreAlive(t *testing.T) {
 	})
 }
 
-// A rehearsal of an upgrade claims the namespace that it makes, and the next one deletes what is left of
-// one that was killed, be it before it had a claim.
+// An upgrade rehearsal claims the namespace that it creates. The next one deletes the namespace of a killed rehearsal,
+// even if that had no claim yet.
 func TestNamespacesOfDeadRunsAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		made := func(name string, labels map[string]string) *corev1.Namespace {
@@ -198,7 +198,7 @@ func TestNamespacesOfDeadRunsAreDeleted(t *testing.T) {
 			made("try-others", nil), made("other-killed", of("killed")))
 		alive := mustClaim(t, &Env{Client: client, Namespace: "try-alive", RunID: "alive"})
 		killed := mustClaim(t, &Env{Client: client, Namespace: "try-killed", RunID: "killed"})
-		killed.end() // as with its process
+		killed.end() // as if its process had died
 		if err := RecoverNamespaces(t.Context(), client, "try-"); err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +220,7 @@ func TestNamespacesOfDeadRunsAreDeleted(t *testing.T) {
 	})
 }
 
-func TestWithoutTheRightToLeasesAllIsUndone(t *testing.T) {
+func TestEverythingIsUndoneWithoutLeasePermissions(t *testing.T) {
 	for _, verb := range []string{"create", "list"} {
 		left, chaosLeft := leftoversOf(t, "r1")
 		client := fake.NewClientset(left...)
@@ -232,7 +232,7 @@ func TestWithoutTheRightToLeasesAllIsUndone(t *testing.T) {
 		})
 		claim, err := runOn(client, "r2").Claim(t.Context())
 		if claim != nil || err != nil || claim.Release(t.Context()) != nil {
-			t.Errorf("without the right to %s Leases: claim %v (%v), want none and no error", verb, claim, err)
+			t.Errorf("without permission to %s Leases: claim %v (%v), want none and no error", verb, claim, err)
 		}
 		if verb != "list" {
 			continue

@@ -14,20 +14,20 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// silent has the last sign of life in each Lease, by its UID, of a run that this process has seen die. As long
-// as there is no other, nobody waits for one again.
+// silent maps the UID of each Lease that this process saw expire to its last renewal time. The process does not wait
+// for that Lease again unless it is renewed.
 var silent sync.Map
 
-// runs tells which runs are alive, by their claims. A run claims its Vault before it makes
-// anything, so whoever asks about an object that was there gets the right answer.
+// runs determines from their claims which runs are alive. A run claims its Vault before it creates anything, so the
+// result is correct for the owner of any object that already exists.
 type runs struct {
 	client kubernetes.Interface
-	known  map[string]time.Time // what watch has seen
+	known  map[string]time.Time // expiry times that watch has observed
 	denied bool                 // Leases may not be listed
 }
 
-// alive tells until when a run's claim holds, if it does not renew that, and no time for
-// a run that is dead. It may take as long as a claim lives.
+// alive returns when a run's claim expires unless it is renewed, or the zero time if the run is dead. It can block
+// for as long as the lease duration.
 func (r *runs) alive(ctx context.Context, run string) (until time.Time, err error) {
 	if until, known := r.known[run]; known || run == "" {
 		return until, nil
@@ -40,7 +40,7 @@ func (r *runs) alive(ctx context.Context, run string) (until time.Time, err erro
 	return until, nil
 }
 
-// claims are those of all runs; none if they may not be listed.
+// claims returns the Leases of all runs, or none if listing them is forbidden.
 func (r *runs) claims(ctx context.Context) ([]coordinationv1.Lease, error) {
 	if r.denied {
 		return nil, nil
@@ -57,8 +57,7 @@ func (r *runs) claims(ctx context.Context) ([]coordinationv1.Lease, error) {
 	return list.Items, nil
 }
 
-// watch looks at all claims until each was renewed or has stood still for its whole life.
-// That takes no clock but this process's own.
+// watch polls all claims until each has been renewed or has expired. It depends only on the local clock.
 func (r *runs) watch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*claimLife)
 	defer cancel()
@@ -79,7 +78,7 @@ func (r *runs) watch(ctx context.Context) error {
 			r.known[run] = time.Time{}
 			continue
 		}
-		open[run] = &leaseWatch{patience: claimLife, renewed: renewed, since: time.Now()}
+		open[run] = &leaseWatch{timeout: claimLife, renewed: renewed, since: time.Now()}
 	}
 	if len(open) == 0 {
 		return nil
@@ -89,9 +88,9 @@ func (r *runs) watch(ctx context.Context) error {
 		claims, err := r.claims(ctx)
 		if err != nil {
 			for _, w := range open {
-				w.since = time.Now() // who cannot reach the API server cannot renew either
+				w.since = time.Now() // the other runs may be unable to reach the API server too
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		seen := map[string]*coordinationv1.Lease{}
 		for i := range claims {
@@ -106,7 +105,7 @@ func (r *runs) watch(ctx context.Context) error {
 				slog.Info("another run is in progress: keeping its objects", "run", holderOf(lease), "namespace", lease.Namespace)
 			case w.missed(w.renewed, time.Now()):
 				r.known[run] = time.Time{}
-				if lease.UID != "" { // as an API server gives it
+				if lease.UID != "" { // an API server always sets one
 					silent.Store(lease.UID, w.renewed)
 				}
 			default:
@@ -122,7 +121,7 @@ func (r *runs) watch(ctx context.Context) error {
 	return nil
 }
 
-// holderOf is who holds a claim, for messages.
+// holderOf describes a claim's holder, for messages.
 func holderOf(lease *coordinationv1.Lease) string {
 	if lease.Spec.HolderIdentity == nil {
 		return "run " + lease.Labels[runLabel]
@@ -167,7 +166,7 @@ func Alive(ctx context.Context, client kubernetes.Interface) (run string, err er
 	return "", nil
 }
 
-// dropClaim deletes a claim as it was seen: one that has been renewed since is left.
+// dropClaim deletes a claim unless it was renewed after it was read.
 func dropClaim(ctx context.Context, client kubernetes.Interface, lease *coordinationv1.Lease) error {
 	seen := &metav1.Preconditions{UID: &lease.UID, ResourceVersion: &lease.ResourceVersion}
 	err := client.CoordinationV1().Leases(lease.Namespace).Delete(ctx, lease.Name, metav1.DeleteOptions{Preconditions: seen})
@@ -189,8 +188,7 @@ func (r *recovery) anyAlive(ctx context.Context) bool {
 	return err != nil
 }
 
-// spares reports whether a run is alive, so that what is its own is left alone. So it is if
-// that cannot be told.
+// spares reports whether a run's objects must be kept, because it is alive or its state cannot be determined.
 func (r *recovery) spares(ctx context.Context, run string) bool {
 	if r.runs == nil {
 		return false
@@ -200,8 +198,7 @@ func (r *recovery) spares(ctx context.Context, run string) bool {
 	return !until.IsZero() || err != nil
 }
 
-// sweepClaims deletes the claims of runs that died. It comes last: whoever is interrupted
-// before leaves them to the next.
+// sweepClaims deletes the claims of dead runs. It runs last, so that an interrupted recovery leaves them for the next.
 func (r *recovery) sweepClaims(ctx context.Context) error {
 	claims, err := r.runs.claims(ctx)
 	if err != nil {
@@ -213,7 +210,7 @@ func (r *recovery) sweepClaims(ctx context.Context) error {
 		}
 		err := dropClaim(ctx, r.client, &lease)
 		if apierrors.IsForbidden(err) {
-			continue // in a namespace of others, whom it does not hinder
+			continue // in another team's namespace, where it does no harm
 		}
 		if err != nil {
 			r.fail(err)

@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// lastLogged is when Vault's container in a pod wrote its last line, by the clock of its node, from which
-// that of this machine may differ. It is zero if there is none.
+// lastLogged returns the time of the last log line of Vault's container in a pod, or zero if there is none. The time
+// is from the node's clock, which may differ from the local one.
 func (e *Env) lastLogged(ctx context.Context, pod string) (time.Time, error) {
 	one := int64(1)
 	var last time.Time
@@ -22,7 +22,7 @@ func (e *Env) lastLogged(ctx context.Context, pod string) (time.Time, error) {
 	return last, err
 }
 
-// loggedAfter reads what Vault's container in a pod, or the one before it, wrote after an instant of its node.
+// loggedAfter returns the lines that Vault's current or previous container logged after a time on the node's clock.
 func (e *Env) loggedAfter(ctx context.Context, pod string, previous bool, after time.Time) (io.Reader, error) {
 	options := corev1.PodLogOptions{Previous: previous}
 	if !after.IsZero() {
@@ -37,7 +37,7 @@ func (e *Env) loggedAfter(ctx context.Context, pod string, previous bool, after 
 	return &later, err
 }
 
-// readLog gives each line with the time that the node has put before it.
+// readLog calls each with every log line and its timestamp from the node.
 func (e *Env) readLog(ctx context.Context, pod string, options corev1.PodLogOptions, each func(at time.Time, text []byte)) error {
 	options.Container, options.Timestamps = e.Container, true
 	log, err := e.Client.CoreV1().Pods(e.Namespace).GetLogs(pod, &options).Stream(ctx)

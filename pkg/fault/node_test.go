@@ -17,7 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// runningVault is a pod on node n whose Vault runs.
+// runningVault returns a pod on node n with a running Vault container.
 func runningVault(name string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name, UID: "12-34"},
@@ -28,10 +28,9 @@ func runningVault(name string) *corev1.Pod {
 	}
 }
 
-// aCluster has a node n with a running vault-0, a daemon that sees it, and a Chaos Mesh
-// that has everything in force at once. What is to run in containers is answered by
-// commands, which gets the script without what all scripts begin with, or the program.
-func aCluster(t *testing.T, commands func(said string, c kube.Command) (string, error), more ...runtime.Object) *Env {
+// aCluster fakes a node n with a running vault-0, a daemon with hostPID, and a Chaos Mesh that applies every fault
+// immediately. commands handles each exec. It receives the script without the common prefix, or the program name.
+func aCluster(t *testing.T, commands func(output string, c kube.Command) (string, error), more ...runtime.Object) *Env {
 	t.Helper()
 	daemon := daemonAt("n")
 	daemon.Spec.HostPID = true
@@ -54,8 +53,7 @@ func aCluster(t *testing.T, commands func(said string, c kube.Command) (string, 
 	}
 }
 
-// mustHit injects a fault, wants a witness with some words, undoes the fault and wants
-// nothing left to undo.
+// mustHit injects a fault, expects a witness that contains words, undoes the fault and expects no open journal entries.
 func mustHit(t *testing.T, f Fault, env *Env, words string) {
 	t.Helper()
 	injected, err := f.Inject(t.Context())
@@ -75,17 +73,17 @@ func mustHit(t *testing.T, f Fault, env *Env, words string) {
 	}
 }
 
-// mustMiss injects a fault that hits nobody, and wants no witness.
-func mustMiss(t *testing.T, f Fault, patience time.Duration) {
+// mustMiss injects a fault that has no effect, and expects no witness.
+func mustMiss(t *testing.T, f Fault, timeout time.Duration) {
 	t.Helper()
 	injected, err := f.Inject(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	if w, err := injected.Witness(ctx); !errors.Is(err, ErrNoWitness) {
-		t.Errorf("a %s that hit nobody has the witness %q (%v)", f.Kind(), w.Evidence, err)
+		t.Errorf("a %s without any effect has the witness %q (%v)", f.Kind(), w.Evidence, err)
 	}
 	if err := injected.Recover(t.Context()); err != nil {
 		t.Error(err)

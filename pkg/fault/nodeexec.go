@@ -14,9 +14,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// processesOf defines the shell functions that find processes by what their cgroup names:
-// processes prints the ids of those of the container $1, mates of those of all containers
-// of the pod but the ones that match $1. The pod comes first among the arguments.
+// processesOf defines shell functions that find processes by their cgroup name. processes prints the process IDs of
+// container $1. mates prints those of all containers in the pod that do not match $1. The script's first argument is
+// the pod.
 const processesOf = `
 pod=$1
 shift
@@ -34,35 +34,34 @@ mates() {
 }
 `
 
-// laterScript runs a script after some seconds, aside from this command and whatever
-// becomes of who asked for it: it lives in the container of the daemon. Its arguments
-// are the seconds, the script and the script's own arguments. It prints the id of its
-// process group, by which it is called off.
+// laterScript runs a script after a delay, detached in the daemon's container, so that it survives the caller. Its
+// arguments are the delay in seconds, the script and the script's own arguments. It prints the ID of its process
+// group, which is used to cancel it.
 const laterScript = `setsid sh -c 'sleep "$0"; exec sh -c "$@"' "$@" </dev/null >/dev/null 2>&1 &
 echo "$!"`
 
-// lackScript prints those of the programs it is given that are not there.
+// lackScript prints the arguments that are not installed programs.
 const lackScript = `for tool; do command -v "$tool" >/dev/null || echo "$tool"; done`
 
-// callOffScript ends what laterScript started, if that is still there: its id may be
-// another process's by now. A moment after its start it has no group of its own yet.
-const callOffScript = `
+// cancelScript kills the process that laterScript started, after checking that its ID has not been reused. Right after
+// its start, the process has no group of its own yet.
+const cancelScript = `
 grep -qF 'sleep "$0"; exec sh' "/proc/$1/cmdline" 2>/dev/null || exit 0
 kill -- "-$1" 2>/dev/null || kill "$1" 2>/dev/null || true`
 
-// errNotRunning means that there is no process of the container.
+// errNotRunning means that the container has no process.
 var errNotRunning = errors.New("is not running")
 
 // place is Vault's container in a pod, as the daemon of Chaos Mesh sees it on the node.
 type place struct {
 	env  *Env
 	pod  *corev1.Pod
-	id   string // of the container, without its runtime
+	id   string // container ID without the runtime prefix
 	node string
 }
 
-// place finds Vault's container in a pod. It fails with ErrUnavailable if nothing runs
-// there, or nobody can act on its node.
+// place finds Vault's container in a pod. It returns ErrUnavailable if the container is not running or its node has no
+// usable daemon.
 func (e *Env) place(ctx context.Context, name string) (place, error) {
 	pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -103,7 +102,7 @@ func (e *Env) exec(ctx context.Context, c kube.Command) (string, error) {
 	return c.Output(ctx, e.Config, e.Client)
 }
 
-// has makes sure that the daemon of a node comes with some programs.
+// has checks that the daemon on a node includes the given programs.
 func (e *Env) has(ctx context.Context, node string, tools ...string) error {
 	lacks, err := e.onNode(ctx, node, lackScript, tools...)
 	if err != nil {
@@ -120,20 +119,19 @@ func (p place) run(ctx context.Context, script string, args ...string) (string, 
 	return p.env.onNode(ctx, p.node, processesOf+script, p.arguments(args...)...)
 }
 
-// later has the node run a script after a while, aside, and returns by what it is called
-// off.
+// later runs a script on the node after a delay, in the background. It returns the process group for cancelScript.
 func (p place) later(ctx context.Context, after time.Duration, script string, args ...string) (string, error) {
 	asked := []string{strconv.Itoa(int(after.Seconds())), processesOf + script, "sh"}
 	group, err := p.env.onNode(ctx, p.node, laterScript, append(asked, p.arguments(args...)...)...)
 	return strings.TrimSpace(group), err
 }
 
-// arguments are those that processesOf takes, and args.
+// arguments returns the arguments for processesOf, followed by args.
 func (p place) arguments(args ...string) []string {
 	return append([]string{p.cgroup(), p.id}, args...)
 }
 
-// cgroup is how the names of cgroups tell the pod: systemd writes its id in its own way.
+// cgroup returns a pattern for the pod's UID in cgroup names, where systemd replaces hyphens with underscores.
 func (p place) cgroup() string { return strings.ReplaceAll(string(p.pod.UID), "-", "[-_]") }
 
 // inside runs a program in the container itself.

@@ -14,8 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-// processesGiven stands in for processesOf: the container's id is its process, and so is
-// the pod's.
+// processesGiven replaces processesOf. It uses one process ID as both the container ID and the pod.
 const processesGiven = `
 processes() { echo "$1"; }
 mates() { echo "$pod"; }
@@ -34,7 +33,7 @@ func shell(t *testing.T, script string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// sleeper is a process to do things to.
+// sleeper starts a process for the scripts to act on and returns its ID.
 func sleeper(t *testing.T) string {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), "sleep", "60")
@@ -97,8 +96,8 @@ func TestPlaceNeedsAContainerAndADaemonThatSeesIt(t *testing.T) {
 	}
 }
 
-// A run that dies leaves a journal; the process may be gone by the time it is read.
-func TestAGripOnWhatIsGoneNeedsNothing(t *testing.T) {
+// The process may be gone by the time a dead run's journal is read.
+func TestNodeActionOnADeletedPodNeedsNoUndo(t *testing.T) {
 	r := &recovery{client: fake.NewClientset()}
 	undone, err := released(continueScript)(t.Context(), r, Ref{Kind: KindStoppedProcess, Namespace: "vault", Name: "vault-0/vault"})
 	if undone || err != nil {
@@ -109,21 +108,21 @@ func TestAGripOnWhatIsGoneNeedsNothing(t *testing.T) {
 	}
 }
 
-func TestLaterAndCallingOff(t *testing.T) {
+func TestDelayedScriptRunsUnlessCanceled(t *testing.T) {
 	dir := t.TempDir()
 	write := `echo done > "$1/$2"`
 	group := shell(t, laterScript, "1", write, "sh", dir, "first")
 	never := shell(t, laterScript, "1", write, "sh", dir, "second")
-	shell(t, callOffScript, never)
+	shell(t, cancelScript, never)
 	eventually(t, "what is to be done later", func() bool { _, err := os.Stat(dir + "/first"); return err == nil })
 	if _, err := os.Stat(dir + "/second"); err == nil {
-		t.Error("what was called off is done all the same")
+		t.Error("the canceled script ran")
 	}
 	eventually(t, "the end of the timer", func() bool { _, err := os.Stat("/proc/" + group); return err != nil })
-	shell(t, callOffScript, group) // of what is over
+	shell(t, cancelScript, group) // canceling a finished timer is not an error
 }
 
-// Processes are found by their cgroup, and those of other containers are told apart.
+// Processes are found by their cgroup, and those of other containers are excluded.
 func TestProcessesByTheirCgroup(t *testing.T) {
 	pid := sleeper(t)
 	raw, err := os.ReadFile("/proc/" + pid + "/cgroup")
@@ -132,7 +131,7 @@ func TestProcessesByTheirCgroup(t *testing.T) {
 	}
 	all, _, _ := strings.Cut(string(raw), "\n")
 	all = all[strings.LastIndex(all, ":")+1:]
-	has := func(said string) bool { return slices.Contains(strings.Fields(said), pid) }
+	has := func(output string) bool { return slices.Contains(strings.Fields(output), pid) }
 	if !has(shell(t, processesOf+`processes "$1"`, "some-pod", all)) {
 		t.Errorf("process %s is not found by its cgroup %s", pid, all)
 	}
@@ -140,12 +139,12 @@ func TestProcessesByTheirCgroup(t *testing.T) {
 		t.Error("a process is found in a container that is not there")
 	}
 	if !has(shell(t, processesOf+`mates "$1"`, all, "no-such-container")) || has(shell(t, processesOf+`mates "$1"`, all, all)) {
-		t.Error("the processes of a pod are not told from those of another container")
+		t.Error("mates does not exclude exactly the matching containers")
 	}
 }
 
-func TestWhatADaemonLacks(t *testing.T) {
+func TestLackScriptListsMissingPrograms(t *testing.T) {
 	if got := shell(t, lackScript, "sh", "no-such-program", "ls"); got != "no-such-program" {
-		t.Errorf("lacks %q, want no-such-program alone", got)
+		t.Errorf("lacks %q, want only no-such-program", got)
 	}
 }

@@ -18,15 +18,14 @@ const KindNode = "Node"
 
 var _ = undoneBy(KindNode, turnOn)
 
-// leaseNamespace holds one lease a node, which its kubelet renews.
+// leaseNamespace contains one Lease per node, which its kubelet renews.
 const leaseNamespace = "kube-node-lease"
 
-// Margins around what the cluster itself does.
+// Timing allowances for the cluster.
 const (
 	// leaseMargin is how late a healthy kubelet may renew its lease.
 	leaseMargin = 3 * time.Second
-	// bootTimeout is how long a node may take until all that ran on it, Vault
-	// apart, runs again.
+	// bootTimeout is how long a node may take to restart all its workloads other than Vault.
 	bootTimeout = 3 * time.Minute
 )
 
@@ -65,7 +64,7 @@ func (f *PowerOff) Inject(ctx context.Context) (Injected, error) {
 	}
 	off.at = time.Now()
 	if err := f.Power.Off(ctx, f.Node); err != nil {
-		return nil, errors.Join(fmt.Errorf("powering off node %s: %w", f.Node, err), off.callOff(context.WithoutCancel(ctx)))
+		return nil, errors.Join(fmt.Errorf("powering off node %s: %w", f.Node, err), off.rollBack(context.WithoutCancel(ctx)))
 	}
 	return off, nil
 }
@@ -77,12 +76,11 @@ type poweredOff struct {
 	every time.Duration // between two renewals of the lease
 }
 
-// Witness waits until the machine does not run, and until the node's kubelet
-// has missed a renewal of its lease: the first is the word of who turned it
-// off, the second that of the API server.
+// Witness waits until the machine has stopped and the node's kubelet has missed a lease renewal. The first is reported
+// by the injector, and the second independently by the API server.
 func (o *poweredOff) Witness(ctx context.Context) (Witness, error) {
 	node := o.fault.Node
-	watch := leaseWatch{patience: o.every + leaseMargin}
+	watch := leaseWatch{timeout: o.every + leaseMargin}
 	seen := "the machine's power state was not read"
 	var witness Witness
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
@@ -94,12 +92,12 @@ func (o *poweredOff) Witness(ctx context.Context) (Witness, error) {
 		lease, err := o.fault.Env.lease(ctx, node)
 		if err != nil {
 			seen = err.Error()
-			return false, nil // the API server may stumble; the deadline decides
+			return false, nil // retry until the deadline
 		}
 		missed := watch.missed(renewedAt(lease), time.Now())
 		seen = fmt.Sprintf("the machine of node %s is not running, but its lease was renewed at %s", node, renewedAt(lease).UTC().Format(time.RFC3339))
 		witness = Witness{At: time.Now(), Evidence: fmt.Sprintf(
-			"the machine of node %s is not running, and its kubelet has not renewed its lease for %s (normally every %s)", node, watch.patience, o.every)}
+			"the machine of node %s is not running, and its kubelet has not renewed its lease for %s (normally every %s)", node, watch.timeout, o.every)}
 		return missed, nil
 	})
 	if err != nil {
@@ -108,26 +106,25 @@ func (o *poweredOff) Witness(ctx context.Context) (Witness, error) {
 	return witness, nil
 }
 
-// Patience covers a missed renewal and what the machine takes to die.
+// Patience covers a missed renewal and the time that the machine takes to stop.
 func (o *poweredOff) Patience() time.Duration { return o.every + leaseMargin + 30*time.Second }
 
-// leaseWatch tells when a lease has stood still for longer than patience, by
-// this process's clock alone.
+// leaseWatch detects that a lease has not been renewed within timeout. It uses only the local clock.
 type leaseWatch struct {
-	patience time.Duration
-	renewed  time.Time // as last read
-	since    time.Time // when it was first read so
+	timeout time.Duration
+	renewed time.Time // as last read
+	since   time.Time // when that value was first read
 }
 
 func (w *leaseWatch) missed(renewed, now time.Time) bool {
 	if w.since.IsZero() || !renewed.Equal(w.renewed) {
 		w.renewed, w.since = renewed, now
 	}
-	return now.Sub(w.since) >= w.patience
+	return now.Sub(w.since) >= w.timeout
 }
 
-// Recover turns the node on and waits until what ran on it, Vault apart, runs
-// again. How Vault comes back is for others to judge.
+// Recover powers the node on and waits until its workloads other than Vault run again. The caller evaluates Vault's
+// recovery.
 func (o *poweredOff) Recover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, bootTimeout)
 	defer cancel()
@@ -148,9 +145,9 @@ func (o *poweredOff) Recover(ctx context.Context) error {
 	return o.done()
 }
 
-// callOff ends a power-off that could not be asked for as it should be: the machine may be
-// off all the same, or run without its network. What cannot be told stays in the journal.
-func (o *poweredOff) callOff(ctx context.Context) error {
+// rollBack undoes a failed power-off, after which the machine may be off or running without its network. If its state
+// cannot be determined, the entry stays in the journal.
+func (o *poweredOff) rollBack(ctx context.Context) error {
 	running, err := o.fault.Power.State(ctx, o.fault.Node)
 	if err != nil {
 		return err
@@ -164,11 +161,11 @@ func (o *poweredOff) callOff(ctx context.Context) error {
 	return o.done()
 }
 
-// done tells the journal that the node is on.
+// done records in the journal that the node is on.
 func (o *poweredOff) done() error { return o.fault.Env.Journal.Done(o.ref) }
 
-// back tells what is not back on the node yet. Until its kubelet has reported,
-// the API server holds what was before.
+// back returns an error that describes what has not yet recovered on the node. Until the kubelet has reported, the API
+// server still shows the state from before the power-off.
 func (o *poweredOff) back(ctx context.Context) error {
 	env, node := o.fault.Env, o.fault.Node
 	running, err := o.fault.Power.State(ctx, node)
@@ -192,8 +189,8 @@ func (o *poweredOff) back(ctx context.Context) error {
 	return restarted(pods.Items, env.Namespace, o.at)
 }
 
-// restarted judges whether all containers on a node started after it was off;
-// except is a namespace that is left out. The kubelet keeps whole seconds.
+// restarted checks that all containers outside the namespace except started after the power-off. The kubelet records
+// start times in whole seconds.
 func restarted(pods []corev1.Pod, except string, off time.Time) error {
 	var missing []string
 	for _, p := range pods {
@@ -230,7 +227,7 @@ func (e *Env) lease(ctx context.Context, node string) (*coordinationv1.Lease, er
 	return lease, nil
 }
 
-// renewsEvery is a quarter of the lease's life, as the kubelet has it.
+// renewsEvery returns the kubelet's renewal interval, which is a quarter of the lease duration.
 func renewsEvery(lease *coordinationv1.Lease) time.Duration {
 	seconds := int32(40) // Kubernetes' default
 	if s := lease.Spec.LeaseDurationSeconds; s != nil {
@@ -246,8 +243,8 @@ func renewedAt(lease *coordinationv1.Lease) time.Time {
 	return lease.Spec.RenewTime.Time
 }
 
-// turnOn turns a node on that an earlier run turned off. One that runs may have been cut off
-// its network and no more, or be booting still: it counts as undone too.
+// turnOn powers on a node that an earlier run powered off. A running node also counts as undone, because it may have
+// been only disconnected, or may still be booting.
 func turnOn(ctx context.Context, r *recovery, ref Ref) (bool, error) {
 	if r.means.Power == nil {
 		return false, fmt.Errorf("%s was powered off, and no power control is available: start its machine manually", ref)

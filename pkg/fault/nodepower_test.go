@@ -15,7 +15,7 @@ import (
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
-// plug is a NodePower in memory. What is cut runs without its network.
+// plug is an in-memory NodePower. Nodes in cut run without their network.
 type plug struct{ off, cut map[string]bool }
 
 func (p *plug) Off(_ context.Context, node string) error { p.off[node] = true; return nil }
@@ -26,10 +26,10 @@ func (p *plug) On(_ context.Context, node string) error {
 }
 func (p *plug) State(_ context.Context, node string) (bool, error) { return !p.off[node], nil }
 
-func TestALeaseThatStandsStill(t *testing.T) {
+func TestLeaseWatchDetectsAMissedRenewal(t *testing.T) {
 	start := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	w := leaseWatch{patience: 13 * time.Second}
-	renewed := start.Add(-time.Hour) // the node's clock is another one
+	w := leaseWatch{timeout: 13 * time.Second}
+	renewed := start.Add(-time.Hour) // the node's clock differs
 	for _, step := range []struct {
 		after   time.Duration
 		renewed time.Time
@@ -73,7 +73,7 @@ func TestPowerOffHasNoWitnessWhileTheLeaseIsRenewed(t *testing.T) {
 	}
 }
 
-// halfPlug fails after it has turned the node off, or when it has only cut its network.
+// halfPlug fails after disconnecting the node or, if late is set, after powering it off.
 type halfPlug struct {
 	plug
 	late bool
@@ -109,9 +109,9 @@ func TestAPowerOffThatFailsLeavesNoNodeOff(t *testing.T) {
 func TestPowerOffIsRefusedBeforeItStarts(t *testing.T) {
 	env := &Env{Client: fake.NewClientset(), Namespace: "vault"}
 	for name, f := range map[string]*PowerOff{
-		"nobody to do it": {Env: env, Node: "n"},
-		"off already":     {Env: env, Node: "n", Power: &plug{off: map[string]bool{"n": true}}},
-		"no lease":        {Env: env, Node: "n", Power: &plug{off: map[string]bool{}}},
+		"no power control": {Env: env, Node: "n"},
+		"off already":      {Env: env, Node: "n", Power: &plug{off: map[string]bool{"n": true}}},
+		"no lease":         {Env: env, Node: "n", Power: &plug{off: map[string]bool{}}},
 	} {
 		if _, err := f.Inject(t.Context()); !errors.Is(err, ErrUnavailable) {
 			t.Errorf("%s: %v, want ErrUnavailable", name, err)
@@ -150,7 +150,7 @@ func TestANodeThatADeadRunTurnedOffIsTurnedOn(t *testing.T) {
 	dir := leftBy(t, Ref{Kind: KindNode, Name: "n"})
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	if _, err := (&recovery{client: fake.NewClientset(), chaos: chaos}).all(t.Context(), dir); err == nil || !strings.Contains(err.Error(), "Node n") {
-		t.Errorf("with nobody to turn it on: %v, want an error that names the node", err)
+		t.Errorf("without power control: %v, want an error that names the node", err)
 	}
 	// The run may have died when it had only cut the network of the node.
 	for _, power := range []*plug{{off: map[string]bool{"n": true}}, {cut: map[string]bool{"n": true}}} {

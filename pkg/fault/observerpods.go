@@ -7,10 +7,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// noneWatches is ErrUnavailable if one of the pods to be evicted is one by which this run sees what it
-// does: a probe, or the suites themselves. Their pod bears no mark of the run, which began in it, but its
-// name is that of their host.
-func (e *Env) noneWatches(pods []corev1.Pod) error {
+// checkNoObserverPods returns ErrUnavailable if the pods to be evicted include one of this run's probes, or the pod
+// that runs the suites. That pod predates the run and lacks its label, so it is recognized by the host name.
+func (e *Env) checkNoObserverPods(pods []corev1.Pod) error {
 	host, err := os.Hostname()
 	if err != nil {
 		return fmt.Errorf("determining which pod vaultproof runs in: %w", err)

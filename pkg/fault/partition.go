@@ -94,8 +94,7 @@ func (f *ZonePartition) Inject(ctx context.Context) (Injected, error) {
 	if len(f.External) == 0 {
 		return cut, nil
 	}
-	// Not in the same object: Chaos Mesh would cut the pods outside off from these
-	// addresses too.
+	// This needs a separate object. In the same one, Chaos Mesh would also block these addresses for the outside pods.
 	external := f.Env.cutOff("external", f.Inside, f.External, f.Duration)
 	external.Spec.Direction = f.direction()
 	cut.also, err = f.Env.create(ctx, external)
@@ -110,8 +109,8 @@ func (f *ZonePartition) Inject(ctx context.Context) (Injected, error) {
 	return cut, nil
 }
 
-// cutOff is an object that cuts pods off from addresses, or from everything if none is
-// given, in both directions. What they are called is part of its name.
+// cutOff returns an object that partitions pods from addresses, or from everything if there are none, in both
+// directions. what becomes part of the object's name.
 func (e *Env) cutOff(what string, pods, addresses []string, lasting time.Duration) *v1alpha1.NetworkChaos {
 	duration := lasting.Truncate(time.Second).String()
 	return &v1alpha1.NetworkChaos{
@@ -126,9 +125,8 @@ func (e *Env) cutOff(what string, pods, addresses []string, lasting time.Duratio
 	}
 }
 
-// isolate creates the object, which cuts the pods off from something, and waits
-// until Chaos Mesh says that it is in force on all of them: what comes next may
-// depend on it.
+// isolate creates the partition and waits until Chaos Mesh reports that it is applied to all pods, because later steps
+// may depend on it.
 func (e *Env) isolate(ctx context.Context, object *v1alpha1.NetworkChaos, pods []string) (*partitioned, error) {
 	victims, err := e.victims(ctx, pods)
 	if err != nil {
@@ -147,7 +145,7 @@ func (e *Env) isolate(ctx context.Context, object *v1alpha1.NetworkChaos, pods [
 
 type partitioned struct {
 	*chaosObject
-	also      *chaosObject // from addresses outside of the cluster; nil if from none
+	also      *chaosObject // the partition from external addresses, or nil
 	victims   []*corev1.Pod
 	direction v1alpha1.Direction // seen from the victims
 }
@@ -161,10 +159,8 @@ func (p *partitioned) Recover(ctx context.Context) error {
 	return err
 }
 
-// Witness waits until, in the network namespace of one of the pods cut off, a
-// DROP rule that Chaos Mesh hooked in has dropped more packets than when it was
-// first read. Chains that are there but not jumped to do not count: they stay
-// after a recovery.
+// Witness waits until a DROP rule of Chaos Mesh in a partitioned pod's network namespace has dropped more packets than
+// at the first reading. It ignores chains that nothing jumps to, because those remain after a recovery.
 func (p *partitioned) Witness(ctx context.Context) (Witness, error) {
 	var (
 		first   = map[string]map[string]uint64{} // by pod
@@ -178,7 +174,7 @@ func (p *partitioned) Witness(ctx context.Context) (Witness, error) {
 				if ctx.Err() == nil {
 					seen = err.Error()
 				}
-				continue // the daemon may be busy, or the pod restarting; the deadline decides
+				continue // the daemon may be busy or the pod restarting; retry until the deadline
 			}
 			if len(first[victim.Name]) == 0 {
 				first[victim.Name] = drops
@@ -196,12 +192,12 @@ func (p *partitioned) Witness(ctx context.Context) (Witness, error) {
 		return false, nil
 	})
 	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, p.complaint(ctx))
+		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, p.diagnostics(ctx))
 	}
 	return witness, nil
 }
 
-// drops are those of one of the pods, in the direction of the partition.
+// drops returns a pod's drop counters for the direction of the partition.
 func (p *partitioned) drops(ctx context.Context, victim *corev1.Pod) (map[string]uint64, error) {
 	drops, err := p.env.drops(ctx, victim)
 	return directed(drops, p.direction), err

@@ -17,9 +17,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 )
 
-// Chaos Mesh applies the external targets of an object to both of its sides: the pods
-// outside would lose the API server too, and nobody could move the label.
-func TestOnlyTheZoneIsCutOffFromWhatIsExternal(t *testing.T) {
+// Chaos Mesh applies an object's external targets to both sides. The outside pods would also lose the API server, and
+// none of them could update the active label.
+func TestExternalAddressesAreBlockedOnlyForTheZone(t *testing.T) {
 	client := fake.NewClientset(
 		&corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}, daemonAt("n"),
 	)
@@ -62,8 +62,7 @@ func TestOnlyTheZoneIsCutOffFromWhatIsExternal(t *testing.T) {
 	}
 }
 
-// A rule of either object drops packets, so that the witness cannot tell that the other one
-// is missing.
+// Either object alone drops packets, so the witness cannot detect that the other one is missing.
 func TestHalfAPartitionIsUndone(t *testing.T) {
 	fastSettling(t)
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
@@ -94,7 +93,7 @@ func TestHalfAPartitionIsUndone(t *testing.T) {
 	}
 }
 
-// One way is the zone's word that does not arrive, the other what it does not hear.
+// A one-way partition drops either the zone's outbound or its inbound packets.
 func TestPartitionInOneDirection(t *testing.T) {
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(settling).Build()
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
@@ -104,7 +103,7 @@ func TestPartitionInOneDirection(t *testing.T) {
 		External: []string{"10.96.0.1"}, Direction: v1alpha1.To, Duration: time.Minute,
 	}
 	if f.Target() != "a (vault-0), outbound traffic" || f.Kind() != "one-way-partition" || (&ZonePartition{Zone: "a"}).Kind() != "zone-partition" {
-		t.Errorf("a %s of %q does not tell the direction", f.Kind(), f.Target())
+		t.Errorf("a %s of %q does not show the direction", f.Kind(), f.Target())
 	}
 	if _, err := f.Inject(t.Context()); err != nil {
 		t.Fatal(err)
@@ -133,8 +132,7 @@ func TestADropInTheOtherDirectionIsNoWitness(t *testing.T) {
 	}
 }
 
-// Chaos Mesh cuts IPv4 alone: pods with IPv6 go on speaking, and a sound Vault would seem to have
-// two active pods.
+// Chaos Mesh blocks only IPv4. Pods with IPv6 stay connected, and a healthy Vault would appear to have two active pods.
 func TestPodsWithIPv6AreNotCutOff(t *testing.T) {
 	service, slice := apiServer()
 	for name, ips := range map[string][]string{"IPv4": {"10.0.0.1"}, "both": {"10.0.0.1", "fd00::1"}, "IPv6": {"fd00::1"}} {
@@ -171,7 +169,7 @@ func TestPodsWithIPv6AreNotCutOff(t *testing.T) {
 	}
 }
 
-// Where there is no zone the pod is cut off by itself, and the report says so.
+// Without a zone, a single pod is partitioned, and Kind reflects that.
 func TestAPartitionWithoutAZone(t *testing.T) {
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(settling).Build()
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}

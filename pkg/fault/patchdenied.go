@@ -24,8 +24,8 @@ var _ = undoneBy(KindRole, func(ctx context.Context, r *recovery, ref Ref) (bool
 	return restoreRole(ctx, r.client, ref, func(ctx context.Context, run string) bool { return !r.spares(ctx, run) })
 })
 
-// rulesAnnotation keeps, on a Role that was cut down, the rules it had. Beside it stands,
-// by the name of runLabel, which run did that.
+// rulesAnnotation stores the original rules of a restricted Role. A second annotation, with the key runLabel, names
+// the run that restricted it.
 const rulesAnnotation = "vaultproof.dev/rules-before"
 
 // PatchDenied revokes the permission to patch pods from Vault's service account, which needs it to set the
@@ -71,7 +71,7 @@ func (f *PatchDenied) Inject(ctx context.Context) (Injected, error) {
 	return d, nil
 }
 
-// allowed asks the API server whether the account may patch the pod.
+// allowed checks with the API server whether the account may patch the pod.
 func (f *PatchDenied) allowed(ctx context.Context) (bool, error) {
 	review, err := f.Env.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 		Spec: authorizationv1.SubjectAccessReviewSpec{
@@ -90,7 +90,7 @@ func (f *PatchDenied) allowed(ctx context.Context) (bool, error) {
 	return review.Status.Allowed, nil
 }
 
-// roles are those bound to the account that let it patch pods.
+// roles returns the Roles bound to the account that allow it to patch pods.
 func (f *PatchDenied) roles(ctx context.Context) ([]rbacv1.Role, error) {
 	rbac := f.Env.Client.RbacV1()
 	bindings, err := rbac.RoleBindings(f.Env.Namespace).List(ctx, metav1.ListOptions{})
@@ -122,8 +122,8 @@ func binds(b rbacv1.RoleBinding, namespace, account string) bool {
 	})
 }
 
-// withoutPatch takes the verb patch out of the rules for pods, and tells
-// whether it was in one. A rule for all verbs is left out altogether.
+// withoutPatch removes the patch verb from the rules for pods, and reports whether any rule had it. A rule with the
+// wildcard verb is removed entirely.
 func withoutPatch(rules []rbacv1.PolicyRule) (kept []rbacv1.PolicyRule, cut bool) {
 	for _, rule := range rules {
 		pods := slices.Contains(rule.Resources, "pods") || slices.Contains(rule.Resources, rbacv1.ResourceAll)
@@ -151,7 +151,7 @@ type denied struct {
 	cuts  []Ref
 }
 
-// cut journals a Role and takes the verb from it.
+// cut records a Role in the journal and removes its patch verb.
 func (d *denied) cut(ctx context.Context, role *rbacv1.Role) error {
 	env := d.fault.Env
 	ref := Ref{Kind: KindRole, Namespace: role.Namespace, Name: role.Name}
@@ -182,7 +182,7 @@ func (d *denied) Witness(ctx context.Context) (Witness, error) {
 		allowed, err := f.allowed(ctx)
 		if err != nil {
 			seen = err.Error()
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		seen = fmt.Sprintf("service account %s/%s may still patch pod %s", f.Env.Namespace, f.ServiceAccount, f.Pod)
 		return !allowed, nil
@@ -193,7 +193,7 @@ func (d *denied) Witness(ctx context.Context) (Witness, error) {
 	return Witness{At: time.Now(), Evidence: fmt.Sprintf("the API server denies service account %s/%s permission to patch pod %s", f.Env.Namespace, f.ServiceAccount, f.Pod)}, nil
 }
 
-// Recover gives the rules back.
+// Recover restores the original rules.
 func (d *denied) Recover(ctx context.Context) error {
 	env := d.fault.Env
 	var errs []error
@@ -207,9 +207,9 @@ func (d *denied) Recover(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// restoreRole gives a Role the rules that its annotation keeps, if the run that it names
-// is ours. It reports whether there was something to restore.
-func restoreRole(ctx context.Context, client kubernetes.Interface, ref Ref, ours whose) (restored bool, err error) {
+// restoreRole restores a Role's rules from its annotation, if ours accepts the run that restricted it. It reports
+// whether there was anything to restore.
+func restoreRole(ctx context.Context, client kubernetes.Interface, ref Ref, ours markFilter) (restored bool, err error) {
 	roles := client.RbacV1().Roles(ref.Namespace)
 	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		role, err := roles.Get(ctx, ref.Name, metav1.GetOptions{})

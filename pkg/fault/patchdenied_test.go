@@ -37,7 +37,7 @@ func TestWithoutPatch(t *testing.T) {
 	}
 }
 
-// authorizing answers reviews by the rules that the Role has at that moment.
+// authorizing evaluates access reviews against the Role's current rules.
 func authorizing(role *rbacv1.Role, account string, always *bool) *fake.Clientset {
 	client := fake.NewClientset(role, &rbacv1.RoleBinding{
 		ObjectMeta: labelled("registration", nil), RoleRef: rbacv1.RoleRef{Kind: "Role", Name: role.Name},
@@ -56,7 +56,7 @@ func authorizing(role *rbacv1.Role, account string, always *bool) *fake.Clientse
 	return client
 }
 
-func TestPatchIsDeniedAndGivenBack(t *testing.T) {
+func TestPatchPermissionIsRevokedAndRestored(t *testing.T) {
 	always := false
 	role := &rbacv1.Role{ObjectMeta: labelled("registration", nil), Rules: []rbacv1.PolicyRule{rule("get", "patch")}}
 	client := authorizing(role, "vault", &always)
@@ -68,7 +68,7 @@ func TestPatchIsDeniedAndGivenBack(t *testing.T) {
 	if _, err := injected.Witness(t.Context()); err != nil {
 		t.Error(err)
 	}
-	always = true // as if the right came from elsewhere too
+	always = true // as if another role also granted the permission
 	ctx, cancel := context.WithTimeout(t.Context(), pollEvery)
 	defer cancel()
 	if _, err := injected.Witness(ctx); !errors.Is(err, ErrNoWitness) {
@@ -82,20 +82,20 @@ func TestPatchIsDeniedAndGivenBack(t *testing.T) {
 		t.Errorf("the Role has rules %v and annotations %v (%v)", now.Rules, now.Annotations, err)
 	}
 	if restored, err := restoreRole(t.Context(), client, Ref{Kind: KindRole, Namespace: "vault", Name: "registration"}, ofRun); restored || err != nil {
-		t.Errorf("a Role that is whole was restored: %v (%v)", restored, err)
+		t.Errorf("an unrestricted Role was restored: %v (%v)", restored, err)
 	}
 }
 
-func TestPatchDeniedNeedsARoleToCut(t *testing.T) {
+func TestPatchDeniedRequiresARoleThatGrantsPatch(t *testing.T) {
 	always := false
 	role := &rbacv1.Role{ObjectMeta: labelled("registration", nil), Rules: []rbacv1.PolicyRule{rule("get")}}
 	client := authorizing(role, "vault", &always)
 	f := &PatchDenied{Env: &Env{Client: client, Namespace: "vault"}, ServiceAccount: "vault", Pod: "vault-0"}
 	if _, err := f.Inject(t.Context()); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("an account without the right: %v, want ErrUnavailable", err)
+		t.Errorf("an account without the permission: %v, want ErrUnavailable", err)
 	}
 	always = true // from a ClusterRole
 	if _, err := f.Inject(t.Context()); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("a right that no Role gives: %v, want ErrUnavailable", err)
+		t.Errorf("a permission that no Role grants: %v, want ErrUnavailable", err)
 	}
 }

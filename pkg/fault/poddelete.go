@@ -60,9 +60,8 @@ type podDeleted struct {
 	grace time.Duration
 }
 
-// Patience is the pod's grace period, all of which a hanging process takes,
-// and what the kubelet needs to clean up after it. The successor of a forced pod
-// has to be placed and started.
+// Patience covers the pod's grace period, which a hanging process uses in full, and the kubelet's cleanup. For a forced
+// deletion, it covers scheduling and starting the replacement.
 func (d *podDeleted) Patience() time.Duration {
 	if d.fault.Force {
 		return successorTimeout
@@ -70,10 +69,8 @@ func (d *podDeleted) Patience() time.Duration {
 	return d.grace + 30*time.Second
 }
 
-// Witness waits until the pod's UID is gone from the API server, replaced by
-// another or by nothing yet. That would prove nothing of a forced one, which is
-// taken off the list before it is stopped: there the container of its successor
-// must have been started.
+// Witness waits until no pod with the deleted UID exists. A force-deleted pod disappears from the API server before it
+// is stopped, so in that case Witness waits until the replacement's container is running.
 func (d *podDeleted) Witness(ctx context.Context) (Witness, error) {
 	seen := "the API server did not respond in time"
 	var witness Witness
@@ -83,14 +80,14 @@ func (d *podDeleted) Witness(ctx context.Context) (Witness, error) {
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the API server may stumble in a fault; the deadline decides
+			return false, nil // the fault may disrupt the API server; retry until the deadline
 		}
 		if err != nil {
-			pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: d.fault.Pod}} // there is none
+			pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: d.fault.Pod}} // not recreated yet
 		}
 		evidence, gone := replaced(d.fault.Pod, d.uid, pod.UID)
 		if d.fault.Force {
-			evidence, gone = succeeded(pod, d.uid, d.fault.Env.Container)
+			evidence, gone = replacementRunning(pod, d.uid, d.fault.Env.Container)
 		}
 		seen = evidence
 		witness = Witness{Evidence: evidence, At: time.Now()}
@@ -102,8 +99,7 @@ func (d *podDeleted) Witness(ctx context.Context) (Witness, error) {
 	return witness, nil
 }
 
-// replaced judges the pod's UID now, empty if there is no pod, against that of
-// the deleted one.
+// replaced reports whether the deleted pod is gone. current is empty if no pod has its name.
 func replaced(pod string, deleted, current types.UID) (evidence string, gone bool) {
 	switch current {
 	case deleted:

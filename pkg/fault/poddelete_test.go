@@ -13,8 +13,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 )
 
-// A forced pod is off the list at once, whether its processes are dead or not: only its
-// successor's container proves it.
+// A force-deleted pod disappears immediately, even if its processes still run. Only the replacement's container is proof.
 func TestAForcedDeletionIsProvedByTheSuccessor(t *testing.T) {
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil)}
 	pod.UID = "old"

@@ -51,9 +51,9 @@ type processEnded struct {
 }
 
 // Patience covers the kubelet's back-off.
-func (*processEnded) Patience() time.Duration { return restartPatience }
+func (*processEnded) Patience() time.Duration { return restartTimeout }
 
-// Witness waits until the kubelet runs another container in its place.
+// Witness waits until the kubelet runs a replacement container.
 func (e *processEnded) Witness(ctx context.Context) (Witness, error) {
 	return e.fault.Env.awaitRenewed(ctx, e.fault.Pod, e.before, func(context.Context) string { return "" })
 }

@@ -30,7 +30,7 @@ func TestProcessEnd(t *testing.T) {
 		_, err := client.CoreV1().Pods("vault").UpdateStatus(ctx, ended, metav1.UpdateOptions{})
 		return "", errors.Join(err, errors.New("command terminated with exit code 143"))
 	}}
-	// The first process of a container may be asked to end, though it cannot be killed.
+	// PID 1 cannot be killed from inside its container, but it can receive SIGTERM.
 	ended, err := (&ProcessEnd{Env: env, Pod: "vault-1"}).Inject(t.Context())
 	if err != nil {
 		t.Fatal(err)

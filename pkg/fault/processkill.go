@@ -54,19 +54,18 @@ type processKilled struct {
 // Witness waits until the kubelet has recorded that the container which ran
 // before ended by SIGKILL, and that another one is there.
 func (k *processKilled) Witness(ctx context.Context) (Witness, error) {
-	return k.fault.witness(ctx, k.before, k.complaint)
+	return k.fault.witness(ctx, k.before, k.diagnostics)
 }
 
-// witness waits for the kubelet's record. Without any, complaint says what whoever was to kill the
-// process has to say.
-func (f *ProcessKill) witness(ctx context.Context, before corev1.ContainerStatus, complaint func(context.Context) string) (Witness, error) {
+// witness waits for the kubelet to record the kill. On a timeout, it appends the injector's diagnostics to the error.
+func (f *ProcessKill) witness(ctx context.Context, before corev1.ContainerStatus, diagnostics func(context.Context) string) (Witness, error) {
 	var seen string
 	var witness Witness
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
 		pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, f.Pod, metav1.GetOptions{})
 		if err != nil {
 			seen = err.Error()
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		status, ok := containerStatus(pod, f.Env.Container)
 		if !ok {
@@ -79,14 +78,13 @@ func (f *ProcessKill) witness(ctx context.Context, before corev1.ContainerStatus
 		return killed, nil
 	})
 	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, complaint(ctx))
+		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, diagnostics(ctx))
 	}
 	return witness, nil
 }
 
-// killedBySignal judges a container status against the container that ran
-// before the injection: its record must say exit 137. When it ended is by the
-// node's clock, and proves nothing.
+// killedBySignal reports whether the container with the ID before exited with code 137. It ignores the exit time, which
+// comes from the node's clock.
 func killedBySignal(before string, now corev1.ContainerStatus) (evidence string, ok bool) {
 	ended := now.LastTerminationState.Terminated
 	if now.State.Terminated != nil { // ended, and not yet restarted
@@ -106,8 +104,7 @@ func killedBySignal(before string, now corev1.ContainerStatus) (evidence string,
 		ended.FinishedAt.UTC().Format(time.RFC3339)), true
 }
 
-// killable is the state of a container in a pod before its process is killed. It fails
-// with ErrUnavailable if nothing could be killed.
+// killable returns a container's status before it is killed, or ErrUnavailable if it cannot be killed.
 func (e *Env) killable(ctx context.Context, pod, container string) (corev1.ContainerStatus, error) {
 	p, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, pod, metav1.GetOptions{})
 	if err != nil {
@@ -120,8 +117,7 @@ func (e *Env) killable(ctx context.Context, pod, container string) (corev1.Conta
 	return before, e.daemonOn(ctx, p.Spec.NodeName)
 }
 
-// sigkill asks Chaos Mesh to kill a container of a pod once. The verb is part of the
-// object's name.
+// sigkill returns a PodChaos that kills a container once. verb becomes part of the object's name.
 func (e *Env) sigkill(verb, pod, container string) *v1alpha1.PodChaos {
 	return &v1alpha1.PodChaos{
 		ObjectMeta: e.objectMeta(verb, pod),

@@ -17,8 +17,8 @@ const KindStoppedProcess = "StoppedProcess"
 var _ = undoneBy(KindStoppedProcess, released(continueScript))
 
 const (
-	// stopScript sends SIGSTOP to all processes of the container, and prints their
-	// ids as the container itself has them. Some of them may end meanwhile.
+	// stopScript sends SIGSTOP to all processes of the container, and prints their IDs as seen inside it. Some of them
+	// may exit meanwhile.
 	stopScript = `
 pids=$(processes "$1")
 [ -n "$pids" ] || { echo "no process of the container is on this node" >&2; exit 3; }
@@ -28,7 +28,7 @@ for pid in $pids; do
 done
 true`
 
-	// continueScript sends SIGCONT to those that are stopped, and prints them.
+	// continueScript sends SIGCONT to the stopped processes and prints them.
 	continueScript = `
 for pid in $(processes "$1"); do
   grep -q '^State:.*(stopped)' "/proc/$pid/status" 2>/dev/null && kill -CONT "$pid" && echo "process $pid"
@@ -61,21 +61,20 @@ func (f *ProcessStop) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	held, said, err := where.seize(ctx, grip{ref: Ref{Kind: KindStoppedProcess}, release: continueScript}, f.Duration,
+	held, output, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindStoppedProcess}, release: continueScript}, f.Duration,
 		func(ctx context.Context) (string, error) { return where.run(ctx, stopScript) })
 	if err != nil {
 		return nil, fmt.Errorf("stopping the processes of pod %s: %w", f.Pod, err)
 	}
-	return &processStopped{grip: held, inside: strings.Fields(said)}, nil
+	return &processStopped{nodeAction: held, inside: strings.Fields(output)}, nil
 }
 
 type processStopped struct {
-	*grip
-	inside []string // process ids, as the container has them
+	*nodeAction
+	inside []string // process IDs as seen inside the container
 }
 
-// Witness asks the kernel from within the container, through the kubelet, for the state
-// of its processes.
+// Witness reads the state of the processes from inside the container, through the kubelet.
 func (s *processStopped) Witness(ctx context.Context) (Witness, error) {
 	files := make([]string, len(s.inside))
 	for i, id := range s.inside {
@@ -84,7 +83,7 @@ func (s *processStopped) Witness(ctx context.Context) (Witness, error) {
 	seen := "its processes were not read"
 	var witness Witness
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		// Fails for a process that has ended, and prints the others all the same.
+		// cat fails for a process that has exited, but still prints the others.
 		stats, err := s.place.inside(ctx, append([]string{"cat"}, files...)...)
 		evidence, stopped := allStopped(stats)
 		if ctx.Err() == nil {
@@ -102,8 +101,8 @@ func (s *processStopped) Witness(ctx context.Context) (Witness, error) {
 	return witness, nil
 }
 
-// allStopped judges what /proc/PID/stat says of each process: stopped, or dead and not
-// buried, as long as there is one of the first kind.
+// allStopped reports whether, according to /proc/PID/stat, at least one process is stopped and all others are stopped
+// or dead.
 func allStopped(stats string) (evidence string, ok bool) {
 	var stopped []string
 	for line := range strings.Lines(stats) {
@@ -126,7 +125,7 @@ func allStopped(stats string) (evidence string, ok bool) {
 	return fmt.Sprintf("the kernel reports process %s in state T (stopped)", strings.Join(stopped, ", ")), true
 }
 
-// cutLast cuts at the last separator: the name of a program may hold any character.
+// cutLast cuts at the last separator, because a program name may contain any character.
 func cutLast(text, separator string) (before, after string, found bool) {
 	i := strings.LastIndex(text, separator)
 	if i < 0 {

@@ -15,7 +15,7 @@ func TestAllStopped(t *testing.T) {
 		"a dead child":         {"1 (vault) T 0 1 1\n23 (sleep) Z 1 1 1\n", true, "process 1 vault in state T"},
 		"one goes on":          {"1 (vault) S 0 1 1\n23 (sh) T 1 1 1\n", false, "process 1 vault is in state S"},
 		"traced, not stopped":  {"1 (vault) t 0 1 1\n", false, "state t"},
-		"only a corpse":        {"1 (vault) Z 0 1 1\n", false, "no stopped process"},
+		"only a zombie":        {"1 (vault) Z 0 1 1\n", false, "no stopped process"},
 		"nothing was read":     {"", false, "no stopped process"},
 		"a name with brackets": {"1 (a) T (b) S 0 1 1\n", false, "state S"},
 	} {
@@ -26,7 +26,7 @@ func TestAllStopped(t *testing.T) {
 	}
 }
 
-// The scripts do to a real process what they say.
+// The scripts must work on a real process.
 func TestStopAndContinueAProcess(t *testing.T) {
 	pid := sleeper(t)
 	if _, stopped := allStopped(stat(t, pid)); stopped {

@@ -60,8 +60,8 @@ type quorumLost struct {
 	cuts    []*partitioned // one for each pod but the last
 }
 
-// part cuts each pod off from all later ones. One object for each pair is more than Chaos
-// Mesh undoes within a minute on a small machine, where there are five pods.
+// part partitions each pod from all later ones. With five pods on a small machine, Chaos Mesh could not undo one object
+// per pair within a minute.
 func (q *quorumLost) part(ctx context.Context) error {
 	env := q.fault.Env
 	duration := q.fault.Duration.Truncate(time.Second).String()
@@ -98,12 +98,12 @@ func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 	)
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
 		for _, victim := range q.victims {
-			drops, err := q.cuts[0].drops(ctx, victim) // those of all cuts
+			drops, err := q.cuts[0].drops(ctx, victim) // includes the rules of all partitions
 			if err != nil {
 				if ctx.Err() == nil {
 					seen = err.Error()
 				}
-				continue // the daemon may be busy; the deadline decides
+				continue // the daemon may be busy; retry until the deadline
 			}
 			if first[victim.Name] == nil {
 				first[victim.Name] = drops
@@ -120,14 +120,14 @@ func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 		return len(parted) >= pairs, nil
 	})
 	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, q.cuts[0].complaint(ctx))
+		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, q.cuts[0].diagnostics(ctx))
 	}
 	return witness, nil
 }
 
-// partedPairs are the pairs of pods between which packets were dropped since the first
-// reading. All pods but the later ones lack the chain of a cut, so that the first pod
-// that has it is the one that was cut off. Each later one has counters of its own for it.
+// partedPairs returns the pairs of pods between which packets were dropped since the first reading. A partition's chain
+// exists only in the pod that it isolates and in the later pods, so the first pod that has the chain is the isolated
+// one. Each later pod has its own counters for it.
 func partedPairs(pods []string, first, now map[string]map[string]uint64) map[string]bool {
 	pairs, cutOff := map[string]bool{}, map[string]string{} // by chain
 	for i, pod := range pods {
@@ -139,7 +139,7 @@ func partedPairs(pods []string, first, now map[string]map[string]uint64) map[str
 		for name := range droppingCuts(first[pod], now[pod]) {
 			if from := cutOff[name]; from != pod {
 				pairs[from+" and "+pod] = true
-			} else if i == len(pods)-2 { // it is cut off from one pod alone
+			} else if i == len(pods)-2 { // this partition involves only one other pod
 				pairs[pod+" and "+pods[i+1]] = true
 			}
 		}
@@ -147,7 +147,7 @@ func partedPairs(pods []string, first, now map[string]map[string]uint64) map[str
 	return pairs
 }
 
-// droppingCuts are the cuts whose rules dropped more packets than at the first reading.
+// droppingCuts returns the partitions whose rules dropped more packets than at the first reading.
 func droppingCuts(first, now map[string]uint64) map[string]bool {
 	cuts := map[string]bool{}
 	for rule, packets := range now {
@@ -158,25 +158,24 @@ func droppingCuts(first, now map[string]uint64) map[string]bool {
 	return cuts
 }
 
-// cutName is the name of a cut, which is the same at both ends. A rule begins with its
-// chain, DIRECTION/NAME.
+// cutName returns the name of a rule's partition, which is the same on both sides. A rule starts with its chain,
+// DIRECTION/NAME.
 func cutName(rule string) string {
 	chain, _, _ := strings.Cut(rule, " ")
 	_, name, _ := strings.Cut(chain, "/")
 	return name
 }
 
-// Patience covers the silence between two elections, whose candidates are the only
-// ones to speak to all others.
+// Patience covers the interval between two elections, because only candidates send packets to all other pods.
 func (q *quorumLost) Patience() time.Duration { return time.Minute }
 
-// Recover connects all pods again at the same time, and waits until that is done. Where Chaos Mesh does not
-// undo it, pods are replaced one after another, and no other one before the last is back.
+// Recover reconnects all pods at once and waits until that is done. If Chaos Mesh fails to undo the partitions, it
+// replaces the pods one at a time and waits for each to be Ready.
 func (q *quorumLost) Recover(ctx context.Context) error {
 	errs, stuck := make([]error, len(q.cuts)), make([]bool, len(q.cuts))
 	var all sync.WaitGroup
 	for i, cut := range q.cuts {
-		all.Go(func() { stuck[i], errs[i] = cut.env.withdraw(ctx, cut.object, cut.ref) })
+		all.Go(func() { stuck[i], errs[i] = cut.env.deleteAndWait(ctx, cut.object, cut.ref) })
 	}
 	all.Wait()
 	missing := false
@@ -186,7 +185,7 @@ func (q *quorumLost) Recover(ctx context.Context) error {
 			continue
 		}
 		if stuck[i] {
-			errs[i] = cut.env.free(ctx, cut.object, cut.ref)
+			errs[i] = cut.env.forceRemove(ctx, cut.object, cut.ref)
 			missing = errs[i] != nil && !errors.Is(errs[i], ErrStripped)
 		}
 		errs[i] = cut.undone(errs[i])

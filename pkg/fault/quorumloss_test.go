@@ -13,7 +13,7 @@ import (
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
-func TestEveryPairOfPodsIsParted(t *testing.T) {
+func TestEveryPairOfPodsIsPartitioned(t *testing.T) {
 	client := fake.NewClientset(daemonAt("n"))
 	names := []string{"vault-0", "vault-1", "vault-2"}
 	for _, name := range names {
@@ -62,8 +62,8 @@ func TestQuorumIsNotLostByOnePod(t *testing.T) {
 	}
 }
 
-// A cut shows at both ends and in both directions. Only the later pods' ends tell which pair it is.
-func TestPairsAreSeenToBeParted(t *testing.T) {
+// A partition has counters on both sides and in both directions. Only those in the later pods identify the pair.
+func TestPartitionedPairsAreDetectedFromCounters(t *testing.T) {
 	pods := []string{"vault-0", "vault-1", "vault-2"}
 	rules := func(packets map[string]uint64) map[string]uint64 {
 		drops := map[string]uint64{}

@@ -109,14 +109,14 @@ type recovery struct {
 	chaos   ctrl.Client
 	cluster string // its ClusterID
 	means   Means
-	runs    *runs // those alive are spared; nil spares none
+	runs    *runs // objects of live runs are kept; nil keeps none
 	done    Recovered
 	errs    []error
-	last    []func() // need the pods back that faults took away
+	last    []func() // need the pods that faults took down
 	inVault []func() // need an unsealed Vault
 
 	dataElsewhere bool // as in Env
-	own           bool // the journal is that of this run
+	own           bool // recovering this run's own journal
 }
 
 // finish undoes what had to wait for the end of all faults.
@@ -137,8 +137,8 @@ func (r *recovery) removed(ref Ref) {
 	slog.Info("cleaned up after a run", "object", ref.String())
 }
 
-// journals undoes the open entries of all runs and marks them done. Those of other
-// clusters stay open: here the same name is another thing, or none.
+// journals undoes the open entries of all runs and marks them as done. Entries for other clusters stay open, because
+// their names may refer to different objects here.
 func (r *recovery) journals(ctx context.Context, dir string) error {
 	paths, err := filepath.Glob(filepath.Join(dir, "*", JournalFile))
 	if err != nil {
@@ -159,8 +159,7 @@ func (r *recovery) journals(ctx context.Context, dir string) error {
 	return nil
 }
 
-// journal undoes what is open in one journal, and reports whether something of another
-// cluster is.
+// journal undoes the open entries of one journal, and reports whether it has any for another cluster.
 func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, err error) {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -174,7 +173,7 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	if len(broken) > 0 {
 		slog.Warn("a fault journal has unreadable lines", "journal", path, "broken", broken)
 	}
-	r.fail(err) // what could be read is undone all the same
+	r.fail(err) // still undo the entries that could be read
 	all := len(entries)
 	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.elsewhere(r.cluster) })
 	elsewhere = len(entries) < all
@@ -184,7 +183,7 @@ func (r *recovery) journal(ctx context.Context, path string) (elsewhere bool, er
 	faults := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind == KindUnseal || e.Ref.Kind == KindLoginRole })
 	roles := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Ref.Kind != KindLoginRole })
 	r.inVault = append(r.inVault, func() { r.fail(r.undoEntries(ctx, path, roles)) })
-	// A run that is alive closes its own entry, when it stops unsealing.
+	// A live run closes its own entry when it stops unsealing.
 	if unseal := slices.DeleteFunc(entries, func(e Entry) bool { return e.Ref.Kind != KindUnseal }); len(unseal) > 0 && !r.own {
 		r.last = append(r.last, func() { r.fail(r.undoEntries(ctx, path, unseal)) })
 	}
@@ -215,8 +214,7 @@ func (r *recovery) undoEntries(ctx context.Context, path string, entries []Entry
 	return nil
 }
 
-// removeChaos deletes the object, if it is there and bears our label: a name in a
-// file is not enough to delete something.
+// removeChaos deletes the object if it exists and has vaultproof's label. A name in a file is not enough to delete it.
 func removeChaos(ctx context.Context, r *recovery, ref Ref) (removed bool, err error) {
 	object := chaosKinds[ref.Kind].SpawnObject()
 	err = r.chaos.Get(ctx, ctrl.ObjectKey{Namespace: ref.Namespace, Name: ref.Name}, object)
@@ -233,7 +231,7 @@ func removeChaos(ctx context.Context, r *recovery, ref Ref) (removed bool, err e
 	return err == nil || errors.Is(err, ErrStripped), err
 }
 
-// sweepChaos deletes all objects of a kind that bear the label of a run.
+// sweepChaos deletes all objects of a kind that have the label of a dead run.
 func (r *recovery) sweepChaos(ctx context.Context, kind string) error {
 	selector, err := metav1.ParseToLabelSelector(leftovers)
 	if err != nil {
@@ -246,7 +244,7 @@ func (r *recovery) sweepChaos(ctx context.Context, kind string) error {
 	list := chaosKinds[kind].SpawnList()
 	err = r.chaos.List(ctx, list, ctrl.MatchingLabelsSelector{Selector: labels})
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
-		return nil // no Chaos Mesh, nothing of it left
+		return nil // Chaos Mesh is not installed
 	}
 	if apierrors.IsForbidden(err) {
 		slog.Debug("cannot list Chaos Mesh objects of earlier runs", "kind", kind, "reason", err.Error())
@@ -276,7 +274,7 @@ func (r *recovery) sweepPods(ctx context.Context) error {
 		ref := Ref{Kind: KindPod, Namespace: p.Namespace, Name: p.Name}
 		err := r.client.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{})
 		if apierrors.IsForbidden(err) {
-			notOurs(ref, err)
+			warnForbidden(ref, err)
 			continue
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
@@ -288,8 +286,8 @@ func (r *recovery) sweepPods(ctx context.Context) error {
 	return nil
 }
 
-// notOurs tells of what a run of somebody with more rights left behind. It is no fault, and hinders no other run.
-func notOurs(ref Ref, err error) {
+// warnForbidden logs an object left by a run with more permissions. It is not a fault and does not block other runs.
+func warnForbidden(ref Ref, err error) {
 	slog.Warn("cannot delete an object left by an earlier run: permission denied", "object", ref.String(), "why", err.Error())
 }
 
@@ -323,7 +321,7 @@ func (r *recovery) sweepNamespaces(ctx context.Context, prefix string) error {
 			err = r.client.CoreV1().Namespaces().Delete(ctx, n.Name, metav1.DeleteOptions{})
 		}
 		if apierrors.IsForbidden(err) {
-			notOurs(ref, err)
+			warnForbidden(ref, err)
 			continue
 		}
 		if err != nil && !apierrors.IsNotFound(err) {

@@ -43,7 +43,7 @@ var (
 	ours   = map[string]string{managedBy: managedByValue} // the stack's own
 )
 
-func TestRecoverTakesWhatIsOursAndNothingElse(t *testing.T) {
+func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "r1"), 0o755); err != nil {
 		t.Fatal(err)
@@ -104,7 +104,7 @@ func TestRecoverTakesWhatIsOursAndNothingElse(t *testing.T) {
 	}
 }
 
-// A check of an upgrade and a search for secrets claim no Vault, and need their pods all the same.
+// Upgrade checks and leak scans claim no Vault, but still need their pods.
 func TestAPodThatIsNeededIsSpared(t *testing.T) {
 	needed, over := labelled("twin", ofARun), labelled("twin-of-yesterday", ofARun)
 	needed.Annotations, over.Annotations = kube.NeededFor(time.Minute), kube.NeededFor(-time.Minute)
@@ -116,8 +116,8 @@ func TestAPodThatIsNeededIsSpared(t *testing.T) {
 	}
 }
 
-// Somebody who may do more than this user was killed beside another Vault: that is no reason to test none.
-func TestWhatMayNotBeDeletedHindersNoRun(t *testing.T) {
+// Leftovers of a killed run with more permissions, on another Vault, must not prevent this run.
+func TestForbiddenDeletionDoesNotFailRecovery(t *testing.T) {
 	ofARun := map[string]string{managedBy: managedByValue, runLabel: "r1"}
 	client := fake.NewClientset(
 		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "guest", Labels: ofARun}},
@@ -158,9 +158,8 @@ func TestNothingIsInjectedWithoutARecord(t *testing.T) {
 	}
 }
 
-// An API server that stumbles may have made the object all the same: it must not stay in
-// force while the run goes on.
-func TestAnObjectWhoseAnswerIsLostIsRemoved(t *testing.T) {
+// The API server may have created the object despite the error. The fault must not stay active for the rest of the run.
+func TestObjectIsRemovedAfterALostResponse(t *testing.T) {
 	env := aCluster(t, nil)
 	lost := errors.New("the connection was reset")
 	env.Chaos = ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(interceptor.Funcs{
@@ -188,7 +187,7 @@ func TestFaultsAreRefusedBeforeTheyStart(t *testing.T) {
 	for name, f := range map[string]Fault{
 		"no daemon for a kill":      &ProcessKill{Env: env, Pod: "vault-0"},
 		"no daemon for a partition": &ZonePartition{Env: env, Zone: "a", Inside: []string{"vault-0"}, Outside: []string{"vault-1"}},
-		"nobody outside":            &ZonePartition{Env: env, Zone: "a", Inside: []string{"vault-0"}},
+		"no pods outside":           &ZonePartition{Env: env, Zone: "a", Inside: []string{"vault-0"}},
 		"no such container":         &ProcessKill{Env: &Env{Client: env.Client, Namespace: "vault", Container: "other"}, Pod: "vault-0"},
 	} {
 		if _, err := f.Inject(t.Context()); !errors.Is(err, ErrUnavailable) {
@@ -197,7 +196,7 @@ func TestFaultsAreRefusedBeforeTheyStart(t *testing.T) {
 	}
 }
 
-func TestAHangingFinalizerIsStrippedAndTold(t *testing.T) {
+func TestStuckFinalizerIsRemovedAndReported(t *testing.T) {
 	object := &v1alpha1.NetworkChaos{ObjectMeta: labelled("stuck", ofARun)}
 	object.Finalizers = []string{"chaos-mesh/records"}
 	object.Status.Experiment.Records = []*v1alpha1.Record{
@@ -219,10 +218,10 @@ func TestAHangingFinalizerIsStrippedAndTold(t *testing.T) {
 	}
 }
 
-// A fault whose pods want replacing must not hide one that could not be undone at all.
-func TestRecoverTellsWhatWasStrippedFromWhatFailed(t *testing.T) {
+// A stripped fault must not hide one that could not be undone at all.
+func TestRecoverReportsStrippedAndFailedSeparately(t *testing.T) {
 	dir := leftBy(t, Ref{Kind: v1alpha1.KindNetworkChaos, Namespace: "vault", Name: "stuck"})
-	leaveIn(t, filepath.Join(dir, "r2", JournalFile), "", Ref{Kind: KindNode, Name: "n"}) // nobody can turn it on
+	leaveIn(t, filepath.Join(dir, "r2", JournalFile), "", Ref{Kind: KindNode, Name: "n"}) // there is no power control
 	object := &v1alpha1.NetworkChaos{ObjectMeta: labelled("stuck", ofARun)}
 	object.Finalizers = []string{"chaos-mesh/records"}
 	old := stripAfter
@@ -231,7 +230,7 @@ func TestRecoverTellsWhatWasStrippedFromWhatFailed(t *testing.T) {
 	r := &recovery{client: fake.NewClientset(), chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(object).Build()}
 	done, err := r.all(t.Context(), dir)
 	if err == nil || errors.Is(err, ErrStripped) || !strings.Contains(err.Error(), "start its machine") {
-		t.Errorf("error %v, want the node alone", err)
+		t.Errorf("error %v, want only the node's", err)
 	}
 	if want := []string{"NetworkChaos vault/stuck"}; !slices.Equal(done.Stripped, want) || !slices.Equal(done.Removed, want) {
 		t.Errorf("stripped %v, removed %v; want %v in both", done.Stripped, done.Removed, want)
@@ -260,8 +259,7 @@ func TestPodDeleteHasItsWitness(t *testing.T) {
 	}
 }
 
-// A process that hangs when it is told to stop takes its whole grace period,
-// and the fault has hit all the same.
+// A process that hangs on SIGTERM uses its entire grace period, and the fault still counts.
 func TestPodDeleteWaitsForTheGracePeriod(t *testing.T) {
 	grace := int64(45)
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", Namespace: "vault", UID: "old"}}
@@ -274,12 +272,12 @@ func TestPodDeleteWaitsForTheGracePeriod(t *testing.T) {
 		}
 		patient, ok := injected.(Patient)
 		if !ok || patient.Patience() != want {
-			t.Errorf("a deleted pod with grace period %v asks for patience %v, want %s", seconds, patient, want)
+			t.Errorf("a deleted pod with grace period %v has the witness timeout %v, want %s", seconds, patient, want)
 		}
 	}
 }
 
-// leftBy is the folder of journals after a run that died when it had done ref.
+// leftBy returns a journal directory in which a dead run has left ref open.
 func leftBy(t *testing.T, ref Ref) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -287,7 +285,7 @@ func leftBy(t *testing.T, ref Ref) string {
 	return dir
 }
 
-// leaveIn writes the journal of a run that died on a cluster when it had done ref.
+// leaveIn writes the journal of a dead run that left ref open on a cluster.
 func leaveIn(t *testing.T, path, cluster string, ref Ref) {
 	t.Helper()
 	if err := os.Mkdir(filepath.Dir(path), 0o755); err != nil {
@@ -304,19 +302,19 @@ func leaveIn(t *testing.T, path, cluster string, ref Ref) {
 	}
 }
 
-// What was disabled in custody is enabled again, or it is told what to enable.
+// Recovery enables disabled secret versions, or reports which ones to enable.
 func TestRecoverEnablesVersions(t *testing.T) {
 	dir := leftBy(t, Ref{Kind: KindSecretVersion, Namespace: "share-0", Name: "1"})
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	r := &recovery{client: fake.NewClientset(), chaos: chaos}
 	if _, err := r.all(t.Context(), dir); err == nil || !strings.Contains(err.Error(), "enable version 1 of secret share-0") {
-		t.Errorf("without custody: %v, want to be told what to enable", err)
+		t.Errorf("without a key store: %v, want the version to enable", err)
 	}
 	store := twoShares()
 	r = &recovery{client: fake.NewClientset(), chaos: chaos, means: Means{Versions: store}}
 	done, err := r.all(t.Context(), dir)
 	if err != nil || store.state["share-0"][1].State != custody.Enabled || !slices.Equal(done.Removed, []string{"SecretVersion share-0/1"}) {
-		t.Errorf("versions %v (%v), undone %v; want number 1 enabled, and told", store.state["share-0"], err, done.Removed)
+		t.Errorf("versions %v (%v), undone %v; want version 1 enabled and reported", store.state["share-0"], err, done.Removed)
 	}
 }
 

@@ -17,21 +17,19 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// successorTimeout is how long the next pod may take to start, or to be Ready, after one was deleted: the disk
-// of a cloud moves to another node in minutes. A Vault that people unseal takes longer, and then no other pod
-// is replaced.
+// successorTimeout is how long a replacement pod may take to start or become Ready, because moving a cloud disk to
+// another node takes minutes. A manually unsealed Vault takes longer, and then no further pod is replaced.
 var successorTimeout = 5 * time.Minute
 
-// stillHit are the pods in which a chaos object may be in force, by its records that pass which.
-// While Chaos Mesh undoes it, the phase of a record is "Injected/Wait".
-func stillHit(object ctrl.Object, which func(*v1alpha1.Record) bool) []ctrl.ObjectKey {
+// affectedPods returns the pods in which a chaos object may still be active, from the records that match which. While
+// Chaos Mesh undoes it, the phase of a record is "Injected/Wait".
+func affectedPods(object ctrl.Object, which func(*v1alpha1.Record) bool) []ctrl.ObjectKey {
 	return podsOf(object, func(r *v1alpha1.Record) bool {
 		return r.Phase != "" && r.Phase != v1alpha1.NotInjected && which(r)
 	})
 }
 
-// podsOf are the pods of the records of a chaos object that pass which. Of a kill, which is over at once,
-// there are none.
+// podsOf returns the pods in the records of a chaos object that match which. A one-shot fault such as a kill has none.
 func podsOf(object ctrl.Object, which func(*v1alpha1.Record) bool) []ctrl.ObjectKey {
 	inner, ok := object.(v1alpha1.InnerObject)
 	if !ok || inner.IsOneShot() {
@@ -50,18 +48,17 @@ func podsOf(object ctrl.Object, which func(*v1alpha1.Record) bool) []ctrl.Object
 	return pods
 }
 
-// selected reports whether a record is of a pod that the object is about, not of the other side of a
-// partition. Rules over there name the addresses of these pods alone, which go with them.
+// selected reports whether a record is for a pod that the object selects, rather than one on the other side of a
+// partition. The rules on that side match only the selected pods' addresses, which change when they are replaced.
 func selected(r *v1alpha1.Record) bool { return !acrossFrom(r) }
 
 func acrossFrom(r *v1alpha1.Record) bool { return r.SelectorKey == ".Target" }
 
-// replaceHit replaces the pods in which a fault is in force that nobody undoes any more, one after
-// another: rules of a partition last as long as the network of the pod, and nothing in the cluster
-// shows them.
-func (e *Env) replaceHit(ctx context.Context, object ctrl.Object) (pods []string, err error) {
-	hit, across := stillHit(object, selected), e.inForceAcross(ctx, object)
-	if across { // Chaos Mesh may have undone this side alone
+// replaceAffected replaces, one at a time, the pods with a fault that Chaos Mesh failed to undo. Partition rules last as
+// long as the pod's network namespace, and nothing in the cluster shows them.
+func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []string, err error) {
+	hit, across := affectedPods(object, selected), e.inForceAcross(ctx, object)
+	if across { // Chaos Mesh may have undone only this side
 		hit = podsOf(object, selected)
 	}
 	for _, key := range hit {
@@ -71,7 +68,7 @@ func (e *Env) replaceHit(ctx context.Context, object ctrl.Object) (pods []string
 		} else if err != nil {
 			return pods, fmt.Errorf("pod %s cannot be read: %w", key, err)
 		}
-		if !e.inForce(ctx, object, &pod) && !(across && wasThere(object, &pod)) {
+		if !e.inForce(ctx, object, &pod) && !(across && predatesFault(object, &pod)) {
 			continue
 		}
 		known, err := e.siblings(ctx, &pod)
@@ -92,27 +89,27 @@ func (e *Env) replaceHit(ctx context.Context, object ctrl.Object) (pods []string
 	return pods, nil
 }
 
-// othersBack refuses to replace a pod while another one that was replaced is not back. That may have been for
-// another object: each pod that lost its quorum has one of its own.
+// othersBack refuses to replace a pod while an earlier replacement is not Ready. That one may have been replaced for
+// another object, because a quorum loss has one object per pod.
 func othersBack(object ctrl.Object, pod *corev1.Pod, siblings map[types.UID]corev1.Pod) error {
 	for _, p := range siblings {
-		if p.UID != pod.UID && !wasThere(object, &p) && !ready(&p) {
+		if p.UID != pod.UID && !predatesFault(object, &p) && !ready(&p) {
 			return fmt.Errorf("not replacing another pod until %s/%s is Ready: unseal it if it is not unsealed automatically", p.Namespace, p.Name)
 		}
 	}
 	return nil
 }
 
-// inForceAcross reports whether a partition is in force in a pod on its other side.
+// inForceAcross reports whether a partition is still active in a pod on its other side.
 func (e *Env) inForceAcross(ctx context.Context, object ctrl.Object) bool {
-	return slices.ContainsFunc(stillHit(object, acrossFrom), func(key ctrl.ObjectKey) bool {
+	return slices.ContainsFunc(affectedPods(object, acrossFrom), func(key ctrl.ObjectKey) bool {
 		var pod corev1.Pod
 		return e.Chaos.Get(ctx, key, &pod) == nil && e.inForce(ctx, object, &pod)
 	})
 }
 
-// inForce reports whether a fault is in force in a pod. If the node does not tell, it is in the pod that
-// was there when the fault began, and in no later one.
+// inForce reports whether a fault is active in a pod. If the node cannot confirm that, it assumes so for any pod that
+// existed when the fault began.
 func (e *Env) inForce(ctx context.Context, object ctrl.Object, pod *corev1.Pod) bool {
 	cut, ok := object.(*v1alpha1.NetworkChaos)
 	running := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil })
@@ -123,15 +120,15 @@ func (e *Env) inForce(ctx context.Context, object ctrl.Object, pod *corev1.Pod) 
 			return len(drops) > 0
 		}
 	}
-	return wasThere(object, pod)
+	return predatesFault(object, pod)
 }
 
-// wasThere reports whether a pod is as old as a fault, by the clock of the API server.
-func wasThere(object ctrl.Object, pod *corev1.Pod) bool {
+// predatesFault reports whether a pod was created no later than the fault, by the API server's clock.
+func predatesFault(object ctrl.Object, pod *corev1.Pod) bool {
 	return !pod.CreationTimestamp.After(object.GetCreationTimestamp().Time)
 }
 
-// replacePod deletes a pod if another one takes its place, with its data.
+// replacePod deletes a pod, provided that a controller recreates it and its data survives.
 func (e *Env) replacePod(ctx context.Context, pod *corev1.Pod) error {
 	key := ctrl.ObjectKeyFromObject(pod)
 	if metav1.GetControllerOf(pod) == nil {
@@ -141,13 +138,13 @@ func (e *Env) replacePod(ctx context.Context, pod *corev1.Pod) error {
 		return fmt.Errorf("not replacing pod %s: it has no PVC, so its data could be lost", key)
 	}
 	err := e.Chaos.Delete(ctx, pod, ctrl.Preconditions{UID: &pod.UID})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // it is another pod by now
+	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // a conflict means that it was already replaced
 		return fmt.Errorf("deleting pod %s: %w", key, err)
 	}
 	return nil
 }
 
-// siblings are the pods of the same controller as this one, itself among them.
+// siblings returns all pods of this pod's controller, including the pod itself.
 func (e *Env) siblings(ctx context.Context, pod *corev1.Pod) (map[types.UID]corev1.Pod, error) {
 	var list corev1.PodList
 	if err := e.Chaos.List(ctx, &list, ctrl.InNamespace(pod.Namespace)); err != nil {
@@ -162,12 +159,12 @@ func (e *Env) siblings(ctx context.Context, pod *corev1.Pod) (map[types.UID]core
 	return pods, nil
 }
 
-// awaitSuccessor waits until a pod is Ready that was not known when this one was replaced.
+// awaitSuccessor waits until a sibling that is not in known is Ready.
 func (e *Env) awaitSuccessor(ctx context.Context, pod *corev1.Pod, known map[types.UID]corev1.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		now, _ := e.siblings(ctx, pod) // the deadline decides
+		now, _ := e.siblings(ctx, pod) // retry until the deadline
 		for uid, p := range now {
 			if _, old := known[uid]; !old && ready(&p) {
 				return true, nil
@@ -181,21 +178,20 @@ func (e *Env) awaitSuccessor(ctx context.Context, pod *corev1.Pod, known map[typ
 	return nil
 }
 
-// replaceStuck replaces pods that keep Chaos Mesh from undoing a partition. It enters a pod's network
-// through a container that runs, so up to version 2.8 it fails for as long as the kubelet holds a
-// restart back, which is up to five minutes. Such a pod serves nobody, and the network of the next
-// one has no rules.
+// replaceStuck replaces pods that prevent Chaos Mesh from undoing a partition. Up to version 2.8, Chaos Mesh enters a
+// pod's network namespace through a running container, so it fails during the kubelet's backoff of up to five minutes.
+// Such a pod serves no clients, and its replacement has no rules.
 func (e *Env) replaceStuck(ctx context.Context, object ctrl.Object) {
 	if _, partition := object.(*v1alpha1.NetworkChaos); !partition {
 		return
 	}
-	for _, key := range stillHit(object, notUndone) {
+	for _, key := range affectedPods(object, notUndone) {
 		var pod corev1.Pod
-		if e.Chaos.Get(ctx, key, &pod) != nil || pod.DeletionTimestamp != nil || !inBackOff(&pod) || !wasThere(object, &pod) {
+		if e.Chaos.Get(ctx, key, &pod) != nil || pod.DeletionTimestamp != nil || !inBackOff(&pod) || !predatesFault(object, &pod) {
 			continue
 		}
 		if err := e.replacePod(ctx, &pod); err != nil {
-			continue // it is tried again, and told of in the end
+			continue // retried on the next poll, and reported at the end
 		}
 		slog.Info("replaced a pod in CrashLoopBackOff, because Chaos Mesh could not undo its partition", "pod", key.String())
 	}
@@ -208,7 +204,7 @@ func notUndone(r *v1alpha1.Record) bool {
 	})
 }
 
-// inBackOff reports whether the kubelet holds the restart of a container of this pod back.
+// inBackOff reports whether a container of the pod is in CrashLoopBackOff.
 func inBackOff(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.State.Waiting != nil && c.State.Waiting.Reason == backOff

@@ -20,8 +20,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// cutOffPod is a partition of vault-0 that Chaos Mesh fails to undo, and the pod, whose container
-// waits for that reason if there is one.
+// cutOffPod returns a partition of vault-0 that Chaos Mesh fails to undo, and the pod. waits is its container's waiting
+// reason, if any.
 func cutOffPod(waits string) (*v1alpha1.NetworkChaos, *corev1.Pod) {
 	cut := &v1alpha1.NetworkChaos{ObjectMeta: labelled("cut", ofARun)}
 	cut.Finalizers = []string{"chaos-mesh/records"}
@@ -38,14 +38,14 @@ func cutOffPod(waits string) (*v1alpha1.NetworkChaos, *corev1.Pod) {
 	return cut, pod
 }
 
-// claimedPod is one that a StatefulSet replaces, and whose data outlives it.
+// claimedPod returns a StatefulSet pod with a PVC.
 func claimedPod(name string) *corev1.Pod {
 	pod := ownedPod(name, "StatefulSet")
 	pod.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}}}
 	return pod
 }
 
-// stuckSoon makes the time short that Chaos Mesh and the next pod get.
+// stuckSoon shortens the timeouts for Chaos Mesh and for replacement pods.
 func stuckSoon(t *testing.T) {
 	t.Helper()
 	oldStrip, oldSuccessor := stripAfter, successorTimeout
@@ -53,7 +53,7 @@ func stuckSoon(t *testing.T) {
 	t.Cleanup(func() { stripAfter, successorTimeout = oldStrip, oldSuccessor })
 }
 
-// replacing is a StatefulSet: the next pod is there at once, and Ready or not. It notes who was deleted.
+// replacing fakes a StatefulSet that recreates a pod immediately, with the given readiness. It records deleted pods.
 func replacing(isReady corev1.ConditionStatus, deleted *[]string) interceptor.Funcs {
 	return interceptor.Funcs{Delete: func(ctx context.Context, client ctrl.WithWatch, object ctrl.Object, options ...ctrl.DeleteOption) error {
 		if err := client.Delete(ctx, object, options...); err != nil {
@@ -71,7 +71,7 @@ func replacing(isReady corev1.ConditionStatus, deleted *[]string) interceptor.Fu
 	}}
 }
 
-// partitionOf cuts the first pod off from the others, and Chaos Mesh does not undo it.
+// partitionOf returns a partition of the first pod from the others that Chaos Mesh does not undo.
 func partitionOf(name string, pods ...string) *v1alpha1.NetworkChaos {
 	cut := &v1alpha1.NetworkChaos{ObjectMeta: labelled(name, ofARun), Spec: v1alpha1.NetworkChaosSpec{Action: v1alpha1.PartitionAction}}
 	cut.Finalizers = []string{"chaos-mesh/records"}
@@ -89,12 +89,12 @@ func refOf(object ctrl.Object) Ref {
 	return Ref{Kind: v1alpha1.KindNetworkChaos, Namespace: object.GetNamespace(), Name: object.GetName()}
 }
 
-// TestWhoIsReplacedForAPartition: with Chaos Mesh away, only pods go that are cut off still, and none
-// that nobody brings back or whose data would go too.
-func TestWhoIsReplacedForAPartition(t *testing.T) {
+// Without Chaos Mesh, only pods that are still partitioned are replaced, and never a pod that has no controller or
+// would lose its data.
+func TestPodsReplacedForAStuckPartition(t *testing.T) {
 	stuckSoon(t)
-	hooked := func(said string, _ kube.Command) (string, error) {
-		if said != saveScript {
+	hooked := func(output string, _ kube.Command) (string, error) {
+		if output != saveScript {
 			return "", nil
 		}
 		return saved, nil
@@ -112,10 +112,10 @@ func TestWhoIsReplacedForAPartition(t *testing.T) {
 		rules func(string, kube.Command) (string, error)
 		edit  func(*corev1.Pod)
 		ready corev1.ConditionStatus
-		want  []string // that are deleted
-		says  string   // by the error; the object is gone if that is ErrStripped
+		want  []string // deleted pods
+		says  string   // part of the error; with ErrStripped the object is gone
 		other bool     // Chaos Mesh has undone the side of the first pod
-		away  bool     // the data is in no pod
+		away  bool     // the data is stored outside the pods
 	}{
 		"cut off":              {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
 		"the node tells none":  {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
@@ -149,17 +149,17 @@ func TestWhoIsReplacedForAPartition(t *testing.T) {
 		}
 		left := env.Chaos.Get(t.Context(), ctrl.ObjectKeyFromObject(cut), cut)
 		if errors.Is(err, ErrStripped) != apierrors.IsNotFound(left) {
-			t.Errorf("%s: after %v reading the object says %v; want it there for Chaos Mesh to undo, unless it was freed", name, err, left)
+			t.Errorf("%s: after %v reading the object returns %v; want it kept for Chaos Mesh, unless it was removed by force", name, err, left)
 		}
 	}
 }
 
-// An API server that is silent while Chaos Mesh undoes a partition is no reason to replace a pod.
-func TestASilentAPIServerCostsNoPod(t *testing.T) {
+// An API server outage while Chaos Mesh undoes a partition must not cause a pod to be replaced.
+func TestAPIServerOutageReplacesNoPod(t *testing.T) {
 	stuckSoon(t)
 	for name, back := range map[string]bool{"silent": false, "back in the end": true} {
 		cut, until := partitionOf("cut", "vault-0"), time.Now().Add(stripAfter)
-		cut.Finalizers = nil // it goes at once
+		cut.Finalizers = nil // deleted immediately
 		var deleted []string
 		funcs := replacing(corev1.ConditionTrue, &deleted)
 		funcs.Get = func(ctx context.Context, client ctrl.WithWatch, key ctrl.ObjectKey, object ctrl.Object, options ...ctrl.GetOption) error {
@@ -176,7 +176,7 @@ func TestASilentAPIServerCostsNoPod(t *testing.T) {
 	}
 }
 
-// Each of the pods but the last is cut off by an object of its own, and all are undone at the same time.
+// Every pod but the last has its own partition object, and all are undone concurrently.
 func TestPodsWithoutQuorumAreReplacedOneAfterAnother(t *testing.T) {
 	stuckSoon(t)
 	for isReady, want := range map[corev1.ConditionStatus][]string{corev1.ConditionTrue: {"vault-0", "vault-1"}, corev1.ConditionFalse: {"vault-0"}} {
@@ -195,7 +195,7 @@ func TestPodsWithoutQuorumAreReplacedOneAfterAnother(t *testing.T) {
 	}
 }
 
-// letsGo is Chaos Mesh up to 2.8: it frees a partition of its finalizer once the pod is gone.
+// letsGo fakes Chaos Mesh up to 2.8, which removes a partition's finalizer once the pod is gone.
 var letsGo = interceptor.Funcs{
 	Delete: func(ctx context.Context, client ctrl.WithWatch, object ctrl.Object, options ...ctrl.DeleteOption) error {
 		err := client.Delete(ctx, object, options...)
@@ -211,8 +211,7 @@ var letsGo = interceptor.Funcs{
 	},
 }
 
-// Nothing has to be freed by force, which would leave the trial without a judgement, if the pod is
-// replaced that is in nobody's use.
+// Replacing the pod, which serves no clients, avoids a forced removal that would leave the trial without a result.
 func TestAPartitionOfAPodInBackOffIsUndone(t *testing.T) {
 	cut, pod := cutOffPod(backOff)
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(cut, pod).WithInterceptorFuncs(letsGo).Build()
@@ -221,7 +220,7 @@ func TestAPartitionOfAPodInBackOffIsUndone(t *testing.T) {
 	}
 }
 
-// A pod that runs is left to Chaos Mesh for as long as that has time to undo the partition.
+// A running pod is not replaced until Chaos Mesh's time to undo the partition is up.
 func TestOnlyPodsInBackOffAreReplacedForTheirPartition(t *testing.T) {
 	cut, pod := cutOffPod("")
 	var deleted []string

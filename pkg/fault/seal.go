@@ -28,14 +28,14 @@ var _ = undoneBy(KindHold, func(ctx context.Context, r *recovery, ref Ref) (bool
 	return releaseHold(ctx, r.client, ref, r.deadMark)
 })
 
-// What the log of Vault's container says of a seal.
+// Messages about sealing in the log of Vault's container.
 const (
-	// sealingMessage and sealedMessage are Vault's, at the beginning and at the end of every seal.
+	// Vault logs sealingMessage and sealedMessage at the start and at the end of every seal.
 	sealingMessage = "marked as sealed"
 	sealedMessage  = "vault is sealed"
-	// endedMessage is the stack's, when it ends a Vault that does not get from one to the other.
+	// The stack's script logs endedMessage when it terminates a Vault that hangs between the two.
 	endedMessage = "Vault hangs as it seals itself, and is ended"
-	// startedMessage is Vault's, once it listens.
+	// Vault logs startedMessage once it is listening.
 	startedMessage = "Vault server started! Log data will stream in below:"
 )
 
@@ -54,8 +54,7 @@ func (f *HeldSeal) Kind() string { return "held-seal" }
 // Target returns the pod name.
 func (f *HeldSeal) Target() string { return f.Pod }
 
-// reason is the hold's value. It names the run, so that only our own holds are
-// ever taken away.
+// reason returns the value of a run's annotations. It names the run, so that only holds set by runs are ever removed.
 func reason(run string) string { return managedByValue + " run " + run }
 
 // Inject sets the hold annotation and seals Vault.
@@ -88,18 +87,18 @@ func (f *HeldSeal) Inject(ctx context.Context) (Injected, error) {
 type sealed struct {
 	fault *HeldSeal
 	ref   Ref
-	last  time.Time // of a line in the log before, by the node's clock
-	ended string    // the line which says that the container ended Vault, if it did
+	last  time.Time // time of the last log line before the fault, by the node's clock
+	ended string    // the log line with endedMessage, if any
 }
 
-// seal asks Vault to seal itself. A Vault that hangs in doing so never answers; if its container ends it,
-// the keys are out of memory all the same.
+// seal sends the seal request. A Vault that hangs while sealing never responds, but if its container terminates it, the
+// keys are out of memory anyway.
 func (s *sealed) seal(ctx context.Context) error {
 	err := s.fault.Seal(ctx)
 	if err == nil {
 		return nil
 	}
-	// The container may be replaced between the two looks, so the present one comes first.
+	// The container may be replaced between the two reads, so read the current one first.
 	for _, previous := range []bool{false, true} {
 		if s.ended, _ = s.logged(ctx, previous, endedMessage); s.ended != "" {
 			return nil
@@ -121,9 +120,8 @@ func (s *sealed) logged(ctx context.Context, previous bool, message string) (str
 	return lineWith(log, message), nil
 }
 
-// Witness waits until the log of the pod's Vault says that it has sealed itself.
-// The log keeps that even if it was unsealed at once. After a Vault that was ended
-// it waits for the next one, which starts sealed.
+// Witness waits until Vault's log shows that it has sealed, which works even if it was unsealed again immediately. If
+// Vault was terminated, it waits for the new process, which starts sealed.
 func (s *sealed) Witness(ctx context.Context) (Witness, error) {
 	env := s.fault.Env
 	seen := "the log was not read in time"
@@ -138,7 +136,7 @@ func (s *sealed) Witness(ctx context.Context) (Witness, error) {
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		seen = "its log since then does not contain: " + awaited
 		witness = Witness{Evidence: fmt.Sprintf("the log of container %s in pod %s: %s", env.Container, s.fault.Pod, before+line), At: time.Now()}
@@ -170,7 +168,7 @@ func lineWith(log io.Reader, want string) string {
 	return ""
 }
 
-// Recover takes the hold away: unsealing is then the sidecar's business.
+// Recover removes the hold, after which the sidecar unseals Vault.
 func (s *sealed) Recover(ctx context.Context) error {
 	if err := ReleaseHold(ctx, s.fault.Env.Client, s.ref); err != nil {
 		return err
@@ -184,8 +182,8 @@ func ReleaseHold(ctx context.Context, client kubernetes.Interface, ref Ref) erro
 	return err
 }
 
-// releaseHold reports whether there was a hold that is ours.
-func releaseHold(ctx context.Context, client kubernetes.Interface, ref Ref, ours whose) (undone bool, err error) {
+// releaseHold removes a hold that ours accepts, and reports whether there was one.
+func releaseHold(ctx context.Context, client kubernetes.Interface, ref Ref, ours markFilter) (undone bool, err error) {
 	pod, err := client.CoreV1().Pods(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return false, nil

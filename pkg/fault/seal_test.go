@@ -47,7 +47,7 @@ func TestHeldSeal(t *testing.T) {
 	if left := open(); len(left) != 1 || left[0].Ref.Kind != KindHold {
 		t.Errorf("the journal has %v, want the hold", left)
 	}
-	// The fake API server's log says nothing of a seal.
+	// The fake API server's log has no seal message.
 	ctx, cancel := context.WithTimeout(t.Context(), 2*pollEvery)
 	defer cancel()
 	if _, err := injected.Witness(ctx); !errors.Is(err, ErrNoWitness) {
@@ -64,8 +64,7 @@ func TestHeldSeal(t *testing.T) {
 	}
 }
 
-// nodeLogs has the API server give a log from the first line on that is not older than was asked for, in
-// whole seconds, with the times of the node.
+// nodeLogs makes the API server return a log with the node's timestamps, filtered by SinceTime in whole seconds.
 func nodeLogs(client *fake.Clientset, log func() string) {
 	client.PrependReactor("get", "pods", func(a k8stesting.Action) (bool, runtime.Object, error) {
 		if a.GetSubresource() != "log" {
@@ -89,9 +88,8 @@ func nodeLogs(client *fake.Clientset, log func() string) {
 	})
 }
 
-// TestTheSealIsSeenByTheClockOfTheNode: that of this machine may be ahead of it or behind, and the same second
-// may have seen an earlier seal.
-func TestTheSealIsSeenByTheClockOfTheNode(t *testing.T) {
+// The local clock may be ahead of or behind the node's, and an earlier seal may have happened in the same second.
+func TestSealWitnessUsesTheNodeClock(t *testing.T) {
 	for seals, want := range map[bool]error{true: nil, false: ErrNoWitness} {
 		env, _, _ := heldEnv(t, nil)
 		log := "2001-01-01T00:00:01.100000000Z core: vault is sealed\n2001-01-01T00:00:01.200000000Z core: vault is unsealed\n"
@@ -113,8 +111,7 @@ func TestTheSealIsSeenByTheClockOfTheNode(t *testing.T) {
 	}
 }
 
-// TestAVaultThatHangsAsItSeals: sys/seal is never answered. The seal counts only if the container has
-// ended Vault, and the next one has started.
+// sys/seal never responds. The seal counts only if the container has terminated Vault and a new process has started.
 func TestAVaultThatHangsAsItSeals(t *testing.T) {
 	const (
 		began   = "2001-01-01T00:00:02.000000000Z core: marked as sealed\n"
@@ -145,14 +142,14 @@ func TestAVaultThatHangsAsItSeals(t *testing.T) {
 			witness, err = injected.Witness(ctx)
 			cancel()
 		}
-		if said := fmt.Sprint(witness.Evidence, err); (err == nil) != c.witness || !strings.Contains(said, c.says) {
-			t.Errorf("a Vault that %s: %q; want a witness: %t, and %q", name, said, c.witness, c.says)
+		if output := fmt.Sprint(witness.Evidence, err); (err == nil) != c.witness || !strings.Contains(output, c.says) {
+			t.Errorf("a Vault that %s: %q; want a witness: %t, and %q", name, output, c.witness, c.says)
 		}
 	}
 }
 
-// TestTheStackSaysThatItEndsVault: the witness of a seal that hangs is a line of the manifests' script.
-func TestTheStackSaysThatItEndsVault(t *testing.T) {
+// The witness of a hanging seal is a line that the script in the manifests prints.
+func TestStackLogsWhenItTerminatesVault(t *testing.T) {
 	manifest, err := os.ReadFile("../../deploy/vault/base/statefulset.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -184,7 +181,7 @@ func TestAForeignHoldIsLeftAlone(t *testing.T) {
 		t.Error(err)
 	}
 	if _, ok := hold(); !ok {
-		t.Error("somebody else's hold was taken away")
+		t.Error("an operator's hold was removed")
 	}
 	if err := ReleaseHold(t.Context(), env.Client, Ref{Kind: KindHold, Namespace: "vault", Name: "gone"}); err != nil {
 		t.Errorf("a pod that is gone: %v", err)

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 )
 
-// settling is a Chaos Mesh that says of every object at once that it is in force.
+// settling fakes a Chaos Mesh that immediately reports every object as injected.
 var settling = interceptor.Funcs{
 	Create: func(ctx context.Context, client ctrl.WithWatch, object ctrl.Object, options ...ctrl.CreateOption) error {
 		if chaos, ok := object.(v1alpha1.InnerObject); ok {
@@ -20,7 +20,7 @@ var settling = interceptor.Funcs{
 	},
 }
 
-// fastSettling shortens the wait for a Chaos Mesh that says nothing.
+// fastSettling shortens the wait for a Chaos Mesh that does not respond.
 func fastSettling(t *testing.T) {
 	t.Helper()
 	old := settleTimeout

@@ -16,9 +16,8 @@ const KindThrottledDisk = "ThrottledDisk"
 
 var _ = undoneBy(KindThrottledDisk, released(unthrottleScript))
 
-// groupOf defines a shell function that prints the files of the container's own cgroup
-// in which the kernel keeps the limits of its writes and counts them, of cgroup v1 or v2.
-// The daemon of Chaos Mesh sees the node's /sys as /host-sys.
+// groupOf defines a shell function that prints the two files in the container's cgroup (v1 or v2) that hold its write
+// limits and its write counters. The Chaos Mesh daemon sees the node's /sys as /host-sys.
 const groupOf = `
 group() {
   pid=$(processes "$1" | head -n 1)
@@ -32,9 +31,8 @@ group() {
 `
 
 const (
-	// diskScript prints the device numbers of the disk that holds the folder $2 of the
-	// container, and the limits that there are already. The limits of a partition are
-	// those of its disk. What is not on a disk has no device to limit.
+	// diskScript prints the device numbers of the disk that holds the container's directory $2, and any existing limits.
+	// A partition is limited through its disk. It fails for a directory that is not on a disk.
 	diskScript = groupOf + `
 set -- $(group "$1") "$(processes "$1" | head -n 1)" "$2"
 [ $# = 4 ] || { echo "its cgroup does not support disk write limits" >&2; exit 3; }
@@ -44,7 +42,7 @@ device=$(while read -r _ _ device _ mount _; do [ "$mount" = "$4" ] && echo "$de
 echo "$device"
 grep -v 'wiops=max' "$1" || true`
 
-	// throttleScript limits the writes to the device $2 to $3 a second.
+	// throttleScript limits writes to device $2 to $3 per second.
 	throttleScript = groupOf + `
 set -- $(group "$1") "$2" "$3"
 case $1 in
@@ -52,7 +50,7 @@ case $1 in
 *) echo "$3 $4" > "$1" ;;
 esac`
 
-	// unthrottleScript takes every limit of writes away, and prints the devices.
+	// unthrottleScript removes all write limits and prints the devices.
 	unthrottleScript = groupOf + `
 set -- $(group "$1")
 [ $# = 2 ] || exit 0
@@ -75,7 +73,7 @@ case $1 in
 esac`
 )
 
-// slowFor is how long writes are counted to tell their rate.
+// slowFor is the interval over which the write rate is measured.
 const slowFor = 3 * time.Second
 
 // SlowDisk uses the container's cgroup to limit the writes per second from a Vault pod to the disk that
@@ -103,50 +101,50 @@ func (f *SlowDisk) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	said, err := where.run(ctx, diskScript, f.Folder)
+	output, err := where.run(ctx, diskScript, f.Folder)
 	if err != nil {
 		return nil, fmt.Errorf("%w: cannot throttle the disk of %s in pod %s: %w", ErrUnavailable, f.Folder, f.Pod, err)
 	}
-	device, limits, _ := strings.Cut(strings.TrimSpace(said), "\n")
+	device, limits, _ := strings.Cut(strings.TrimSpace(output), "\n")
 	if limits != "" {
 		return nil, fmt.Errorf("%w: the writes of pod %s are already limited: %s", ErrUnavailable, f.Pod, limits)
 	}
-	held, _, err := where.seize(ctx, grip{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}, f.Duration,
+	held, _, err := where.startAction(ctx, nodeAction{ref: Ref{Kind: KindThrottledDisk}, release: unthrottleScript}, f.Duration,
 		func(ctx context.Context) (string, error) {
 			return where.run(ctx, throttleScript, device, strconv.Itoa(f.Writes))
 		})
 	if err != nil {
 		return nil, fmt.Errorf("throttling the disk of pod %s: %w", f.Pod, err)
 	}
-	return &diskSlowed{grip: held, fault: f, device: device}, nil
+	return &diskSlowed{nodeAction: held, fault: f, device: device}, nil
 }
 
 type diskSlowed struct {
-	*grip
+	*nodeAction
 	fault  *SlowDisk
 	device string // major:minor
 }
 
-// Patience is what it takes to tell a rate, some times over.
+// Patience allows for several measurements of the write rate.
 func (d *diskSlowed) Patience() time.Duration { return 10 * slowFor }
 
-// Witness waits until the kernel has served Vault's writes at the rate of the limit for
-// a while. A Vault that writes less shows nothing.
+// Witness waits until the kernel has served Vault's writes at the limited rate for one interval. There is no witness if
+// Vault writes less than that.
 func (d *diskSlowed) Witness(ctx context.Context) (Witness, error) {
 	var first writes
 	seen := "the writes were not counted"
 	var witness Witness
 	err := wait.PollUntilContextCancel(ctx, slowFor, true, func(ctx context.Context) (bool, error) {
-		said, err := d.run(ctx, countScript, d.device)
+		output, err := d.run(ctx, countScript, d.device)
 		now := writes{at: time.Now()}
 		if err == nil {
-			err = now.read(said)
+			err = now.read(output)
 		}
 		if err != nil {
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		evidence, slow := atTheLimit(first, now, d.fault.Writes)
 		first, seen = now, evidence
@@ -159,26 +157,26 @@ func (d *diskSlowed) Witness(ctx context.Context) (Witness, error) {
 	return witness, nil
 }
 
-// writes is one look at what the kernel counted.
+// writes is one reading of the kernel's counters.
 type writes struct {
 	at            time.Time
 	limit, served int
 }
 
-// read takes what countScript printed. Before the first write nothing is counted.
-func (w *writes) read(said string) error {
-	limit, served, _ := strings.Cut(strings.TrimSpace(said), "\n")
+// read parses the output of countScript, which has no count before the first write.
+func (w *writes) read(output string) error {
+	limit, served, _ := strings.Cut(strings.TrimSpace(output), "\n")
 	var err error
 	if w.limit, err = strconv.Atoi(limit); err != nil {
-		return fmt.Errorf("the kernel reports no limit (%q)", said)
+		return fmt.Errorf("the kernel reports no limit (%q)", output)
 	}
 	if w.served, err = strconv.Atoi(strings.TrimSpace(served)); err != nil && served != "" {
-		return fmt.Errorf("the kernel reports no write count (%q)", said)
+		return fmt.Errorf("the kernel reports no write count (%q)", output)
 	}
 	return nil
 }
 
-// atTheLimit judges two looks: the limit is there, and writes are served at its rate.
+// atTheLimit reports whether the limit is set and writes were served at about that rate between two readings.
 func atTheLimit(first, now writes, limit int) (evidence string, slow bool) {
 	if first.at.IsZero() {
 		return "the writes were counted only once", false

@@ -20,9 +20,9 @@ func TestWrites(t *testing.T) {
 	if err := w.read("5\n"); err != nil || w.served != 0 {
 		t.Errorf("before the first write: %+v (%v)", w, err)
 	}
-	for _, said := range []string{"", "max\n12", "5\nmany"} {
-		if err := w.read(said); err == nil {
-			t.Errorf("%q is taken for a count", said)
+	for _, output := range []string{"", "max\n12", "5\nmany"} {
+		if err := w.read(output); err == nil {
+			t.Errorf("%q is taken for a count", output)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func TestAtTheLimit(t *testing.T) {
 	}
 }
 
-// A cgroup of either version, as far as files can play it: what is written to them stays.
+// Regular files stand in for cgroup v1 and v2. Unlike the real ones, they keep exactly what was written.
 func TestLimitsOfACgroup(t *testing.T) {
 	for version, c := range map[string]struct {
 		files                 map[string]string
@@ -103,11 +103,11 @@ func TestLimitsOfACgroup(t *testing.T) {
 	}
 }
 
-// A disk that is slow serves writes at the rate of the limit, one that is not at Vault's.
-func TestSlowDiskIsSeenByTheRateOfWrites(t *testing.T) {
+// A throttled disk serves writes at the limit, and an unthrottled one at Vault's own rate.
+func TestSlowDiskIsWitnessedByTheWriteRate(t *testing.T) {
 	began, rate, limited := time.Now(), 10.0, false
-	env := aCluster(t, func(said string, _ kube.Command) (string, error) {
-		switch said {
+	env := aCluster(t, func(output string, _ kube.Command) (string, error) {
+		switch output {
 		case diskScript:
 			return "8:0\n", nil
 		case throttleScript:
@@ -130,14 +130,14 @@ func TestSlowDiskIsSeenByTheRateOfWrites(t *testing.T) {
 	rate = 300
 	mustMiss(t, f, slowFor+time.Second)
 
-	nowhere := aCluster(t, func(said string, _ kube.Command) (string, error) {
-		if said == diskScript {
+	nowhere := aCluster(t, func(output string, _ kube.Command) (string, error) {
+		if output == diskScript {
 			return "", errors.New("/vault/data is not on a disk of the node (device '0:52')")
 		}
-		t.Errorf("ran %q on a node whose disk cannot be limited", said)
+		t.Errorf("ran %q on a node whose disk cannot be limited", output)
 		return "", nil
 	})
 	if _, err := (&SlowDisk{Env: nowhere, Pod: "vault-0", Folder: "/vault/data"}).Inject(t.Context()); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "is not on a disk") {
-		t.Errorf("a volume in memory: %v, want ErrUnavailable that says so", err)
+		t.Errorf("a volume in memory: %v, want ErrUnavailable with the reason", err)
 	}
 }

@@ -19,12 +19,10 @@ const (
 )
 
 const (
-	// tryScript sets the packet scheduler that its arguments describe on the loopback
-	// device of a network namespace that is made for this and goes with it.
+	// tryScript adds the packet scheduler in its arguments to the loopback device of a temporary network namespace.
 	tryScript = `unshare -n tc qdisc add dev lo root "$@"`
 
-	// schedulersScript prints the packet schedulers on the pod's device, with what they
-	// have counted, as JSON.
+	// schedulersScript prints the packet schedulers of the pod's device and their counters, as JSON.
 	schedulersScript = `
 for pid in $(processes "$1"); do
   exec nsenter -t "$pid" -n tc -s -j qdisc show dev eth0
@@ -37,7 +35,7 @@ exit 3`
 const (
 	// burst is how many bytes may pass at once, several of the largest packets.
 	burst = 128 << 10
-	// queueFor is how long a packet may wait for its turn before it is dropped.
+	// queueFor is how long a packet may be queued before it is dropped.
 	queueFor = time.Second
 )
 
@@ -144,23 +142,23 @@ type slowed struct {
 type scheduler struct {
 	Kind       string `json:"kind"`
 	Packets    uint64 `json:"packets"`
-	Overlimits uint64 `json:"overlimits"` // packets that had to wait
+	Overlimits uint64 `json:"overlimits"` // throttled packets
 }
 
 func (s scheduler) there() bool { return s.Kind != "" }
 
 // counted reads the scheduler that the fault sets.
 func (f *SlowNetwork) counted(ctx context.Context, where place) (scheduler, error) {
-	said, err := where.run(ctx, schedulersScript)
+	output, err := where.run(ctx, schedulersScript)
 	if err != nil {
 		return scheduler{}, fmt.Errorf("reading the packet schedulers of pod %s: %w", f.Pod, err)
 	}
-	return schedulerOf(said, f.scheduler())
+	return schedulerOf(output, f.scheduler())
 }
 
-func schedulerOf(said, kind string) (scheduler, error) {
+func schedulerOf(output, kind string) (scheduler, error) {
 	var all []scheduler
-	if err := json.Unmarshal([]byte(strings.TrimSpace(said)), &all); err != nil {
+	if err := json.Unmarshal([]byte(strings.TrimSpace(output)), &all); err != nil {
 		return scheduler{}, fmt.Errorf("parsing the packet schedulers that tc lists: %w", err)
 	}
 	for _, s := range all {
@@ -187,7 +185,7 @@ func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		if !first.there() {
 			first = now
@@ -198,13 +196,13 @@ func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 		return slow, nil
 	})
 	if err != nil {
-		return Witness{}, fmt.Errorf("%w: in pod %s %s%s", ErrNoWitness, s.fault.Pod, seen, s.complaint(ctx))
+		return Witness{}, fmt.Errorf("%w: in pod %s %s%s", ErrNoWitness, s.fault.Pod, seen, s.diagnostics(ctx))
 	}
 	return witness, nil
 }
 
-// heldBack judges two readings of a scheduler. One that limits a rate counts the packets
-// that had to wait; one that delays makes all wait that pass.
+// heldBack reports whether a scheduler delayed packets between two readings. tbf counts the packets that it throttled,
+// and netem delays every packet.
 func heldBack(first, now scheduler, kind string) (evidence string, slow bool) {
 	if !first.there() || !now.there() {
 		return "there is no packet scheduler " + kind, false

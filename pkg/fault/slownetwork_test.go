@@ -66,17 +66,16 @@ func TestSlowNetworkObjects(t *testing.T) {
 	}
 }
 
-// What is slow holds packets back; a kernel that cannot is found out before anything is
-// touched.
-func TestSlowNetworkIsSeenByWhatHadToWait(t *testing.T) {
+// The witness is the count of throttled packets. A kernel without the scheduler is detected before any change.
+func TestSlowNetworkIsWitnessedByThrottledPackets(t *testing.T) {
 	const bare = `[{"kind":"noqueue","root":true}]`
 	there, waited, grows := false, 5, 3
-	env := aCluster(t, func(said string, _ kube.Command) (string, error) {
-		if said != schedulersScript {
-			return "", nil // nothing is lacking, and the kernel takes the scheduler
+	env := aCluster(t, func(output string, _ kube.Command) (string, error) {
+		if output != schedulersScript {
+			return "", nil // all programs exist, and the kernel supports the scheduler
 		}
 		if !there {
-			there = true // from the next look on
+			there = true // from the next reading on
 			return bare, nil
 		}
 		waited += grows
@@ -87,15 +86,15 @@ func TestSlowNetworkIsSeenByWhatHadToWait(t *testing.T) {
 	there, grows = false, 0
 	mustMiss(t, f, 4*pollEvery)
 
-	env = aCluster(t, func(said string, _ kube.Command) (string, error) {
-		if said == tryScript {
+	env = aCluster(t, func(output string, _ kube.Command) (string, error) {
+		if output == tryScript {
 			return "", errors.New("Error: Specified qdisc kind is unknown.")
 		}
 		return "", nil
 	})
 	_, err := (&SlowNetwork{Env: env, Pod: "vault-0", Delay: 100 * time.Millisecond}).Inject(t.Context())
 	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "does not support the packet scheduler netem") {
-		t.Errorf("a kernel without netem: %v, want ErrUnavailable that says so", err)
+		t.Errorf("a kernel without netem: %v, want ErrUnavailable with the reason", err)
 	}
 	if open := openEntries(t, env.Journal.file.Name()); len(open) > 0 {
 		t.Errorf("the journal has %v to undo of what was never begun", open)

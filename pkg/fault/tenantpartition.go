@@ -45,13 +45,13 @@ func (f *TenantPartition) Inject(ctx context.Context) (Injected, error) {
 	}
 	cut, err := f.Env.isolate(ctx, f.Env.cutOff("tenant", f.Pods, []string{address}, f.Duration), f.Pods)
 	if err != nil {
-		return nil, err // not cut: a nil partition is no nil Injected
+		return nil, err // returning cut would make a non-nil interface
 	}
 	return cut, nil
 }
 
-// address is the API server's. To cut off one that serves Vault's own cluster too would be
-// another fault.
+// address returns the tenant API server's address. It rejects Vault's own API server, because blocking that is a
+// different fault.
 func (f *TenantPartition) address(ctx context.Context) (string, error) {
 	server, err := url.Parse(f.Server)
 	if err != nil {

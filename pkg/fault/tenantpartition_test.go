@@ -28,7 +28,7 @@ func TestTenantPartitionDropsOneAddress(t *testing.T) {
 		t.Fatalf("%d objects (%v), want 1", len(list.Items), err)
 	}
 	if spec := list.Items[0].Spec; spec.Target != nil || !slices.Equal(spec.ExternalTargets, []string{"172.18.0.9"}) || *spec.Duration != "1m0s" {
-		t.Errorf("target %v, addresses %v, duration %s; want the tenant's API server alone, for a minute", spec.Target, spec.ExternalTargets, *spec.Duration)
+		t.Errorf("target %v, addresses %v, duration %s; want only the tenant's API server, for a minute", spec.Target, spec.ExternalTargets, *spec.Duration)
 	}
 	if err := cut.Recover(t.Context()); err != nil {
 		t.Fatal(err)

@@ -11,9 +11,8 @@ import (
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 )
 
-// undo undoes what a journal says of ref, after the run that wrote it died. It
-// reports whether there was anything to undo. The recovery has the clients, and the
-// means that are not part of Kubernetes.
+// undo undoes the journal entry ref of a dead run, and reports whether there was anything to undo. r provides the
+// Kubernetes clients and the other capabilities.
 type undo func(ctx context.Context, r *recovery, ref Ref) (undone bool, err error)
 
 // errPostponed marks a failure to remove something harmless. Its journal entry stays open, and it stops no run.
@@ -22,8 +21,7 @@ var errPostponed = errors.New("the cleanup is postponed")
 // undoers holds the undo of every kind that a journal may name.
 var undoers = map[string]undo{}
 
-// undoneBy declares how a kind is undone. The file of the fault that journals the
-// kind says it:
+// undoneBy registers the undo function of a journal kind. Call it in the file of the fault that uses the kind:
 //
 //	var _ = undoneBy(KindNode, turnOn)
 func undoneBy(kind string, by undo) struct{} {
@@ -34,12 +32,11 @@ func undoneBy(kind string, by undo) struct{} {
 	return struct{}{}
 }
 
-// chaosKinds are those objects of Chaos Mesh that faults are made of, and that a
-// recovery looks for.
+// chaosKinds are the Chaos Mesh kinds that faults create and recovery looks for.
 var chaosKinds = map[string]*v1alpha1.ChaosKind{}
 
-// madeOf declares that a fault creates objects of this kind of Chaos Mesh: they
-// are undone by deleting them, from the journal or by their label.
+// madeOf registers a Chaos Mesh kind that a fault creates. Recovery deletes such objects, which it finds through the
+// journal or by their label.
 func madeOf(kind string) struct{} {
 	known := v1alpha1.AllKinds()[kind]
 	if known == nil {
@@ -49,7 +46,7 @@ func madeOf(kind string) struct{} {
 	return undoneBy(kind, removeChaos)
 }
 
-// Pods and the partition in their network are the most common.
+// Most faults use one of these kinds.
 var (
 	_ = madeOf(v1alpha1.KindPodChaos)
 	_ = madeOf(v1alpha1.KindNetworkChaos)
@@ -69,8 +66,7 @@ var (
 
 func leaveToSweep(context.Context, *recovery, Ref) (bool, error) { return false, nil }
 
-// undo undoes one entry of a journal. An object that had to be stripped is gone: that is
-// a warning, and no reason to try again.
+// undo undoes one journal entry. A stripped object is gone, so that is logged as a warning and not retried.
 func (r *recovery) undo(ctx context.Context, ref Ref) error {
 	by := undoers[ref.Kind]
 	if by == nil {

@@ -11,13 +11,13 @@ import (
 	ctrlfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
-// A journal may come from a newer version: what is not known stays in it.
-func TestAKindThatIsNotKnownStaysOpen(t *testing.T) {
+// A journal may come from a newer version, so entries of unknown kinds must stay open.
+func TestUnknownJournalKindStaysOpen(t *testing.T) {
 	dir := leftBy(t, Ref{Kind: "Flood", Name: "n"})
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	_, err := (&recovery{client: fake.NewClientset(), chaos: chaos}).all(t.Context(), dir)
 	if err == nil || !strings.Contains(err.Error(), "unknown kind Flood") || !strings.Contains(err.Error(), KindHold) {
-		t.Errorf("%v, want to be told what is not known, and what is", err)
+		t.Errorf("%v, want the unknown kind and the known ones", err)
 	}
 	file, err := os.Open(filepath.Join(dir, "r1", JournalFile))
 	if err != nil {
@@ -29,10 +29,10 @@ func TestAKindThatIsNotKnownStaysOpen(t *testing.T) {
 	}
 }
 
-func TestAKindHasOneWayToBeUndone(t *testing.T) {
+func TestInvalidKindRegistrationPanics(t *testing.T) {
 	for name, declare := range map[string]func(){
-		"a second way":              func() { undoneBy(KindHold, leaveToSweep) },
-		"what Chaos Mesh knows not": func() { madeOf("FloodChaos") },
+		"a second way":               func() { undoneBy(KindHold, leaveToSweep) },
+		"an unknown Chaos Mesh kind": func() { madeOf("FloodChaos") },
 	} {
 		func() {
 			defer func() {

@@ -100,7 +100,7 @@ func TestPartitionWitness(t *testing.T) {
 	}
 }
 
-func TestChaosFailuresAreTold(t *testing.T) {
+func TestChaosFailuresAreReported(t *testing.T) {
 	event := v1alpha1.RecordEvent{Type: v1alpha1.TypeFailed, Operation: v1alpha1.Apply, Message: "unable to flush ip sets"}
 	status := &v1alpha1.ChaosStatus{Experiment: v1alpha1.ExperimentStatus{Records: []*v1alpha1.Record{
 		{Id: "vault/vault-0", Events: []v1alpha1.RecordEvent{event, event}},

@@ -31,7 +31,7 @@ func (f *ZoneLoss) Inject(ctx context.Context) (Injected, error) {
 	}
 	cut, err := f.Env.isolate(ctx, f.Env.cutOff("everything", f.Pods, nil, f.Duration), f.Pods)
 	if err != nil {
-		return nil, err // not cut: a nil partition is no nil Injected
+		return nil, err // returning cut would make a non-nil interface
 	}
 	return cut, nil
 }

@@ -19,9 +19,8 @@ func podWith(namespace, name string, labels map[string]string) corev1.Pod {
 	return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}, Spec: corev1.PodSpec{NodeName: "a1"}}
 }
 
-// In a zone there may be DNS, other teams, the prober of this run, and Chaos Mesh's controller,
-// which has to end the fault.
-func TestAZoneLosesVaultAlone(t *testing.T) {
+// A zone may also contain DNS, other teams' pods, this run's prober, and the Chaos Mesh controller that ends the fault.
+func TestZoneLossAffectsOnlyVaultPods(t *testing.T) {
 	fastSettling(t)
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithInterceptorFuncs(settling).Build()
 	vault, neighbour, dns := podWith("vault", "vault-0", nil), podWith("vault", "injector", nil), podWith("kube-system", "coredns", nil)
@@ -53,7 +52,7 @@ func TestAZoneLosesVaultAlone(t *testing.T) {
 	}
 }
 
-// Nobody could reach the node to end it.
+// Partitioning a host network pod would make its node unreachable, so the fault could not be undone.
 func TestANodeIsNotCutOffWithItsPod(t *testing.T) {
 	vault := podWith("vault", "vault-0", nil)
 	vault.Spec.HostNetwork = true

@@ -15,25 +15,24 @@ import (
 )
 
 const (
-	// momentTimeout is how long the moment of the second fault may take to come: a
-	// pod to end in its own time, and its successor to be placed and started.
+	// momentTimeout bounds the wait before the second fault. It allows for a graceful pod termination, and for
+	// scheduling and starting the replacement.
 	momentTimeout = 2 * time.Minute
-	// momentEvery is how often it is looked for: an unsealing may be over in a second.
+	// momentEvery is the polling interval. Unsealing may take only a second.
 	momentEvery = 50 * time.Millisecond
 )
 
-// Overlap is a fault in the midst of another one. It is one fault to whoever injects it:
-// it has hit when both have, and both are undone, the second first.
+// Overlap injects a second fault while the first is in effect. It behaves as one fault: it has a witness when both
+// have one, and it undoes both in reverse order.
 type Overlap struct {
-	// Name is the kind of the two together: partition-in-failover…
+	// Name is the kind of the combined fault, such as partition-in-failover.
 	Name          string
 	First, Second fault.Fault
-	// Moment waits for the moment of the second, after the first was asked for; nil
-	// means at once.
+	// Moment waits for the time to inject the second fault, after the first was requested. Nil means immediately.
 	Moment func(ctx context.Context, first fault.Injected) error
 }
 
-// Kind is the name.
+// Kind returns Name.
 func (o *Overlap) Kind() string { return o.Name }
 
 // Target names both faults and their targets.
@@ -41,8 +40,7 @@ func (o *Overlap) Target() string {
 	return fmt.Sprintf("%s (%s), then %s (%s)", o.First.Target(), o.First.Kind(), o.Second.Target(), o.Second.Kind())
 }
 
-// Inject injects the first, waits for the moment and injects the second. If it does not
-// come to that, the first is undone.
+// Inject injects the first fault, waits for Moment and injects the second. If either step fails, it undoes the first.
 func (o *Overlap) Inject(ctx context.Context) (fault.Injected, error) {
 	first, err := o.First.Inject(ctx)
 	if err != nil {
@@ -64,7 +62,7 @@ func (o *Overlap) second(ctx context.Context, first fault.Injected) (fault.Injec
 		}
 	}
 	second, err := o.Second.Inject(ctx)
-	if errors.Is(err, fault.ErrUnavailable) { // the first was injected: something was touched
+	if errors.Is(err, fault.ErrUnavailable) { // ErrUnavailable would wrongly claim that nothing was changed
 		return nil, fmt.Errorf("after %s of %s, cannot inject %s: %s", o.First.Kind(), o.First.Target(), o.Second.Kind(), err.Error())
 	}
 	return second, err
@@ -75,7 +73,7 @@ type overlapping struct {
 	first, second fault.Injected
 }
 
-// Patience is that of both.
+// Patience returns the sum of both faults' witness timeouts.
 func (o *overlapping) Patience() time.Duration {
 	var sum time.Duration
 	for _, one := range []fault.Injected{o.first, o.second} {
@@ -103,19 +101,19 @@ func (o *overlapping) Witness(ctx context.Context) (fault.Witness, error) {
 	return fault.Witness{Evidence: first.Evidence + "; then " + second.Evidence, At: at}, nil
 }
 
-// Recover undoes both, even if one cannot be.
+// Recover undoes both faults, even if one of them fails.
 func (o *overlapping) Recover(ctx context.Context) error {
 	return errors.Join(o.second.Recover(ctx), o.first.Recover(ctx))
 }
 
-// Hit waits for the moment in which the first fault has hit, by its witness.
+// Hit waits for the witness of the first fault.
 func Hit(ctx context.Context, first fault.Injected) error {
 	_, err := first.Witness(ctx)
 	return err
 }
 
-// Unsealing waits for the moment in which a successor of the pod with the UID has a
-// running Vault and is not Ready, which is when it starts, joins and is unsealed.
+// Unsealing returns a Moment that waits until the replacement of the pod with the UID old runs Vault but is not Ready.
+// During that time Vault starts, joins the cluster and is unsealed.
 func Unsealing(env *fault.Env, pod string, old types.UID) func(context.Context, fault.Injected) error {
 	return func(ctx context.Context, _ fault.Injected) error {
 		seen := "its state was not read"
@@ -125,7 +123,7 @@ func Unsealing(env *fault.Env, pod string, old types.UID) func(context.Context, 
 				if ctx.Err() == nil {
 					seen = err.Error()
 				}
-				return false, nil // there may be none for a while; the deadline decides
+				return false, nil // the pod may not exist yet; retry until the deadline
 			}
 			unsealing, state := unsealing(now, old, env.Container)
 			seen = state
@@ -138,7 +136,7 @@ func Unsealing(env *fault.Env, pod string, old types.UID) func(context.Context, 
 	}
 }
 
-// unsealing judges a pod against the one with the UID that it succeeds.
+// unsealing reports whether pod replaces the one with the UID old, and is running but not Ready.
 func unsealing(pod *corev1.Pod, old types.UID, container string) (yes bool, state string) {
 	if pod.UID == old {
 		return false, "it has not been replaced yet"

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
-// noted is a fault that notes what becomes of it.
+// noted is a fake fault that logs its calls.
 type noted struct {
 	name    string
 	log     *[]string
@@ -70,7 +70,7 @@ func TestOverlap(t *testing.T) {
 				return err
 			}
 			if p := injected.(fault.Patient).Patience(); w.Evidence != "kill hit; then cut hit" || p != 2*time.Minute {
-				t.Errorf("%s: evidence %q, patience %s", name, w.Evidence, p)
+				t.Errorf("%s: evidence %q, timeout %s", name, w.Evidence, p)
 			}
 			return injected.Recover(t.Context())
 		}()
@@ -81,7 +81,7 @@ func TestOverlap(t *testing.T) {
 			t.Errorf("%s: it went %q, want %q", name, log, c.want)
 		}
 		if c.second != nil && errors.Is(err, fault.ErrUnavailable) {
-			t.Errorf("%s: it says that nothing was touched", name)
+			t.Errorf("%s: got ErrUnavailable although the first fault was injected", name)
 		}
 	}
 }

@@ -1,6 +1,5 @@
-// Package schedule combines faults: one after another, at times that a seed decides,
-// or one in the midst of another. A schedule is planned before anything is touched,
-// so that the same seed makes the same one again.
+// Package schedule combines faults, either in sequence at seeded times or overlapping. A schedule is planned before
+// anything is changed, so the same seed reproduces it.
 // Not intended for use outside vaultproof.
 package schedule
 
@@ -16,16 +15,15 @@ import (
 type Step struct {
 	// N counts from 1.
 	N int
-	// At is when it is due after the start of the schedule. It comes later if
-	// what was before has not ended.
+	// At is when the step is due, relative to the start of the schedule. It is delayed until the previous step has ended.
 	At time.Duration
-	// Kind and Target say what is done, and to whom.
+	// Kind and Target identify the fault.
 	Kind, Target string
-	// Hold is how long the fault lasts; 0 for one that is over at once.
+	// Hold is how long the fault lasts, or 0 for an instantaneous fault.
 	Hold time.Duration
 }
 
-// String is how a step is told, for messages.
+// String describes the step, for messages.
 func (s Step) String() string {
 	text := fmt.Sprintf("step %d, %s of %s at %s", s.N, s.Kind, s.Target, s.At)
 	if s.Hold > 0 {
@@ -34,8 +32,8 @@ func (s Step) String() string {
 	return text
 }
 
-// Rounds plans rounds of one kind of fault. Each takes every target once, in an order of
-// its own, and each step is due as soon as the one before has ended.
+// Rounds plans rounds of one kind of fault. Each round hits every target once, in random order, and each step is due as
+// soon as the previous one has ended.
 func Rounds(kind string, targets []string, rounds int, random *rand.Rand) []Step {
 	var steps []Step
 	order := slices.Clone(targets)
@@ -48,9 +46,7 @@ func Rounds(kind string, targets []string, rounds int, random *rand.Rand) []Step
 	return steps
 }
 
-// Run takes one step after another: each when it is due, and not before strike has
-// returned from the one before. It ends with the first error of strike, and names the
-// step.
+// Run calls strike for each step in sequence, when the step is due. It stops at the first error and adds the step to it.
 func Run(ctx context.Context, steps []Step, strike func(context.Context, Step) error) error {
 	start := time.Now()
 	for _, s := range steps {
@@ -64,7 +60,7 @@ func Run(ctx context.Context, steps []Step, strike func(context.Context, Step) e
 	return nil
 }
 
-// until waits for an instant, which may be past.
+// until waits until a time, which may be in the past.
 func until(ctx context.Context, at time.Time) error {
 	timer := time.NewTimer(time.Until(at))
 	defer timer.Stop()

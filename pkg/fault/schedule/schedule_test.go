@@ -28,7 +28,7 @@ func plan(t *testing.T, seed uint64) []Step {
 	return steps
 }
 
-func TestASeedMakesTheSameWalkAgain(t *testing.T) {
+func TestWalkIsDeterministicForASeed(t *testing.T) {
 	if a, b := plan(t, 7), plan(t, 7); !slices.Equal(a, b) {
 		t.Errorf("seed 7 makes\n%v\nand then\n%v", a, b)
 	}
@@ -37,7 +37,7 @@ func TestASeedMakesTheSameWalkAgain(t *testing.T) {
 	}
 }
 
-func TestAWalkKeepsItsTime(t *testing.T) {
+func TestWalkStepsAreEvenlyPaced(t *testing.T) {
 	w := walk()
 	for seed := range uint64(50) {
 		steps := plan(t, seed)
@@ -54,7 +54,7 @@ func TestAWalkKeepsItsTime(t *testing.T) {
 				t.Errorf("seed %d: %s lasts %s", seed, s, s.Hold)
 			}
 			if !slices.Contains(w.Targets, s.Target) {
-				t.Errorf("seed %d: %s hits nobody", seed, s)
+				t.Errorf("seed %d: %s has an unknown target", seed, s)
 			}
 			if kinds[s.Kind]++; kinds[s.Kind] > i/len(w.Kinds)+1 {
 				t.Errorf("seed %d: %s comes again before all kinds have come", seed, s)
@@ -63,7 +63,7 @@ func TestAWalkKeepsItsTime(t *testing.T) {
 	}
 }
 
-func TestAWalkThatCannotBe(t *testing.T) {
+func TestInvalidWalkIsRejected(t *testing.T) {
 	for want, edit := range map[string]func(*Walk){
 		"fault kinds and targets":   func(w *Walk) { w.Targets = nil },
 		"at least one fault, got 0": func(w *Walk) { w.Faults = 0 },

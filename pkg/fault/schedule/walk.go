@@ -7,19 +7,18 @@ import (
 	"time"
 )
 
-// MinPace is the least time for each fault of a walk: Vault must be whole again before
-// the next one, or none could be told from another.
+// MinPace is the minimum time per fault in a walk. Vault must be healthy again before the next fault, or their effects
+// could not be distinguished.
 const MinPace = 30 * time.Second
 
 // Kind is a kind of fault that a walk may take.
 type Kind struct {
 	Name string
-	// MinHold and MaxHold are between how long the fault lasts, in whole seconds;
-	// both are 0 for one that is over at once.
+	// MinHold and MaxHold bound the fault's duration, in whole seconds. Both are 0 for an instantaneous fault.
 	MinHold, MaxHold time.Duration
 }
 
-// Walk is a random walk through kinds and targets: so many faults in so much time.
+// Walk is a random sequence of Faults faults within Length, drawn from Kinds and Targets.
 type Walk struct {
 	Kinds   []Kind
 	Targets []string
@@ -27,9 +26,9 @@ type Walk struct {
 	Length  time.Duration
 }
 
-// Plan draws the walk. The time is shared out evenly, and each fault is due somewhere in
-// the first quarter of its part. Every kind comes once before one comes again, so that
-// a short walk sees as many kinds as it can. The same numbers make the same walk.
+// Plan draws the walk. It divides the time into equal slots, and each fault is due in the first quarter of its slot. No
+// kind repeats until all have been used, so that a short walk covers as many as possible. The result depends only on
+// random.
 func (w Walk) Plan(random *rand.Rand) ([]Step, error) {
 	if err := w.check(); err != nil {
 		return nil, err
@@ -72,7 +71,7 @@ func (w Walk) check() error {
 	return nil
 }
 
-// between draws a span; both ends may come.
+// between draws a duration from the inclusive range.
 func between(random *rand.Rand, least, most time.Duration) time.Duration {
 	return least + time.Duration(random.Int64N(int64(most-least)+1))
 }

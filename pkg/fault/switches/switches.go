@@ -1,5 +1,5 @@
-// Package switches declares what package fault needs of a cluster's fixtures: a custody service
-// that fails on demand, and nodes that can be turned off.
+// Package switches declares what package fault needs from a cluster's fixtures: a key store that fails on demand, and
+// nodes that can be powered off.
 // Not intended for use outside vaultproof.
 //
 // Fixtures implement the interfaces without importing package fault, which brings Chaos Mesh and
@@ -12,31 +12,30 @@ import (
 	"time"
 )
 
-// Custody makes the custody service fail on demand. Only a server made
-// for tests has one; without it faults of custody cannot be injected.
+// Custody makes the key store fail on demand. Only a test server implements it. Without it, key store faults cannot be
+// injected.
 type Custody interface {
-	// Set makes the calls that f describes fail until Heal. Those that failed already fail in
-	// the new way at once, none of them succeeds in between.
+	// Set makes the calls that f describes fail until Heal. It replaces an earlier fault for the same calls atomically,
+	// so that none of them succeeds in between.
 	Set(ctx context.Context, f CustodyFault) error
 	// Heal ends all faults.
 	Heal(ctx context.Context) error
-	// Calls lists what custody was asked since then, oldest first.
+	// Calls lists the key store's calls since the given time, oldest first.
 	Calls(ctx context.Context, since time.Time) ([]CustodyCall, error)
 }
 
-// CustodyFault says which calls fail, and how.
+// CustodyFault specifies which calls fail, and how.
 type CustodyFault struct {
 	// Mode is deny, unavailable, quota, deadline or delay.
 	Mode string
 	// Method is an RPC of Secret Manager, such as AccessSecretVersion; empty
 	// means all.
 	Method string
-	// Secret is the id of a secret, or with * at its end the start of the ids of many;
-	// empty means all.
+	// Secret is a secret ID, or an ID prefix followed by *. Empty means all.
 	Secret string
 }
 
-// CustodyCall is one call as custody's access log has it.
+// CustodyCall is one entry of the key store's access log.
 type CustodyCall struct {
 	At        time.Time
 	Method    string // AccessSecretVersion
@@ -49,8 +48,7 @@ type CustodyCall struct {
 type NodePower interface {
 	// Off stops the node at once, without a shutdown.
 	Off(ctx context.Context, node string) error
-	// On starts it again, also where Off did not get to its end. A node that is whole is left
-	// alone.
+	// On starts the node, even after an interrupted Off. It does not change a healthy node.
 	On(ctx context.Context, node string) error
 	// State reports whether the node's machine runs, from a source other than
 	// Kubernetes.
