@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 )
 
-// A test deletes the active pod and holds Vault to what its clients can bear.
+// A test deletes the active pod and checks that the outage is acceptable for its clients.
 func Example() {
 	_ = func(t *testing.T) {
 		config, err := clientcmd.BuildConfigFromFlags("", "kubeconfig-of-the-test-cluster")
@@ -33,13 +33,13 @@ func Example() {
 	}
 }
 
-// In Ginkgo, GinkgoT stands for the test, and the context of a node for its time. The fault is any of package
-// fault; here it lasts for as long as the application is looked at.
+// In Ginkgo, pass GinkgoT as the test and the spec's context as the deadline. Any fault from package fault works. This
+// one lasts while the application is tested.
 func ExampleInject() {
 	var vault *faulttest.Vault // found in BeforeSuite
 	var logIn func(context.Context) error
 
-	ginkgo.It("lets people log in while Vault stands still", func(ctx ginkgo.SpecContext) {
+	ginkgo.It("lets users log in while Vault hangs", func(ctx ginkgo.SpecContext) {
 		hang := func(now faulttest.State) (fault.Fault, error) {
 			return &fault.ProcessStop{Env: now.Faults, Pod: now.Active.Pod.Name, Duration: 30 * time.Second}, nil
 		}
@@ -51,7 +51,7 @@ func ExampleInject() {
 	}, ginkgo.NodeTimeout(5*time.Minute))
 }
 
-// Clients read and write while a test does something of its own to Vault, such as an upgrade.
+// Clients read and write while the test runs its own operation on Vault, such as an upgrade.
 func ExampleStartLoad() {
 	var vault *faulttest.Vault
 	var upgrade func(context.Context) error
@@ -62,11 +62,11 @@ func ExampleStartLoad() {
 			t.Fatal(err)
 		}
 		if err := upgrade(t.Context()); err != nil {
-			t.Fatal(err) // the load is taken down all the same
+			t.Fatal(err) // the load is still cleaned up
 		}
 		result, err := load.Stop(t.Context())
 		if err != nil || len(result.Outages) > 0 || len(result.Lost) > 0 {
-			t.Errorf("%s (%v), want an upgrade that nobody notices", result, err)
+			t.Errorf("%s (%v), want an upgrade without an outage", result, err)
 		}
 	}
 }

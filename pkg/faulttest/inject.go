@@ -13,12 +13,11 @@ import (
 )
 
 const (
-	// around is how long the load flows before a fault and after its end, to show that what is seen in
-	// between comes from the fault.
+	// around is how long the load runs before and after a fault, to show that the fault caused any effect in between.
 	around = 3 * time.Second
-	// wholeTimeout is how long Vault may take to be whole again: a restart of a container behind the
-	// kubelet's back-off, and its unsealing.
-	wholeTimeout = 2 * time.Minute
+	// healthyTimeout is how long Vault may take to become healthy again. It covers the kubelet's backoff, a container
+	// restart and unsealing.
+	healthyTimeout = 2 * time.Minute
 )
 
 // Inject injects one fault while clients read and write. It waits for proof that the fault took effect,
@@ -81,13 +80,13 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 	return i, nil
 }
 
-// look makes sure that Vault is whole and would be so again after a fault.
+// look checks that Vault is healthy and can recover from a fault, and returns its state.
 func (l *Load) look(ctx context.Context) (State, error) {
-	// Whatever else is wrong with asking, the pods' states tell better.
+	// Other errors are ignored here, because the pods' states explain them better.
 	if _, err := l.vault.Unsealer(ctx); errors.Is(err, target.ErrNoUnsealer) {
 		return State{}, fmt.Errorf("%w: it could leave Vault sealed: %w", fault.ErrUnavailable, err)
 	}
-	pods, err := l.awaitWhole(ctx)
+	pods, err := l.awaitHealthy(ctx)
 	if err != nil {
 		return State{}, fmt.Errorf("before the fault: %w", err)
 	}
@@ -95,8 +94,8 @@ func (l *Load) look(ctx context.Context) (State, error) {
 	return State{Faults: l.faults, Active: active, Pods: pods}, err
 }
 
-func (l *Load) awaitWhole(ctx context.Context) ([]target.PodState, error) {
-	ctx, cancel := context.WithTimeout(ctx, wholeTimeout)
+func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {
+	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
 	defer cancel()
 	pods, err := l.vault.AwaitWhole(ctx)
 	if err != nil {
@@ -105,11 +104,10 @@ func (l *Load) awaitWhole(ctx context.Context) ([]target.PodState, error) {
 	return pods, nil
 }
 
-// hold waits until a fault is proved and during is over, and undoes it: also if during panics, and if ctx
-// has ended.
+// hold waits for the fault's witness, runs during, and undoes the fault, even if during panics or ctx has ended.
 func (l *Load) hold(ctx context.Context, injected fault.Injected, during []func(context.Context) error) (witness fault.Witness, err error) {
 	undo := fault.Undo(injected)
-	l.later(undo) // for a test that is over while this goes on
+	l.later(undo) // in case the test ends first
 	defer func() {
 		undoing, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
@@ -128,20 +126,20 @@ func (l *Load) hold(ctx context.Context, injected fault.Injected, during []func(
 	return witness, nil
 }
 
-// recovered waits until Vault is whole and clients are served, and fills in when. It is an error if there was
-// too little load to tell.
+// recovered waits until Vault is healthy and clients are served, and records the times in span. It fails if there was
+// too little load to determine that.
 func (l *Load) recovered(ctx context.Context, span *probe.Span) error {
 	flow := func(d time.Duration) error { return l.clients.Flow(ctx, d) }
-	_, wholeErr := l.awaitWhole(ctx)
-	// A fault that was over at once has to be looked at for long enough all the same.
+	_, healthErr := l.awaitHealthy(ctx)
+	// Even an instantaneous fault must be observed for a minimum time.
 	flowErr := flow(time.Until(span.Fault.Add(around)))
 	span.Recovered = time.Now()
 	flowErr = errors.Join(flowErr, flow(around), probe.Settle(func() (open bool, err error) {
 		span.End = time.Now()
-		err = flow(probe.Lag) // until all that happened is in the timeline
+		err = flow(probe.Lag) // let all events reach the timeline
 		return probe.Outage(l.log.Since(span.Start), span.Fault, span.End).Open, err
 	}, flow))
-	if err := errors.Join(wholeErr, flowErr); err != nil {
+	if err := errors.Join(healthErr, flowErr); err != nil {
 		return err
 	}
 	return probe.CheckTraffic(l.log.Since(span.Start), *span, l.clients.Rate())

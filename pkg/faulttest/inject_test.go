@@ -28,8 +28,8 @@ func TestAFaultIsProvedAndUndoneAndMeasured(t *testing.T) {
 		if err != nil || result.Outage().Length() != i.Outage.Length() || len(result.Injections) != 1 || result.Acknowledged == 0 || len(result.Lost) > 0 {
 			t.Errorf("the load saw %+v (%v), want that outage and no write lost", result, err)
 		}
-		if said := result.String(); !strings.HasPrefix(said, "downtime of vault-0; an outage of 7") || !strings.Contains(said, "0 of ") {
-			t.Errorf("it says %q", said)
+		if messages := result.String(); !strings.HasPrefix(messages, "downtime of vault-0; an outage of 7") || !strings.Contains(messages, "0 of ") {
+			t.Errorf("it says %q", messages)
 		}
 		if _, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose); err == nil || !strings.Contains(err.Error(), "start a new load") {
 			t.Errorf("a fault without load: %v, want it refused", err)
@@ -38,7 +38,7 @@ func TestAFaultIsProvedAndUndoneAndMeasured(t *testing.T) {
 	})
 }
 
-func TestAFaultIsUndoneHoweverItGoes(t *testing.T) {
+func TestFaultIsUndoneOnEveryExitPath(t *testing.T) {
 	broken := errors.New("the application is down")
 	for name, c := range map[string]struct {
 		fault  downtime
@@ -80,8 +80,8 @@ func TestAFaultIsUndoneHoweverItGoes(t *testing.T) {
 	}
 }
 
-// A test that was told to end may be over while the fault still is in force.
-func TestTheEndOfTheTestUndoesAFaultThatIsInForce(t *testing.T) {
+// A canceled test may end while the fault is still in effect.
+func TestCleanupUndoesAnActiveFault(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		injected, err := (&downtime{simulated: s}).Inject(t.Context())
 		if err != nil {
@@ -109,11 +109,11 @@ func TestNothingIsInjectedIntoAVaultThatMayNotRecover(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		s.unsealer = target.ErrNoUnsealer
 		if _, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose); !errors.Is(err, fault.ErrUnavailable) {
-			t.Errorf("where nobody unseals Vault: %v, want it refused", err)
+			t.Errorf("without an unsealer: %v, want ErrUnavailable", err)
 		}
 		s.unsealer, s.down = nil, []time.Time{time.Now()}
 		if _, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose); err == nil || !strings.Contains(err.Error(), "pod vault-0 is sealed") {
-			t.Errorf("where Vault is sealed: %v, want that said", err)
+			t.Errorf("with a sealed Vault: %v, want an error about the sealed pod", err)
 		}
 		s.down, s.dataEnds = nil, "its data is in an emptyDir"
 		if _, err := l.Inject(t.Context(), DeleteActive); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), s.dataEnds) {
@@ -123,7 +123,7 @@ func TestNothingIsInjectedIntoAVaultThatMayNotRecover(t *testing.T) {
 	})
 }
 
-// Without load there is no outage to be seen.
+// Without enough load, an outage cannot be detected.
 func TestTooLittleLoadProvesNothing(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		s.rate = 2

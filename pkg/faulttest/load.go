@@ -26,13 +26,13 @@ const (
 	defaultRate, lowestRate = 25, 10
 	// warmUp is for the first connections.
 	warmUp = time.Second
-	// longestLoad is how long a load may go on; its pod ends an hour later.
+	// longestLoad is the maximum duration of a load. Its pod exits an hour later.
 	longestLoad = 12 * time.Hour
-	// finalTimeout bounds reading all that clients wrote, once they have ended.
+	// finalTimeout bounds reading back all writes after the clients have stopped.
 	finalTimeout = time.Minute
-	// stopTimeout bounds fetching the last that clients saw.
+	// stopTimeout bounds fetching the clients' last results.
 	stopTimeout = 30 * time.Second
-	// undoTimeout bounds each thing that is undone.
+	// undoTimeout bounds each cleanup step.
 	undoTimeout = 4 * time.Minute
 )
 
@@ -64,7 +64,7 @@ type Load struct {
 	undo       []func(context.Context) error // the latest is undone first
 }
 
-// vault is what a load asks its target.
+// vault is the part of target.Target that a load uses.
 type vault interface {
 	datasafe.Vault
 	AwaitWhole(context.Context) ([]target.PodState, error)
@@ -72,7 +72,7 @@ type vault interface {
 	Unsealer(context.Context) (string, error)
 }
 
-// clients are a probe.Prober.
+// clients is the part of probe.Prober that a load uses.
 type clients interface {
 	Rate() float64
 	Flow(context.Context, time.Duration) error
@@ -142,7 +142,7 @@ func (l *Load) start(ctx context.Context, v *Vault) error {
 	return nil
 }
 
-// later has f called when the load is taken down.
+// later registers f to be called when the load is cleaned up.
 func (l *Load) later(f func(context.Context) error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -163,7 +163,7 @@ func (l *Load) laterInVault(f func(context.Context) error) {
 // otherwise the cleanup retries for three minutes and fails.
 func (l *Load) Abandon() { l.abandoned.Store(true) }
 
-// takeDown undoes all that there is, however ctx fared. Doing it again does nothing.
+// takeDown runs all registered cleanups, even if ctx has ended. It is idempotent.
 func (l *Load) takeDown(ctx context.Context) error {
 	l.mu.Lock()
 	undo := l.undo
@@ -184,7 +184,7 @@ func (l *Load) Settle(ctx context.Context) error {
 	flow := func(d time.Duration) error { return l.clients.Flow(ctx, d) }
 	return probe.Settle(func() (open bool, err error) {
 		now := time.Now()
-		err = flow(probe.Lag) // until all that happened is in the timeline
+		err = flow(probe.Lag) // let all events reach the timeline
 		outages := probe.Outages(l.log.Since(l.started), l.started, now)
 		return len(outages) > 0 && outages[len(outages)-1].Open, err
 	}, flow)
@@ -201,7 +201,7 @@ func (l *Load) Stop(ctx context.Context) (Result, error) {
 	return l.result, l.stopErr
 }
 
-// finish ends the clients and judges what they saw.
+// finish stops the clients and evaluates their results.
 func (l *Load) finish(ctx context.Context) (Result, error) {
 	l.injecting.Lock()
 	defer l.injecting.Unlock()
@@ -213,7 +213,7 @@ func (l *Load) finish(ctx context.Context) (Result, error) {
 	if finalErr != nil {
 		finalErr = fmt.Errorf("cannot determine whether acknowledged writes were lost: %w", finalErr)
 	}
-	// What happened up to now has to reach the timeline.
+	// Let all events reach the timeline.
 	flowErr := l.clients.Flow(ctx, probe.Lag)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestLostWritesAreTold(t *testing.T) {
+func TestLostWritesAreReported(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		s.lose = true
 		if err := l.clients.Flow(t.Context(), time.Minute); err != nil {
@@ -33,8 +33,8 @@ func TestLostWritesAreTold(t *testing.T) {
 	})
 }
 
-// Nobody must take what could not be read for what was not lost.
-func TestAVaultThatIsDownAtTheEndLeavesItOpenWhatWasLost(t *testing.T) {
+// An unreadable final state must not be reported as no lost writes.
+func TestLostWritesAreUnknownIfVaultIsDownAtTheEnd(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
 		if err := l.clients.Flow(t.Context(), time.Minute); err != nil {
 			t.Fatal(err)
@@ -48,20 +48,20 @@ func TestAVaultThatIsDownAtTheEndLeavesItOpenWhatWasLost(t *testing.T) {
 	})
 }
 
-// ended is a test that is over when its cleanups are called.
+// ended is a fake T that records cleanups and errors.
 type ended struct {
 	cleanups []func()
-	said     []string
+	messages []string
 }
 
 func (e *ended) Cleanup(f func()) { e.cleanups = append(e.cleanups, f) }
 func (e *ended) Errorf(format string, args ...any) {
-	e.said = append(e.said, fmt.Sprintf(format, args...))
+	e.messages = append(e.messages, fmt.Sprintf(format, args...))
 }
 
 func TestALoadThatCannotStartLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
-	nowhere := &target.Target{Client: fake.NewClientset()} // it has not even kube-system
+	nowhere := &target.Target{Client: fake.NewClientset()} // without kube-system
 	for want, opts := range map[string]Options{
 		"can miss outages":            {Rate: 1, Artifacts: dir},
 		"Options.Artifacts":           {Artifacts: filepath.Join(dir, "file", "x")},
@@ -77,13 +77,13 @@ func TestALoadThatCannotStartLeavesNothing(t *testing.T) {
 		for _, f := range test.cleanups {
 			f()
 		}
-		if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || len(test.said) > 0 {
-			t.Errorf("left are %v (%v), and the end of the test says %q", left, err, test.said)
+		if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || len(test.messages) > 0 {
+			t.Errorf("left are %v (%v), and the end of the test says %q", left, err, test.messages)
 		}
 	}
 }
 
-// What is not undone stays in the journal, for the next run.
+// Anything that was not undone stays in the journal for the next run.
 func TestTheJournalStaysUntilAllIsUndone(t *testing.T) {
 	dir := t.TempDir()
 	r, err := openRun(filepath.Join(dir, "artifacts"), "test-1")

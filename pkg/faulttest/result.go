@@ -108,7 +108,7 @@ func (r *Result) measure(events []timeline.Event, ops []probe.Operation) {
 	r.Latency = probe.Latency(ops, r.From, r.To)
 }
 
-// judge looks for what was acknowledged in what was there at the end.
+// judge counts the acknowledged writes and finds those that are missing from the final state.
 func (r *Result) judge(ops []history.Op, final history.Final) {
 	for i := range ops {
 		if ops[i].Outcome == history.OK && (ops[i].Kind == history.Write || ops[i].Kind == history.Append) {
@@ -118,7 +118,7 @@ func (r *Result) judge(ops []history.Op, final history.Final) {
 	r.Lost = history.Lost(ops, final)
 }
 
-// enough is probe.ErrTraffic if there was so little load that it could have missed an outage.
+// enough returns probe.ErrTraffic if the load was too low to detect every outage.
 func (r *Result) enough(rate float64) error {
 	const floor = 0.9 // of the operations that were due
 	length := r.To.Sub(r.From)

@@ -19,15 +19,15 @@ func TestAnOutageIsDescribed(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	if said := (Injection{Kind: "pod-delete", Target: "vault-0"}).String(); !strings.HasPrefix(said, "pod-delete of vault-0: no outage") {
-		t.Errorf("a fault that nobody noticed is described as %q", said)
+	if messages := (Injection{Kind: "pod-delete", Target: "vault-0"}).String(); !strings.HasPrefix(messages, "pod-delete of vault-0: no outage") {
+		t.Errorf("a fault without an outage is described as %q", messages)
 	}
 }
 
 func TestOutagesAreCounted(t *testing.T) {
 	start := time.Unix(0, 0)
 	r := Result{Outages: []probe.Window{{Start: start, End: start.Add(time.Second)}, {Start: start.Add(time.Minute), End: start.Add(time.Minute + 2*time.Second)}}}
-	if said := r.String(); !strings.HasPrefix(said, "2 outages, the longest: an outage of 2s") {
-		t.Errorf("two outages are described as %q", said)
+	if messages := r.String(); !strings.HasPrefix(messages, "2 outages, the longest: an outage of 2s") {
+		t.Errorf("two outages are described as %q", messages)
 	}
 }

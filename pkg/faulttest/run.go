@@ -16,28 +16,28 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
-// defaultArtifacts is also where the program vaultproof looks for journals.
+// defaultArtifacts is also where the vaultproof command looks for journals.
 const defaultArtifacts = "artifacts"
 
-// run tells others that this process tests the Vault, and keeps a record of what it has to undo.
+// run holds this process's claim on the Vault, and the journal of what it must undo.
 type run struct {
-	id      string
-	dir     string // of the journal
-	alone   bool   // nothing was there but this run
-	journal *fault.Journal
-	faults  *fault.Env
-	claim   *fault.Claim
-	means   fault.Means
+	id               string
+	dir              string // of the journal
+	createdArtifacts bool   // this run created the artifacts directory
+	journal          *fault.Journal
+	faults           *fault.Env
+	claim            *fault.Claim
+	means            fault.Means
 }
 
-// newRunID returns a name that is sortable, unique, and fit for a label.
+// newRunID returns an ID that is sortable, unique and a valid label value.
 func newRunID(now time.Time) string {
 	var tail [2]byte
 	_, _ = rand.Read(tail[:]) // never fails
 	return "test-" + now.UTC().Format("20060102t150405") + "-" + hex.EncodeToString(tail[:])
 }
 
-// begin undoes what runs that died left behind, and claims the Vault.
+// begin undoes what dead runs left behind, and claims the Vault.
 func begin(ctx context.Context, v *Vault) (_ *run, err error) {
 	artifacts, err := filepath.Abs(cmp.Or(v.opts.Artifacts, defaultArtifacts))
 	if err != nil {
@@ -73,11 +73,11 @@ func begin(ctx context.Context, v *Vault) (_ *run, err error) {
 	return r, nil
 }
 
-// openRun makes the directory of a run with an empty journal in it.
+// openRun creates a run's directory with an empty journal.
 func openRun(artifacts, id string) (*run, error) {
 	r := &run{id: id, dir: filepath.Join(artifacts, id)}
 	_, err := os.Stat(artifacts)
-	r.alone = errors.Is(err, fs.ErrNotExist)
+	r.createdArtifacts = errors.Is(err, fs.ErrNotExist)
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
 		return nil, fmt.Errorf("cannot create the directory for the fault journal (%w): set Options.Artifacts", err)
 	}
@@ -89,8 +89,7 @@ func openRun(artifacts, id string) (*run, error) {
 
 func (r *run) path() string { return filepath.Join(r.dir, fault.JournalFile) }
 
-// end undoes what is left by the journal, and lets other runs have the Vault. A journal with nothing
-// to undo is deleted.
+// end undoes the journal's open entries and releases the claim. It deletes the journal if nothing is left to undo.
 func (r *run) end(ctx context.Context) error {
 	var errs []error
 	if r.faults != nil {
@@ -109,7 +108,7 @@ func (r *run) end(ctx context.Context) error {
 		errs = append(errs, fmt.Errorf("%s was not undone: run `vaultproof recover --kubeconfig FILE --artifacts %s`", open[0].Ref, filepath.Dir(r.dir)))
 	default:
 		errs = append(errs, os.Remove(r.path()), os.Remove(r.dir))
-		if r.alone {
+		if r.createdArtifacts {
 			_ = os.Remove(filepath.Dir(r.dir)) // fails unless it is empty
 		}
 	}

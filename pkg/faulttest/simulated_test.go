@@ -28,19 +28,19 @@ var (
 	_ clients = (*probe.Prober)(nil)
 )
 
-// simulated is a Vault with clients in the time of a synctest bubble: it does not serve while there is a fault,
-// nor for as long as it takes to recover after it.
+// simulated is a Vault with clients in a synctest bubble. It is unavailable during a fault and for the recovery time
+// after it.
 type simulated struct {
 	log      *timeline.Log
-	rate     float64 // of the operations that the clients send; their schedule has defaultRate
+	rate     float64 // actual operations per second; the scheduled rate is defaultRate
 	recovery time.Duration
 	unsealer error
-	dataEnds string // why its data ends with its pod
-	lose     bool   // a write that was acknowledged
-	ended    bool   // the clients send no more
+	dataEnds string // why its data is lost with its pod
+	lose     bool   // lose one acknowledged write
+	ended    bool   // the clients have stopped
 
 	seen time.Time   // up to when the clients' operations are in the log
-	down []time.Time // when it went down, and was back, by turns
+	down []time.Time // alternating start and end times of outages
 	ops  []history.Op
 	did  []string
 }
@@ -121,7 +121,7 @@ func (s *simulated) AwaitWhole(ctx context.Context) ([]target.PodState, error) {
 // downtime is a fault of a simulated Vault.
 type downtime struct {
 	*simulated
-	unseen bool // nothing proves it
+	unseen bool // the fault has no witness
 }
 
 func (o *downtime) Kind() string   { return "downtime" }

@@ -19,7 +19,7 @@ type (
 	ResultContextKey string
 )
 
-// running is a load, and what is left to be undone of it.
+// running is a load with its pending cleanups.
 type running struct {
 	*faulttest.Load
 	leftovers
@@ -58,7 +58,7 @@ func StopLoad(namespace string) env.Func {
 	}
 }
 
-// loadOf returns the load that goes on; nil if there is none.
+// loadOf returns the running load, or nil.
 func loadOf(ctx context.Context, namespace string) *running {
 	load, _ := ctx.Value(LoadContextKey(namespace)).(*running)
 	return load
@@ -86,7 +86,7 @@ func Undo(namespace string) env.Func {
 	}
 }
 
-// leftovers stand for the test that a load outlives: it is a faulttest.T.
+// leftovers implements faulttest.T for a load that outlives any single test.
 type leftovers struct {
 	cleanups []func()
 	errs     []error

@@ -28,7 +28,7 @@ func DeployStack(opts stack.Options) env.Func {
 		if err != nil {
 			return ctx, fmt.Errorf("deploy stack func: %w", err)
 		}
-		// RemoveStack must not take a Vault that was there before.
+		// RemoveStack must not delete a Vault that already existed.
 		err = client.Resources().Get(ctx, namespace, "", &corev1.Namespace{})
 		if err != nil && !apierrors.IsNotFound(err) {
 			return ctx, fmt.Errorf("deploy stack func: reading namespace %s: %w", namespace, err)

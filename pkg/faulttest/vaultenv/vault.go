@@ -47,7 +47,7 @@ func GetVaultFromContext(ctx context.Context, namespace string) (*faulttest.Vaul
 	return vault, ok
 }
 
-// vaultOf is GetVaultFromContext with an error that says what is missing.
+// vaultOf is like GetVaultFromContext, but returns an error that names the missing step.
 func vaultOf(ctx context.Context, namespace string) (*faulttest.Vault, error) {
 	vault, ok := GetVaultFromContext(ctx, namespace)
 	if !ok {

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe"
 )
 
-func TestWhatIsMissingInTheContextIsNamed(t *testing.T) {
+func TestErrorsNameTheMissingSetupStep(t *testing.T) {
 	for want, f := range map[string]env.Func{
 		`start load func: the context has no Vault for namespace "vault": add FindVault("vault") to`: StartLoad("vault"),
 		`stop load func: the context has no load for namespace "vault": add StartLoad("vault") to`:   StopLoad("vault"),
@@ -33,14 +33,14 @@ func TestWhatIsMissingInTheContextIsNamed(t *testing.T) {
 	}
 }
 
-func TestAStackThatWasThereBeforeIsLeft(t *testing.T) {
+func TestPreexistingStackIsNotRemoved(t *testing.T) {
 	ctx := context.WithValue(t.Context(), StackContextKey("vault"), false)
 	if _, err := RemoveStack("vault")(ctx, envconf.New()); err == nil || !strings.Contains(err.Error(), "existed before") {
 		t.Errorf("%v, want it left", err)
 	}
 }
 
-func TestUndoCallsWhatWasPutOff(t *testing.T) {
+func TestUndoRunsCleanupsInReverseOrder(t *testing.T) {
 	var did []string
 	load := &running{}
 	load.Cleanup(func() { did = append(did, "first") })
