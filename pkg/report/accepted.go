@@ -16,7 +16,7 @@ type Acceptance struct {
 	Until string `json:"until"`
 }
 
-// acceptance finds that of a check. over reports whether it ended before the run did.
+// acceptance returns the acceptance of a check. over reports whether it expired before the run ended.
 func (r *Report) acceptance(id string) (a Acceptance, over, found bool) {
 	for _, a := range r.Accepted {
 		if a.Check == id {
@@ -26,14 +26,14 @@ func (r *Report) acceptance(id string) (a Acceptance, over, found bool) {
 	return Acceptance{}, false, false
 }
 
-// accepted reports whether a check failed, and may. For a blocked check only the acceptance of its cause
-// counts: its own was given for another problem, or together with that of the cause.
+// accepted reports whether a check failed and its failure is accepted. For a blocked check, only the acceptance of its
+// cause counts: its own was granted for a different problem, or together with the cause's.
 func (r *Report) accepted(c Check) (Acceptance, bool) {
 	a, over, found := r.acceptance(c.findingID())
 	return a, found && !over && c.Status == Failed
 }
 
-// denies reports whether a check failed and that keeps the run from passing.
+// denies reports whether a check's failure prevents the run from passing.
 func (r *Report) denies(c Check) bool {
 	_, accepted := r.accepted(c)
 	return c.Status == Failed && !accepted && blocks(r, c)
@@ -44,8 +44,8 @@ func (a Acceptance) String() string {
 	return fmt.Sprintf("accepted by %s until %s: %s", a.Owner, a.Until, a.Reason)
 }
 
-// ended are the findings that were accepted and do not occur any more.
-func (r *Report) ended() (notes []string) {
+// obsoleteAcceptances returns a note for each accepted finding that no longer occurs.
+func (r *Report) obsoleteAcceptances() (notes []string) {
 	for _, c := range inOrder(r.Checks) {
 		if a, _, found := r.acceptance(c.ID); found && c.Status == Passed {
 			notes = append(notes, sentence(fmt.Sprintf("%s passed, although %s accepted its failure: remove it from the accepted findings file", c.ID, a.Owner)))

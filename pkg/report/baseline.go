@@ -10,7 +10,7 @@ import (
 // Baseline is the result of a comparison with an earlier run, created by package baseline. Judge treats its
 // regressions as failures.
 type Baseline struct {
-	// RunID, Started, Verdict and VaultVersion are those of the earlier run.
+	// RunID, Started, Verdict and VaultVersion describe the earlier run.
 	RunID        string    `json:"runId"`
 	Started      time.Time `json:"started"`
 	Verdict      Verdict   `json:"verdict"`
@@ -60,7 +60,7 @@ type Sample struct {
 	MedianMS float64 `json:"medianMs"`
 }
 
-// regressions are the sentences that deny a certificate, and those on checks that failed and may.
+// regressions describes the regressions that prevent certification, and separately those of accepted checks.
 func (b *Baseline) regressions(accepted []string) (blocking, notes []string) {
 	if b == nil {
 		return nil, nil
@@ -69,7 +69,7 @@ func (b *Baseline) regressions(accepted []string) (blocking, notes []string) {
 	return b.worse(func(id string) bool { return !may(id) }), b.worse(may)
 }
 
-// worse are the sentences on what became worse of some checks.
+// worse describes the regressions of the checks that match of.
 func (b *Baseline) worse(of func(id string) bool) []string {
 	var all, failed []string
 	for _, id := range b.Failed {
@@ -100,7 +100,7 @@ func (b *Baseline) worse(of func(id string) bool) []string {
 	return all
 }
 
-// open are the sentences on what was proved then and is not now.
+// open describes the checks that passed in the baseline and have no result now.
 func (b *Baseline) open() []string {
 	if b == nil || len(b.Unproved) == 0 {
 		return nil
@@ -108,7 +108,7 @@ func (b *Baseline) open() []string {
 	return []string{fmt.Sprintf("%s passed in baseline run %s and %s skipped or inconclusive in this run.", list(b.Unproved), b.RunID, plural(len(b.Unproved), "was", "were"))}
 }
 
-// remarks are the sentences that stand in nobody's way.
+// remarks returns the notes that do not affect the verdict.
 func (b *Baseline) remarks() []string {
 	if b == nil {
 		return nil

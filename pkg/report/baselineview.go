@@ -2,19 +2,19 @@ package report
 
 import "math"
 
-// baselineView is the part of the page on the comparison with an earlier run.
+// baselineView is the page's section on the comparison with an earlier run.
 type baselineView struct {
 	*Baseline
 	Says  string // one sentence
 	Tone  string
 	Rows  []timingView
-	Fewer int // times that too few trials were made to compare
+	Fewer int // number of timings with too few trials to compare
 }
 
 type timingView struct {
 	Timing
 	Was, Is string
-	Change  string // by which part it is longer or shorter
+	Change  string // relative change, in percent
 }
 
 // baselineViewOf prepares the comparison; nil if there was none.

@@ -39,7 +39,7 @@ func (c Check) WithCause(err error) Check {
 	return c
 }
 
-func (c Check) blocked() bool { return c.BlockedBy != "" && c.Status != Passed && c.asked() }
+func (c Check) blocked() bool { return c.BlockedBy != "" && c.Status != Passed && c.applicable() }
 
 // findingID is the id under which a failure of the check is reported and accepted.
 func (c Check) findingID() string {
@@ -103,14 +103,14 @@ func blockedBy(ids []string, cause string) string {
 	return fmt.Sprintf("%s %s blocked by %s", list(ids), plural(len(ids), "is", "are"), cause)
 }
 
-// sentence is what the verdict says about the group. It describes the cause unless the cause's own check does.
+// sentence describes the group for the verdict. It includes the cause unless the cause's own check reports it.
 func (g blockedGroup) sentence(r *Report) string {
 	head := blockedBy(g.ids(), g.cause)
 	if r.has(g.cause, Failed) {
 		return sentence(head)
 	}
 	if a, ok := r.accepted(g.checks[0]); ok {
-		return sentence(fmt.Sprintf("%s, which is %s. Observed: %s", head, a, saw(g.checks[0])))
+		return sentence(fmt.Sprintf("%s, which is %s. Observed: %s", head, a, reasonOf(g.checks[0])))
 	}
-	return sentence(head + ": " + saw(g.checks[0]))
+	return sentence(head + ": " + reasonOf(g.checks[0]))
 }

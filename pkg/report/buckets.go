@@ -13,29 +13,25 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// buckets are the operations, summed up over equal slices of time, so that the
-// page stays small however long the run was. The first slice begins at T0.
+// buckets aggregates the operations over equal time slices, so that the page stays small even for a long run. The first
+// slice starts at T0.
 type buckets struct {
 	Width float64 `json:"width"` // ms
-	// OK counts the operations that were answered: two bytes a slice, the lower
-	// one first.
+	// OK counts the successful operations, as one little-endian uint16 per slice.
 	OK []byte `json:"ok"`
-	// Bad lists the slices in which operations failed, three numbers each: the
-	// slice, counted from the last one in the list; how many failed; and the place
-	// of their commonest error in Errors.
+	// Bad has three numbers for each slice with failures: its offset from the previous such slice, the number of
+	// failures, and the index of the most common error in Errors.
 	Bad    []int    `json:"bad"`
 	Errors []string `json:"errors"`
-	// Scale turns the bytes of Levels into milliseconds.
+	// Scale converts the bytes of Levels to milliseconds.
 	Scale scale `json:"scale"`
-	// Levels are the latencies of what was answered, over slices of Width and
-	// over ever wider ones.
+	// Levels are the latencies of successful operations, over slices of Width and over increasingly wider ones.
 	Levels []latencies `json:"levels"`
 	Total  int         `json:"total"`
 	Failed int         `json:"failed"`
 }
 
-// widths are the slices to choose from, in ms; 100 is the finest, for a
-// wider one blurs an outage.
+// widths are the possible slice widths, in ms. The finest is 100, because wider slices blur an outage.
 var widths = []float64{100, 200, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000}
 
 const (
@@ -47,8 +43,7 @@ const (
 	maxErrorText = 160
 )
 
-// bucketsOf sums up the operations of events that are in order of time; nil if there
-// are none.
+// bucketsOf aggregates the operations in events, which must be sorted by time. It returns nil if there are none.
 func bucketsOf(events []timeline.Event, at func(time.Time) float64, span float64) *buckets {
 	width := widths[len(widths)-1]
 	for _, w := range widths {
@@ -70,19 +65,19 @@ func bucketsOf(events []timeline.Event, at func(time.Time) float64, span float64
 	return c.end()
 }
 
-// collector sums up one slice after the other.
+// collector aggregates one slice at a time.
 type collector struct {
 	b     *buckets
 	steps []*step
-	known map[string]int // places of the errors
+	known map[string]int // indexes into Errors
 
 	slice   int
-	lastBad int // the slice before in which operations failed
+	lastBad int // the previous slice with failures
 	good    int
-	why     map[string]int // what failed in the slice, by the error
+	why     map[string]int // failures in the current slice, by error
 }
 
-// add takes the next operation, which was due at so many ms after T0.
+// add adds the next operation, which was scheduled at ms after T0.
 func (c *collector) add(e timeline.Event, at float64) {
 	if i := int(at / c.b.Width); i != c.slice {
 		c.close()
@@ -101,7 +96,7 @@ func (c *collector) add(e timeline.Event, at float64) {
 	}
 }
 
-// close writes down the slice that is over.
+// close records the current slice.
 func (c *collector) close() {
 	binary.LittleEndian.PutUint16(c.b.OK[2*c.slice:], uint16(min(c.good, math.MaxUint16)))
 	c.good = 0
@@ -112,7 +107,7 @@ func (c *collector) close() {
 	for _, times := range c.why {
 		failed += times
 	}
-	c.b.Bad = append(c.b.Bad, c.slice-c.lastBad, failed, c.index(commonest(c.why)))
+	c.b.Bad = append(c.b.Bad, c.slice-c.lastBad, failed, c.index(mostCommon(c.why)))
 	c.lastBad = c.slice
 	clear(c.why)
 }
@@ -130,8 +125,8 @@ func (c *collector) end() *buckets {
 	return c.b
 }
 
-// index returns the place of an error text in Errors, adding it when it is
-// new; the last place stands for all that do not fit.
+// index returns the index of an error text in Errors, and adds it if it is new. The last entry represents all errors
+// that do not fit.
 func (c *collector) index(text string) int {
 	if i, ok := c.known[text]; ok {
 		return i
@@ -147,18 +142,18 @@ func (c *collector) index(text string) int {
 	return c.known[text]
 }
 
-// commonest returns the text counted most often, the first by name on a tie.
-func commonest(counts map[string]int) string {
+// mostCommon returns the text with the highest count, or the alphabetically first one on a tie.
+func mostCommon(counts map[string]int) string {
 	texts := slices.Collect(maps.Keys(counts))
 	return slices.MinFunc(texts, func(a, b string) int {
 		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
 	})
 }
 
-// clientPort is the part of a dialling error that differs each time.
+// clientPort matches the part of a network error that differs for each connection.
 var clientPort = regexp.MustCompile(`:\d+->`)
 
-// errorText makes errors of the same cause look the same, and keeps them short.
+// errorText normalizes and truncates an error, so that errors with the same cause are equal.
 func errorText(detail string) string {
 	if detail == "" {
 		return "failed without an error message"

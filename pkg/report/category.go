@@ -151,7 +151,7 @@ func categoryStatus(part *Report) CategoryStatus {
 	open := missingProof(part)
 	judged := slices.ContainsFunc(part.Checks, func(c Check) bool { return c.Status == Passed || c.Status == Failed })
 	switch {
-	case len(broken) == 0 && len(part.Required) == 0 && !slices.ContainsFunc(part.Checks, Check.asked):
+	case len(broken) == 0 && len(part.Required) == 0 && !slices.ContainsFunc(part.Checks, Check.applicable):
 		return CategoryNotChecked
 	case part.Broken != "":
 		return CategoryInconclusive
@@ -172,7 +172,7 @@ func (result *CategoryResult) add(r *Report, c Check) {
 	switch {
 	case c.Status == Passed:
 		result.Passed++
-	case !c.asked():
+	case !c.applicable():
 		result.NotApplicable++
 	case c.blocked():
 		result.Blocked++

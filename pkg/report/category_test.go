@@ -35,7 +35,7 @@ func TestCategoriesAreJudgedSeparately(t *testing.T) {
 		{"an optional failure", Report{Checks: []Check{res, ops, check("OPS-07", Should, Failed)}}, nil, "passed not-checked passed"},
 		{"a skipped MUST", Report{Checks: []Check{check("RES-01", Must, Skipped), tls}}, nil, "inconclusive passed not-checked"},
 		{"a missing check", Report{Checks: []Check{res}}, []string{"TLS-05"}, "passed inconclusive not-checked"},
-		{"nothing applicable", Report{Checks: []Check{res, notAsked(Skipped)}}, nil, "passed not-checked not-checked"},
+		{"nothing applicable", Report{Checks: []Check{res, inapplicableCheck(Skipped)}}, nil, "passed not-checked not-checked"},
 		{"chosen checks", Report{Checks: []Check{res, check("TLS-05", Must, Skipped)}, Chosen: []string{"RES-01"}}, []string{"RES-01", "TLS-05"}, "passed not-checked not-checked"},
 		{"a lost write", Report{Checks: all, Faults: []Fault{{Check: "TLS-05", Witness: "seen", AckedWritesLost: 1}}}, nil, "failed passed passed"},
 		{"no witness", Report{Checks: all, Faults: []Fault{{Check: "RES-01"}}}, nil, "inconclusive passed passed"},
@@ -57,7 +57,7 @@ func TestCategoriesAreJudgedSeparately(t *testing.T) {
 func TestCategoryCounts(t *testing.T) {
 	r := plaintextRun("ISO-01")
 	r.Checks = append(r.Checks, check("ISO-01", Must, Failed), check("ISO-02", Must, Passed), check("ISO-03", Should, Failed),
-		check("ISO-04", Must, Skipped), check("ISO-05", Must, Inconclusive), notAsked(Skipped))
+		check("ISO-04", Must, Skipped), check("ISO-05", Must, Inconclusive), inapplicableCheck(Skipped))
 	Judge(r, nil)
 	got := r.Categories[1]
 	got.Checks = nil

@@ -16,10 +16,10 @@ type chart struct {
 	Ops    *buckets    `json:"ops"`  // nil when no operation was recorded
 	Lanes  []laneGroup `json:"lanes"`
 	Faults []band      `json:"faults"`
-	Pods   []string    `json:"pods"` // sorted; the index decides the colour
+	Pods   []string    `json:"pods"` // sorted; the index determines the color
 }
 
-// band is the time during which a fault was in force, with its milestones.
+// band is the period during which a fault was in effect, with its milestones.
 type band struct {
 	ID     string  `json:"id"`
 	Kind   string  `json:"kind"`
@@ -38,8 +38,8 @@ type mark struct {
 // margin is kept free at both ends of the axis.
 const margin = time.Second
 
-// chartOf boils the events down to what the page draws; nil when there is
-// nothing to draw. events need not be sorted.
+// chartOf reduces the events, which need not be sorted, to what the page draws. It returns nil if there is nothing to
+// draw.
 func chartOf(r *Report, events []timeline.Event) *chart {
 	if !slices.IsSortedFunc(events, func(a, b timeline.Event) int { return a.At.Compare(b.At) }) {
 		events = slices.Clone(events)
@@ -68,8 +68,7 @@ func chartOf(r *Report, events []timeline.Event) *chart {
 	return c
 }
 
-// extent is the time that the axis covers: all events but notes, and all
-// faults, with a margin.
+// extent returns the time range of the axis: all faults and all events except notes, with a margin.
 func extent(r *Report, events []timeline.Event) (from, to time.Time, any bool) {
 	see := func(t time.Time) {
 		if t.IsZero() {
@@ -95,8 +94,7 @@ func extent(r *Report, events []timeline.Event) (from, to time.Time, any bool) {
 	return from.Add(-margin).Truncate(time.Millisecond), to.Add(margin), any
 }
 
-// bandsOf takes the faults from the report, and from the events those that a
-// run which died had no time to report.
+// bandsOf returns the faults in the report, and those that appear only in the events because the run died.
 func bandsOf(r *Report, events []timeline.Event, at func(time.Time) float64, end float64) []band {
 	bands := []band{}
 	reported := map[string]bool{}
@@ -134,7 +132,7 @@ func bandsOf(r *Report, events []timeline.Event, at func(time.Time) float64, end
 	return bands
 }
 
-// round keeps a tenth, which is plenty on a screen and short in a file.
+// round rounds to one decimal, which is enough for the screen and keeps the file small.
 func round(v float64) float64 {
 	return math.Round(v*10) / 10
 }

@@ -54,7 +54,7 @@ func TestChartCountsEveryOperation(t *testing.T) {
 	}
 }
 
-func TestFailuresStandWhereTheyHappened(t *testing.T) {
+func TestFailuresAreCountedInTheirSlice(t *testing.T) {
 	var events []timeline.Event
 	for i := range 100 { // one every 100 ms; those of the 20th to 29th slice fail
 		e := timeline.Event{At: sampleStart.Add(time.Duration(i) * 100 * time.Millisecond), Kind: timeline.Operation, Subject: "read", OK: i < 20 || i >= 30}
@@ -75,7 +75,7 @@ func TestFailuresStandWhereTheyHappened(t *testing.T) {
 
 func TestQuantilesOfEveryLevel(t *testing.T) {
 	var events []timeline.Event
-	for i := range 200_000 { // 100 a second; a hundred of 2 ms to one of 900 ms
+	for i := range 200_000 { // 100 per second; 2 % take 900 ms and the rest 2 ms
 		e := timeline.Event{At: sampleStart.Add(time.Duration(i) * 10 * time.Millisecond), Kind: timeline.Operation, Subject: "read", OK: true, LatencyMS: 2}
 		if i%50 == 0 {
 			e.LatencyMS = 900
@@ -95,12 +95,12 @@ func TestQuantilesOfEveryLevel(t *testing.T) {
 		if !near(level.P50[middle], 2) {
 			t.Errorf("level %d: a median of %v ms, want 2", i, latencyScale.ms(level.P50[middle]))
 		}
-		// Two of a hundred are slow, so the 99th percentile of a hundred or more is.
+		// 2 % are slow, so the 99th percentile of a hundred or more operations is slow too.
 		if level.Width >= 1000 && (!near(level.P99[middle], 900) || !near(level.Max[middle], 900)) {
 			t.Errorf("level %d: p99 %v ms, slowest %v ms, want 900", i, latencyScale.ms(level.P99[middle]), latencyScale.ms(level.Max[middle]))
 		}
 		if level.Width < 1000 && level.P50[0] != 0 { // the axis begins a second before
-			t.Errorf("level %d says a latency where nothing was answered", i)
+			t.Errorf("level %d has a latency for a slice without operations", i)
 		}
 	}
 }
@@ -187,7 +187,7 @@ func TestTwoActivesAreBothDrawn(t *testing.T) {
 	}
 }
 
-func TestAnswersBreakAtASilence(t *testing.T) {
+func TestServedByBandBreaksAtAGap(t *testing.T) {
 	var events []timeline.Event
 	for _, ms := range []int{0, 100, 200, 900, 1000} {
 		events = append(events, timeline.Event{At: sampleStart.Add(time.Duration(ms) * time.Millisecond), Kind: timeline.Operation, Subject: "read", Value: "vault-0", OK: true, LatencyMS: 5})

@@ -11,9 +11,9 @@ type explanation struct {
 	// Findings are all failed checks, highest risk first. Denying are those that prevent certification.
 	Findings, Denying []finding
 	// First and Others are the remaining reasons for the verdict, shown before and after Denying.
-	First, Others []said
+	First, Others []reasonText
 	// Notes do not affect the verdict. Inapplicable are the notes on checks that do not apply, and are not in Notes.
-	Notes, Inapplicable []said
+	Notes, Inapplicable []reasonText
 	// Tolerated are the headlines of the findings that do not affect the verdict.
 	Tolerated []string
 	// Conditions and LeftOut limit what the verdict covers.
@@ -32,9 +32,9 @@ func explain(r *Report) explanation {
 	isNote := func(reason string) bool { return r.Verdict == Certified || slices.Contains(notes, reason) }
 	notApplicable := inapplicable(r.judged())
 	isInapplicable := func(reason string) bool { return slices.Contains(notApplicable, reason) }
-	e.Notes = besides(e.Findings, without(r.Reasons, func(reason string) bool { return !isNote(reason) || isInapplicable(reason) }))
-	e.Inapplicable = besides(nil, without(r.Reasons, func(reason string) bool { return !isInapplicable(reason) }))
-	e.Others = besides(e.Findings, without(r.Reasons, isNote))
+	e.Notes = otherReasons(e.Findings, without(r.Reasons, func(reason string) bool { return !isNote(reason) || isInapplicable(reason) }))
+	e.Inapplicable = otherReasons(nil, without(r.Reasons, func(reason string) bool { return !isInapplicable(reason) }))
+	e.Others = otherReasons(e.Findings, without(r.Reasons, isNote))
 	if r.Verdict == Infrastructure { // why the run failed matters more than any finding
 		e.First, e.Others = e.Others, nil
 	}

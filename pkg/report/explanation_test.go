@@ -12,7 +12,7 @@ func failoverRun(accept ...string) *Report {
 	r := plaintextRun(accept...)
 	r.RunID, r.Profile, r.Started = "20270331-225500-7f3a", "any", lastDay.Add(-5*time.Minute)
 	r.Target = Target{VaultVersion: "2.0.1", VaultBuild: "conda-forge's build"}
-	r.Checks = append(r.Checks, notAsked(Skipped), check("OPS-07", Should, Failed), check("RES-04", Must, Passed),
+	r.Checks = append(r.Checks, inapplicableCheck(Skipped), check("OPS-07", Should, Failed), check("RES-04", Must, Passed),
 		Check{ID: "RES-05", Area: "resilience", Level: Must, Status: Skipped, Inapplicable: true, Reason: "no Chaos Mesh"})
 	r.Faults = []Fault{
 		{ID: "RES-04#1", Check: "RES-04", Kind: "node-off", Target: "worker", Witness: "NotReady", OutageMS: 41000},
@@ -26,7 +26,7 @@ func failoverRun(accept ...string) *Report {
 	return r
 }
 
-func TestOnlyReasonsStandWithTheVerdict(t *testing.T) {
+func TestOnlyReasonsAreShownWithTheVerdict(t *testing.T) {
 	r := failoverRun()
 	doc := parsed(t, r, nil)
 	summary := summaryOf(t, r)

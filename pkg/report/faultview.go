@@ -8,22 +8,22 @@ import (
 // trialsView is a part of the table of faults: the trials of one kind of fault.
 type trialsView struct {
 	Trials
-	Tone   string // good, bad or empty when there is no budget
+	Tone   string // there is only one trial, so there is no spread
 	Only   bool   // there is one trial, and so no spread
 	Outage outageView
 	Phases []phaseView // medians over the trials that reached them
 	Lost   int
-	// Witness is that of the slowest trial, Proved how many have one.
+	// Witness is the slowest trial's witness. Proved states how many trials have one.
 	Witness, Proved string
 	Rows            []faultView
 }
 
-// outageView is how long clients were without an answer.
+// outageView shows how long clients were not served.
 type outageView struct {
 	Median, P95, Max string
 	Budget           string
 	Measured         bool    // there was an outage, and no budget applies to it
-	Limit            float64 // where the budget stands on the scale, in percent
+	Limit            float64 // position of the budget on the scale, in percent
 	Dots             []dot
 }
 
@@ -41,8 +41,8 @@ type faultView struct {
 	Tone   string
 	Outage string
 	Phases []phaseView
-	Seen   string // how long after the injection the witness was there
-	Lasted string // how long the fault was in force; empty when it never ended
+	Seen   string // time from the injection to the witness
+	Lasted string // how long the fault was in effect; empty if it never ended
 }
 
 type phaseView struct {
@@ -50,8 +50,7 @@ type phaseView struct {
 	At   string // empty when not seen
 }
 
-// trialViews prepares the faults for the table. All dots share one scale, so
-// that they compare.
+// trialViews prepares the faults for the table. All dots share one scale, so that they are comparable.
 func trialViews(faults []Fault) []trialsView {
 	scale := 1.0
 	for _, f := range faults {

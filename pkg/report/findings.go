@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// finding is a check that failed, or several that failed for the same reason, as an owner reads it:
-// one line, and the rest below.
+// finding is a failed check, or several that failed for the same reason, as shown to the operator: a headline followed
+// by details.
 type finding struct {
 	Checks                      []string // ids
 	Blocks                      []string // ids of the checks that it blocks
@@ -15,15 +15,15 @@ type finding struct {
 	Category                    Category
 	Level                       string
 	Problem, Cost, Mend, Change string
-	Accepted                    string   // by whom it is accepted, until when and why
-	Seen                        []string // what the verdict says of the checks
+	Accepted                    string   // owner, last day and reason of the acceptance
+	Seen                        []string // the verdict's reasons for these checks
 	Tone                        string
 	rank                        int
 	id                          string // of the check whose remediation the finding shows
 }
 
-// findingsOf are the failed checks of a report, the worst first: what denies the certificate before
-// the rest, and accepted ones last.
+// findingsOf returns the findings of a report, most serious first: those that prevent certification, then warnings, then
+// accepted ones.
 func findingsOf(r *Report) []finding {
 	r = r.judged()
 	var all []finding
@@ -33,11 +33,11 @@ func findingsOf(r *Report) []finding {
 			continue
 		}
 		f := findingOf(r, c)
-		if at, known := byReason[saw(c)]; known && all[at].Accepted == f.Accepted {
+		if at, known := byReason[reasonOf(c)]; known && all[at].Accepted == f.Accepted {
 			all[at].merge(f)
 			continue
 		}
-		byReason[saw(c)] = len(all)
+		byReason[reasonOf(c)] = len(all)
 		all = append(all, f)
 	}
 	for _, g := range blockedGroups(r) {
@@ -112,10 +112,10 @@ func problemOf(c Check) string {
 	if c.Advice != nil && c.Advice.Problem != "" {
 		return c.Advice.Problem
 	}
-	return first(saw(c))
+	return first(reasonOf(c))
 }
 
-// accepted and optional findings come after those that deny the certificate.
+// Optional and accepted findings rank after those that prevent certification.
 const (
 	rankOptional = 10
 	rankAccepted = 20
@@ -145,7 +145,7 @@ func findingOf(r *Report, c Check) finding {
 	return f
 }
 
-// merge adds a check that failed for the same reason. The headline is that of the worse one.
+// merge adds a check that failed for the same reason. The more serious one provides the headline.
 func (f *finding) merge(other finding) {
 	ids, seen := append(f.Checks, other.Checks...), append(f.Seen, other.Seen...)
 	if other.rank < f.rank {
@@ -154,22 +154,22 @@ func (f *finding) merge(other finding) {
 	f.Checks, f.Seen = ids, seen
 }
 
-// said is a reason with its first line apart, if it is long.
-type said struct{ Head, Rest string }
+// reasonText is a reason for display. If it is long, Head is shortened and Rest has the full text.
+type reasonText struct{ Head, Rest string }
 
-// besides are the reasons that no finding tells.
-func besides(findings []finding, reasons []string) []said {
-	var rest []said
+// otherReasons returns the reasons that no finding covers.
+func otherReasons(findings []finding, reasons []string) []reasonText {
+	var rest []reasonText
 	for _, reason := range reasons {
-		told := slices.ContainsFunc(findings, func(f finding) bool {
+		covered := slices.ContainsFunc(findings, func(f finding) bool {
 			return slices.Contains(f.Seen, reason) || slices.ContainsFunc(f.Checks, func(id string) bool { return strings.HasPrefix(reason, id+" failed") })
 		})
 		switch {
-		case told:
+		case covered:
 		case len([]rune(reason)) > longestLine:
-			rest = append(rest, said{Head: first(fewerIDs(reason)), Rest: reason})
+			rest = append(rest, reasonText{Head: first(fewerIDs(reason)), Rest: reason})
 		default:
-			rest = append(rest, said{Head: reason})
+			rest = append(rest, reasonText{Head: reason})
 		}
 	}
 	return rest

@@ -35,10 +35,10 @@ func TestFindingsAreSortedAndGrouped(t *testing.T) {
 	}
 }
 
-func TestWhatNoFindingTells(t *testing.T) {
+func TestOtherReasonsExcludeFindings(t *testing.T) {
 	long := strings.Repeat("x", longestLine) + " and more."
-	got := besides([]finding{{Checks: []string{"TLS-05"}}}, []string{"TLS-05 failed: plain HTTP.", "TLS-06 was skipped: no ingress.", long})
+	got := otherReasons([]finding{{Checks: []string{"TLS-05"}}}, []string{"TLS-05 failed: plain HTTP.", "TLS-06 was skipped: no ingress.", long})
 	if len(got) != 2 || got[0].Head != "TLS-06 was skipped: no ingress." || got[0].Rest != "" || got[1].Rest != long || len(got[1].Head) >= len(long) {
-		t.Errorf("besides the findings: %+v", got)
+		t.Errorf("reasons other than the findings: %+v", got)
 	}
 }

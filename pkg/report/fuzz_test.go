@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A report that is read can be written, and is the same when it is read again.
+// Any report that can be read survives a round trip unchanged.
 func FuzzParse(f *testing.F) {
 	var whole bytes.Buffer
 	if err := writeJSON(&whole, tidy(sampleReport())); err != nil {

@@ -19,8 +19,7 @@ import (
 //go:embed page
 var pageFiles embed.FS
 
-// page is what the template shows. All words are made here, so that the
-// template only places them.
+// page is the template's data. All text is prepared here, so that the template only lays it out.
 type page struct {
 	Report *Report
 	Title  string
@@ -34,21 +33,19 @@ type page struct {
 	Facts  []fact
 	Nodes  string
 	Images []fact
-	// Found and Unseen are about a Vault that others installed.
+	// Found and Unseen describe a Vault that vaultproof did not install.
 	Found, Unseen []fact
 	Traits        []Trait
 	Warnings      []Warning
 	Expiries      []expiryRow
 	Areas         []areaView
 	Faults        []trialsView
-	Trials        int // in all
+	Trials        int // total
 	Baseline      *baselineView
 	Chart         *chart
-	// Jumps are the faults to choose from in a list, where there are too many
-	// for a button each.
+	// Jumps are the faults for a selection list, if there are too many for one button each.
 	Jumps []Trials
-	// Pictures are the files beside the page that draw a key without a linear
-	// order.
+	// Pictures are the files in the page's directory that visualize a linearizability violation.
 	Pictures []string
 	Started  string
 	Duration string
@@ -58,7 +55,7 @@ type page struct {
 
 type fact struct{ Name, Value string }
 
-// facts are in the order of their names.
+// facts returns the entries of a map, sorted by name.
 func facts(of map[string]string) []fact {
 	var all []fact
 	for _, name := range slices.Sorted(maps.Keys(of)) {
@@ -75,19 +72,19 @@ type areaView struct {
 
 type checkView struct {
 	Check
-	Mark         string // the status as a sign, so that colour is not all
-	Class        string // its style
-	Accepted     string // by whom a failure is, until when and why
+	Mark         string // the status as a symbol, so that it does not depend on color alone
+	Class        string // CSS class
+	Accepted     string // owner, last day and reason of the acceptance
 	Took         string
 	Measurements []fact
 	Single       []fact // measurements of single trials, of which there may be hundreds
 }
 
-// writeHTML renders the page. It refers to nothing outside itself.
+// writeHTML renders the page, which is self-contained.
 func writeHTML(b *bytes.Buffer, r *Report, events []timeline.Event) error {
 	parsed, err := template.New("page.gohtml").Funcs(template.FuncMap{
 		"count": count,
-		// The page has six colours for pods; more pods share them.
+		// The page has six colors for pods, and reuses them for more pods.
 		"colour": func(pod int) int { return pod % 6 },
 	}).ParseFS(pageFiles, "page/page.gohtml")
 	if err != nil {
@@ -152,16 +149,16 @@ const topFindings = 5
 // maxJumps is how many faults get a button each.
 const maxJumps = 8
 
-// picturePattern is what the files that draw a violation are called.
+// picturePattern matches the files that visualize a violation.
 const picturePattern = "violation*.html"
 
-// pictures are the names of those in the run's directory.
+// pictures returns the names of the violation files in the run's directory.
 func pictures(dir string) []string {
 	var names []string
 	if dir == "" {
 		return nil
 	}
-	paths, _ := filepath.Glob(filepath.Join(dir, picturePattern)) // the pattern is sound
+	paths, _ := filepath.Glob(filepath.Join(dir, picturePattern)) // the pattern is valid
 	for _, path := range paths {
 		names = append(names, filepath.Base(path))
 	}
@@ -223,7 +220,7 @@ func factsOf(r *Report) []fact {
 	return facts
 }
 
-// nodesOf lists the nodes, one a line.
+// nodesOf lists the nodes, one per line.
 func nodesOf(nodes []Node) string {
 	var lines []string
 	for _, n := range nodes {
@@ -266,14 +263,14 @@ func checkViewOf(c Check) checkView {
 	return v
 }
 
-// trialName is how a measurement of one trial of several is called.
+// trialName matches the names of per-trial measurements.
 var trialName = regexp.MustCompile(`^trial[0-9]+_`)
 
 var marks = map[Status]string{Passed: "✓", Failed: "✕", Skipped: "–", Inconclusive: "?"}
 
-// markOf is the sign of how a check ended.
+// markOf returns the symbol for a check's result.
 func markOf(c Check) string {
-	if !c.asked() {
+	if !c.applicable() {
 		return "·"
 	}
 	if c.blocked() {

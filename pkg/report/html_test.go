@@ -25,7 +25,7 @@ var (
 
 const sampleLength = 10 * time.Minute
 
-// violation is the picture of a key without a linear order.
+// violation is the file that visualizes a linearizability violation.
 const violation = "violation.html"
 
 // parsed returns the page as a browser would read it. A picture of a violation
@@ -88,7 +88,7 @@ func TestPageRefersToNothingOutside(t *testing.T) {
 		for _, a := range n.Attr {
 			switch a.Key {
 			case "src", "href", "srcset", "action", "data", "poster":
-				if a.Val != violation { // beside the page
+				if a.Val != violation { // in the page's directory
 					t.Errorf("<%s %s=%q> refers to something", n.Data, a.Key, a.Val)
 				}
 			}
@@ -106,7 +106,7 @@ func TestPageRefersToNothingOutside(t *testing.T) {
 	}
 }
 
-func TestPageTellsAll(t *testing.T) {
+func TestPageShowsAllResults(t *testing.T) {
 	r := sampleReport()
 	r.Faults[0].Unjudged = "the prober itself was late"
 	Judge(r, []string{"RES-03"})
@@ -126,7 +126,7 @@ func TestPageTellsAll(t *testing.T) {
 		}
 	}
 	if main := text(elements(doc, "main")[0]); strings.Index(main, r.Reasons[0]) > strings.Index(main, "Target") {
-		t.Error("the reasons do not stand above all")
+		t.Error("the reasons are not at the top")
 	}
 	statuses := map[string]int{}
 	for _, n := range elements(doc, "article") {
@@ -151,7 +151,7 @@ func sampleBaseline() *Baseline {
 	}
 }
 
-func TestPageTellsTheBaseline(t *testing.T) {
+func TestPageShowsTheBaseline(t *testing.T) {
 	r := sampleReport()
 	r.Checks = r.Checks[:2]
 	r.Baseline = sampleBaseline()
@@ -171,11 +171,11 @@ func TestPageTellsTheBaseline(t *testing.T) {
 	}
 	r.Baseline = nil
 	if strings.Contains(text(elements(parsed(t, r, nil), "body")[0]), "Baseline comparison") {
-		t.Error("the page tells of a comparison that was not made")
+		t.Error("the page shows a comparison that was not made")
 	}
 }
 
-func TestPageOfNothing(t *testing.T) {
+func TestPageOfAnEmptyReport(t *testing.T) {
 	r := &Report{Broken: "kind could not start a node"}
 	Judge(r, nil)
 	body := text(elements(parsed(t, r, nil), "body")[0])
@@ -236,7 +236,7 @@ func TestPageIsSmall(t *testing.T) {
 		}
 		dir = filepath.Join(dir, "long")
 	}
-	// Some operations in each slice of the chart: more of them make it no larger.
+	// A few operations per slice are enough, because more do not enlarge the page.
 	r, events := longRun(2*time.Hour, 20, 20)
 	r.Baseline = sampleBaseline()
 	Judge(r, nil)
@@ -276,7 +276,7 @@ func TestTrialsAreSummedUp(t *testing.T) {
 	}
 }
 
-// What nobody judges is neither good nor bad, unless it is good all the same.
+// Trials with unreliable timing are shown as neither good nor bad, unless they are within budget anyway.
 func TestTrialsThatAreNotJudgedHaveNoTone(t *testing.T) {
 	fault := func(ms float64, unjudged string) Fault {
 		return Fault{Check: "RES-01", Kind: "pod-delete", Witness: "another uid", BudgetMS: 1000, OutageMS: ms, Unjudged: unjudged}
@@ -341,8 +341,7 @@ func BenchmarkPage(b *testing.B) {
 	b.ReportMetric(float64(len(events)), "events")
 }
 
-// drawnBy has the browser open a page and returns the document that came of it.
-// What the page complains of is an error.
+// drawnBy opens a page in the browser and returns the rendered document. Console messages fail the test.
 func drawnBy(t *testing.T, url string) []byte {
 	t.Helper()
 	path := *browser
@@ -386,8 +385,7 @@ func TestPageInBrowser(t *testing.T) {
 	}
 }
 
-// useThePage does what a user does, and writes down what is in view after each step,
-// in seconds.
+// useThePage simulates a user, and records the visible time range in seconds after each step.
 const useThePage = `<script>
 const seen = [], say = what => seen.push(what + " " + Math.round((view.to - view.from) / 1000));
 const plot = document.getElementById("plot"), box = plot.getBoundingClientRect();

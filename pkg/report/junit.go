@@ -69,10 +69,9 @@ func WriteJUnit(path string, r *Report) error {
 	return nil
 }
 
-// writeJUnit writes one suite per area and one case per check. An
-// inconclusive check is an error there: JUnit has no word for it, and a
-// pipeline must not take it for a pass. So is one that was skipped and keeps the run from passing. A verdict
-// that no check explains, such as one for lost writes, is a case of its own.
+// writeJUnit writes one suite per area and one case per check. An inconclusive check becomes an error, because JUnit
+// has no such status and a pipeline must not treat it as a pass. So does a skipped check that prevents the run from
+// passing. A verdict that no check explains, such as one for lost writes, gets its own case.
 func writeJUnit(b *bytes.Buffer, r *Report) error {
 	all := junitSuites{Name: "vaultproof " + r.Profile, Time: seconds(r.Ended.Sub(r.Started).Seconds())}
 	for _, group := range byArea(r.Checks) {
@@ -100,7 +99,7 @@ func writeJUnit(b *bytes.Buffer, r *Report) error {
 // denied reports whether a run did not pass.
 func denied(r *Report) bool { return ExitCode(r.Verdict) != 0 }
 
-// verdictOf tells the verdict as if it were a check.
+// verdictOf represents the verdict as a check.
 func verdictOf(r *Report) Check {
 	c := Check{
 		ID: "verdict", Area: "verdict", Level: Must, Status: Inconclusive, Assertion: "the overall verdict is a pass",
@@ -136,7 +135,7 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 			kase.Output += "warning: " + warning + "\n"
 		}
 		kase.Properties = &junitProperties{properties}
-		message := &junitMessage{Message: sentence(saw(c)), Text: c.Reason}
+		message := &junitMessage{Message: sentence(reasonOf(c)), Text: c.Reason}
 		switch c.Status {
 		case Passed:
 		case Failed:
@@ -163,7 +162,7 @@ func junitArea(r *Report, group areaGroup) junitSuite {
 				s.Errors++
 				break
 			}
-			if !c.asked() {
+			if !c.applicable() {
 				message.Type, message.Message = NotApplicable, NotApplicable+": "+message.Message
 			}
 			kase.Skipped = message

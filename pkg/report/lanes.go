@@ -14,9 +14,9 @@ type laneGroup struct {
 	Name string `json:"name"`
 	// Short is its name in the readout of one instant.
 	Short string `json:"short"`
-	// About says in a few words what a coloured band means.
+	// About briefly explains what a colored band means.
 	About string `json:"about"`
-	// Named: the value is written into the band.
+	// Named means that the value is written inside the band.
 	Named bool   `json:"named,omitempty"`
 	Rows  []lane `json:"rows"`
 }
@@ -26,8 +26,8 @@ type lane struct {
 	Spans []state `json:"spans"`
 }
 
-// state is a value that held for a while. Look is how it is drawn: on (in
-// the pod's colour), off (a thin line), warn, or gone.
+// state is a value over a period. Look selects how it is drawn: on (in the pod's color), off (a thin line), warn or
+// gone.
 type state struct {
 	From  float64 `json:"f"`
 	To    float64 `json:"t"`
@@ -35,16 +35,14 @@ type state struct {
 	Look  string  `json:"l"`
 }
 
-// looks says how the values of each kind are drawn. A value that is not
-// listed is drawn as gone.
+// looks maps the values of each kind to their look. Any other value is drawn as gone.
 var looks = map[timeline.Kind]map[string]string{
 	timeline.Leader: {"active": "on", "standby": "off", "sealed": "warn"},
 	timeline.Seal:   {"unsealed": "on", "sealed": "warn"},
 	timeline.Label:  {"true": "on", "false": "off"},
 }
 
-// lanesOf turns state changes into bands; answering are the rows of the pods that
-// answered operations.
+// lanesOf turns state changes into bands. answering has the rows of the pods that served operations.
 func lanesOf(events []timeline.Event, answering []lane, at func(time.Time) float64, end float64) []laneGroup {
 	groups := []laneGroup{}
 	add := func(name, short, about string, rows []lane) {
@@ -87,7 +85,7 @@ func terms(events []timeline.Event, at func(time.Time) float64, end float64) []l
 	})
 }
 
-// subjects returns whom events of a kind are about, sorted.
+// subjects returns the sorted subjects of the events of a kind.
 func subjects(events []timeline.Event, kind timeline.Kind) []string {
 	var names []string
 	for _, e := range events {
@@ -138,11 +136,11 @@ func ready(e timeline.Event) []string {
 	return strings.FieldsFunc(e.Value, func(c rune) bool { return c == ',' || c == ' ' })
 }
 
-// silence ends a band of answers, in ms: at 100 operations a second it is
-// long enough that only a real gap shows.
-const silence = 250.0
+// servingGap is the pause, in ms, that ends a band of responses. At 100 operations per second, only a real gap is that
+// long.
+const servingGap = 250.0
 
-// answers draws which pods answered, as the clients saw it.
+// answers returns the periods in which each pod served requests, as observed by the clients.
 func answers(events []timeline.Event, at func(time.Time) float64) []lane {
 	spans := map[string][]state{}
 	var pods []string
@@ -156,7 +154,7 @@ func answers(events []timeline.Event, at func(time.Time) float64) []lane {
 		if !known {
 			pods = append(pods, e.Value)
 		}
-		if n := len(s); n > 0 && from-s[n-1].To <= silence {
+		if n := len(s); n > 0 && from-s[n-1].To <= servingGap {
 			s[n-1].To = max(s[n-1].To, to)
 		} else {
 			s = append(s, state{From: from, To: to, Value: "answering", Look: "on"})
@@ -176,8 +174,7 @@ func lanes(names []string, fill func(*lane)) []lane {
 	return rows
 }
 
-// become ends the state that held and starts another; a state that is
-// repeated goes on.
+// become ends the current state and starts a new one. A repeated value continues the current state.
 func (l *lane) become(at float64, value, look string) {
 	if n := len(l.Spans); n > 0 {
 		last := &l.Spans[n-1]
@@ -189,7 +186,7 @@ func (l *lane) become(at float64, value, look string) {
 	l.Spans = append(l.Spans, state{From: at, Value: value, Look: look})
 }
 
-// close ends the state that held at the end of the run.
+// close ends the last state at the end of the run.
 func (l *lane) close(end float64) {
 	if n := len(l.Spans); n > 0 {
 		l.Spans[n-1].To = end

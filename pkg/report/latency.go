@@ -2,15 +2,13 @@ package report
 
 import "math"
 
-// scale writes a latency in one byte: 0 is none, 1 is Least ms, and each step
-// is Ratio times the one before.
+// scale encodes a latency in one byte: 0 is none, 1 is Least ms, and each further step multiplies by Ratio.
 type scale struct {
 	Least float64 `json:"least"`
 	Ratio float64 `json:"ratio"`
 }
 
-// latencyScale reaches from a tenth of a millisecond beyond a minute, true
-// within 3 %, which is less than a pixel.
+// latencyScale ranges from 0.1 ms to over a minute. It is accurate to 3 %, which is less than a pixel.
 var latencyScale = scale{Least: 0.1, Ratio: 1.055}
 
 func (s scale) of(ms float64) byte {
@@ -27,8 +25,8 @@ func (s scale) ms(value byte) float64 {
 	return s.Least * math.Pow(s.Ratio, float64(value-1))
 }
 
-// latencies are quantiles of the answers by slices of time, a byte each on the
-// scale; 0 where nothing was answered.
+// latencies holds the latency quantiles per time slice, one byte each on the scale. A slice without successful
+// operations has 0.
 type latencies struct {
 	Width float64 `json:"width"` // ms
 	P50   []byte  `json:"p50"`
@@ -37,24 +35,23 @@ type latencies struct {
 }
 
 const (
-	// levelFactor is how much wider the slices of the next level are: a column
-	// of the picture is one slice of some level, and so up to 4 pixels wide.
+	// levelFactor is the ratio between the slice widths of adjacent levels. A chart column is one slice of some level,
+	// so it is up to 4 pixels wide.
 	levelFactor = 4
-	// levelSlices ends the levels: at so few slices each has a pixel even on a
-	// telephone.
+	// levelSlices is the most slices that the coarsest level may have, so that each gets a pixel even on a phone.
 	levelSlices = 250
 )
 
-// step collects one level. Answers come in order of time.
+// step collects one level. Operations must be added in time order.
 type step struct {
 	latencies
 	slice int
-	seen  [256]int // answers of the slice by value
+	seen  [256]int // histogram of the current slice
 	all   int
 }
 
-// ladder prepares the levels over n slices of the finest width. Quantiles of wide
-// slices cannot be made of those of narrow ones, so that each level has its own.
+// ladder prepares the levels for n slices of the finest width. Each level collects its own quantiles, because those of
+// wide slices cannot be derived from those of narrow ones.
 func ladder(width float64, n int) []*step {
 	var steps []*step
 	for {
@@ -75,7 +72,7 @@ func (s *step) add(at float64, value byte) {
 	s.all++
 }
 
-// end writes down the slice that is over.
+// end records the current slice.
 func (s *step) end() {
 	if s.all == 0 {
 		return
@@ -84,7 +81,7 @@ func (s *step) end() {
 	s.seen, s.all = [256]int{}, 0
 }
 
-// quantile is that of the slice, by the nearest rank.
+// quantile returns the nearest-rank quantile of the current slice.
 func (s *step) quantile(q float64) byte {
 	rank, below := int(math.Ceil(q*float64(s.all))), 0
 	for value, times := range s.seen {

@@ -22,7 +22,7 @@ func Line(c Check) string {
 	if c.blocked() {
 		outcome += " by " + c.BlockedBy
 	}
-	return fmt.Sprintf("%s  %s: %s", line, outcome, bounded.Printable(first(saw(c))))
+	return fmt.Sprintf("%s  %s: %s", line, outcome, bounded.Printable(first(reasonOf(c))))
 }
 
 // qualifications returns what limits a pass: the check's coverage and its first warning.
@@ -37,14 +37,14 @@ func qualifications(c Check) string {
 	return text
 }
 
-// first returns the first sentence or line of a text, shortened to longestLine, without tokens: half of one
-// would not be known for what it is.
+// first returns the first sentence or line of a text, shortened to longestLine. It redacts tokens first, because a
+// truncated token would not be recognized.
 func first(text string) string {
 	text, _, _ = strings.Cut(string(redact([]byte(text))), "\n")
 	text, _, _ = strings.Cut(text, ". ")
 	if runes := []rune(text); len(runes) > longestLine {
 		text = string(runes[:longestLine])
-		if end := strings.LastIndexByte(text, ' '); end > longestLine/2 { // a word is not cut in two
+		if end := strings.LastIndexByte(text, ' '); end > longestLine/2 { // do not split a word
 			text = text[:end]
 		}
 		return strings.TrimSpace(text) + "…"

@@ -10,8 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// longKinds are the faults of longRun, and how long each keeps clients waiting
-// in ms.
+// longKinds are the faults of longRun, with their outages in ms.
 var longKinds = []struct {
 	check, kind string
 	outage      float64
@@ -20,8 +19,8 @@ var longKinds = []struct {
 	{"RES-08", "all-pods", 9500}, {"ACT-05", "crash-loop", 2500}, {"ACT-06", "node-poweroff", 3900}, {"ACT-08", "api-partition", 2600},
 }
 
-// longRun is a run of d with 8 kinds of faults, so many trials of each, and so many
-// operations a second.
+// longRun returns a run of duration d with the given number of trials for each of 8 kinds of faults, and rate operations
+// per second.
 func longRun(d time.Duration, trials, rate int) (*Report, []timeline.Event) {
 	random := rand.New(rand.NewPCG(3, 5))
 	r := sampleReport()

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// areas is the order in which areas are shown: from the birth of a Vault to
-// its daily care. Areas that are not listed follow by name.
+// areas is the display order of the areas, from a Vault's initialization to its daily operation. Other areas follow by
+// name.
 var areas = []string{"bootstrap", "isolation", "tls", "routing", "tenancy", "resilience", "upgrade", "ops"}
 
 func areaRank(area string) int {
@@ -18,7 +18,7 @@ func areaRank(area string) int {
 	return len(areas)
 }
 
-// inOrder returns the checks by area and id, whatever order they ran in.
+// inOrder returns the checks sorted by area and ID.
 func inOrder(checks []Check) []Check {
 	sorted := slices.Clone(checks)
 	slices.SortStableFunc(sorted, func(a, b Check) int {
@@ -40,7 +40,7 @@ func inTime(faults []Fault) []Fault {
 	return sorted
 }
 
-// sortedIDs returns the ids without repetition, sorted; never nil.
+// sortedIDs returns the IDs sorted and deduplicated. The result is never nil.
 func sortedIDs(ids []string) []string {
 	sorted := append([]string{}, ids...)
 	slices.Sort(sorted)
@@ -74,7 +74,7 @@ type areaGroup struct {
 	Checks []Check
 }
 
-// byArea groups checks that are in order.
+// byArea groups checks that are already sorted by area.
 func byArea(checks []Check) []areaGroup {
 	var groups []areaGroup
 	for _, c := range checks {

@@ -36,7 +36,7 @@ func (r *Report) Outcomes() Outcomes {
 			o.Denied = append(o.Denied, c.ID)
 		case c.Status == Failed:
 			o.Warned = append(o.Warned, c.ID)
-		case c.asked():
+		case c.applicable():
 			o.Open = append(o.Open, c.ID)
 		}
 	}

@@ -1,6 +1,6 @@
 package report
 
-// phase is one milestone of a fault's recovery, with its name for people.
+// phase is one milestone of a fault's recovery, with its display name.
 type phase struct {
 	name  string
 	at    *float64 // ms after the fault was injected, nil when not seen

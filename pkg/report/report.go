@@ -109,7 +109,7 @@ type Report struct {
 type LeftOut struct {
 	// Checks are their ids.
 	Checks []string `json:"checks"`
-	// Reason says what the cluster lacks, such as "Chaos Mesh is not installed".
+	// Reason states what the cluster lacks, such as "Chaos Mesh is not installed".
 	Reason string `json:"reason"`
 }
 
@@ -271,15 +271,15 @@ type Phases struct {
 	Unsealed *float64 `json:"unsealed,omitempty"`
 }
 
-// asked reports whether the target was asked for what the check demands.
-func (c Check) asked() bool { return !c.Inapplicable || c.Status != Skipped }
+// applicable reports whether the check applies to the target.
+func (c Check) applicable() bool { return !c.Inapplicable || c.Status != Skipped }
 
 // NotApplicable is the Outcome of a check that does not apply to the target.
 const NotApplicable = "not applicable"
 
 // Outcome returns the result for display: the check's status, NotApplicable or Blocked.
 func (c Check) Outcome() string {
-	if !c.asked() {
+	if !c.applicable() {
 		return NotApplicable
 	}
 	if c.blocked() {

@@ -14,8 +14,7 @@ var sampleStart = time.Date(2026, 11, 23, 9, 14, 5, 0, time.UTC)
 
 var samplePods = []string{"vault-0", "vault-1", "vault-2"}
 
-// sampleFault is the script of one fault: when it strikes (after
-// sampleStart), whom, who takes over, and the milestones in ms.
+// sampleFault scripts one fault: its time after sampleStart, the affected pod, its successor, and the milestones in ms.
 type sampleFault struct {
 	fault             Fault
 	after             time.Duration

@@ -11,12 +11,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// tally counts checks by how they ended.
+// tally counts checks by result.
 type tally struct {
 	Passed, Failed, Skipped, Inconclusive, All int
-	// Inapplicable are those that were not asked of the target. They are none of the skipped.
+	// Inapplicable counts the checks that do not apply to the target. They are not included in Skipped.
 	Inapplicable int
-	// Blocked are those whose result follows from that of another check. They are in no other count.
+	// Blocked counts the checks whose result follows from another check's. They are in no other count.
 	Blocked int
 }
 
@@ -31,7 +31,7 @@ func tallyOf(checks []Check) tally {
 			t.Blocked++
 		case c.Status == Failed:
 			t.Failed++
-		case !c.asked():
+		case !c.applicable():
 			t.Inapplicable++
 		case c.Status == Skipped:
 			t.Skipped++
@@ -42,10 +42,10 @@ func tallyOf(checks []Check) tally {
 	return t
 }
 
-// Asked counts the checks that were asked of the target.
+// Asked counts the checks that apply to the target.
 func (t tally) Asked() int { return t.All - t.Inapplicable }
 
-// String lists what there is: "12 passed, 1 failed".
+// String lists the nonzero counts, such as "12 passed, 1 failed".
 func (t tally) String() string {
 	if t.All == 0 {
 		return "no check was run"
@@ -71,7 +71,7 @@ func countsOf(all []counted) string {
 	return strings.Join(parts, ", ")
 }
 
-// title is the verdict as people say it.
+// title returns the verdict's display name.
 func (v Verdict) title() string {
 	switch v {
 	case Certified:
@@ -174,7 +174,7 @@ func budgetNote(ms float64) string {
 	return fmt.Sprintf(" (budget %s)", span(ms))
 }
 
-// line is what the terminal says of some trials.
+// line summarizes the trials for the terminal.
 func (t Trials) line() string {
 	if len(t.Faults) == 1 {
 		return faultLine(t.Faults[0])
@@ -216,7 +216,7 @@ func faultLine(f Fault) string {
 	return s
 }
 
-// span is a time in milliseconds as people say it: 340 ms, 2.31 s, 1 min 12 s.
+// span formats a duration in milliseconds for display: 340 ms, 2.31 s, 1 min 12 s.
 func span(ms float64) string {
 	switch {
 	case ms < 0:

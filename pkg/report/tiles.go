@@ -35,8 +35,7 @@ func tilesOf(r *Report, t tally, c *chart) []tile {
 	return tiles
 }
 
-// outageTile tells how many kinds of faults kept their budget, or how long the
-// longest outage was where there is none.
+// outageTile shows how many kinds of faults stayed within budget, or the longest outage if none has a budget.
 func outageTile(faults []Fault) tile {
 	worst, kept, budgets := faults[0], 0, 0
 	for _, t := range TrialsOf(faults) {

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// measured turns a measurement into words: outage_ms 2310 is "outage" and
-// "2.31 s".
+// measured formats a measurement for display: outage_ms 2310 becomes "outage" and "2.31 s".
 func measured(name string, v float64) fact {
 	say := func(unit string) string { return strings.ReplaceAll(strings.TrimSuffix(name, unit), "_", " ") }
 	switch {
@@ -57,7 +56,7 @@ func bytesOf(v float64) string {
 	return fmt.Sprintf("%.1f GiB", v)
 }
 
-// percent never rounds up to 100 %: one failure in a million shows.
+// percent never rounds up to 100 %, so that even one failure in a million is visible.
 func percent(part, whole int) string {
 	if whole == 0 {
 		return "–"

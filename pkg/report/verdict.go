@@ -55,8 +55,7 @@ func notesOf(judged *Report) []string {
 	return slices.Concat(notes, inapplicable(judged), excused(judged), sentences(judged.Remarks))
 }
 
-// judged returns the part of the report that the verdict is based on. A run of chosen checks has to
-// show no more than those.
+// judged returns the part of the report that the verdict is based on. If checks were selected, only those count.
 func (r *Report) judged() *Report {
 	if len(r.Chosen) == 0 {
 		return r
@@ -68,14 +67,14 @@ func (r *Report) judged() *Report {
 			continue
 		}
 		some.Checks = append(some.Checks, c)
-		if c.asked() {
+		if c.applicable() {
 			some.Required = append(some.Required, c.ID)
 		}
 	}
 	return &some
 }
 
-// leftOut counts the demanded checks that were not chosen.
+// leftOut counts the required checks that were not selected.
 func leftOut(r *Report) (n int) {
 	for _, id := range r.Required {
 		if !slices.Contains(r.Chosen, id) {
@@ -100,14 +99,13 @@ func ExitCode(v Verdict) int {
 	}
 }
 
-// failures returns what denies a certificate, and apart from that what is worth
-// knowing.
+// failures returns the reasons that prevent certification, and separately the notes that do not.
 func failures(r *Report) (blocking, notes []string) {
 	blocking, notes = failed(r)
 	var accepted []string
 	for _, c := range r.Checks {
-		// A regression requires the check's own acceptance: that of a cause which failed in the baseline
-		// too was given for a smaller problem.
+		// A regression requires the check's own acceptance. If its cause also failed in the baseline, the cause's
+		// acceptance was granted for a smaller problem.
 		if _, over, found := r.acceptance(c.ID); found && !over && c.Status == Failed {
 			accepted = append(accepted, c.ID)
 		}
@@ -116,8 +114,7 @@ func failures(r *Report) (blocking, notes []string) {
 	return append(blocking, worse...), slices.Concat(notes, lived, r.Baseline.remarks())
 }
 
-// failed returns the promises that the target broke, and apart from them the
-// failed checks that do not block.
+// failed describes the failures that prevent certification, and separately the failed checks that do not.
 func failed(r *Report) (blocking, notes []string) {
 	for _, c := range inOrder(r.Checks) {
 		if c.Status != Failed || c.blocked() {
@@ -126,13 +123,13 @@ func failed(r *Report) (blocking, notes []string) {
 		a, over, found := r.acceptance(c.ID)
 		switch {
 		case found && !over:
-			notes = append(notes, sentence(fmt.Sprintf("%s failed, which is %s. Observed: %s", c.ID, a, saw(c))))
+			notes = append(notes, sentence(fmt.Sprintf("%s failed, which is %s. Observed: %s", c.ID, a, reasonOf(c))))
 		case blocks(r, c) && found:
-			blocking = append(blocking, sentence(fmt.Sprintf("%s failed, and its acceptance by %s expired after %s: %s", c.ID, a.Owner, a.Until, saw(c))))
+			blocking = append(blocking, sentence(fmt.Sprintf("%s failed, and its acceptance by %s expired after %s: %s", c.ID, a.Owner, a.Until, reasonOf(c))))
 		case blocks(r, c):
-			blocking = append(blocking, sentence(fmt.Sprintf("%s failed: %s", c.ID, saw(c))))
+			blocking = append(blocking, sentence(fmt.Sprintf("%s failed: %s", c.ID, reasonOf(c))))
 		default:
-			notes = append(notes, sentence(fmt.Sprintf("%s failed, which is only a warning because its level is SHOULD: %s", c.ID, saw(c))))
+			notes = append(notes, sentence(fmt.Sprintf("%s failed, which is only a warning because its level is SHOULD: %s", c.ID, reasonOf(c))))
 		}
 	}
 	for _, g := range blockedGroups(r) {
@@ -142,7 +139,7 @@ func failed(r *Report) (blocking, notes []string) {
 			notes = append(notes, g.sentence(r))
 		}
 	}
-	notes = append(notes, r.ended()...)
+	notes = append(notes, r.obsoleteAcceptances()...)
 	for _, f := range inTime(r.Faults) {
 		if f.AckedWritesLost > 0 {
 			blocking = append(blocking, fmt.Sprintf("%s (%s of %s) lost %s that Vault had acknowledged.",
@@ -152,7 +149,7 @@ func failed(r *Report) (blocking, notes []string) {
 	return blocking, notes
 }
 
-// unproven returns what a certificate would need and the run did not prove.
+// unproven describes the evidence that certification requires and the run did not provide.
 func unproven(r *Report) []string {
 	open := missingProof(r)
 	if len(open) == 0 && !slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Status == Passed && blocks(r, c) }) {
@@ -198,14 +195,14 @@ func missingProof(r *Report) []string {
 	return append(open, r.Baseline.open()...)
 }
 
-// inapplicable lists the checks that were not asked of the target, except those that LeftOut explains.
+// inapplicable lists the checks that do not apply to the target, except those that LeftOut explains.
 func inapplicable(r *Report) []string {
 	var unasked gaps
 	for _, c := range inOrder(r.Checks) {
 		explained := slices.ContainsFunc(r.LeftOut, func(l LeftOut) bool { return slices.Contains(l.Checks, c.ID) })
 		// A check that was left out for lack of access explains that in its warning.
-		if !c.asked() && !blocks(r, c) && !explained && len(c.Excused) == 0 && !slices.Contains(c.Warnings, c.Reason) {
-			unasked.group("not applicable to this Vault: "+saw(c), c.ID)
+		if !c.applicable() && !blocks(r, c) && !explained && len(c.Excused) == 0 && !slices.Contains(c.Warnings, c.Reason) {
+			unasked.group("not applicable to this Vault: "+reasonOf(c), c.ID)
 		}
 	}
 	return unasked.sentences("is", "are")
@@ -222,10 +219,9 @@ func excused(r *Report) []string {
 	return partial.sentences("was", "were")
 }
 
-// gaps are the checks that proved nothing, those with one reason together: a
-// cluster that does not answer is one fact, not one for each check.
+// gaps groups the checks without a result by reason, so that an unreachable cluster is reported once and not per check.
 type gaps struct {
-	reasons []string // how and why, in the order met
+	reasons []string // status and reason, in order of appearance
 	ids     map[string][]string
 }
 
@@ -234,7 +230,7 @@ func (g *gaps) add(c Check) {
 	if c.Status == Skipped {
 		how = "skipped"
 	}
-	g.group(how+": "+saw(c), c.ID)
+	g.group(how+": "+reasonOf(c), c.ID)
 }
 
 func (g *gaps) group(reason, id string) {
@@ -247,7 +243,7 @@ func (g *gaps) group(reason, id string) {
 	g.ids[reason] = append(g.ids[reason], id)
 }
 
-// sentences say what the checks are, with one of the verbs.
+// sentences returns one sentence per reason, with the singular or the plural verb.
 func (g *gaps) sentences(one, many string) []string {
 	var out []string
 	for _, reason := range g.reasons {
@@ -257,17 +253,17 @@ func (g *gaps) sentences(one, many string) []string {
 	return out
 }
 
-// blocks reports whether a certificate depends on c. A level other than SHOULD
-// is taken for MUST, so that a slip in the catalogue cannot open the gate.
+// blocks reports whether certification depends on c. Any level other than SHOULD counts as MUST, so that a typo in the
+// catalog cannot make a check optional.
 func blocks(r *Report, c Check) bool {
-	if !c.asked() && !slices.Contains(r.Required, c.ID) {
+	if !c.applicable() && !slices.Contains(r.Required, c.ID) {
 		return false
 	}
 	return c.Level != Should || slices.Contains(r.Required, c.ID)
 }
 
-// saw is what a check has to say for itself.
-func saw(c Check) string {
+// reasonOf returns a check's reason, or a placeholder if it has none.
+func reasonOf(c Check) string {
 	if reason := strings.TrimSpace(c.Reason); reason != "" {
 		return reason
 	}
@@ -285,7 +281,7 @@ func sentences(all []string) []string {
 	return whole
 }
 
-// sentence makes s one line that ends in a full stop.
+// sentence makes s one line that ends with a period.
 func sentence(s string) string {
 	s = strings.Join(strings.Fields(s), " ")
 	if strings.HasSuffix(s, ".") || strings.HasSuffix(s, "!") || strings.HasSuffix(s, "?") || strings.HasSuffix(s, "…") {

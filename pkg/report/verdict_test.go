@@ -10,13 +10,13 @@ func check(id string, level string, status Status) Check {
 	return Check{ID: id, Area: "routing", Level: level, Status: status, Reason: "it was so"}
 }
 
-func notAsked(status Status) Check {
+func inapplicableCheck(status Status) Check {
 	c := check("BOOT-09", Must, status)
 	c.Inapplicable = true
 	return c
 }
 
-// lastDay is the last one of what was accepted.
+// lastDay is the last day of the acceptances in these tests.
 var lastDay = time.Date(2027, 3, 31, 23, 0, 0, 0, time.UTC)
 
 var accepted = []Acceptance{{Check: "ACT-02", Reason: "the new ingress comes in April", Owner: "jane", Until: "2027-03-31"}}
@@ -35,7 +35,7 @@ func TestJudge(t *testing.T) {
 	}{
 		{"all is well", Report{Checks: []Check{good}, Faults: []Fault{witnessed}}, []string{"ACT-01"}, Certified, ""},
 		{"a skipped SHOULD does not block", Report{Checks: []Check{good, check("ACT-10", Should, Skipped)}}, nil, Certified, ""},
-		{"a failed SHOULD is told and does not block", Report{Checks: []Check{good, check("ACT-10", Should, Failed)}}, nil,
+		{"a failed SHOULD is reported and does not block", Report{Checks: []Check{good, check("ACT-10", Should, Failed)}}, nil,
 			Certified, "ACT-10 failed, which is only a warning because its level is SHOULD: it was so."},
 
 		{"no check", Report{}, nil, VerdictInconclusive, "No check was run."},
@@ -46,14 +46,14 @@ func TestJudge(t *testing.T) {
 		{"a required SHOULD failed", Report{Checks: []Check{good, check("ACT-10", Should, Failed)}}, []string{"ACT-10"}, NotCertified, "ACT-10 failed: it was so."},
 		{"a check of unknown level failed", Report{Checks: []Check{good, check("ACT-02", "must", Failed)}}, nil, NotCertified, "ACT-02 failed"},
 		{"a MUST was skipped", Report{Checks: []Check{good, check("ACT-02", Must, Skipped)}}, nil, VerdictInconclusive, "ACT-02 was skipped: it was so."},
-		{"a MUST that is not made of this version was skipped", Report{Checks: []Check{good, notAsked(Skipped)}}, nil, Certified, "BOOT-09 is not applicable to this Vault: it was so."},
-		{"nothing but what is not applicable", Report{Checks: []Check{notAsked(Skipped)}}, nil, VerdictInconclusive, "No MUST check passed"},
+		{"a MUST that is not made of this version was skipped", Report{Checks: []Check{good, inapplicableCheck(Skipped)}}, nil, Certified, "BOOT-09 is not applicable to this Vault: it was so."},
+		{"nothing but what is not applicable", Report{Checks: []Check{inapplicableCheck(Skipped)}}, nil, VerdictInconclusive, "No MUST check passed"},
 		{"the profile is for what no check could show", Report{Checks: []Check{good}, Gaps: []string{"no fault is left"}}, nil, VerdictInconclusive, "no fault is left."},
 		{"other checks were chosen than those", Report{Checks: []Check{good}, Chosen: []string{"ACT-01"}, Gaps: []string{"no fault is left"}}, []string{"ACT-01", "RES-01"}, VerdictPassed, "is not certified by this run"},
 		{"longer budgets", Report{Checks: []Check{good}, LongerBudgets: []string{"RES-01 10m0s instead of 8s"}}, nil, Certified, "longer budgets than the defaults (--budgets): RES-01 10m0s instead of 8s."},
 		{"a remark on how it was judged", Report{Checks: []Check{good}, Remarks: []string{"outages may last longer"}}, nil, Certified, "outages may last longer."},
-		{"one that failed all the same", Report{Checks: []Check{good, notAsked(Failed)}}, nil, NotCertified, "BOOT-09 failed"},
-		{"one that is required all the same", Report{Checks: []Check{good, notAsked(Skipped)}}, []string{"BOOT-09"}, VerdictInconclusive, "BOOT-09 was skipped"},
+		{"one that failed all the same", Report{Checks: []Check{good, inapplicableCheck(Failed)}}, nil, NotCertified, "BOOT-09 failed"},
+		{"one that is required all the same", Report{Checks: []Check{good, inapplicableCheck(Skipped)}}, []string{"BOOT-09"}, VerdictInconclusive, "BOOT-09 was skipped"},
 		{"a MUST was inconclusive", Report{Checks: []Check{good, check("ACT-02", Must, Inconclusive)}}, nil, VerdictInconclusive, "ACT-02 was inconclusive"},
 		{"a MUST has no status", Report{Checks: []Check{good, check("ACT-02", Must, "")}}, nil, VerdictInconclusive, "ACT-02 was inconclusive"},
 		{"a required SHOULD was skipped", Report{Checks: []Check{good, check("ACT-10", Should, Skipped)}}, []string{"ACT-10"}, VerdictInconclusive, "ACT-10 was skipped"},
@@ -70,7 +70,7 @@ func TestJudge(t *testing.T) {
 		{"a chosen SHOULD passed", Report{Checks: []Check{check("ACT-10", Should, Passed)}, Chosen: []string{"ACT-10"}}, []string{"ACT-01"}, VerdictPassed, "is not certified by this run"},
 		{"a chosen SHOULD failed", Report{Checks: []Check{good, check("ACT-10", Should, Failed)}, Chosen: []string{"ACT-01", "ACT-10"}}, []string{"ACT-02"}, NotCertified, "ACT-10 failed"},
 		{"a chosen check was skipped", Report{Checks: []Check{good, check("ACT-02", Must, Skipped)}, Chosen: []string{"ACT-01", "ACT-02"}}, []string{"ACT-03"}, VerdictInconclusive, "ACT-02 was skipped"},
-		{"one that is not made of this version was chosen", Report{Checks: []Check{good, notAsked(Skipped)}, Chosen: []string{"ACT-01", "BOOT-09"}}, []string{"ACT-03"}, VerdictPassed, "is not certified by this run"},
+		{"one that is not made of this version was chosen", Report{Checks: []Check{good, inapplicableCheck(Skipped)}, Chosen: []string{"ACT-01", "BOOT-09"}}, []string{"ACT-03"}, VerdictPassed, "is not certified by this run"},
 		{"a chosen check was interrupted", Report{Checks: []Check{good}, Chosen: []string{"ACT-01"}, Interrupted: "by Ctrl-C"}, []string{"ACT-02"}, VerdictInconclusive, "by Ctrl-C"},
 
 		{"a failure that is accepted", Report{Ended: lastDay, Checks: []Check{good, check("ACT-02", Must, Failed)}, Accepted: accepted}, []string{"ACT-02"}, Certified,
@@ -113,7 +113,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestJudgeTellsTheWeightiestFirst(t *testing.T) {
+func TestJudgeListsTheMostSeriousReasonFirst(t *testing.T) {
 	r := sampleReport()
 	r.Broken = "the control plane is gone"
 	Judge(r, []string{"RES-03"})
@@ -126,7 +126,7 @@ func TestJudgeTellsTheWeightiestFirst(t *testing.T) {
 	}
 }
 
-func TestJudgeAgainGivesTheSame(t *testing.T) {
+func TestJudgeIsIdempotent(t *testing.T) {
 	r := sampleReport()
 	Judge(r, []string{"RES-03", "ACT-01", "RES-03"})
 	first := strings.Join(r.Reasons, "\n")

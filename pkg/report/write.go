@@ -49,7 +49,7 @@ func Write(dir string, r *Report, events []timeline.Event) error {
 	return errors.Join(failed...)
 }
 
-// writeFile replaces the file at path in one step. No token gets into it.
+// writeFile atomically replaces the file at path, with tokens redacted.
 func writeFile(path string, render func(*bytes.Buffer) error) error {
 	var b bytes.Buffer
 	if err := render(&b); err != nil {
@@ -100,8 +100,7 @@ func Link(artifactsDir, runID string) error {
 	return nil
 }
 
-// tidy returns a copy of r in stable order that any encoder can take: no nil
-// lists, and no number that JSON cannot hold.
+// tidy returns a sorted copy of r that any encoder accepts: it has no nil lists, NaNs or infinities.
 func tidy(r *Report) *Report {
 	t := *r
 	t.Schema = Schema
@@ -134,7 +133,7 @@ func tidy(r *Report) *Report {
 	return &t
 }
 
-// finite returns v, or 0 for what JSON has no number for.
+// finite returns v, or 0 if v is NaN or infinite.
 func finite(v float64) float64 {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return 0
@@ -149,12 +148,12 @@ func writeJSON(b *bytes.Buffer, r *Report) error {
 	return enc.Encode(r)
 }
 
-// vaultToken matches Vault's tokens, as they look since 1.10 and before. What comes before one may be an
-// escape, which ends in a letter or digit: JSON writes a new line as \n, and a terminal's colour ends in m.
+// vaultToken matches Vault tokens in the formats before and since 1.10. A token may follow an escape sequence that ends
+// in a letter or digit, such as \n in JSON or a terminal color code that ends in m.
 var vaultToken = regexp.MustCompile(`hv[sbr]\.[A-Za-z0-9_-]{16,}\b|(\\[bfnrt]|\\u[0-9a-fA-F]{4}|\[[0-9;]*m|\b)[sbr]\.[A-Za-z0-9]{24}\b`)
 
-// redact is the last fence before a file: what a check saw may quote an
-// answer of Vault, and no token may reach a report.
+// redact is the last safeguard before a file is written. A check's reason may quote a response from Vault, and no token
+// may reach a report.
 func redact(data []byte) []byte {
 	return vaultToken.ReplaceAll(data, []byte("$1(token redacted)"))
 }

@@ -103,7 +103,7 @@ func TestNumbersThatJSONCannotHold(t *testing.T) {
 		t.Errorf("measurements %v, want %v", got.Checks[0].Measurements, want)
 	}
 	if p := got.Faults[0].Phases; p.Elected != nil || p.Routed == nil {
-		t.Errorf("phases %+v, want routed alone", p)
+		t.Errorf("phases %+v, want only routed", p)
 	}
 	if !math.IsNaN(r.Checks[0].Seconds) || r.Faults[0].Phases.Elected == nil {
 		t.Error("writing changed the report itself")
@@ -163,7 +163,7 @@ func TestNoTokenIsWritten(t *testing.T) {
 	}
 }
 
-func TestWriteLeavesNothingHalf(t *testing.T) {
+func TestWriteLeavesNoPartialFiles(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, HTMLFile), 0o755); err != nil { // the page cannot be put there
 		t.Fatal(err)
@@ -213,15 +213,15 @@ func TestJUnit(t *testing.T) {
 	}
 }
 
-// Jenkins and others judge a run by that file alone.
-func TestJUnitIsGreenForWhatPassedAlone(t *testing.T) {
+// Jenkins and other CI systems evaluate a run only by this file.
+func TestJUnitIsGreenOnlyForAPassingRun(t *testing.T) {
 	good := check("ACT-01", Must, Passed)
 	for name, c := range map[string]struct {
 		report           Report
 		failures, errors int
 		says             string
 	}{
-		"certified":           {Report{Checks: []Check{good, check("ACT-10", Should, Skipped), notAsked(Skipped)}}, 0, 0, ""},
+		"certified":           {Report{Checks: []Check{good, check("ACT-10", Should, Skipped), inapplicableCheck(Skipped)}}, 0, 0, ""},
 		"an accepted finding": {Report{Ended: lastDay, Checks: []Check{good, check("ACT-02", Must, Failed)}, Accepted: accepted}, 0, 0, ""},
 		"chosen checks":       {Report{Checks: []Check{good, check("ACT-02", Must, Skipped)}, Chosen: []string{"ACT-01"}}, 0, 0, ""},
 		"lost writes":         {Report{Checks: []Check{good}, Faults: []Fault{{ID: "RES-01#1", Witness: "gone", AckedWritesLost: 3}}}, 1, 0, "lost 3 writes"},
@@ -245,8 +245,8 @@ func TestJUnitIsGreenForWhatPassedAlone(t *testing.T) {
 	}
 }
 
-// What was not asked of the target is neither skipped nor a gap, wherever a person reads it.
-func TestWhatIsNotApplicableIsShownAsThat(t *testing.T) {
+// Every output must show an inapplicable check as such, not as skipped or as a gap.
+func TestInapplicableChecksAreShownAsNotApplicable(t *testing.T) {
 	r := sampleReport()
 	r.Checks = slices.DeleteFunc(r.Checks, func(c Check) bool { return c.Status != Passed })
 	all := len(r.Checks)
