@@ -93,10 +93,10 @@ func TestAnnotationRestoresOnlyThePodPatchPermission(t *testing.T) {
 		before, now []rbacv1.PolicyRule
 		want        bool
 	}{
-		"what a run cut":          {[]rbacv1.PolicyRule{rule("get", "patch")}, []rbacv1.PolicyRule{rule("get")}, true},
+		"restricted by a run":     {[]rbacv1.PolicyRule{rule("get", "patch")}, []rbacv1.PolicyRule{rule("get")}, true},
 		"nothing left":            {[]rbacv1.PolicyRule{rule("patch")}, nil, true},
-		"another right":           {[]rbacv1.PolicyRule{rule("get", "patch", "delete")}, []rbacv1.PolicyRule{rule("get")}, false},
-		"every right":             {[]rbacv1.PolicyRule{rule("get", "patch"), rule("*")}, []rbacv1.PolicyRule{rule("get")}, false},
+		"another permission":      {[]rbacv1.PolicyRule{rule("get", "patch", "delete")}, []rbacv1.PolicyRule{rule("get")}, false},
+		"all permissions":         {[]rbacv1.PolicyRule{rule("get", "patch"), rule("*")}, []rbacv1.PolicyRule{rule("get")}, false},
 		"more than pods":          {[]rbacv1.PolicyRule{others}, nil, false},
 		"changed in the meantime": {[]rbacv1.PolicyRule{rule("get", "patch")}, []rbacv1.PolicyRule{rule("get", "patch", "list")}, false},
 	} {

@@ -36,12 +36,12 @@ func TestJournalSkipsOnlyCorruptLines(t *testing.T) {
 		text   string
 		broken int
 	}{
-		"cut at the end":        {whole("a") + whole("b") + `{"run":"r","ref":{"ki`, 1},
-		"cut in the middle":     {whole("a") + `{"run":"r","ref":{"ki` + "\n" + whole("b"), 1},
-		"garbage, at length":    {strings.Repeat("\x00", 1<<17) + "\n" + whole("a") + whole("b"), 1},
-		"an entry of nothing":   {whole("a") + `{"run":"r"}` + "\n" + whole("b"), 1},
-		"an empty line":         {whole("a") + "\n" + whole("b"), 0},
-		"whole without its end": {whole("a") + strings.TrimSpace(whole("b")), 0},
+		"cut at the end":         {whole("a") + whole("b") + `{"run":"r","ref":{"ki`, 1},
+		"cut in the middle":      {whole("a") + `{"run":"r","ref":{"ki` + "\n" + whole("b"), 1},
+		"garbage, at length":     {strings.Repeat("\x00", 1<<17) + "\n" + whole("a") + whole("b"), 1},
+		"an entry without a ref": {whole("a") + `{"run":"r"}` + "\n" + whole("b"), 1},
+		"an empty line":          {whole("a") + "\n" + whole("b"), 0},
+		"no final newline":       {whole("a") + strings.TrimSpace(whole("b")), 0},
 	} {
 		open, broken, err := Open(strings.NewReader(test.text))
 		if err != nil || len(open) != 2 || open[1].Ref.Name != "b" || len(broken) != test.broken {

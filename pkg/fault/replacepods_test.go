@@ -117,16 +117,16 @@ func TestPodsReplacedForAStuckPartition(t *testing.T) {
 		other bool     // Chaos Mesh has undone the side of the first pod
 		away  bool     // the data is stored outside the pods
 	}{
-		"cut off":              {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
-		"the node tells none":  {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
-		"connected again":      {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error()},
-		"on one side alone":    {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), other: true},
-		"on neither":           {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error(), other: true},
-		"the next one is away": {rules: hooked, ready: corev1.ConditionFalse, want: []string{"vault-0"}, says: "not Ready yet"},
-		"another one is away":  {rules: hooked, edit: justReplaced("vault-1"), ready: corev1.ConditionTrue, says: "until vault/vault-1 is Ready"},
-		"data in the pod":      {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, says: "has no PVC"},
-		"data elsewhere":       {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), away: true},
-		"no controller":        {rules: hooked, edit: func(p *corev1.Pod) { p.OwnerReferences = nil }, ready: corev1.ConditionTrue, says: "no controller"},
+		"cut off":                      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
+		"the node cannot be queried":   {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
+		"connected again":              {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error()},
+		"undone on one side only":      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), other: true},
+		"on neither":                   {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error(), other: true},
+		"the replacement is not Ready": {rules: hooked, ready: corev1.ConditionFalse, want: []string{"vault-0"}, says: "not Ready yet"},
+		"another pod is not Ready":     {rules: hooked, edit: justReplaced("vault-1"), ready: corev1.ConditionTrue, says: "until vault/vault-1 is Ready"},
+		"data in the pod":              {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, says: "has no PVC"},
+		"data elsewhere":               {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), away: true},
+		"no controller":                {rules: hooked, edit: func(p *corev1.Pod) { p.OwnerReferences = nil }, ready: corev1.ConditionTrue, says: "no controller"},
 	} {
 		env, cut := aCluster(t, c.rules, runningVault("vault-1"), runningVault("vault-2")), partitionOf("cut", "vault-0", "vault-1", "vault-2")
 		env.DataElsewhere = c.away

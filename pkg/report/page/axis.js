@@ -1,5 +1,5 @@
 "use strict";
-// What the time axis shows: the data, the part in view, and what is known
+// The state of the time axis: the data, the visible range, and the details of
 // about one instant. Times are milliseconds after chart.t0.
 const chart = JSON.parse(document.getElementById("chart")?.textContent || "null");
 const view = { from: 0, to: chart ? chart.span : 1, cursor: null, pick: null };
@@ -15,7 +15,7 @@ function zoom(at, factor) {
   look(at - (at - view.from) * factor, at + (view.to - at) * factor);
 }
 
-// lookAt shows a fault with what led up to it and what followed.
+// lookAt shows a fault with some time before and after it.
 function lookAt(id) {
   const fault = chart.faults.find(f => f.id === id);
   if (!fault) return look(0, chart.span);
@@ -35,7 +35,7 @@ function took(ms) {
   return ms < 999.5 ? Math.round(ms) + " ms" : (ms / 1000).toFixed(2) + " s";
 }
 
-// ops are the operations, unpacked: running totals of what was answered, the
+// ops are the unpacked operations: running totals of successes, the
 // slices in which operations failed, and quantiles of latency by level.
 const ops = chart && chart.ops ? unpack(chart.ops) : null;
 
@@ -50,8 +50,8 @@ function unpack(o) {
   return { n, width: o.width, upTo, bad, ms, levels, errors: o.errors, slowest: ms[levels.at(-1).max.reduce((a, b) => Math.max(a, b), 0)] };
 }
 
-// sum adds up the slices that begin in [from, to): what was answered, what
-// failed, the worst share of answers in one of them, an error.
+// sum aggregates the slices that begin in [from, to): successes, failures,
+// the lowest success ratio of any slice, and an error.
 function sum(from, to) {
   const s = { ok: 0, err: 0, worst: 1, why: -1 };
   if (!ops) return s;
@@ -68,7 +68,7 @@ function sum(from, to) {
   return s;
 }
 
-// latencyAt is that of the slice of a level in which t lies.
+// latencyAt returns the latency of the level's slice that contains t.
 function latencyAt(level, t) {
   const i = Math.floor(t / level.width);
   return { p50: ops.ms[level.p50[i] || 0], p99: ops.ms[level.p99[i] || 0], max: ops.ms[level.max[i] || 0] };

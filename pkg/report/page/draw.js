@@ -43,7 +43,7 @@ function write(g, text, x, y, colour, how = {}) {
   g.fillText(text, x, y);
 }
 
-// shorten cuts a text to a width; nothing is left when not even a word fits.
+// shorten truncates a text to a width, or returns nothing if no word fits.
 function shorten(g, text, width) {
   if (g.measureText(text).width <= width) return text;
   let n = text.length;
@@ -206,7 +206,7 @@ function drawBands(g) {
   }
 }
 
-// drawFlags names the faults above their bands: as much as fits before the next.
+// drawFlags labels the faults above their bands, truncated to fit before the next.
 function drawFlags(g) {
   const seen = inView();
   seen.forEach(({ fault, a }, i) => {
@@ -223,7 +223,7 @@ function drawFlags(g) {
 
 // drawMarks writes the milestones of a recovery once there is room for them.
 function drawMarks(g) {
-  if ((plan.w - plan.left - plan.right) * 1000 / (view.to - view.from) < 9) return; // pixels a second
+  if ((plan.w - plan.left - plan.right) * 1000 / (view.to - view.from) < 9) return; // pixels per second
   const seen = inView().flatMap(({ fault }) => (fault.marks || []).map(m => ({ x: xOf(m.at), at: m.at, text: m.name + " " + took(m.at - fault.from) })))
     .filter(m => m.at >= view.from && m.at <= view.to).sort((a, b) => a.x - b.x);
   g.setLineDash([3, 3]); g.strokeStyle = ink.fault; g.lineWidth = 1;
@@ -250,7 +250,7 @@ function drawClock(g) {
   const step = steps.find(s => width * s / span > (s < 1000 ? 92 : 78)) || steps.at(-1);
   const y = plan.bottom + plan.foot / 2 + 2;
   write(g, "UTC", plan.left - 8, y, ink.soft, { align: "right", size: 11 });
-  // Ticks stand on round times of the clock, not on round times of the run.
+  // Ticks are aligned to clock times, not to the run's start.
   for (let t = Math.ceil((view.from + chart.t0) / step) * step - chart.t0; t <= view.to; t += step) {
     const x = xOf(t);
     g.fillStyle = ink.line;

@@ -105,8 +105,8 @@ if (chart) {
   plot.addEventListener("dblclick", () => jump(""));
   plot.addEventListener("wheel", e => {
     const sideways = e.shiftKey || Math.abs(e.deltaX) > Math.abs(e.deltaY);
-    // A page that cannot be scrolled past a chart is a nuisance: the wheel
-    // zooms only when asked to.
+    // The wheel zooms only on request, so that users can still scroll the page
+    // past the chart.
     if (!sideways && !e.ctrlKey && !e.metaKey && document.activeElement !== plot) return;
     e.preventDefault();
     if (sideways) {
@@ -139,7 +139,7 @@ if (chart) {
     redraw();
   });
 
-  // The overview moves the part in view.
+  // The overview moves the visible range.
   let holding = false;
   const hold = e => {
     const t = (e.clientX - overview.getBoundingClientRect().left - plan.left) / (plan.w - plan.left - plan.right) * chart.span, half = (view.to - view.from) / 2;
