@@ -36,8 +36,7 @@ func unlessOthersOpen(ctx context.Context, r *conformance.Case, cut error) (stil
 	return nil, nil
 }
 
-// foreignPolicy names a kind of such policies that the cluster has some of, or has and may not be seen;
-// empty if there is none.
+// foreignPolicy returns a kind of such policies that exists in the cluster, or "" if there is none.
 func foreignPolicy(ctx context.Context, client kubernetes.Interface, namespace string) (string, error) {
 	groups, err := client.Discovery().ServerGroups()
 	if err != nil {
@@ -56,8 +55,6 @@ func foreignPolicy(ctx context.Context, client kubernetes.Interface, namespace s
 		switch {
 		case apierrors.IsNotFound(err):
 			continue
-		case apierrors.IsForbidden(err):
-			return kind, nil
 		case err != nil:
 			return "", fmt.Errorf("listing %s: %w", kind, err)
 		}

@@ -18,10 +18,10 @@ func TestForeignPolicy(t *testing.T) {
 		items  string
 		want   string
 	}{
-		"none is known":        {"apps", http.StatusOK, "{}", ""},
-		"none is there":        {"cilium.io", http.StatusOK, "", ""},
-		"one is there":         {"cilium.io", http.StatusOK, "{}", "ciliumnetworkpolicies.cilium.io"},
-		"they may not be seen": {"cilium.io", http.StatusForbidden, "", "ciliumnetworkpolicies.cilium.io"},
+		"none is known":     {"apps", http.StatusOK, "{}", ""},
+		"none is there":     {"cilium.io", http.StatusOK, "", ""},
+		"one is there":      {"cilium.io", http.StatusOK, "{}", "ciliumnetworkpolicies.cilium.io"},
+		"listing is denied": {"cilium.io", http.StatusForbidden, "", ""},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
@@ -41,7 +41,7 @@ func TestForeignPolicy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := foreignPolicy(t.Context(), client, "vault"); err != nil || got != c.want {
+		if got, err := foreignPolicy(t.Context(), client, "vault"); (err == nil) != (c.status == http.StatusOK) || got != c.want {
 			t.Errorf("%s: %q (%v), want %q", name, got, err, c.want)
 		}
 		server.Close()

@@ -72,13 +72,9 @@ func apiServer(ctx context.Context, t *target.Target, published bool) ([]endpoin
 	return endpoints, nil
 }
 
-// endpointsOf are the addresses behind a Service, by which policies know it; none if they may not be
-// listed.
+// endpointsOf returns the addresses behind a Service, which are what NetworkPolicies match.
 func endpointsOf(ctx context.Context, t *target.Target, service *corev1.Service) (addresses []string, err error) {
 	list, err := t.Client.DiscoveryV1().EndpointSlices(service.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + service.Name})
-	if apierrors.IsForbidden(err) {
-		return nil, nil
-	}
 	if err != nil {
 		return nil, fmt.Errorf("listing the endpoints of Service %s/%s: %w", service.Namespace, service.Name, err)
 	}

@@ -91,7 +91,7 @@ func (s surroundings) anyMeans(peers []networkingv1.NetworkPolicyPeer, pod label
 		if err != nil {
 			return false, err
 		}
-		if pods && (namespace || s.namespace == nil) {
+		if pods && namespace {
 			return true, nil
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -32,7 +31,7 @@ type surroundings struct {
 	own      labels.Selector // of the StatefulSet
 	// active is the label of the active pod.
 	active string
-	// namespace has the labels of Vault's own; nil if it may not be read.
+	// namespace has the labels of Vault's namespace.
 	namespace labels.Set
 }
 
@@ -56,13 +55,10 @@ func survey(ctx context.Context, t *target.Target) (surroundings, error) {
 	}
 	s.policies, s.services, s.budgets = policies.Items, services.Items, budgets.Items
 	namespace, err := t.Client.CoreV1().Namespaces().Get(ctx, t.Namespace, metav1.GetOptions{})
-	switch {
-	case apierrors.IsForbidden(err):
-	case err != nil:
+	if err != nil {
 		return s, fmt.Errorf("reading namespace %s: %w", t.Namespace, err)
-	default:
-		s.namespace = namespace.Labels
 	}
+	s.namespace = namespace.Labels
 	return s, nil
 }
 

@@ -117,6 +117,10 @@ func allRedirect(ctx context.Context, r *conformance.Case, doors []ingress.Door,
 				if errors.Is(err, ingress.ErrNotDialed) { // its DNS record has changed since it was verified
 					return asked, r.CannotTell(fmt.Errorf("%s was not checked: %w", through(d, e), err))
 				}
+				// A firewall may drop connections to a public address, but a port-forward bypasses it.
+				if len(d.Pods) > 0 && isUnreachable(err) && !isRefused(err) {
+					return asked, r.CannotTell(fmt.Errorf("sending plain HTTP to %s: %w", through(d, e), err))
+				}
 				if err != nil {
 					r.Note("%s does not accept plain HTTP: %v", through(d, e), err)
 					continue
@@ -150,7 +154,7 @@ func askPlain(ctx context.Context, to dial, method, host, token string) (answer,
 	defer cancel()
 	conn, err := to(ctx)
 	if err != nil {
-		return answer{}, err
+		return answer{}, &unreachable{err}
 	}
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(lookTimeout)); err != nil {

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -39,14 +40,16 @@ type cluster struct {
 	// user reports whether the kubeconfig user has a permission. If it is nil, the user has all.
 	user func(target.Permission) bool
 
+	passedThrough atomic.Int64 // handshakes that the ingress passed to Vault
+
 	state   sync.Mutex
-	created map[string][]byte // the test pods of checks, by name
+	created map[string]*corev1.Pod // the test pods of checks, by name
 	conns   map[net.Conn]bool
 }
 
 // start serves the deployment until the test ends.
 func (d *deployment) start() *cluster {
-	c := &cluster{deployment: d, stored: d.objects(), created: map[string][]byte{}, conns: map[net.Conn]bool{}}
+	c := &cluster{deployment: d, stored: d.objects(), created: map[string]*corev1.Pod{}, conns: map[net.Conn]bool{}}
 	c.arm(injection{})
 	d.t.Cleanup(c.disconnect)
 	return c
@@ -157,13 +160,19 @@ func (c *cluster) serveAPI(r *http.Request, body []byte) ([]byte, error) {
 	case p.Resource == "":
 		return nil, apierrors.NewNotFound(resource, r.URL.Path)
 	case p.Verb == "create" && p.Resource == "pods":
-		return c.createPod(decode[corev1.Pod](body))
+		return c.createPod(decode[corev1.Pod](body), p.Namespace)
+	case p.Verb == "create": // checks do not read it back
+		return body, nil
 	case p.Verb == "delete":
 		return []byte(`{}`), nil
 	case p.Verb == "list":
 		return c.list(r, schema.GroupVersion{Group: p.Group, Version: p.version}, resource, p.Namespace)
 	case p.Verb != "get":
 		return nil, apierrors.NewMethodNotSupported(resource, r.Method)
+	case c.testPod(p.name) != nil && p.Subresource == "log":
+		return c.proberLog(c.testPod(p.name)), nil
+	case c.testPod(p.name) != nil:
+		return json.Marshal(c.testPod(p.name))
 	case p.Subresource == "log":
 		return []byte(cmp.Or(c.logs[p.name+"/"+r.URL.Query().Get("container")], ago(day)+` {"msg":"state serving"}`) + "\n"), nil
 	}
@@ -175,11 +184,6 @@ func (c *cluster) serveAPI(r *http.Request, body []byte) ([]byte, error) {
 			}
 			return o.json, nil
 		}
-	}
-	c.state.Lock()
-	defer c.state.Unlock()
-	if created := c.created[p.name]; created != nil {
-		return created, nil
 	}
 	return nil, apierrors.NewNotFound(resource, p.name)
 }
@@ -230,22 +234,4 @@ func (c *cluster) allows(a *authorizationv1.ResourceAttributes) bool {
 	}
 	ownPod := a.Resource == "pods" && a.Subresource == "" && strings.HasPrefix(a.Name, "vault-")
 	return a.Resource == "tokenreviews" || ownPod && (a.Verb == "get" || a.Verb == "patch")
-}
-
-// createPod admits and schedules a pod. Every node has a Vault pod, so one with anti-affinity stays pending.
-func (c *cluster) createPod(p corev1.Pod) ([]byte, error) {
-	if !c.admits(&p) {
-		return nil, apierrors.NewForbidden(corev1.Resource("pods"), p.Name, errors.New(`violates PodSecurity "restricted:latest"`))
-	}
-	if p.Spec.Affinity != nil && p.Spec.Affinity.PodAntiAffinity != nil {
-		p.Status.Conditions = []corev1.PodCondition{{
-			Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "3 nodes didn't match pod anti-affinity rules",
-		}}
-	} else {
-		p.Spec.NodeName = "node-0"
-	}
-	c.state.Lock()
-	defer c.state.Unlock()
-	c.created[p.Name] = must(json.Marshal(p))
-	return c.created[p.Name], nil
 }

@@ -71,6 +71,13 @@ var defects = []defect{
 	{check: "ISO-04", name: "hostNetwork is admitted", introduce: func(d *deployment) {
 		d.admits = func(p *corev1.Pod) bool { return p.Spec.HostNetwork || restricted(p) }
 	}},
+	{check: "ISO-05", name: "any pod reaches the cluster port", introduce: func(d *deployment) { d.connects["default 192.0.2.12:8201"] = true }},
+	{check: "ISO-06", name: "Vault reaches other pods", introduce: func(d *deployment) { d.connects["vault "+testPodIP+":8080"] = true }},
+	{check: "ISO-06", name: "Vault cannot reach a peer", introduce: func(d *deployment) {
+		d.replace("    - to: [{podSelector: {matchLabels: {app: vault}}}]\n", "")
+		d.add(`{apiVersion: cilium.io/v2, kind: CiliumNetworkPolicy, metadata: {name: unrelated, namespace: default}}`)
+		d.connects["vault 192.0.2.12:8201"] = false
+	}},
 	{check: "ISO-07", name: "Vault can read a Secret", introduce: func(d *deployment) {
 		d.add(`{apiVersion: v1, kind: Secret, metadata: {name: database}}`)
 		d.permissions["get secrets database"] = true
@@ -189,6 +196,7 @@ var defects = []defect{
 			return d.otherCA
 		}
 	}},
+	{check: "TLS-04", name: "the ingress serves plain HTTP", introduce: func(d *deployment) { d.plainStatus = 200 }},
 	{check: "TLS-05", name: "a pod serves plaintext", introduce: func(d *deployment) { d.pods[2].listener = nil }},
 	{check: "TLS-05", name: "a second listener serves plaintext", introduce: func(d *deployment) {
 		d.replaceData(sanitized, `"listeners":[`, `"listeners":[{"type":"tcp","config":{"address":"127.0.0.1:8100","tls_disable":true}},`)
@@ -215,8 +223,6 @@ var exclusions = map[string]string{
 	"restarts a pod or seals Vault, and observes the recovery":    "BOOT-04 BOOT-05 BOOT-15 BOOT-16 REH-01 REH-02 REH-03 REH-05",
 	"evaluates the restarts, faults or files of an entire run":    "OPS-04 OPS-07 REH-04 REH-06 RES-10",
 	"runs the sidecar or Vault in test pods":                      "BOOT-02 BOOT-03 BOOT-14",
-	"needs test pods and a CNI that enforces NetworkPolicies":     "ISO-05 ISO-06",
-	"captures packets in the Vault pods":                          "TLS-04",
 	"needs a real Vault, which generates a root token":            "BOOT-10",
 	"needs a real Vault, which writes the audit log":              "OPS-02",
 	"opens its own gRPC connections to the key store's IAM API":   "BOOT-13",

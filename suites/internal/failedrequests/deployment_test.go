@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -50,6 +51,11 @@ type deployment struct {
 	// ingressCertificate is what the ingress controller presents for a server name. If it is nil, the controller
 	// passes TLS through.
 	ingressCertificate func(serverName string) *tls.Certificate
+	// connects overrides whether test pods reach an address, by "NAMESPACE ADDRESS". By default, they reach those that
+	// they should.
+	connects map[string]bool
+	// plainStatus is the status with which the ingress responds to plain HTTP.
+	plainStatus int
 	// webStatus is the status with which the application web responds.
 	webStatus int
 	// tokenPaths is the prefix of the paths that a valid token may use.
@@ -86,7 +92,8 @@ type version struct {
 
 func healthy(t *testing.T) *deployment {
 	d := &deployment{
-		t: t, data: healthyData(), logs: map[string]string{}, permissions: map[string]bool{}, admits: restricted, webStatus: 200,
+		t: t, data: healthyData(), logs: map[string]string{}, permissions: map[string]bool{}, admits: restricted,
+		connects: map[string]bool{}, plainStatus: http.StatusPermanentRedirect, webStatus: http.StatusOK,
 		file: target.File{Probes: []target.FileProbe{{Name: "web", HTTP: &target.FileHTTP{URL: "http://web.vault.svc:8080/"}}}},
 	}
 	for _, name := range []string{"../lint/testdata/vault.yaml", "testdata/cluster.yaml"} {
@@ -101,6 +108,12 @@ func healthy(t *testing.T) *deployment {
         leader_ca_cert_file = "/vault/tls/ca.crt"
       }`)
 	d.replace("          env:\n", "          env:\n            - {name: VAULT_RAFT_NODE_ID, valueFrom: {fieldRef: {fieldPath: metadata.name}}}\n")
+	// A test pod needs the labels that the NetworkPolicy selects, without being selected by a Service or the budget.
+	d.manifests = strings.NewReplacer(
+		"selector: {app: vault", "selector: {component: server, app: vault",
+		"selector: {matchLabels: {app: vault", "selector: {matchLabels: {component: server, app: vault",
+		"labels: {app: vault", "labels: {component: server, app: vault",
+	).Replace(d.manifests)
 	d.ingressCertificate = func(serverName string) *tls.Certificate {
 		if serverName == publicHost {
 			return nil

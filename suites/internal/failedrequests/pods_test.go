@@ -76,12 +76,15 @@ func (c *cluster) DialPod(_ context.Context, inNamespace, name string, port int)
 		config, handle = p.listener, c.sidecar(p)
 	case address == "web:8080":
 		handle = func(*http.Request, []byte) (int, string) { return c.webStatus, "" }
+	case address == "traefik:8000":
+		handle = func(*http.Request, []byte) (int, string) { return c.plainStatus, "" }
 	case address == "traefik:8443":
 		handle = func(*http.Request, []byte) (int, string) { return http.StatusNotFound, "" }
 		config = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			if own := c.ingressCertificate(hello.ServerName); own != nil {
 				return listener(own), nil
 			}
+			c.passedThrough.Add(1)
 			return c.pods[0].listener, nil
 		}}
 	default:
@@ -122,6 +125,9 @@ func (c *cluster) serveHTTP(conn net.Conn, address string, handle handler) {
 		response := http.Response{
 			StatusCode: status, ProtoMajor: 1, ProtoMinor: 1, ContentLength: int64(len(text)), Body: io.NopCloser(strings.NewReader(text)),
 			Header: http.Header{"Content-Type": {"application/json"}, "Strict-Transport-Security": {"max-age=31536000"}},
+		}
+		if status == http.StatusPermanentRedirect {
+			response.Header.Set("Location", "https://"+r.Host+r.URL.RequestURI())
 		}
 		var wire bytes.Buffer
 		_ = response.Write(&wire) // to memory
