@@ -86,7 +86,7 @@ type Result struct {
 	// Events holds the state changes of the entire run up to End, and the operations of this trial.
 	Events []timeline.Event
 
-	// deducted is what atBest has taken off the outage because the machine was overloaded.
+	// deducted is the time that atBest subtracted from the outage because the machine was overloaded.
 	deducted time.Duration
 }
 
