@@ -1,6 +1,6 @@
-# The positive control of TEN-05: it writes what it is given into state, plan and log, as a
-# module does that is given a secret. What is searched for in tenants' workspaces has to be
-# found in this one's.
+# The positive control of TEN-05: it writes its input to the state, the plan and the log, like a
+# module that is given a secret. The search that runs on the tenants' workspaces must find the
+# canaries in this one.
 variable "canaries" {
   type = map(string)
 }
