@@ -1,6 +1,6 @@
-// Package rehearsal does gently, and before any fault, what faults take for granted: a pod that
-// restarts comes back, one without data gets it from the others, and any pod can take over. What a
-// running Vault does not show, its next start will.
+// Package rehearsal verifies, with graceful operations and before any fault, what the faults assume: a restarted pod
+// recovers, a pod without data replicates it from the others, and any pod can take over. This reveals problems that
+// appear only at Vault's next start.
 // Not intended for use outside vaultproof.
 package rehearsal
 

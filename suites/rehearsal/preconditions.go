@@ -12,14 +12,14 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
-// calm returns the states of a Vault that can spare a standby. Its error is the check's verdict, and
-// nothing was touched then.
-func calm(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
+// checkPreconditions returns the pod states if Vault can safely lose a standby. It changes nothing, and its error is
+// the check's result.
+func checkPreconditions(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
 	_, unsealErr := r.Target.Unsealer(ctx)
 	if errors.Is(unsealErr, target.ErrNoUnsealer) {
 		return nil, r.Skip("a restart could leave Vault sealed: %v", unsealErr)
 	}
-	states, err := whole(ctx, r)
+	states, err := waitHealthy(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -40,8 +40,8 @@ func calm(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
 	return states, canSpare(ctx, r, states)
 }
 
-// whole waits until Vault is. A pod that never starts is a finding of its own: waiting does not help.
-func whole(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
+// waitHealthy waits until Vault is healthy. A crash-looping pod is a failure, because waiting does not help.
+func waitHealthy(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
 	crashing := standby.Crashing(ctx, r.Target)
 	if crashing == nil {
 		states, err := trial.WaitHealthy(ctx, r.Target)
@@ -55,21 +55,21 @@ func whole(ctx context.Context, r *conformance.Case) ([]target.PodState, error) 
 	return nil, fmt.Errorf("%w; no pod was restarted", crashing)
 }
 
-// standbysOf are the pods that are not active, the last one first, as a rolling update goes.
+// standbysOf returns the pods that are not active, last pod first, as in a rolling update.
 func standbysOf(states []target.PodState) []target.PodState {
 	standbys := slices.DeleteFunc(slices.Clone(states), func(s target.PodState) bool { return s.IsSelf })
 	slices.Reverse(standbys)
 	return standbys
 }
 
-// canSpare makes sure that raft has a majority without one of the pods.
+// canSpare verifies that raft keeps quorum without one of the pods.
 func canSpare(ctx context.Context, r *conformance.Case, states []target.PodState) error {
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
 		return r.CannotTell(err)
 	}
 	if !traits.Raft() {
-		return nil // who may go is up to the storage
+		return nil // with other storage, quorum does not depend on the Vault pods
 	}
 	var pods []string
 	for _, s := range states {
@@ -82,7 +82,7 @@ func canSpare(ctx context.Context, r *conformance.Case, states []target.PodState
 	return err
 }
 
-// majorityWithout judges whether raft has a majority while one of the pods is away.
+// majorityWithout checks that raft has a majority while one of the pods is down.
 func majorityWithout(servers []target.RaftServer, pods []string) error {
 	voters, named := 0, 0
 	for _, s := range servers {
@@ -95,7 +95,7 @@ func majorityWithout(servers []target.RaftServer, pods []string) error {
 		}
 	}
 	here := named
-	if named == 0 { // raft knows its servers by other names
+	if named == 0 { // the raft node IDs are not the pod names
 		here = min(voters, len(pods))
 	}
 	majority := voters/2 + 1

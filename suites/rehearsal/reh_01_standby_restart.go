@@ -17,7 +17,7 @@ var reh01 = conformance.Check{
 	Assertion: "each standby recovers from a graceful restart: it starts, rejoins the cluster, is unsealed and connects to the active pod",
 	Source:    "hashicorp/vault#14833, #28626 and #31634: credentials, data and settings that are needed only at startup",
 	Observe:   "deletes one standby at a time with its grace period and reads sys/health (ha_connection_healthy) on every pod; if a standby does not recover, reads its container statuses and Vault's log and restarts no other pod. Skips the standby whose volume REH-02 replaces",
-	Timeout:   time.Hour, // for many pods; each has its own
+	Timeout:   time.Hour, // covers many pods; each has its own timeout
 	Restarts:  "deletes each standby in turn",
 	Duration:  22 * time.Second,
 	Remediation: conformance.Remediation{
@@ -29,13 +29,13 @@ var reh01 = conformance.Check{
 }
 
 var _ = conformance.It(reh01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	states, err := calm(ctx, r)
+	states, err := checkPreconditions(ctx, r)
 	if err != nil {
 		return err
 	}
 	standbys := standbysOf(states)
 	if len(standbys) > 1 && r.Runs(reh02.ID) {
-		// With an empty volume it shows as much: nobody will read its old data again.
+		// A restart with an empty volume proves as much, because the old data is never read again.
 		if _, why, err := replaceable(ctx, r, standbys[0].Pod); err == nil && why == "" {
 			r.Note("%s is restarted by %s", standbys[0].Pod.Name, reh02.ID)
 			standbys = standbys[1:]
@@ -59,10 +59,10 @@ var _ = conformance.It(reh01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return err
 })
 
-// errNoneRestarted means that the rehearsal shows nothing.
+// errNoneRestarted means that the rehearsal produced no evidence.
 var errNoneRestarted = errors.New("no standby was restarted: each one became active before its turn")
 
-// inTurn restarts one standby after the other, and none after the first that does not come back.
+// inTurn restarts the standbys one at a time, and stops at the first that does not recover.
 func inTurn(standbys []target.PodState, restart func(target.PodState) (done bool, err error)) (back int, err error) {
 	for _, s := range standbys {
 		done, err := restart(s)

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// vault are the states of a Vault with n pods, the first of which is active.
+// vault returns the states of a Vault with n pods, the first of which is active.
 func vault(n int) (states []target.PodState) {
 	for i := range n {
 		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("vault-%d", i)}}
@@ -22,8 +22,8 @@ func vault(n int) (states []target.PodState) {
 	return states
 }
 
-// A pod that did not come back is an outage of one; the next one would cost the quorum.
-func TestTheFirstStandbyThatStaysAwayIsTheLast(t *testing.T) {
+// After one pod fails to recover, restarting another would lose quorum.
+func TestRestartsStopAtTheFirstFailure(t *testing.T) {
 	crash := errors.New("standby vault-3 is not back")
 	var restarted []string
 	back, err := inTurn(standbysOf(vault(5)), func(s target.PodState) (bool, error) {
@@ -39,16 +39,16 @@ func TestTheFirstStandbyThatStaysAwayIsTheLast(t *testing.T) {
 	if want := []string{"vault-4", "vault-3"}; !slices.Equal(restarted, want) {
 		t.Errorf("restarted were %v, want %v", restarted, want)
 	}
-	became := func(s target.PodState) (bool, error) { return s.Pod.Name != "vault-1", nil } // the active one meanwhile
+	became := func(s target.PodState) (bool, error) { return s.Pod.Name != "vault-1", nil } // vault-1 has become active
 	if back, err := inTurn(standbysOf(vault(3)), became); back != 1 || err != nil {
 		t.Errorf("%d came back (%v), want the one that was restarted", back, err)
 	}
 	if _, err := inTurn(standbysOf(vault(2)), became); !errors.Is(err, errNoneRestarted) {
-		t.Errorf("%v, where nothing was restarted", err)
+		t.Errorf("got %v, want errNoneRestarted", err)
 	}
 }
 
-func TestNothingIsRestartedThatRaftCannotSpare(t *testing.T) {
+func TestNoRestartThatWouldLoseQuorum(t *testing.T) {
 	of := func(form string, voters, others int) (servers []target.RaftServer) {
 		for i := range voters + others {
 			servers = append(servers, target.RaftServer{ID: fmt.Sprintf(form, i), Voter: i < voters})
@@ -62,7 +62,7 @@ func TestNothingIsRestartedThatRaftCannotSpare(t *testing.T) {
 	}{
 		"three":                {of("vault-%d", 3, 0), 3, true},
 		"five":                 {of("vault-%d", 5, 0), 5, true},
-		"non-voters beside":    {of("vault-%d", 3, 3), 6, true},
+		"with non-voters":      {of("vault-%d", 3, 3), 6, true},
 		"by other names":       {of("node-%d", 3, 0), 3, true},
 		"two":                  {of("vault-%d", 2, 0), 2, false},
 		"scaled down to three": {of("vault-%d", 5, 0), 3, false}, // two are dead: the next loss is an outage

@@ -19,7 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
-// copiedWithin is how long an empty standby may take: it gets all data over the network.
+// copiedWithin is how long an empty standby may take to replicate all data over the network.
 const copiedWithin = 15 * time.Minute
 
 var reh02 = conformance.Check{
@@ -39,11 +39,11 @@ var reh02 = conformance.Check{
 }
 
 var _ = conformance.It(reh02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	states, err := calm(ctx, r)
+	states, err := checkPreconditions(ctx, r)
 	if err != nil {
 		return err
 	}
-	pod := standbysOf(states)[0].Pod // never the first one if there is a choice: many a sidecar initialises an empty Vault there
+	pod := standbysOf(states)[0].Pod // avoid the first pod if possible: many sidecars initialize an empty Vault there
 	claim, why, err := replaceable(ctx, r, pod)
 	if err != nil {
 		return r.CannotTell(err)
@@ -64,22 +64,22 @@ var _ = conformance.It(reh02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	return voteAsBefore(before, after)
+	return checkVotersUnchanged(before, after)
 })
 
-// replaceable finds the claim of a pod's raft data, and says why it must stay; empty if it need not.
+// replaceable returns the PVC with a pod's raft data, and why it must not be replaced, or "" if it may be.
 func replaceable(ctx context.Context, r *conformance.Case, pod corev1.Pod) (claim *corev1.PersistentVolumeClaim, why string, err error) {
 	if claim, err = dataClaim(ctx, r.Target, pod); err != nil {
 		return nil, "", err
 	}
-	if why := keep(claim, r.MayReplaceVolume()); why != "" {
+	if why := whyKeepClaim(claim, r.MayReplaceVolume()); why != "" {
 		return claim, why, nil
 	}
 	volume, err := volumeOf(ctx, r.Target, claim)
 	if err != nil {
 		return nil, "", err
 	}
-	if why := spare(volume, r.MayReplaceVolume()); why != "" {
+	if why := whyKeepVolume(volume, r.MayReplaceVolume()); why != "" {
 		return claim, why, nil
 	}
 	missing, err := r.Target.Missing(ctx, []target.Permission{{Verb: "delete", Resource: "persistentvolumeclaims", Namespace: r.Target.Namespace}})
@@ -89,7 +89,7 @@ func replaceable(ctx context.Context, r *conformance.Case, pod corev1.Pod) (clai
 	return claim, why, err
 }
 
-// volumeOf is the volume of a claim; nil if the user of the kubeconfig may not read it.
+// volumeOf returns a claim's PersistentVolume, or nil if the kubeconfig user may not read it.
 func volumeOf(ctx context.Context, t *target.Target, claim *corev1.PersistentVolumeClaim) (*corev1.PersistentVolume, error) {
 	volume, err := t.Client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	if apierrors.IsForbidden(err) {
@@ -101,7 +101,7 @@ func volumeOf(ctx context.Context, t *target.Target, claim *corev1.PersistentVol
 	return volume, nil
 }
 
-// dataClaim is the claim of the volume that has a pod's raft data.
+// dataClaim returns the PVC that holds a pod's raft data.
 func dataClaim(ctx context.Context, t *target.Target, pod corev1.Pod) (*corev1.PersistentVolumeClaim, error) {
 	files, err := t.ConfigFiles(ctx)
 	if err != nil {
@@ -118,8 +118,7 @@ func dataClaim(ctx context.Context, t *target.Target, pod corev1.Pod) (*corev1.P
 	return claim, nil
 }
 
-// claimOf names the claim behind a path. Where the path is not known it is the only claim that the
-// container has.
+// claimOf returns the name of the PVC mounted at a path. If the path is unknown, the container must mount exactly one.
 func claimOf(spec corev1.PodSpec, container, path string) (string, error) {
 	if path != "" {
 		volume := target.VolumeAt(spec, container, path)
@@ -140,16 +139,16 @@ func claimOf(spec corev1.PodSpec, container, path string) (string, error) {
 	return claims[0], nil
 }
 
-// provisioner is the annotation of a claim whose volume a program made, and would make again.
+// provisioner is the annotation on a claim whose volume was dynamically provisioned, and so would be recreated.
 const provisioner = "volume.kubernetes.io/storage-provisioner"
 
-// keep says why a claim must not be deleted; empty if it may.
-func keep(claim *corev1.PersistentVolumeClaim, told bool) string {
+// whyKeepClaim returns why a claim must not be deleted, or "" if it may be.
+func whyKeepClaim(claim *corev1.PersistentVolumeClaim, allowed bool) string {
 	maker := claim.Annotations[provisioner]
 	switch {
 	case maker == "" || maker == "kubernetes.io/no-provisioner":
 		return "it would not be recreated (PersistentVolumeClaim " + claim.Name + " has no provisioner)"
-	case !told && claim.Labels[target.ManagedBy] != target.ManagedByValue:
+	case !allowed && claim.Labels[target.ManagedBy] != target.ManagedByValue:
 		return "this Vault was not deployed by vaultproof, and --replace-volume is not set"
 	default:
 		return ""
@@ -160,15 +159,15 @@ func retained(volume *corev1.PersistentVolume) bool {
 	return volume != nil && volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
 }
 
-// spare says why a volume must not lose its claim; empty if it may.
-func spare(volume *corev1.PersistentVolume, told bool) string {
-	if told || !retained(volume) {
+// whyKeepVolume returns why a volume's claim must not be deleted, or "" if it may be.
+func whyKeepVolume(volume *corev1.PersistentVolume, allowed bool) string {
+	if allowed || !retained(volume) {
 		return ""
 	}
 	return "every run would leave a disk behind (the reclaim policy of PersistentVolume " + volume.Name + " is Retain), and --replace-volume is not set"
 }
 
-// left says what stays of a volume without its claim; empty if nothing does.
+// left describes what remains of a volume after its claim is deleted, or returns "" if nothing does.
 func left(volume *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) string {
 	switch {
 	case volume == nil:
@@ -180,8 +179,8 @@ func left(volume *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) 
 	}
 }
 
-// replaceVolume has a standby start with an empty volume, and waits until it is back. The report names what
-// is left of the former one.
+// replaceVolume restarts a standby with an empty volume and waits until it recovers. It adds a remark if the old
+// volume remains.
 func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, claim *corev1.PersistentVolumeClaim) error {
 	volume, err := volumeOf(ctx, r.Target, claim)
 	if err != nil {
@@ -189,8 +188,8 @@ func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, cla
 	}
 	defer trial.Disturb(r, "standby "+pod.Name+" is restarted with an empty volume")()
 	claims := r.Target.Client.CoreV1().PersistentVolumeClaims(claim.Namespace)
-	// Kubernetes keeps the claim until the pod is gone, and the StatefulSet makes another for the next
-	// one. The pod goes first: a run that dies in between has only restarted it.
+	// Kubernetes keeps the claim until the pod is gone, and the StatefulSet creates a new one for the replacement.
+	// Delete the pod first, so that a run that is killed in between has only restarted it.
 	err = standby.Replace(ctx, r, pod.Name, func() error {
 		err := claims.Delete(ctx, claim.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &claim.UID}})
 		if err != nil {
@@ -217,8 +216,8 @@ func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, cla
 	return nil
 }
 
-// voteAsBefore judges raft's configuration after one of its servers began anew.
-func voteAsBefore(before, after []target.RaftServer) error {
+// checkVotersUnchanged compares the raft configuration before and after a server's volume was replaced.
+func checkVotersUnchanged(before, after []target.RaftServer) error {
 	var wrong []error
 	for _, s := range before {
 		i := slices.IndexFunc(after, func(now target.RaftServer) bool { return now.ID == s.ID })

@@ -15,29 +15,29 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestWhoseVolumeIsReplaced(t *testing.T) {
+func TestWhichClaimsMayBeDeleted(t *testing.T) {
 	made := map[string]string{provisioner: "pd.csi.storage.gke.io"}
 	ours := map[string]string{target.ManagedBy: target.ManagedByValue}
 	for name, c := range map[string]struct {
 		annotations, labels map[string]string
-		told                bool
-		want                string // "" means that it is
+		allowed             bool
+		want                string // "" if the claim may be deleted
 	}{
 		"ours":                    {made, ours, false, ""},
-		"somebody else's":         {made, nil, false, "not deployed by vaultproof"},
-		"somebody else's, told":   {made, nil, true, ""},
+		"foreign":                 {made, nil, false, "not deployed by vaultproof"},
+		"foreign, allowed":        {made, nil, true, ""},
 		"made by hand":            {nil, ours, true, "no provisioner"},
 		"made by hand, by a name": {map[string]string{provisioner: "kubernetes.io/no-provisioner"}, ours, true, "no provisioner"},
 	} {
 		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-vault-2", Annotations: c.annotations, Labels: c.labels}}
-		if got := keep(claim, c.told); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if got := whyKeepClaim(claim, c.allowed); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }
 
-// Who has disks retained learns which one is left, also if that cannot be seen.
-func TestWhatIsLeftOfAVolume(t *testing.T) {
+// With the Retain policy, the report names the remaining volume, even if the policy cannot be read.
+func TestRetainedVolumeIsReported(t *testing.T) {
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-vault-2", Namespace: "vault"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pvc-1"}}
 	volumeWith := func(policy corev1.PersistentVolumeReclaimPolicy) corev1.PersistentVolume {
 		return corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pvc-1"}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeReclaimPolicy: policy}}
@@ -75,8 +75,8 @@ func TestWhatIsLeftOfAVolume(t *testing.T) {
 		if got := left(volume, claim); err != nil || !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q (%v), want %q", name, got, err, c.want)
 		}
-		if why := spare(volume, false); strings.Contains(why, "pvc-1 is Retain") != (name == "retained") || spare(volume, true) != "" {
-			t.Errorf("%s: it is spared since %q, want only one that would stay, and only if nobody allowed it", name, why)
+		if why := whyKeepVolume(volume, false); strings.Contains(why, "pvc-1 is Retain") != (name == "retained") || whyKeepVolume(volume, true) != "" {
+			t.Errorf("%s: got the reason %q, want one only for a retained volume without --replace-volume", name, why)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestClaimOfRaftsData(t *testing.T) {
 	}
 }
 
-func TestVoteAsBefore(t *testing.T) {
+func TestCheckVotersUnchanged(t *testing.T) {
 	before := []target.RaftServer{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: false}}
 	for want, after := range map[string][]target.RaftServer{
 		"":                                  {{ID: "c", Voter: false}, {ID: "a", Voter: true}, {ID: "b", Voter: true}},
@@ -112,7 +112,7 @@ func TestVoteAsBefore(t *testing.T) {
 		"joined with a different node ID":   {{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: false}, {ID: "d", Voter: true}},
 		"a was a voter before its volume w": {{ID: "a", Voter: false}, {ID: "b", Voter: true}, {ID: "c", Voter: true}},
 	} {
-		err := voteAsBefore(before, after)
+		err := checkVotersUnchanged(before, after)
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

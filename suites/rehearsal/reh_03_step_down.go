@@ -18,14 +18,13 @@ import (
 )
 
 const (
-	// asleep is how long a Vault that stepped down does not become active again
-	// (manualStepDownSleepPeriod in vault/core.go), and a little more. If raft chose it before
-	// that, nobody would serve clients.
-	asleep = 10500 * time.Millisecond
-	// takeOver is how long another pod may take to become active: raft elects in seconds, and one
-	// that nobody follows leaves it to the old one after asleep.
+	// stepDownSleep is slightly longer than the time for which a Vault that stepped down refuses to become active
+	// (manualStepDownSleepPeriod in vault/core.go). If raft elected it sooner, no pod would serve clients.
+	stepDownSleep = 10500 * time.Millisecond
+	// takeOver is how long another pod may take to become active. Raft elects within seconds, and if no other pod
+	// takes over, the old one resumes after stepDownSleep.
 	takeOver = 30 * time.Second
-	// settled is how long the others may take to find the new active pod.
+	// settled is how long the other pods may take to connect to the new active pod.
 	settled = time.Minute
 )
 
@@ -46,7 +45,7 @@ var reh03 = conformance.Check{
 }
 
 var _ = conformance.It(reh03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	states, err := calm(ctx, r)
+	states, err := checkPreconditions(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -60,7 +59,7 @@ var _ = conformance.It(reh03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var slowest time.Duration
 	var last time.Time
 	led, err := round(active.Pod.Name, len(states), func(from string) (string, error) {
-		if err := pause(ctx, time.Until(last.Add(asleep))); err != nil {
+		if err := pause(ctx, time.Until(last.Add(stepDownSleep))); err != nil {
 			return "", r.CannotTell(err)
 		}
 		last = time.Now()
@@ -86,8 +85,8 @@ func oneVersion(states []target.PodState) error {
 	return nil
 }
 
-// round moves leadership on once for each standby, which is as often as it takes if each of them is
-// chosen once. It returns the pods that had it.
+// round transfers leadership once per standby, which reaches every pod if each is elected once. It returns the pods
+// that were active.
 func round(first string, pods int, move func(from string) (to string, err error)) (led []string, err error) {
 	led = []string{first}
 	active := first
@@ -106,7 +105,7 @@ func round(first string, pods int, move func(from string) (to string, err error)
 	return led, nil
 }
 
-// pause waits, unless the context ends before that.
+// pause waits for d or until the context ends.
 func pause(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(max(d, 0))
 	defer timer.Stop()
@@ -118,8 +117,8 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// move has the active pod step down, and returns which one is active afterwards: it may be the same
-// again. Its error is the verdict.
+// move makes the active pod step down and returns the pod that is active afterward, which may be the same one. Its
+// error is the check's result.
 func move(ctx context.Context, r *conformance.Case, from string) (to string, err error) {
 	defer trial.Disturb(r, "the active pod "+from+" steps down")()
 	err = stepDown(ctx, r.Target, from)
@@ -148,8 +147,7 @@ func move(ctx context.Context, r *conformance.Case, from string) (to string, err
 	return to, nil
 }
 
-// stepDown tells the active pod to give its leadership away, with the token that the sidecar keeps
-// for that, else with one of an admin.
+// stepDown calls sys/step-down on the active pod with the sidecar's handover token, or else with an admin token.
 func stepDown(ctx context.Context, t *target.Target, active string) error {
 	token, err := t.Secret(ctx, target.HandoverTokenSecret)
 	if err != nil {

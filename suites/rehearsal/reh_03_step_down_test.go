@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-func TestLeadershipGoesRound(t *testing.T) {
+func TestLeadershipRotates(t *testing.T) {
 	for name, c := range map[string]struct {
-		next  []string // who is active after each step-down
+		next  []string // the active pod after each step-down
 		led   []string
 		moves int
 		err   string
 	}{
 		"round":            {[]string{"b", "c"}, []string{"a", "b", "c"}, 2, ""},
-		"to and fro":       {[]string{"b", "a"}, []string{"a", "b"}, 2, ""},
-		"once in vain":     {[]string{"a", "b"}, []string{"a", "b"}, 2, ""},
-		"nobody takes it":  {[]string{"a", "a"}, []string{"a"}, 2, "no other pod took over"},
+		"back and forth":   {[]string{"b", "a"}, []string{"a", "b"}, 2, ""},
+		"one reelection":   {[]string{"a", "b"}, []string{"a", "b"}, 2, ""},
+		"no takeover":      {[]string{"a", "a"}, []string{"a"}, 2, "no other pod took over"},
 		"nobody is active": {[]string{"b", ""}, []string{"a", "b"}, 2, "nobody is active"},
 	} {
 		moves := 0
@@ -34,7 +34,7 @@ func TestLeadershipGoesRound(t *testing.T) {
 	}
 }
 
-func TestLeadershipStaysInTheMiddleOfAnUpgrade(t *testing.T) {
+func TestNoStepDownDuringAnUpgrade(t *testing.T) {
 	states := vault(3)
 	if err := oneVersion(states); err != nil {
 		t.Error(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
-// reh04 holds no fault back: an election too many is an outage of seconds, not one that stays.
+// reh04 does not block the faults: an extra election causes an outage of seconds, not a lasting one.
 var reh04 = conformance.Check{
 	ID: "REH-04", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
 	Assertion: "restarting a standby does not trigger a leader election",
@@ -30,8 +30,8 @@ var reh04 = conformance.Check{
 
 var _ = conformance.It(reh04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	all := standby.All(ctx, r)
-	for len(all) == 0 || len(all) <= enough && len(cost(all)) == 1 {
-		states, err := calm(ctx, r)
+	for len(all) == 0 || len(all) <= enough && len(withElection(all)) == 1 {
+		states, err := checkPreconditions(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -42,11 +42,11 @@ var _ = conformance.It(reh04, conformance.Conformance, func(ctx ginkgo.SpecConte
 		all = append(all, one)
 	}
 	r.Measure("restarts_total", float64(len(all)))
-	r.Measure("leaderships_lost_total", float64(len(cost(all))))
-	return harmless(all)
+	r.Measure("leaderships_lost_total", float64(len(withElection(all))))
+	return checkElections(all)
 })
 
-// another is the first standby that was not restarted yet; if all were, the first.
+// another returns the first standby that has not been restarted yet or, if all have, the first standby.
 func another(standbys []target.PodState, restarted []standby.Restarted) target.PodState {
 	for _, s := range standbys {
 		if !slices.ContainsFunc(restarted, func(one standby.Restarted) bool { return one.Pod == s.Pod.Name }) {
@@ -56,11 +56,11 @@ func another(standbys []target.PodState, restarted []standby.Restarted) target.P
 	return standbys[0]
 }
 
-// enough is after how many restarts one election is taken for a coincidence.
+// enough is the number of restarts after which a single election counts as a coincidence.
 const enough = 2
 
-// cost are the restarts of standbys that came with an election. The pod that was active may have won it again.
-func cost(all []standby.Restarted) (some []standby.Restarted) {
+// withElection returns the standby restarts that were followed by an election, even one that the same pod won.
+func withElection(all []standby.Restarted) (some []standby.Restarted) {
 	for _, one := range all {
 		if one.Elected() {
 			some = append(some, one)
@@ -69,7 +69,7 @@ func cost(all []standby.Restarted) (some []standby.Restarted) {
 	return some
 }
 
-// won says who won the election after a restart.
+// won describes the result of the election after a restart.
 func won(one standby.Restarted) string {
 	if one.Led == one.Leads {
 		return one.Leads + ", the previous leader, was re-elected"
@@ -77,9 +77,9 @@ func won(one standby.Restarted) string {
 	return one.Leads + " took over from " + one.Led
 }
 
-// harmless judges all restarts of a run.
-func harmless(all []standby.Restarted) error {
-	some := cost(all)
+// checkElections fails if two or more of the run's restarts triggered an election.
+func checkElections(all []standby.Restarted) error {
+	some := withElection(all)
 	if len(some) < 2 {
 		return nil
 	}

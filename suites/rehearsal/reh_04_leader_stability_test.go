@@ -8,14 +8,14 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
-func TestARestartThatCostsAnElection(t *testing.T) {
+func TestRestartThatTriggersAnElection(t *testing.T) {
 	calm, costly := standby.Restarted{Pod: "vault-2", Led: "vault-0", Leads: "vault-0"}, standby.Restarted{Pod: "vault-1", Led: "vault-0", Leads: "vault-2"}
 	began := time.Unix(1000, 0)
 	kept, regained := calm, calm
 	kept.LedSince, kept.LeadsSince = began, began.In(time.FixedZone("", 3600))
 	regained.LedSince, regained.LeadsSince = began, began.Add(time.Minute)
-	untold := regained
-	untold.LedSince = time.Time{}
+	unknownSince := regained
+	unknownSince.LedSince = time.Time{}
 	for name, c := range map[string]struct {
 		all  []standby.Restarted
 		want string
@@ -25,16 +25,16 @@ func TestARestartThatCostsAnElection(t *testing.T) {
 		"each":                        {[]standby.Restarted{costly, costly}, "2 of 2 standby restarts triggered a leader election (first the restart of vault-1, after which vault-2 took over from vault-0)"},
 		"won by the same pod":         {[]standby.Restarted{regained, costly}, "2 of 2 standby restarts triggered a leader election (first the restart of vault-2, after which vault-0, the previous leader, was re-elected)"},
 		"kept":                        {[]standby.Restarted{kept, kept}, ""},
-		"it does not tell since when": {[]standby.Restarted{untold, untold}, ""},
+		"unknown start of leadership": {[]standby.Restarted{unknownSince, unknownSince}, ""},
 	} {
-		if err := harmless(c.all); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if err := checkElections(c.all); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-// The active pod may be one that was a standby before, and its successor has not shown what it costs.
-func TestAnotherStandbyConfirmsIt(t *testing.T) {
+// After an election the set of standbys differs, so the check prefers one that it has not restarted yet.
+func TestADifferentStandbyIsRestartedNext(t *testing.T) {
 	standbys := standbysOf(vault(3))
 	if got := another(standbys, []standby.Restarted{{Pod: "vault-2"}}).Pod.Name; got != "vault-1" {
 		t.Errorf("%s is restarted, want the one that was not yet", got)

@@ -30,7 +30,7 @@ var reh05 = conformance.Check{
 }
 
 var _ = conformance.It(reh05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	states, err := calm(ctx, r)
+	states, err := checkPreconditions(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -43,8 +43,7 @@ var _ = conformance.It(reh05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return leftSealed(err, who, standby.Restart(ctx, r, pod))
 })
 
-// leastRestarted is the standby whose container the kubelet starts soonest: it holds back one that has ended
-// several times.
+// leastRestarted returns the standby with the fewest restarts, whose container has the shortest kubelet back-off.
 func leastRestarted(standbys []target.PodState, container string) corev1.Pod {
 	restarts := func(s target.PodState) int32 {
 		for _, c := range s.Pod.Status.ContainerStatuses {
@@ -57,7 +56,7 @@ func leastRestarted(standbys []target.PodState, container string) corev1.Pod {
 	return slices.MinFunc(standbys, func(a, b target.PodState) int { return cmp.Compare(restarts(a), restarts(b)) }).Pod
 }
 
-// leftSealed is the error of a Vault that nobody opened. replaced is what came of a new pod in its place.
+// leftSealed returns the error for a Vault that was not unsealed. replaced is the result of recreating its pod.
 func leftSealed(err error, unsealer string, replaced error) error {
 	after := "a replacement pod was unsealed"
 	if replaced != nil {

@@ -25,7 +25,7 @@ func TestAVaultThatStaysSealedInItsPod(t *testing.T) {
 	}
 }
 
-func TestTheContainerThatStartsSoonestIsEnded(t *testing.T) {
+func TestLeastRestartedStandbyIsChosen(t *testing.T) {
 	states := vault(3)
 	for i, restarts := range []int32{0, 1, 5} {
 		states[i].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "other", RestartCount: 9 - restarts}, {Name: "vault", RestartCount: restarts}}

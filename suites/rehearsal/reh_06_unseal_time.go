@@ -13,10 +13,10 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
-// allPodsCheck has the budget for pods that wait for their keys.
+// allPodsCheck is the check whose budget limits how long a pod may stay sealed.
 const allPodsCheck = "RES-08"
 
-// reh06 holds no fault back: whoever unseals late does unseal.
+// reh06 does not block the faults: a slow unsealer still unseals.
 var reh06 = conformance.Check{
 	ID: "REH-06", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
 	Assertion: "a restarted standby is unsealed within the budget of RES-08",
@@ -34,7 +34,7 @@ var reh06 = conformance.Check{
 
 var _ = conformance.It(reh06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	if len(standby.Waits(ctx, r)) == 0 {
-		states, err := calm(ctx, r)
+		states, err := checkPreconditions(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -48,7 +48,7 @@ var _ = conformance.It(reh06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return err
 })
 
-// unsealedSoon judges how long restarted pods waited for their keys.
+// unsealedSoon checks how long restarted pods stayed sealed.
 func unsealedSoon(waits []standby.Wait, budget time.Duration, unsealer string) (slowest time.Duration, err error) {
 	if len(waits) == 0 {
 		return 0, errors.New("no standby was restarted")
