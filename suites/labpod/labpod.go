@@ -27,18 +27,16 @@ import (
 )
 
 const (
-	// image holds the command lab and the sidecar built with failpoints. Vault comes from
-	// the target's own image.
+	// image contains the lab command and the sidecar built with failpoints. Vault comes from the target's image.
 	image = "vaultproof/lab:v0.4.0"
 	// startTimeout is how long the lab's pod may take to start: a cluster may have to add a node first.
 	startTimeout = 8 * time.Minute
-	// lookEvery is how often the pod is looked at.
-	lookEvery = 500 * time.Millisecond
+	// pollInterval is how often the pod's status is read.
+	pollInterval = 500 * time.Millisecond
 )
 
-// Run asks the question, with flags of the command lab, and returns the answer as JSON. The
-// lab's progress goes into the timeline. It is ended with the check, or when the check's time
-// is over.
+// Run runs an experiment with the given flags of the lab command, and returns its result as JSON. The lab's progress is
+// added to the timeline. The pod is deleted when the check ends or times out.
 func Run(ctx context.Context, r *conformance.Case, question string, flags ...string) ([]byte, error) {
 	pods := r.Target.Client.CoreV1().Pods(target.SystemNamespace)
 	if err := kube.EnsureNamespace(ctx, r.Target.Client, target.SystemNamespace); err != nil {
@@ -74,15 +72,15 @@ func Run(ctx context.Context, r *conformance.Case, question string, flags ...str
 	return awaitResult(ctx, r.Target.Client, pod.Name)
 }
 
-// logLag is how much later than the end of a pod the end of its log may be there.
+// logLag is how long after a pod ends its log may be complete.
 const logLag = 10 * time.Second
 
 // awaitResult reads the result of a lab that has ended.
 func awaitResult(ctx context.Context, client kubernetes.Interface, pod string) (result []byte, err error) {
-	patient, cancel := context.WithTimeout(ctx, logLag)
+	lagCtx, cancel := context.WithTimeout(ctx, logLag)
 	defer cancel()
-	_ = wait.PollUntilContextCancel(patient, 250*time.Millisecond, true, func(context.Context) (bool, error) {
-		// By the caller's context: what the last look saw is told, not that time is up.
+	_ = wait.PollUntilContextCancel(lagCtx, 250*time.Millisecond, true, func(context.Context) (bool, error) {
+		// Use the caller's context, so that the last attempt reports its own error and not a timeout.
 		result, err = readResult(ctx, client, pod)
 		return err == nil, nil
 	})
@@ -98,8 +96,8 @@ func readResult(ctx context.Context, client kubernetes.Interface, pod string) ([
 	return resultIn(log)
 }
 
-// follow notes every line of the lab's progress until its log ends. It may break off
-// early: what counts is read when the lab has ended.
+// follow adds each line of the lab's progress to the timeline until the log ends. The stream may end early, which is
+// harmless because the result is read afterward.
 func follow(ctx context.Context, r *conformance.Case, pod string) {
 	log, err := r.Target.Client.CoreV1().Pods(target.SystemNamespace).GetLogs(pod, &corev1.PodLogOptions{Follow: true}).Stream(ctx)
 	if err != nil {
@@ -118,7 +116,7 @@ func follow(ctx context.Context, r *conformance.Case, pod string) {
 	}
 }
 
-// resultIn finds the result in the log of a lab; without one the last lines say why.
+// resultIn finds the result in a lab's log. If it is missing, the error includes the last line.
 func resultIn(log io.Reader) ([]byte, error) {
 	var last string
 	for lines := bufio.NewReader(log); ; {
@@ -138,12 +136,12 @@ func resultIn(log io.Reader) ([]byte, error) {
 	}
 }
 
-// stage reports whether a pod got somewhere, why not yet, or why it never will.
+// stage reports whether a pod has reached a state. Otherwise it returns why not yet, or an error if it never will.
 type stage func(*corev1.Pod) (there bool, why string, err error)
 
 func await(ctx context.Context, client kubernetes.Interface, name string, until stage) error {
 	state := "its status was never read"
-	err := wait.PollUntilContextCancel(ctx, lookEvery, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
 		pod, err := client.CoreV1().Pods(target.SystemNamespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return false, errors.New("it was deleted")
@@ -177,7 +175,7 @@ func started() stage {
 	}
 }
 
-// ended is also true for a pod that failed: the lab does so when what it found is bad.
+// ended is also true for a failed pod, because the lab exits with an error when it finds a problem.
 func ended(pod *corev1.Pod) (bool, string, error) {
 	if pod.Status.Reason != "" {
 		return false, "", fmt.Errorf("it was terminated: %s %s", pod.Status.Reason, pod.Status.Message)
@@ -185,7 +183,7 @@ func ended(pod *corev1.Pod) (bool, string, error) {
 	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed, "", nil
 }
 
-// vaultImage is the image of the Vault under test.
+// vaultImage returns the image of the Vault under test.
 func vaultImage(ctx context.Context, t *target.Target) (string, error) {
 	pods, err := t.Pods(ctx)
 	if err != nil {
@@ -209,8 +207,8 @@ for loader in /lib64/ld-linux-x86-64.so.2 /lib/ld-linux-aarch64.so.1; do
   [ ! -e "$loader" ] || cp "$loader" /loader/
 done`
 
-// manifest is a pod that asks the lab one question and ends. It needs no network but
-// loopback, and no rights. Its label has a run that died swept up by the next one.
+// manifest returns a pod that runs one lab experiment and exits. It needs only loopback networking, and no permissions.
+// Its run label lets the next run delete it if this run is killed.
 func manifest(r *conformance.Case, asked []string, vault string, placement map[string]string) *corev1.Pod {
 	yes, no := true, false
 	user, grace, deadline := int64(65532), int64(1), int64(r.Check.Timeout.Seconds())
@@ -256,7 +254,7 @@ func manifest(r *conformance.Case, asked []string, vault string, placement map[s
 					{Name: "work", MountPath: "/work"}, {Name: "vault", MountPath: "/lab", ReadOnly: true},
 					{Name: "loader", MountPath: "/lib64", ReadOnly: true}, {Name: "loader", MountPath: "/lib", ReadOnly: true},
 				},
-				// It takes the processors that nobody else wants: Vault is under test beside it.
+				// Request almost no CPU, so that the Vault under test takes priority.
 				Resources: corev1.ResourceRequirements{
 					Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("512Mi")},
 					Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("5Gi")},

@@ -60,8 +60,7 @@ func TestLabPodStages(t *testing.T) {
 	}
 }
 
-// TestLabPodIsRestricted: Pod Security "restricted" admits it, it cannot reach the API
-// server, and a run that died leaves it to be swept up.
+// The pod satisfies the "restricted" Pod Security level, has no API token, and is labeled for cleanup after a killed run.
 func TestLabPodIsRestricted(t *testing.T) {
 	r := &conformance.Case{ID: "run-1", Check: conformance.Check{Timeout: time.Minute}}
 	p := manifest(r, []string{"matrix"}, "hashicorp/vault:1.21.1", nil)
@@ -74,7 +73,7 @@ func TestLabPodIsRestricted(t *testing.T) {
 	case *p.Spec.AutomountServiceAccountToken:
 		t.Error("it gets a token of the API server")
 	case p.Labels[target.RunLabel] != "run-1", p.Labels[target.ManagedBy] != target.ManagedByValue:
-		t.Errorf("its labels %v do not tell whose it is", p.Labels)
+		t.Errorf("its labels %v do not identify the run", p.Labels)
 	case p.Annotations["karpenter.sh/do-not-disrupt"] != "true":
 		t.Error("it may be moved to another node, and its work be lost")
 	case p.Labels[target.NameLabel] == target.NameValue:
