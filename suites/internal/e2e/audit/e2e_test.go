@@ -38,7 +38,7 @@ var (
 	kubeconfig = suite.KubeconfigFlag()
 )
 
-// namespace is that of the tests' own Vault.
+// namespace is the namespace of the tests' own Vault.
 const namespace = "vault-audit"
 
 func connect(t *testing.T) *rest.Config {

@@ -32,16 +32,15 @@ var (
 	kubeconfig = suite.KubeconfigFlag()
 )
 
-// own are the findings of one setup besides the common ones, or, with an empty reason, common ones
-// that it does not have.
+// own lists each setup's findings in addition to the common ones. An empty reason removes a common finding.
 var own = map[string]findings{
-	// Five pods have three nodes, and are spread over their zones.
+	// Five pods share three nodes, and are spread over their zones.
 	"five": {"ISO-02": "some pods share a node", "ISO-03": ""},
-	// One pod is not spread, has no disruption budget and sends nobody elsewhere.
+	// A single pod needs no spreading, has no disruption budget and never redirects.
 	"standalone": {"ISO-03": "", "ISO-09": "", "TLS-07": ""},
 }
 
-// TestForeignVaults judges every setup with faults.
+// TestForeignVaults runs the suites, including faults, on every setup.
 func TestForeignVaults(t *testing.T) {
 	config, env := prepare(t)
 	for _, s := range thirdparty.Setups {
@@ -57,7 +56,7 @@ func try(t *testing.T, config *rest.Config, env *environment.Environment, s thir
 			t.Fatal(err)
 		}
 	}
-	_, told := s.ForTest(t, config)
+	_, targetFile := s.ForTest(t, config)
 	expected := maps.Clone(common)
 	maps.Copy(expected, own[s.Name])
 	maps.DeleteFunc(expected, func(_, reason string) bool { return reason == "" })
@@ -77,7 +76,7 @@ func try(t *testing.T, config *rest.Config, env *environment.Environment, s thir
 	}
 	binary := suite.Binary{Path: *suites, Kubeconfig: kubeconfig(), Artifacts: filepath.Join(runs, s.Name)}
 	r, err := binary.Run(t.Context(), append([]string{
-		"-target", told, "-accepted", accepted, "-profile", "any", "-trials", "1", "-cluster-name", *clusterName,
+		"-target", targetFile, "-accepted", accepted, "-profile", "any", "-trials", "1", "-cluster-name", *clusterName,
 	}, strings.Fields(*more)...)...)
 	if err != nil {
 		t.Fatal(err)

@@ -19,18 +19,18 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty/reports"
 )
 
-// TestReports provokes what operators have reported. The suites have to name each cause.
+// TestReports reproduces problems that operators have reported. The suites must name each cause.
 func TestReports(t *testing.T) {
 	config, _ := prepare(t)
 	config.QPS, config.Burst = 50, 100
 	for _, s := range reports.Scenes {
 		if selection(*setups).includes(reported, reported+"/"+s.Name) {
-			t.Run(s.Name, func(t *testing.T) { tell(t, config, s) })
+			t.Run(s.Name, func(t *testing.T) { testScene(t, config, s) })
 		}
 	}
 }
 
-func tell(t *testing.T, config *rest.Config, s reports.Scene) {
+func testScene(t *testing.T, config *rest.Config, s reports.Scene) {
 	if !s.Alone {
 		t.Parallel()
 	}
@@ -46,7 +46,7 @@ func tell(t *testing.T, config *rest.Config, s reports.Scene) {
 		}
 	})
 	if s.Compared() {
-		if err := s.Sound(look(t, lab, s, "before", without(s.Checks(), s.Blocked()...)), common); err != nil {
+		if err := s.Sound(runChecks(t, lab, s, "before", without(s.Checks(), s.Blocked()...)), common); err != nil {
 			t.Error(err)
 		}
 	}
@@ -55,7 +55,7 @@ func tell(t *testing.T, config *rest.Config, s reports.Scene) {
 	}
 	before, err := lab.Instances(t.Context())
 	must(t, err)
-	if err := s.Told(look(t, lab, s, "after", without(s.Checks(), s.Unselected))); err != nil {
+	if err := s.Told(runChecks(t, lab, s, "after", without(s.Checks(), s.Unselected))); err != nil {
 		t.Error(err)
 	}
 	if len(s.Blocked()) > 0 {
@@ -69,8 +69,8 @@ func without(ids []string, omitted ...string) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(omitted, id) })
 }
 
-// look runs the checks of a scene.
-func look(t *testing.T, lab *reports.Lab, s reports.Scene, when string, checks []string) *report.Report {
+// runChecks runs the checks of a scene.
+func runChecks(t *testing.T, lab *reports.Lab, s reports.Scene, when string, checks []string) *report.Report {
 	t.Helper()
 	dir := t.TempDir()
 	runs := *artifacts
@@ -78,12 +78,12 @@ func look(t *testing.T, lab *reports.Lab, s reports.Scene, when string, checks [
 		runs = dir
 	}
 	lab.Told.TokenFile = "token"
-	told, err := lab.Told.YAML()
+	targetFile, err := lab.Told.YAML()
 	if err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, "vault.yaml")
-	for path, text := range map[string]string{filepath.Join(dir, "token"): lab.Token, file: string(told)} {
+	for path, text := range map[string]string{filepath.Join(dir, "token"): lab.Token, file: string(targetFile)} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

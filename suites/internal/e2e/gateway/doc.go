@@ -1,6 +1,5 @@
-// Package e2e has the ingress serve a TLSRoute besides its Ingress on a real cluster, and runs
-// the checks of the way in against both: they have to pass, and to fail once the gateway ends
-// TLS itself.
+// Package e2e makes the ingress controller on a real cluster serve a TLSRoute in addition to its Ingress, and runs the
+// ingress checks against both. They must pass, and must fail once the gateway terminates TLS itself.
 // Not intended for use outside vaultproof.
 //
 // The test is behind the build tag e2e:

@@ -1,5 +1,5 @@
-// Package e2e compares what the suites say of the plain Vault with what is wrong with it:
-// each weakness has to be named, and nothing that is right may be called wrong.
+// Package e2e compares the suites' results on the plain Vault with its known weaknesses. Each weakness must be reported,
+// and there must be no false alarm.
 // Not intended for use outside vaultproof.
 //
 // The comparison with a cluster is behind the build tag e2e:

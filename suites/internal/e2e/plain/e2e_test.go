@@ -17,8 +17,8 @@ var suites = flag.String("suites", "", "path of the test binary that 'make suite
 // kubeconfig is the value of -kubeconfig.
 var kubeconfig = suite.KubeconfigFlag()
 
-// look runs the checks of the expectations and returns the report.
-func look(t *testing.T, expected []expectation, args ...string) *report.Report {
+// runChecks runs the checks of the expectations and returns the report.
+func runChecks(t *testing.T, expected []expectation, args ...string) *report.Report {
 	t.Helper()
 	if *suites == "" || kubeconfig() == "" {
 		t.Fatal("--suites and --kubeconfig are required: run `make plain-test`")
@@ -31,20 +31,20 @@ func look(t *testing.T, expected []expectation, args ...string) *report.Report {
 	return r
 }
 
-// TestPlainVaultByItsLabels looks as at any Vault of somebody else.
+// TestPlainVaultByItsLabels discovers the Vault like any third-party one.
 func TestPlainVaultByItsLabels(t *testing.T) {
-	if err := compare(look(t, byLabels, "-namespace", plain.Namespace), byLabels); err != nil {
+	if err := compare(runChecks(t, byLabels, "-namespace", plain.Namespace), byLabels); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestPlainVaultWithItsKeys is told where the keys are.
+// TestPlainVaultWithItsKeys supplies the location of the keys.
 func TestPlainVaultWithItsKeys(t *testing.T) {
 	file, err := filepath.Abs("../../../../fixtures/plain/target.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := compare(look(t, withKeys, "-target", file), withKeys); err != nil {
+	if err := compare(runChecks(t, withKeys, "-target", file), withKeys); err != nil {
 		t.Error(err)
 	}
 }

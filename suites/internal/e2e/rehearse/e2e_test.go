@@ -40,7 +40,7 @@ func clusterConfig(t *testing.T) *rest.Config {
 	return config
 }
 
-// find finds the stack.
+// find discovers the stack.
 func find(t *testing.T) *target.Target {
 	t.Helper()
 	custody, err := container.Find(t.Context(), container.Options{})
@@ -54,7 +54,7 @@ func find(t *testing.T) *target.Target {
 	return vault
 }
 
-// runningVersion is the version of a Vault, which for the stack depends on what the machine can supply.
+// runningVersion returns a Vault's version, which for the stack depends on the images available on the machine.
 func runningVersion(t *testing.T, vault *target.Target) string {
 	t.Helper()
 	versions, err := vault.Versions(t.Context())
@@ -64,26 +64,26 @@ func runningVersion(t *testing.T, vault *target.Target) string {
 	return versions.Vault
 }
 
-// rehearsed goes to the present version: what is tried is the copy.
+// rehearsed rehearses an upgrade to the current version, which tests the copying itself.
 func rehearsed(t *testing.T, vault *target.Target, opts rehearse.Options) *rehearse.Result {
 	t.Helper()
 	opts.To, opts.Timeout = runningVersion(t, vault), 10*time.Minute
-	before := lives(t, vault)
+	before := podIdentities(t, vault)
 	result, err := rehearse.Rehearse(t.Context(), vault, opts)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if after := lives(t, vault); !slices.Equal(before, after) {
+	if after := podIdentities(t, vault); !slices.Equal(before, after) {
 		t.Errorf("the pods of the original were %v, and are %v", before, after)
 	}
-	for _, name := range places(t.Context(), vault.Client) {
+	for _, name := range rehearsalNamespaces(t.Context(), vault.Client) {
 		t.Errorf("namespace %s is left", name)
 	}
 	return result
 }
 
-// lives are the pods with what changes when one restarts or another one becomes active.
-func lives(t *testing.T, vault *target.Target) []string {
+// podIdentities describes each pod by the values that change when it restarts or the active pod changes.
+func podIdentities(t *testing.T, vault *target.Target) []string {
 	t.Helper()
 	states, err := vault.State(t.Context())
 	if err != nil {
@@ -100,8 +100,8 @@ func lives(t *testing.T, vault *target.Target) []string {
 	return all
 }
 
-// places are the namespaces of rehearsals.
-func places(ctx context.Context, client kubernetes.Interface) []string {
+// rehearsalNamespaces lists the namespaces of rehearsals.
+func rehearsalNamespaces(ctx context.Context, client kubernetes.Interface) []string {
 	var names []string
 	all, err := client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{LabelSelector: target.RunLabel})
 	if err != nil {
@@ -115,11 +115,11 @@ func places(ctx context.Context, client kubernetes.Interface) []string {
 	return names
 }
 
-func TestASoundVaultMayGoAndComeBack(t *testing.T) {
+func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	vault := find(t)
 	result := rehearsed(t, vault, rehearse.Options{Kubeconfig: kubeconfig()})
 	if result.Answer != upgrade.Go || result.Outage <= 0 || result.Back.Open <= 0 {
-		t.Errorf("%+v, want go, with the times of an outage and of the way back", result)
+		t.Errorf("%+v, want go, with the outage and rollback times", result)
 	}
 	var out strings.Builder
 	if err := result.Print(&out); err != nil {
@@ -127,20 +127,20 @@ func TestASoundVaultMayGoAndComeBack(t *testing.T) {
 	}
 	t.Log(out.String())
 	if !t.Failed() {
-		comeBack(t, vault, result.Runbook)
+		followRunbook(t, vault, result.Runbook)
 	}
 }
 
-// TestAVaultWhosePeopleKeepTheShares is one of the common chart, with a token and a share in files.
-func TestAVaultWhosePeopleKeepTheShares(t *testing.T) {
+// TestVaultWithManualUnsealKeys uses the common chart, with a token and an unseal key in files.
+func TestVaultWithManualUnsealKeys(t *testing.T) {
 	config := clusterConfig(t)
 	installed, path := thirdparty.Setups[0].ForTest(t, config)
 	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "shares"), []byte(installed.Key+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	told, err := os.ReadFile(path)
+	settings, err := os.ReadFile(path)
 	if err == nil {
-		err = os.WriteFile(path, append(told, "sharesFile: shares\n"...), 0o600)
+		err = os.WriteFile(path, append(settings, "sharesFile: shares\n"...), 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -153,7 +153,7 @@ func TestAVaultWhosePeopleKeepTheShares(t *testing.T) {
 	if result.Answer != upgrade.Go {
 		t.Fatalf("%+v, want go", result)
 	}
-	comeBack(t, vault, result.Runbook)
+	followRunbook(t, vault, result.Runbook)
 }
 
 func TestALostPolicyIsFound(t *testing.T) {
@@ -175,16 +175,16 @@ func TestALostPolicyIsFound(t *testing.T) {
 	}
 }
 
-// TestAnOpenDoorIsFound adds a policy as soon as the namespace exists. It allows egress to a documentation subnet,
+// TestEgressPolicyIsDetected adds a policy as soon as the namespace exists. It allows egress to a documentation subnet,
 // which no probe covers.
-func TestAnOpenDoorIsFound(t *testing.T) {
+func TestEgressPolicyIsDetected(t *testing.T) {
 	vault := find(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	opened := make(chan error, 1)
 	go func() {
 		for ctx.Err() == nil {
-			for _, name := range places(ctx, vault.Client) {
+			for _, name := range rehearsalNamespaces(ctx, vault.Client) {
 				_, err := vault.Client.NetworkingV1().NetworkPolicies(name).Create(ctx, &networkingv1.NetworkPolicy{
 					ObjectMeta: metav1.ObjectMeta{Name: "open"},
 					Spec: networkingv1.NetworkPolicySpec{

@@ -15,11 +15,11 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
 )
 
-// victim has a test be the process that is killed.
+// victim is the environment variable that makes the test binary act as the process to be killed.
 const victim = "VAULTPROOF_REHEARSAL_TO_KILL"
 
-// TestAKilledRehearsalIsRecoveredFrom kills one as soon as it has a namespace, in which nothing runs yet that
-// would delete it.
+// TestAKilledRehearsalIsRecoveredFrom kills a rehearsal as soon as its namespace exists, before anything runs there
+// that would delete it.
 func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 	vault := find(t)
 	if os.Getenv(victim) != "" {
@@ -38,7 +38,7 @@ func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 			t.Fatalf("%s: %v", what, err)
 		}
 	}
-	await("the rehearsal makes a namespace", func() bool { return len(places(t.Context(), vault.Client)) == 1 })
+	await("the rehearsal makes a namespace", func() bool { return len(rehearsalNamespaces(t.Context(), vault.Client)) == 1 })
 	if err := process.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -46,5 +46,5 @@ func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 	if _, err := fault.Recover(t.Context(), vault.Config, t.TempDir(), fault.Means{}); err != nil {
 		t.Error(err)
 	}
-	await("recovery deletes its namespace", func() bool { return len(places(t.Context(), vault.Client)) == 0 })
+	await("recovery deletes its namespace", func() bool { return len(rehearsalNamespaces(t.Context(), vault.Client)) == 0 })
 }

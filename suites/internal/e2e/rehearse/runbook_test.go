@@ -17,12 +17,12 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
-// kept and late are policies from before the snapshot and from after it.
+// kept and late are policies created before and after the snapshot.
 const kept, late = "rehearse-kept", "rehearse-late"
 
-// comeBack follows the runbook on the Vault itself: its data are deleted, and have to be there again.
-// Where people open Vault, a test does so beside it.
-func comeBack(t *testing.T, vault *target.Target, steps []runbook.Step) {
+// followRunbook follows the rollback runbook on the original Vault, which deletes its data and must restore it. If
+// Vault needs manual unsealing, the fixture does that in the background.
+func followRunbook(t *testing.T, vault *target.Target, steps []runbook.Step) {
 	if _, err := exec.LookPath("kubectl"); err != nil {
 		t.Fatalf("following the runbook requires kubectl: install it, see https://kubernetes.io/docs/tasks/tools/ (%v)", err)
 	}
@@ -35,7 +35,7 @@ func comeBack(t *testing.T, vault *target.Target, steps []runbook.Step) {
 		script := "set -ex\n"
 		for _, step := range steps {
 			for _, command := range step.Commands {
-				if !strings.Contains(command, "-it ") { // it asks a person for a share
+				if !strings.Contains(command, "-it ") { // skip commands that prompt for an unseal key
 					script += command + "\n"
 				}
 			}

@@ -39,10 +39,10 @@ var (
 	kubeconfig = suite.KubeconfigFlag()
 )
 
-// outage is what a pod that is killed costs a Vault whose raft has the chart's slow timers.
+// outage is the budget for killing a pod of a Vault with the chart's slow raft timers.
 const outage = 30 * time.Second
 
-// installed is a Vault of the earlier version, as its owner has it.
+// installed is a third-party Vault of the earlier version.
 type installed struct {
 	*thirdparty.Vault
 	found *faulttest.Vault
@@ -79,7 +79,7 @@ func installSetup(t *testing.T, setup thirdparty.Setup) installed {
 	return installed{vault, find(t, config, path)}
 }
 
-// find looks for the Vault with the rights of its owner.
+// find discovers the Vault with its owner's credentials.
 func find(t *testing.T, config *rest.Config, path string) *faulttest.Vault {
 	t.Helper()
 	found, err := faulttest.Find(t.Context(), config, faulttest.Options{File: path, Artifacts: t.TempDir()})
@@ -89,11 +89,11 @@ func find(t *testing.T, config *rest.Config, path string) *faulttest.Vault {
 	return found
 }
 
-// goTo upgrades the Vault and prints what came of it.
+// goTo upgrades the Vault and logs the result.
 func (v installed) goTo(t *testing.T, opts rollout.Options) *rollout.Result {
 	t.Helper()
 	opts.Outage, opts.Say, opts.Check.Twin = outage, t.Logf, true
-	// Where the commands work that the result names.
+	// The commands in the result run on the control plane node.
 	opts.Kubeconfig = "/etc/kubernetes/admin.conf"
 	r, err := rollout.Run(t.Context(), v.found, opts)
 	if r != nil {
@@ -114,13 +114,13 @@ func show(t *testing.T, r *rollout.Result) {
 	t.Log(text.String())
 }
 
-// shell runs the commands of a result as a person would.
+// shell runs the commands of a result as an operator would.
 func shell(t *testing.T, commands ...string) {
 	t.Helper()
 	onNode(t, strings.NewReader(strings.Join(commands, "\n")), "sh", "-ex")
 }
 
-// onNode runs a program where the kubeconfig is that results name.
+// onNode runs a program on the control plane node, which has the kubeconfig that results name.
 func onNode(t *testing.T, input io.Reader, program ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "docker", append([]string{"exec", "-i", *clusterName + "-control-plane"}, program...)...)
@@ -130,9 +130,9 @@ func onNode(t *testing.T, input io.Reader, program ...string) {
 	}
 }
 
-// goBack follows a runbook from its second step on: the first one keeps what is lost by it. The owner of the
-// Vault opens its pods, where the commands would ask for a share.
-func goBack(t *testing.T, commands []string, snapshot string) {
+// rollBack follows a runbook from its second step, skipping the one that saves what the rollback discards. It omits
+// the commands that prompt for an unseal key, because the fixture unseals the pods.
+func rollBack(t *testing.T, commands []string, snapshot string) {
 	t.Helper()
 	content, err := os.Open(snapshot)
 	if err != nil {
@@ -145,8 +145,8 @@ func goBack(t *testing.T, commands []string, snapshot string) {
 	onNode(t, nil, "rm", snapshot)
 }
 
-// versions are the images of the pods, the active one last.
-func (v installed) whole(t *testing.T) (versions []string, active string) {
+// waitHealthy waits until Vault is healthy, and returns the pods' versions and the active pod's UID.
+func (v installed) waitHealthy(t *testing.T) (versions []string, active string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -165,11 +165,11 @@ func (v installed) whole(t *testing.T) (versions []string, active string) {
 
 func all(version string) []string { return slices.Repeat([]string{version}, 3) }
 
-// TestVersionThatCannotStart has to end with the first standby, and to say how to return.
+// TestVersionThatCannotStart requires that the upgrade stops at the first standby and prints the rollback commands.
 func TestVersionThatCannotStart(t *testing.T) {
 	v := install(t)
-	_, active := v.whole(t)
-	// An image that the nodes have, and that has no Vault in it.
+	_, active := v.waitHealthy(t)
+	// The nodes have this image, and it contains no Vault.
 	options := rollout.Options{Check: upgrade.Options{To: images.BusyboxRef}, Patience: 40 * time.Second}
 	if r := v.goTo(t, options); r.Answer != upgrade.No || len(r.Steps) > 0 {
 		t.Fatalf("the answer is %s after %v, want it refused beforehand", r.Answer, r.Steps)
@@ -177,16 +177,16 @@ func TestVersionThatCannotStart(t *testing.T) {
 	options.Force = true
 	r := v.goTo(t, options)
 	if r.Answer != upgrade.No || len(r.Steps) != 1 || len(r.Overridden) == 0 || len(r.Clients.Outages) > 0 || len(r.Clients.Lost) > 0 {
-		t.Errorf("%s after %v, overriding %v: want the end at the first standby, which nobody notices", r.Answer, r.Steps, r.Overridden)
+		t.Errorf("%s after %v, overriding %v: want a stop at the first standby, without an outage", r.Answer, r.Steps, r.Overridden)
 	}
 	shell(t, r.Next...)
-	if versions, still := v.whole(t); !slices.Equal(versions, all(*earlier)) || still != active {
+	if versions, still := v.waitHealthy(t); !slices.Equal(versions, all(*earlier)) || still != active {
 		t.Errorf("after the commands the versions are %v, and the active pod was touched: %t", versions, still != active)
 	}
 }
 
-// TestThereAndBack upgrades under load, with a pod killed while versions are mixed, and returns by a snapshot.
-func TestThereAndBack(t *testing.T) {
+// TestUpgradeAndRollback upgrades under load, kills a pod while versions are mixed, and rolls back from a snapshot.
+func TestUpgradeAndRollback(t *testing.T) {
 	v := install(t)
 	v.write(t, "before")
 	file := filepath.Join(t.TempDir(), "before.snap")
@@ -194,21 +194,21 @@ func TestThereAndBack(t *testing.T) {
 	if r.Answer != upgrade.Go {
 		t.Errorf("the answer is %s: %v", r.Answer, r.Reasons)
 	}
-	if versions, _ := v.whole(t); !slices.Equal(versions, all(images.DefaultVault)) {
+	if versions, _ := v.waitHealthy(t); !slices.Equal(versions, all(images.DefaultVault)) {
 		t.Fatalf("after the upgrade the versions are %v", versions)
 	}
 	v.write(t, "after")
 
-	goBack(t, r.Back, file)
-	if versions, _ := v.whole(t); !slices.Equal(versions, all(*earlier)) {
-		t.Errorf("after the return the versions are %v", versions)
+	rollBack(t, r.Back, file)
+	if versions, _ := v.waitHealthy(t); !slices.Equal(versions, all(*earlier)) {
+		t.Errorf("after the rollback the versions are %v", versions)
 	}
 	if !v.has(t, "before") || v.has(t, "after") {
-		t.Error("the return did not bring the data of the snapshot back")
+		t.Error("the rollback did not restore the snapshot's data")
 	}
 }
 
-// TestWatch judges an owner who begins with the active pod.
+// TestWatch evaluates a manual upgrade that starts with the active pod.
 func TestWatch(t *testing.T) {
 	v := install(t)
 	states, err := v.found.State(t.Context())
@@ -246,7 +246,7 @@ func (v installed) root(t *testing.T, do func(*api.Client) error) error {
 	return v.found.WithProvisioner(t.Context(), do)
 }
 
-// write leaves a policy, for which no engine is needed.
+// write creates a policy, which needs no secrets engine.
 func (v installed) write(t *testing.T, name string) {
 	t.Helper()
 	if err := v.root(t, func(c *api.Client) error {

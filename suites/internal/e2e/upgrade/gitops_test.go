@@ -39,7 +39,7 @@ func TestGitOpsWithOnePod(t *testing.T) {
 	}
 
 	merged := sync(fmt.Sprintf(`{"spec":{"template":{"spec":{"containers":[{"name":"vault","image":"hashicorp/vault:%s"}]}}}}`, images.DefaultVault))
-	_, pod := v.whole(t)
+	_, pod := v.waitHealthy(t)
 	dryRun := options
 	dryRun.DryRun = true
 	planned, err := rollout.Run(t.Context(), v.found, dryRun)
@@ -47,7 +47,7 @@ func TestGitOpsWithOnePod(t *testing.T) {
 		t.Fatal(err)
 	}
 	show(t, planned)
-	if _, still := v.whole(t); planned.Answer != upgrade.Go || len(planned.DryRun.Pods) != 1 || planned.Clients != nil || still != pod {
+	if _, still := v.waitHealthy(t); planned.Answer != upgrade.Go || len(planned.DryRun.Pods) != 1 || planned.Clients != nil || still != pod {
 		t.Fatalf("dry run: got %s (%v) and plan %+v, want GO, one planned pod, no load and no replaced pod", planned.Answer, planned.Reasons, planned.DryRun)
 	}
 
@@ -56,7 +56,7 @@ func TestGitOpsWithOnePod(t *testing.T) {
 		t.Fatal(err)
 	}
 	show(t, r)
-	if versions, _ := v.whole(t); r.Answer != upgrade.Go || !slices.Equal(versions, []string{images.DefaultVault}) {
+	if versions, _ := v.waitHealthy(t); r.Answer != upgrade.Go || !slices.Equal(versions, []string{images.DefaultVault}) {
 		t.Errorf("got %s (%v) with versions %v, want GO", r.Answer, r.Reasons, versions)
 	}
 	after, err := sets.Get(t.Context(), "vault", metav1.GetOptions{})

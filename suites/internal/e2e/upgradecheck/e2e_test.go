@@ -30,13 +30,13 @@ var (
 	imageMode   = flag.String("images", "auto", "source of images: auto, pull or build")
 )
 
-// lab is a Vault to break.
+// lab is a disposable Vault.
 type lab struct {
 	*thirdparty.Vault
 	file string // its target file
 }
 
-// install puts a Vault of one pod into the cluster, as a chart makes it.
+// install deploys a single-pod Vault as the chart does.
 func install(t *testing.T) *lab {
 	t.Helper()
 	if kubeconfig() == "" || *tool == "" {
@@ -46,11 +46,11 @@ func install(t *testing.T) *lab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config = kube.Fast(config) // all objects of the cluster are listed again and again
+	config = kube.Fast(config) // the tests repeatedly list all objects in the cluster
 	standalone := slices.IndexFunc(thirdparty.Setups, func(s thirdparty.Setup) bool { return s.Name == "standalone" })
 	l := &lab{}
 	l.Vault, l.file = thirdparty.Setups[standalone].ForTest(t, config)
-	// Found anew, with the token.
+	// Discover it again, this time with the token.
 	if l.Target, err = target.Find(t.Context(), config, target.Options{File: l.file}); err != nil {
 		t.Fatal(err)
 	}
@@ -73,9 +73,9 @@ func (l *lab) configure(t *testing.T, change func(string) string) {
 	}
 }
 
-// A Vault runs on the configuration that it read at its start. Once the file is broken the next
-// restart is an outage, whatever version starts.
-func TestABrokenConfigurationIsStopped(t *testing.T) {
+// Vault keeps running with the configuration that it read at startup. Once the file is broken, the next restart causes
+// an outage on any version.
+func TestBrokenConfigurationBlocksTheUpgrade(t *testing.T) {
 	l := install(t)
 	opts := upgrade.Options{To: images.DefaultVault, Twin: true}
 	if r, err := upgrade.Check(t.Context(), l.Target, opts); err != nil || r.Answer() == upgrade.No || r.Twin.Reached != "" {
@@ -101,11 +101,11 @@ func TestABrokenConfigurationIsStopped(t *testing.T) {
 		}
 		l.restartFails(t, name)
 		l.configure(t, func(string) string { return good })
-		l.awaitPod(t, name+", mended", func(c corev1.ContainerStatus) bool { return c.Ready })
+		l.awaitPod(t, name+", fixed", func(c corev1.ContainerStatus) bool { return c.Ready })
 	}
 }
 
-// restartFails proves that the finding is true.
+// restartFails confirms the finding by restarting the pod.
 func (l *lab) restartFails(t *testing.T, name string) {
 	t.Helper()
 	if err := l.Target.Client.CoreV1().Pods(thirdparty.Namespace).Delete(t.Context(), "vault-0", metav1.DeleteOptions{}); err != nil {
@@ -116,7 +116,7 @@ func (l *lab) restartFails(t *testing.T, name string) {
 	})
 }
 
-// awaitPod waits until the status of Vault's container in a pod that is not about to go is as it should.
+// awaitPod waits until the pod is not terminating and its container status satisfies the predicate is.
 func (l *lab) awaitPod(t *testing.T, name string, is func(corev1.ContainerStatus) bool) {
 	t.Helper()
 	err := wait.PollUntilContextTimeout(t.Context(), time.Second, 2*time.Minute, true, func(ctx context.Context) (bool, error) {

@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// A policy that opens all pods of the namespace has the effect of a network that enforces none.
-func TestATwinThatReachesOthersIsTold(t *testing.T) {
+// A policy that allows all egress from the namespace has the same effect as a network that enforces no policies.
+func TestUnisolatedTestPodIsReported(t *testing.T) {
 	l := install(t)
 	open := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: "open"}, Spec: networkingv1.NetworkPolicySpec{
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress}, Egress: []networkingv1.NetworkPolicyEgressRule{{}},
@@ -29,6 +29,6 @@ func TestATwinThatReachesOthersIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(r.Twin.Reached, "NetworkPolicies") || r.Twin.Untried != "" || r.Twin.Version == "" {
-		t.Errorf("the twin could reach others, and that is told: %+v", r.Twin)
+		t.Errorf("want a report that the test pod is not isolated, got %+v", r.Twin)
 	}
 }

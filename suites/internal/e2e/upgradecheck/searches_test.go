@@ -25,10 +25,10 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// future is a version that has every change: as if all of them came with the next upgrade. The list of changes covers it.
+// future is a version that the test treats as introducing every change. The list of changes covers it.
 const future = "2.0.99"
 
-// impossible are changes that this Vault cannot be made to meet, by the reason.
+// impossible maps the changes that cannot be triggered on this Vault to the reason.
 var impossible = map[string]string{
 	"duplicate-policy-attributes": "Vault takes no such policy any more", "duplicate-policy-attributes-for-good": "the same",
 	"duplicate-settings-for-good": "the variable that allows them would hide duplicate-settings",
@@ -40,7 +40,7 @@ var impossible = map[string]string{
 	"aws-auto-join": "only a manual check", "sealwrap-raft-quorum-failures": "the same", "strict-azure": "the same", "ldap-dn-search": "the same",
 }
 
-// TestEverySearchOnAVault has a real Vault meet every change, and before that none.
+// TestEverySearchOnAVault verifies that each change is found on a real Vault after it is triggered, and not before.
 func TestEverySearchOnAVault(t *testing.T) {
 	l := install(t)
 	known, err := upgrade.Changes("")
@@ -74,7 +74,7 @@ func TestEverySearchOnAVault(t *testing.T) {
 	}
 	before, r := found()
 	for _, u := range r.Unread {
-		t.Errorf("%s of a Vault whose root token is given is not looked at: %s", u.Part, u.Why)
+		t.Errorf("%s was not inspected despite the root token: %s", u.Part, u.Why)
 	}
 	l.provoke(t)
 	after, r := found()
@@ -90,7 +90,7 @@ func TestEverySearchOnAVault(t *testing.T) {
 	}
 }
 
-// tryPolicyOfTheManual has a token with the policy in suites/docs/upgrade-check.md read all that is looked at.
+// tryPolicyOfTheManual verifies that the policy in suites/docs/upgrade-check.md allows everything that the check reads.
 func (l *lab) tryPolicyOfTheManual(t *testing.T, opts upgrade.Options) {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/upgrade-check.md")
@@ -136,8 +136,8 @@ func audited(ctx context.Context, client *api.Client) error {
 	return client.Sys().EnableAuditWithOptionsWithContext(ctx, "log", &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": "stdout"}})
 }
 
-// oddRequest asks for a path with an empty part. Vault's client would clean it, and so does the server what is
-// not escaped.
+// oddRequest requests a path with an empty segment. Vault's client would clean the path, and so would the server if it
+// were not escaped.
 func oddRequest(ctx context.Context, client *api.Client) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, client.Address()+"/v1/cubbyhole/a%2F%2Fb", http.NoBody)
 	if err != nil {
@@ -151,7 +151,7 @@ func oddRequest(ctx context.Context, client *api.Client) error {
 	return response.Body.Close()
 }
 
-// provoke has the Vault meet all changes that are possible.
+// provoke triggers every change that this Vault can be affected by.
 func (l *lab) provoke(t *testing.T) {
 	t.Helper()
 	n := new(big.Int).Lsh(big.NewInt(1), 8999)
@@ -184,7 +184,7 @@ path "secret/{{identity.entity.name}}" { capabilities = ["read"] }`}},
 				return err
 			}
 		}
-		_, _ = client.Logical().ReadWithContext(t.Context(), "sys/internal/counters/tokens") // it is gone already
+		_, _ = client.Logical().ReadWithContext(t.Context(), "sys/internal/counters/tokens") // the endpoint is already removed
 		return oddRequest(t.Context(), client)
 	})
 	if err != nil {
@@ -198,7 +198,7 @@ path "secret/{{identity.entity.name}}" { capabilities = ["read"] }`}},
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &set.Spec.Template.Spec.Containers[0] // a running pod keeps its own
+	c := &set.Spec.Template.Spec.Containers[0] // does not affect the running pod
 	c.Image = "hashicorp/vault:1.21.1-ubi"
 	c.Command = nil // the entrypoint of the image
 	c.Env = slices.DeleteFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == "SKIP_SETCAP" })

@@ -25,7 +25,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 )
 
-// state is what is in the cluster and in Vault.
+// state is an inventory of the cluster and of Vault.
 type state struct {
 	cluster sabotage.Inventory
 	vault   map[string]string
@@ -60,7 +60,7 @@ func (l *lab) state(ctx context.Context) (s state, err error) {
 	})
 }
 
-// same waits until nothing differs from before: what belongs to a Job goes after it.
+// same waits until nothing differs from before. A Job's dependents are deleted after the Job.
 func (l *lab) same(ctx context.Context, before state) error {
 	var differences []string
 	err := wait.PollUntilContextTimeout(ctx, 2*time.Second, time.Minute, true, func(ctx context.Context) (bool, error) {
@@ -150,7 +150,7 @@ func TestCheckChangesNothing(t *testing.T) {
 	if life, after := job.Spec.ActiveDeadlineSeconds, job.Spec.TTLSecondsAfterFinished; life == nil || after == nil || *life+int64(*after) > 600 {
 		t.Errorf("Kubernetes does not delete what a killed check leaves within ten minutes: %v and %v seconds", life, after)
 	}
-	// What Kubernetes does once the Job's time is over.
+	// Do what Kubernetes does when the Job's TTL expires.
 	background := metav1.DeletePropagationBackground
 	if err := l.Target.Client.BatchV1().Jobs(thirdparty.Namespace).Delete(t.Context(), job.Name, metav1.DeleteOptions{PropagationPolicy: &background}); err != nil {
 		t.Fatal(err)
