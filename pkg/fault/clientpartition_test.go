@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
@@ -67,14 +68,16 @@ func TestClientPartitionDoesNotBlockPeers(t *testing.T) {
 
 // The witness is the drop counter in the Vault pod's kernel, not Chaos Mesh's status.
 func TestClientPartitionIsWitnessedByDroppedPackets(t *testing.T) {
-	prober := clientPod("b", "prober", "10.0.0.7")
-	dropped, grows := 7, 1
-	env := aCluster(t, func(string, kube.Command) (string, error) {
-		dropped += grows
-		return strings.Replace(saved, "[7:420]", fmt.Sprintf("[%d:420]", dropped), 1), nil
-	}, &prober)
-	f := &ClientPartition{Env: env, Pods: []string{"vault-0"}, Clients: "client=vault", Duration: time.Minute}
-	mustHit(t, f, env, "in the network namespace of pod vault-0 rule")
-	grows = 0
-	mustMiss(t, f, 4*pollEvery)
+	synctest.Test(t, func(t *testing.T) {
+		prober := clientPod("b", "prober", "10.0.0.7")
+		dropped, grows := 7, 1
+		env := aCluster(t, func(string, kube.Command) (string, error) {
+			dropped += grows
+			return strings.Replace(saved, "[7:420]", fmt.Sprintf("[%d:420]", dropped), 1), nil
+		}, &prober)
+		f := &ClientPartition{Env: env, Pods: []string{"vault-0"}, Clients: "client=vault", Duration: time.Minute}
+		mustHit(t, f, env, "in the network namespace of pod vault-0 rule")
+		grows = 0
+		mustMiss(t, f, 4*pollEvery)
+	})
 }

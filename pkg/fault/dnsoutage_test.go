@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
@@ -52,35 +53,37 @@ func TestDNSOutageRequiresPods(t *testing.T) {
 
 // A Vault with established connections sends no DNS queries, so the witness has to send its own.
 func TestDNSOutageIsWitnessedByALookup(t *testing.T) {
-	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: dnsNamespace, Name: "kube-dns", Labels: map[string]string{"k8s-app": "kube-dns"}},
-		Spec:       corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.10"}},
-	}
-	var dropped atomic.Int64
-	dropped.Store(7)
-	reaches, lacks := false, false // lookups succeed despite the fault; the resolver is missing
-	env := aCluster(t, func(output string, c kube.Command) (string, error) {
-		switch {
-		case output == resolver && lacks:
-			return "", errors.New(`exec: "nslookup": executable file not found in $PATH`)
-		case output == resolver && c.Args[1] == "-version":
-			return "", errors.New("usage: nslookup HOST")
-		case output == resolver && !reaches:
-			dropped.Add(2)
-			return "", errors.New("no servers could be reached")
+	synctest.Test(t, func(t *testing.T) {
+		service := &corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{Namespace: dnsNamespace, Name: "kube-dns", Labels: map[string]string{"k8s-app": "kube-dns"}},
+			Spec:       corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.10"}},
 		}
-		return strings.Replace(saved, "[7:420]", fmt.Sprintf("[%d:420]", dropped.Load()), 1), nil
-	}, service)
-	f := &DNSOutage{Env: env, Pods: []string{"vault-0"}, Duration: time.Minute}
-	mustHit(t, f, env, "in the network namespace of pod vault-0 rule")
-	reaches = true
-	mustMiss(t, f, 4*pollEvery)
-	lacks = true
-	if _, err := f.Inject(t.Context()); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "has no nslookup") {
-		t.Errorf("without a resolver: %v, want ErrUnavailable with the reason", err)
-	}
-	var list v1alpha1.NetworkChaosList
-	if err := env.Chaos.List(t.Context(), &list); err != nil || len(list.Items) > 0 {
-		t.Errorf("%d objects are left (%v), want none", len(list.Items), err)
-	}
+		var dropped atomic.Int64
+		dropped.Store(7)
+		reaches, lacks := false, false // lookups succeed despite the fault; the resolver is missing
+		env := aCluster(t, func(output string, c kube.Command) (string, error) {
+			switch {
+			case output == resolver && lacks:
+				return "", errors.New(`exec: "nslookup": executable file not found in $PATH`)
+			case output == resolver && c.Args[1] == "-version":
+				return "", errors.New("usage: nslookup HOST")
+			case output == resolver && !reaches:
+				dropped.Add(2)
+				return "", errors.New("no servers could be reached")
+			}
+			return strings.Replace(saved, "[7:420]", fmt.Sprintf("[%d:420]", dropped.Load()), 1), nil
+		}, service)
+		f := &DNSOutage{Env: env, Pods: []string{"vault-0"}, Duration: time.Minute}
+		mustHit(t, f, env, "in the network namespace of pod vault-0 rule")
+		reaches = true
+		mustMiss(t, f, 4*pollEvery)
+		lacks = true
+		if _, err := f.Inject(t.Context()); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "has no nslookup") {
+			t.Errorf("without a resolver: %v, want ErrUnavailable with the reason", err)
+		}
+		var list v1alpha1.NetworkChaosList
+		if err := env.Chaos.List(t.Context(), &list); err != nil || len(list.Items) > 0 {
+			t.Errorf("%d objects are left (%v), want none", len(list.Items), err)
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -85,40 +86,42 @@ func openEntries(t *testing.T, path string) []Entry {
 }
 
 func TestDrainEvictsAndUncordons(t *testing.T) {
-	client := evictingCluster(t, 2, nodeN(), ownedPod("vault-0", "StatefulSet"), ownedPod("daemon", "DaemonSet"))
-	path := filepath.Join(t.TempDir(), JournalFile)
-	journal, err := OpenJournal(path, "r1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer journal.Close()
-	env := &Env{Client: client, Namespace: "vault", RunID: "r1", Journal: journal}
-	injected, err := (&NodeDrain{Env: env, Node: "n"}).Inject(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if open := openEntries(t, path); len(open) != 1 || open[0].Ref != (Ref{Kind: KindCordon, Name: "n"}) {
-		t.Errorf("open in the journal is %v, want the cordon", open)
-	}
-	witness, err := injected.Witness(t.Context())
-	if err != nil || !strings.Contains(witness.Evidence, "were evicted: vault/vault-0") {
-		t.Errorf("witness %q (%v)", witness.Evidence, err)
-	}
-	if _, err := client.CoreV1().Pods("vault").Get(t.Context(), "daemon", metav1.GetOptions{}); err != nil {
-		t.Errorf("the pod of a DaemonSet: %v", err)
-	}
-	if node := readNode(t, client); !node.Spec.Unschedulable {
-		t.Error("the node is schedulable during the drain")
-	}
-	if err := injected.Recover(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if node := readNode(t, client); node.Spec.Unschedulable || len(node.Annotations) > 0 {
-		t.Errorf("unschedulable %v, annotations %v after the drain, want the node as it was", node.Spec.Unschedulable, node.Annotations)
-	}
-	if open := openEntries(t, path); len(open) != 0 {
-		t.Errorf("open in the journal is %v, want nothing", open)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		client := evictingCluster(t, 2, nodeN(), ownedPod("vault-0", "StatefulSet"), ownedPod("daemon", "DaemonSet"))
+		path := filepath.Join(t.TempDir(), JournalFile)
+		journal, err := OpenJournal(path, "r1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer journal.Close()
+		env := &Env{Client: client, Namespace: "vault", RunID: "r1", Journal: journal}
+		injected, err := (&NodeDrain{Env: env, Node: "n"}).Inject(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if open := openEntries(t, path); len(open) != 1 || open[0].Ref != (Ref{Kind: KindCordon, Name: "n"}) {
+			t.Errorf("open in the journal is %v, want the cordon", open)
+		}
+		witness, err := injected.Witness(t.Context())
+		if err != nil || !strings.Contains(witness.Evidence, "were evicted: vault/vault-0") {
+			t.Errorf("witness %q (%v)", witness.Evidence, err)
+		}
+		if _, err := client.CoreV1().Pods("vault").Get(t.Context(), "daemon", metav1.GetOptions{}); err != nil {
+			t.Errorf("the pod of a DaemonSet: %v", err)
+		}
+		if node := readNode(t, client); !node.Spec.Unschedulable {
+			t.Error("the node is schedulable during the drain")
+		}
+		if err := injected.Recover(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if node := readNode(t, client); node.Spec.Unschedulable || len(node.Annotations) > 0 {
+			t.Errorf("unschedulable %v, annotations %v after the drain, want the node as it was", node.Spec.Unschedulable, node.Annotations)
+		}
+		if open := openEntries(t, path); len(open) != 0 {
+			t.Errorf("open in the journal is %v, want nothing", open)
+		}
+	})
 }
 
 // On a shared node, other workloads are affected only by the cordon.
@@ -148,25 +151,27 @@ func TestDrainEvictsOnlySelectedPods(t *testing.T) {
 }
 
 func TestADrainThatIsRefusedHasNoWitness(t *testing.T) {
-	client := evictingCluster(t, 1000, nodeN(), ownedPod("vault-0", "StatefulSet"))
-	injected, err := (&NodeDrain{Env: &Env{Client: client, Namespace: "vault", RunID: "r1"}, Node: "n"}).Inject(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*pollEvery)
-	defer cancel()
-	_, err = injected.Witness(ctx)
-	for _, want := range []string{"still has vault/vault-0", "disruption budget"} {
-		if !errors.Is(err, ErrNoWitness) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want ErrNoWitness with %q", err, want)
+	synctest.Test(t, func(t *testing.T) {
+		client := evictingCluster(t, 1000, nodeN(), ownedPod("vault-0", "StatefulSet"))
+		injected, err := (&NodeDrain{Env: &Env{Client: client, Namespace: "vault", RunID: "r1"}, Node: "n"}).Inject(t.Context())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if err := injected.Recover(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if readNode(t, client).Spec.Unschedulable {
-		t.Error("the node stays cordoned")
-	}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*pollEvery)
+		defer cancel()
+		_, err = injected.Witness(ctx)
+		for _, want := range []string{"still has vault/vault-0", "disruption budget"} {
+			if !errors.Is(err, ErrNoWitness) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%v, want ErrNoWitness with %q", err, want)
+			}
+		}
+		if err := injected.Recover(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if readNode(t, client).Spec.Unschedulable {
+			t.Error("the node stays cordoned")
+		}
+	})
 }
 
 func TestEmptied(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -38,38 +39,40 @@ func labelOf(t *testing.T, client *fake.Clientset, pod string) string {
 
 // The API server closes the first watch and delivers the change to the second.
 func TestLabelTamperIsWitnessedAndUndone(t *testing.T) {
-	client := labelledPods("true", "false")
-	done, watches := make(chan struct{}), 0
-	client.PrependWatchReactor("pods", func(k8stesting.Action) (bool, watch.Interface, error) {
-		watches++
-		w := watch.NewFake()
-		if watches == 1 {
-			w.Stop()
-			return true, w, nil
-		}
-		go func() {
-			<-done
-			pod, err := client.Tracker().Get(corev1.SchemeGroupVersion.WithResource("pods"), "vault", "vault-1")
-			if err != nil {
-				t.Error(err)
-				return
+	synctest.Test(t, func(t *testing.T) {
+		client := labelledPods("true", "false")
+		done, watches := make(chan struct{}), 0
+		client.PrependWatchReactor("pods", func(k8stesting.Action) (bool, watch.Interface, error) {
+			watches++
+			w := watch.NewFake()
+			if watches == 1 {
+				w.Stop()
+				return true, w, nil
 			}
-			w.Modify(pod)
-		}()
-		return true, w, nil
+			go func() {
+				<-done
+				pod, err := client.Tracker().Get(corev1.SchemeGroupVersion.WithResource("pods"), "vault", "vault-1")
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				w.Modify(pod)
+			}()
+			return true, w, nil
+		})
+		env := &Env{Client: client, Namespace: "vault"}
+		injected, err := (&LabelTamper{Env: env, Pod: "vault-1", Label: active}).Inject(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		close(done)
+		if w, err := injected.Witness(t.Context()); err != nil || w.Evidence == "" {
+			t.Errorf("witness %q (%v)", w.Evidence, err)
+		}
+		if err := injected.Recover(t.Context()); err != nil || labelOf(t, client, "vault-1") != "false" || labelOf(t, client, "vault-0") != "true" {
+			t.Errorf("after the recovery vault-0 has %q, vault-1 %q (%v)", labelOf(t, client, "vault-0"), labelOf(t, client, "vault-1"), err)
+		}
 	})
-	env := &Env{Client: client, Namespace: "vault"}
-	injected, err := (&LabelTamper{Env: env, Pod: "vault-1", Label: active}).Inject(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	close(done)
-	if w, err := injected.Witness(t.Context()); err != nil || w.Evidence == "" {
-		t.Errorf("witness %q (%v)", w.Evidence, err)
-	}
-	if err := injected.Recover(t.Context()); err != nil || labelOf(t, client, "vault-1") != "false" || labelOf(t, client, "vault-0") != "true" {
-		t.Errorf("after the recovery vault-0 has %q, vault-1 %q (%v)", labelOf(t, client, "vault-0"), labelOf(t, client, "vault-1"), err)
-	}
 }
 
 // The API server keeps a short history, and refuses a watch that begins before it. The last change of a

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
@@ -92,66 +93,68 @@ func refOf(object ctrl.Object) Ref {
 // Without Chaos Mesh, only pods that are still partitioned are replaced, and never a pod that has no controller or
 // would lose its data.
 func TestPodsReplacedForAStuckPartition(t *testing.T) {
-	stuckSoon(t)
-	hooked := func(output string, _ kube.Command) (string, error) {
-		if output != saveScript {
-			return "", nil
+	synctest.Test(t, func(t *testing.T) {
+		stuckSoon(t)
+		hooked := func(output string, _ kube.Command) (string, error) {
+			if output != saveScript {
+				return "", nil
+			}
+			return saved, nil
 		}
-		return saved, nil
-	}
-	none := func(string, kube.Command) (string, error) { return "", nil }
-	noVolume := func(p *corev1.Pod) { p.Spec.Volumes = nil }
-	justReplaced := func(name string) func(*corev1.Pod) {
-		return func(p *corev1.Pod) {
-			if p.Name == name {
-				p.CreationTimestamp = metav1.Now()
+		none := func(string, kube.Command) (string, error) { return "", nil }
+		noVolume := func(p *corev1.Pod) { p.Spec.Volumes = nil }
+		justReplaced := func(name string) func(*corev1.Pod) {
+			return func(p *corev1.Pod) {
+				if p.Name == name {
+					p.CreationTimestamp = metav1.Now()
+				}
 			}
 		}
-	}
-	for name, c := range map[string]struct {
-		rules func(string, kube.Command) (string, error)
-		edit  func(*corev1.Pod)
-		ready corev1.ConditionStatus
-		want  []string // deleted pods
-		says  string   // part of the error; with ErrStripped the object is gone
-		other bool     // Chaos Mesh has undone the side of the first pod
-		away  bool     // the data is stored outside the pods
-	}{
-		"cut off":                      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
-		"the node cannot be queried":   {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
-		"connected again":              {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error()},
-		"undone on one side only":      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), other: true},
-		"on neither":                   {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error(), other: true},
-		"the replacement is not Ready": {rules: hooked, ready: corev1.ConditionFalse, want: []string{"vault-0"}, says: "not Ready yet"},
-		"another pod is not Ready":     {rules: hooked, edit: justReplaced("vault-1"), ready: corev1.ConditionTrue, says: "until vault/vault-1 is Ready"},
-		"data in the pod":              {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, says: "has no PVC"},
-		"data elsewhere":               {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), away: true},
-		"no controller":                {rules: hooked, edit: func(p *corev1.Pod) { p.OwnerReferences = nil }, ready: corev1.ConditionTrue, says: "no controller"},
-	} {
-		env, cut := aCluster(t, c.rules, runningVault("vault-1"), runningVault("vault-2")), partitionOf("cut", "vault-0", "vault-1", "vault-2")
-		env.DataElsewhere = c.away
-		if c.other {
-			cut.Status.Experiment.Records[0].Phase = v1alpha1.NotInjected
-		}
-		objects, deleted := []ctrl.Object{cut}, []string(nil)
-		for _, record := range cut.Status.Experiment.Records {
-			pod := claimedPod(strings.TrimPrefix(record.Id, "vault/"))
-			pod.Status = runningVault(pod.Name).Status
-			if c.edit != nil {
-				c.edit(pod)
+		for name, c := range map[string]struct {
+			rules func(string, kube.Command) (string, error)
+			edit  func(*corev1.Pod)
+			ready corev1.ConditionStatus
+			want  []string // deleted pods
+			says  string   // part of the error; with ErrStripped the object is gone
+			other bool     // Chaos Mesh has undone the side of the first pod
+			away  bool     // the data is stored outside the pods
+		}{
+			"cut off":                      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
+			"the node cannot be queried":   {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
+			"connected again":              {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error()},
+			"undone on one side only":      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), other: true},
+			"on neither":                   {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error(), other: true},
+			"the replacement is not Ready": {rules: hooked, ready: corev1.ConditionFalse, want: []string{"vault-0"}, says: "not Ready yet"},
+			"another pod is not Ready":     {rules: hooked, edit: justReplaced("vault-1"), ready: corev1.ConditionTrue, says: "until vault/vault-1 is Ready"},
+			"data in the pod":              {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, says: "has no PVC"},
+			"data elsewhere":               {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), away: true},
+			"no controller":                {rules: hooked, edit: func(p *corev1.Pod) { p.OwnerReferences = nil }, ready: corev1.ConditionTrue, says: "no controller"},
+		} {
+			env, cut := aCluster(t, c.rules, runningVault("vault-1"), runningVault("vault-2")), partitionOf("cut", "vault-0", "vault-1", "vault-2")
+			env.DataElsewhere = c.away
+			if c.other {
+				cut.Status.Experiment.Records[0].Phase = v1alpha1.NotInjected
 			}
-			objects = append(objects, pod)
+			objects, deleted := []ctrl.Object{cut}, []string(nil)
+			for _, record := range cut.Status.Experiment.Records {
+				pod := claimedPod(strings.TrimPrefix(record.Id, "vault/"))
+				pod.Status = runningVault(pod.Name).Status
+				if c.edit != nil {
+					c.edit(pod)
+				}
+				objects = append(objects, pod)
+			}
+			env.Chaos = ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(objects...).WithInterceptorFuncs(replacing(c.ready, &deleted)).Build()
+			err := env.remove(t.Context(), cut, refOf(cut))
+			if err == nil || !strings.Contains(err.Error(), c.says) || !slices.Equal(deleted, c.want) {
+				t.Errorf("%s: %v with %v replaced, want %q with %v", name, err, deleted, c.says, c.want)
+			}
+			left := env.Chaos.Get(t.Context(), ctrl.ObjectKeyFromObject(cut), cut)
+			if errors.Is(err, ErrStripped) != apierrors.IsNotFound(left) {
+				t.Errorf("%s: after %v reading the object returns %v; want it kept for Chaos Mesh, unless it was removed by force", name, err, left)
+			}
 		}
-		env.Chaos = ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(objects...).WithInterceptorFuncs(replacing(c.ready, &deleted)).Build()
-		err := env.remove(t.Context(), cut, refOf(cut))
-		if err == nil || !strings.Contains(err.Error(), c.says) || !slices.Equal(deleted, c.want) {
-			t.Errorf("%s: %v with %v replaced, want %q with %v", name, err, deleted, c.says, c.want)
-		}
-		left := env.Chaos.Get(t.Context(), ctrl.ObjectKeyFromObject(cut), cut)
-		if errors.Is(err, ErrStripped) != apierrors.IsNotFound(left) {
-			t.Errorf("%s: after %v reading the object returns %v; want it kept for Chaos Mesh, unless it was removed by force", name, err, left)
-		}
-	}
+	})
 }
 
 // An API server outage while Chaos Mesh undoes a partition must not cause a pod to be replaced.
@@ -178,21 +181,23 @@ func TestAPIServerOutageReplacesNoPod(t *testing.T) {
 
 // Every pod but the last has its own partition object, and all are undone concurrently.
 func TestPodsWithoutQuorumAreReplacedOneAfterAnother(t *testing.T) {
-	stuckSoon(t)
-	for isReady, want := range map[corev1.ConditionStatus][]string{corev1.ConditionTrue: {"vault-0", "vault-1"}, corev1.ConditionFalse: {"vault-0"}} {
-		cuts := []*v1alpha1.NetworkChaos{partitionOf("a", "vault-0", "vault-1", "vault-2"), partitionOf("b", "vault-1", "vault-2")}
-		var deleted []string
-		env := &Env{Client: fake.NewClientset(), Chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(
-			cuts[0], cuts[1], claimedPod("vault-0"), claimedPod("vault-1"), claimedPod("vault-2"),
-		).WithInterceptorFuncs(replacing(isReady, &deleted)).Build()}
-		lost := &quorumLost{}
-		for _, cut := range cuts {
-			lost.cuts = append(lost.cuts, &partitioned{chaosObject: &chaosObject{env: env, object: cut, ref: refOf(cut)}})
+	synctest.Test(t, func(t *testing.T) {
+		stuckSoon(t)
+		for isReady, want := range map[corev1.ConditionStatus][]string{corev1.ConditionTrue: {"vault-0", "vault-1"}, corev1.ConditionFalse: {"vault-0"}} {
+			cuts := []*v1alpha1.NetworkChaos{partitionOf("a", "vault-0", "vault-1", "vault-2"), partitionOf("b", "vault-1", "vault-2")}
+			var deleted []string
+			env := &Env{Client: fake.NewClientset(), Chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(
+				cuts[0], cuts[1], claimedPod("vault-0"), claimedPod("vault-1"), claimedPod("vault-2"),
+			).WithInterceptorFuncs(replacing(isReady, &deleted)).Build()}
+			lost := &quorumLost{}
+			for _, cut := range cuts {
+				lost.cuts = append(lost.cuts, &partitioned{chaosObject: &chaosObject{env: env, object: cut, ref: refOf(cut)}})
+			}
+			if err := lost.Recover(t.Context()); err == nil || !slices.Equal(deleted, want) {
+				t.Errorf("with the next pods Ready %s: %v with %v replaced, want %v", isReady, err, deleted, want)
+			}
 		}
-		if err := lost.Recover(t.Context()); err == nil || !slices.Equal(deleted, want) {
-			t.Errorf("with the next pods Ready %s: %v with %v replaced, want %v", isReady, err, deleted, want)
-		}
-	}
+	})
 }
 
 // letsGo fakes Chaos Mesh up to 2.8, which removes a partition's finalizer once the pod is gone.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -105,39 +106,41 @@ func TestLimitsOfACgroup(t *testing.T) {
 
 // A throttled disk serves writes at the limit, and an unthrottled one at Vault's own rate.
 func TestSlowDiskIsWitnessedByTheWriteRate(t *testing.T) {
-	began, rate, limited := time.Now(), 10.0, false
-	env := aCluster(t, func(output string, _ kube.Command) (string, error) {
-		switch output {
-		case diskScript:
-			return "8:0\n", nil
-		case throttleScript:
-			limited = true
-		case countScript:
-			return fmt.Sprintf("10\n%.0f\n", rate*time.Since(began).Seconds()), nil
-		case unthrottleScript:
-			if limited {
-				limited = false
-				return "device 8:0\n", nil
+	synctest.Test(t, func(t *testing.T) {
+		began, rate, limited := time.Now(), 10.0, false
+		env := aCluster(t, func(output string, _ kube.Command) (string, error) {
+			switch output {
+			case diskScript:
+				return "8:0\n", nil
+			case throttleScript:
+				limited = true
+			case countScript:
+				return fmt.Sprintf("10\n%.0f\n", rate*time.Since(began).Seconds()), nil
+			case unthrottleScript:
+				if limited {
+					limited = false
+					return "device 8:0\n", nil
+				}
 			}
+			return "", nil
+		})
+		f := &SlowDisk{Env: env, Pod: "vault-0", Folder: "/vault/data", Writes: 10, Duration: time.Minute}
+		mustHit(t, f, env, "on device 8:0 of pod vault-0 the kernel served")
+		if limited {
+			t.Error("the limit is there still")
 		}
-		return "", nil
-	})
-	f := &SlowDisk{Env: env, Pod: "vault-0", Folder: "/vault/data", Writes: 10, Duration: time.Minute}
-	mustHit(t, f, env, "on device 8:0 of pod vault-0 the kernel served")
-	if limited {
-		t.Error("the limit is there still")
-	}
-	rate = 300
-	mustMiss(t, f, slowFor+time.Second)
+		rate = 300
+		mustMiss(t, f, slowFor+time.Second)
 
-	nowhere := aCluster(t, func(output string, _ kube.Command) (string, error) {
-		if output == diskScript {
-			return "", errors.New("/vault/data is not on a disk of the node (device '0:52')")
+		nowhere := aCluster(t, func(output string, _ kube.Command) (string, error) {
+			if output == diskScript {
+				return "", errors.New("/vault/data is not on a disk of the node (device '0:52')")
+			}
+			t.Errorf("ran %q on a node whose disk cannot be limited", output)
+			return "", nil
+		})
+		if _, err := (&SlowDisk{Env: nowhere, Pod: "vault-0", Folder: "/vault/data"}).Inject(t.Context()); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "is not on a disk") {
+			t.Errorf("a volume in memory: %v, want ErrUnavailable with the reason", err)
 		}
-		t.Errorf("ran %q on a node whose disk cannot be limited", output)
-		return "", nil
 	})
-	if _, err := (&SlowDisk{Env: nowhere, Pod: "vault-0", Folder: "/vault/data"}).Inject(t.Context()); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "is not on a disk") {
-		t.Errorf("a volume in memory: %v, want ErrUnavailable with the reason", err)
-	}
 }

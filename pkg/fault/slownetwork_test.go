@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
@@ -68,35 +69,37 @@ func TestSlowNetworkObjects(t *testing.T) {
 
 // The witness is the count of throttled packets. A kernel without the scheduler is detected before any change.
 func TestSlowNetworkIsWitnessedByThrottledPackets(t *testing.T) {
-	const bare = `[{"kind":"noqueue","root":true}]`
-	there, waited, grows := false, 5, 3
-	env := aCluster(t, func(output string, _ kube.Command) (string, error) {
-		if output != schedulersScript {
-			return "", nil // all programs exist, and the kernel supports the scheduler
-		}
-		if !there {
-			there = true // from the next reading on
-			return bare, nil
-		}
-		waited += grows
-		return strings.Replace(schedulers, `"overlimits":5`, fmt.Sprintf(`"overlimits":%d`, waited), 1), nil
-	})
-	f := &SlowNetwork{Env: env, Pod: "vault-0", Rate: 16 << 10, Duration: time.Minute}
-	mustHit(t, f, env, "in the network namespace of pod vault-0 the packet scheduler tbf went from 8 to 11 throttled packets")
-	there, grows = false, 0
-	mustMiss(t, f, 4*pollEvery)
+	synctest.Test(t, func(t *testing.T) {
+		const bare = `[{"kind":"noqueue","root":true}]`
+		there, waited, grows := false, 5, 3
+		env := aCluster(t, func(output string, _ kube.Command) (string, error) {
+			if output != schedulersScript {
+				return "", nil // all programs exist, and the kernel supports the scheduler
+			}
+			if !there {
+				there = true // from the next reading on
+				return bare, nil
+			}
+			waited += grows
+			return strings.Replace(schedulers, `"overlimits":5`, fmt.Sprintf(`"overlimits":%d`, waited), 1), nil
+		})
+		f := &SlowNetwork{Env: env, Pod: "vault-0", Rate: 16 << 10, Duration: time.Minute}
+		mustHit(t, f, env, "in the network namespace of pod vault-0 the packet scheduler tbf went from 8 to 11 throttled packets")
+		there, grows = false, 0
+		mustMiss(t, f, 4*pollEvery)
 
-	env = aCluster(t, func(output string, _ kube.Command) (string, error) {
-		if output == tryScript {
-			return "", errors.New("Error: Specified qdisc kind is unknown.")
+		env = aCluster(t, func(output string, _ kube.Command) (string, error) {
+			if output == tryScript {
+				return "", errors.New("Error: Specified qdisc kind is unknown.")
+			}
+			return "", nil
+		})
+		_, err := (&SlowNetwork{Env: env, Pod: "vault-0", Delay: 100 * time.Millisecond}).Inject(t.Context())
+		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "does not support the packet scheduler netem") {
+			t.Errorf("a kernel without netem: %v, want ErrUnavailable with the reason", err)
 		}
-		return "", nil
+		if open := openEntries(t, env.Journal.file.Name()); len(open) > 0 {
+			t.Errorf("the journal has %v to undo of what was never begun", open)
+		}
 	})
-	_, err := (&SlowNetwork{Env: env, Pod: "vault-0", Delay: 100 * time.Millisecond}).Inject(t.Context())
-	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "does not support the packet scheduler netem") {
-		t.Errorf("a kernel without netem: %v, want ErrUnavailable with the reason", err)
-	}
-	if open := openEntries(t, env.Journal.file.Name()); len(open) > 0 {
-		t.Errorf("the journal has %v to undo of what was never begun", open)
-	}
 }
