@@ -22,6 +22,7 @@ func ready(s status.Status) bool { return s.Ready && s.State == "serving" }
 // TestCluster takes three real Vaults from nothing to serving, and through
 // what a cluster goes through afterwards.
 func TestCluster(t *testing.T) {
+	parallel(t)
 	r := newRig(t, 3)
 	for _, p := range r.pods {
 		p.startVault()
@@ -248,6 +249,7 @@ func indexOf(r *rig, p *pod) int {
 // TestLostStorage: an empty Vault whose keys exist in custody is never
 // initialised.
 func TestLostStorage(t *testing.T) {
+	parallel(t)
 	r := newRig(t, 1)
 	p := r.pods[0]
 	for i := range 5 {

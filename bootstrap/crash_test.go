@@ -36,6 +36,7 @@ func serves(s status.Status) bool { return ready(s) && s.Provisioned }
 // what is left. It must always end with a Vault that serves, and all its keys in
 // custody. The moments are those that a run recorded, so there is no list to keep.
 func TestCrash(t *testing.T) {
+	parallel(t)
 	if testing.Short() {
 		t.Skip("starts a Vault for each moment; left out with -short")
 	}

@@ -11,6 +11,7 @@ import (
 // TestJoinAroundAWrongShare: a share of another Vault keeps a pod that joins from opening once.
 // Vault never answers to it; the restart that its liveness probe would make lets it in.
 func TestJoinAroundAWrongShare(t *testing.T) {
+	parallel(t)
 	if testing.Short() {
 		t.Skip("waits until Vault is given up; left out with -short")
 	}

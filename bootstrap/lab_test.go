@@ -37,6 +37,7 @@ func TestRace(t *testing.T) {
 // TestMemoryForgets searches all of the sidecar for keys, 10 s after a first start and 10 s
 // after Vault was unsealed again. A search while it holds keys has to find them.
 func TestMemoryForgets(t *testing.T) {
+	parallel(t)
 	scan, err := newLab(t).Scan(t.Context())
 	must(t, err)
 	var table strings.Builder

@@ -20,6 +20,7 @@ import (
 // TestToken is the life of the tokens beside one Vault: renewed, replaced when
 // they are old or dead, without a root token and with one of break-glass.
 func TestToken(t *testing.T) {
+	parallel(t)
 	r := newRig(t, 1)
 	p := r.pods[0]
 	audit := r.Path("audit.log")

@@ -23,6 +23,7 @@ const measure = "MEASURE"
 // TestReunseal restarts a standby and measures from its listener's first answer
 // to unsealed, with a clock that is not the sidecar's.
 func TestReunseal(t *testing.T) {
+	parallel(t)
 	if testing.Short() {
 		t.Skip("restarts Vault again and again; left out with -short")
 	}
@@ -83,6 +84,7 @@ const maxMemory = 30 << 20
 // TestIdle measures what the sidecar costs beside a healthy Vault, active and
 // standby.
 func TestIdle(t *testing.T) {
+	parallel(t)
 	if testing.Short() {
 		t.Skip("idles for a while; left out with -short")
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -26,6 +27,22 @@ import (
 )
 
 var must = realvault.Must
+
+// TestMain raises the default of -parallel, which is the number of CPUs. The Makefile cannot pass the flag
+// to all packages, because Ginkgo rejects it.
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", "4"); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
+
+// parallel overlaps a test that mostly waits for Vault with others, unless latency is being measured.
+func parallel(t *testing.T) {
+	if os.Getenv(measure) == "" {
+		t.Parallel()
+	}
+}
 
 // rig is a Vault cluster of real processes on loopback, with a real custody
 // server and TLS everywhere, but without Kubernetes.

@@ -15,6 +15,7 @@ import (
 // TestSnapshots: the active of two real Vaults stores snapshots that are whole, and
 // after a step-down the other one goes on.
 func TestSnapshots(t *testing.T) {
+	parallel(t)
 	r := newRig(t, 2)
 	dir := r.Path("snapshots")
 	must(t, os.Mkdir(dir, 0o700))
@@ -56,7 +57,8 @@ func TestSnapshots(t *testing.T) {
 	}
 }
 
-// TestRestoreDrillIsTold: a drill leaves its outcome where the sidecar finds it.
+// TestRestoreDrillIsTold: a drill leaves its outcome where the sidecar finds it. It is not parallel,
+// because a drill ends an OS thread, which kills the processes that other tests started from that thread.
 func TestRestoreDrillIsTold(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.pods[0]

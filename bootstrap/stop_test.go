@@ -13,6 +13,7 @@ import (
 // end cleanly and in time, and the next one must end serving, on the same
 // storage: whoever is told to stop stores the keys that it holds first.
 func TestStop(t *testing.T) {
+	parallel(t)
 	if testing.Short() {
 		t.Skip("starts a Vault for each moment; left out with -short")
 	}

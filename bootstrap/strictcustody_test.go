@@ -10,6 +10,7 @@ import (
 // TestFirstStartWithStrictCustody: Secret Manager denies to read what does not exist yet, and its
 // other users have left a tenth of the project's 600 reads a minute.
 func TestFirstStartWithStrictCustody(t *testing.T) {
+	parallel(t)
 	r := newRig(t, 1)
 	r.Custody.Fault(
 		secretmanager.Fault{Mode: secretmanager.FaultDenyAbsent},

@@ -23,6 +23,7 @@ var (
 // TestVault takes a real Vault through what its registration does, with an API
 // server that comes and goes.
 func TestVault(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.api.away(true)
 	r.startSidecar()
@@ -105,6 +106,7 @@ func TestVault(t *testing.T) {
 // TestVaultWithoutRegistrar shows what the registrar is for: the same API server,
 // asked by Vault itself, keeps Vault from starting.
 func TestVaultWithoutRegistrar(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	r.api.away(true)
 	r.direct()

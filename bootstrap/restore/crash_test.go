@@ -13,6 +13,7 @@ type crashed struct{}
 // rest, though the restore is run again at once, or it has the storage emptied and
 // the restore is run again.
 func TestCrash(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("restores a Vault for each moment; left out with -short")
 	}

@@ -89,6 +89,7 @@ func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 
 // TestPeers: nothing is restored while another pod has data, or may have.
 func TestPeers(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		one, two string
 		gone     string

@@ -23,6 +23,7 @@ import (
 
 // TestRefusals: what cannot work is refused before anything is changed.
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	r, store, taken := disaster(t, 1)
 	untouched := func(t *testing.T) {
 		t.Helper()
@@ -96,6 +97,7 @@ func TestRefusals(t *testing.T) {
 // TestForeignFoundLate: a snapshot that does not show whether the shares fit is
 // loaded, and found not to be ours. What it left is emptied again.
 func TestForeignFoundLate(t *testing.T) {
+	t.Parallel()
 	r, store, taken := disaster(t, 1)
 	raw := contents(t, store, taken.Name)
 	const dumb = "vault-dumb.snap"
@@ -121,6 +123,7 @@ func TestForeignFoundLate(t *testing.T) {
 // TestNotLoaded: a Vault that took the snapshot and could not load it seals itself as one that did.
 // Whether the snapshot tells that the shares fit or not, they are not to blame.
 func TestNotLoaded(t *testing.T) {
+	t.Parallel()
 	r, store, taken := disaster(t, 1)
 	p := r.pods[0]
 	const dumb = "vault-dumb.snap"

@@ -117,6 +117,7 @@ func clean(t *testing.T, r *rig) {
 // TestRestore loses three Vaults' data, and brings it back, while the others
 // ask the Vault that is being restored to join it at the worst moment.
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	r, store, taken := disaster(t, 3)
 	a := attempt(r, store, taken.Name)
 	asked := 0
@@ -207,6 +208,7 @@ func TestRestore(t *testing.T) {
 // TestMainRestoresTheLatest goes through the command line. One share in custody is wrong, one may not
 // be read, and another Vault that stores in the same place has done so since.
 func TestMainRestoresTheLatest(t *testing.T) {
+	t.Parallel()
 	r, store, taken := disaster(t, 1)
 	p := r.pods[0]
 	theirs := snapshot.Name(taken.At.Add(time.Minute), taken.Index, "ffffffff-0000-4000-8000-000000000000")

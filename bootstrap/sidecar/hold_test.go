@@ -22,6 +22,7 @@ func sealedBench(t *testing.T) *bench {
 }
 
 func TestHold(t *testing.T) {
+	t.Parallel()
 	t.Run("set, then ended", func(t *testing.T) {
 		b := sealedBench(t)
 		b.pod.hold = held("incident 7")

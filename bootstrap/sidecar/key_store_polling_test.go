@@ -104,6 +104,7 @@ func sealedCluster(t *testing.T) (*simulation, *custody.Client) {
 // TestDisabledSharesSpareTheQuota: a sealed cluster whose shares are disabled leaves Secret
 // Manager's quota to others, and opens within seconds of their return.
 func TestDisabledSharesSpareTheQuota(t *testing.T) {
+	t.Parallel()
 	m, store := sealedCluster(t)
 	for i := range 5 {
 		must(t, store.Disable(t.Context(), m.ring.Share(i), "1"))
@@ -141,6 +142,7 @@ func TestDisabledSharesSpareTheQuota(t *testing.T) {
 
 // TestUsedUpQuota: the reason says so, custody is asked rarely, and Vault opens soon afterwards.
 func TestUsedUpQuota(t *testing.T) {
+	t.Parallel()
 	m, _ := sealedCluster(t)
 	m.custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultQuota})
 	_, before := m.calls()

@@ -86,6 +86,7 @@ func keep(b *bench, n int) {
 // TestRebuild is the state between sys/init and custody, in all its variants:
 // in which the storage is asked to be emptied, and in which it never is.
 func TestRebuild(t *testing.T) {
+	t.Parallel()
 	sign := func(b *bench) {
 		_, err := b.ring.Sign(b.t.Context(), keys.Claim{Holder: "vault-0", Phase: keys.Stored, At: time.Now()})
 		must(b.t, err)

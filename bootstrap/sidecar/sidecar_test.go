@@ -159,6 +159,7 @@ func thrice(name string) func(*Sidecar, machine.Turn) bool {
 }
 
 func TestNeverInitialises(t *testing.T) {
+	t.Parallel()
 	tests := map[string]struct {
 		pod     string
 		ordinal int

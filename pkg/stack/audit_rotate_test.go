@@ -29,6 +29,7 @@ const (
 
 // The test runs the container from the manifests with a real Vault and sends numbered requests.
 func TestTheAuditFileIsRotatedWithoutLosingARecord(t *testing.T) {
+	t.Parallel()
 	p := startPodVault(t)
 	if !p.awaitServedAny(time.Minute) {
 		t.Fatal("Vault does not respond")

@@ -81,6 +81,7 @@ func put(client *http.Client, address, token, path string) error {
 
 // TestCertificateReloadFailsNoRequest runs the container from the manifests with a real Vault, under load.
 func TestCertificateReloadFailsNoRequest(t *testing.T) {
+	t.Parallel()
 	p := startPodVault(t)
 	if !p.awaitServed(p.rotate(), time.Minute) {
 		t.Fatal("Vault does not serve the certificate that was written during its startup")

@@ -114,6 +114,7 @@ func database(t *testing.T) (address string, connections *atomic.Int32) {
 // TestRestoredVaultReachesNoDatabase: the copy has the real one's way to a database, and would
 // revoke live credentials there.
 func TestRestoredVaultReachesNoDatabase(t *testing.T) {
+	t.Parallel()
 	address, connections := database(t)
 	ask := func(c *api.Client) error {
 		_, err := c.Logical().Read("database/creds/app")
@@ -170,6 +171,7 @@ func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 
 // TestWhatDoesNotRestore is told, and what is not the snapshot's fault is no outcome.
 func TestWhatDoesNotRestore(t *testing.T) {
+	t.Parallel()
 	s := newScene(t, func(*api.Client) {})
 	proven := snapshot.Drill{Snapshot: s.taken.Name, At: time.Now().Add(-48 * time.Hour).UTC(), Restored: s.taken.Name}
 	reset := func(t *testing.T) {
