@@ -20,5 +20,23 @@ func Build(t testing.TB, dir string, tags ...string) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building %s: %v\n%s", dir, err, out)
 	}
+	trackSources(t, dir)
 	return program
+}
+
+// trackSources lists the directories of the program's packages in this module. Go's test cache sees only
+// the files that the test process opens, and would otherwise keep a result after the program has changed.
+func trackSources(t testing.TB, dir string) {
+	t.Helper()
+	list := exec.CommandContext(t.Context(), System(t, "go"), "list", "-deps", "-f", "{{if and .Module .Module.Main}}{{.Dir}}{{end}}", ".")
+	list.Dir = dir
+	out, err := list.Output()
+	if err != nil {
+		t.Fatalf("listing the packages of %s: %v", dir, err)
+	}
+	for source := range strings.Lines(string(out)) {
+		if _, err := os.ReadDir(strings.TrimSuffix(source, "\n")); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
