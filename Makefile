@@ -47,17 +47,20 @@ RACE := -race -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false -gcflags=
 RESULTS = $(BIN)/test-results.json
 GO_TEST = go run ./fixtures/internal/gotest run $(RESULTS)
 SUMMARY = go run ./fixtures/internal/gotest summary $(RESULTS)
-# Compilers run at low priority, because a real Vault in a test has timeouts of its own. Many tests
-# wait, so more of them run at a time than there are CPUs.
-TEST_FLAGS = -toolexec='nice -n 19' -p 3 -timeout 20m
+# Compilers run at low priority, because a real Vault in a test has timeouts of its own.
+TEST_FLAGS = -toolexec='nice -n 19' -timeout 20m
+# These packages wait for real Vaults for minutes. They start first, and more packages run at a time
+# than there are CPUs, so that compiling the others fills the waits. Memory limits that number: a
+# linker uses more than 1 GB.
+WAITING := ./bootstrap ./bootstrap/restore ./suites/internal/upgrade/... ./fixtures/lab
 # Compiles with the flags of `make tool`, and so reuses its libraries.
-PLAIN_TEST = GOGC=400 $(GO_TEST) $(TEST_FLAGS) -ldflags='-s -w'
+PLAIN_TEST = GOGC=400 $(GO_TEST) $(TEST_FLAGS) -p 5 -ldflags='-s -w'
 # The race detector requires cgo. Go's own linker takes half the time of the C compiler's, and by
 # default each test binary would wait a second before it exits.
-RACE_TEST = CGO_ENABLED=1 GOGC=400 GORACE=atexit_sleep_ms=50 $(GO_TEST) $(TEST_FLAGS) $(RACE) -ldflags='-s -w -linkmode=internal'
-# These tests only compile or type-check code, which the race detector makes several times slower.
-UNRACED := ./fixtures/cmd/lint/... ./fixtures/install ./fixtures/internal/host
-RACED = $$(go list ./... | grep -vF $(patsubst .%,-e %,$(UNRACED:/...=)))
+RACE_TEST = CGO_ENABLED=1 GOGC=400 GORACE=atexit_sleep_ms=50 $(GO_TEST) $(TEST_FLAGS) -p 4 $(RACE) -ldflags='-s -w -linkmode=internal'
+# These tests only run Terraform, or compile and type-check code, which the race detector makes slower.
+UNRACED := ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install ./fixtures/internal/host
+RACED = $$(go list $(WAITING) ./... | grep -vF $(patsubst .%,-e %,$(UNRACED:/...=)))
 # Prefix of a command that pauses the kind cluster, if one is running: even when idle, it uses as much
 # CPU time as a compiler. Empty without Docker. The program is not rebuilt for this.
 PAUSED = $$([[ -x $(TOOL) && -n $$(docker ps --quiet --filter label=io.x-k8s.kind.cluster=$(CLUSTER) --filter status=running 2>/dev/null) ]] && echo $(VP) pause-during)
@@ -194,15 +197,16 @@ tool: $(BIN)/modules-tool ## Build the program as bin/vaultproof
 
 .PHONY: test
 test: go ## Run the linter and all unit tests, without Docker or the race detector
-	@$(PAUSED) $(AGAIN) -o go lint run-tests
+	@# The test programs are downloaded while the linter runs.
+	@$(PAUSED) $(AGAIN) -o go -j 2 run-tests
 
 .PHONY: unit
 unit: go ## Run the unit tests, with the race detector where possible
 	@$(PAUSED) $(AGAIN) -o go run-race-tests
 
 .PHONY: run-tests
-run-tests: test-programs
-	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; $(PLAIN_TEST) ./...
+run-tests: lint test-programs
+	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; $(PLAIN_TEST) $(WAITING) ./...
 
 # Some tests of pkg/probe skip under the race detector. After `make test`, the second run is cached.
 .PHONY: run-race-tests
