@@ -1,5 +1,5 @@
-// Package breakglass is "bootstrap break-glass": it makes a root token with the
-// shares in custody, and stores it there.
+// Package breakglass implements "bootstrap break-glass", which generates a root token from the unseal keys in the
+// key store and stores it there.
 // Not intended for use outside vaultproof.
 //
 // It runs in the sidecar's container of the active Vault, with the sidecar's own
@@ -7,15 +7,13 @@
 //
 //	kubectl exec -n NAMESPACE POD -c bootstrap -- /usr/local/bin/bootstrap break-glass
 //
-// Before the root token is used, its version is stored and read back; nothing
-// secret is printed. Whoever may read the secret uses it, and ends it with
-// -revoke. If nobody does, the sidecar does when it next looks, after it has
-// mended with it what only a root token can.
+// The root token is stored and read back before use, and no secret is printed. An operator with access to the secret
+// uses the token and then revokes it with -revoke. Otherwise the sidecar revokes it at its next check, after making
+// any repairs that require a root token.
 //
-// Up to Vault 1.21 the shares are enough. From 2.0 on the beginning takes a
-// token, too: the handover token in custody, which lives for a month without being
-// renewed, or an older version of it, which is the one that a restored Vault knows; or
-// the admin token of -admin-token-file, which may be /dev/stdin:
+// Up to Vault 1.21 the unseal keys are sufficient. From 2.0 on, starting root generation also requires a token: the
+// handover token in the key store (valid for a month without renewal), an older version of it (after a restore), or
+// the admin token in -admin-token-file, which may be /dev/stdin:
 //
 //	kubectl exec -i -n NAMESPACE POD -c bootstrap -- /usr/local/bin/bootstrap break-glass -admin-token-file /dev/stdin < token
 package breakglass
@@ -47,7 +45,7 @@ import (
 const (
 	// timeout bounds the whole command.
 	timeout = 2 * time.Minute
-	// tokenLimit is more than any token of Vault has, in bytes.
+	// tokenLimit exceeds the size of any Vault token, in bytes.
 	tokenLimit = 8 << 10
 )
 
@@ -59,8 +57,8 @@ type config struct {
 	revoke     bool
 }
 
-// Main makes a root token, or with -revoke ends it. It takes the sidecar's flags
-// and variables that say where Vault and custody are, and logs one line.
+// Main generates a root token, or revokes it with -revoke. It accepts the sidecar's flags and variables that locate
+// Vault and the key store, and logs one line.
 func Main(ctx context.Context, args []string, env func(string) (string, bool), log *slog.Logger) error {
 	c, err := parse(args, env)
 	if err != nil {
@@ -116,13 +114,13 @@ func (b *breakGlass) make(ctx context.Context) error {
 	if err := b.active(ctx); err != nil {
 		return err
 	}
-	// Also what shows that custody answers, before there is a token to store.
+	// This also verifies that the key store responds before there is a token to store.
 	version, err := b.root.Alive(ctx)
 	if err != nil {
 		return err
 	}
 	if version != "" {
-		b.say("the key store already contains a valid root token", version)
+		b.logToken("the key store already contains a valid root token", version)
 		return nil
 	}
 	admin, err := b.token(ctx)
@@ -134,8 +132,8 @@ func (b *breakGlass) make(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// From here on a stop is waited for: a root token that is nowhere could not be revoked. The
-	// connection of `kubectl exec` may end too, and a line written to it would end this process.
+	// Ignore cancellation from here on: a root token that was not stored could never be revoked. Also ignore a closed
+	// `kubectl exec` connection, because logging to it would kill this process.
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
@@ -149,11 +147,11 @@ func (b *breakGlass) make(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.say("generated a root token from the unseal keys and stored it", version)
+	b.logToken("generated a root token from the unseal keys and stored it", version)
 	return nil
 }
 
-// keep stores the root token, or ends it if that fails.
+// keep stores the root token, or revokes it if that fails.
 func (b *breakGlass) keep(ctx context.Context, root []byte) (version string, err error) {
 	err = b.ring.Put(ctx, b.ring.Root(), root)
 	if err == nil {
@@ -180,13 +178,12 @@ func (b *breakGlass) revoke(ctx context.Context) error {
 	return nil
 }
 
-func (b *breakGlass) say(what, version string) {
+func (b *breakGlass) logToken(what, version string) {
 	b.log.Info(what, "secret", b.ring.Root(), "version", version,
 		"next", "read the token from the key store; when you are done, run this command with --revoke, or the sidecar revokes the token at its next check")
 }
 
-// active makes sure that the shares go to the own pod and no further: a standby
-// would pass them on.
+// active verifies that the local Vault is active. A standby would forward the unseal keys to another pod.
 func (b *breakGlass) active(ctx context.Context) error {
 	leader, err := b.vault.Leader(ctx)
 	if err != nil {
@@ -201,8 +198,7 @@ func (b *breakGlass) active(ctx context.Context) error {
 	return fmt.Errorf("this pod's Vault is a standby: run this command in the active pod: %s", provision.Command(podOf(leader.Address)))
 }
 
-// podOf gives the pod of an address, and its namespace where the host name has one, as in
-// POD.SERVICE.NAMESPACE.svc.
+// podOf returns the pod name in address, and the namespace if the host has the form POD.SERVICE.NAMESPACE.svc.
 func podOf(address string) (namespace, pod string) {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -215,7 +211,7 @@ func podOf(address string) (namespace, pod string) {
 	return namespace, labels[0]
 }
 
-// token is what the ceremony is begun with; nil if there is none.
+// token returns the token used to start root generation, or nil if there is none.
 func (b *breakGlass) token(ctx context.Context) ([]byte, error) {
 	if b.adminToken == "" {
 		token, err := b.ring.Get(ctx, b.ring.Handover())

@@ -20,7 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// rig is a real Vault with its shares in a real custody.
+// rig is a real Vault with its unseal keys in a real key store.
 type rig struct {
 	t       *testing.T
 	real    *vaulttest.Vault
@@ -61,7 +61,7 @@ func (r *rig) file(name string, content []byte) string {
 	return path
 }
 
-// run is the command as kubectl exec would run it, and its log.
+// run runs the command as kubectl exec would, and returns its log.
 func (r *rig) run(args ...string) (log string, err error) {
 	var out bytes.Buffer
 	err = Main(r.t.Context(), args, func(name string) (string, bool) { v, ok := r.env[name]; return v, ok },
@@ -69,7 +69,7 @@ func (r *rig) run(args ...string) (log string, err error) {
 	return out.String(), err
 }
 
-// root is the newest root token in custody, or "".
+// root returns the newest root token in the key store, or "".
 func (r *rig) root() string {
 	s, err := r.store.Read(r.t.Context(), r.ring.Root())
 	if err != nil {
@@ -189,7 +189,7 @@ func TestBreakGlass(t *testing.T) {
 			}
 		}
 	})
-	t.Run("told to stop on the way", func(t *testing.T) {
+	t.Run("canceled", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		err := Main(ctx, nil, func(name string) (string, bool) { v, ok := r.env[name]; return v, ok }, slog.New(slog.NewJSONHandler(io.Discard, nil)))

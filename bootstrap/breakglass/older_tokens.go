@@ -13,12 +13,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// mostOlder is how many versions of the handover token are tried. The one that a snapshot knows
-// is among the last few, because its period ends a month after the snapshot.
-const mostOlder = 5
+// maxOlderVersions is the number of handover token versions to try. The token in a snapshot is among the last few,
+// because it expires a month after the snapshot.
+const maxOlderVersions = 5
 
-// begin makes the root token, with an older handover token if Vault does not know the newest: that
-// may be younger than the snapshot from which Vault was restored.
+// begin generates the root token. It falls back to older handover tokens if Vault rejects the newest, which may
+// postdate the snapshot that Vault was restored from.
 func (b *breakGlass) begin(ctx context.Context, client *api.Client, token []byte) ([]byte, error) {
 	root, err := ceremony.Root(ctx, client, b.shares().Shares, token)
 	if !errors.Is(err, ceremony.ErrDenied) {
@@ -35,21 +35,20 @@ func (b *breakGlass) begin(ctx context.Context, client *api.Client, token []byte
 	return nil, fmt.Errorf("%w; %s", err, b.remedy(disabled))
 }
 
-// older tries the versions of the handover token, the newest first, and returns the numbers of
-// those that are disabled and that this account may not enable, or cannot read yet. Those that it
-// enables the sidecar disables again, as soon as it has stored a new token. An error is that of
-// making the root token with one that Vault knows.
+// older tries the handover token versions, newest first. It also returns the disabled versions that this account
+// cannot enable or cannot read yet. The sidecar disables re-enabled versions again once it has stored a new token.
+// An error means that root generation failed with a token that Vault accepts.
 func (b *breakGlass) older(ctx context.Context, client *api.Client) (root []byte, disabled []string, err error) {
 	id := b.ring.Handover()
 	versions, err := b.versions(ctx, id)
 	if err != nil && !errors.Is(err, custody.ErrNotFound) {
 		b.log.Warn("cannot list older handover tokens in the key store", "secret", id, "error", err)
 	}
-	for _, v := range versions[:min(len(versions), mostOlder)] {
+	for _, v := range versions[:min(len(versions), maxOlderVersions)] {
 		if v.State == custody.Destroyed {
 			continue
 		}
-		token, err := b.reveal(ctx, id, v)
+		token, err := b.readVersion(ctx, id, v)
 		switch {
 		case errors.Is(err, custody.ErrDenied), errors.Is(err, custody.ErrState):
 			disabled = append(disabled, v.Name)
@@ -74,8 +73,8 @@ func (b *breakGlass) versions(ctx context.Context, id string) ([]custody.Version
 	return b.store.Versions(ctx, id)
 }
 
-// reveal reads a version, and enables it before if it is disabled.
-func (b *breakGlass) reveal(ctx context.Context, id string, v custody.Version) (custody.Payload, error) {
+// readVersion reads a version, enabling it first if necessary.
+func (b *breakGlass) readVersion(ctx context.Context, id string, v custody.Version) (custody.Payload, error) {
 	ctx, cancel := context.WithTimeout(ctx, keys.CallTimeout)
 	defer cancel()
 	if v.State == custody.Disabled {
@@ -87,7 +86,7 @@ func (b *breakGlass) reveal(ctx context.Context, id string, v custody.Version) (
 	return s.Payload, err
 }
 
-// remedy says what an admin can do where Vault knows no token that is at hand.
+// remedy describes the administrator's options when Vault accepts none of the available tokens.
 func (b *breakGlass) remedy(disabled []string) string {
 	ways := []string{"pass a token with the admin policy in --admin-token-file"}
 	if len(disabled) > 0 {

@@ -20,8 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// guarded puts a server before the Vault that asks for a living token on sys/generate-root, as
-// Vault does from 2.0 on.
+// guarded puts a proxy in front of Vault that requires a valid token on sys/generate-root, as Vault 2.0 does.
 func (r *rig) guarded() {
 	r.t.Helper()
 	ca, err := issuer.NewCA("guard", time.Hour)
@@ -49,7 +48,7 @@ func (r *rig) guarded() {
 	r.env["VAULT_ADDR"], r.env["VAULT_CA"] = server.URL, r.file("guard.crt", ca.PEM())
 }
 
-// asCommand makes this program the command itself.
+// asCommand is the variable that makes the test binary run the command.
 const asCommand = "TEST_BREAK_GLASS"
 
 func TestMain(m *testing.M) {
@@ -61,8 +60,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// unheard runs the command while nobody reads what it prints, as after the end of kubectl exec.
-func (r *rig) unheard() error {
+// runWithClosedStdout runs the command with no reader on its output, as after kubectl exec disconnects.
+func (r *rig) runWithClosedStdout() error {
 	read, write, err := os.Pipe()
 	r.must(err)
 	r.must(read.Close())
@@ -76,8 +75,8 @@ func (r *rig) unheard() error {
 	return command.Run()
 }
 
-// After a restore Vault knows the handover token of the snapshot's time, whose version the sidecar
-// has disabled since, and none that is younger.
+// A restored Vault accepts only the handover token from the time of the snapshot, which the sidecar has since
+// disabled.
 func TestBreakGlassAfterARestore(t *testing.T) {
 	r := newRig(t)
 	r.guarded()
@@ -126,7 +125,7 @@ func TestBreakGlassAfterARestore(t *testing.T) {
 	})
 	t.Run("while the connection of kubectl exec ends", func(t *testing.T) {
 		before := r.roots()
-		if err := r.unheard(); err != nil || !r.real.Alive(r.root()) {
+		if err := r.runWithClosedStdout(); err != nil || !r.real.Alive(r.root()) {
 			t.Errorf("error %v, want the root token in custody", err)
 		}
 		_, err := r.run("-revoke")
