@@ -1,19 +1,15 @@
-// Package catchup tells when a Vault that has just been unsealed has the data that the active
-// one has.
+// Package catchup detects when a newly unsealed Vault has caught up with the active one.
 // Not intended for use outside vaultproof.
 //
-// A standby is open as soon as it is unsealed, but raft's leader, which has failed to reach it
-// while it was away, tries again only after a pause that has doubled with each attempt, up to
-// ten seconds. Until then the standby answers, counts as a voter, and has none of what was
-// written meanwhile. If its pod passes for ready, Kubernetes lets the next one be evicted, and
-// what is left cannot commit a write: the whole cluster waits. So the pod is not ready before
-// it has caught up once. That it stays so is not looked at: to take a pod that lags out of
-// service would help nobody.
+// A standby serves as soon as it is unsealed, but the Raft leader retries an unreachable follower with exponential
+// backoff of up to ten seconds. Until then the standby responds and counts as a voter, but lacks all recent writes.
+// If its pod were ready, Kubernetes would allow the next eviction, and the remaining pods could not commit a write.
+// The pod is therefore not ready until it has caught up once. Later lag is ignored, because removing a lagging pod
+// from service does not help.
 //
-// If nothing was written while it was away, it lacks nothing, and the leader may still be in
-// its pause. No Vault reports whether it is: what sys/leader calls the committed index is the
-// last one in the log on the disk. But the index that is applied grows only when the leader
-// speaks. So the pod is ready as soon as it has grown, or when the longest pause is over.
+// If there were no writes, the standby lacks nothing, but the leader may still be backing off. Vault does not report
+// this: the committed index in sys/leader is just the last index in the on-disk log. The applied index, however,
+// grows only on contact with the leader. So the pod is ready once that index grows or the maximum backoff elapses.
 package catchup
 
 import (
@@ -28,24 +24,21 @@ import (
 )
 
 const (
-	// patience is how long a pod waits for an active Vault to compare itself with. If there is
-	// none, that is no reason to keep the pod from being elected. Data that it is known to lack is
-	// one: the next pod would be stopped, and with it the majority that has the data.
-	patience = time.Minute
-	// pause is the longest time until raft's leader tries to reach a pod again (10 ms, doubled ten
-	// times), and some time for the try.
+	// leaderWait is how long a pod waits for an active Vault to compare with. The absence of one must not keep the
+	// pod from being elected. Known lag has no timeout: stopping the next pod would lose the up-to-date majority.
+	leaderWait = time.Minute
+	// pause is the Raft leader's maximum retry backoff (10 ms, doubled ten times), plus time for the attempt.
 	pause = 11 * time.Second
-	// askTimeout bounds one question to a Vault.
+	// askTimeout bounds one request to a Vault.
 	askTimeout = 500 * time.Millisecond
 )
 
-// Asker asks one Vault who is active, and how far its raft log is applied.
+// Asker queries one Vault for the current leader and its applied Raft index.
 type Asker interface {
 	Leader(ctx context.Context) (vault.Leader, error)
 }
 
-// Gate is shut until the own Vault has caught up. Without peers there is nothing to catch up
-// with.
+// Gate stays closed until the local Vault has caught up. Without peers it is always open.
 type Gate struct {
 	Own   Asker
 	Peers []Asker
@@ -55,37 +48,37 @@ type Gate struct {
 	at Progress
 }
 
-// Progress is how far a Vault has come since it was unsealed.
+// Progress is the catch-up state since Vault was unsealed.
 type Progress struct {
 	Open  bool      `json:"open"`
-	Since time.Time `json:"since"` // of the first question
-	Goal  uint64    `json:"goal"`  // index that the active Vault had applied then; 0 if it was not told yet
-	Began uint64    `json:"began"` // index that the own one had applied when it first told; 0 before
+	Since time.Time `json:"since"` // time of the first query
+	Goal  uint64    `json:"goal"`  // the active Vault's applied index at that time; 0 if unknown
+	Began uint64    `json:"began"` // the local Vault's first reported applied index; 0 if unknown
 }
 
-// Progress is for the next life of the process, which goes on from there with Resume.
+// Progress returns the state to pass to Resume after the process restarts.
 func (g *Gate) Progress() Progress {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.at
 }
 
-// Resume goes on from what an earlier life of the process found out.
+// Resume restores the state saved by a previous process.
 func (g *Gate) Resume(at Progress) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.at = at
 }
 
-// Shut has the own Vault catch up again: it is sealed, or gone.
+// Shut closes the gate because the local Vault is sealed or down.
 func (g *Gate) Shut() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.at = Progress{}
 }
 
-// Behind returns an error that says what the own Vault, which is unsealed, still lacks. Once it has
-// lacked nothing, the error is nil until Shut is called.
+// Behind returns an error describing how the unsealed local Vault lags. Once Vault has caught up, Behind returns nil
+// until Shut is called.
 func (g *Gate) Behind(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -99,17 +92,17 @@ func (g *Gate) Behind(ctx context.Context) error {
 		g.at.Goal = g.active(ctx)
 	}
 	behind := g.behind(ctx)
-	if behind != nil && g.at.Goal == 0 && time.Since(g.at.Since) > patience {
-		g.Log.Warn("cannot determine whether Vault has caught up with the leader; reporting the pod as ready anyway", "after", patience.String(), "behind", behind.Error())
+	if behind != nil && g.at.Goal == 0 && time.Since(g.at.Since) > leaderWait {
+		g.Log.Warn("cannot determine whether Vault has caught up with the leader; reporting the pod as ready anyway", "after", leaderWait.String(), "behind", behind.Error())
 		behind = nil
 	}
 	g.at.Open = behind == nil
 	return behind
 }
 
-// behind judges the own Vault's word, which is asked for after the goal was set.
+// behind compares the local Vault with the goal. It must be called after the goal is set.
 func (g *Gate) behind(ctx context.Context) error {
-	own, err := ask(ctx, g.Own)
+	own, err := queryLeader(ctx, g.Own)
 	if err != nil {
 		return err
 	}
@@ -129,13 +122,13 @@ func (g *Gate) behind(ctx context.Context) error {
 	return fmt.Errorf("Vault has applied the Raft log up to index %d and must reach %d, the active pod's index when this pod was unsealed", own.Applied, g.at.Goal)
 }
 
-// active is the index that the active Vault has applied; 0 if none says that it is active.
+// active returns the active Vault's applied index, or 0 if no peer reports being active.
 func (g *Gate) active(ctx context.Context) uint64 {
 	indexes := make([]uint64, len(g.Peers))
 	var wg sync.WaitGroup
 	for i, peer := range g.Peers {
 		wg.Go(func() {
-			if l, err := ask(ctx, peer); err == nil && l.Self {
+			if l, err := queryLeader(ctx, peer); err == nil && l.Self {
 				indexes[i] = l.Applied
 			}
 		})
@@ -148,7 +141,7 @@ func (g *Gate) active(ctx context.Context) uint64 {
 	return highest
 }
 
-func ask(ctx context.Context, who Asker) (vault.Leader, error) {
+func queryLeader(ctx context.Context, who Asker) (vault.Leader, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return who.Leader(ctx)

@@ -13,15 +13,15 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// says is a Vault that answers what it is told to.
-type says struct {
+// fakeVault returns a fixed response.
+type fakeVault struct {
 	leader vault.Leader
 	err    error
 }
 
-func (s *says) Leader(context.Context) (vault.Leader, error) { return s.leader, s.err }
+func (s *fakeVault) Leader(context.Context) (vault.Leader, error) { return s.leader, s.err }
 
-func gate(own *says, peers ...*says) *Gate {
+func gate(own *fakeVault, peers ...*fakeVault) *Gate {
 	g := &Gate{Own: own, Log: slog.New(slog.NewTextHandler(io.Discard, nil))}
 	for _, p := range peers {
 		g.Peers = append(g.Peers, p)
@@ -29,24 +29,26 @@ func gate(own *says, peers ...*says) *Gate {
 	return g
 }
 
-func active(index uint64) *says { return &says{leader: vault.Leader{Self: true, Applied: index}} }
-func standby(index uint64) *says {
-	return &says{leader: vault.Leader{Address: "https://vault-0:8200", Applied: index}}
+func active(index uint64) *fakeVault {
+	return &fakeVault{leader: vault.Leader{Self: true, Applied: index}}
+}
+func standby(index uint64) *fakeVault {
+	return &fakeVault{leader: vault.Leader{Address: "https://vault-0:8200", Applied: index}}
 }
 
 func TestBehind(t *testing.T) {
-	broken := &says{err: errors.New("connection refused")}
+	broken := &fakeVault{err: errors.New("connection refused")}
 	for name, c := range map[string]struct {
-		own   *says
-		peers []*says
-		want  string // in what it lacks; empty if nothing
+		own   *fakeVault
+		peers []*fakeVault
+		want  string // substring of the error; empty for none
 	}{
-		"the active itself":                {active(7), []*says{standby(7), broken}, ""},
-		"a standby with all data":          {standby(100), []*says{broken, active(100)}, ""},
-		"a standby that is further by now": {standby(120), []*says{active(100)}, ""},
-		"a standby that nobody speaks to":  {standby(55), []*says{active(100), standby(99)}, "up to index 55 and must reach 100"},
-		"nobody is active":                 {standby(100), []*says{standby(100), broken}, "no Vault pod reports itself as active"},
-		"the own one does not answer":      {broken, []*says{active(100)}, "connection refused"},
+		"the active itself":                {active(7), []*fakeVault{standby(7), broken}, ""},
+		"a standby with all data":          {standby(100), []*fakeVault{broken, active(100)}, ""},
+		"a standby that is further by now": {standby(120), []*fakeVault{active(100)}, ""},
+		"a standby that lags":              {standby(55), []*fakeVault{active(100), standby(99)}, "up to index 55 and must reach 100"},
+		"no active Vault":                  {standby(100), []*fakeVault{standby(100), broken}, "no Vault pod reports itself as active"},
+		"the own one does not answer":      {broken, []*fakeVault{active(100)}, "connection refused"},
 		"one without others":               {standby(100), nil, ""},
 	} {
 		g := gate(c.own, c.peers...)
@@ -58,16 +60,16 @@ func TestBehind(t *testing.T) {
 	}
 }
 
-// Where nothing was written, a standby has all data before raft's leader speaks to it again.
-func TestTheLeaderHasToSpeak(t *testing.T) {
+// Without writes, a standby is up to date before the Raft leader contacts it again.
+func TestWaitsForLeaderContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := standby(100)
 		g := gate(own, active(100))
 		if g.Behind(t.Context()) == nil {
-			t.Fatal("ready, though nobody may speak to it for ten seconds")
+			t.Fatal("ready, although the leader may not contact it for ten seconds")
 		}
 		time.Sleep(time.Second)
-		g.Resume(g.Progress()) // in the next life of the process
+		g.Resume(g.Progress()) // simulates a process restart
 		own.leader.Applied = 101
 		if err := g.Behind(t.Context()); err != nil {
 			t.Errorf("%v, want it ready as soon as the leader has spoken", err)
@@ -85,9 +87,8 @@ func TestTheLeaderHasToSpeak(t *testing.T) {
 	})
 }
 
-// What was written after it was unsealed comes as it does to any standby: to wait for that
-// under load would be to wait for ever.
-func TestTheGoalStands(t *testing.T) {
+// Writes after the unseal do not move the goal. Otherwise a standby under load would never become ready.
+func TestGoalIsFixed(t *testing.T) {
 	own, other := standby(55), active(100)
 	g := gate(own, other)
 	if g.Behind(t.Context()) == nil {
@@ -107,24 +108,24 @@ func TestTheGoalStands(t *testing.T) {
 	}
 }
 
-// A pod that is known to lack data stays out, however long it takes: the next one would be
-// stopped. That nobody is active must not keep all pods out.
-func TestPatience(t *testing.T) {
+// A pod known to lag stays unready indefinitely, or the next pod would be stopped. The absence of an active Vault
+// must not keep all pods unready.
+func TestTimeoutAppliesOnlyWithoutLeader(t *testing.T) {
 	for name, c := range map[string]struct {
-		other *says
+		other *fakeVault
 		opens bool
-	}{"lacks data": {active(100), false}, "nobody is active": {standby(55), true}} {
+	}{"lacks data": {active(100), false}, "no active Vault": {standby(55), true}} {
 		synctest.Test(t, func(t *testing.T) {
 			g := gate(standby(55), c.other)
 			for range 30 {
 				if g.Behind(t.Context()) == nil {
 					t.Fatalf("%s: ready at once", name)
 				}
-				time.Sleep(patience / 30)
+				time.Sleep(leaderWait / 30)
 			}
 			time.Sleep(time.Second)
 			if err := g.Behind(t.Context()); (err == nil) != c.opens {
-				t.Errorf("%s: after %s: %v, want it to count as ready: %t", name, patience, err, c.opens)
+				t.Errorf("%s: after %s: %v, want it to count as ready: %t", name, leaderWait, err, c.opens)
 			}
 		})
 	}
