@@ -1,6 +1,5 @@
-// Package connect holds the flags that say where Vault and custody are, which
-// all of the sidecar's subcommands share, and the rule by which every flag can
-// be set in the environment instead.
+// Package connect defines the Vault and key store flags shared by the sidecar's subcommands, and lets environment
+// variables set any flag.
 // Not intended for use outside vaultproof.
 package connect
 
@@ -18,13 +17,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// Options say where Vault and custody are.
+// Options locate Vault and the key store.
 type Options struct {
 	VaultAddr, VaultCA, VaultServerName string
-	Endpoint, Project, Audience         string // of custody
-	CA, TokenFile                       string // files for custody
+	Endpoint, Project, Audience         string // for the key store
+	CA, TokenFile                       string // files for the key store
 	Prefix                              string // of all secret names
-	Region                              string // of secrets that are made
+	Region                              string // for new secrets
 }
 
 // Flags adds a flag for each of the options.
@@ -65,7 +64,7 @@ func Parse(fs *flag.FlagSet, args []string, env func(string) (string, bool)) err
 	return errors.Join(errs...)
 }
 
-// Check tells what is missing.
+// Check returns an error if a required option is missing.
 func (o Options) Check() error {
 	switch {
 	case o.Project == "":
@@ -76,7 +75,7 @@ func (o Options) Check() error {
 	return nil
 }
 
-// CheckSeal refuses numbers of shares that no Vault is sealed with.
+// CheckSeal validates the number of unseal keys and the threshold.
 func CheckSeal(shares, threshold int) error {
 	if shares < 1 || threshold < 1 || threshold > shares {
 		return fmt.Errorf("invalid --shares %d with --threshold %d: both must match the sidecar's", shares, threshold)
@@ -84,13 +83,13 @@ func CheckSeal(shares, threshold int) error {
 	return nil
 }
 
-// Vault is a client of the own pod's Vault.
+// Vault returns a client for the local Vault.
 func (o Options) Vault() (*vault.Client, error) {
 	return vault.New(o.VaultAddr, o.VaultCA, o.VaultServerName)
 }
 
-// Peers are clients of the Vaults in the other pods, by pod name. addresses are those of
-// all pods, by host name and with commas between; pod is the own one.
+// Peers returns clients for the other pods' Vaults, by pod name. addresses is a comma-separated list for all pods,
+// and pod is the name of this pod.
 func (o Options) Peers(pod, addresses string) (map[string]*vault.Client, error) {
 	peers := map[string]*vault.Client{}
 	for _, addr := range List(addresses) {
@@ -112,7 +111,7 @@ func (o Options) Peers(pod, addresses string) (map[string]*vault.Client, error) 
 	return peers, nil
 }
 
-// List splits the value of a flag at commas and drops what is empty.
+// List splits a flag value at commas and drops empty elements.
 func List(s string) []string {
 	var out []string
 	for part := range strings.SplitSeq(s, ",") {
@@ -123,7 +122,7 @@ func List(s string) []string {
 	return out
 }
 
-// Custody connects to where the keys are kept. The caller closes it.
+// Custody connects to the key store. The caller must close the client.
 func (o Options) Custody(ctx context.Context) (*custody.Client, error) {
 	ca := o.CA
 	if _, err := os.Stat(ca); errors.Is(err, os.ErrNotExist) {
