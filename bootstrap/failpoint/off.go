@@ -1,14 +1,13 @@
 //go:build !failpoints
 
-// Package failpoint lets a test build end the sidecar at a named moment, as a
-// crash or a stop would. In every other build Hit does nothing.
+// Package failpoint lets a test build kill or stop the sidecar at a named point. In other builds Hit does nothing.
 // Not intended for use outside vaultproof.
 package failpoint
 
 import "flag"
 
-// Flags adds the flags that choose a moment or list all, in a test build.
+// Flags adds the flags that select or record failpoints in a test build.
 func Flags(*flag.FlagSet) {}
 
-// Hit marks the moment called name.
+// Hit marks a named failpoint.
 func Hit(string) {}

@@ -1,7 +1,6 @@
 //go:build failpoints
 
-// Package failpoint lets a test build end the sidecar at a named moment, as a
-// crash or a stop would. In every other build Hit does nothing.
+// Package failpoint lets a test build kill or stop the sidecar at a named point. In other builds Hit does nothing.
 // Not intended for use outside vaultproof.
 package failpoint
 
@@ -20,13 +19,13 @@ var (
 	stopped    sync.Once
 )
 
-// Flags adds the flags that choose a moment or list all, in a test build.
+// Flags adds the flags that select or record failpoints in a test build.
 func Flags(fs *flag.FlagSet) {
 	fs.StringVar(&at, "failpoints", "", "kill the process with SIGKILL at the named failpoint; term:NAME sends SIGTERM instead and continues")
 	fs.StringVar(&record, "failpoints-record", "", "append the name of each failpoint reached to this file, one per line")
 }
 
-// Hit marks the moment called name, and ends the process if it is the chosen one.
+// Hit marks a named failpoint, and terminates the process if it is the selected one.
 func Hit(name string) {
 	if record != "" {
 		if err := write(name); err != nil {
