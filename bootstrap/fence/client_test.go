@@ -14,9 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// The real client's error for a port that nobody listens on is recognised, and
-// one of a listener that does not answer is not.
-func TestNobodyListens(t *testing.T) {
+// A refused connection is evidence that Vault is not active; an unresponsive listener is not.
+func TestConnectionRefusedIsEvidence(t *testing.T) {
 	ca, err := issuer.NewCA("test", time.Hour)
 	if err != nil {
 		t.Fatal(err)

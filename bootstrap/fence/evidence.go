@@ -15,30 +15,30 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// Troubles that are not the API server's.
+// Failure kinds unrelated to the API server.
 const (
 	noMajority = "no-majority"
 	disputed   = "disputed"
 )
 
-// evidence says who is active. At most one of active and notActive holds; with neither, nothing is
-// known and nothing is written.
+// evidence describes the local Vault's role. At most one of active and notActive is set; with neither, the role is
+// unknown and nothing is written.
 type evidence struct {
-	active    bool // own Vault says so; with no trouble, a majority does
-	notActive bool // own Vault is certainly not active
-	alone     bool // no majority does, but own Vault has for long enough, see doc.go
-	silent    bool // own Vault holds its answer back
+	active    bool // the local Vault reports active; a majority agrees unless trouble is set
+	notActive bool // the local Vault is certainly not active
+	alone     bool // active without a majority for long enough; see doc.go
+	silent    bool // the local Vault gave no usable response yet
 	text      string
 	trouble   trouble
 }
 
-// evidence asks the own Vault, and if that is active its peers. If it is not active, the reason is
-// only looked for if its label claims that it is.
-func (f *Fence) evidence(ctx context.Context, said registrar.Said, labelled bool) evidence {
+// evidence queries the local Vault and, if it is active, its peers. A failed query is investigated only if the pod
+// is labeled active.
+func (f *Fence) evidence(ctx context.Context, announced registrar.Said, labelled bool) evidence {
 	if f.o.Registration != nil {
-		return f.registered(ctx, said, labelled)
+		return f.registered(ctx, announced, labelled)
 	}
-	l, err := f.ask(ctx, f.o.Self)
+	l, err := f.queryLeader(ctx, f.o.Self)
 	switch {
 	case err == nil && l.Self:
 		return f.tally(ctx, l.Address)
@@ -57,27 +57,26 @@ func (f *Fence) evidence(ctx context.Context, said registrar.Said, labelled bool
 	return evidence{}
 }
 
-// registered is evidence for a Vault that speaks to the registrar. That it is not active is
-// believed at once. That it is active is only believed when it serves, because its announcement
-// comes before that.
-func (f *Fence) registered(ctx context.Context, said registrar.Said, labelled bool) evidence {
+// registered gathers evidence for a Vault that uses the registrar. "Not active" is trusted immediately. "Active" is
+// trusted only once Vault serves requests, because the announcement comes earlier.
+func (f *Fence) registered(ctx context.Context, announced registrar.Said, labelled bool) evidence {
 	off := evidence{notActive: true, text: "the pod's service registration reported that it is not active"}
-	if said.Off() && said.Seq != f.heard {
+	if announced.Off() && announced.Seq != f.heard {
 		return off
 	}
 	h, err := f.health(ctx)
 	if err == nil {
-		f.o.Registration.Learn(said.Seq, h)
+		f.o.Registration.Learn(announced.Seq, h)
 		if h.Sealed || !h.Initialised {
 			return evidence{notActive: true, text: "the pod's sys/health reports that it is sealed"}
 		}
 		var l vault.Leader
-		if l, err = f.ask(ctx, f.o.Self); err == nil {
+		if l, err = f.queryLeader(ctx, f.o.Self); err == nil {
 			return f.role(ctx, h, l)
 		}
 	}
 	switch {
-	case said.Off():
+	case announced.Off():
 		return off
 	case labelled && errors.Is(err, syscall.ECONNREFUSED):
 		return evidence{notActive: true, text: "Vault is not listening in the pod"}
@@ -85,7 +84,7 @@ func (f *Fence) registered(ctx context.Context, said registrar.Said, labelled bo
 	return evidence{silent: errors.Is(err, context.DeadlineExceeded)}
 }
 
-// role follows from two answers of own Vault.
+// role derives evidence from the local Vault's sys/health and sys/leader responses.
 func (f *Fence) role(ctx context.Context, h vault.Health, l vault.Leader) evidence {
 	switch {
 	case h.Active && l.Self:
@@ -102,34 +101,34 @@ func (f *Fence) health(ctx context.Context) (vault.Health, error) {
 	return f.o.Self.Health(ctx)
 }
 
-func (f *Fence) ask(ctx context.Context, v LeaderAsker) (vault.Leader, error) {
+func (f *Fence) queryLeader(ctx context.Context, v LeaderAsker) (vault.Leader, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return v.Leader(ctx)
 }
 
-// answer of one peer.
+// answer is one peer's response.
 type answer struct {
 	pod    string
 	leader vault.Leader
 	err    error
 }
 
-// tally asks all peers at once whether own is the address of the active Vault.
+// tally queries all peers concurrently to confirm that own is the active Vault's address.
 func (f *Fence) tally(ctx context.Context, own string) evidence {
 	alone := f.alone.extended(time.Now())
-	f.alone = soloStreak{} // unless this round belongs to it
+	f.alone = soloStreak{} // restored below if this round extends the streak
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer, len(f.o.Peers)) // never blocks a peer that is late
 	for pod, peer := range f.o.Peers {
 		go func() {
-			l, err := f.ask(ctx, peer)
+			l, err := f.queryLeader(ctx, peer)
 			answers <- answer{pod, l, err}
 		}()
 	}
 	voters := []string{f.o.Pod}
-	other := "" // that a peer names
+	other := "" // a different leader reported by a peer
 	var late <-chan time.Time
 	for heard := 0; heard < len(f.o.Peers); {
 		if late == nil && len(voters) >= f.majority {
@@ -165,7 +164,7 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 	return evidence{active: true, text: fmt.Sprintf("sys/leader of %s reports %s as the leader", strings.Join(voters, " and "), own)}
 }
 
-// repaired counts and logs one label that was put right.
+// repaired counts and logs a label repair.
 func (f *Fence) repaired(ctx context.Context, p kube.Pod, to string, e evidence) {
 	f.o.Board.LabelRepaired(p.Name)
 	why := "the pod's service registration did not set the label; if this recurs, search Vault's log for service_registration"

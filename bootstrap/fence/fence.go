@@ -14,74 +14,71 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// Label is the one that Vault's service registration keeps and Services select.
+// Label is the label that Vault's service registration maintains and Services select on.
 const Label = registrar.Active
 
 const (
-	// every is the pause between two rounds that change nothing.
+	// every is the interval between idle rounds.
 	every = 2 * time.Second
-	// soon is the pause before a round is repeated that could not do its work;
-	// it doubles up to backOff.
+	// soon is the initial delay before retrying a failed round. It doubles up to backOff.
 	soon    = 50 * time.Millisecond
 	backOff = time.Second
-	// opening is the pause while Vault becomes active, which its sys/leader
-	// answers as soon as it is done; for as long as patience.
-	opening  = 25 * time.Millisecond
-	patience = 30 * time.Second
-	// askTimeout bounds one question to a Vault.
+	// activationPoll is the polling interval while Vault becomes active, for at most activationTimeout.
+	activationPoll    = 25 * time.Millisecond
+	activationTimeout = 30 * time.Second
+	// askTimeout bounds one request to a Vault.
 	askTimeout = time.Second
-	// settle is how much longer the other pods may answer once a majority is found. A Vault that
-	// runs answers in a few milliseconds.
+	// settle is how long to wait for the remaining pods once there is a majority. A running Vault responds in a few
+	// milliseconds.
 	settle = 50 * time.Millisecond
 	// grace is how long Vault must have been active before its own missing label is repaired,
 	// because Vault's registration sets it first. With a registrar there is no such wait.
 	grace = time.Second
-	// apart is how long after its Vault became active a pod takes the label from the others, so that
-	// its own label changes well before theirs. If two pods
-	// change within a moment, the controller of EndpointSlices has not yet seen its own answer to
-	// the first change when it comes to the second; it takes its copy for out of date, and puts the
-	// Service off for a second (kubernetes, pkg/controller/endpointslice, defaultSyncBackOff).
-	apart = 100 * time.Millisecond
+	// peerDelay is how long after activation the fence clears other pods' labels, so that the local label changes
+	// first. If two pods change in quick succession, the EndpointSlice controller has not yet observed its first
+	// update, considers its cache stale, and delays the Service by a second (kubernetes,
+	// pkg/controller/endpointslice, defaultSyncBackOff).
+	peerDelay = 100 * time.Millisecond
 	// roundLimit is the age at which labels are too old to act on. It is only
 	// exceeded if this process was stopped in the middle of a round.
 	roundLimit = 5 * time.Second
-	// sayAfter is how long a failure must last to be logged. Every election has shorter ones.
-	sayAfter = time.Second
+	// logAfter is how long a failure must last to be logged. Every election causes shorter ones.
+	logAfter = time.Second
 )
 
-// LeaderAsker asks one Vault who is active.
+// LeaderAsker queries one Vault for the current leader.
 type LeaderAsker interface {
 	Leader(ctx context.Context) (vault.Leader, error)
 }
 
-// Own is the Vault of the sidecar's own pod.
+// Own is the local Vault.
 type Own interface {
 	LeaderAsker
 	SealStatus(ctx context.Context) (vault.Seal, error)
 	Health(ctx context.Context) (vault.Health, error)
 }
 
-// Kube reads and labels pods; *kube.Client does.
+// Kube reads and labels pods. *kube.Client implements it.
 type Kube interface {
 	Pod(ctx context.Context, name string) (kube.Pod, error)
 	SetLabels(ctx context.Context, p kube.Pod, labels map[string]string) error
 }
 
-// Options of a fence.
+// Options configure a Fence.
 type Options struct {
-	Pod   string   // this one
-	Pods  []string // all of the StatefulSet, this one included
+	Pod   string   // this pod
+	Pods  []string // all pods of the StatefulSet, including this one
 	Kube  Kube
 	Self  Own
 	Peers map[string]LeaderAsker // by pod name, without this one
 	// Registration is what Vault announces to the registrar; nil if Vault labels
 	// its own pod.
 	Registration *registrar.Memory
-	Board        *status.Board // gets counters and what /status tells
+	Board        *status.Board // receives metrics and /status updates
 	Log          *slog.Logger
 }
 
-// Askers makes a map of concrete clients one of LeaderAskers.
+// Askers converts a map of concrete clients to a map of LeaderAskers.
 func Askers[T LeaderAsker](clients map[string]T) map[string]LeaderAsker {
 	out := make(map[string]LeaderAsker, len(clients))
 	for pod, c := range clients {
@@ -90,26 +87,26 @@ func Askers[T LeaderAsker](clients map[string]T) map[string]LeaderAsker {
 	return out
 }
 
-// Fence keeps the labels right from one pod.
+// Fence reconciles the labels from one pod.
 type Fence struct {
 	o        Options
 	majority int // of all pods
 	wake     chan struct{}
-	hint     atomic.Bool // what Role was told last
+	hint     atomic.Bool // the last value passed to Role
 
-	// Of Run's goroutine alone.
-	leading     bool       // own Vault said that it is active, last time it was asked
-	activeSince time.Time  // of the first round of those in a row that found it so
-	alone       soloStreak // that the last round belongs to
-	wroteOwn    bool       // the round before set the own label, so this one verifies it
-	failures    int        // rounds in a row that could not do their work
+	// Accessed only by Run's goroutine.
+	leading     bool       // the local Vault reported active in the last round
+	activeSince time.Time  // first of the consecutive rounds that found it active
+	alone       soloStreak // the streak that includes the last round
+	wroteOwn    bool       // the previous round set the local label, so this one verifies it
+	failures    int        // consecutive failed rounds
 	trouble     trouble
 	wrongSince  map[string]time.Time // by pod: when its wrong label was first seen
-	heard       uint64               // announcement of Vault that a round went by already
+	heard       uint64               // sequence number of the last announcement processed
 	carrier     carrier
 }
 
-// New makes a fence.
+// New returns a Fence.
 func New(o Options) (*Fence, error) {
 	if !slices.Contains(o.Pods, o.Pod) {
 		return nil, fmt.Errorf("pod %s is not one of the pods whose labels the sidecar maintains (%v): list all pods in --peers", o.Pod, o.Pods)
@@ -122,9 +119,8 @@ func New(o Options) (*Fence, error) {
 	return &Fence{o: o, majority: len(o.Pods)/2 + 1, wake: make(chan struct{}, 1), wrongSince: map[string]time.Time{}}, nil
 }
 
-// Role tells the fence whether Vault is active, as far as the caller knows. A change starts a round
-// at once. Role never blocks and may be called from any goroutine, as often as one likes. It is
-// only a hint: each round asks Vault itself.
+// Role notifies the fence of Vault's role. A change starts a round immediately. Role never blocks and is safe for
+// concurrent use. It is only a hint: each round queries Vault itself.
 func (f *Fence) Role(active bool) {
 	if f.hint.Swap(active) == active {
 		return
@@ -135,7 +131,7 @@ func (f *Fence) Role(active bool) {
 	}
 }
 
-// Run keeps the labels right until ctx ends.
+// Run reconciles the labels until ctx is done.
 func (f *Fence) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		r := f.round(ctx)
@@ -147,7 +143,7 @@ func (f *Fence) Run(ctx context.Context) {
 	}
 }
 
-// next is the pause after a round.
+// next returns the delay before the next round.
 func (f *Fence) next(r result) time.Duration {
 	if r.trouble.kind != "" {
 		f.failures++
@@ -172,15 +168,15 @@ func (f *Fence) pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// trouble is why a round could not do its work.
+// trouble describes why a round failed.
 type trouble struct {
-	kind   string // one word, of kube.Kind or no-majority, disputed
+	kind   string // a kube.Kind, noMajority or disputed
 	text   string
 	since  time.Time
 	logged bool
 }
 
-// publish tells logs, /status and metrics how a round ended.
+// publish reports a round's result in the log, /status and metrics.
 func (f *Fence) publish(ctx context.Context, r result) {
 	now := time.Now()
 	switch {
@@ -196,7 +192,7 @@ func (f *Fence) publish(ctx context.Context, r result) {
 	default:
 		f.trouble.text = r.trouble.text
 	}
-	if f.trouble.kind != "" && !f.trouble.logged && now.Sub(f.trouble.since) >= sayAfter {
+	if f.trouble.kind != "" && !f.trouble.logged && now.Sub(f.trouble.since) >= logAfter {
 		f.trouble.logged = true
 		f.o.Log.Log(ctx, f.trouble.level(), "cannot update the labels of the Vault pods", "pod", f.o.Pod,
 			"trouble", f.trouble.kind, "why", f.trouble.text, "remedy", f.trouble.remedy())
@@ -206,12 +202,12 @@ func (f *Fence) publish(ctx context.Context, r result) {
 
 func (t trouble) level() slog.Level {
 	if t.kind == kube.Kind(kube.ErrForbidden) || t.kind == kube.Kind(kube.ErrInvalid) {
-		return slog.LevelError // will not pass by itself
+		return slog.LevelError // not transient
 	}
 	return slog.LevelWarn
 }
 
-// remedy tells an admin what to do.
+// remedy returns advice for the administrator.
 func (t trouble) remedy() string {
 	switch t.kind {
 	case kube.Kind(kube.ErrForbidden):

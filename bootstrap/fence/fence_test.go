@@ -11,7 +11,7 @@ import (
 
 const longEnough = 10 * time.Second
 
-// What one fence makes of the labels, by what the Vaults say.
+// TestLabels checks the labels that one fence writes for each combination of Vault states.
 func TestLabels(t *testing.T) {
 	for name, tt := range map[string]struct {
 		given func(w *world)
@@ -102,15 +102,15 @@ func TestFirstWriteIsFast(t *testing.T) {
 		f := w.fence("vault-1")
 		w.run(f)
 		time.Sleep(longEnough)
-		// A node fails: its Vault answers nobody, and its label stays.
+		// A node fails: its Vault stops responding and keeps its label.
 		w.set("vault-0", func(v *fakeVault) { v.hanged = true })
 		w.elect("vault-1", "vault-2")
 		began := time.Now()
 		f.Role(true)
 		time.Sleep(time.Second)
 		// Vault has labelled its own pod a moment before.
-		if after := w.wroteWhen()[0].Sub(began); w.labels() != "vault-1" || after < apart || after > apart+2*settle+20*time.Millisecond {
-			t.Errorf("labelled %q, after %s; want vault-1 alone, soon after %s", w.labels(), after, apart)
+		if after := w.wroteWhen()[0].Sub(began); w.labels() != "vault-1" || after < peerDelay || after > peerDelay+2*settle+20*time.Millisecond {
+			t.Errorf("labelled %q, after %s; want vault-1 alone, soon after %s", w.labels(), after, peerDelay)
 		}
 	})
 }
@@ -134,7 +134,7 @@ func TestGrace(t *testing.T) {
 	})
 }
 
-func TestRepairIsTold(t *testing.T) {
+func TestRepairIsReported(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.put("vault-0", "true")
 		w.elect("vault-1", "vault-0", "vault-2")
@@ -175,7 +175,7 @@ func TestWithoutAPIServer(t *testing.T) {
 		}
 		log := w.log.String()
 		if strings.Count(log, "cannot update the labels") != 1 || strings.Count(log, "have recovered") == 0 || !strings.Contains(log, "level=WARN") {
-			t.Errorf("want the trouble said once, and its end:\n%s", log)
+			t.Errorf("want the failure and the recovery logged once:\n%s", log)
 		}
 		if m := w.metrics("vault-1"); !strings.Contains(m, `vaultproof_label_errors_total{kind="unavailable"}`) {
 			t.Errorf("metrics:\n%s", m)
@@ -183,7 +183,7 @@ func TestWithoutAPIServer(t *testing.T) {
 	})
 }
 
-// A right that is missing needs an admin: an error, counted, with its remedy.
+// A missing permission needs an administrator, so it is counted and logged as an error with a remedy.
 func TestForbidden(t *testing.T) {
 	for _, refusal := range []error{kube.ErrForbidden, kube.ErrInvalid} {
 		in(t, func(t *testing.T, w *world) {
@@ -206,7 +206,7 @@ func TestForbidden(t *testing.T) {
 	}
 }
 
-func TestAbsentPodIsNoTrouble(t *testing.T) {
+func TestMissingPodIsNotAFailure(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.elect("vault-1", "vault-2")
 		w.pods["vault-0"] = kube.Pod{Name: "vault-0", ResourceVersion: "gone"}
@@ -221,7 +221,7 @@ func TestAbsentPodIsNoTrouble(t *testing.T) {
 	})
 }
 
-// Somebody who sets the label again and again is not raced.
+// The fence does not race with another writer that keeps setting the label.
 func TestNoRaceWithTamperer(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.elect("vault-1", "vault-0", "vault-2")

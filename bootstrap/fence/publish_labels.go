@@ -9,14 +9,14 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/registrar"
 )
 
-// carrier remembers what labels the own pod has in the API server. Only Run's goroutine uses it.
+// carrier tracks the local pod's labels in the API server. Only Run's goroutine uses it.
 type carrier struct {
-	active string            // vault-active as it was last put or found right; "" if never
+	active string            // vault-active as last written or verified; "" if never
 	have   map[string]string // as last read or written
-	since  time.Time         // when the first of those that wait began to
+	since  time.Time         // when the oldest pending label became pending
 }
 
-// seen notes the labels of the own pod as it was read.
+// seen records the local pod's labels as read.
 func (k *carrier) seen(own seen) {
 	if own.err == nil {
 		k.have = map[string]string{}
@@ -24,10 +24,9 @@ func (k *carrier) seen(own seen) {
 	}
 }
 
-// withOtherLabels adds the labels that Vault's registration wants on the own pod, except
-// vault-active. That one is written first, and alone: the others are for people, and a failure to
-// write them must not delay it.
-func (f *Fence) withOtherLabels(changes []change, pods map[string]seen, said registrar.Said) []change {
+// withOtherLabels adds the announced labels other than vault-active. vault-active is written first and separately:
+// the others are informational, and a failure to write them must not delay it.
+func (f *Fence) withOtherLabels(changes []change, pods map[string]seen, announced registrar.Said) []change {
 	own, read := pods[f.o.Pod]
 	if !read || own.err != nil {
 		return changes
@@ -38,7 +37,7 @@ func (f *Fence) withOtherLabels(changes []change, pods map[string]seen, said reg
 		}
 	}
 	to := map[string]string{}
-	for key, want := range said.Labels {
+	for key, want := range announced.Labels {
 		if key != Label && own.pod.Labels[key] != want {
 			to[key] = want
 		}
@@ -49,8 +48,8 @@ func (f *Fence) withOtherLabels(changes []change, pods map[string]seen, said reg
 	return append(changes, change{own.pod, to})
 }
 
-// carried notes what was written to the own pod. It reports whether Vault announced the change; a
-// label that was right before and is written again was not announced.
+// carried records a write to the local pod, and reports whether Vault announced the change. Restoring a label that
+// was already correct once is a repair, not an announced change.
 func (f *Fence) carried(c change) bool {
 	if f.o.Registration == nil || c.pod.Name != f.o.Pod {
 		return false
@@ -66,14 +65,14 @@ func (f *Fence) carried(c change) bool {
 	return true
 }
 
-// tell updates /status with the labels of the own pod that are still to be written. active is the
-// value that vault-active should have, or "" if that is not known.
-func (f *Fence) tell(active string, said registrar.Said) {
+// reportPending updates /status with the local pod's unwritten labels. active is the desired value of vault-active,
+// or "" if unknown.
+func (f *Fence) reportPending(active string, announced registrar.Said) {
 	if f.o.Registration == nil {
 		return
 	}
 	k := &f.carrier
-	want := said.Labels
+	want := announced.Labels
 	delete(want, Label)
 	if active != "" {
 		want[Label] = active
@@ -82,14 +81,14 @@ func (f *Fence) tell(active string, said registrar.Said) {
 	switch {
 	case len(want) == 0:
 		k.since = time.Time{}
-		f.o.Registration.Carried(said.Seq)
+		f.o.Registration.Carried(announced.Seq)
 	case k.since.IsZero():
 		k.since = time.Now()
 	}
 	f.o.Board.LabelsPending(want, k.since)
 }
 
-// published logs what Vault announced and the API server now has.
+// published logs announced labels that were written to the API server.
 func (f *Fence) published(ctx context.Context, c change, e evidence) {
 	attrs := []any{"pod", c.pod.Name, "labels", c.to}
 	if _, active := c.to[Label]; active {

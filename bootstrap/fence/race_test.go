@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// twoActives lets a cut-off former active Vault believe in itself for a minute,
-// with its pod still reaching the API server, and tells what was written.
+// twoActives lets a partitioned former leader report active for a minute while its pod still reaches the API server,
+// and returns the writes.
 func twoActives(t *testing.T, w *world, change func(*Fence)) []string {
 	w.elect("vault-0", "vault-1", "vault-2")
 	for _, pair := range [][2]string{{"vault-0", "vault-1"}, {"vault-0", "vault-2"}} {
@@ -35,7 +35,7 @@ func TestTwoActives(t *testing.T) {
 	})
 }
 
-// Were own belief enough, the two would take the label from each other for ever.
+// Without the majority rule, the two fences would keep clearing each other's label.
 func TestTwoActivesWithoutMajority(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		got := twoActives(t, w, func(f *Fence) { f.majority = 1 })
@@ -75,8 +75,8 @@ func TestPausedFence(t *testing.T) {
 	})
 }
 
-// The same, but leadership moves as soon as the evidence is in: labels that are
-// read after it would show the new active pod as one to be mended.
+// Leadership moves right after the evidence is gathered. Labels read after that would make the new active pod look
+// stale.
 func TestLabelsAreReadBeforeEvidence(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.elect("vault-1", "vault-0", "vault-2")
@@ -98,11 +98,10 @@ func TestLabelsAreReadBeforeEvidence(t *testing.T) {
 	})
 }
 
-// Whatever happens, and whatever of it Vault cannot publish: a few seconds after
-// the last event exactly the active pod has the label.
+// A few seconds after any sequence of events, only the active pod has the label, even if Vault could not publish it.
 func TestAnyHistory(t *testing.T) { anyHistory(t, func(*world) {}) }
 
-// The same where Vaults speak to a registrar.
+// The same, with a registrar.
 func TestAnyHistoryRegistered(t *testing.T) { anyHistory(t, (*world).register) }
 
 func anyHistory(t *testing.T, prepare func(*world)) {
@@ -138,7 +137,7 @@ func anyHistory(t *testing.T, prepare func(*world)) {
 	}
 }
 
-// event is one thing that goes wrong, or is mended; it returns who is active.
+// event injects or removes one fault, and returns the active pod.
 func event(w *world, r *rand.Rand, names []string, active string) string {
 	pod, peer := names[r.IntN(3)], names[r.IntN(3)]
 	switch r.IntN(6) {
@@ -151,7 +150,7 @@ func event(w *world, r *rand.Rand, names []string, active string) string {
 		w.mu.Unlock()
 	case 2: // a pod that fails
 		w.set(pod, func(v *fakeVault) { v.dead, v.hanged = r.IntN(2) == 0, r.IntN(4) == 0 })
-	default: // an election, of which only some learn
+	default: // an election that only some pods learn of
 		old := active
 		active = pod
 		var known []string
@@ -161,14 +160,14 @@ func event(w *world, r *rand.Rand, names []string, active string) string {
 			}
 		}
 		if r.IntN(3) > 0 && old != pod {
-			w.says(old, "false") // it could say so
+			w.announce(old, "false") // the old leader updated its label
 		}
 		w.elect(pod, known...)
 	}
 	return active
 }
 
-// heal ends all that is wrong but labels.
+// heal removes all faults, but leaves the labels unchanged.
 func (w *world) heal(names []string, active string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -178,8 +177,7 @@ func (w *world) heal(names []string, active string) {
 	}
 }
 
-// Vault becomes active while its fence takes a stale true away. Its own write
-// changes nothing, so the version does not tell.
+// Vault becomes active while its fence clears a stale true. Vault's write is a no-op, so the version is unchanged.
 func TestActivationMeetsRepair(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.elect("vault-0", "vault-1", "vault-2")
@@ -201,7 +199,7 @@ func TestActivationMeetsRepair(t *testing.T) {
 	})
 }
 
-// The other way round: Vault steps down while its fence mends a missing true.
+// Vault steps down while its fence repairs a missing true.
 func TestStepDownMeetsRepair(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.elect("vault-1", "vault-0", "vault-2")
@@ -225,8 +223,8 @@ func TestStepDownMeetsRepair(t *testing.T) {
 	})
 }
 
-// A wrong fence in the instant of an election is mended by the one it hit.
-func TestWrongFenceIsMended(t *testing.T) {
+// A label cleared by mistake during an election is repaired by the affected pod.
+func TestWronglyClearedLabelIsRepaired(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		// vault-1 is elected and still preparing; vault-2 has not heard of it.
 		w.elect("vault-0", "vault-2")
@@ -235,7 +233,7 @@ func TestWrongFenceIsMended(t *testing.T) {
 		old := w.fence("vault-0")
 		old.Role(true)
 		w.run(old)
-		time.Sleep(2*apart + 2*settle)
+		time.Sleep(2*peerDelay + 2*settle)
 		if w.labels() != "vault-0" {
 			t.Fatalf("labelled %q: the mistake to be mended did not happen", w.labels())
 		}

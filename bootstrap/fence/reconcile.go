@@ -12,12 +12,12 @@ import (
 
 // result of a round.
 type result struct {
-	desired map[string]string // by pod: the label as it should be; those unknown are left out
+	desired map[string]string // desired label by pod; omitted if unknown
 	trouble trouble
 	again   time.Duration // pause before the next round
 }
 
-// seen is a pod as it was read, or why it was not.
+// seen is the result of reading a pod.
 type seen struct {
 	pod kube.Pod
 	err error
@@ -27,20 +27,20 @@ type seen struct {
 func (f *Fence) round(ctx context.Context) result {
 	verify := f.wroteOwn
 	f.wroteOwn = false
-	said := f.o.Registration.Said()
-	all := f.hint.Load() || f.leading || said.On()
+	announced := f.o.Registration.Said()
+	all := f.hint.Load() || f.leading || announced.On()
 	began := time.Now()
 	pods := f.read(ctx, all)
 	f.carrier.seen(pods[f.o.Pod])
 
-	e := f.evidence(ctx, said, pods[f.o.Pod].pod.Labels[Label] == "true")
+	e := f.evidence(ctx, announced, pods[f.o.Pod].pod.Labels[Label] == "true")
 	if e.alone && !f.maybeLabelled(pods) {
 		e.trouble = trouble{}
 	}
 	f.lead(e.active)
-	now := f.o.Registration.Said() // with what Vault's health told
-	if now.Seq != said.Seq || e.active && !all {
-		// Vault has spoken since, or the hint was late and the others are unread.
+	now := f.o.Registration.Said() // includes what sys/health reported
+	if now.Seq != announced.Seq || e.active && !all {
+		// Vault announced a change meanwhile, or the hint was late and the other pods were not read.
 		f.wroteOwn = verify
 		return result{again: 0}
 	}
@@ -50,10 +50,10 @@ func (f *Fence) round(ctx context.Context) result {
 		r.trouble = e.trouble
 	}
 	if e.alone {
-		r.again = backOff // with the peers' silence, every would be a lapse
+		r.again = backOff // with peer timeouts, the normal interval would exceed maxRoundGap
 	}
-	if e.silent && now.On() && time.Since(now.At) < patience {
-		r.again = opening
+	if e.silent && now.On() && time.Since(now.At) < activationTimeout {
+		r.again = activationPoll
 	}
 	if time.Since(began) > roundLimit {
 		r.again = 0
@@ -61,10 +61,10 @@ func (f *Fence) round(ctx context.Context) result {
 	}
 	wrong, wait := f.wrong(pods, r.desired, verify)
 	r.again = min(r.again, wait)
-	f.mend(ctx, f.withOtherLabels(wrong, pods, now), e, &r)
-	f.tell(r.desired[f.o.Pod], now)
+	f.repair(ctx, f.withOtherLabels(wrong, pods, now), e, &r)
+	f.reportPending(r.desired[f.o.Pod], now)
 	if f.wroteOwn && verify {
-		// Somebody else keeps setting it: no race with them.
+		// Another writer keeps setting the label; do not race with it.
 		f.wroteOwn, r.again = false, every
 	}
 	return r
@@ -76,9 +76,8 @@ type change struct {
 	to  map[string]string
 }
 
-// wrong returns the changes that are due now, and how long to wait for the next one. The own pod's
-// label may have to wait, unless this round verifies what the last one wrote. The other pods'
-// labels are changed after it.
+// wrong returns the changes that are due now, and the delay until the next one. The local pod's label may have to
+// wait, unless this round verifies the previous write. Other pods' labels change after it.
 func (f *Fence) wrong(pods map[string]seen, desired map[string]string, verify bool) (wrong []change, wait time.Duration) {
 	wait = every
 	for name, want := range desired {
@@ -102,19 +101,19 @@ func (f *Fence) wrong(pods map[string]seen, desired map[string]string, verify bo
 	return wrong, wait
 }
 
-// waits is how long own Vault must have been active before a pod gets its label.
+// waits returns how long the local Vault must have been active before a pod's label is written.
 func (f *Fence) waits(name, want string, verify bool) time.Duration {
 	switch {
 	case name != f.o.Pod:
-		return apart
+		return peerDelay
 	case want == "true" && f.o.Registration == nil && !verify:
 		return grace
 	}
 	return 0
 }
 
-// right reports whether the label says what is wanted. One that is absent says
-// false, but for the own pod if this is where its labels come from.
+// right reports whether the label has the desired value. A missing label counts as false, except on the local pod
+// when the fence publishes its labels.
 func (f *Fence) right(p kube.Pod, want string) bool {
 	if f.o.Registration != nil && p.Name == f.o.Pod {
 		return p.Labels[Label] == want
@@ -122,7 +121,7 @@ func (f *Fence) right(p kube.Pod, want string) bool {
 	return (p.Labels[Label] == "true") == (want == "true")
 }
 
-// lead notes since when the own Vault has been active.
+// lead records when the local Vault became active.
 func (f *Fence) lead(active bool) {
 	if active && !f.leading {
 		f.activeSince = time.Now()
@@ -133,8 +132,7 @@ func (f *Fence) lead(active bool) {
 	f.leading = active
 }
 
-// desired returns the labels that follow from the evidence. The pod of a standby knows about no
-// label but its own.
+// desired returns the labels implied by the evidence. A standby determines only its own label.
 func (f *Fence) desired(e evidence) map[string]string {
 	switch {
 	case e.trouble.kind != "":
@@ -151,7 +149,7 @@ func (f *Fence) desired(e evidence) map[string]string {
 	return nil
 }
 
-// read reads the own pod, or all of them at once.
+// read reads the local pod, or all pods concurrently.
 func (f *Fence) read(ctx context.Context, all bool) map[string]seen {
 	var mu sync.Mutex
 	out := map[string]seen{}
@@ -181,8 +179,7 @@ func (f *Fence) maybeLabelled(pods map[string]seen) bool {
 	return false
 }
 
-// failed counts and reports what could not be read. A pod that does not exist
-// has no label to be wrong.
+// failed counts and returns read failures. A missing pod is not a failure, because it has no label.
 func (f *Fence) failed(pods map[string]seen) (t trouble) {
 	for _, s := range pods {
 		if s.err != nil && kube.Kind(s.err) != kube.Kind(kube.ErrNotFound) {
@@ -195,15 +192,15 @@ func (f *Fence) failed(pods map[string]seen) (t trouble) {
 // note counts one failed call.
 func (f *Fence) note(err error) trouble {
 	if errors.Is(err, context.Canceled) {
-		return trouble{} // told to stop
+		return trouble{} // shutting down
 	}
 	kind := kube.Kind(err)
 	f.o.Board.LabelFailed(kind)
 	return trouble{kind: kind, text: err.Error()}
 }
 
-// mend writes the labels that are wrong, all at once.
-func (f *Fence) mend(ctx context.Context, wrong []change, e evidence, r *result) {
+// repair writes the changes concurrently.
+func (f *Fence) repair(ctx context.Context, wrong []change, e evidence, r *result) {
 	errs := make([]error, len(wrong))
 	var wg sync.WaitGroup
 	for i, c := range wrong {
@@ -213,7 +210,7 @@ func (f *Fence) mend(ctx context.Context, wrong []change, e evidence, r *result)
 	for i, c := range wrong {
 		to, active := c.to[Label]
 		if c.pod.Name == f.o.Pod && active {
-			// Written or not, for a lost answer says neither: look again at once.
+			// Recheck immediately: after a lost response the write may or may not have happened.
 			f.wroteOwn, r.again = true, 0
 		}
 		switch {

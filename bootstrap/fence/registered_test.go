@@ -13,8 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// becoming is a world in which vault-1 has been elected, announced it, and holds
-// its lock; the others know.
+// becoming sets up vault-1 as elected, announced and still holding its state lock. Its peers know that it leads.
 func becoming(w *world) *Fence {
 	w.register()
 	for _, pod := range []string{"vault-0", "vault-1", "vault-2"} {
@@ -24,11 +23,11 @@ func becoming(w *world) *Fence {
 	w.run(f)
 	time.Sleep(longEnough)
 	w.set("vault-1", func(v *fakeVault) { v.hanged = true })
-	w.says("vault-1", "true")
+	w.announce("vault-1", "true")
 	return f
 }
 
-// The label comes when Vault serves, neither before nor later.
+// The label is set when Vault starts serving.
 func TestTrueWhenVaultServes(t *testing.T) {
 	for _, takes := range []time.Duration{0, 20 * time.Millisecond, 700 * time.Millisecond, 1100 * time.Millisecond, 5 * time.Second, 40 * time.Second} {
 		in(t, func(t *testing.T, w *world) {
@@ -39,7 +38,7 @@ func TestTrueWhenVaultServes(t *testing.T) {
 			}
 			w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
 			within := 100 * time.Millisecond
-			if takes > patience {
+			if takes > activationTimeout {
 				within = every + 100*time.Millisecond
 			}
 			time.Sleep(within)
@@ -50,7 +49,7 @@ func TestTrueWhenVaultServes(t *testing.T) {
 	}
 }
 
-// With the former active pod gone, its silence must not cost the 100 ms.
+// An unresponsive former leader must not delay the label beyond 100 ms.
 func TestTrueWithoutOnePeer(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.put("vault-0", "true")
@@ -62,18 +61,18 @@ func TestTrueWithoutOnePeer(t *testing.T) {
 		if got := w.labels(); got != "vault-0 vault-1" {
 			t.Errorf("labelled %q; want vault-1 too within 100 ms", got)
 		}
-		time.Sleep(apart + settle)
+		time.Sleep(peerDelay + settle)
 		if got := w.labels(); got != "vault-1" {
 			t.Errorf("labelled %q; want vault-1 alone soon after", got)
 		}
-		// Kubernetes puts off a Service that changes twice within a moment.
-		if when := w.wroteWhen(); len(when) != 2 || when[1].Sub(when[0]) < apart {
-			t.Errorf("wrote %q at %v; want two writes at least %s apart", w.wrote(), when, apart)
+		// Kubernetes delays a Service that changes twice in quick succession.
+		if when := w.wroteWhen(); len(when) != 2 || when[1].Sub(when[0]) < peerDelay {
+			t.Errorf("wrote %q at %v; want two writes at least %s apart", w.wrote(), when, peerDelay)
 		}
 	})
 }
 
-// Own belief is not enough where there are peers.
+// With peers, the local Vault's claim is not enough.
 func TestTrueTakesMajority(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		becoming(w)
@@ -88,7 +87,7 @@ func TestTrueTakesMajority(t *testing.T) {
 	})
 }
 
-// A Vault that steps down is believed at once, though it cannot be asked.
+// An announced step-down is trusted immediately, even if Vault does not respond.
 func TestFalseAtOnce(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.register()
@@ -99,16 +98,15 @@ func TestFalseAtOnce(t *testing.T) {
 			t.Fatalf("labelled %q; want vault-1", got)
 		}
 		w.set("vault-1", func(v *fakeVault) { v.hanged = true })
-		w.says("vault-1", "false")
+		w.announce("vault-1", "false")
 		time.Sleep(20 * time.Millisecond)
 		if got := w.labels(); got != "" {
-			t.Errorf("labelled %q 20 ms after Vault said no", got)
+			t.Errorf("labelled %q 20 ms after Vault announced false", got)
 		}
 	})
 }
 
-// Nothing that Vault says while the API server is away is lost, and nothing of it
-// that is out of date is written.
+// Announcements made during an API server outage are not lost, and outdated ones are not written.
 func TestAnnouncedWithoutAPIServer(t *testing.T) {
 	for _, last := range []string{"true", "false"} {
 		in(t, func(t *testing.T, w *world) {
@@ -119,12 +117,12 @@ func TestAnnouncedWithoutAPIServer(t *testing.T) {
 			for i := range 5 { // true at first and in the end
 				active := i%2 == 0
 				w.set("vault-1", func(v *fakeVault) { v.hanged, v.active, v.version = false, active, "1.21.2" })
-				w.says("vault-1", word(active))
+				w.announce("vault-1", word(active))
 				time.Sleep(11 * time.Second)
 			}
 			if last == "false" {
 				w.set("vault-1", func(v *fakeVault) { v.hanged = true })
-				w.says("vault-1", "false")
+				w.announce("vault-1", "false")
 			}
 			time.Sleep(11 * time.Second)
 			s := w.status("vault-1")
@@ -137,8 +135,7 @@ func TestAnnouncedWithoutAPIServer(t *testing.T) {
 			w.mu.Lock()
 			clear(w.cut)
 			w.mu.Unlock()
-			// A call that hangs until its limit, the pause after it, and what must be
-			// asked again; of a Vault that hangs in vain.
+			// Allow for a call that times out, the backoff, and repeated queries, which time out if Vault hangs.
 			time.Sleep(5 * time.Second)
 			if last == "false" {
 				time.Sleep(2 * askTimeout)
@@ -160,7 +157,7 @@ func TestAnnouncedWithoutAPIServer(t *testing.T) {
 	}
 }
 
-// The labels that are for people do not hold up the one that routes.
+// Informational labels do not delay vault-active.
 func TestOthersAreRefused(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.refuseOthers = true
@@ -170,7 +167,7 @@ func TestOthersAreRefused(t *testing.T) {
 		if got := w.labels(); got != "vault-1" {
 			t.Errorf("labelled %q; want vault-1", got)
 		}
-		w.says("vault-1", "false")
+		w.announce("vault-1", "false")
 		time.Sleep(20 * time.Millisecond)
 		if got := w.labels(); got != "" {
 			t.Errorf("labelled %q; want none", got)
@@ -181,8 +178,7 @@ func TestOthersAreRefused(t *testing.T) {
 	})
 }
 
-// A sidecar that was restarted has heard nothing, and Vault does not repeat
-// itself: what it is asked must do.
+// Vault does not repeat announcements for a restarted sidecar, so the fence must derive the labels from queries.
 func TestRestartedSidecar(t *testing.T) {
 	for name, tt := range map[string]struct {
 		vault  func(v *fakeVault)
@@ -211,8 +207,7 @@ func TestRestartedSidecar(t *testing.T) {
 	}
 }
 
-// A Vault that announces itself and then fails to become active is a standby,
-// and not looked at more often than one.
+// A Vault that announces itself but fails to become active is polled no more often than a standby.
 func TestActivationFails(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		becoming(w)
@@ -227,23 +222,23 @@ func TestActivationFails(t *testing.T) {
 	})
 }
 
-// One that hangs for ever costs little more.
+// An activation that hangs causes few additional reads.
 func TestActivationHangs(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		becoming(w)
 		before := w.reads.Load()
-		time.Sleep(patience)
+		time.Sleep(activationTimeout)
 		if n := w.reads.Load() - before; n > 110 {
-			t.Errorf("%d reads of pods in %s; want three a second", n, patience)
+			t.Errorf("%d reads of pods in %s; want three a second", n, activationTimeout)
 		}
 	})
 }
 
-// Without the fence the own pod is the only one, and own belief the majority.
+// With fencing disabled, the local Vault is the majority.
 func TestRegisteredAlone(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.register()
-		w.put("vault-0", "true") // nobody's business
+		w.put("vault-0", "true") // must be left unchanged
 		w.elect("vault-1")
 		o := w.fence("vault-1").o
 		o.Pods, o.Peers = []string{"vault-1"}, nil
@@ -259,8 +254,7 @@ func TestRegisteredAlone(t *testing.T) {
 	})
 }
 
-// What Vault announces is published, not repaired; what somebody else does to it
-// is.
+// Announced labels are logged as published; changes by other writers are logged as repaired.
 func TestPublishedOrRepaired(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		becoming(w)
@@ -289,7 +283,7 @@ func (w *world) status(pod string) (s status.Status) {
 	return s
 }
 
-// of gives all labels of a pod.
+// of returns all labels of a pod.
 func (w *world) of(pod string) map[string]string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -3,21 +3,20 @@ package fence
 import "time"
 
 const (
-	// aloneFor is how long the own Vault must claim to be active, without a majority of the pods
-	// naming it, to be believed. A Vault without a quorum gives up within seconds.
+	// aloneFor is how long the local Vault must report active without a majority before it is trusted. A Vault
+	// without a quorum steps down within seconds.
 	aloneFor = 15 * time.Second
-	// lapse is the longest pause between two rounds of a streak. After a longer one this process
-	// was paused, and Vault perhaps with it.
-	lapse = 3 * time.Second
+	// maxRoundGap is the longest gap between two rounds of a streak. A longer gap means that this process, and
+	// perhaps Vault, was paused.
+	maxRoundGap = 3 * time.Second
 )
 
-// soloStreak is a run of consecutive rounds in which only the own Vault claimed to be active, and
-// no majority of the pods named it.
+// soloStreak is a run of consecutive rounds in which the local Vault reported active without a majority.
 type soloStreak struct{ first, last time.Time }
 
 // extended returns the streak with one more round.
 func (s soloStreak) extended(now time.Time) soloStreak {
-	if now.Sub(s.last) > lapse {
+	if now.Sub(s.last) > maxRoundGap {
 		s.first = now
 	}
 	return soloStreak{s.first, now}

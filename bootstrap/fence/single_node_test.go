@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// lonely leaves vault-1 the only Vault, active for itself.
+// lonely makes vault-1 active and the only running Vault.
 func lonely(w *world) {
 	for _, pod := range []string{"vault-0", "vault-2"} {
 		w.set(pod, func(v *fakeVault) { v.dead = true })
@@ -32,7 +32,7 @@ func TestTheOnlyVault(t *testing.T) {
 				t.Errorf("%s: labelled %q; want vault-1", name, got)
 			}
 			w.put("vault-1", "false")
-			time.Sleep(lapse)
+			time.Sleep(maxRoundGap)
 			if got := w.labels(); got != "vault-1" {
 				t.Errorf("%s: labelled %q after it was tampered with; want it believed for as long as it is alone", name, got)
 			}
@@ -46,7 +46,7 @@ func TestNotTheOnlyVault(t *testing.T) {
 			w.set("vault-2", func(v *fakeVault) { v.dead, v.names = false, "vault-0" })
 		},
 		"another pod wears the label": func(w *world, _ *Fence) { w.put("vault-2", "true") },
-		"paused again and again":      func(_ *world, f *Fence) { f.o.Self = slow{f.o.Self, lapse} },
+		"paused again and again":      func(_ *world, f *Fence) { f.o.Self = slow{f.o.Self, maxRoundGap} },
 	} {
 		in(t, func(t *testing.T, w *world) {
 			lonely(w)
@@ -61,9 +61,8 @@ func TestNotTheOnlyVault(t *testing.T) {
 	}
 }
 
-// A Vault that is cut off from its peers, but not from the API server, was active for long.
-// That must not count while it has yet to notice.
-func TestCutOffAfterLong(t *testing.T) {
+// The time that a Vault was active before it was partitioned from its peers must not count toward aloneFor.
+func TestTimeBeforePartitionDoesNotCount(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		w.register()
 		w.elect("vault-1", "vault-0", "vault-2")
@@ -72,10 +71,10 @@ func TestCutOffAfterLong(t *testing.T) {
 		w.mu.Lock()
 		w.cut[[2]string{"vault-1", "vault-0"}], w.cut[[2]string{"vault-1", "vault-2"}] = true, true
 		w.mu.Unlock()
-		w.put("vault-1", "false") // by the fence of the next one, which has yet to label its own
+		w.put("vault-1", "false") // as the next leader's fence would
 		time.Sleep(10 * time.Second)
 		if got := w.labels(); got != "" {
-			t.Errorf("labelled %q; want nobody", got)
+			t.Errorf("labelled %q; want none", got)
 		}
 	})
 }

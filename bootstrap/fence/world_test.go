@@ -46,16 +46,16 @@ type world struct {
 	vers   int
 	log    safeBuffer
 	boards map[string]*status.Board
-	// said is where each Vault announces its labels; without, it labels its pod itself.
-	said  map[string]*registrar.Memory
-	moved chan struct{} // closed and replaced when a Vault changes
-	reads atomic.Int32  // of pods
+	// announced receives each Vault's announcements. If nil, each Vault labels its own pod.
+	announced map[string]*registrar.Memory
+	moved     chan struct{} // closed and replaced when a Vault changes
+	reads     atomic.Int32  // of pods
 }
 
-// fakeVault is what one Vault says.
+// fakeVault is the state of one Vault.
 type fakeVault struct {
 	active       bool
-	names        string // the active one, as this one knows
+	names        string // the leader that this Vault reports
 	sealed       bool
 	dead, hanged bool
 	late         time.Duration // of its answers
@@ -117,24 +117,24 @@ func (w *world) elect(pod string, known ...string) {
 	for _, other := range known {
 		w.set(other, func(v *fakeVault) { v.active, v.names = false, pod })
 	}
-	w.says(pod, "true")
+	w.announce(pod, "true")
 }
 
-// register has all Vaults speak to a registrar.
+// register makes all Vaults use a registrar.
 func (w *world) register() {
-	w.said = map[string]*registrar.Memory{}
+	w.announced = map[string]*registrar.Memory{}
 	for name := range w.pods {
-		w.said[name] = registrar.NewMemory()
+		w.announced[name] = registrar.NewMemory()
 	}
 }
 
-// says has a Vault tell whether it is active.
-func (w *world) says(pod, active string) {
-	if w.said == nil {
+// announce makes a Vault announce whether it is active.
+func (w *world) announce(pod, active string) {
+	if w.announced == nil {
 		w.put(pod, active)
 		return
 	}
-	w.said[pod].Announce(map[string]string{Label: active})
+	w.announced[pod].Announce(map[string]string{Label: active})
 }
 
 func (w *world) set(pod string, change func(*fakeVault)) {
@@ -145,12 +145,12 @@ func (w *world) set(pod string, change func(*fakeVault)) {
 	w.moved = make(chan struct{})
 }
 
-// fence starts the fence of a pod and gives it back.
+// fence creates the fence of a pod.
 func (w *world) fence(pod string) *Fence {
 	w.t.Helper()
 	board := status.NewBoard(pod)
 	w.boards[pod] = board
-	o := Options{Pod: pod, Registration: w.said[pod], Kube: api{w, pod}, Self: asker{w, pod, pod}, Peers: map[string]LeaderAsker{}, Board: board,
+	o := Options{Pod: pod, Registration: w.announced[pod], Kube: api{w, pod}, Self: asker{w, pod, pod}, Peers: map[string]LeaderAsker{}, Board: board,
 		Log: slog.New(slog.NewTextHandler(&w.log, nil))}
 	for i := range len(w.pods) {
 		name := fmt.Sprintf("vault-%d", i)
@@ -180,7 +180,7 @@ func (w *world) wrote() []string {
 	return append([]string(nil), w.writes...)
 }
 
-// wroteWhen gives the times of what wrote tells.
+// wroteWhen returns the time of each write.
 func (w *world) wroteWhen() []time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
