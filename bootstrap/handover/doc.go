@@ -1,38 +1,30 @@
-// Package handover makes an active Vault give its leadership away before it is
-// stopped, while it is still there to vote.
+// Package handover makes an active Vault step down before it is stopped, while it can still vote.
 // Not intended for use outside vaultproof.
 //
-// A Vault that is told to stop gives its leadership away too, but takes its raft
-// listener down at the same time. If the one it chose then lacks a vote (say,
-// because its connection to the third pod is stale), that vote is lost and
-// another election timeout passes: two to three seconds without an active
-// Vault instead of less than one.
+// Vault also transfers leadership on shutdown, but closes its Raft listener at the same time. If the chosen successor
+// then lacks a vote (for example, because its connection to the third pod is stale), another election timeout passes:
+// two to three seconds without an active Vault instead of less than one.
 //
-// For ten seconds after a step-down Vault does not become active again, even if
-// raft elects it, nor does it end before that when told to stop; it votes all the
-// while. So the stop of an active pod takes that much longer, which the grace
-// period must allow for, and nothing is handed over when only the sidecar is
-// restarted.
+// For ten seconds after a step-down, Vault neither becomes active again, even if Raft elects it, nor shuts down. It
+// keeps voting. Stopping an active pod takes that much longer, which the grace period must allow for, so there is no
+// handover when only the sidecar restarts.
 //
-// Raft may hand over to one whose connections to both others are stale, if these
-// were restarted since it used them. It gets no vote then, and the stopping Vault
-// goes on leading raft while it sleeps, so that nobody is active for ten seconds.
-// Once that shows, Vault is ended without more ado (SIGQUIT, the one signal that it
-// does not handle): it has nothing left to lose as a standby, and the others elect
-// one of their own as soon as they miss it.
+// Raft may pick a successor whose connections to both other pods are stale because they were restarted. It gets no
+// votes, the stopping Vault remains Raft leader while it sleeps, and no pod is active for ten seconds. In that case
+// Vault is killed with SIGQUIT, the one signal that it does not handle. As a standby it has nothing to lose, and the
+// other pods elect a leader as soon as they notice.
 //
-// Both containers of the pod take part, through files in a folder that they
-// share. The kubelet runs their preStop hooks side by side, and sends SIGTERM to
-// a container when its own hook has ended:
+// The pod's two containers coordinate through files in a shared directory. The kubelet runs their preStop hooks
+// concurrently, and sends SIGTERM to each container when its hook ends:
 //
 //	stopping  written by Vault's hook: Vault is about to be stopped
-//	begun     written by this hook: somebody is handing over, wait for it
-//	stuck     written by this hook before done: Vault is to be ended at once
-//	done      written by this hook, however it went: Vault may be stopped
+//	begun     written by this hook: a handover is in progress, wait for it
+//	stuck     written by this hook before done: kill Vault immediately
+//	done      written by this hook, whatever the outcome: Vault may be stopped
 //
-// Without stopping only the sidecar is being restarted, and leadership stays;
-// without begun only Vault is, and nobody waits.
+// Without stopping, only the sidecar is restarting and leadership stays. Without begun, only Vault is restarting and
+// its hook does not wait.
 //
-// One more file in that folder is no part of a stop: the sidecar writes hung when Vault
-// hangs as it seals itself, and the script of Vault's container then ends Vault.
+// One more file is unrelated to stopping: the sidecar writes hung when Vault hangs while sealing itself, and the
+// script in Vault's container then kills Vault.
 package handover

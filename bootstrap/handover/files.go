@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// DefaultDone is where the end of a handover is told. The other files are
-// beside it.
+// DefaultDone is the file that signals the end of a handover. The other files are in the same directory.
 const DefaultDone = "/run/handover/done"
 
 // Files are the messages between the preStop hooks of the two containers; see the documentation of
@@ -26,7 +25,7 @@ func (f Files) hung() string     { return filepath.Join(filepath.Dir(f.Done), "h
 func (f Files) stuck() string    { return filepath.Join(filepath.Dir(f.Done), "stuck") }
 func (f Files) stopping() string { return filepath.Join(filepath.Dir(f.Done), "stopping") }
 
-// Clear removes what an earlier life of the sidecar's container left behind.
+// Clear removes files left by a previous run of the sidecar container.
 func (f Files) Clear() error {
 	var errs []error
 	for _, path := range []string{f.begun(), f.stuck(), f.Done} {
@@ -40,17 +39,16 @@ func (f Files) Clear() error {
 // Begin tells Vault's hook to wait.
 func (f Files) Begin() error { return f.touch(f.begun()) }
 
-// Stuck tells Vault's hook, before End, that Vault is to be ended at once.
+// Stuck tells Vault's hook to kill Vault immediately. Call it before End.
 func (f Files) Stuck() error { return f.touch(f.stuck()) }
 
-// Killed reports whether Vault was to be ended at once. It then does not announce that it is
-// sealed.
+// Killed reports whether Stuck was called. A killed Vault does not announce that it is sealed.
 func (f Files) Killed() bool {
 	_, err := os.Stat(f.stuck())
 	return err == nil
 }
 
-// Hung tells Vault's container that Vault hangs, and is to be ended.
+// Hung tells Vault's container to kill Vault because it hangs.
 func (f Files) Hung() error { return f.touch(f.hung()) }
 
 // End tells Vault's hook that Vault may be stopped.
@@ -63,18 +61,17 @@ func (f Files) touch(path string) error {
 	return nil
 }
 
-// stopLasts is longer than a stop may take, and than the pod's grace period. An older file was left
-// behind by a hook that could not end.
-const stopLasts = time.Minute
+// maxStopAge exceeds the duration of any stop and the pod's grace period. An older file was left by a hook that did
+// not finish.
+const maxStopAge = time.Minute
 
-// StopBegun reports whether Vault's hook has told that Vault is being stopped.
+// StopBegun reports whether Vault's hook has signaled that Vault is stopping.
 func (f Files) StopBegun() bool {
-	told, err := os.Stat(f.stopping())
-	return err == nil && time.Since(told.ModTime()) < stopLasts
+	signaled, err := os.Stat(f.stopping())
+	return err == nil && time.Since(signaled.ModTime()) < maxStopAge
 }
 
-// Stopping reports whether Vault is being stopped too. It waits up to Company for Vault's hook to
-// say so.
+// Stopping reports whether Vault is stopping too. It waits up to Company for the signal from Vault's hook.
 func (f Files) Stopping(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, Company)
 	defer cancel()
@@ -92,8 +89,7 @@ func (f Files) Stopping(ctx context.Context) bool {
 	}
 }
 
-// PodLog is where a hook's line shows up in the pod's log: the output of the
-// container's first process. What the hook itself prints is not part of it.
+// PodLog returns the output of the container's first process. A hook's own output does not appear in the pod's log.
 func PodLog() io.WriteCloser {
 	if f, err := os.OpenFile("/proc/1/fd/1", os.O_WRONLY|os.O_APPEND, 0); err == nil {
 		return f

@@ -10,21 +10,17 @@ import (
 )
 
 const (
-	// Budget is how long a handover may take, and Settle how long Vault stays up
-	// after it. Vault's hook waits a little longer than both.
+	// Budget is the timeout of a handover. Vault's hook waits slightly longer than Budget plus Settle.
 	Budget = 6 * time.Second
-	// Settle lets the clients follow. Traffic still comes here until every node's
-	// kube-proxy has learnt of the new active pod, which it does at most once a
-	// second, and longer on connections that are kept alive; this Vault, a standby
-	// now, passes it on. For ten seconds after a step-down Vault sleeps and cannot
-	// be interrupted (manualStepDownSleepPeriod in vault/core.go): told to stop
-	// then, it would hold every request that reaches it until the sleep is over,
-	// and stop no sooner. No condition to wait for can be seen from outside.
+	// Settle is how long Vault stays up after a handover so that clients can follow. Traffic arrives here until
+	// every kube-proxy has synced, at most once a second, and longer on keep-alive connections; this Vault, now a
+	// standby, forwards it. For ten seconds after a step-down Vault sleeps uninterruptibly (manualStepDownSleepPeriod
+	// in vault/core.go). Stopping it then would be no faster and would block every request until the sleep ends.
+	// There is no observable condition to wait for.
 	Settle = 10500 * time.Millisecond
 
 	pollEvery = 50 * time.Millisecond
-	// leaderTimeout bounds one question for the leader. While Vault changes its
-	// role it holds answers back.
+	// leaderTimeout bounds one sys/leader request. Vault delays responses while it changes role.
 	leaderTimeout = time.Second
 	// Company is how much later Vault's preStop hook may start than this one; the kubelet starts
 	// them together.
@@ -35,27 +31,26 @@ const (
 	// againAfter is how long to wait for a step-down to take effect before it is tried again. Vault
 	// carries one out in well under a second.
 	againAfter = 1500 * time.Millisecond
-	// stuckAfter is how long after the step-down nobody may be active. Raft hands over in a tenth
-	// of a second, or not at all until something else happens. A false alarm costs little: this
-	// Vault was about to stop.
+	// stuckAfter is how long the cluster may lack a leader after the step-down. Raft transfers leadership within
+	// 100 ms or stalls. A false positive is cheap, because this Vault is about to stop.
 	stuckAfter = 700 * time.Millisecond
-	// attempts is how often Vault is told to step down at most.
+	// attempts is the maximum number of step-down requests.
 	attempts = 2
 )
 
-// ErrStuck means that Vault stepped down and nobody took over; see the package's text.
+// ErrStuck means that Vault stepped down and no pod took over; see the package documentation.
 var ErrStuck = errors.New("Vault stepped down, but no new leader was elected")
 
-// Vault is the Vault of the own pod.
+// Vault is the local Vault.
 type Vault interface {
 	Leader(ctx context.Context) (vault.Leader, error)
 	StepDown(ctx context.Context, token []byte) error
 }
 
-// Handover is one attempt to give leadership away.
+// Handover is one attempt to transfer leadership.
 type Handover struct {
 	Vault Vault
-	// Secret names the token's secret in custody, for messages; Token reads it.
+	// Secret is the name of the token's secret, for messages. Token reads it.
 	Secret string
 	Token  func(ctx context.Context) ([]byte, error)
 	// Stopping reports whether Vault is being stopped too; see Files.
@@ -113,15 +108,15 @@ func (h *Handover) token(ctx context.Context) ([]byte, error) {
 	return h.Token(ctx)
 }
 
-// move steps down and waits until another address than own is active.
+// move steps down and waits until a Vault other than own is active.
 func (h *Handover) move(ctx context.Context, own string, token []byte) (next string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
-	var told time.Time // when Vault was last told to step down
-	var trouble error  // of the last call that failed
-	var left time.Time // when it was first seen not to be active since then
+	var signaled time.Time // time of the last step-down request
+	var trouble error      // of the last call that failed
+	var left time.Time     // when Vault was first seen inactive after that
 	for n := 0; ; {
 		switch now, err := h.leader(ctx); {
 		case err != nil && ctx.Err() == nil:
@@ -134,8 +129,8 @@ func (h *Handover) move(ctx context.Context, own string, token []byte) (next str
 		case !now.Self && time.Since(left) > stuckAfter:
 			return "", ErrStuck
 		case !now.Self:
-		case n < attempts && (!left.IsZero() || time.Since(told) > againAfter):
-			n, told, left = n+1, time.Now(), time.Time{}
+		case n < attempts && (!left.IsZero() || time.Since(signaled) > againAfter):
+			n, signaled, left = n+1, time.Now(), time.Time{}
 			trouble = h.Vault.StepDown(ctx, token)
 			if vault.Denied(trouble) {
 				return "", fmt.Errorf("Vault denies sys/step-down to the token in secret %s: the token is no longer valid or lacks the handover policy; "+

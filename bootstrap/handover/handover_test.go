@@ -20,7 +20,7 @@ import (
 
 const own, other = "https://vault-0:8200", "https://vault-1:8200"
 
-// standIn is a Vault's sys/leader and sys/step-down.
+// standIn fakes Vault's sys/leader and sys/step-down.
 type standIn struct {
 	mu     sync.Mutex
 	active bool
@@ -86,7 +86,7 @@ func moves(v *standIn, _ int) {
 }
 
 // attempt runs a handover from v, whose token read is counted.
-func attempt(t *testing.T, v *standIn, stopping bool, token func(context.Context) ([]byte, error)) (said string, reads int, err error) {
+func attempt(t *testing.T, v *standIn, stopping bool, token func(context.Context) ([]byte, error)) (message string, reads int, err error) {
 	t.Helper()
 	srv := httptest.NewTLSServer(v)
 	t.Cleanup(srv.Close)
@@ -100,11 +100,11 @@ func attempt(t *testing.T, v *standIn, stopping bool, token func(context.Context
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), Budget)
 	defer cancel()
-	said, err = (&Handover{Vault: c, Secret: "vault-handover-token",
+	message, err = (&Handover{Vault: c, Secret: "vault-handover-token",
 		Token:    func(ctx context.Context) ([]byte, error) { reads++; return token(ctx) },
 		Stopping: func(context.Context) bool { return stopping },
 	}).Run(ctx)
-	return said, reads, err
+	return message, reads, err
 }
 
 func good(context.Context) ([]byte, error) { return []byte("the-token"), nil }
@@ -120,9 +120,9 @@ func TestNothingToHandOver(t *testing.T) {
 		"only the sidecar": {&standIn{active: true, leader: own}, false, "only the sidecar is stopping"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			said, reads, err := attempt(t, tt.vault, tt.stopping, good)
-			if err != nil || !strings.Contains(said, tt.want) {
-				t.Errorf("said %q, error %v", said, err)
+			message, reads, err := attempt(t, tt.vault, tt.stopping, good)
+			if err != nil || !strings.Contains(message, tt.want) {
+				t.Errorf("message %q, error %v", message, err)
 			}
 			if reads != 0 || tt.vault.steps != 0 {
 				t.Errorf("%d reads of custody, %d step-downs; want none", reads, tt.vault.steps)
@@ -152,12 +152,12 @@ func TestHandsOver(t *testing.T) {
 		}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			// On a clock of its own: a machine that stands still for stuckAfter ends a real handover.
+			// Use a fake clock: a stall longer than stuckAfter would abort the handover.
 			synctest.Test(t, func(t *testing.T) {
 				v := &standIn{active: true, leader: own, onStep: tt.onStep}
-				said, err := (&Handover{Vault: v, Token: good, Stopping: func(context.Context) bool { return true }}).Run(t.Context())
-				if err != nil || !strings.Contains(said, other) {
-					t.Errorf("said %q, error %v", said, err)
+				message, err := (&Handover{Vault: v, Token: good, Stopping: func(context.Context) bool { return true }}).Run(t.Context())
+				if err != nil || !strings.Contains(message, other) {
+					t.Errorf("message %q, error %v", message, err)
 				}
 				if v.steps != tt.steps {
 					t.Errorf("%d step-downs, want %d", v.steps, tt.steps)
@@ -168,7 +168,7 @@ func TestHandsOver(t *testing.T) {
 }
 
 func TestFails(t *testing.T) {
-	// busy is what a machine with other work may add. Who waited in vain would take moveTimeout, or for ever.
+	// busy is slack for a loaded machine. An unnecessary wait would take at least moveTimeout.
 	const busy = 3 * time.Second
 	for name, tt := range map[string]struct {
 		vault  *standIn
@@ -203,7 +203,7 @@ func TestFails(t *testing.T) {
 				t.Errorf("it took %s, want at most %s", took, tt.within)
 			}
 			if errors.Is(err, ErrStuck) != (name == "no other") {
-				t.Errorf("error %v; want Vault to be ended at once where it leads nobody, and nowhere else", err)
+				t.Errorf("error %v; want ErrStuck only when no leader is elected", err)
 			}
 			if tt.vault.steps > attempts {
 				t.Errorf("%d step-downs", tt.vault.steps)
@@ -225,9 +225,9 @@ func TestVaultHangs(t *testing.T) { synctest.Test(t, testVaultHangs) }
 
 func testVaultHangs(t *testing.T) {
 	begin := time.Now()
-	said, err := (&Handover{Vault: hung{}, Token: good}).Run(t.Context())
-	if err != nil || said == "" || time.Since(begin) > leaderTimeout {
-		t.Errorf("said %q, error %v after %s", said, err, time.Since(begin))
+	message, err := (&Handover{Vault: hung{}, Token: good}).Run(t.Context())
+	if err != nil || message == "" || time.Since(begin) > leaderTimeout {
+		t.Errorf("message %q, error %v after %s", message, err, time.Since(begin))
 	}
 }
 
@@ -243,13 +243,13 @@ func TestFiles(t *testing.T) {
 	late, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if f.Stopping(late) {
-		t.Error("Vault is said to be stopping, and is not")
+		t.Error("Stopping is true, but Vault is not stopping")
 	}
 	time.AfterFunc(50*time.Millisecond, func() { _ = os.WriteFile(f.stopping(), nil, 0o600) })
 	if !f.Stopping(t.Context()) {
 		t.Error("the stop of Vault was not noticed")
 	}
-	old := time.Now().Add(-2 * stopLasts)
+	old := time.Now().Add(-2 * maxStopAge)
 	if err := os.Chtimes(f.stopping(), old, old); err != nil || f.StopBegun() {
 		t.Errorf("what a stop long ago left behind is taken for one (error %v)", err)
 	}
@@ -282,7 +282,7 @@ func testStaysUntilClientsHaveFollowed(t *testing.T) {
 	h.settle(ended) // returns at once, or the test hangs
 }
 
-// yielding is a Vault that gives leadership up when told to.
+// yielding is a Vault that steps down on request.
 type yielding struct{ leads bool }
 
 func (y *yielding) Leader(context.Context) (vault.Leader, error) {
