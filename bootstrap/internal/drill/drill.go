@@ -18,21 +18,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// drill is one of them.
+// drill is one restore drill.
 type drill struct {
 	store     objectstore.Store
 	ring      *keys.Ring
-	threshold int           // if the snapshot does not tell
-	between   time.Duration // from the snapshot of one drill to that of the next
-	program   string        // Vault
-	dir       string        // for all that is made; deleted afterwards
+	threshold int           // used if the snapshot does not specify one
+	between   time.Duration // interval between drills
+	program   string        // the Vault executable
+	dir       string        // working directory; deleted afterward
 	timeout   time.Duration
 	log       *slog.Logger
 	restored  func(*vault.Client) // for tests: called while the restored Vault is active
 }
 
-// errUntried is wrapped by errors that prove nothing about the snapshot. They are not kept as
-// the outcome of a drill: if no drill comes through, it is the missing one that is told.
+// errUntried marks errors that prove nothing about the snapshot. They are not recorded as a result; if they persist,
+// the drill is reported as missing.
 var errUntried = errors.New("cannot test the restore of the newest snapshot")
 
 func untried(doing string, err error) error {
@@ -67,14 +67,14 @@ func (d *drill) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !d.due(last[c.Cluster], c.Found) { // it was another Vault's that was
+	if !d.due(last[c.Cluster], c.Found) { // the drill was due for another cluster
 		d.log.Info("no drill is due", "newest", c.Name)
 		return nil
 	}
 	return d.try(ctx, c, last[c.Cluster].Restored)
 }
 
-// try restores a snapshot and writes the outcome down. restored is the one that did last.
+// try restores a snapshot and records the result. restored names the last snapshot that restored successfully.
 func (d *drill) try(ctx context.Context, c candidate, restored string) error {
 	d.log.Info("restoring a snapshot into a temporary Vault without network access", "snapshot", d.store.URL(c.Name), "bytes", c.Size)
 	begin := time.Now()
@@ -96,13 +96,13 @@ func (d *drill) try(ctx context.Context, c candidate, restored string) error {
 	return errors.Join(verdict, outcome.Write(ctx, d.store))
 }
 
-// due reports whether the newest snapshot is to be restored, after the outcome of the last
-// drill. A failure is tried again: the next snapshot may restore, or custody be in order again.
+// due reports whether to restore the newest snapshot. A failed drill is always retried, because a newer snapshot may
+// restore or the key store may have recovered.
 func (d *drill) due(last snapshot.Drill, newest snapshot.Found) bool {
 	if last.Snapshot == "" || last.Error != "" {
 		return true
 	}
-	// Snapshots come a little later than at their interval, and the drill at its own times.
+	// Allow slack: snapshots run slightly late, and the drill has its own schedule.
 	return newest.At.Sub(last.At) > d.between-d.between/24
 }
 
@@ -111,12 +111,11 @@ type candidate struct {
 	snapshot.Found
 	path string
 	info snapshot.Info
-	bad  error // it is not a whole one
+	bad  error // set if the snapshot is corrupt
 }
 
-// choose fetches the newest snapshot. Where several Vaults store in one place, it is the newest
-// one that the shares in custody open. If that is none, nothing is tried: the outcome would be
-// told as another Vault's.
+// choose downloads the newest snapshot. If several clusters share the location, it picks the newest one that matches
+// the unseal keys. If none matches, no drill runs, because the result would be recorded for another cluster.
 func (d *drill) choose(ctx context.Context, newest []snapshot.Found) (candidate, error) {
 	if len(newest) == 1 {
 		return d.fetch(ctx, newest[0])
@@ -134,7 +133,7 @@ func (d *drill) choose(ctx context.Context, newest []snapshot.Found) (candidate,
 		"check that the keys are enabled and readable, and give each Vault its own SNAPSHOT_URL", d.store.URL(""), len(newest), d.ring.Share(0), d.ring.Shares-1))
 }
 
-// fits reports whether the shares in custody are known to open a snapshot.
+// fits reports whether the unseal keys in the key store are known to match a snapshot.
 func (d *drill) fits(ctx context.Context, info snapshot.Info) bool {
 	var shares [][]byte
 	defer func() {
@@ -151,7 +150,7 @@ func (d *drill) fits(ctx context.Context, info snapshot.Info) bool {
 	return err == nil && opening != nil
 }
 
-// fetch brings a snapshot to the disk, and checks it.
+// fetch downloads and verifies a snapshot.
 func (d *drill) fetch(ctx context.Context, found snapshot.Found) (candidate, error) {
 	c := candidate{Found: found, path: filepath.Join(d.dir, "snapshot")}
 	from, err := d.store.Get(ctx, c.Name)
@@ -164,7 +163,7 @@ func (d *drill) fetch(ctx context.Context, found snapshot.Found) (candidate, err
 		return c, untried("creating a file for the snapshot", err)
 	}
 	defer to.Close()
-	// What is written fails apart from what is read: a full disk makes no bad snapshot.
+	// Copy before verifying, so that a full disk is not reported as a corrupt snapshot.
 	_, err = io.Copy(to, from)
 	if err != nil {
 		return c, untried("downloading the snapshot", err)
@@ -179,8 +178,7 @@ func (d *drill) fetch(ctx context.Context, found snapshot.Found) (candidate, err
 	return c, nil
 }
 
-// away reports whether custody did not answer or let nobody in, which says nothing about
-// a snapshot.
-func away(err error) bool {
+// keyStoreFailed reports whether the key store was unavailable or denied access, which is not the snapshot's fault.
+func keyStoreFailed(err error) bool {
 	return errors.Is(err, custody.ErrUnavailable) || errors.Is(err, custody.ErrDenied)
 }

@@ -26,7 +26,7 @@ import (
 
 var must = realvault.Must
 
-// scene is a real Vault with its keys in a real custody, and a snapshot of it in a folder.
+// scene is a real Vault with its keys in a real key store, and a snapshot of it in a directory.
 type scene struct {
 	*realvault.Ground
 	*realvault.Custody
@@ -78,7 +78,7 @@ func newScene(t *testing.T, fill func(*api.Client)) *scene {
 	return s
 }
 
-// drill is one of the newest snapshot.
+// drill returns a drill for the newest snapshot.
 func (s *scene) drill() *drill {
 	return &drill{store: s.store, ring: s.Ring, threshold: 3, between: 24 * time.Hour, program: testprogram.Vault(s.T), dir: s.Path("drill"),
 		timeout: 3 * time.Minute, log: slog.New(slog.NewJSONHandler(&s.log, nil))}
@@ -91,7 +91,7 @@ func (s *scene) outcome(t *testing.T) snapshot.Drill {
 	return d
 }
 
-// database listens as one, counts who connects, and hangs up.
+// database is a fake database that counts connections and closes them.
 func database(t *testing.T) (address string, connections *atomic.Int32) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -111,8 +111,7 @@ func database(t *testing.T) (address string, connections *atomic.Int32) {
 	return l.Addr().String(), connections
 }
 
-// TestRestoredVaultReachesNoDatabase: the copy has the real one's way to a database, and would
-// revoke live credentials there.
+// The restored copy has the real database credentials, and would revoke live leases if it could connect.
 func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 	t.Parallel()
 	address, connections := database(t)
@@ -122,7 +121,7 @@ func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 	}
 	audit := filepath.Join(t.TempDir(), "audit")
 	s := newScene(t, func(c *api.Client) {
-		// The devices of the stack: the drill does not have the folder of the first.
+		// The stack's audit devices. The drill lacks the directory of the first.
 		must(t, os.Mkdir(audit, 0o700))
 		for name, path := range map[string]string{"file": filepath.Join(audit, "audit.log"), "log": "stdout"} {
 			must(t, c.Sys().EnableAuditWithOptions(name, &api.EnableAuditOptions{Type: "file", Options: map[string]string{"file_path": path}}))
@@ -162,15 +161,15 @@ func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 		t.Errorf("what was made is still there: error %v", err)
 	}
 
-	// It was this one's turn: the next is another day's.
+	// The next drill is not due for a day.
 	must(t, s.drill().run(t.Context()))
 	if again := s.outcome(t); again != got {
 		t.Errorf("a second drill was made at once: %+v", again)
 	}
 }
 
-// TestWhatDoesNotRestore is told, and what is not the snapshot's fault is no outcome.
-func TestWhatDoesNotRestore(t *testing.T) {
+// A snapshot that does not restore is recorded; unrelated failures are not.
+func TestRestoreFailures(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, func(*api.Client) {})
 	proven := snapshot.Drill{Snapshot: s.taken.Name, At: time.Now().Add(-48 * time.Hour).UTC(), Restored: s.taken.Name}
@@ -230,8 +229,7 @@ func TestWhatDoesNotRestore(t *testing.T) {
 			t.Errorf("the outcome is %+v, want that %s does not restore", got, torn)
 		}
 	})
-	// Another Vault that stores in the same place, and later: its shares are elsewhere. One of the own is
-	// wrong, which the sidecar does not mind.
+	// Another cluster has a newer snapshot in the same location. One of our keys is wrong, which the sidecar tolerates.
 	t.Run("of another cluster", func(t *testing.T) {
 		reset(t)
 		r, err := s.store.Get(t.Context(), s.taken.Name)

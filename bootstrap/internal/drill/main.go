@@ -1,12 +1,11 @@
-// Package drill proves that the newest snapshot restores: it loads it into a Vault of its own,
-// opens that with the shares in custody, sees it become active, and throws it away.
+// Package drill verifies that the newest snapshot can be restored. It loads the snapshot into a temporary Vault,
+// unseals it with the keys in the key store, waits until it is active, and discards it.
 //
-// It runs in a pod that is made for it, on Vault's own image, beside no other Vault. The restored
-// copy has the leases of the real one, and would revoke live credentials of databases if it could
-// reach them. So it is started without a network (package offline), and can only be asked. This
-// process does reach custody and the store.
+// The drill runs in a dedicated pod on Vault's image. The restored copy has the real leases and would revoke live
+// database credentials, so it starts without outbound network access (package offline). This process can still reach
+// the key store and the snapshot store.
 //
-// The outcome is written beside the snapshots, where the sidecar of the active pod finds it.
+// The result is stored with the snapshots, where the active pod's sidecar reads it.
 package drill
 
 import (
@@ -37,8 +36,8 @@ type config struct {
 	timeout           time.Duration
 }
 
-// Main makes one drill, if one is due. It takes the sidecar's flags and variables that say where
-// custody and the snapshots are, and logs what it does.
+// Main runs a drill if one is due. It accepts the sidecar's flags and variables that locate the key store and the
+// snapshots.
 func Main(ctx context.Context, args []string, env func(string) (string, bool), log *slog.Logger) error {
 	c, err := parse(args, env)
 	if err != nil {
@@ -96,7 +95,7 @@ func (c config) check() error {
 	return c.Check()
 }
 
-// copySelf puts this program where a container of another image can start it.
+// copySelf copies this executable so that a container with another image can run it.
 func copySelf(path string) error {
 	from, err := os.Open("/proc/self/exe")
 	if err != nil {

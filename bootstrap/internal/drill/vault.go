@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// pollEvery is how often Vault is asked whether it got on.
+	// pollEvery is the interval for polling Vault.
 	pollEvery = 100 * time.Millisecond
 	// startTimeout is how long an empty Vault may take to answer.
 	startTimeout = time.Minute
@@ -27,13 +27,13 @@ const (
 	tail = 4000
 )
 
-// trial is the Vault that is thrown away.
+// trial is the temporary Vault.
 type trial struct {
 	*vault.Client
 	ended <-chan error
 }
 
-// restore reports why a snapshot does not restore; nil if it does.
+// restore returns an error if the snapshot cannot be restored.
 func (d *drill) restore(ctx context.Context, c candidate) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
@@ -62,7 +62,7 @@ func (d *drill) restore(ctx context.Context, c candidate) (err error) {
 	if err := d.open(ctx, t, threshold); err != nil {
 		return err
 	}
-	// The name says which cluster's data it has to be.
+	// The snapshot's name identifies the cluster that the data must belong to.
 	id, err := t.Cluster(ctx)
 	if err == nil && !strings.HasPrefix(id, c.Cluster) {
 		err = fmt.Errorf("the snapshot contains data of cluster %s, but its name specifies %s", id, c.Cluster)
@@ -89,17 +89,15 @@ func (d *drill) start(ctx context.Context) (*trial, error) {
 	}
 	defer log.Close()
 	command := exec.CommandContext(ctx, d.program, "server", "-config="+d.file("vault.hcl"))
-	// Nothing of this process's environment, which says where custody is. An uploaded snapshot is
-	// unpacked in TMPDIR.
+	// Do not inherit the environment, which locates the key store. Vault unpacks an uploaded snapshot in TMPDIR.
 	command.Env = []string{"HOME=" + d.dir, "TMPDIR=" + d.dir}
-	// Its standard output is left out: it may get audit records.
+	// Discard standard output, which may receive audit records.
 	command.Stderr = log
 	ended, err := offline.Start(command)
 	return &trial{Client: client, ended: ended}, err
 }
 
-// configure writes the configuration of a Vault that listens on loopback alone, at the address
-// that it gives.
+// configure writes the configuration of a Vault that listens only on loopback, and returns its address.
 func (d *drill) configure() (address string, err error) {
 	ca, err := issuer.NewCA("restore drill", 24*time.Hour)
 	if err != nil {
@@ -145,7 +143,7 @@ storage "raft" {
 	return "https://" + api, nil
 }
 
-// freeAddress is one on loopback that nobody listens at.
+// freeAddress returns an unused loopback address.
 func freeAddress() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -164,8 +162,8 @@ func (t *trial) awaitAnswer(ctx context.Context) error {
 	})
 }
 
-// initialise gives Vault keys of a moment, and then the snapshot. Vault does not have the keys
-// of what it loads, and seals itself.
+// initialise initializes Vault with temporary keys and loads the snapshot. Vault then seals itself, because it lacks
+// the snapshot's keys.
 func (t *trial) initialise(ctx context.Context, shares, threshold int, path string) error {
 	hand, err := t.Init(ctx, shares, threshold)
 	if err != nil {
@@ -198,10 +196,10 @@ func (t *trial) initialise(ctx context.Context, shares, threshold int, path stri
 	return nil
 }
 
-// mostSets of shares are tried: all sets of three out of five.
-const mostSets = 10
+// maxKeySets is the number of key combinations to try: all sets of three out of five.
+const maxKeySets = 10
 
-// open unseals Vault with the shares in custody, and waits until it is active.
+// open unseals Vault with the keys in the key store, and waits until it is active.
 func (d *drill) open(ctx context.Context, t *trial, threshold int) error {
 	opener := &seal.Opener{Vault: t.Client, Shares: d.ring, N: d.ring.Shares}
 	defer opener.Wipe()
@@ -209,13 +207,13 @@ func (d *drill) open(ctx context.Context, t *trial, threshold int) error {
 	if err != nil {
 		return fmt.Errorf("reading the seal status of the restored Vault: %w", err)
 	}
-	for range mostSets {
+	for range maxKeySets {
 		if _, err = opener.Open(ctx, threshold, st, time.Now()); !errors.Is(err, seal.ErrWrong) {
-			break // else the next ones are tried: the sidecar does not mind a wrong one either
+			break // after ErrWrong try the next set; the sidecar tolerates a wrong key too
 		}
 	}
 	switch {
-	case away(err):
+	case keyStoreFailed(err):
 		return untried("reading the unseal keys from the key store", err)
 	case err != nil:
 		return fmt.Errorf("unsealing the restored Vault: %w", err)
@@ -226,7 +224,7 @@ func (d *drill) open(ctx context.Context, t *trial, threshold int) error {
 	return nil
 }
 
-// await polls until done, or until Vault has ended; the last failure is told if ctx ends first.
+// await polls until done or until Vault exits. If ctx ends first, it returns the last failure.
 func (t *trial) await(ctx context.Context, done func(context.Context) (bool, error)) error {
 	var gone error
 	err := vault.Await(ctx, pollEvery, func(ctx context.Context) (bool, error) {

@@ -1,9 +1,9 @@
-// Package gf256 computes in the field of 256 elements over which Vault splits its keys by Shamir's
-// method: byte by byte, a share is the values that one polynomial for each byte has at a point.
+// Package gf256 implements arithmetic in GF(256), the field of Vault's Shamir secret sharing. A share holds the value
+// of one polynomial per key byte at one point.
 package gf256
 
-// Weights gives for each of the points how much its value counts in that of the polynomial at x, by
-// Lagrange's formula. It reports false if two of the points are the same.
+// Weights returns the Lagrange coefficient of each point for interpolation at x. It reports false if two points are
+// equal.
 func Weights(x byte, points []byte) (weights []byte, distinct bool) {
 	weights = make([]byte, len(points))
 	for i, a := range points {
@@ -21,7 +21,7 @@ func Weights(x byte, points []byte) (weights []byte, distinct bool) {
 	return weights, true
 }
 
-// Multiply multiplies modulo x⁸+x⁴+x³+x+1, as AES does, in the same time for all bytes.
+// Multiply multiplies modulo x⁸+x⁴+x³+x+1, as AES does, in constant time.
 func Multiply(a, b byte) (product byte) {
 	for range 8 {
 		product ^= a & -(b & 1)
@@ -31,7 +31,7 @@ func Multiply(a, b byte) (product byte) {
 	return product
 }
 
-// Inverse gives the byte that makes 1 with a, for every a but 0: a to the power of 254.
+// Inverse returns the multiplicative inverse of a nonzero a, which is a to the power of 254.
 func Inverse(a byte) byte {
 	out := a
 	for range 6 {

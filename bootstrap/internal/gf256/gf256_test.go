@@ -2,7 +2,7 @@ package gf256
 
 import "testing"
 
-// The products are those of FIPS 197, sections 4.2 and 4.2.1.
+// The products come from FIPS 197, sections 4.2 and 4.2.1.
 func TestField(t *testing.T) {
 	for _, c := range [][3]byte{{0x57, 0x83, 0xc1}, {0x57, 0x13, 0xfe}, {0x57, 0x02, 0xae}, {0x57, 0x10, 0x07}, {0x57, 0, 0}} {
 		if got := Multiply(c[0], c[1]); got != c[2] {

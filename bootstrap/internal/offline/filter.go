@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Offsets in struct seccomp_data. Of an argument the lower half is enough, and comes first.
+// Offsets in struct seccomp_data. Only the low half of an argument is needed, and it comes first.
 const (
 	offNumber = 0
 	offArch   = 4
@@ -14,7 +14,7 @@ const (
 
 func offArgument(n uint32) uint32 { return 16 + 8*n }
 
-// x32 marks the system calls of another ABI of amd64, which have numbers of their own.
+// x32 marks system calls of amd64's x32 ABI, which are numbered differently.
 const x32 = 0x40000000
 
 const (
@@ -22,13 +22,11 @@ const (
 	refuse = unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)
 )
 
-// architectures by Go's names: a filter sees numbers, which are others on each.
+// architectures maps GOARCH to the audit architecture. System call numbers differ between them.
 var architectures = map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}
 
-// refuseConnections is a filter that allows everything but what reaches another process by a
-// socket that this one opened: connect, the first packet of a TCP connection that is opened by
-// sending, sockets that need no connection, and io_uring, whose connect no filter sees. It
-// leaves listening, accepting and answering.
+// refuseConnections returns a filter that blocks outbound traffic: connect, TCP Fast Open, connectionless sockets,
+// and io_uring, whose connect bypasses seccomp. Listening, accepting and responding are allowed.
 func refuseConnections() ([]unix.SockFilter, error) {
 	arch, known := architectures[runtime.GOARCH]
 	if !known {
@@ -48,7 +46,7 @@ func refuseConnections() ([]unix.SockFilter, error) {
 	}
 	return append(filter,
 		equal(unix.SYS_SOCKET, 1, 0), result(allow),
-		// Netlink asks the kernel about its interfaces.
+		// Netlink is needed to list network interfaces.
 		load(offArgument(0)), equal(unix.AF_UNIX, 9, 0), equal(unix.AF_NETLINK, 8, 0), equal(unix.AF_INET, 1, 0), equal(unix.AF_INET6, 0, 7),
 		load(offArgument(1)), unix.SockFilter{Code: unix.BPF_ALU | unix.BPF_AND | unix.BPF_K, K: 0xf}, equal(unix.SOCK_STREAM, 0, 4),
 		load(offArgument(2)), equal(0, 1, 0), equal(unix.IPPROTO_TCP, 0, 1),
@@ -59,7 +57,7 @@ func load(offset uint32) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
 }
 
-// equal skips as many instructions as given, if what was loaded is k, and if it is not.
+// equal skips yes instructions if the loaded value is k, and no instructions otherwise.
 func equal(k uint32, yes, no uint8) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, Jt: yes, Jf: no, K: k}
 }

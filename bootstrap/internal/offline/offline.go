@@ -1,6 +1,5 @@
-// Package offline starts a program that can be connected to and connects to nothing. It needs
-// no privilege: the program gets a seccomp filter, and a Landlock ruleset where the kernel has
-// rules for TCP, which it and all that it starts keep for ever.
+// Package offline starts a program that can accept connections but cannot open any. It needs no privileges: it
+// applies a seccomp filter, and a Landlock ruleset if the kernel supports TCP rules. Both are permanent and inherited.
 package offline
 
 import (
@@ -14,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Start starts a command without a way out. The channel gets how it ended, and is closed then.
+// Start starts a command without outbound network access. The channel receives the exit result and is then closed.
 // The command is killed when this process ends.
 func Start(command *exec.Cmd) (ended <-chan error, err error) {
 	started, end := make(chan error, 1), make(chan error, 1)
 	go func() {
-		// Both restrictions are of a thread and of what that starts. This one is never unlocked,
-		// so it ends with the goroutine instead of running others.
+		// Both restrictions apply to a thread and its children. The thread is never unlocked, so it exits with this
+		// goroutine and runs no others.
 		runtime.LockOSThread()
 		err := restrict()
 		if err == nil {
@@ -42,9 +41,9 @@ func Start(command *exec.Cmd) (ended <-chan error, err error) {
 	return end, nil
 }
 
-// restrict takes the network from the calling thread.
+// restrict blocks outbound connections for the calling thread.
 func restrict() error {
-	// Without privileges only a process that can gain none may restrict itself.
+	// An unprivileged process must set no_new_privs before it can restrict itself.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("setting no_new_privs: %w", err)
 	}
@@ -65,14 +64,14 @@ func restrict() error {
 // landlockTCP is the version of Landlock that has rules for TCP, since Linux 6.7.
 const landlockTCP = 4
 
-// landlock refuses TCP connections a second time, by other means than system call numbers. A
-// kernel that cannot do that leaves it to seccomp.
+// landlock adds a second block on TCP connections that does not depend on system call numbers. On kernels without
+// support, only seccomp applies.
 func landlock() error {
 	version, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
 	if errno != 0 || version < landlockTCP {
 		return nil
 	}
-	// What is handled is refused unless a rule allows it, and there is none.
+	// Handled access is denied unless a rule allows it, and there are no rules.
 	rules := unix.LandlockRulesetAttr{Handled_access_net: unix.LANDLOCK_ACCESS_NET_CONNECT_TCP}
 	known := unsafe.Offsetof(rules.Handled_access_net) + unsafe.Sizeof(rules.Handled_access_net)
 	fd, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&rules)), known, 0)

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childEnv makes this test's program try to reach the places in it, instead of testing.
+// childEnv makes the test binary connect to the listed addresses instead of running tests.
 const childEnv = "OFFLINE_TEST_PLACES"
 
-// nestedEnv makes it try the first place alone.
+// nestedEnv makes it try only the first address.
 const nestedEnv = "OFFLINE_TEST_NESTED"
 
 func TestMain(m *testing.M) {
@@ -99,8 +99,7 @@ func child(tcp, udp, socket string) {
 	attempt("answer", err)
 }
 
-// TestStart: a program without a network is refused what it reaches with one, and can still be
-// asked.
+// An offline program cannot open connections that an online one can, but still accepts them.
 func TestStart(t *testing.T) {
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -171,7 +170,7 @@ func TestStart(t *testing.T) {
 			}
 		})
 	}
-	// Whoever started it can still connect, from any thread.
+	// The parent process can still connect from any thread.
 	for range 50 {
 		c, err := net.Dial("tcp", tcp.Addr().String())
 		if err != nil {
@@ -181,7 +180,7 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// ask sends something to an address and wants it back.
+// ask sends a message to address and expects an echo.
 func ask(t *testing.T, address string) {
 	t.Helper()
 	c, err := net.Dial("tcp", address)

@@ -1,6 +1,5 @@
-// Package realvault is what the sidecar's tests with real Vaults stand on: a folder with
-// a CA and a certificate, Vaults on loopback that store with raft, and a real custody
-// server. There is no Kubernetes.
+// Package realvault supports sidecar tests against real Vaults, without Kubernetes. It provides a directory with a CA
+// and a certificate, Vaults on loopback with Raft storage, and a real key store server.
 package realvault
 
 import (
@@ -20,8 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// Ground is the folder of one test. It holds ca.crt, tls.crt and tls.key, for localhost
-// and 127.0.0.1.
+// Ground is one test's directory. It contains ca.crt, tls.crt and tls.key for localhost and 127.0.0.1.
 type Ground struct {
 	T      *testing.T
 	Dir    string
@@ -44,24 +42,24 @@ func New(t *testing.T) *Ground {
 	return g
 }
 
-// Path is that of a file in the folder.
+// Path returns the path of a file in the directory.
 func (g *Ground) Path(name string) string { return filepath.Join(g.Dir, name) }
 
-// File writes one.
+// File writes a file in the directory.
 func (g *Ground) File(name string, content []byte) {
 	g.T.Helper()
 	Must(g.T, os.WriteFile(g.Path(name), content, 0o600))
 }
 
-// Custody is a real custody server that trusts the Vault pods' service account, whose
-// token is in the file token of the folder, beside custody-ca.crt.
+// Custody is a real key store server that trusts the Vault pods' service account. The files token and custody-ca.crt
+// in the test's directory hold its credentials.
 type Custody struct {
 	*secretmanagertest.Harness
 	Store *custody.Client
 	Ring  *keys.Ring
 }
 
-// Custody starts one.
+// Custody starts a key store server.
 func (g *Ground) Custody() *Custody {
 	g.T.Helper()
 	h := secretmanagertest.Start(g.T)
@@ -72,7 +70,7 @@ func (g *Ground) Custody() *Custody {
 	return &Custody{Harness: h, Store: store, Ring: &keys.Ring{Store: store, Prefix: "vault", Shares: 5}}
 }
 
-// Secret reads the newest version of one.
+// Secret reads the newest version of a secret.
 func (c *Custody) Secret(t *testing.T, id string) string {
 	t.Helper()
 	s, err := c.Store.Read(t.Context(), id)
@@ -80,7 +78,7 @@ func (c *Custody) Secret(t *testing.T, id string) string {
 	return string(s.Payload)
 }
 
-// Must ends the test at an error.
+// Must fails the test if err is not nil.
 func Must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
@@ -88,7 +86,7 @@ func Must(t testing.TB, err error) {
 	}
 }
 
-// Log takes what several goroutines write.
+// Log is a buffer that is safe for concurrent use.
 type Log struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -101,7 +99,7 @@ func (b *Log) Write(p []byte) (int, error) {
 	return b.buf.Write(p)
 }
 
-// String is all of it.
+// String returns the contents.
 func (b *Log) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

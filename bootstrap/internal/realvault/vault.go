@@ -20,7 +20,7 @@ import (
 // tail is how much of a Vault's log is shown, in bytes.
 const tail = 4000
 
-// Vault is the one of a pod: its process, which comes and goes, and its data.
+// Vault is one pod's Vault: a restartable process and its data.
 type Vault struct {
 	Name   string // of the pod, and of its folder of data
 	Port   int
@@ -30,13 +30,13 @@ type Vault struct {
 	ended  chan struct{}
 }
 
-// Vault makes one, without starting it.
+// Vault creates a Vault without starting it.
 func (g *Ground) Vault(name string) *Vault {
 	g.T.Helper()
 	return &Vault{Name: name, Port: testprogram.Port(g.T), ground: g}
 }
 
-// Vaults makes n that are configured to join each other: vault-0 and so on.
+// Vaults creates n Vaults, vault-0 and so on, that are configured to join each other.
 func (g *Ground) Vaults(n int) (all []*Vault) {
 	g.T.Helper()
 	for i := range n {
@@ -48,7 +48,7 @@ func (g *Ground) Vaults(n int) (all []*Vault) {
 	return all
 }
 
-// Configure writes its configuration: to join the peers, and whatever more says.
+// Configure writes a configuration that joins peers, with more appended.
 func (v *Vault) Configure(more string, peers ...*Vault) {
 	g := v.ground
 	g.T.Helper()
@@ -76,19 +76,19 @@ storage "raft" {
 `, v.URL(), cluster, v.Port, cluster, g.Path("tls.crt"), g.Path("tls.key"), v.Data(), v.Name, joins.String(), more))
 }
 
-// Data is the volume of its data.
+// Data returns the data directory.
 func (v *Vault) Data() string { return v.ground.Path(v.Name) }
 
-// Config is the file of its configuration.
+// Config returns the path of the configuration file.
 func (v *Vault) Config() string { return v.ground.Path(v.Name + ".hcl") }
 
-// Binary is the program.
+// Binary returns the path of the Vault executable.
 func (v *Vault) Binary() string { return v.ground.binary }
 
-// URL is its address.
+// URL returns the API address.
 func (v *Vault) URL() string { return fmt.Sprintf("https://127.0.0.1:%d", v.Port) }
 
-// Run starts it, with a command that becomes Vault. It ends with the test's process.
+// Run starts command, which must exec Vault. Vault is killed when the test process exits.
 func (v *Vault) Run(command *exec.Cmd) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -101,7 +101,7 @@ func (v *Vault) Run(command *exec.Cmd) error {
 	if command.SysProcAttr == nil {
 		command.SysProcAttr = &syscall.SysProcAttr{}
 	}
-	// A group of its own, which ends as a container does: all at once.
+	// Use a process group, so that all processes end together as in a container.
 	command.SysProcAttr.Setpgid, command.SysProcAttr.Pdeathsig = true, syscall.SIGKILL
 	started, ended := make(chan error, 1), make(chan struct{})
 	go func() {
@@ -124,7 +124,7 @@ func (v *Vault) Run(command *exec.Cmd) error {
 	return nil
 }
 
-// Kill ends it at once, if it runs.
+// Kill kills Vault if it is running.
 func (v *Vault) Kill() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -144,8 +144,7 @@ func (v *Vault) Terminate() <-chan struct{} {
 	return v.ended
 }
 
-// ExitCode waits for its end, for as long as given, and tells its exit code; false if it
-// still runs.
+// ExitCode waits for Vault to exit and returns its exit code, or false if it is still running after within.
 func (v *Vault) ExitCode(within time.Duration) (int, bool) {
 	select {
 	case <-v.ended:
@@ -155,7 +154,7 @@ func (v *Vault) ExitCode(within time.Duration) (int, bool) {
 	}
 }
 
-// Tail is the end of its log.
+// Tail returns the end of Vault's log.
 func (v *Vault) Tail() string {
 	raw, err := os.ReadFile(v.ground.Path(v.Name + ".log"))
 	if err != nil {
@@ -164,7 +163,7 @@ func (v *Vault) Tail() string {
 	return string(raw[max(0, len(raw)-tail):])
 }
 
-// Client speaks to it with a token.
+// Client returns an API client that uses token.
 func (v *Vault) Client(token string) *api.Client {
 	v.ground.T.Helper()
 	c, err := api.NewClient(&api.Config{Address: v.URL(), HttpClient: &http.Client{Timeout: 20 * time.Second,
@@ -174,13 +173,13 @@ func (v *Vault) Client(token string) *api.Client {
 	return c
 }
 
-// Active reports whether it says that it is the active one.
+// Active reports whether Vault is the leader.
 func (v *Vault) Active() bool {
 	l, err := v.Client("").Sys().Leader()
 	return err == nil && l.IsSelf
 }
 
-// Raft names the servers of its cluster, and those that vote.
+// Raft returns the names of the cluster's servers and voters.
 func (v *Vault) Raft(token string) (servers, voters []string, err error) {
 	s, err := v.Client(token).Logical().Read("sys/storage/raft/configuration")
 	if err != nil {
