@@ -14,44 +14,41 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// Phase of a claim: how far its holder got.
+// Phase is the progress of a claim's holder.
 type Phase string
 
-// The phases. Between them lies sys/init: a Vault that is initialised while
-// its claim is still Claimed lost its keys before they reached custody.
+// sys/init is called between the two phases. An initialized Vault whose claim is still Claimed lost its keys before
+// they reached the key store.
 const (
 	Claimed Phase = "claimed" // holds the right to call sys/init
-	Stored  Phase = "stored"  // initialised; every key was read back from custody
+	Stored  Phase = "stored"  // initialized; every key was read back from the key store
 )
 
-// Claim is the right to initialise the Vault, kept in custody. It holds no
-// secret.
+// Claim is the initialization lock in the key store. It contains no secret.
 type Claim struct {
-	Holder string    `json:"holder"` // as Holder gives it; older versions wrote the pod's name alone
+	Holder string    `json:"holder"` // see Holder; older versions wrote only the pod name
 	Phase  Phase     `json:"phase"`
 	At     time.Time `json:"at"`
 }
 
-// Holder is who a pod claims as: POD.NAMESPACE@CLUSTER. Every deployment has a vault-0, and
-// two of them may have been given the same custody.
+// Holder returns a pod's identity as POD.NAMESPACE@CLUSTER. Every deployment has a vault-0, and two deployments may
+// share a key store.
 func Holder(pod, namespace, cluster string) string { return pod + "." + namespace + "@" + cluster }
 
 // Found reports whether there is a claim at all.
 func (c Claim) Found() bool { return c.Phase != "" }
 
-// ID tells this claim from one that was made after it was deleted. It is that
-// of the open claim: signing it as Stored changes it.
+// ID distinguishes this claim from one created after it was deleted. Signing the claim as Stored changes the ID.
 func (c Claim) ID() string { return c.Holder + "@" + c.At.UTC().Format(time.RFC3339) }
 
 // ClaimID names the secret that is the lock.
 func (r *Ring) ClaimID() string { return r.Prefix + "-init-claim" }
 
-// ProofID names the secret that custody is tried with.
+// ProofID names the secret used to test the key store.
 func (r *Ring) ProofID() string { return r.Prefix + "-custody-proof" }
 
-// Prove shows that custody takes a write and gives it back unharmed, before
-// anything depends on it. What may be written and not read gets no new version
-// each time it is tried.
+// Prove verifies that the key store can write a value and read it back, before anything depends on that. If reading
+// is denied, Prove writes nothing, so that retries do not accumulate versions.
 func (r *Ring) Prove(ctx context.Context) error {
 	denied, err := r.ensure(ctx, r.ProofID())
 	if err != nil {
@@ -67,13 +64,11 @@ func (r *Ring) Prove(ctx context.Context) error {
 	return err
 }
 
-// ReadClaim reads the claim. The zero Claim means that nobody has claimed, or
-// that a claimant died between creating the secret and signing it, be it that
-// custody has half a signature.
+// ReadClaim reads the claim. The zero Claim means that there is none, or that the claimant died after creating the
+// secret but before signing it completely.
 //
-// Two deployments that were given the same custody may both have signed. The
-// first signature counts, and what its holder signed after it: by the numbers
-// of the versions everybody sees that alike, and at once.
+// Two deployments that share a key store may both have signed. The first signature wins, along with its holder's
+// later ones. Reading by version number gives every reader the same result immediately.
 func (r *Ring) ReadClaim(ctx context.Context) (Claim, error) {
 	var claim Claim
 	for number := 1; ; number++ {
@@ -96,9 +91,9 @@ func (r *Ring) ReadClaim(ctx context.Context) (Claim, error) {
 	}
 }
 
-// FindClaim is ReadClaim for a custody that may deny to read what does not exist, as Google's does
-// where the right to read hangs on the secret's name. A denied claim may be nobody's, which creating
-// it decides: what is created now is empty, and what exists already is really forbidden.
+// FindClaim is ReadClaim for a key store that denies reads of nonexistent secrets, as Google's does with name-based
+// permissions. After a denial it tries to create the secret: a new secret is empty, and an existing one is really
+// forbidden.
 func (r *Ring) FindClaim(ctx context.Context) (Claim, error) {
 	c, err := r.ReadClaim(ctx)
 	if !errors.Is(err, custody.ErrDenied) || r.create(ctx, r.ClaimID()) != nil {
@@ -107,7 +102,7 @@ func (r *Ring) FindClaim(ctx context.Context) (Claim, error) {
 	return r.ReadClaim(ctx)
 }
 
-// largestClaim is the limit of a claim, in bytes: the names in it have a few hundred at most.
+// largestClaim is the maximum size of a claim in bytes. Its names take a few hundred at most.
 const largestClaim = 4 << 10
 
 // parseClaim reports whether the payload is a claim that this version understands.
@@ -118,18 +113,15 @@ func parseClaim(payload []byte) (c Claim, ok bool) {
 	return c, c.Holder != "" && (c.Phase == Claimed || c.Phase == Stored)
 }
 
-// follows reports whether a claim is by the holder of an earlier one, who may have been an
-// older version then.
+// follows reports whether c has the same holder as earlier, which an older version may have written.
 func (c Claim) follows(earlier Claim) bool {
 	return c.Holder == earlier.Holder || strings.HasPrefix(c.Holder, earlier.Holder+".")
 }
 
-// Take claims the right to initialise for holder, and returns the claim that
-// stands afterwards, which may be another's. Custody's atomic create decides.
-// A claim that was created but never signed is taken over: nobody can have
-// called sys/init under it, because that needs the signature read back. Where
-// creating is denied the claim may be there, made by an admin, and the first
-// signature decides alone.
+// Take claims initialization for holder and returns the resulting claim, which may belong to another pod. The key
+// store's atomic create decides. An unsigned claim is taken over: sys/init cannot have been called under it, because
+// that requires reading the signature back. If creation is denied, an administrator may have created the secret, and
+// the first signature decides.
 func (r *Ring) Take(ctx context.Context, holder string, now time.Time) (Claim, error) {
 	err := r.create(ctx, r.ClaimID())
 	if err != nil && !errors.Is(err, custody.ErrExists) && !errors.Is(err, custody.ErrDenied) {
@@ -144,7 +136,7 @@ func (r *Ring) Take(ctx context.Context, holder string, now time.Time) (Claim, e
 	if _, err := r.Sign(ctx, Claim{Holder: holder, Phase: Claimed, At: now}); err != nil {
 		return Claim{}, err
 	}
-	return r.ReadClaim(ctx) // somebody else may have been faster
+	return r.ReadClaim(ctx) // another pod may have signed first
 }
 
 // Sign writes the claim and reads it back.

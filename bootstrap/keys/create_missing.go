@@ -7,11 +7,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// CreateMissing creates, empty, every secret of this Vault that does not exist, and returns how
-// many there were. Where permissions belong to single secrets, custody denies to read one that does
-// not exist. What it still denies afterwards is really forbidden.
+// CreateMissing creates each missing secret of this Vault, empty, and returns their number. With per-secret
+// permissions the key store denies reads of nonexistent secrets; any denial after this call is real.
 //
-// An empty secret is no key, and a claim without a signature is nobody's.
+// An empty secret counts as neither a key nor a claim.
 func (r *Ring) CreateMissing(ctx context.Context) (created int, err error) {
 	for _, id := range append(r.vaultKeys(), r.ClaimID(), r.ProofID(), r.Provisioner(), r.Handover(), r.Snapshot()) {
 		switch err := r.create(ctx, id); {

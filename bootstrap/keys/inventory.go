@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Inventory is which keys custody has ever held, whatever became of them.
+// Inventory counts the keys that the key store has ever held, in any state.
 type Inventory struct {
 	Shares int  // shares with at least one version
 	Root   bool // the root token has at least one version
-	Live   int  // of all of these, those with a version that is enabled
+	Live   int  // keys with an enabled version
 }
 
 // Inventory counts the keys without reading them. A disabled or destroyed
@@ -50,7 +50,7 @@ func (r *Ring) Inventory(ctx context.Context) (Inventory, error) {
 	return inv, nil
 }
 
-// vaultKeys names what sys/init yields: every share, then the root token.
+// vaultKeys names the secrets for the output of sys/init: each unseal key, then the root token.
 func (r *Ring) vaultKeys() []string {
 	var ids []string
 	for i := range r.Shares {
@@ -59,9 +59,8 @@ func (r *Ring) vaultKeys() []string {
 	return append(ids, r.Root())
 }
 
-// Retire disables every version of every share and of the root token. It is
-// for the keys of a Vault that was initialised and never opened, before the
-// same storage is initialised again; an admin can still enable them.
+// Retire disables every version of the unseal keys and the root token. It is used before reinitializing a Vault that
+// was initialized but never unsealed. An administrator can enable the versions again.
 func (r *Ring) Retire(ctx context.Context) error {
 	var errs []error
 	for _, id := range r.vaultKeys() {

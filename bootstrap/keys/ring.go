@@ -1,7 +1,5 @@
-// Package keys is the layout of a Vault's keys in custody, and the rules by
-// which they get there: nothing counts as stored before it was read back, a
-// write that is repeated adds nothing, and the claim to initialise is won by
-// custody's atomic create.
+// Package keys defines how a Vault's keys are laid out in the key store and written to it: every write is verified by
+// reading it back, writes are idempotent, and an atomic create decides the initialization claim.
 // Not intended for use outside vaultproof.
 package keys
 
@@ -17,10 +15,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// CallTimeout bounds one call to custody, the client's own retries included.
+// CallTimeout bounds one call to the key store, including the client's retries.
 const CallTimeout = 5 * time.Second
 
-// Store is the part of custody that the sidecar uses.
+// Store is the part of the key store API that the sidecar uses.
 type Store interface {
 	Create(ctx context.Context, id string) error
 	Add(ctx context.Context, id string, payload []byte) (version string, err error)
@@ -30,11 +28,11 @@ type Store interface {
 	Disable(ctx context.Context, id, version string) error
 }
 
-// Ring is one Vault's keys in custody.
+// Ring is one Vault's keys in the key store.
 type Ring struct {
 	Store  Store
 	Prefix string // of every secret's name, e.g. "vault"
-	Shares int    // how many shares sys/init makes
+	Shares int    // number of unseal keys
 	// Used, if set, is called before a secret is read or written.
 	Used func()
 }
@@ -60,8 +58,8 @@ func (r *Ring) Get(ctx context.Context, id string) ([]byte, error) {
 	return s.Payload, err
 }
 
-// Readable returns an error if the newest version of a secret cannot be read, whatever older ones
-// hold. It makes one call to custody, where Get may make several.
+// Readable returns an error if the newest version of a secret cannot be read, regardless of older versions. It makes
+// one call to the key store, whereas Get may make several.
 func (r *Ring) Readable(ctx context.Context, id string) error {
 	s, err := r.readVersion(ctx, id, "latest")
 	clear(s.Payload)
@@ -76,7 +74,7 @@ func (r *Ring) readVersion(ctx context.Context, id, version string) (custody.Sec
 	return r.access(ctx, id, func(ctx context.Context) (custody.Secret, error) { return r.Store.ReadVersion(ctx, id, version) })
 }
 
-// access bounds one reading of a secret, and names the secret if it fails.
+// access reads a secret with a timeout, and names the secret in any error.
 func (r *Ring) access(ctx context.Context, id string, read func(context.Context) (custody.Secret, error)) (custody.Secret, error) {
 	r.used()
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
@@ -95,9 +93,8 @@ func (r *Ring) Put(ctx context.Context, id string, payload []byte) error {
 	return err
 }
 
-// PutVersion is Put, and tells the number of the version that holds payload. It
-// is read back by that number: what Secret Manager calls the latest version may
-// be an older one for a while.
+// PutVersion is like Put, and also returns the number of the version that holds payload. It reads back by number,
+// because Secret Manager's "latest" alias may lag.
 func (r *Ring) PutVersion(ctx context.Context, id string, payload []byte) (string, error) {
 	denied, err := r.ensure(ctx, id)
 	if err != nil {
@@ -114,9 +111,8 @@ func (r *Ring) PutVersion(ctx context.Context, id string, payload []byte) (strin
 	return version, err
 }
 
-// ensure creates a secret unless it exists. If creating is denied, the secret may exist all the
-// same, because custody checks permissions first: denied is then the error to return if it turns
-// out not to exist.
+// ensure creates a secret unless it exists. The key store checks permissions first, so the secret may exist even if
+// creation is denied. The caller returns denied if it turns out not to exist.
 func (r *Ring) ensure(ctx context.Context, id string) (denied, err error) {
 	err = r.create(ctx, id)
 	switch {
@@ -156,8 +152,7 @@ func (r *Ring) create(ctx context.Context, id string) error {
 	return nil
 }
 
-// used reports to Used that a secret passes through memory, where buffers that nobody wipes keep
-// copies of it.
+// used calls Used to report that a secret passes through memory, where unwiped buffers may keep copies.
 func (r *Ring) used() {
 	if r.Used != nil {
 		r.Used()
@@ -177,9 +172,8 @@ func (r *Ring) add(ctx context.Context, id string, payload []byte) (string, erro
 	return version, nil
 }
 
-// Keep stores all keys and reads each back, the shares first: with them the
-// Vault can be opened, and a lost root token can be made anew. All are tried
-// even if one fails, because each one stored is one less to lose.
+// Keep stores all keys and reads each back. The unseal keys go first, because they can also regenerate a lost root
+// token. Keep continues after a failure, to lose as few keys as possible.
 func (r *Ring) Keep(ctx context.Context, k *vault.Keys) error {
 	var errs []error
 	for i, share := range k.Shares {

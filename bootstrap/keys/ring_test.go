@@ -66,7 +66,7 @@ func TestRetire(t *testing.T) {
 	if err := r.Retire(t.Context()); err != nil {
 		t.Fatalf("with no keys at all: %v", err)
 	}
-	for range 2 { // two lives; the second lost its root token
+	for range 2 { // two initializations
 		k := someKeys()
 		k.Shares[0] = []byte(time.Now().String())
 		if err := r.Keep(t.Context(), k); err != nil {
@@ -95,9 +95,8 @@ func TestRetire(t *testing.T) {
 	}
 }
 
-// TestPutIsNotFooled: a write that custody loses, tears or hides is never
-// taken for stored.
-func TestPutIsNotFooled(t *testing.T) {
+// A lost, torn or hidden write never counts as stored.
+func TestPutDetectsFailedWrites(t *testing.T) {
 	for _, mode := range []secretmanager.FaultMode{secretmanager.FaultTorn, secretmanager.FaultLostReply, secretmanager.FaultDeny, secretmanager.FaultUnavailable} {
 		t.Run(string(mode), func(t *testing.T) {
 			r, h, _ := newRing(t)
@@ -124,8 +123,7 @@ func TestPutIsNotFooled(t *testing.T) {
 	})
 }
 
-// behind is a custody whose latest version is the one before, as Secret Manager's may be
-// for minutes.
+// behind is a key store whose latest version lags by one, as Secret Manager's can for minutes.
 type behind struct{ *custody.Client }
 
 func (b behind) Read(ctx context.Context, id string) (custody.Secret, error) {
@@ -150,7 +148,7 @@ func TestPutNeedsNoLatest(t *testing.T) {
 	}
 }
 
-func TestProveTellsDenial(t *testing.T) {
+func TestProveReportsDenial(t *testing.T) {
 	r, h, _ := newRing(t)
 	if err := r.Prove(t.Context()); err != nil {
 		t.Fatal(err)
@@ -161,8 +159,8 @@ func TestProveTellsDenial(t *testing.T) {
 	}
 }
 
-// An admin may take away the right to create secrets once they are there.
-func TestWritesNeedNoRightToCreate(t *testing.T) {
+// An administrator may revoke the permission to create secrets once they exist.
+func TestWritesNeedNoCreatePermission(t *testing.T) {
 	r, h, _ := newRing(t)
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	denyCreating := func() {
@@ -191,8 +189,7 @@ func TestWritesNeedNoRightToCreate(t *testing.T) {
 	}
 }
 
-// A custody may deny to read what does not exist. After CreateMissing it tells the truth, and
-// nothing that was created looks like a claim or a key.
+// A key store may deny reads of nonexistent secrets. CreateMissing fixes that without creating a claim or a key.
 func TestCreateMissing(t *testing.T) {
 	r, h, _ := newRing(t)
 	h.Fault(secretmanager.Fault{Mode: secretmanager.FaultDenyAbsent})
@@ -215,7 +212,7 @@ func TestCreateMissing(t *testing.T) {
 	}
 }
 
-// A claim that cannot be read is nobody's only if it can be created.
+// An unreadable claim counts as absent only if it can be created.
 func TestFindClaim(t *testing.T) {
 	r, h, c := newRing(t)
 	h.Fault(secretmanager.Fault{Mode: secretmanager.FaultDenyAbsent})
@@ -247,8 +244,7 @@ func TestTakeOnlyOnce(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range n {
 		wg.Go(func() {
-			// A loser may find the claim unsigned and take it over; that is for
-			// the one ordinal 0 that there is, so here losers only look.
+			// A loser could take over an unsigned claim, but only one pod has ordinal 0, so only creation is tested.
 			if err := r.create(t.Context(), r.ClaimID()); err == nil {
 				winners[i] = "won"
 			} else if !errors.Is(err, custody.ErrExists) {
@@ -302,10 +298,10 @@ func TestTake(t *testing.T) {
 		}
 		h.Heal()
 		if claim, err := r.ReadClaim(t.Context()); err != nil || claim.Found() {
-			t.Errorf("claim %+v, error %v; want none, for nobody can have read it back", claim, err)
+			t.Errorf("claim %+v, error %v; want none, because it was never read back", claim, err)
 		}
 		if claim, err := r.Take(t.Context(), "vault-0", now); err != nil || claim.Holder != "vault-0" {
-			t.Errorf("claim %+v, error %v; want it signed anew", claim, err)
+			t.Errorf("claim %+v, error %v; want it signed again", claim, err)
 		}
 		h.Fault(secretmanager.Fault{Mode: secretmanager.FaultTorn, Count: 1})
 		if _, err := r.Sign(t.Context(), Claim{Holder: "vault-0", Phase: Stored, At: now}); err == nil {
@@ -340,8 +336,8 @@ func TestTake(t *testing.T) {
 	})
 }
 
-// Two deployments with the same custody may both find the claim unsigned and sign it. All that
-// ask afterwards must name the same one, whatever "latest" says.
+// Two deployments that share a key store may both sign the claim. All readers must agree on the winner, regardless of
+// the "latest" alias.
 func TestTwoClaimantsAgree(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	r, h, _ := newRing(t)
