@@ -1,11 +1,9 @@
-// Package kube is the little of the Kubernetes API that the sidecar needs: read
-// a pod, set labels of it, delete it. It speaks plain REST over net/http,
-// because the official client alone would be larger than the whole sidecar.
+// Package kube is a minimal Kubernetes client that reads, labels and deletes pods. It uses plain REST, because
+// client-go would be larger than the rest of the sidecar.
 // Not intended for use outside vaultproof.
 //
-// Every write is conditional. Labels are only set on the very version of the
-// pod that was read, and only the very pod that was read is deleted, so that a
-// decision never lands on a state it was not made for.
+// Every write is conditional on the resource version (labels) or UID (deletion) that was read, so that a decision is
+// never applied to a different state.
 package kube
 
 import (
@@ -26,27 +24,23 @@ import (
 )
 
 const (
-	// DefaultTokenFile is where Kubernetes mounts a service account's token, with
-	// ca.crt and namespace beside it.
+	// DefaultTokenFile is where Kubernetes mounts the service account token, next to ca.crt and namespace.
 	DefaultTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token"
-	// callTimeout bounds one call, connection and answer included.
+	// callTimeout bounds one call, including connecting and reading the response.
 	callTimeout = 3 * time.Second
-	// answerLimit in bytes. A pod has at most 1.5 MB in the API server's store.
+	// answerLimit is the maximum response size in bytes. A stored pod is at most 1.5 MB.
 	answerLimit = 4 << 20
 )
 
 // Config says how to reach the API server.
 type Config struct {
-	// TokenFile is read anew for each call, because the kubelet replaces it. The
-	// files ca.crt and namespace are beside it.
+	// TokenFile is reread for each call, because the kubelet rotates it. Its directory contains ca.crt and namespace.
 	TokenFile string
-	// Host and Port of the API server: what the environment's
-	// KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT say.
+	// Host and Port come from KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT.
 	Host, Port string
 }
 
-// FromEnv completes a token file (DefaultTokenFile if empty) with what the
-// kubelet put into the environment; env is os.LookupEnv.
+// FromEnv builds a Config from tokenFile (DefaultTokenFile if empty) and the pod's environment. env is os.LookupEnv.
 func FromEnv(tokenFile string, env func(string) (string, bool)) Config {
 	if tokenFile == "" {
 		tokenFile = DefaultTokenFile
@@ -56,7 +50,7 @@ func FromEnv(tokenFile string, env func(string) (string, bool)) Config {
 	return Config{TokenFile: tokenFile, Host: host, Port: port}
 }
 
-// Client of one namespace. It may be used by many goroutines.
+// Client accesses the pods of one namespace. It is safe for concurrent use.
 type Client struct {
 	base, tokenFile string
 	namespace       string
@@ -65,15 +59,14 @@ type Client struct {
 	http            *http.Client
 }
 
-// Namespace of the pod.
+// Namespace returns the pod's namespace.
 func (c *Client) Namespace() string { return c.namespace }
 
-// Cluster tells the pod's cluster from others: the beginning of the SHA-256 of what the API
-// server is known by, as 8 hexadecimal digits. It is another one when that CA is replaced.
+// Cluster identifies the cluster by the first 8 hex digits of the SHA-256 of the API server's CA. It changes when the
+// CA is replaced.
 func (c *Client) Cluster() string { return c.cluster }
 
-// New makes a client of the pod's own namespace. The error is ErrAbsent if
-// there is nothing to speak with: no environment of a pod, or no token mounted.
+// New returns a client for the pod's namespace. It returns ErrAbsent outside a pod or if no token is mounted.
 func New(c Config) (*Client, error) {
 	if c.Host == "" || c.Port == "" {
 		return nil, fmt.Errorf("%w: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set", ErrAbsent)
@@ -106,13 +99,13 @@ func New(c Config) (*Client, error) {
 		timeout:   callTimeout,
 		http: &http.Client{
 			Transport: transport(caFile, c.Host),
-			// The token goes to the API server and nowhere else.
+			// Never send the token to another host.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}, nil
 }
 
-// ClusterOf is what Cluster returns where the API server is known by this CA.
+// ClusterOf returns the value of Cluster for an API server with this CA.
 func ClusterOf(ca []byte) string {
 	sum := sha256.Sum256(ca)
 	return hex.EncodeToString(sum[:4])
@@ -126,7 +119,7 @@ type call struct {
 	doing       string // for errors: what was being done
 }
 
-// do makes the call and decodes a good answer into out.
+// do makes the call and decodes a successful response into out.
 func (c *Client) do(ctx context.Context, what call, out any) error {
 	err := c.try(ctx, what, out)
 	if err != nil {
@@ -144,15 +137,15 @@ func (c *Client) try(ctx context.Context, what call, out any) error {
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return silent(ctx, err)
+		return transportError(ctx, err)
 	}
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, answerLimit))
 	if err != nil {
-		return silent(ctx, fmt.Errorf("reading the API server's response: %w", err))
+		return transportError(ctx, fmt.Errorf("reading the API server's response: %w", err))
 	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return refused(resp.StatusCode, raw)
+		return statusError(resp.StatusCode, raw)
 	}
 	if err := json.Unmarshal(raw, out); err != nil {
 		return fmt.Errorf("%w: the response is not a pod in JSON format: %v", ErrUnavailable, err)
@@ -187,8 +180,7 @@ func (c *Client) request(ctx context.Context, what call) (*http.Request, error) 
 	return req, nil
 }
 
-// accept asks for the metadata alone where there is a choice: a pod's spec and
-// status are long. Errors come as plain JSON.
+// accept requests only metadata where possible, because spec and status are large. Errors arrive as plain JSON.
 func accept(method string) string {
 	if method == http.MethodDelete {
 		return "application/json"

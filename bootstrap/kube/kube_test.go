@@ -63,7 +63,7 @@ func TestSetLabelsOfPodWithoutLabels(t *testing.T) {
 	}
 }
 
-// A pod that changed nothing in its labels is a new version all the same.
+// Any change to the pod causes a conflict, even if the labels are unchanged.
 func TestSetLabelsAfterAnyChange(t *testing.T) {
 	s := newAPIServer(t, "vault-0")
 	c := s.client()
@@ -74,7 +74,7 @@ func TestSetLabelsAfterAnyChange(t *testing.T) {
 	}
 }
 
-// 422 for a label that is not accepted is no conflict: trying again is in vain.
+// A 422 for a rejected label is not a conflict, so retrying is pointless.
 func TestSetLabelsRefused(t *testing.T) {
 	s := newAPIServer(t, "vault-0")
 	c := s.client()
@@ -109,7 +109,7 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-func TestTokenIsReadAnew(t *testing.T) {
+func TestTokenIsReread(t *testing.T) {
 	s := newAPIServer(t, "vault-0")
 	c := s.client()
 	reread(t, c)
@@ -207,7 +207,7 @@ func TestAbsent(t *testing.T) {
 	}
 }
 
-// TestCluster: pods of the same name and namespace are told apart.
+// Pods with the same name and namespace in different clusters are distinguishable.
 func TestCluster(t *testing.T) {
 	one, other := newAPIServer(t), newAPIServer(t)
 	if a, b := one.client().Cluster(), other.client().Cluster(); a == b || len(a) != 8 || a != one.client().Cluster() {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Pod is what the sidecar knows of a pod.
+// Pod is the pod metadata that the sidecar uses.
 type Pod struct {
 	Name, UID string
 	// ResourceVersion changes with every change of the object. A write that
@@ -53,23 +53,21 @@ type patchOp struct {
 // pointer escapes a key for a JSON pointer (RFC 6901).
 var pointer = strings.NewReplacer("~", "~0", "/", "~1")
 
-// SetLabels sets labels of the pod, all or none, provided that nothing of the
-// pod changed since it was read; else the error is ErrConflict.
+// SetLabels sets the labels atomically. It returns ErrConflict if the pod has changed since it was read.
 func (c *Client) SetLabels(ctx context.Context, p Pod, labels map[string]string) error {
 	patch := []patchOp{{"test", "/metadata/resourceVersion", p.ResourceVersion}}
 	if p.Labels == nil {
 		patch = append(patch, patchOp{"add", "/metadata/labels", map[string]string{}})
 	}
-	var told []string
+	var pairs []string
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		patch = append(patch, patchOp{"add", "/metadata/labels/" + pointer.Replace(key), labels[key]})
-		told = append(told, key+"="+labels[key])
+		pairs = append(pairs, key+"="+labels[key])
 	}
-	doing := fmt.Sprintf("setting %s of pod %s", strings.Join(told, ", "), p.Name)
+	doing := fmt.Sprintf("setting %s of pod %s", strings.Join(pairs, ", "), p.Name)
 	err := c.do(ctx, call{method: http.MethodPatch, pod: p.Name, contentType: "application/json-patch+json", doing: doing, body: patch}, &wirePod{})
 	if errors.Is(err, ErrInvalid) && c.changed(ctx, p) {
-		// A failed test is answered with 422 and without a reason, just as a
-		// label that is not accepted.
+		// A failed test operation returns 422 without a reason, just like a rejected label.
 		return fmt.Errorf("%s: %w", doing, ErrConflict)
 	}
 	return err
@@ -81,7 +79,7 @@ func (c *Client) changed(ctx context.Context, p Pod) bool {
 	return errors.Is(err, ErrNotFound) || err == nil && now.ResourceVersion != p.ResourceVersion
 }
 
-// Restart deletes the pod that bears the name now; whoever owns it makes a new one.
+// Restart deletes the current pod of that name, so that its controller recreates it.
 func (c *Client) Restart(ctx context.Context, name string) error {
 	p, err := c.Pod(ctx, name)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// dialTimeout is less than a call's, so that the message says what failed.
+// dialTimeout is shorter than callTimeout, so that the error identifies the failed step.
 const dialTimeout = 2 * time.Second
 
-// pods is the URL of the namespace's pods, with a slash at its end.
+// pods returns the URL of the namespace's pods, with a trailing slash.
 func pods(host, port, namespace string) string {
 	u := url.URL{Scheme: "https", Host: net.JoinHostPort(host, port)}
 	return u.String() + "/api/v1/namespaces/" + url.PathEscape(namespace) + "/pods/"
