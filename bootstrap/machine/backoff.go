@@ -2,26 +2,23 @@ package machine
 
 import "time"
 
-// Pace is how soon a row wants the next turn.
+// Pace determines the delay before the next turn.
 type Pace int
 
 // The paces.
 const (
-	// Now: at once if the step succeeded; after a failure with back-off from
-	// 100 ms to 5 s.
+	// Now continues immediately after a successful step, and backs off from 100 ms to 5 s after a failure.
 	Now Pace = iota
-	// Fast: something is about to happen that is worth seeing at once, and no
-	// healthy Vault is asked. From 25 ms, backing off to 200 ms in 18 s.
+	// Fast is for an imminent change, and never polls a healthy Vault. It backs off from 25 ms to 200 ms over 18 s.
 	Fast
-	// Watch: a healthy Vault, looked at three times a second. That finds a
-	// seal soon and costs some 0.1 % of a core.
+	// Watch polls a healthy Vault three times a second, which detects a seal quickly at about 0.1% of a core.
 	Watch
-	// Slow: only an admin can help. From 250 ms backing off to 2 s.
+	// Slow is for states that need an administrator. It backs off from 250 ms to 2 s.
 	Slow
 )
 
-// wait gives the pause before the next turn; turns counts those before it that
-// were of the same row, and failed tells how this one ended.
+// wait returns the delay before the next turn. turns counts the preceding turns on the same row, and failed reports
+// whether this one failed.
 func (p Pace) wait(turns int, failed bool) time.Duration {
 	switch p {
 	case Fast:

@@ -1,11 +1,9 @@
 // Package machine decides what the sidecar does next.
 // Not intended for use outside vaultproof.
 //
-// Nothing that matters is remembered: on every turn the state is derived anew
-// from what Vault, custody and two marker files beside Vault's data say
-// ([Facts]), by the first row of one [Table] that fits. A sidecar that was
-// killed anywhere therefore resumes where it was, and every crash point is a row
-// that can be tested.
+// The machine keeps no essential state in memory. Each turn derives the state from Vault, the key store and two
+// marker files in Vault's data volume ([Facts]), using the first matching row of [Table]. A sidecar that is killed at
+// any point therefore resumes where it stopped, and every crash point is a testable row.
 //
 //	              ┌────────────┐  Vault is silent (from any state)
 //	              │ connecting │◄─────────────────────────────────
@@ -45,32 +43,27 @@
 //	│            serving             │
 //	└────────────────────────────────┘
 //
-// Left out, so that it stays one picture: any state may lead to blocked, if the
-// node was removed from raft, or if the marks on its storage cannot be read or do
-// not fit the claim, the peers or an open Vault; a Vault into which a snapshot is
-// being restored is left waiting; serving leads to keys-stored when Vault seals,
-// and to unsealed when a standby is elected. A Vault that is rebuilt goes through
-// connecting and the states behind it once more.
+// The diagram omits some transitions. Any state can lead to blocked if the node was removed from Raft, or if the
+// storage markers are unreadable or inconsistent with the claim, the peers or an unsealed Vault. A Vault that is being
+// restored stays in waiting. Serving leads to keys-stored when Vault seals, and to unsealed when a standby is elected.
+// A rebuilt Vault starts over at connecting.
 //
-// Rules without an exception: a Vault that has data is never initialised; only
-// ordinal 0 ever calls sys/init; and while keys are in memory that custody does
-// not have, nothing else is done.
+// Invariants: a Vault that has data is never initialized; only ordinal 0 calls sys/init; and while memory holds keys
+// that the key store lacks, nothing else is done.
 //
-// Between the answer of sys/init and the last key in custody the only copy of
-// the keys is in this process. If it dies there, nobody can ever open that
-// Vault, and nobody ever has. The second half of that sentence is what "fresh"
-// proves: it is on disk before sys/init is called, beside Vault's data, and off
-// the disk before the first share is submitted. So a storage is emptied only if
+// From the sys/init response until the last key is stored, this process has the only copy of the keys. If it dies
+// then, that Vault can never be unsealed, and never has been. The "fresh" marker proves the latter: it is written to
+// the data volume before sys/init and removed before the first unseal key is submitted. Storage is wiped only if
 //
-//   - Vault is initialised and sealed,
-//   - the storage is marked as fresh, under the claim that stands,
+//   - Vault is initialized and sealed,
+//   - the storage is marked as fresh under the current claim,
 //   - that claim is ours and not signed as Stored,
-//   - custody was read just now, and no peer has data,
+//   - the key store was just read, and no peer has data,
 //   - and no hold is set.
 //
-// The same goes for a storage into which a snapshot was to be restored, until the snapshot is
-// loaded: the keys that open it, or hold it open, were kept nowhere.
+// The same applies to storage prepared for a restore, until the snapshot is loaded: its temporary keys were never
+// stored.
 //
-// The sidecar asks for it with "rebuild", and Vault's container does it before
-// it starts Vault, if it finds both markers.
+// The sidecar requests the wipe with the "rebuild" marker. Vault's container performs it before starting Vault if it
+// finds both markers.
 package machine

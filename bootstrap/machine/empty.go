@@ -7,10 +7,10 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 )
 
-// emptyRows are for a Vault that is not initialised.
+// emptyRows apply to an uninitialized Vault.
 var emptyRows = []Row{
 	{Name: "empty-not-first", State: Waiting, Pace: Fast, When: func(f Facts) bool { return !f.Initialised && f.Ordinal != 0 },
-		Why: say("this Vault is empty and is not ordinal 0, so it is waiting to join the cluster: Raft's retry_join joins it as soon as an active pod is reachable")},
+		Why: fixedText("this Vault is empty and is not ordinal 0, so it is waiting to join the cluster: Raft's retry_join joins it as soon as an active pod is reachable")},
 	{Name: "empty-uninspected", State: Uninitialised, Step: Inspect, Pace: Now, When: func(f Facts) bool { return !f.Initialised && !f.Inspected },
 		Trouble: custody, Why: withCustody("this Vault is empty; checking the key store to determine whether it can be initialized")},
 	{Name: "empty-peer-has-data", State: Waiting, Step: Inspect, Pace: Slow, When: func(f Facts) bool { return !f.Initialised && f.PeerData != "" },
@@ -25,7 +25,7 @@ var emptyRows = []Row{
 	{Name: "empty-keys-exist", State: Waiting, Step: Inspect, Pace: Slow, When: func(f Facts) bool { return !f.Initialised && f.used() },
 		Why: func(f Facts) string {
 			return fmt.Sprintf("this Vault is empty, but the key store contains the keys of an initialized Vault (%d of %d unseal keys, %s), so it waits for Raft's retry_join and will not be initialized. If the keys belong to another running deployment, give this one (%s) its own --custody-prefix. If that Vault's data is permanently lost, restore a snapshot, or start over with an empty Vault: %s",
-				f.KeyShares, f.Shares, claimed(f), f.Holder, forget(f))
+				f.KeyShares, f.Shares, claimed(f), f.Holder, deleteKeysAdvice(f))
 		}},
 	{Name: "empty-unproven", State: Uninitialised, Step: Prove, Pace: Now, When: func(f Facts) bool { return !f.Initialised && !f.Proven },
 		Trouble: custody, Why: withCustody("this Vault is empty and this pod can initialize it; first verifying that the key store can write a secret and read it back")},
@@ -44,9 +44,9 @@ var emptyRows = []Row{
 		}},
 }
 
-// forget says how the keys of a Vault whose data is lost are deleted. It names each secret, because
-// the names of another Vault's may begin with the same prefix.
-func forget(f Facts) string {
+// deleteKeysAdvice explains how to delete the keys of a Vault whose data is lost. It lists each secret, because another
+// Vault's secret names may start with the same prefix.
+func deleteKeysAdvice(f Facts) string {
 	ring := keys.Ring{Prefix: f.Prefix}
 	ids := []string{ring.Root(), ring.Provisioner(), ring.Handover(), ring.Snapshot()}
 	for i := range f.Shares {
@@ -56,7 +56,7 @@ func forget(f Facts) string {
 		strings.Join(ids, ", "), ring.ClaimID())
 }
 
-// claimed says who initialised the Vault that custody has keys of, and when.
+// claimed describes which pod initialized the Vault whose keys are in the key store, and when.
 func claimed(f Facts) string {
 	switch {
 	case f.Claimant == "":

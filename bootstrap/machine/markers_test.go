@@ -20,12 +20,12 @@ func begun(f *Facts) {
 // lost is a Vault that was initialised on such a storage, and its keys lost.
 func lost(f *Facts) { begun(f); f.Initialised = true }
 
-// and changes what one of these makes.
+// and applies from and then change.
 func and(from func(*Facts), change func(*Facts)) func(*Facts) {
 	return func(f *Facts) { from(f); change(f) }
 }
 
-// markerTests are the decisions that the markers and the hold bear upon.
+// markerTests are the decisions that depend on the markers or the hold.
 var markerTests = map[string]decision{
 	// An empty Vault.
 	"claimed, storage not marked":          {and(begun, func(f *Facts) { f.Proven, f.Fresh, f.FreshClaim = true, "", "" }), "empty-unmarked", InitClaimed, Mark, []string{"never unsealed"}},
@@ -83,8 +83,7 @@ var markerTests = map[string]decision{
 	"held, custody has no shares": {func(f *Facts) { f.Initialised, f.Held, f.TooFew = true, true, true }, "sealed-held", Held, None, nil},
 }
 
-// TestRulesOfMarkers goes through every combination of marks, claims and seals
-// and looks for one in which a storage is emptied, or opened, that must not be.
+// TestRulesOfMarkers checks that no combination of markers, claims and seal states wrongly wipes or unseals storage.
 func TestRulesOfMarkers(t *testing.T) {
 	sets := []set{
 		flag(func(f *Facts, on bool) { f.Answers = on }),
@@ -115,15 +114,15 @@ func TestRulesOfMarkers(t *testing.T) {
 		broken := ""
 		switch {
 		case d.Step == Rebuild && !sealed && !(f.Answers && f.Initialised && f.Fresh == storage.Restore):
-			broken = "a storage is emptied whose Vault is not sealed, nor open with keys that nobody has"
+			broken = "storage is wiped although Vault is neither sealed nor unsealed with lost temporary keys"
 		case d.Step == Rebuild && f.Fresh == "":
 			broken = "a storage is emptied that is not marked as fresh"
 		case d.Step == Rebuild && f.Fresh == storage.Init && (f.ClaimDone || !mine(f) || f.FreshClaim != ourClaim):
 			broken = "a storage is emptied without a claim that is ours, open, and that of the mark"
 		case d.Step == Rebuild && (!f.Inspected || f.PeerData != "" || f.Storage.Is()):
-			broken = "a storage is emptied although not all that speaks against it is known"
+			broken = "storage is wiped without ruling out that it holds data"
 		case d.Step == Rebuild && (f.Held || f.Restoring || f.KeysInHand):
-			broken = "a storage is emptied while somebody is at work"
+			broken = "storage is wiped during a hold, a restore or key storage"
 		case d.Step == Unseal && (f.Fresh != "" || f.Storage.Is()):
 			broken = "a share is submitted while the storage is, or may be, marked as never opened"
 		case d.Step == Unseal && (f.Held || f.Restoring):

@@ -2,8 +2,7 @@ package machine
 
 import "testing"
 
-// TestRules goes through every combination of facts and looks for one that
-// breaks a rule which has no exception.
+// TestRules checks the invariants for every combination of facts.
 func TestRules(t *testing.T) {
 	seen := 0
 	combine(sets(), func(f Facts) {
@@ -39,13 +38,13 @@ func TestRules(t *testing.T) {
 	t.Logf("%d combinations", seen)
 }
 
-// mine reports whether the claim is that of the pod, by its name of today or of former days.
+// mine reports whether the pod holds the claim, under its current or legacy identity.
 func mine(f Facts) bool { return f.Claimant == "vault-0" || f.Claimant == holder }
 
-// set gives one value after another to a fact.
+// set enumerates the values of one fact.
 type set = func(i int) (change func(*Facts), more bool)
 
-// sets are the facts that decide where storage bears no mark.
+// sets returns the facts that matter for storage without markers.
 func sets() []set {
 	return []set{
 		flag(func(f *Facts, on bool) { f.Answers = on }),

@@ -27,18 +27,17 @@ func Decide(f Facts) Decision {
 	panic("machine: the last row of the table must match all facts")
 }
 
-// Actor is the world that the machine looks at and acts on.
+// Actor observes and changes the environment for the machine.
 type Actor interface {
-	// Observe asks Vault how it is and returns all facts known.
+	// Observe queries Vault and returns all known facts.
 	Observe(ctx context.Context) Facts
-	// Do carries one step out. What it learns, failures included, shows in the
-	// facts; the error only sets the pace.
+	// Do performs one step. Its results, including failures, appear in the facts; the error only affects the pace.
 	Do(ctx context.Context, s Step) error
-	// Holding reports whether keys are in hand.
+	// Holding reports whether memory holds keys that are not stored yet.
 	Holding() bool
 }
 
-// Turn is one round of the machine, for whoever watches it.
+// Turn describes one iteration of the machine to observers.
 type Turn struct {
 	Facts    Facts
 	Decision Decision
@@ -47,9 +46,8 @@ type Turn struct {
 	Err      error         // of the step
 }
 
-// Run turns until ctx ends. It then returns, unless keys are in hand: these
-// are stored for as long as grace allows, because nobody else has them.
-// before is called once a decision stands, after when its step is done.
+// Run runs the machine until ctx is done. If it then holds the only copy of the keys, it keeps trying to store them
+// for up to grace. It calls before after each decision, and after when the step is done.
 func Run(ctx context.Context, a Actor, grace time.Duration, before, after func(Turn)) {
 	late, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()

@@ -33,12 +33,12 @@ func TestRunStopsAtOnce(t *testing.T) {
 		time.AfterFunc(10*time.Second, cancel)
 		Run(ctx, s, time.Minute, quiet, quiet)
 		if took := time.Since(begin); took != 10*time.Second {
-			t.Errorf("it ended after %s, want when it was told to", took)
+			t.Errorf("it ended after %s, want on cancellation", took)
 		}
 	})
 }
 
-func TestRunKeepsKeysBeforeItStops(t *testing.T) {
+func TestRunStoresKeysBeforeItStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -74,7 +74,7 @@ func TestRunGivesUpAfterGrace(t *testing.T) {
 	})
 }
 
-func TestRunTellsNewsOnce(t *testing.T) {
+func TestRunReportsEachChangeOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		n := 0

@@ -7,7 +7,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
-// sealedRows are for a sealed Vault that is initialised.
+// sealedRows apply to an initialized, sealed Vault.
 var sealedRows = []Row{
 	{Name: "sealed-held", State: Held, Pace: Watch, When: func(f Facts) bool { return f.Sealed && f.Held },
 		Trouble: func(f Facts) Trouble { return Trouble{Kind: "held: " + f.Hold} }, Why: func(f Facts) string {
@@ -15,7 +15,7 @@ var sealedRows = []Row{
 				f.Pod, HoldAnnotation, f.Hold, kubectl("annotate", f), HoldAnnotation)
 		}},
 
-	// Was this storage ever opened?
+	// Determine whether this storage was ever unsealed.
 	{Name: "sealed-storage-unread", State: Blocked, Pace: Slow, When: func(f Facts) bool { return f.Sealed && f.Storage.Is() },
 		Trouble: func(f Facts) Trouble { return f.Storage }, Why: func(f Facts) string {
 			return "Vault is sealed, and the sidecar cannot determine whether its storage was ever unsealed, so it neither unseals nor wipes it: " + f.Storage.Text +
@@ -39,7 +39,7 @@ var sealedRows = []Row{
 		}},
 
 	{Name: "sealed-joining", State: KeysStored, Pace: Fast, When: func(f Facts) bool { return f.Sealed && f.Joining },
-		Why: say("Vault accepted the unseal keys and is replicating data from the active pod")},
+		Why: fixedText("Vault accepted the unseal keys and is replicating data from the active pod")},
 	{Name: "sealed-too-few-shares", State: Blocked, Step: Unseal, Pace: Slow, When: func(f Facts) bool { return f.Sealed && f.TooFew },
 		Trouble: func(f Facts) Trouble { return Trouble{Kind: strings.Join(f.Missing, ","), Text: f.Custody.Text} }, Why: tooFew},
 	{Name: "sealed-bad-shares", State: Blocked, Step: Unseal, Pace: Slow, When: func(f Facts) bool { return f.Sealed && f.BadShares.Is() },
@@ -56,7 +56,7 @@ var sealedRows = []Row{
 		}},
 }
 
-// kubectl is the command that does something to this pod.
+// kubectl returns the kubectl command that applies verb to this pod.
 func kubectl(verb string, f Facts) string {
 	if f.Namespace == "" {
 		return "kubectl " + verb + " pod " + f.Pod
@@ -71,7 +71,7 @@ func claimText(f Facts) string {
 	return f.claimID()
 }
 
-// rebuilding explains the one case in which an initialised Vault is given up.
+// rebuilding explains the only case in which an initialized Vault is discarded.
 func rebuilding(f Facts) string {
 	why := fmt.Sprintf("Vault is initialized, but the only copy of its keys was lost before all of them reached the key store (%d of %d unseal keys stored, initialization claim incomplete since %s)", f.KeyShares, f.Shares, stamp(f.ClaimAt))
 	if f.Fresh == storage.Restore {
@@ -81,7 +81,7 @@ func rebuilding(f Facts) string {
 	return emptied(why, f)
 }
 
-// emptied adds to why a storage is emptied how the restart stands that does it.
+// emptied appends the status of the required restart to the reason for a wipe.
 func emptied(why string, f Facts) string {
 	again := "; to restart Vault, run: " + kubectl("delete", f)
 	switch {
@@ -102,8 +102,7 @@ func rebuildTrouble(f Facts) Trouble {
 	return f.Restart
 }
 
-// tooFew tells a lost custody from a crash that came between sys/init and
-// custody, for the remedies are opposite.
+// tooFew distinguishes keys lost from the key store from a crash before they were stored. The remedies are opposite.
 func tooFew(f Facts) string {
 	what := fmt.Sprintf("Vault has data and is sealed, but the key store returned fewer than %d unseal keys: no readable version of %s", f.Threshold, strings.Join(f.Missing, ", "))
 	if f.Custody.Is() {

@@ -5,17 +5,16 @@ import (
 	"time"
 )
 
-// Row of the table: in facts that fit When, the pod is in State, and Step is
-// due at that Pace.
+// Row is one rule of the table: if When matches, the pod is in State and Step runs at Pace.
 type Row struct {
 	Name  string // unique; a change of it is a transition
 	State State
 	Step  Step
 	Pace  Pace
 	When  func(Facts) bool
-	// Why tells an admin what is the matter and what to do, if anything.
+	// Why explains the state to an administrator, including any remedy.
 	Why func(Facts) string
-	// Trouble is what makes the row new again although its name is the same.
+	// Trouble returns the row's current failure. A change of its kind is reported like a transition.
 	Trouble func(Facts) Trouble
 }
 
@@ -23,7 +22,7 @@ type Row struct {
 var Table = slices.Concat(firstRows, emptyRows, sealedRows, openRows)
 
 var firstRows = []Row{
-	// Keys that exist only in memory come before everything, a silent Vault included.
+	// Keys that exist only in memory take precedence over everything, even an unresponsive Vault.
 	{Name: "keys-in-hand", State: Initialised, Step: Keep, Pace: Now, When: func(f Facts) bool { return f.KeysInHand },
 		Trouble: custody, Why: func(f Facts) string {
 			if f.Custody.Is() {
@@ -43,7 +42,7 @@ var firstRows = []Row{
 			return "this node was removed from the Raft cluster and cannot be unsealed: delete its PVC and then pod " + f.Pod + " so that it rejoins the cluster"
 		}},
 	{Name: "restoring", State: Waiting, Pace: Fast, When: func(f Facts) bool { return f.Restoring },
-		Why: say("a snapshot is being restored into this Vault; waiting for the restore to finish")},
+		Why: fixedText("a snapshot is being restored into this Vault; waiting for the restore to finish")},
 }
 
 func custody(f Facts) Trouble { return f.Custody }
@@ -64,11 +63,11 @@ func silent(f Facts) string {
 	return "waiting for Vault's first response"
 }
 
-func say(s string) func(Facts) string { return func(Facts) string { return s } }
+func fixedText(s string) func(Facts) string { return func(Facts) string { return s } }
 
 func withCustody(doing string) func(Facts) string { return with(doing, custody) }
 
-// with adds to what is being done why it failed.
+// with returns a Why function that appends the last failure to the description.
 func with(doing string, trouble func(Facts) Trouble) func(Facts) string {
 	return func(f Facts) string {
 		if t := trouble(f); t.Is() {

@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 )
 
-// holder is who vault-0 claims as, and twin its namesake in another cluster.
+// holder is vault-0's identity, and twin is a pod of the same name in another cluster.
 const holder, twin = "vault-0.safe@1a2b3c4d", "vault-0.safe@5e6f7a8b"
 
 // base is an ordinal 0 whose Vault answers and is empty.
@@ -18,7 +18,7 @@ func base() Facts {
 	return Facts{Pod: "vault-0", Holder: holder, Shares: 5, Threshold: 3, Prefix: "vault", Answers: true, Sealed: true}
 }
 
-// decision is what Decide must make of base with a change.
+// decision is the expected result of Decide for base with a change.
 type decision struct {
 	change func(*Facts)
 	row    string
@@ -114,8 +114,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// TestNoOtherVaultsKeysAreNamed: with the prefixes vault and vault-eu in one project, deleting vault-*
-// would end both.
+// With the prefixes vault and vault-eu in one project, deleting vault-* would destroy both Vaults.
 func TestNoOtherVaultsKeysAreNamed(t *testing.T) {
 	f := base()
 	f.Inspected, f.Proven, f.Claimant, f.ClaimDone, f.KeyShares = true, true, holder, true, 5
@@ -129,7 +128,7 @@ func TestNoOtherVaultsKeysAreNamed(t *testing.T) {
 		ids = append(ids, ring.Share(i))
 	}
 	last := 0
-	for _, id := range append(ids, ring.ClaimID()) { // the claim last: while it is there nobody begins a new Vault
+	for _, id := range append(ids, ring.ClaimID()) { // the claim comes last, because it prevents a new initialization
 		at := strings.Index(text, id)
 		if at < last {
 			t.Errorf("%q does not name %s after those before", text, id)
@@ -138,8 +137,8 @@ func TestNoOtherVaultsKeysAreNamed(t *testing.T) {
 	}
 }
 
-// TestPicture: the picture in the package's text has every state of the table.
-func TestPicture(t *testing.T) {
+// The diagram in doc.go shows every state of the table.
+func TestDiagramHasEveryState(t *testing.T) {
 	text, err := os.ReadFile("doc.go")
 	if err != nil {
 		t.Fatal(err)

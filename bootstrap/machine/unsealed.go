@@ -25,9 +25,9 @@ var openRows = []Row{
 			return brokenRestore + ". Pod " + f.Pod + " has a hold annotation or its storage markers are unreadable, so the sidecar takes no action: delete the pod, then run bootstrap restore again"
 		}},
 	{Name: "open-roleless", State: Unsealed, Pace: Fast, When: func(f Facts) bool { return f.Role == Unknown },
-		Why: say("Vault is unsealed; checking whether it is active")},
+		Why: fixedText("Vault is unsealed; checking whether it is active")},
 	{Name: "open-standby", State: Serving, Pace: Watch, When: func(f Facts) bool { return f.Role == Standby },
-		Why: say("Vault is unsealed and is a standby")},
+		Why: fixedText("Vault is unsealed and is a standby")},
 	{Name: "open-unprovisioned", State: Unsealed, Step: Provision, Pace: Now, When: func(f Facts) bool { return !f.Provisioned },
 		Trouble: func(f Facts) Trouble { return f.Provision }, Why: func(f Facts) string {
 			if f.Provision.Is() {
