@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// chunk is how much of an upload is in memory, to be sent again if it fails.
+	// chunk is how much of an upload is buffered for retries.
 	chunk = 2 << 20 // bytes; a multiple of 256 KiB
 	// tidyTimeout bounds the deletion of an object that arrived damaged.
 	tidyTimeout = 30 * time.Second
@@ -31,8 +31,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// bucket is a Store in Google Cloud Storage, over its JSON API. The generated
-// client is used because the other one would make the sidecar twice as big.
+// bucket is a Store in Google Cloud Storage. It uses the generated JSON API client, because the handwritten client
+// would double the sidecar's size.
 type bucket struct {
 	name, prefix string // prefix ends in a slash, or is empty
 	endpoint     string
@@ -57,8 +57,7 @@ func newBucket(name, prefix, endpoint string) (*bucket, error) {
 	return &bucket{name: name, prefix: prefix, endpoint: endpoint}, nil
 }
 
-// connect looks for credentials, which may not be there yet when the sidecar
-// starts.
+// connect looks up credentials lazily, because they may not be available when the sidecar starts.
 func (b *bucket) connect(ctx context.Context) (*storage.ObjectsService, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,8 +79,7 @@ func (b *bucket) connect(ctx context.Context) (*storage.ObjectsService, error) {
 // URL implements Store.
 func (b *bucket) URL(name string) string { return "gs://" + b.name + "/" + b.prefix + name }
 
-// Put implements Store. Cloud Storage shows an object once its last byte and
-// its length have arrived; until then there is only an upload, which lapses.
+// Put implements Store. An object becomes visible only when its upload completes; incomplete uploads expire.
 func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
 	if err := check(name); err != nil {
 		return err
@@ -93,9 +91,9 @@ func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
 	sum := &summed{r: readerIn{ctx, r}}
 	stored, err := objects.Insert(b.name, &storage.Object{Name: b.prefix + name}).
 		Media(sum, googleapi.ChunkSize(chunk), googleapi.ContentType("application/octet-stream")).
-		WithRetry(nil, new(patience).again).Context(ctx).Do()
+		WithRetry(nil, new(retrier).shouldRetry).Context(ctx).Do()
 	if sum.err != nil {
-		err = sum.err // the client may take a reader that fails for one that ends
+		err = sum.err // the client may mistake a read error for EOF
 	}
 	if err == nil && (stored.Size != uint64(sum.n) || stored.Crc32c != sum.text()) {
 		err = fmt.Errorf("the server stored %d bytes with CRC32C %s, but %d with %s were sent", stored.Size, stored.Crc32c, sum.n, sum.text())
@@ -177,7 +175,7 @@ func (b *bucket) failed(doing, name string, err error) error {
 	return fmt.Errorf("%s %s: %w", doing, b.URL(name), err)
 }
 
-// summed counts what is read, sums it up, and remembers why it ended.
+// summed records the size, checksum and error of what is read.
 type summed struct {
 	r   io.Reader
 	n   int64
@@ -195,7 +193,7 @@ func (s *summed) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// text of the sum, as Cloud Storage writes it.
+// text returns the checksum in Cloud Storage's encoding.
 func (s *summed) text() string {
 	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, s.sum))
 }

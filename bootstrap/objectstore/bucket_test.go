@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// TestBucketSeesItsPrefixOnly: several clusters may share a bucket.
+// Several clusters may share a bucket.
 func TestBucketSeesItsPrefixOnly(t *testing.T) {
 	srv := server(t, "shared")
 	one := open(t, Options{URL: "gs://shared/one", Endpoint: srv.URL})
@@ -47,8 +47,8 @@ func TestBucketExplains(t *testing.T) {
 	}
 }
 
-// TestBucketHoldsTheSumAgainstTheServers: what arrived damaged is no object.
-func TestBucketHoldsTheSumAgainstTheServers(t *testing.T) {
+// An object that arrives corrupt is deleted.
+func TestBucketVerifiesChecksum(t *testing.T) {
 	var deleted string
 	liar := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodDelete {
@@ -69,9 +69,8 @@ func TestBucketHoldsTheSumAgainstTheServers(t *testing.T) {
 	}
 }
 
-// TestSmallUploadIsRepeated: a snapshot of less than a chunk goes in one request, which may
-// meet a server that is overloaded for a moment, or a connection that breaks.
-func TestSmallUploadIsRepeated(t *testing.T) {
+// A snapshot smaller than a chunk is uploaded in one request, which must also be retried after transient failures.
+func TestSmallUploadIsRetried(t *testing.T) {
 	var bodies []string
 	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		raw, _ := io.ReadAll(r.Body)
@@ -96,7 +95,7 @@ func TestSmallUploadIsRepeated(t *testing.T) {
 	}
 }
 
-// TestBucketHasAClock: the node's may be wrong.
+// The node's clock may be wrong.
 func TestBucketHasAClock(t *testing.T) {
 	theirs := time.Now().Add(24 * time.Hour).UTC()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

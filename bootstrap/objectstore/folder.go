@@ -17,8 +17,7 @@ import (
 
 const (
 	unfinished = ".unfinished-"
-	// abandonedAfter is the age at which an unfinished object belongs to a
-	// writer that died. Several may write into one folder.
+	// abandonedAfter is the age at which an unfinished file is considered abandoned. Writers may share a directory.
 	abandonedAfter = 24 * time.Hour
 )
 
@@ -32,8 +31,8 @@ func (f *folder) file(name string) string { return filepath.Join(f.path, name) }
 // URL implements Store.
 func (f *folder) URL(name string) string { return "file://" + f.file(name) }
 
-// Put implements Store. The object appears by rename, complete on disk. With google/renameio sweep
-// could not tell the temporary files of writers that died from objects.
+// Put implements Store. It syncs a temporary file and renames it. google/renameio is not used because sweep could not
+// distinguish its abandoned temporary files from objects.
 func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
 	if err := check(name); err != nil {
 		return err
@@ -54,8 +53,7 @@ func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
 	return f.sync()
 }
 
-// sweep removes what dead writers left. It fails silently: they are in nobody's
-// way but the disk's.
+// sweep removes abandoned temporary files. Errors are ignored, because the files only waste space.
 func (f *folder) sweep() {
 	left, _ := filepath.Glob(f.file(unfinished + "*"))
 	for _, path := range left {
@@ -115,13 +113,12 @@ func (f *folder) List(_ context.Context, prefix string) ([]Object, error) {
 	return out, nil
 }
 
-// Now implements Clock. New files on a volume that several nodes share bear the time of its
-// server.
+// Now implements Clock. New files on a shared volume get the file server's time.
 func (f *folder) Now() time.Time {
 	path := f.file(unfinished + rand.Text())
 	defer os.Remove(path)
 	if err := os.WriteFile(path, []byte{0}, 0o600); err != nil {
-		return time.Now() // a folder that is only read from
+		return time.Now() // the directory is read-only
 	}
 	fi, err := os.Stat(path)
 	if err != nil {

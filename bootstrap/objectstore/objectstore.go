@@ -1,5 +1,4 @@
-// Package objectstore keeps files by name: in a folder, or in a bucket of
-// Google Cloud Storage. An object is there as a whole or not at all.
+// Package objectstore stores named objects in a directory or a Google Cloud Storage bucket. Writes are atomic.
 // Not intended for use outside vaultproof.
 package objectstore
 
@@ -13,7 +12,7 @@ import (
 	"time"
 )
 
-// Object is what a store tells of one.
+// Object is the metadata of a stored object.
 type Object struct {
 	Name    string
 	Size    int64 // bytes
@@ -22,37 +21,35 @@ type Object struct {
 
 // Store keeps objects. Its methods are safe for concurrent use.
 type Store interface {
-	// Put stores what r gives under name. If r or the store fails, or ctx ends,
-	// there is no object of that name that was not there before.
+	// Put stores the contents of r under name. If it fails or ctx ends, no new object is created.
 	Put(ctx context.Context, name string, r io.Reader) error
-	// Get opens an object. ErrNotFound if there is none. The caller closes it.
+	// Get opens an object, or returns ErrNotFound. The caller must close it.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// List gives the objects whose names begin with prefix, sorted by name.
+	// List returns the objects whose names start with prefix, sorted by name.
 	List(ctx context.Context, prefix string) ([]Object, error)
-	// Delete removes an object. ErrNotFound if there is none.
+	// Delete removes an object, or returns ErrNotFound.
 	Delete(ctx context.Context, name string) error
-	// URL says where an object of that name is.
+	// URL returns the location of the named object.
 	URL(name string) string
 }
 
-// Errors of all stores, to be told with errors.Is.
+// Errors of all stores, for use with errors.Is.
 var (
 	ErrNotFound = errors.New("object not found")
 	ErrDenied   = errors.New("access denied")
 	ErrName     = errors.New("invalid object name")
 )
 
-// Options say which store to open.
+// Options select the store to open.
 type Options struct {
 	// URL is file:///path or gs://bucket/prefix; the prefix may be empty.
 	URL string
-	// Endpoint is the address of another server that speaks the API of Cloud
-	// Storage, as http://host:port. It is spoken to without credentials. Empty
-	// means Google's.
+	// Endpoint is the http://host:port address of a Cloud Storage-compatible server, which is accessed without
+	// credentials. Empty means Google Cloud Storage.
 	Endpoint string
 }
 
-// Open makes the store. Nothing is connected to yet.
+// Open returns the store without connecting to it.
 func Open(o Options) (Store, error) {
 	u, err := url.Parse(o.URL)
 	switch {
@@ -66,7 +63,7 @@ func Open(o Options) (Store, error) {
 	return nil, fmt.Errorf("%q is not a valid snapshot location: use file:///path or gs://bucket/prefix", o.URL)
 }
 
-// check refuses names that could lead out of the store or be hidden in it.
+// check rejects names that could escape the store or be hidden in it.
 func check(name string) error {
 	if name == "" || strings.HasPrefix(name, ".") || strings.ContainsAny(name, "/\\\x00") {
 		return fmt.Errorf("%q: %w; a name must not be empty, start with a dot or contain a slash", name, ErrName)
@@ -74,7 +71,7 @@ func check(name string) error {
 	return nil
 }
 
-// readerIn ends with ctx.
+// readerIn is a reader that fails once ctx is done.
 type readerIn struct {
 	ctx context.Context
 	r   io.Reader

@@ -107,7 +107,7 @@ func TestAbsent(t *testing.T) {
 	})
 }
 
-// torn gives n bytes, then fails.
+// torn returns n bytes and then fails.
 type torn struct {
 	n    int
 	err  error
@@ -127,8 +127,8 @@ func (r *torn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestNeverHalf: a reader that fails, at whatever size, leaves nothing.
-func TestNeverHalf(t *testing.T) {
+// A failing reader leaves no object, whatever the size.
+func TestPutIsAtomic(t *testing.T) {
 	broken := errors.New("the source broke")
 	each(t, func(t *testing.T, s Store) {
 		for _, size := range []int{0, 10, chunk - 1, chunk, chunk + 1, 3 * chunk} {
@@ -150,7 +150,7 @@ func TestNeverHalf(t *testing.T) {
 	})
 }
 
-func TestFolderKeepsTheOldOneAndNoLitter(t *testing.T) {
+func TestFailedPutKeepsOldObjectAndRemovesTempFiles(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, Options{URL: "file://" + dir})
 	put(t, s, "a", []byte("old"))
@@ -179,8 +179,7 @@ func TestFolderKeepsTheOldOneAndNoLitter(t *testing.T) {
 	}
 }
 
-// TestFolderHasAClock: it leaves nothing behind, and a folder that is only read from has this
-// node's time.
+// Reading the clock leaves no files behind, and a read-only directory falls back to this node's time.
 func TestFolderHasAClock(t *testing.T) {
 	dir := t.TempDir()
 	for _, url := range []string{"file://" + dir, "file://" + dir + "/none"} {

@@ -10,17 +10,17 @@ import (
 	"google.golang.org/api/googleapi"
 )
 
-// retryFor is how long one request of an upload is repeated. It is what the client allows
-// for each chunk of a large upload; a small one it would not repeat at all.
+// retryFor is how long one upload request is retried. It matches the client's limit for each chunk of a large upload;
+// the client does not retry small uploads by default.
 const retryFor = 32 * time.Second
 
-// patience decides whether a request of an upload is sent again.
-type patience struct {
+// retrier decides whether to retry an upload request.
+type retrier struct {
 	since time.Time // of the first failure in a row
 }
 
-// again hears of the outcome of each request; err is nil if it succeeded.
-func (p *patience) again(err error) bool {
+// shouldRetry receives the outcome of each request; err is nil on success.
+func (p *retrier) shouldRetry(err error) bool {
 	if !transient(err) {
 		p.since = time.Time{}
 		return false
@@ -31,7 +31,7 @@ func (p *patience) again(err error) bool {
 	return time.Since(p.since) < retryFor
 }
 
-// transient reports whether a failure may be over in a moment.
+// transient reports whether a failure is retryable.
 func transient(err error) bool {
 	var answer *googleapi.Error
 	if errors.As(err, &answer) {

@@ -26,8 +26,8 @@ import (
 // pageOf is the number of objects on a page of a listing.
 const pageOf = 2
 
-// cloudStorage answers the calls of Cloud Storage's JSON API that a bucket makes. The emulators to be
-// had bring some thousand files of Google's clients along, which take a minute to compile.
+// cloudStorage fakes the Cloud Storage JSON API calls that bucket makes. Existing emulators pull in thousands of files
+// from Google's clients, which take a minute to compile.
 type cloudStorage struct {
 	*httptest.Server
 
@@ -41,7 +41,7 @@ type stored struct {
 	created time.Time
 }
 
-// upload is one in parts that has not ended.
+// upload is an incomplete resumable upload.
 type upload struct {
 	bucket, name string
 	content      bytes.Buffer
@@ -120,7 +120,7 @@ func (s *cloudStorage) insert(w http.ResponseWriter, r *http.Request) {
 	s.keep(w, bucket, object.Name, content)
 }
 
-// bothParts reads an upload in one request: what the object is called, then its content.
+// bothParts reads a multipart upload: the metadata, then the content.
 func bothParts(r *http.Request, object *storage.Object) ([]byte, error) {
 	_, form, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil {
@@ -141,7 +141,7 @@ func bothParts(r *http.Request, object *storage.Object) ([]byte, error) {
 	return io.ReadAll(second)
 }
 
-// part takes the next part of an upload. The last one tells the length of the whole.
+// part receives the next chunk of an upload. The last chunk specifies the total length.
 func (s *cloudStorage) part(w http.ResponseWriter, r *http.Request, id string) {
 	up := s.uploads[id]
 	content, err := io.ReadAll(r.Body)
@@ -193,7 +193,7 @@ func (s *cloudStorage) list(w http.ResponseWriter, r *http.Request) {
 	answer(w, &page)
 }
 
-// object returns the object that a request names; it has refused the request if there is none.
+// object returns the requested object. If there is none, it responds with 404.
 func (s *cloudStorage) object(w http.ResponseWriter, r *http.Request) (name string, o stored, ok bool) {
 	name = r.PathValue("name")
 	if o, ok = s.buckets[r.PathValue("bucket")][name]; !ok {
