@@ -16,19 +16,19 @@ import (
 	"time"
 )
 
-// lastAnswers is how long requests that are being answered may take once the server ends.
-const lastAnswers = 2 * time.Second
+// shutdownTimeout is how long in-flight requests may take during shutdown.
+const shutdownTimeout = 2 * time.Second
 
 // Server is one port of the sidecar.
 type Server struct {
 	Address           string
 	CertFile, KeyFile string
-	What, Flag        string // what is asked there, and the flag with the address, for errors
+	What, Flag        string // the server's purpose and its address flag, for errors
 	Log               *slog.Logger
 }
 
-// Serve answers until ctx ends, which is no error, and then those who have asked already: a
-// Vault that is being stopped takes a lost answer for none, and asks again until it is killed.
+// Serve serves until ctx is done, finishes in-flight requests, and returns nil. A stopping Vault that loses a response
+// would retry until it is killed.
 func (s Server) Serve(ctx context.Context, h http.Handler) error {
 	pair := &keyPair{certFile: s.CertFile, keyFile: s.KeyFile, log: s.Log}
 	if _, err := pair.get(nil); err != nil {
@@ -45,13 +45,13 @@ func (s Server) Serve(ctx context.Context, h http.Handler) error {
 		ReadTimeout:       10 * time.Second,
 		WriteTimeout:      10 * time.Second,
 		IdleTimeout:       time.Minute,
-		// A port scan or an impatient kubelet is no news.
+		// Port scans and kubelet probe timeouts are not worth a warning.
 		ErrorLog: slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
 	}
 	ended := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(ended)
-		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastAnswers)
+		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 		defer cancel()
 		if srv.Shutdown(bounded) != nil {
 			_ = srv.Close()
@@ -75,8 +75,7 @@ type keyPair struct {
 	cert *tls.Certificate
 }
 
-// get gives the current certificate. A replacement that cannot be read leaves
-// the old one in use.
+// get returns the current certificate. If a replacement is unreadable, the old one stays in use.
 func (k *keyPair) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
