@@ -65,7 +65,7 @@ func restore(c *api.Client) error {
 	return allowed(c.Sys().RaftSnapshotRestore(strings.NewReader("no snapshot"), true))
 }
 
-// allowed: this Vault has no raft, and says so to whoever may ask.
+// allowed treats a 404 as success: this Vault has no Raft storage, and returns 404 to authorized callers.
 func allowed(err error) error {
 	var answer *api.ResponseError
 	if errors.As(err, &answer) && answer.StatusCode == http.StatusNotFound {
@@ -80,8 +80,7 @@ func orphan(c *api.Client) error {
 	return err
 }
 
-// may is what each policy must allow, and mayNot what it must refuse. Steps that
-// build on one another are in the right order.
+// may lists what each policy must allow, and mayNot what it must deny. Dependent steps are in order.
 var may = map[string][]struct {
 	what string
 	try  attempt
@@ -137,7 +136,7 @@ var may = map[string][]struct {
 		{"enable a way to log in", write("sys/auth/people", map[string]any{"type": "userpass"})},
 		{"make a group", write("identity/group", map[string]any{"name": "people"})},
 		{"see how a root token is being made", read("sys/generate-root/attempt")},
-		// What the suites do with a token that is given for a Vault of others.
+		// What the suites do with a token for an external Vault.
 		{"mount an engine for their load", mount("vaultproof-load")},
 		{"write their token role", write("auth/token/roles/vaultproof-load", map[string]any{"allowed_policies": "vaultproof-load", "orphan": true})},
 		{"make a token of it", child("vaultproof-load", "vaultproof-load")},
@@ -254,7 +253,7 @@ func TestMatrix(t *testing.T) {
 	t.Run("what must not be allowed is refused by the policy, not by chance", func(t *testing.T) {
 		for _, what := range []string{"read a tenant's data", "list a tenant's data", "take a snapshot", "restore a snapshot"} {
 			if err := mayNot[Provisioner][what](root); err != nil {
-				t.Errorf("nobody may %s: %v", what, err)
+				t.Errorf("even the root token cannot %s: %v", what, err)
 			}
 		}
 	})
@@ -265,7 +264,7 @@ func TestMatrix(t *testing.T) {
 	})
 }
 
-// refused: Vault's 403, or its 400 to a token that would be more than its maker.
+// refused reports a 403, or the 400 for creating a token with more privileges than its parent.
 func refused(err error) bool {
 	var answer *api.ResponseError
 	return errors.As(err, &answer) && (answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusBadRequest)

@@ -13,11 +13,11 @@ import (
 //go:embed admin.hcl provisioner.hcl handover.hcl snapshot.hcl
 var embedded embed.FS
 
-// Policies of the tokens that the sidecar keeps in custody.
+// Policies of the tokens that the sidecar keeps in the key store.
 const (
 	Provisioner = "provisioner"
 	Handover    = "handover"
-	Snapshot    = "snapshot" // there is a token of it only where snapshots are taken
+	Snapshot    = "snapshot" // its token exists only if snapshots are enabled
 )
 
 // Names of the policies, in the order they are written.
