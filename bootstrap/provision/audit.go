@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/failpoint"
 )
 
-// withoutDevice are those of AuditFiles that have no device, each once, and the devices that there
-// are, by their mounts. Devices of other files, or of other kinds, are somebody else's.
+// withoutDevice returns the distinct AuditFiles that lack a device, and the existing devices by mount. Devices for
+// other files or of other types are not managed here.
 func (p *Provisioner) withoutDevice(ctx context.Context, as *api.Client) (files []string, have map[string]*api.Audit, err error) {
 	if len(p.AuditFiles) == 0 {
 		return nil, nil, nil
@@ -53,14 +53,13 @@ func (p *Provisioner) audit(ctx context.Context, root *api.Client) error {
 	return nil
 }
 
-// auditName is the mount of a file's device: file-<base name without ending>.
+// auditName returns the mount for a file's device: file-<base name without extension>.
 func auditName(file string) string {
 	base := path.Base(file)
 	return "file-" + strings.TrimSuffix(base, path.Ext(base))
 }
 
-// unusedMount is name, or name-2 and so on if another file's device is mounted there: the file was
-// moved, or two have one name.
+// unusedMount returns name, or name-2 and so on if the mount is taken because the file moved or two share a base name.
 func unusedMount(name string, have map[string]*api.Audit) string {
 	for unused, n := name, 2; ; n++ {
 		taken := false

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// answers is a Vault that knows one kind of token, of 24 hours in name and one in fact.
+// answers fakes a Vault whose tokens have a 24-hour period but are capped at one hour.
 func answers(t *testing.T, k kind) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {

@@ -13,12 +13,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// issueTimeout bounds making a token and storing it, which a stop of the
-// sidecar does not cut in two.
+// issueTimeout bounds creating and storing a token, which stopping the sidecar does not interrupt.
 const issueTimeout = 8 * time.Second
 
-// renew renews every live token that is due. All are tried: a failure with one must not let another
-// lapse.
+// renew renews every valid token that is due. It continues after a failure, so that the other tokens do not expire.
 func (p *Provisioner) renew(ctx context.Context, have tokens) error {
 	var errs []error
 	for _, k := range p.wanted() {
@@ -31,9 +29,9 @@ func (p *Provisioner) renew(ctx context.Context, have tokens) error {
 		failpoint.Hit("after-renew-" + k.policy)
 		if err == nil {
 			var now token
-			if now, err = ask(ctx, k, t.client); err == nil {
+			if now, err = lookupSelf(ctx, k, t.client); err == nil {
 				now.version, now.newest = t.version, t.newest
-				*t = now.whole()
+				*t = now.withCappedPeriod()
 			}
 		}
 		switch {
@@ -46,10 +44,9 @@ func (p *Provisioner) renew(ctx context.Context, have tokens) error {
 	return errors.Join(errs...)
 }
 
-// replace makes a new token for every one that is dead, damaged or too old, puts it into have, and
-// disables what it supersedes. All are tried. It returns an error if the provisioner token is dead,
-// and with a root token at hand if any token is, because the root token must not be revoked before
-// all is well. Other failures become warnings.
+// replace reissues every invalid, corrupt or too old token, updates have, and disables superseded versions. It tries
+// all tokens. It returns an error if the provisioner token is invalid or, when a root token is available, if any token
+// is, because the root token must not be revoked before then. Other failures become warnings.
 func (p *Provisioner) replace(ctx context.Context, root rootFound, have tokens, warn *warnings) error {
 	var errs []error
 	for _, k := range p.wanted() {
@@ -66,7 +63,7 @@ func (p *Provisioner) replace(ctx context.Context, root rootFound, have tokens, 
 			errs = append(errs, err)
 		case !wasAlive:
 			warn.add("secret %s needs a new token, but creating one failed (%s), so %s: if this persists, %s",
-				k.secret(p.Ring), err, k.without, p.mend())
+				k.secret(p.Ring), err, k.without, p.remedy())
 		default:
 			warn.add("the %s token is valid but could not be rotated: %s", k.policy, err)
 		}
@@ -78,8 +75,7 @@ func (p *Provisioner) replace(ctx context.Context, root rootFound, have tokens, 
 	return errors.Join(errs...)
 }
 
-// refresh makes t what it should be: alive, not too old, and the only version of
-// its secret that can be read.
+// refresh ensures that t is valid, not too old, and the only readable version of its secret.
 func (p *Provisioner) refresh(ctx context.Context, maker *api.Client, k kind, t *token) error {
 	if !t.alive || !t.newest || t.old(p.MaxAge, time.Now()) == 0 {
 		if maker == nil {
@@ -94,11 +90,10 @@ func (p *Provisioner) refresh(ctx context.Context, maker *api.Client, k kind, t 
 	return p.supersede(ctx, k, t.version)
 }
 
-// errLeft is wrapped if custody may not be written, and the token that was made for it lives on.
+// errLeft marks a denied key store write whose token could not be revoked.
 var errLeft = errors.New("retrying in an hour")
 
-// issue makes a token of kind k and puts it into custody. Should it not get
-// there, it dies unused after one period.
+// issue creates a token of kind k and stores it. A token that is not stored expires unused after one period.
 func (p *Provisioner) issue(ctx context.Context, maker *api.Client, k kind) (token, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), issueTimeout)
 	defer cancel()
@@ -107,7 +102,7 @@ func (p *Provisioner) issue(ctx context.Context, maker *api.Client, k kind) (tok
 	s, err := maker.Auth().Token().CreateWithRoleWithContext(ctx, &api.TokenCreateRequest{
 		Policies:        []string{k.policy},
 		NoDefaultPolicy: true,
-		// The role has it too, but what is said here shows in the token itself.
+		// The role also sets the period, but only this value appears in the token itself.
 		Period:      fmt.Sprintf("%ds", int(p.period(k).Seconds())),
 		Renewable:   &renewable,
 		DisplayName: k.policy,
@@ -135,15 +130,14 @@ func (p *Provisioner) issue(ctx context.Context, maker *api.Client, k kind) (tok
 	if err != nil {
 		return token{}, err
 	}
-	t = t.whole()
+	t = t.withCappedPeriod()
 	t.version, t.newest = version, true
 	p.Log.Info(k.policy+" token issued and stored", "secret", k.secret(p.Ring), "version", t.version, "period", p.period(k).String())
 	return t, nil
 }
 
-// supersede disables the enabled versions that are older than current, which
-// holds a live token. They are not revoked: a client that read one may be at
-// work, and nobody renews them any more.
+// supersede disables the enabled versions older than current, which holds a valid token. The old tokens are not
+// revoked, because a client may still be using one; they expire without renewal.
 func (p *Provisioner) supersede(ctx context.Context, k kind, current string) error {
 	if current == "1" {
 		return nil
@@ -168,8 +162,8 @@ func (p *Provisioner) supersede(ctx context.Context, k kind, current string) err
 	return errors.Join(errs...)
 }
 
-// oldest returns how long it is until the first of the live tokens should be replaced. One that is
-// too old already could not be replaced just now, and is among the warnings.
+// oldest returns the time until the next valid token must be replaced. It skips overdue tokens, whose replacement has
+// just failed with a warning.
 func (p *Provisioner) oldest(have tokens) time.Duration {
 	in := time.Duration(math.MaxInt64)
 	for _, t := range have {

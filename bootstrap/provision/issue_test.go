@@ -17,15 +17,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// stale is a custody that has not heard of its newest secrets yet.
+// stale is a key store that does not return its newest secrets yet.
 type stale struct{ Custody }
 
 func (stale) Read(context.Context, string) (custody.Secret, error) {
 	return custody.Secret{}, custody.ErrNotFound
 }
 
-// TestLookingAtTokensIsAUseOfSecrets: a sidecar that renews tokens has them in its memory.
-func TestLookingAtTokensIsAUseOfSecrets(t *testing.T) {
+// A sidecar that renews tokens has them in memory.
+func TestRenewReportsSecretUse(t *testing.T) {
 	h := secretmanagertest.Start(t)
 	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
 	store := h.Client(h.Config("vault", "vault"))
@@ -35,12 +35,11 @@ func TestLookingAtTokensIsAUseOfSecrets(t *testing.T) {
 		t.Fatal("no error, although custody has no token")
 	}
 	if used == 0 {
-		t.Error("nobody heard that tokens were read")
+		t.Error("Ring.Used was not called")
 	}
 }
 
-// A token that was made and stored is known without asking custody for its latest version,
-// which may be an older one for minutes.
+// Issuing a token does not depend on the key store's latest alias, which can lag for minutes.
 func TestIssueNeedsNoLatest(t *testing.T) {
 	srv := httptest.NewTLSServer(answers(t, provisioner))
 	defer srv.Close()

@@ -1,24 +1,20 @@
-// Package provision brings an open Vault to the state that people may rely on:
-// policies, token roles, audit devices, and the tokens in custody: two, and a
-// third where snapshots are taken. It looks before it writes, so that on a
-// provisioned Vault it changes nothing.
+// Package provision reconciles an unsealed Vault's policies, token roles and audit devices, and the tokens in the key
+// store: two, plus a third if snapshots are enabled. It reads before it writes, so it changes nothing on a provisioned
+// Vault.
 // Not intended for use outside vaultproof.
 //
-// The root token is there for the beginning only: it is revoked and its version
-// in custody destroyed as soon as everything stands. From then on the
-// provisioner token makes its own successor and the other tokens anew, each
-// through a token role that fixes what they may be. What only a root token can
-// mend is told, with the command that makes one; if there is one in custody, it
-// is used, and ended again.
+// The root token is needed only initially. Once provisioning is complete, it is revoked and its version in the key
+// store is destroyed. The provisioner token then issues its own successor and the other tokens, each through a token
+// role that restricts them. Drift that only a root token can fix is reported with the command that generates one. A
+// root token found in the key store is used and revoked again.
 //
-// Every step can be repeated, and a crash between any two of them leaves a token
-// in custody that works:
+// Every step is idempotent, and a crash between any two leaves a working token in the key store:
 //
-//	make the token in Vault      lapses unused after a period, if nothing follows
-//	store it as a new version    readers find two versions, both alive
+//	create the token in Vault    expires unused after a period if nothing follows
+//	store it as a new version    readers find two versions, both valid
 //	read it back, look it up
-//	disable the old version      its token is not revoked: who still uses it may
-//	                             go on for a period
+//	disable the old version      its token is not revoked, so clients can keep
+//	                             using it for a period
 package provision
 
 import (
@@ -35,7 +31,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// Custody is the part of custody in which versions of a secret are told apart.
+// Custody is the part of the key store API that handles secret versions.
 type Custody interface {
 	Read(ctx context.Context, id string) (custody.Secret, error)
 	ReadVersion(ctx context.Context, id, version string) (custody.Secret, error)
@@ -51,40 +47,36 @@ type Provisioner struct {
 	Custody  Custody           // the same as Ring's
 	Policies map[string]string // name to HCL
 	Period   time.Duration     // of the tokens
-	// HandoverPeriod is that of the handover token, if it is longer: with nothing but it and
-	// the shares break-glass mends a Vault that was off for longer than Period.
+	// HandoverPeriod is the handover token's period, if longer than Period. That token and the unseal keys let
+	// break-glass recover a Vault that was down for longer than Period.
 	HandoverPeriod time.Duration
-	// MaxAge is how old a token may be before it is replaced; 0 means that it
-	// may be of any age.
+	// MaxAge is the age at which a token is replaced; 0 means never.
 	MaxAge time.Duration
 	// AuditFiles are paths on Vault's side, or "stdout"; one file device each.
 	AuditFiles []string
 	KeepRoot   bool // leave the root token alive
 	Snapshots  bool // keep a token that takes snapshots, too
-	// Pod is the own pod, and Namespace its namespace, for the command that an
-	// admin is told to run; either may be empty.
+	// Pod and Namespace identify this pod in suggested commands. Either may be empty.
 	Pod, Namespace string
 	Log            *slog.Logger
 }
 
-// lookAgain is how soon everything is checked again if there were warnings: an admin may have made
-// a root token meanwhile.
-const lookAgain = time.Minute
+// recheckInterval is the delay before the next pass after warnings, because an administrator may have generated a
+// root token.
+const recheckInterval = time.Minute
 
-// storeAgain is the same where custody may not be written: each try leaves a token that lives in
-// Vault for a period.
-const storeAgain = time.Hour
+// deniedRetryInterval is the delay after a denied key store write. Each attempt leaves a token that stays valid for a
+// period.
+const deniedRetryInterval = time.Hour
 
 // Result of a pass.
 type Result struct {
 	RenewIn time.Duration // until Renew is due
-	// Reservation says what could not be checked or mended although the
-	// provisioner token is good.
+	// Reservation describes what could not be checked or fixed although the provisioner token is valid.
 	Reservation string
-	// Denied is what custody refused although the provisioner token is good; nil if it did not.
+	// Denied is the key store's permission error, if any, while the provisioner token is valid.
 	Denied error
-	// Tokens holds the time until which each live token is valid unless it is renewed, by the name
-	// of its role. It is nil if that could not be found out, and is set beside an error, too.
+	// Tokens holds the expiry of each valid token, by role name. It is nil if unknown, and may be set with an error.
 	Tokens map[string]time.Time
 }
 
@@ -96,21 +88,19 @@ func (r Result) asError() error {
 	return errors.New(r.Reservation)
 }
 
-// ErrDead: there is no live provisioner token.
+// ErrDead means that there is no valid provisioner token.
 var ErrDead = errors.New("the provisioner token in the key store is no longer valid")
 
-// Ensure checks everything and mends what differs, tokens that are due for
-// renewal included.
+// Ensure checks everything, fixes drift, and renews tokens that are due.
 //
-// An error that is ErrDead means that there is no live provisioner token; any
-// other, that this is not known, or that something should soon be tried again.
+// ErrDead means that there is no valid provisioner token. Any other error means that this is unknown, or that the
+// caller should retry soon.
 func (p *Provisioner) Ensure(ctx context.Context) (Result, error) {
-	if p.Ring.Used != nil { // which hears of what goes through Ring, and tokens do not
+	if p.Ring.Used != nil { // tokens are read without going through Ring
 		p.Ring.Used()
 	}
-	have, err := p.look(ctx)
-	// First of all, for a token that nobody renews dies; trouble elsewhere must
-	// not keep it waiting.
+	have, err := p.lookupAll(ctx)
+	// Renew first, so that unrelated failures cannot let a token expire.
 	late := p.renew(ctx, have)
 	if err != nil {
 		return Result{}, errors.Join(err, late)
@@ -121,13 +111,12 @@ func (p *Provisioner) Ensure(ctx context.Context) (Result, error) {
 	case err != nil && !have.of(provisioner).alive:
 		err = fmt.Errorf("%w: %w", ErrDead, errors.Join(err, late))
 	case late != nil:
-		err = errors.Join(late, err, r.asError()) // what differs may be why
+		err = errors.Join(late, err, r.asError()) // the drift may be the cause
 	}
 	return r, err
 }
 
-// Renew is what is due when Result.RenewIn is over: the same as Ensure, for what
-// drifted meanwhile is found then, too.
+// Renew is due after Result.RenewIn. It is the same as Ensure, so that it also detects drift.
 func (p *Provisioner) Renew(ctx context.Context) (Result, error) { return p.Ensure(ctx) }
 
 func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
@@ -137,7 +126,7 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	}
 	if root.client == nil && !have.of(provisioner).alive {
 		return Result{}, fmt.Errorf("secret %s needs a new token, but no root token is available to create it (%s): %s",
-			p.Ring.Provisioner(), root.why, p.mend())
+			p.Ring.Provisioner(), root.why, p.remedy())
 	}
 	var warn warnings
 	if root.client != nil {
@@ -153,7 +142,7 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	}
 	if !p.KeepRoot && root.found {
 		err := p.root().Retire(ctx)
-		if errors.Is(err, custody.ErrDenied) { // which trying harder does not mend
+		if errors.Is(err, custody.ErrDenied) { // retrying does not help
 			warn.add("%s", err)
 			warn.denied = errors.Join(warn.denied, err)
 		} else if err != nil {
@@ -163,9 +152,9 @@ func (p *Provisioner) ensure(ctx context.Context, have tokens) (Result, error) {
 	r := Result{RenewIn: min(have.due(), p.oldest(have)), Reservation: strings.Join(warn.texts, "; "), Denied: warn.denied}
 	switch {
 	case warn.left:
-		r.RenewIn = min(r.RenewIn, storeAgain)
+		r.RenewIn = min(r.RenewIn, deniedRetryInterval)
 	case r.Reservation != "":
-		r.RenewIn = min(r.RenewIn, lookAgain)
+		r.RenewIn = min(r.RenewIn, recheckInterval)
 	}
 	return r, nil
 }
@@ -174,7 +163,7 @@ func (p *Provisioner) root() *RootToken {
 	return &RootToken{Vault: p.Vault, Custody: p.Custody, Secret: p.Ring.Root(), Log: p.Log}
 }
 
-// establish writes, with the root token, what nobody else may write.
+// establish writes the configuration that requires the root token.
 func (p *Provisioner) establish(ctx context.Context, root *api.Client) error {
 	if err := p.policies(ctx, root); err != nil {
 		return err
@@ -185,25 +174,24 @@ func (p *Provisioner) establish(ctx context.Context, root *api.Client) error {
 	return p.audit(ctx, root)
 }
 
-// warnings are what an admin should know although Vault serves. Result.Reservation has their text.
+// warnings are nonfatal problems, reported in Result.Reservation.
 type warnings struct {
 	texts  []string
-	denied error // by custody
-	left   bool  // a token was made that custody refused, and that lives on
+	denied error // the key store's permission error
+	left   bool  // a token that could not be stored is still valid
 }
 
 func (w *warnings) add(format string, args ...any) {
 	w.texts = append(w.texts, fmt.Sprintf(format, args...))
 }
 
-// mend is what an admin has to do where a root token is needed.
-func (p *Provisioner) mend() string {
+// remedy tells an administrator how to provide a root token.
+func (p *Provisioner) remedy() string {
 	return "run \"" + Command(p.Namespace, p.Pod) + "\", which generates a root token from the unseal keys (sys/generate-root) and stores it in secret " +
 		p.Ring.Root() + "; the sidecar then uses that token to fix the problem and revokes it"
 }
 
-// Command is the command that makes a root token with the shares in custody, to
-// be run in the pod of the active Vault.
+// Command returns the command that generates a root token from the unseal keys. It must run in the active pod.
 func Command(namespace, pod string) string {
 	if pod == "" {
 		pod = "<pod of the active Vault>"

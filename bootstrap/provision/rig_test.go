@@ -20,7 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// rig is a real Vault and a real custody, with the keys in it.
+// rig is a real Vault and a real key store that holds its keys.
 type rig struct {
 	*Provisioner
 	t       *testing.T
@@ -52,8 +52,7 @@ func (r *rig) must(err error) {
 	}
 }
 
-// ensure is one pass that must succeed, with a reservation that holds every
-// word given, and none if none is.
+// ensure runs one pass that must succeed. The reservation must contain all words, or be empty if there are none.
 func (r *rig) ensure(words ...string) Result {
 	r.t.Helper()
 	got, err := r.Ensure(r.t.Context())
@@ -69,7 +68,7 @@ func (r *rig) ensure(words ...string) Result {
 	return got
 }
 
-// secret reads a secret of custody.
+// secret reads a secret from the key store.
 func (r *rig) secret(id string) string {
 	r.t.Helper()
 	s, err := r.store.Read(r.t.Context(), id)
@@ -77,7 +76,7 @@ func (r *rig) secret(id string) string {
 	return string(s.Payload)
 }
 
-// states are the versions of a secret, oldest first: "disabled enabled".
+// states returns the states of a secret's versions, oldest first: "disabled enabled".
 func (r *rig) states(id string) string {
 	r.t.Helper()
 	versions, err := r.store.Versions(r.t.Context(), id)
@@ -108,7 +107,7 @@ func (r *rig) unchanged(before map[string]string) {
 	}
 }
 
-// root is another root token, for the test alone.
+// root generates a separate root token for the test.
 func (r *rig) root() *api.Client {
 	r.t.Helper()
 	var shares []string
@@ -126,7 +125,7 @@ func (r *rig) breakGlass() string {
 	return token
 }
 
-// kill revokes a token that is in custody.
+// kill revokes a token.
 func (r *rig) kill(token string) {
 	r.t.Helper()
 	root := r.root()
@@ -134,7 +133,7 @@ func (r *rig) kill(token string) {
 	r.must(ceremony.Revoke(r.t.Context(), root))
 }
 
-// fit reports whether a token is an orphan with a period and one policy.
+// fit verifies that a token is a periodic orphan with one policy.
 func (r *rig) fit(token, policy string) error {
 	s, err := r.real.Client(token).Auth().Token().LookupSelf()
 	if err != nil {

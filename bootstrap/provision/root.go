@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// RootToken is the root token in custody, if there is one.
+// RootToken manages the root token in the key store, if there is one.
 type RootToken struct {
 	Vault   *vault.Client
 	Custody Custody
@@ -22,14 +22,14 @@ type RootToken struct {
 	Log     *slog.Logger
 }
 
-// rootFound is what came of looking for it.
+// rootFound is the result of looking up the root token.
 type rootFound struct {
-	client *api.Client // nil if there is no live one
-	why    string      // there is none
-	found  bool        // custody has an enabled version, alive or not
+	client *api.Client // nil if there is no valid token
+	why    string      // why there is none
+	found  bool        // the key store has an enabled version, valid or not
 }
 
-// Alive returns the version of a live root token, or "" if custody has none.
+// Alive returns the version of a valid root token, or "" if the key store has none.
 func (r *RootToken) Alive(ctx context.Context) (version string, err error) {
 	s, err := read(ctx, r.Custody, r.Secret)
 	if errors.Is(err, custody.ErrNotFound) || errors.Is(err, custody.ErrCorrupt) {
@@ -65,7 +65,7 @@ func (r *RootToken) find(ctx context.Context) (rootFound, error) {
 	return rootFound{found: true, client: client}, nil
 }
 
-// as gives a client that speaks with a token, and reports whether that is alive.
+// as returns a client that uses token, and reports whether the token is valid.
 func (r *RootToken) as(ctx context.Context, token []byte) (client *api.Client, alive bool, err error) {
 	if client, err = r.Vault.As(token); err != nil {
 		return nil, false, err
@@ -78,9 +78,8 @@ func (r *RootToken) as(ctx context.Context, token []byte) (client *api.Client, a
 	return client, true, nil
 }
 
-// Retire ends every root token that custody can still read: revokes it, makes
-// sure that it is dead, and destroys its version. A version that was disabled by
-// hand stays as it is.
+// Retire revokes every readable root token in the key store, verifies the revocation, and destroys its version.
+// Manually disabled versions are left unchanged.
 func (r *RootToken) Retire(ctx context.Context) error {
 	versions, err := list(ctx, r.Custody, r.Secret)
 	if errors.Is(err, custody.ErrNotFound) {
@@ -134,7 +133,7 @@ func (r *RootToken) revoke(ctx context.Context, token custody.Payload) error {
 	return nil
 }
 
-// The calls to custody: each bounded in time, its failure under the secret's name.
+// These wrappers add a timeout to key store calls and the secret's name to their errors.
 
 func read(ctx context.Context, c Custody, id string) (s custody.Secret, err error) {
 	err = call(ctx, id, func(ctx context.Context) error { s, err = c.Read(ctx, id); return err })

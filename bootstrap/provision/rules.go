@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// policies writes, with the root token, those that differ.
+// policies writes the policies that differ, using the root token.
 func (p *Provisioner) policies(ctx context.Context, root *api.Client) error {
 	for _, name := range policies.Names {
 		have, err := root.Sys().GetPolicyWithContext(ctx, name)
@@ -56,9 +56,8 @@ func (p *Provisioner) roles(ctx context.Context, root *api.Client) error {
 	return nil
 }
 
-// wantRole is a role whose tokens are orphans, so that they outlive whoever made
-// them, have a period, so that they live as long as somebody renews them, and
-// can do nothing but what the policy says.
+// wantRole returns the desired token role. Its tokens are orphans that outlive their creator, are periodic so that
+// they can be renewed indefinitely, and have only one policy.
 func (p *Provisioner) wantRole(k kind) map[string]any {
 	return map[string]any{
 		"allowed_policies":        []string{k.policy},
@@ -73,8 +72,7 @@ func (p *Provisioner) wantRole(k kind) map[string]any {
 	}
 }
 
-// sameRole reports whether Vault's role is as it should be. What Vault leaves out
-// of its answer is nought.
+// sameRole reports whether Vault's role matches wantRole. Fields missing from the response count as zero.
 func (p *Provisioner) sameRole(k kind, have *api.Secret) bool {
 	if have == nil {
 		return false
@@ -111,8 +109,7 @@ func same(want, have any) bool {
 	return want == have
 }
 
-// compare looks, with the provisioner token, for policies and roles that differ from what they
-// should be and that only a root token could correct, and adds them to the warnings.
+// compare uses the provisioner token to detect drift that only a root token can fix, and adds it to the warnings.
 func (p *Provisioner) compare(ctx context.Context, as *api.Client, noRoot string, warn *warnings) error {
 	var differ []string
 	for _, name := range policies.Names {
@@ -145,7 +142,7 @@ func (p *Provisioner) compare(ctx context.Context, as *api.Client, noRoot string
 	}
 	if len(differ) > 0 {
 		warn.add("in Vault, %s differ from the sidecar's configuration, and no valid root token is available to fix them (%s): %s",
-			strings.Join(differ, ", "), noRoot, p.mend())
+			strings.Join(differ, ", "), noRoot, p.remedy())
 	}
 	if p.KeepRoot {
 		warn.add("--keep-root-token is set, but there is no valid root token (%s)", noRoot)

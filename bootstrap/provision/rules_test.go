@@ -34,7 +34,7 @@ func TestSameRole(t *testing.T) {
 	}
 }
 
-// TestHandoverOutlivesTheOthers: after a weekend without Vault it is what break-glass begins with.
+// Break-glass needs the handover token after an outage that outlasts the other tokens.
 func TestHandoverOutlivesTheOthers(t *testing.T) {
 	p := &Provisioner{Period: 24 * time.Hour, HandoverPeriod: 720 * time.Hour}
 	for k, want := range map[string]int64{"provisioner": 86400, "handover": 30 * 86400, "snapshot": 86400} {

@@ -8,8 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
-// TestSnapshotToken: there is one only where snapshots are taken, and no root
-// token is needed to turn that on.
+// The snapshot token exists only if snapshots are enabled, and enabling them needs no root token.
 func TestSnapshotToken(t *testing.T) {
 	r := newRig(t)
 	off := r.ensure()
@@ -31,21 +30,21 @@ func TestSnapshotToken(t *testing.T) {
 	}
 	for _, name := range []string{"provisioner", "handover", "snapshot"} {
 		if left := time.Until(on.Tokens[name]); left < 23*time.Hour || left > 24*time.Hour {
-			t.Errorf("the %s token is said to be valid for %s, want its period of 24h", name, left)
+			t.Errorf("the %s token is reported valid for %s, want its period of 24h", name, left)
 		}
 	}
 	before := r.everything()
 	r.ensure()
 	r.unchanged(before)
 
-	t.Run("what is known of tokens is told with an error", func(t *testing.T) {
+	t.Run("known expiries are returned with an error", func(t *testing.T) {
 		r.kill(r.secret(r.Ring.Provisioner()))
 		got, err := r.Ensure(t.Context())
 		if _, alive := got.Tokens["provisioner"]; !errors.Is(err, ErrDead) || alive || len(got.Tokens) != 2 {
 			t.Errorf("tokens %v, error %v; want the two that live", got.Tokens, err)
 		}
 	})
-	t.Run("what is not known is not told", func(t *testing.T) {
+	t.Run("unknown expiries are not returned", func(t *testing.T) {
 		r.custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny})
 		defer r.custody.Heal()
 		if got, err := r.Ensure(t.Context()); err == nil || got.Tokens != nil {

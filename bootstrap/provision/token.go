@@ -16,11 +16,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// kind of token that is kept alive in custody.
+// kind is a kind of token that the sidecar keeps valid in the key store.
 type kind struct {
 	policy string // its only one, and the name of its role
 	secret func(*keys.Ring) string
-	// without says what follows from there being none.
+	// without describes the impact of not having this token.
 	without string
 }
 
@@ -28,20 +28,19 @@ var (
 	provisioner = kind{policies.Provisioner, (*keys.Ring).Provisioner, "Vault cannot be configured"}
 	// stepDown's token makes the active Vault hand its leadership over.
 	stepDown = kind{policies.Handover, (*keys.Ring).Handover, "stopping the active pod can leave the cluster without a leader for a few seconds"}
-	// snapshots is the kind whose token takes them.
+	// snapshots' token takes Raft snapshots.
 	snapshots = kind{policies.Snapshot, (*keys.Ring).Snapshot, "no snapshots are taken"}
 )
 
-// mostDamaged is how many versions of a token may be damaged before no more are
-// written: then it is custody that damages them, as it is read or written.
-const mostDamaged = 2
+// maxCorruptVersions is the number of corrupt versions beyond which no more are written, because the key store itself
+// is then corrupting them.
+const maxCorruptVersions = 2
 
-// kinds in the order they are made: whoever waits for the provisioner token
-// finds the others as well.
+// kinds is in creation order. The provisioner token is last, so a client that waits for it also finds the others.
 var kinds = []kind{snapshots, stepDown, provisioner}
 
-// wanted are the kinds of which there is to be a token. The role of the one for
-// snapshots is written in any case, so that they can be turned on without root.
+// wanted returns the kinds that need a token. The snapshot role is always written, so that snapshots can be enabled
+// without a root token.
 func (p *Provisioner) wanted() []kind {
 	return slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return k.policy == policies.Snapshot && !p.Snapshots })
 }
@@ -57,24 +56,24 @@ func (p *Provisioner) period(k kind) time.Duration {
 // role is the path of the token role.
 func (k kind) role() string { return "auth/token/roles/" + k.policy }
 
-// token is what is known of one in custody.
+// token is the state of one token in the key store.
 type token struct {
 	alive       bool
-	client      *api.Client // that speaks with it, if it is alive
-	version     string      // in custody
+	client      *api.Client // uses the token, if it is valid
+	version     string      // in the key store
 	newest      bool        // no newer version can be read
 	ttl, period time.Duration
 	made        time.Time
-	lapses      time.Time // unless it is renewed
+	expires     time.Time // unless it is renewed
 }
 
 // due returns how long it is until the token should be renewed: until a third of its period is used
 // up.
 func (t token) due() time.Duration { return max(t.ttl-t.period*2/3, 0) }
 
-// whole is t as it is right after it was made or renewed. What it has left then is all that
-// it ever gets: Vault caps that at max_lease_ttl, and goes on telling the longer period.
-func (t token) whole() token {
+// withCappedPeriod limits the period of a newly created or renewed token to its TTL. Vault caps the TTL at
+// max_lease_ttl but still reports the longer period.
+func (t token) withCappedPeriod() token {
 	t.period = min(t.period, t.ttl)
 	return t
 }
@@ -87,23 +86,23 @@ func (t token) old(maxAge time.Duration, now time.Time) time.Duration {
 	return max(t.made.Add(maxAge).Sub(now), 0)
 }
 
-// tokens are what is known of each kind that is wanted, by its policy.
+// tokens holds the state of each wanted token, by policy.
 type tokens map[string]*token
 
 func (t tokens) of(k kind) *token { return t[k.policy] }
 
-// last tells until when each of those alive is valid.
+// last returns the expiry of each valid token.
 func (t tokens) last() map[string]time.Time {
 	until := map[string]time.Time{}
 	for policy, one := range t {
 		if one.alive {
-			until[policy] = one.lapses
+			until[policy] = one.expires
 		}
 	}
 	return until
 }
 
-// due tells in how long the first of those alive should be renewed.
+// due returns the time until the next valid token should be renewed.
 func (t tokens) due() time.Duration {
 	due := time.Duration(math.MaxInt64)
 	for _, one := range t {
@@ -114,9 +113,8 @@ func (t tokens) due() time.Duration {
 	return due
 }
 
-// look finds out what custody holds of each kind. What could not be found out is
-// an error; the others are there all the same.
-func (p *Provisioner) look(ctx context.Context) (tokens, error) {
+// lookupAll looks up each wanted token. On error it still returns the tokens that it could look up.
+func (p *Provisioner) lookupAll(ctx context.Context) (tokens, error) {
 	have := tokens{}
 	var errs []error
 	for _, k := range p.wanted() {
@@ -126,9 +124,8 @@ func (p *Provisioner) look(ctx context.Context) (tokens, error) {
 	return have, errors.Join(errs...)
 }
 
-// lookup finds out whether custody holds a live token of kind k. If the newest
-// version is dead or damaged, as after a write that was cut in two, an older one
-// that is still enabled may do.
+// lookup finds a valid token of kind k in the key store. If the newest version is invalid or corrupt, as after a torn
+// write, it falls back to older enabled versions.
 func (p *Provisioner) lookup(ctx context.Context, k kind) (token, error) {
 	s, err := read(ctx, p.Custody, k.secret(p.Ring))
 	switch {
@@ -136,8 +133,8 @@ func (p *Provisioner) lookup(ctx context.Context, k kind) (token, error) {
 		return token{}, nil
 	case errors.Is(err, custody.ErrCorrupt):
 		t, damaged, olderErr := p.older(ctx, k, "")
-		if olderErr == nil && !t.alive && damaged > mostDamaged {
-			return token{}, err // more of the same would not help
+		if olderErr == nil && !t.alive && damaged > maxCorruptVersions {
+			return token{}, err // writing another version would not help
 		}
 		return t, olderErr
 	case err != nil:
@@ -153,8 +150,7 @@ func (p *Provisioner) lookup(ctx context.Context, k kind) (token, error) {
 	return t, err
 }
 
-// older looks for a live token in the enabled versions except the one named, and
-// counts those that are damaged.
+// older searches the enabled versions other than except for a valid token, and counts the corrupt ones.
 func (p *Provisioner) older(ctx context.Context, k kind, except string) (t token, damaged int, err error) {
 	id := k.secret(p.Ring)
 	versions, err := list(ctx, p.Custody, id)
@@ -182,32 +178,30 @@ func (p *Provisioner) older(ctx context.Context, k kind, except string) (t token
 	return token{}, damaged, nil
 }
 
-// inspect asks Vault about a token. One that is dead, has other policies, or
-// is no orphan with a period is not alive for our purpose.
+// inspect looks up a token in Vault. Only a periodic orphan with the right policy counts as valid.
 func (p *Provisioner) inspect(ctx context.Context, k kind, raw []byte) (token, error) {
 	client, err := p.Vault.As(raw)
 	if err != nil {
 		return token{}, err
 	}
-	return ask(ctx, k, client)
+	return lookupSelf(ctx, k, client)
 }
 
-// ask is inspect with the client that speaks with the token.
-func ask(ctx context.Context, k kind, client *api.Client) (token, error) {
+// lookupSelf is like inspect, for a client that already uses the token.
+func lookupSelf(ctx context.Context, k kind, client *api.Client) (token, error) {
 	s, err := client.Auth().Token().LookupSelfWithContext(ctx)
 	if vault.Denied(err) {
 		return token{}, nil
 	} else if err != nil {
 		return token{}, fmt.Errorf("looking up the %s token: %w", k.policy, err)
 	}
-	t, err := judge(k, s)
-	t.client, t.lapses = client, time.Now().Add(t.ttl)
+	t, err := parseLookup(k, s)
+	t.client, t.expires = client, time.Now().Add(t.ttl)
 	return t, err
 }
 
-// judge reads what lookup-self said. A token that was made with the root token
-// directly is as good as one made through the role.
-func judge(k kind, s *api.Secret) (token, error) {
+// parseLookup parses a lookup-self response. It also accepts tokens created by the root token without the role.
+func parseLookup(k kind, s *api.Secret) (token, error) {
 	if s == nil {
 		return token{}, fmt.Errorf("looking up the %s token: Vault's response is empty", k.policy)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-func TestJudge(t *testing.T) {
+func TestParseLookup(t *testing.T) {
 	good := func() map[string]any {
 		return map[string]any{"ttl": json.Number("3600"), "period": json.Number("86400"), "orphan": true,
 			"policies": []any{"provisioner"}, "creation_time": json.Number("1700000000")}
@@ -34,13 +34,13 @@ func TestJudge(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			data := good()
 			tt.change(data)
-			got, err := judge(provisioner, &api.Secret{Data: data})
+			got, err := parseLookup(provisioner, &api.Secret{Data: data})
 			if got.alive != tt.alive || (err != nil) != tt.fails {
 				t.Errorf("alive %t, error %v", got.alive, err)
 			}
 		})
 	}
-	if _, err := judge(provisioner, nil); err == nil {
+	if _, err := parseLookup(provisioner, nil); err == nil {
 		t.Error("an empty answer was judged")
 	}
 }

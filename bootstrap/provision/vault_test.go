@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// command is what an admin is told to run.
+// command is the command that warnings suggest.
 const command = "kubectl exec -n safe vault-1 -c bootstrap -- /usr/local/bin/bootstrap break-glass"
 
 func keysOf(shares []string) ceremony.Shares {
@@ -29,9 +29,8 @@ func keysOf(shares []string) ceremony.Shares {
 	}
 }
 
-// TestLife takes a Vault from its first root token through what happens to its
-// tokens afterwards.
-func TestLife(t *testing.T) {
+// TestTokenLifecycle follows a Vault's tokens from the initial root token onward.
+func TestTokenLifecycle(t *testing.T) {
 	r := newRig(t)
 	first := r.real.Keys.RootToken
 	begin := r.ensure()
@@ -92,9 +91,9 @@ func TestLife(t *testing.T) {
 		if r.states(r.Ring.Provisioner()) != before {
 			t.Errorf("versions %s; want them as they were", r.states(r.Ring.Provisioner()))
 		}
-		// Each try leaves tokens in Vault that nobody can revoke.
+		// Each attempt leaves tokens that the sidecar cannot revoke.
 		if got.RenewIn != time.Hour || !errors.Is(got.Denied, custody.ErrDenied) {
-			t.Errorf("tried again in %s, told as denied: %v; want an hour, and that custody denied it", got.RenewIn, got.Denied)
+			t.Errorf("retry in %s, denied: %v; want an hour and a permission error", got.RenewIn, got.Denied)
 		}
 		r.ensure()
 	})
@@ -134,7 +133,7 @@ func TestLife(t *testing.T) {
 			t.Errorf("versions %s, want all but the newest disabled", r.states(r.Ring.Provisioner()))
 		}
 	})
-	t.Run("a write that was cut in two", func(t *testing.T) {
+	t.Run("a torn write", func(t *testing.T) {
 		r.MaxAge = time.Nanosecond
 		r.custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultTorn, Method: "AddSecretVersion", Secret: r.Ring.Provisioner(), Count: 1})
 		r.ensure("provisioner token is valid")
@@ -152,7 +151,7 @@ func TestLife(t *testing.T) {
 			_, _ = r.Ensure(t.Context())
 		}
 		r.custody.Heal()
-		if now := strings.Count(r.everything()[r.Ring.Handover()], "abled"); now > strings.Count(before[r.Ring.Handover()], "abled")+mostDamaged+1 {
+		if now := strings.Count(r.everything()[r.Ring.Handover()], "abled"); now > strings.Count(before[r.Ring.Handover()], "abled")+maxCorruptVersions+1 {
 			t.Errorf("versions went from %q to %q", before[r.Ring.Handover()], r.everything()[r.Ring.Handover()])
 		}
 		r.ensure()
@@ -168,7 +167,7 @@ func TestLife(t *testing.T) {
 			t.Error("it was not replaced, or the provisioner token was")
 		}
 	})
-	t.Run("drift is told, and mended by break-glass", func(t *testing.T) { drift(t, r) })
+	t.Run("drift is reported, and fixed by break-glass", func(t *testing.T) { drift(t, r) })
 	t.Run("the audit file is moved, and two have one name", func(t *testing.T) {
 		moved, twin := filepath.Join(t.TempDir(), "audit.log"), filepath.Join(t.TempDir(), "audit.log")
 		r.AuditFiles = []string{moved, twin, moved, "stdout"}
@@ -230,7 +229,7 @@ func drift(t *testing.T, r *rig) {
 	_, err := root.Logical().Write(stepDown.role(), map[string]any{"allowed_policies": []string{"handover", "admin"}})
 	r.must(err)
 	before := r.everything()
-	if got := r.ensure("policy admin", "token role handover", command); got.RenewIn > lookAgain {
+	if got := r.ensure("policy admin", "token role handover", command); got.RenewIn > recheckInterval {
 		t.Errorf("looked at again in %s", got.RenewIn)
 	}
 	r.unchanged(before)
@@ -240,7 +239,7 @@ func drift(t *testing.T, r *rig) {
 		t.Errorf("reservation %q; want it to know that there is a device for stdout", got.Reservation)
 	}
 
-	// Before the policy let it read anything, there was no telling what differs.
+	// If the provisioner policy allows no reads, drift cannot be determined.
 	r.must(root.Sys().PutPolicy("provisioner", `path "auth/token/*" { capabilities = ["read", "create", "update", "sudo"] }`))
 	r.ensure("policy provisioner (not readable", "the audit devices (not readable")
 
@@ -255,7 +254,7 @@ func drift(t *testing.T, r *rig) {
 	}
 	for _, name := range policies.Names {
 		if have, err := root.Sys().GetPolicy(name); err != nil || !r.samePolicy(name, have) {
-			t.Errorf("policy %s was not mended (error %v)", name, err)
+			t.Errorf("policy %s was not fixed (error %v)", name, err)
 		}
 	}
 	if devices, err := root.Sys().ListAudit(); err != nil || len(devices) != 2 || devices["file-audit/"] == nil || devices["of-an-admin/"] == nil {
@@ -265,7 +264,7 @@ func drift(t *testing.T, r *rig) {
 	r.ensure()
 }
 
-// TestRootKept: with KeepRoot nothing happens to the root token.
+// With KeepRoot, the root token is not revoked.
 func TestRootKept(t *testing.T) {
 	r := newRig(t)
 	r.KeepRoot = true
