@@ -16,24 +16,23 @@ import (
 	"time"
 )
 
-// Access is how Vault knows the registrar: by a certificate that nothing else uses.
+// Access provides the dedicated certificate by which Vault trusts the registrar.
 type Access struct {
-	// Dir is the folder that Vault's container sees where a pod's service account is.
+	// Dir is mounted in Vault's container at the service account path.
 	Dir string
-	// Pair is a file with the registrar's certificate and its key, in a folder that lasts
-	// as long as the pod and that no other container sees.
+	// Pair is the file with the registrar's certificate and key. Its volume must last as long as the pod and be
+	// private to the sidecar.
 	Pair string
 }
 
-// Prepare makes the certificate, unless an earlier life of the sidecar has, and puts what
-// Vault needs into Dir. Vault reads that only once, when it starts, and one that runs
-// trusts no other certificate: so there is one for as long as there is the pod.
+// Prepare creates the certificate unless a previous run did, and writes Vault's files to Dir. Vault reads them only at
+// startup and then trusts no other certificate, so the certificate must last as long as the pod.
 func (a Access) Prepare() error {
 	pair, err := os.ReadFile(a.Pair)
 	if err == nil {
 		_, err = tls.X509KeyPair(pair, pair)
 	}
-	if err != nil { // none yet, or none that could be served with
+	if err != nil { // missing or unusable
 		if pair, err = newPair(); err != nil {
 			return fmt.Errorf("creating the registrar's certificate: %w", err)
 		}
@@ -53,8 +52,7 @@ func (a Access) Prepare() error {
 	return nil
 }
 
-// newPair makes a certificate for loopback that signs itself, and its key, as PEM. It holds
-// at any time, whatever the clocks of this node and of Vault say.
+// newPair returns a self-signed loopback certificate and its key as PEM. It is always valid, so clock skew is harmless.
 func newPair() ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -81,8 +79,8 @@ func newPair() ([]byte, error) {
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})...), nil
 }
 
-// replace writes a file in one step, for whoever reads it meanwhile. It does not wait for the disk, as
-// google/renameio does: Vault starts only after this, and what a power cut destroys is made anew.
+// replace writes a file atomically. Unlike google/renameio it does not fsync: Vault's start waits for this, and files
+// lost in a power failure are recreated.
 func replace(path string, content []byte) error {
 	fresh := path + ".new"
 	if err := os.WriteFile(fresh, content, 0o640); err != nil {

@@ -21,7 +21,7 @@ func newAccess(t *testing.T) Access {
 	return Access{Dir: t.TempDir(), Pair: filepath.Join(t.TempDir(), "registrar.pem")}
 }
 
-// trusted is what a Vault that starts now trusts from then on.
+// trusted returns the certificates that a Vault starting now would trust.
 func trusted(t *testing.T, a Access) *x509.CertPool {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(a.Dir, "ca.crt"))
@@ -35,7 +35,7 @@ func trusted(t *testing.T, a Access) *x509.CertPool {
 	return pool
 }
 
-// listen answers with the pair of a until ctx ends; then done gets what it ended with.
+// listen serves with a's key pair until ctx is done. done then receives the result.
 func listen(ctx context.Context, t *testing.T, a Access, h http.Handler) (address string, done <-chan error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -51,7 +51,7 @@ func listen(ctx context.Context, t *testing.T, a Access, h http.Handler) (addres
 	return address, ended
 }
 
-// serve answers as one life of the sidecar, and returns the address.
+// serve simulates one run of the sidecar and returns its address.
 func serve(t *testing.T, a Access) string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -81,9 +81,8 @@ func greets(t *testing.T, address string, vault *tls.Config) {
 	}
 }
 
-// A Vault that runs has read once whom to trust. Its sidecar may begin anew as often as it
-// likes, and the clock may be wrong.
-func TestVaultTrustsEveryLifeOfTheRegistrar(t *testing.T) {
+// Vault reads the CA only once. It must stay valid across sidecar restarts and with a wrong clock.
+func TestCertificateSurvivesRestarts(t *testing.T) {
 	a := newAccess(t)
 	if err := a.Prepare(); err != nil {
 		t.Fatal(err)
@@ -99,15 +98,15 @@ func TestVaultTrustsEveryLifeOfTheRegistrar(t *testing.T) {
 		}
 	}
 	if !pool.Equal(trusted(t, a)) {
-		t.Error("a Vault that starts later is told of another certificate")
+		t.Error("a Vault that starts later gets another certificate")
 	}
 }
 
-// A sidecar may die after any of its writes, and a node's memory is lost with its power.
-func TestPrepareGoesOn(t *testing.T) {
+// The sidecar may die after any write, and a power failure loses unsynced data.
+func TestPrepareRecoversFromLostFiles(t *testing.T) {
 	a := newAccess(t)
 	for name, lose := range map[string]func() error{
-		"Vault was told nothing":  func() error { return os.Remove(filepath.Join(a.Dir, "ca.crt")) },
+		"the CA file is missing":  func() error { return os.Remove(filepath.Join(a.Dir, "ca.crt")) },
 		"the pair is lost":        func() error { return os.Remove(a.Pair) },
 		"the pair is half a pair": func() error { return os.Truncate(a.Pair, 200) },
 	} {
@@ -135,9 +134,9 @@ func TestPrepareNamesTheFlag(t *testing.T) {
 	}
 }
 
-// The sidecar ends as soon as it has heard Vault's last word. A Vault that gets no answer to it
-// takes it for unheard, and says it again until it is killed.
-func TestTheLastWordIsAnswered(t *testing.T) {
+// The sidecar exits as soon as it receives Vault's final announcement. Without a response, Vault would retry it until
+// it is killed.
+func TestFinalAnnouncementGetsAResponse(t *testing.T) {
 	a := newAccess(t)
 	if err := a.Prepare(); err != nil {
 		t.Fatal(err)
@@ -146,7 +145,7 @@ func TestTheLastWordIsAnswered(t *testing.T) {
 	defer end()
 	var address string
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		end() // heard, and not answered yet
+		end() // received, but not yet answered
 		for refused := false; !refused; {
 			conn, err := net.DialTimeout("tcp", address, time.Second)
 			if refused = err != nil; !refused {

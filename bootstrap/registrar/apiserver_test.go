@@ -24,7 +24,7 @@ type written struct {
 	activations int // that Vault had completed by then
 }
 
-// apiServer knows one pod. While it is away, it takes requests and never answers.
+// apiServer serves one pod. During an outage it accepts requests but never responds.
 type apiServer struct {
 	t   *testing.T
 	dir string // as Kubernetes mounts it
@@ -59,7 +59,7 @@ func (a *apiServer) config() kube.Config {
 	return kube.Config{TokenFile: filepath.Join(a.dir, "token"), Host: host, Port: port}
 }
 
-// direct has Vault speak to the API server itself.
+// direct makes Vault use the API server directly.
 func (r *rig) direct() {
 	r.T.Helper()
 	_, port, err := net.SplitHostPort(r.api.url)
@@ -102,7 +102,7 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"kind": "Pod", "apiVersion": "v1", "metadata": meta}) // the caller may be gone
 }
 
-// patch tests the version and sets labels, all that is asked of it.
+// patch supports only testing the version and setting labels.
 func (a *apiServer) patch(r *http.Request) int {
 	var ops []struct{ Op, Path, Value string }
 	if err := json.NewDecoder(r.Body).Decode(&ops); err != nil {

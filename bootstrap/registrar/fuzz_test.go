@@ -2,7 +2,7 @@ package registrar
 
 import "testing"
 
-// Whatever is asked, a pod gets no label but Vault's, and none with a value that it cannot have.
+// No patch can set a label other than Vault's, or an invalid value.
 func FuzzPatch(f *testing.F) {
 	f.Add([]byte(`[{"op":"replace","path":"/metadata/labels/vault-active","value":"true"}]`))
 	f.Add([]byte(`[{"op":"add","path":"/metadata/labels","value":{"vault-version":"1.21.1","vault-sealed":"false"}}]`))

@@ -18,48 +18,46 @@ const (
 	Version     = "vault-version"
 )
 
-// flushFor is how long a stop waits for the last labels to be carried, once
-// Vault has nothing more to say.
+// flushFor is how long shutdown waits for the labels to be published after Vault's final announcement.
 const flushFor = 2 * time.Second
 
-// Said is what Vault's registration said, as of one moment.
+// Said is a snapshot of Vault's announcements.
 type Said struct {
 	Labels map[string]string
-	Seq    uint64    // grows with everything that Vault says
-	At     time.Time // of the last word about vault-active
+	Seq    uint64    // incremented by each announcement
+	At     time.Time // time of the last announcement of vault-active
 }
 
 // On reports whether Vault announced that it becomes active.
 func (s Said) On() bool { return s.Labels[Active] == "true" }
 
-// Off reports whether Vault said that it is not active.
+// Off reports whether Vault announced that it is not active.
 func (s Said) Off() bool { return s.Labels[Active] == "false" }
 
-// Memory holds the labels that Vault wants for its pod. Of each label the last
-// value counts. All methods may be called from any goroutine, and none blocks
-// but Drain. A nil Memory is one that Vault never speaks to.
+// Memory holds the latest announced value of each label. It is safe for concurrent use, and only Drain blocks. A nil
+// Memory stands for a Vault that does not use the registrar.
 type Memory struct {
 	mu      sync.Mutex
-	said    Said
-	carried uint64 // the API server has all that was said up to here
+	state   Said
+	carried uint64 // announcements up to this number are published
 	due     bool   // Vault was unsealed, and has not announced yet that it seals
 	news    chan struct{}
 	changed chan struct{} // closed and replaced with each change of anything
 }
 
-// NewMemory makes one that has heard nothing yet.
+// NewMemory returns an empty Memory.
 func NewMemory() *Memory {
-	return &Memory{said: Said{Labels: map[string]string{}}, news: make(chan struct{}, 1), changed: make(chan struct{})}
+	return &Memory{state: Said{Labels: map[string]string{}}, news: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
-// Said gives the labels as they are now.
+// Said returns a copy of the current state.
 func (m *Memory) Said() Said {
 	if m == nil {
 		return Said{}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := m.said
+	s := m.state
 	s.Labels = maps.Clone(s.Labels)
 	return s
 }
@@ -73,7 +71,7 @@ func (m *Memory) InactiveSince() time.Time {
 	return time.Time{}
 }
 
-// News is sent to after Vault said something. It is nil for a nil Memory.
+// News returns a channel that is signaled after each announcement. It is nil for a nil Memory.
 func (m *Memory) News() <-chan struct{} {
 	if m == nil {
 		return nil
@@ -81,14 +79,14 @@ func (m *Memory) News() <-chan struct{} {
 	return m.news
 }
 
-// Announce takes labels that Vault sets.
+// Announce records labels that Vault sets.
 func (m *Memory) Announce(labels map[string]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.Copy(m.said.Labels, labels)
-	m.said.Seq++
+	maps.Copy(m.state.Labels, labels)
+	m.state.Seq++
 	if _, ok := labels[Active]; ok {
-		m.said.At = time.Now()
+		m.state.At = time.Now()
 	}
 	if sealed, ok := labels[Sealed]; ok {
 		m.due = sealed == "false"
@@ -96,26 +94,25 @@ func (m *Memory) Announce(labels map[string]string) {
 	m.change()
 	select {
 	case m.news <- struct{}{}:
-	default: // whoever listens will see this too
+	default: // a signal is already pending
 	}
 }
 
-// Learn takes what Vault's own health tells, provided that Vault has said
-// nothing since seq: what it was asked before that may be out of date. The label
-// vault-active is not learnt, it takes more evidence.
+// Learn records the labels implied by sys/health, unless an announcement after seq may have made them stale. It does
+// not set vault-active, which requires more evidence.
 func (m *Memory) Learn(seq uint64, h vault.Health) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.said.Seq != seq {
+	if m.state.Seq != seq {
 		return
 	}
 	m.due = m.due || !h.Sealed
-	maps.Copy(m.said.Labels, map[string]string{
+	maps.Copy(m.state.Labels, map[string]string{
 		Sealed: word(h.Sealed), Initialised: word(h.Initialised), PerfStandby: word(h.PerfStandby), Version: sanitize(h.Version)})
 	m.change()
 }
 
-// Carried tells that the API server has everything that was said up to seq.
+// Carried records that all announcements up to seq are published.
 func (m *Memory) Carried(seq uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -130,34 +127,32 @@ func (m *Memory) change() {
 	m.changed = make(chan struct{})
 }
 
-// Drain waits until a Vault that is being stopped has said its last word, which
-// is that it is sealed, and until that is carried or two seconds have passed;
-// at most until ctx ends. Its health tells so seconds earlier, while it still has
-// requests to end; a Vault that nobody listens to then repeats its last word until
-// it is killed.
+// Drain waits for a stopping Vault's final announcement that it is sealed, and then up to two seconds for it to be
+// published, or until ctx is done. sys/health is not sufficient: it reports sealed seconds earlier, while requests are
+// still finishing, and without a listener Vault would retry the announcement until it is killed.
 func (m *Memory) Drain(ctx context.Context) {
 	m.wait(ctx, func() bool { return !m.due })
 	ctx, cancel := context.WithTimeout(ctx, flushFor)
 	defer cancel()
-	m.wait(ctx, func() bool { return m.carried >= m.said.Seq })
+	m.wait(ctx, func() bool { return m.carried >= m.state.Seq })
 }
 
-// LastWordDue reports whether Drain would wait for a last word, for the next life of this
-// process to Resume with: it may be told to stop before it has learnt that Vault is unsealed.
+// LastWordDue reports whether Drain would wait for the final announcement. The next process passes it to Resume,
+// because it may be stopped before it learns that Vault is unsealed.
 func (m *Memory) LastWordDue() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.due
 }
 
-// Resume takes what an earlier life of this process knew; see LastWordDue.
+// Resume restores the state of a previous process; see LastWordDue.
 func (m *Memory) Resume(due bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.due = due
 }
 
-// wait waits until ok, which is called with the lock.
+// wait blocks until ok returns true. It calls ok with the lock held.
 func (m *Memory) wait(ctx context.Context, ok func() bool) {
 	for {
 		m.mu.Lock()

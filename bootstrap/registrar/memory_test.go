@@ -21,7 +21,7 @@ func TestLastValueCounts(t *testing.T) {
 	select {
 	case <-m.News():
 	default:
-		t.Error("nobody was told")
+		t.Error("News was not signaled")
 	}
 	s.Labels[Sealed] = "scribbled"
 	if m.Said().Labels[Sealed] != "false" {
@@ -42,7 +42,7 @@ func TestInactiveSince(t *testing.T) {
 	}
 }
 
-// What Vault said while it was being asked is newer than its answer.
+// An announcement made during a health query is newer than the response.
 func TestLearn(t *testing.T) {
 	m := NewMemory()
 	m.Learn(0, vault.Health{Initialised: true, Sealed: true, Active: true, Version: "1.21.1+ent"})
@@ -56,7 +56,7 @@ func TestLearn(t *testing.T) {
 	m.Announce(map[string]string{Sealed: "false"})
 	m.Learn(0, vault.Health{Sealed: true})
 	if m.Said().Labels[Sealed] != "false" {
-		t.Error("an old answer replaced what Vault said since")
+		t.Error("an old response replaced a newer announcement")
 	}
 }
 
@@ -110,8 +110,8 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// A process that sheds its memory may be told to stop before it has learnt anything anew.
-func TestDrainWaitsForAVaultThatWasUnsealedInAnEarlierLife(t *testing.T) {
+// A re-executed process may be stopped before it has queried Vault.
+func TestDrainWaitsAfterResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, next := NewMemory(), NewMemory()
 		first.Learn(0, vault.Health{Initialised: true})
@@ -124,7 +124,7 @@ func TestDrainWaitsForAVaultThatWasUnsealedInAnEarlierLife(t *testing.T) {
 		}()
 		next.Drain(t.Context())
 		if got := time.Since(began); got != time.Second {
-			t.Errorf("waited %s, want until Vault has said that it seals", got)
+			t.Errorf("waited %s, want until Vault announces that it seals", got)
 		}
 	})
 }

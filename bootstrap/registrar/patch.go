@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Where a patch may write: one label, or all at once.
+// JSON patch paths for all labels and for one label.
 const (
 	allLabels = "/metadata/labels"
 	oneLabel  = allLabels + "/"
@@ -22,7 +22,7 @@ type operation struct {
 	Value json.RawMessage `json:"value"`
 }
 
-// labels reads a patch. It is taken as a whole or not at all.
+// labels parses a patch. It rejects the entire patch if any operation is invalid.
 func (s *Server) labels(body []byte) (map[string]string, failure) {
 	var ops []operation
 	if err := json.Unmarshal(body, &ops); err != nil {
@@ -54,7 +54,7 @@ func (s *Server) labels(body []byte) (map[string]string, failure) {
 	return labels, failure{}
 }
 
-// labels of one operation; none if it is about anything else.
+// labels returns the labels that op sets, or nil if it targets another path.
 func (op operation) labels() (map[string]string, error) {
 	if op.Path == allLabels {
 		set := map[string]string{}
@@ -76,7 +76,7 @@ func (op operation) labels() (map[string]string, error) {
 
 var (
 	boolean = regexp.MustCompile(`^(true|false)$`)
-	// values that each label may have; a version as Kubernetes allows it.
+	// values holds the valid values of each label. Any valid Kubernetes label value is a valid version.
 	values = map[string]*regexp.Regexp{
 		Active: boolean, Sealed: boolean, Initialised: boolean, PerfStandby: boolean,
 		Version: regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$`),

@@ -26,12 +26,12 @@ import (
 
 const (
 	podName = "vault-0"
-	pace    = 5 * time.Millisecond // of looking
+	pace    = 5 * time.Millisecond // polling interval
 )
 
 var must = realvault.Must
 
-// rig is one real Vault, the registrar and the fence beside it, and an API server.
+// rig is a real Vault with its registrar and fence, and an API server.
 type rig struct {
 	*realvault.Ground
 	vault         *realvault.Vault
@@ -63,14 +63,13 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// access is what Vault knows the registrar by, of every life of the sidecar.
+// access is the same for every run of the sidecar.
 func (r *rig) access() registrar.Access {
 	return registrar.Access{Dir: r.Path("access"), Pair: r.Path("registrar.pem")}
 }
 
-// inContainer puts the CA and the token where Vault's registration looks, at a
-// fixed path, in a mount namespace of its own. Exit code 77 means that this
-// machine does not let us.
+// inContainer puts the CA and the token at registration's fixed path, in a private mount namespace. Exit code 77 means
+// that this machine does not permit the mount.
 const inContainer = `set -e
 mount -t tmpfs none /var/run || exit 77
 at=/var/run/secrets/kubernetes.io/serviceaccount
@@ -97,7 +96,7 @@ func (r *rig) startVault() {
 	}
 }
 
-// stopVault stops it as the kubelet does, and tells how long that took.
+// stopVault stops Vault as the kubelet does, and returns how long that took.
 func (r *rig) stopVault() time.Duration {
 	r.T.Helper()
 	began := time.Now()
@@ -109,7 +108,7 @@ func (r *rig) stopVault() time.Duration {
 	return time.Since(began)
 }
 
-// startSidecar starts the parts of it that labels need.
+// startSidecar starts the registrar and the fence.
 func (r *rig) startSidecar() {
 	r.T.Helper()
 	log := slog.New(slog.NewTextHandler(&r.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -141,8 +140,7 @@ func (r *rig) stopSidecar() {
 	}
 }
 
-// asking bounds one question: a Vault that has not started takes connections and
-// leaves them alone.
+// asking bounds one request, because a starting Vault accepts connections without responding.
 func (r *rig) asking() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(r.T.Context()), time.Second)
 }
@@ -173,7 +171,7 @@ func (r *rig) await(what string, within time.Duration, ok func() bool) {
 	ctx, cancel := context.WithTimeout(r.T.Context(), within)
 	defer cancel()
 	if !eventually(ctx, ok) {
-		r.T.Fatalf("not within %s: %s; labels %v, said %+v", within, what, r.api.labels(), r.memory.Said())
+		r.T.Fatalf("not within %s: %s; labels %v, announced %+v", within, what, r.api.labels(), r.memory.Said())
 	}
 }
 

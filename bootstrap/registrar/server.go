@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// bodyLimit in bytes; Vault's longest patch has a few hundred.
+// bodyLimit is the maximum request size in bytes. Vault's largest patch has a few hundred.
 const bodyLimit = 64 << 10
 
 // Server answers the two calls of Vault's registration.
@@ -34,8 +34,7 @@ func CheckAddress(address string) error {
 	return nil
 }
 
-// ServeHTTP implements http.Handler. It never waits for anything but the
-// caller.
+// ServeHTTP implements http.Handler. It blocks only on the client.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	namespace, pod, isPod := podPath(r.URL.Path)
 	switch {
@@ -54,7 +53,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// podPath takes /api/v1/namespaces/N/pods/P apart.
+// podPath parses /api/v1/namespaces/N/pods/P.
 func podPath(path string) (namespace, pod string, ok bool) {
 	part := strings.Split(path, "/")
 	if len(part) != 7 || part[0] != "" || part[1] != "api" || part[2] != "v1" || part[3] != "namespaces" || part[5] != "pods" || part[4] == "" || part[6] == "" {
@@ -68,8 +67,8 @@ func local(remote string) bool {
 	return err == nil && a.Addr().Unmap().IsLoopback()
 }
 
-// answer shows the pod as Vault wants it to be. Labels are never absent, so that
-// Vault sets one by one.
+// answer responds with the pod and its announced labels. The labels field is always present, so that Vault sets them
+// individually.
 func (s *Server) answer(w http.ResponseWriter) {
 	send(w, http.StatusOK, map[string]any{"kind": "Pod", "apiVersion": "v1",
 		"metadata": map[string]any{"name": s.Pod, "namespace": s.Namespace, "labels": s.Memory.Said().Labels}})
@@ -100,7 +99,7 @@ func (s *Server) forbidden(why string) failure {
 	return failure{http.StatusForbidden, "Forbidden", fmt.Sprintf("pods %q is forbidden: %s", s.Pod, why)}
 }
 
-// failure is an answer other than success.
+// failure is an error response.
 type failure struct {
 	code            int
 	reason, message string

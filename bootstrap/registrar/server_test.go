@@ -16,7 +16,7 @@ func newServer() *Server {
 	return &Server{Namespace: "vault", Pod: "vault-0", Memory: NewMemory(), Log: slog.New(slog.DiscardHandler)}
 }
 
-// ask asks as Vault does.
+// ask sends a request as Vault does.
 func ask(s *Server, method, path, body string, change func(*http.Request)) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.RemoteAddr = "127.0.0.1:40000"
@@ -43,7 +43,7 @@ func TestVaultsPatches(t *testing.T) {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
 		if got := s.Memory.Said(); !maps.Equal(got.Labels, want) || got.Seq != 1 {
-			t.Errorf("%s: %+v; want %v, said once", name, got, want)
+			t.Errorf("%s: %+v; want %v, announced once", name, got, want)
 		}
 		var pod struct {
 			Kind     string
@@ -60,8 +60,7 @@ func TestVaultsPatches(t *testing.T) {
 	}
 }
 
-// Before anything is known there are labels all the same, so that Vault sets
-// them one by one.
+// The labels field is present from the start, so that Vault sets labels individually.
 func TestLabelsAreNeverAbsent(t *testing.T) {
 	if w := ask(newServer(), http.MethodGet, ownPod, "", nil); !strings.Contains(w.Body.String(), `"labels":{}`) {
 		t.Errorf("%s", w.Body)

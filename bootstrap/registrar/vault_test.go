@@ -20,8 +20,7 @@ var (
 	asStandby = map[string]string{registrar.Active: "false", registrar.Sealed: "false"}
 )
 
-// TestVault takes a real Vault through what its registration does, with an API
-// server that comes and goes.
+// TestVault exercises a real Vault's registration with an intermittently available API server.
 func TestVault(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -80,7 +79,7 @@ func TestVault(t *testing.T) {
 		r.startSidecar()
 		r.await("labels derived from Vault itself", settles, func() bool { return r.api.has(asActive) && r.api.labels()[registrar.Version] != "0" })
 		if n := r.memory.Said().Seq; n != 0 {
-			t.Errorf("Vault said %d things; the test proves nothing", n)
+			t.Errorf("Vault made %d announcements; the test proves nothing", n)
 		}
 	})
 	t.Run("stopped and started without the API server", func(t *testing.T) {
@@ -103,8 +102,7 @@ func TestVault(t *testing.T) {
 	})
 }
 
-// TestVaultWithoutRegistrar shows what the registrar is for: the same API server,
-// asked by Vault itself, keeps Vault from starting.
+// Without the registrar, the same unresponsive API server keeps Vault from starting.
 func TestVaultWithoutRegistrar(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -115,7 +113,7 @@ func TestVaultWithoutRegistrar(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	if eventually(ctx, r.answers) {
-		t.Error("Vault answers though its API server does not: the tests beside this one prove nothing")
+		t.Error("Vault responds although its API server does not, so TestVault proves nothing")
 	}
 }
 
