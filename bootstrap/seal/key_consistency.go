@@ -9,11 +9,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 )
 
-// maxSets bounds the search for shares that belong together: all sets of six out of twelve, and
-// less than a second for the largest seals. Five shares of which three are needed make ten.
+// maxSets bounds the search for consistent keys. It covers all sets of six out of twelve, and takes less than a second
+// for the largest seals. Three out of five makes ten sets.
 const maxSets = 1000
 
-// point is a share as Vault understands it.
+// point is a decoded Shamir share.
 type point struct {
 	x byte
 	y []byte
@@ -35,9 +35,8 @@ func parse(share []byte) (p point, ok bool) {
 	return point{x: raw[n-1], y: raw[:n-1]}, true
 }
 
-// agreeing returns the numbers of shares that belong to one key, in rising order: t of them and at
-// least one more that confirms them. This can be found out without Vault. It returns nil if no
-// shares agree, or if there are too many sets to try.
+// agreeing returns the sorted indexes of the shares that belong to one key: t shares and at least one more that
+// confirms them. It does not need Vault. It returns nil if no shares agree within maxSets attempts.
 func agreeing(shares map[int][]byte, t int) []int {
 	var numbers []int
 	points := map[int]point{}

@@ -11,31 +11,28 @@ import (
 )
 
 const (
-	// lookEvery is how often custody is asked for one share while it has too few, or has had
-	// enough of our calls. Three pods that are sealed for days then make fewer than 60 calls a
-	// minute, and open within seconds once the shares can be read.
+	// lookEvery is the interval for polling one unseal key while too few are readable or the quota is exhausted.
+	// Three sealed pods then make fewer than 60 calls a minute, and still unseal within seconds of a fix.
 	lookEvery = 4 * time.Second
-	// olderEvery is how many such looks there are to one at all versions of a share, for an
-	// admin may enable another version than the newest. A prime number, so that it is each
-	// share's turn.
+	// olderEvery makes every nth poll check all versions of a key, because an administrator may enable an older one.
+	// It is prime so that each key gets a turn.
 	olderEvery = 11
 )
 
-// Peeker is a Source that can tell for the price of one call whether the newest version of a
-// secret can be read.
+// Peeker is a Source that can check with one call whether a secret's newest version is readable.
 type Peeker interface {
 	Readable(ctx context.Context, id string) error
 }
 
-// shortage is the outcome of the last attempt to get all shares, if they were too few.
+// shortage records that the last attempt fetched too few unseal keys.
 type shortage struct {
-	err   error    // what the last attempt at all shares ended with
-	ids   []string // the secrets that it did not get
+	err   error    // the error of that attempt
+	ids   []string // the secrets that it could not read
 	looks int
-	next  time.Time // when the next look is due
+	next  time.Time // time of the next poll
 }
 
-// note remembers a shortage. Other failures are tried again at once.
+// note records a shortage. Other failures are retried immediately.
 func (o *Opener) note(err error, failed map[int]error, now time.Time) {
 	o.short = nil
 	var few *TooFewError
@@ -49,9 +46,8 @@ func (o *Opener) note(err error, failed map[int]error, now time.Time) {
 	o.short = s
 }
 
-// lastShortage returns the error of the last attempt to get all shares, as long as another attempt
-// would only waste calls: it asks for one share every few seconds, and returns nil once that can be
-// read.
+// lastShortage returns the recorded error while a full retry would only waste calls. It polls one key every few
+// seconds, and returns nil once that key is readable.
 func (o *Opener) lastShortage(ctx context.Context, now time.Time) error {
 	s := o.short
 	if s == nil {
@@ -72,7 +68,7 @@ func (o *Opener) lastShortage(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// readable asks for one share: its newest version, or all.
+// readable checks the newest version of a key, or all versions.
 func (o *Opener) readable(ctx context.Context, id string, all bool) error {
 	if p, ok := o.Shares.(Peeker); ok && !all {
 		return p.Readable(ctx, id)

@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// counted is custody with a price: one call for a peek, three for a share with its versions.
+// counted counts key store calls: one for Readable, three for Get.
 type counted struct {
 	*source
 	calls int
@@ -27,8 +27,8 @@ func (c *counted) Readable(ctx context.Context, id string) error {
 	return err
 }
 
-// patient is an opener whose custody fails in a way for all shares.
-func patient(kind error) (*Opener, *counted) {
+// failingOpener returns an Opener whose key store fails with kind for every key.
+func failingOpener(kind error) (*Opener, *counted) {
 	c := &counted{source: &source{fails: map[int]error{}}}
 	for i := range 5 {
 		c.fails[i] = kind
@@ -36,7 +36,7 @@ func patient(kind error) (*Opener, *counted) {
 	return &Opener{Vault: newDoor(), Shares: lockedCount{make(chan struct{}, 1), c}, N: 5}, c
 }
 
-// lockedCount makes counted fit for concurrent use.
+// lockedCount makes counted safe for concurrent use.
 type lockedCount struct {
 	lock chan struct{}
 	*counted
@@ -48,11 +48,11 @@ func (l lockedCount) Get(ctx context.Context, id string) ([]byte, error) {
 	return l.counted.Get(ctx, id)
 }
 
-// For an hour, custody is asked for less than a pod's third of 60 calls a minute, and the reason
-// stays the same; then Vault opens at the next look.
+// For an hour, one pod makes fewer than 20 calls a minute and reports the same error. After a fix, the next poll
+// unseals Vault.
 func TestFewCallsWhileSharesAreMissing(t *testing.T) {
 	for _, kind := range []error{custody.ErrNotFound, custody.ErrQuota} {
-		o, c := patient(kind)
+		o, c := failingOpener(kind)
 		now := time.Now()
 		_, first := o.Open(t.Context(), 3, vault.Seal{}, now)
 		if !errors.Is(first, kind) {
@@ -77,9 +77,9 @@ func TestFewCallsWhileSharesAreMissing(t *testing.T) {
 	}
 }
 
-// An admin may enable an older version instead of the newest, which a look at the newest misses.
+// An administrator may enable an older version, which polling only the newest would miss.
 func TestOlderVersionsAreLookedAtToo(t *testing.T) {
-	o, c := patient(custody.ErrNotFound)
+	o, c := failingOpener(custody.ErrNotFound)
 	now := time.Now()
 	if _, err := o.Open(t.Context(), 3, vault.Seal{}, now); err == nil {
 		t.Fatal("no error without shares")
@@ -94,14 +94,14 @@ func TestOlderVersionsAreLookedAtToo(t *testing.T) {
 	t.Errorf("still sealed after %d looks", olderEvery)
 }
 
-// older is a custody of which older versions alone can be read.
+// older is a key store in which only older versions are readable.
 type older struct{ *counted }
 
 func (older) Get(_ context.Context, id string) ([]byte, error) { return []byte(id), nil }
 
-// What is asked for ahead of a Vault that starts, and custody's quota, do not hold each other up.
+// A failed prefetch does not delay the unseal that follows.
 func TestSharesThatCameLaterAreFetchedAtOnce(t *testing.T) {
-	o, c := patient(custody.ErrNotFound)
+	o, c := failingOpener(custody.ErrNotFound)
 	now := time.Now()
 	if o.Fetch(t.Context(), 3, now) == nil {
 		t.Fatal("no error without shares")
@@ -112,8 +112,8 @@ func TestSharesThatCameLaterAreFetchedAtOnce(t *testing.T) {
 	}
 }
 
-// Enough shares that are gone for certain are too few, whatever is with the others.
-func TestTooFewWhileCustodyFlaps(t *testing.T) {
+// If enough keys are certainly missing, the error is TooFewError, whatever the other keys' errors are.
+func TestTooFewWhileKeyStoreFlaps(t *testing.T) {
 	_, _, err := open(t, newDoor(), &source{fails: map[int]error{0: custody.ErrNotFound, 1: custody.ErrNotFound, 2: custody.ErrNotFound, 3: custody.ErrUnavailable, 4: custody.ErrUnavailable}}, vault.Seal{})
 	var few *TooFewError
 	if !errors.As(err, &few) || len(few.Missing) != 3 {

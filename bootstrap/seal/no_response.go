@@ -12,26 +12,25 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 )
 
-// SilentError: Vault took the last share of a set and did not answer. One that joins a raft
-// cluster does so until it has joined. With wrong shares it never can: it then hangs, and no set
-// of shares helps before it was restarted.
+// SilentError means that Vault did not respond to the last key of a set. A Vault that is joining a Raft cluster
+// responds only once it has joined. With wrong keys it hangs, and no other set helps until it is restarted.
 type SilentError struct {
 	Verdict Verdict
-	Foreign []string // the secrets of shares that do not belong with the others; for Hangs
-	Err     error    // how the submission ended
+	Foreign []string // secrets with inconsistent keys; set for Hangs
+	Err     error    // the submission's error
 }
 
-// Verdict is what the shares in custody tell about a Vault that took them and is silent.
+// Verdict is the diagnosis of an unresponsive Vault, based on the keys in the key store.
 type Verdict string
 
 // The verdicts.
 const (
-	Slow   Verdict = "slow"   // a further share confirms those that it took, which it gets again
-	Hangs  Verdict = "hangs"  // they do not belong together
-	Unsure Verdict = "silent" // no further share could be had
+	Slow   Verdict = "slow"   // an additional key confirms the submitted keys, which are submitted again
+	Hangs  Verdict = "hangs"  // the submitted keys are inconsistent
+	Unsure Verdict = "silent" // no additional key is available
 )
 
-// Error tells what Vault is waiting for.
+// Error describes what Vault is waiting for.
 func (e *SilentError) Error() string {
 	const took = "Vault received all unseal keys but has not responded"
 	switch e.Verdict {
@@ -43,20 +42,19 @@ func (e *SilentError) Error() string {
 	return took + fmt.Sprintf(" (%v). Without an additional unseal key from the key store, the sidecar cannot determine whether Vault is slow to join its Raft cluster or is hung on a wrong key. After Vault restarts, the sidecar submits different keys if there are any", e.Err)
 }
 
-// Unwrap gives the error that the submission ended with.
+// Unwrap returns the submission's error.
 func (e *SilentError) Unwrap() error { return e.Err }
 
-// unanswered reports whether the last share of a set went to Vault and brought no answer about
-// the set. That is so too if Vault was killed meanwhile, or says that it failed itself.
+// unanswered reports whether the last key of a set reached Vault without producing a result for the set. That includes
+// a killed Vault and an internal error.
 func unanswered(ctx context.Context, err error) bool {
 	var op *net.OpError
 	reached := !errors.As(err, &op) || op.Op != "dial"
 	return err != nil && ctx.Err() == nil && reached && !vault.Invalid(err)
 }
 
-// judge finds out whether the shares that Vault took are right, with those that it was not
-// given, and chooses the set for the next attempt.
-func (o *Opener) judge(ctx context.Context, t int, submission error) error {
+// diagnose checks the submitted keys against the remaining ones, and chooses the set for the next attempt.
+func (o *Opener) diagnose(ctx context.Context, t int, submission error) error {
 	took := o.numbers()
 	others := slices.DeleteFunc(upTo(o.N), func(i int) bool { return slices.Contains(took, i) })
 	o.fetch(ctx, others, map[int]error{})
@@ -71,7 +69,7 @@ func (o *Opener) judge(ctx context.Context, t int, submission error) error {
 		for _, i := range foreign {
 			e.Foreign = append(e.Foreign, o.Shares.Share(i))
 		}
-	case len(foreign) >= t: // and they may be those of this Vault
+	case len(foreign) >= t: // the other keys may be the ones for this Vault
 		ceremony.NextSet(o.set, o.N)
 	default:
 		e.Verdict = Slow
@@ -79,7 +77,7 @@ func (o *Opener) judge(ctx context.Context, t int, submission error) error {
 	return e
 }
 
-// numbers are those of the shares in memory, in rising order.
+// numbers returns the sorted indexes of the keys in memory.
 func (o *Opener) numbers() (all []int) {
 	for i := range o.N {
 		if _, ok := o.held[i]; ok {

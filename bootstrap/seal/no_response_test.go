@@ -12,8 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// joining is a Vault that joins a raft cluster: it answers the last share once it has joined,
-// which it never can with a wrong one, and not while no pod is active.
+// joining is a Vault that is joining a Raft cluster. It responds to the last key only once it has joined, which
+// requires correct keys and an active pod.
 type joining struct {
 	*door
 	leaderless bool
@@ -29,7 +29,7 @@ func (j *joining) Submit(ctx context.Context, share []byte) (vault.Seal, error) 
 	return s, err
 }
 
-// memory is a custody that holds what it is given.
+// memory is an in-memory key store.
 type memory map[int][]byte
 
 func (memory) Share(i int) string { return fmt.Sprintf("share-%d", i) }
@@ -51,8 +51,7 @@ func newJoining(shares memory) *joining {
 	return d
 }
 
-// One wrong share is found out with the shares that were not submitted, whichever it is, so that
-// Vault hangs once.
+// The unsubmitted keys identify any single wrong key, so Vault hangs only once.
 func TestOpenAroundAWrongShareWhileJoining(t *testing.T) {
 	for wrong := range 5 {
 		shares := memory(split(5, 3))

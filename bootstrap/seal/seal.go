@@ -1,6 +1,5 @@
-// Package seal opens a sealed Vault with shares from custody. Shares are in
-// memory from shortly before Vault can take them until it has, and are then
-// overwritten.
+// Package seal unseals a Vault with keys from the key store. The keys are in memory only from shortly before they are
+// needed until Vault has accepted them, and are then overwritten.
 // Not intended for use outside vaultproof.
 package seal
 
@@ -19,13 +18,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// HoldFor is how long fetched shares are kept for a Vault that does not come
-// up; after that they are fetched again when it answers.
+// HoldFor is how long prefetched keys are kept for a Vault that does not start. They are then fetched again when it
+// responds.
 const HoldFor = 30 * time.Second
 
-// attempts is how often a disturbed submission is begun again in one go. A
-// third party that posts shares of its own needs to hit a window of some
-// milliseconds that many times in a row.
+// attempts is how often Open tries a submission that another client disturbs. That client would have to hit a window
+// of a few milliseconds this many times in a row.
 const attempts = 5
 
 // Door is the part of Vault's client that unsealing needs.
@@ -34,16 +32,16 @@ type Door interface {
 	Submit(ctx context.Context, share []byte) (vault.Seal, error)
 }
 
-// Source gives the shares: keys.Ring.
+// Source provides the unseal keys. *keys.Ring implements it.
 type Source interface {
 	Share(i int) string
 	Get(ctx context.Context, id string) ([]byte, error)
 }
 
-// TooFewError: custody has not enough readable shares.
+// TooFewError means that the key store has too few readable unseal keys.
 type TooFewError struct {
 	Missing []string // secret names, in order of the shares
-	Causes  error    // what custody said
+	Causes  error    // the key store's error
 }
 
 // Error names the secrets that are missing.
@@ -51,26 +49,26 @@ func (e *TooFewError) Error() string {
 	return fmt.Sprintf("too few unseal keys in the key store, no readable version of %s: %v", strings.Join(e.Missing, ", "), e.Causes)
 }
 
-// Unwrap gives custody's errors.
+// Unwrap returns the key store's error.
 func (e *TooFewError) Unwrap() error { return e.Causes }
 
-// ErrWrong: Vault took a full set of shares, undisturbed, and stayed closed.
+// ErrWrong means that Vault received a full, undisturbed set of keys and stayed sealed.
 var ErrWrong = errors.New("the unseal keys in the key store do not match this Vault")
 
-// ErrDisturbed: somebody else posts shares to this Vault at the same time.
+// ErrDisturbed means that another client is submitting unseal keys concurrently.
 var ErrDisturbed = errors.New("another client is submitting unseal keys to this Vault, which disrupted the unseal; retrying")
 
 // Opener unseals one Vault.
 type Opener struct {
 	Vault  Door
 	Shares Source
-	N      int // shares in custody
+	N      int // number of unseal keys in the key store
 
 	mu      sync.Mutex
 	held    map[int][]byte // share number to share
 	fetched time.Time
-	set     []int     // shares to be tried, in rising order; moves on when they were wrong
-	short   *shortage // nil unless the last attempt at all shares got too few
+	set     []int     // sorted indexes of the keys to try; advances after a wrong set
+	short   *shortage // nil unless the last attempt fetched too few keys
 }
 
 // Warm reports whether shares are in memory, and drops them if they are too old.
@@ -83,7 +81,7 @@ func (o *Opener) Warm(now time.Time) bool {
 	return len(o.held) > 0
 }
 
-// Wipe overwrites the shares in memory, and forgets that custody had too few.
+// Wipe overwrites the keys in memory and clears any recorded shortage.
 func (o *Opener) Wipe() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -98,9 +96,8 @@ func (o *Opener) wipe() {
 	o.held = nil
 }
 
-// Fetch gets t shares from custody, all at once, and others in place of those
-// that cannot be had. It fails with TooFewError if fewer are left, or with
-// custody's error if that is what keeps it from knowing.
+// Fetch fetches t keys concurrently, substituting others for unreadable ones. It returns a TooFewError if fewer than t
+// remain, or the key store's error if that cannot be determined.
 func (o *Opener) Fetch(ctx context.Context, t int, now time.Time) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -108,7 +105,7 @@ func (o *Opener) Fetch(ctx context.Context, t int, now time.Time) error {
 	return err
 }
 
-// get is Fetch, and also returns why each share could not be had.
+// get is like Fetch, and also returns the error for each key that failed.
 func (o *Opener) get(ctx context.Context, t int, now time.Time) (failed map[int]error, err error) {
 	if len(o.held) >= t {
 		return nil, nil
@@ -131,8 +128,7 @@ func (o *Opener) get(ctx context.Context, t int, now time.Time) (failed map[int]
 	return failed, shortOf(o.Shares, o.N, t, failed)
 }
 
-// exhausted reports whether custody's quota is used up, so that asking for other shares is of no
-// use.
+// exhausted reports whether the key store's quota is used up, so that requesting other keys is pointless.
 func exhausted(failed map[int]error) bool {
 	for _, err := range failed {
 		if errors.Is(err, custody.ErrQuota) {
@@ -142,7 +138,7 @@ func exhausted(failed map[int]error) bool {
 	return false
 }
 
-// wanted are the numbers of all shares: those to be tried, then what may stand in for them.
+// wanted returns the indexes of all keys: the current set, then the substitutes.
 func (o *Opener) wanted(t int) []int {
 	if len(o.set) != t {
 		o.set = upTo(t)
@@ -150,7 +146,7 @@ func (o *Opener) wanted(t int) []int {
 	return append(slices.Clone(o.set), slices.DeleteFunc(upTo(o.N), func(i int) bool { return slices.Contains(o.set, i) })...)
 }
 
-// fetch gets the shares of these numbers.
+// fetch fetches the keys with the given indexes.
 func (o *Opener) fetch(ctx context.Context, numbers []int, failed map[int]error) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -169,9 +165,8 @@ func (o *Opener) fetch(ctx context.Context, numbers []int, failed map[int]error)
 	wg.Wait()
 }
 
-// shortOf returns a TooFewError if shares are gone or unreadable. If custody did not answer, or
-// denied access, it returns custody's error instead, because nothing is known of those shares;
-// unless the others that are gone are too many in any case.
+// shortOf returns a TooFewError if keys are missing or corrupt. If the key store was unavailable or denied access,
+// those keys' state is unknown and it returns that error instead, unless too many other keys are missing anyway.
 func shortOf(src Source, n, t int, failed map[int]error) error {
 	e := &TooFewError{}
 	var unknown error
@@ -193,13 +188,10 @@ func shortOf(src Source, n, t int, failed map[int]error) error {
 	return e
 }
 
-// Open submits t shares and overwrites them. opened is false, without an
-// error, if Vault took all of them but needs to fetch its data from the active
-// pod first; if it does not say even that, the error is a SilentError. at is what
-// Vault said last of its seal.
+// Open submits t keys and overwrites them. at is Vault's last seal status. Open returns false and no error if Vault
+// accepted the keys but must first replicate from the active pod, and a SilentError if Vault does not respond.
 //
-// After custody had too few shares, or no quota left, Open asks for a single one
-// every few seconds, and goes by the last answer meanwhile.
+// After a shortage of keys or quota, Open polls a single key every few seconds and returns the last error meanwhile.
 func (o *Opener) Open(ctx context.Context, t int, at vault.Seal, now time.Time) (opened bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -229,14 +221,13 @@ func (o *Opener) Open(ctx context.Context, t int, at vault.Seal, now time.Time) 
 	case errors.Is(err, ErrWrong):
 		ceremony.NextSet(o.set, o.N)
 	case errors.As(err, &silent):
-		err = o.judge(ctx, t, silent.Err)
+		err = o.diagnose(ctx, t, silent.Err)
 	}
 	return opened, err
 }
 
-// submit goes through one attempt. Vault counts the shares of everybody, so
-// after ours the count and the attempt's nonce must be what ours alone make
-// them; otherwise somebody interfered.
+// submit makes one unseal attempt. Vault counts keys from all clients, so an unexpected progress count or nonce means
+// that another client interfered.
 func (o *Opener) submit(ctx context.Context, shares [][]byte, reset bool) (opened bool, err error) {
 	if reset {
 		if _, err := o.Vault.ResetUnseal(ctx); err != nil {
@@ -251,7 +242,7 @@ func (o *Opener) submit(ctx context.Context, shares [][]byte, reset bool) (opene
 		case err != nil && (last && vault.Invalid(err) || vault.NoShare(err)):
 			return false, fmt.Errorf("%w (%w)", ErrWrong, err)
 		case err != nil && vault.Invalid(err):
-			return false, ErrDisturbed // too early for an attempt to be complete by ours alone
+			return false, ErrDisturbed // our keys cannot have completed an attempt yet
 		case last && unanswered(ctx, err):
 			return false, &SilentError{Err: err}
 		case err != nil:

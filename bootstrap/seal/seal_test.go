@@ -24,7 +24,7 @@ type door struct {
 	parts     []string
 	attempt   int
 	resets    int
-	before    func(d *door) // a third party's moment, before each submission
+	before    func(d *door) // runs before each submission, to simulate another client
 	joins     bool          // a full set starts a raft join instead of opening
 }
 
@@ -69,14 +69,14 @@ func (d *door) seal(sealed bool) vault.Seal {
 	return vault.Seal{Initialised: true, Sealed: sealed, Threshold: d.threshold, Progress: len(d.parts), Nonce: fmt.Sprint(d.attempt)}
 }
 
-// source is custody with five shares, some of which fail.
+// source is a key store with five keys, some of which fail.
 type source struct {
 	fails map[int]error
 	bad   map[int]bool
 	paste map[int]bool // holds badPaste
 }
 
-// badPaste is no share at all.
+// badPaste is not a valid unseal key.
 const badPaste = "a bad paste"
 
 func (s *source) Share(i int) string { return fmt.Sprintf("share-%d", i) }
@@ -138,8 +138,8 @@ func TestOpenWithTwoSharesGone(t *testing.T) {
 	}
 }
 
-// TestOpenBesideABadPaste: Vault refuses it before it has a whole set, which is nobody else's doing.
-func TestOpenBesideABadPaste(t *testing.T) {
+// Vault rejects a malformed key before the set is complete. That must not be mistaken for interference.
+func TestOpenWithAMalformedKey(t *testing.T) {
 	for at := range 5 {
 		o := &Opener{Vault: newDoor(), Shares: lockedSource{make(chan struct{}, 1), &source{paste: map[int]bool{at: true}}}, N: 5}
 		opened := false
@@ -163,7 +163,7 @@ func TestOpenTooFew(t *testing.T) {
 	}
 }
 
-// More shares than are looked for cannot be had: that is a mistake in the configuration.
+// A threshold above the configured number of keys is a configuration error.
 func TestOpenMoreThanConfigured(t *testing.T) {
 	o := &Opener{Vault: newDoor(), Shares: &source{}, N: 2}
 	var few *TooFewError
@@ -172,8 +172,8 @@ func TestOpenMoreThanConfigured(t *testing.T) {
 	}
 }
 
-// A custody that does not answer, or denies, says nothing about the shares.
-func TestOpenCustodyOutOfReach(t *testing.T) {
+// An unavailable or denying key store does not imply that keys are missing.
+func TestOpenKeyStoreUnreachable(t *testing.T) {
 	for _, kind := range []error{custody.ErrUnavailable, custody.ErrDenied} {
 		fails := map[int]error{}
 		for i := range 5 {
@@ -219,11 +219,11 @@ func TestOpenAgainstFlood(t *testing.T) {
 	d.before = func(d *door) { n++; _, _ = d.post(fmt.Sprintf("bogus-%d", n)) }
 	_, _, err := open(t, d, &source{}, vault.Seal{})
 	if !errors.Is(err, ErrDisturbed) {
-		t.Errorf("error %v; want one that tells of the other party", err)
+		t.Errorf("error %v; want ErrDisturbed", err)
 	}
 }
 
-// One share in custody belongs to another Vault: found by trying others.
+// One key belongs to another Vault. Trying other sets avoids it.
 func TestOpenAroundOneWrongShare(t *testing.T) {
 	d, s := newDoor(), &source{bad: map[int]bool{1: true}}
 	opened, o, err := open(t, d, s, vault.Seal{})
@@ -254,7 +254,7 @@ func TestOpenAroundTwoWrongShares(t *testing.T) {
 	}
 }
 
-func TestAnother(t *testing.T) {
+func TestNextSetVisitsEverySet(t *testing.T) {
 	for _, c := range []struct{ size, of, want int }{{3, 5, 10}, {1, 1, 1}, {5, 5, 1}, {2, 3, 3}, {4, 7, 35}} {
 		set, seen := upTo(c.size), map[string]bool{}
 		for !seen[fmt.Sprint(set)] {
@@ -288,7 +288,7 @@ func TestSharesAreDroppedInTime(t *testing.T) {
 	}
 }
 
-// lockedSource makes a source fit for concurrent use.
+// lockedSource makes a source safe for concurrent use.
 type lockedSource struct {
 	lock chan struct{}
 	*source
