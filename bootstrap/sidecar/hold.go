@@ -10,50 +10,47 @@ import (
 )
 
 const (
-	// holdEvery is how often a closed Vault's pod is looked at for a hold.
+	// holdEvery is how often the hold annotation is polled while Vault is not unsealed.
 	holdEvery = time.Second
-	// holdIdle is the same for an open Vault, only so that the last known value
-	// is not too old when the API server goes away.
+	// holdIdle is the interval while Vault is unsealed. It keeps the cached value recent for an API server outage.
 	holdIdle = 10 * time.Second
-	// holdWait bounds how long the unsealing of a Vault that has started waits for the API
-	// server's word.
+	// holdWait bounds how long unsealing a newly started Vault waits for the API server.
 	holdWait = 400 * time.Millisecond
-	// holdTimeout bounds one look, and how long a Vault that was open until now stays sealed
-	// without that word: somebody has sealed it, and may have set a hold before.
+	// holdTimeout bounds one poll, and how long unsealing waits for the API server if Vault was unsealed until now:
+	// an operator sealed it, and may have set a hold first.
 	holdTimeout = 3 * time.Second
 )
 
 // Self is the sidecar's own pod in Kubernetes.
 type Self interface {
 	Annotations(ctx context.Context) (map[string]string, error)
-	// Delete asks for the pod to be deleted; whoever owns it makes a new one.
+	// Delete deletes the pod, so that its controller recreates it.
 	Delete(ctx context.Context) error
 }
 
-// holder knows whether the pod bears a hold. It looks in the background, so
-// that an API server that hangs delays unsealing once, and by holdWait at most.
-// What was seen last stands until something else is seen.
+// holder caches the pod's hold annotation. It polls in the background, so that a hung API server delays unsealing only
+// once, by at most holdWait. The last value read stays in effect until the next successful poll.
 type holder struct {
 	self Self
-	file string // keeps what was seen for the next life of the container; may be empty
+	file string // persists the hold across container restarts; may be empty
 
 	mu     sync.Mutex
 	held   bool
 	reason string
-	seen   time.Time // when the look began that gave held and reason
-	asked  time.Time // when the last look began
+	seen   time.Time // start of the poll that returned held and reason
+	asked  time.Time // start of the last poll
 	done   chan struct{}
 }
 
-// get gives what is known.
+// get returns the cached hold.
 func (h *holder) get() (held bool, reason string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.held, h.reason
 }
 
-// refresh begins a look, unless one is under way or the last one was begun
-// less than every ago. done is closed when it is through.
+// refresh starts a poll, unless one is running or the last one started less than every ago. done is closed when the
+// poll ends.
 func (h *holder) refresh(ctx context.Context, now time.Time, every time.Duration) (done <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -78,7 +75,7 @@ func (h *holder) look(ctx context.Context, now time.Time, done chan struct{}) {
 	defer cancel()
 	annotations, err := h.self.Annotations(ctx)
 	if err != nil {
-		return // the last known value stands
+		return // keep the cached value
 	}
 	reason, held := annotations[machine.HoldAnnotation]
 	h.mu.Lock()
@@ -89,8 +86,8 @@ func (h *holder) look(ctx context.Context, now time.Time, done chan struct{}) {
 	h.held, h.reason, h.seen = held, reason, now
 }
 
-// keep writes down a hold, or that there is none. Where that fails a container that starts
-// while the API server is away unseals, as one without a file does.
+// keep persists the hold or its absence. If that fails, a container that starts during an API server outage unseals
+// Vault, as it would without a file.
 func (h *holder) keep(held bool, reason string) {
 	switch {
 	case h.file == "":
@@ -101,7 +98,7 @@ func (h *holder) keep(held bool, reason string) {
 	}
 }
 
-// recall reads what an earlier life of the container kept.
+// recall loads the hold that a previous run of the container persisted.
 func (h *holder) recall() {
 	if h.file == "" {
 		return
@@ -111,16 +108,15 @@ func (h *holder) recall() {
 	}
 }
 
-// since reports whether the last answer is of a look that began at t or later.
+// since reports whether the cached value is from a poll that started at t or later.
 func (h *holder) since(t time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return !h.seen.Before(t)
 }
 
-// hold puts into the facts whether this Vault is to stay sealed. A Vault that
-// has just been found sealed waits a moment for a fresh answer: whoever seals
-// it on purpose sets the annotation first.
+// hold records in the facts whether Vault must stay sealed. For a newly sealed Vault it briefly waits for a fresh poll,
+// because an operator who seals Vault on purpose sets the annotation first.
 func (s *Sidecar) hold(ctx context.Context, now time.Time) {
 	if s.holder == nil {
 		return
@@ -135,7 +131,7 @@ func (s *Sidecar) hold(ctx context.Context, now time.Time) {
 	switch {
 	case sealed && s.heldAt.IsZero():
 		s.heldAt = now
-		for range 2 { // the first may be one that began too early
+		for range 2 { // the first poll may have started too early
 			if s.holder.since(now) || !wait(ctx, s.holder.refresh(ctx, now, 0), patience) {
 				break
 			}
@@ -147,7 +143,7 @@ func (s *Sidecar) hold(ctx context.Context, now time.Time) {
 		s.holder.refresh(ctx, now, holdEvery)
 	}
 	if f.Held, f.Hold = s.holder.get(); f.Held && sealed {
-		s.opener.Wipe() // fetched ahead, and not wanted now
+		s.opener.Wipe() // discard prefetched keys
 	}
 }
 

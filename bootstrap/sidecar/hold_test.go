@@ -12,7 +12,7 @@ import (
 
 func held(reason string) map[string]string { return map[string]string{machine.HoldAnnotation: reason} }
 
-// sealedBench is a sealed Vault whose shares are all in custody.
+// sealedBench is a sealed Vault with all its keys in the key store.
 func sealedBench(t *testing.T) *bench {
 	b := newBench(t, "vault-1", 1)
 	b.vault.initialised = true
@@ -106,13 +106,13 @@ func TestHold(t *testing.T) {
 			return !failed.IsZero() && time.Since(failed) > 3*holdEvery
 		})
 	})
-	t.Run("the API server fails, and an earlier life of the process saw a hold", func(t *testing.T) {
+	t.Run("the API server fails, and the previous process saw a hold", func(t *testing.T) {
 		b := sealedBench(t)
 		b.pod.err = errors.New("down")
 		b.options.Resume = Resume{Held: true, Hold: "incident 7"}
 		b.until("held", func(s *Sidecar, turn machine.Turn) bool {
 			if turn.Decision.Step == machine.Unseal {
-				t.Fatal("the hold was forgotten when the process executed itself anew")
+				t.Fatal("the hold was forgotten when the process re-executed itself")
 			}
 			return row("sealed-held")(s, turn) && turn.Facts.Hold == "incident 7" && s.Resume().Held
 		})
@@ -124,7 +124,7 @@ func TestHold(t *testing.T) {
 		b.pod.hold = held("incident 7")
 		b.until("held", row("sealed-held"))
 		b.pod.set(func(p *fakePod) { p.hold, p.err = nil, errors.New("down") })
-		b.until("held by the next life", func(s *Sidecar, turn machine.Turn) bool {
+		b.until("held after the restart", func(s *Sidecar, turn machine.Turn) bool {
 			if turn.Decision.Step == machine.Unseal {
 				t.Fatal("the hold was forgotten when the container restarted")
 			}

@@ -11,27 +11,25 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// Secret Manager allows a project 600 lists a minute, which is little for those who share it. A
-// sidecar that waits for an admin therefore looks at custody less often than at Vault.
+// Secret Manager allows only 600 list calls a minute for the entire project. A sidecar that waits for an administrator
+// therefore polls the key store less often than Vault.
 
 const (
-	// lookAgain is how long what was found in custody stands for a Vault that waits. A look
-	// lists six secrets.
-	lookAgain = 10 * time.Second
-	// firstRest and longestRest are for a quota that is used up, which is counted by the minute.
-	firstRest, longestRest = 5 * time.Second, 40 * time.Second
+	// inspectInterval is how long a waiting Vault's key store inspection is cached. One inspection lists six secrets.
+	inspectInterval = 10 * time.Second
+	// minQuotaPause and maxQuotaPause bound the backoff after the per-minute quota is exhausted.
+	minQuotaPause, maxQuotaPause = 5 * time.Second, 40 * time.Second
 )
 
-// quotaPause is how long custody is left alone after its quota was found used up.
+// quotaPause is the backoff state after the key store's quota was exhausted.
 type quotaPause struct {
 	err   error
 	pause time.Duration
 	until time.Time
 }
 
-// quotaSpent returns the error by which custody's quota was found used up, for as long as it is too
-// early to ask again. It is nil for steps that store keys or serve an open Vault; the opener of a
-// sealed one has its own pauses.
+// quotaSpent returns the last quota error until the backoff ends. It returns nil for steps that store keys or serve an
+// unsealed Vault, and for unsealing, which has its own backoff.
 func (s *Sidecar) quotaSpent(step machine.Step) error {
 	switch step {
 	case machine.Inspect, machine.Prove, machine.Take, machine.Retire, machine.Rebuild:
@@ -42,18 +40,17 @@ func (s *Sidecar) quotaSpent(step machine.Step) error {
 	return nil
 }
 
-// noteQuota starts or ends the pause, given how a step ended that was carried out.
+// noteQuota starts or ends the backoff, depending on a step's result.
 func (s *Sidecar) noteQuota(err error) {
 	if !errors.Is(err, custody.ErrQuota) {
 		s.quota = quotaPause{}
 		return
 	}
-	pause := min(max(2*s.quota.pause, firstRest), longestRest)
+	pause := min(max(2*s.quota.pause, minQuotaPause), maxQuotaPause)
 	s.quota = quotaPause{err: err, pause: pause, until: s.now().Add(pause)}
 }
 
-// createAbsent creates secrets that do not exist, if custody denied a step to read them. It reports
-// whether the step is worth another try.
+// createAbsent creates missing secrets after the key store denied a read. It reports whether to retry the step.
 func (s *Sidecar) createAbsent(ctx context.Context, step machine.Step, err error) bool {
 	if s.created || !errors.Is(err, custody.ErrDenied) || (step != machine.Inspect && step != machine.Provision) {
 		return false
@@ -66,9 +63,8 @@ func (s *Sidecar) createAbsent(ctx context.Context, step machine.Step, err error
 	return created > 0
 }
 
-// waits is the step of a Vault about which nothing can be done but wait. It asks the peers, and
-// custody too if a peer has changed or the last look was a while ago.
-func (s *Sidecar) waits(ctx context.Context) error {
+// inspectIfStale queries the peers, and also the key store if a peer has changed or the last inspection is old.
+func (s *Sidecar) inspectIfStale(ctx context.Context) error {
 	peer := s.peerData(ctx)
 	if s.facts.Inspected && peer == s.facts.PeerData && s.now().Before(s.lookAt) {
 		return nil
@@ -77,20 +73,20 @@ func (s *Sidecar) waits(ctx context.Context) error {
 	return s.look(ctx)
 }
 
-// explain reads what the claim says of a Vault that lacks shares, which decides between two
-// opposite remedies. It does so once for each time that all shares were tried.
+// explain reads the claim for a Vault with too few keys, which decides between two opposite remedies. It does so once
+// per full attempt to fetch the keys.
 func (s *Sidecar) explain(ctx context.Context, few *seal.TooFewError) {
 	if few == s.few && (s.explained || s.now().Before(s.lookAt)) {
 		return
 	}
-	s.few, s.lookAt = few, s.now().Add(lookAgain)
+	s.few, s.lookAt = few, s.now().Add(inspectInterval)
 	err := s.lookAtClaim(ctx)
 	if s.explained = err == nil; err != nil {
 		s.facts.Claimant = ""
 	}
 }
 
-// lookAtClaim reads the claim, and counts the keys if they may not all have got to custody.
+// lookAtClaim reads the claim, and counts the keys if the claim is incomplete.
 func (s *Sidecar) lookAtClaim(ctx context.Context) error {
 	c, err := s.o.Ring.ReadClaim(ctx)
 	if err != nil {

@@ -15,8 +15,7 @@ import (
 // allowed is a tenth of the read requests that Secret Manager allows a project in a minute.
 const allowed = 60
 
-// simulation turns the sidecars of a cluster by a clock of its own, more often than the machine
-// does for a Vault that waits.
+// simulation steps a cluster's sidecars on a fake clock, more often than the machine would for a waiting Vault.
 type simulation struct {
 	*bench
 	vaults []*fakeVault
@@ -53,8 +52,7 @@ func (m *simulation) turns(d time.Duration, done func() bool) time.Duration {
 	return m.now.Sub(begin)
 }
 
-// calls counts what custody was asked for until now: reads as Secret Manager's quota counts
-// them, and everything.
+// calls counts the key store calls so far: those that count toward the read quota, and all.
 func (m *simulation) calls() (reads, all int) {
 	m.t.Helper()
 	log, err := m.custody.Admin.AccessLogSince(m.t.Context(), time.Time{})
@@ -67,7 +65,7 @@ func (m *simulation) calls() (reads, all int) {
 	return reads, len(log)
 }
 
-// minute gives the calls of one more minute.
+// minute runs one more minute and returns its calls.
 func (m *simulation) minute() (reads, all int) {
 	m.t.Helper()
 	readsBefore, allBefore := m.calls()
@@ -88,7 +86,7 @@ func (m *simulation) open() bool {
 	return true
 }
 
-// A cluster of three, sealed, whose shares are all in custody.
+// sealedCluster returns three sealed Vaults with all keys in the key store.
 func sealedCluster(t *testing.T) (*simulation, *custody.Client) {
 	b := newBench(t, "vault-0", 0)
 	keep(b, 5)
@@ -101,8 +99,7 @@ func sealedCluster(t *testing.T) (*simulation, *custody.Client) {
 	return simulate(b, vaults...), b.ring.Store.(*custody.Client)
 }
 
-// TestDisabledSharesSpareTheQuota: a sealed cluster whose shares are disabled leaves Secret
-// Manager's quota to others, and opens within seconds of their return.
+// A sealed cluster with disabled keys uses little quota, and unseals within seconds once they are enabled.
 func TestDisabledSharesSpareTheQuota(t *testing.T) {
 	t.Parallel()
 	m, store := sealedCluster(t)
@@ -140,7 +137,7 @@ func TestDisabledSharesSpareTheQuota(t *testing.T) {
 	}
 }
 
-// TestUsedUpQuota: the reason says so, custody is asked rarely, and Vault opens soon afterwards.
+// With the quota exhausted, the status reports it, calls are rare, and Vault unseals soon after it resets.
 func TestUsedUpQuota(t *testing.T) {
 	t.Parallel()
 	m, _ := sealedCluster(t)
@@ -163,8 +160,7 @@ func TestUsedUpQuota(t *testing.T) {
 	}
 }
 
-// TestWaitingSparesTheQuota: an empty Vault that waits to join looks for peers all the time, and
-// at custody now and then.
+// An empty Vault that waits to join polls its peers continuously, but the key store only occasionally.
 func TestWaitingSparesTheQuota(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	keep(b, 5)
@@ -190,8 +186,7 @@ func TestWaitingSparesTheQuota(t *testing.T) {
 	}
 }
 
-// TestFirstStartWhereAbsentIsDenied: custody denies to read the claim and the shares before they
-// exist, as one does whose permissions hang on the single secret.
+// A key store with per-secret permissions denies reads of the claim and the keys before they exist.
 func TestFirstStartWhereAbsentIsDenied(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	b.custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultDenyAbsent})
@@ -201,8 +196,8 @@ func TestFirstStartWhereAbsentIsDenied(t *testing.T) {
 	}
 }
 
-// TestVaultGoesSilentOnItsShares: /status says what the shares tell about it.
-func TestVaultGoesSilentOnItsShares(t *testing.T) {
+// /status reports the diagnosis for a Vault that stops responding after it receives its keys.
+func TestVaultStopsRespondingDuringUnseal(t *testing.T) {
 	b := sealedBench(t)
 	b.options.Self = nil
 	end := make(chan struct{})

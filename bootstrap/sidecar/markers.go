@@ -11,12 +11,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// deleteAgain is the pause before the own pod is deleted once more, which is
-// due if it is still there: it has a grace period.
+// deleteAgain is the delay before deleting this pod again if it still exists. It allows for the grace period.
 const deleteAgain = 30 * time.Second
 
-// markers reads what is marked on the storage. Beside an open Vault nothing is
-// read any more once there was no mark, so that a slow disk cannot stop us.
+// markers reads the storage markers. It stops reading once an unsealed Vault has none, so that a slow disk cannot block
+// the sidecar.
 func (s *Sidecar) markers() {
 	f := &s.facts
 	open := f.Answers && f.Initialised && !f.Sealed
@@ -35,13 +34,13 @@ func (s *Sidecar) readMarkers() error {
 	f := &s.facts
 	mark, _, err := s.o.Markers.Fresh()
 	if err != nil {
-		// A garbled mark is no mark for an empty Vault, which is marked anew.
+		// For an empty Vault a garbled marker counts as absent, and is rewritten.
 		f.Fresh, f.FreshClaim, f.Loaded, f.Rebuild = "", "", false, false
 		return err
 	}
 	f.Fresh, f.FreshClaim, f.Loaded = mark.Purpose, mark.Claim, mark.Loaded
 	if f.Loaded {
-		f.Fresh = "" // what is there is worth keeping
+		f.Fresh = "" // the storage now holds data
 	}
 	if f.Rebuild, err = s.o.Markers.RebuildAsked(); err != nil {
 		return err
@@ -50,7 +49,7 @@ func (s *Sidecar) readMarkers() error {
 	return err
 }
 
-// marked puts the outcome of a change of the markers into the facts.
+// marked records the result of a marker change in the facts.
 func (s *Sidecar) marked(err error) error {
 	s.facts.Marking = machine.Trouble{}
 	if err != nil {
@@ -64,8 +63,8 @@ func (s *Sidecar) mark() error {
 	return s.marked(s.o.Markers.Begin(storage.Fresh{Purpose: storage.Init, Claim: claim.ID(), At: s.now()}))
 }
 
-// retire disables keys of Vaults that were never opened. Not being allowed to
-// is no reason to stay without a Vault: the newest version is what is read.
+// retire disables the keys of Vaults that were never unsealed. A permission error is not fatal, because only the newest
+// version is read.
 func (s *Sidecar) retire(ctx context.Context) error {
 	err := s.o.Ring.Retire(ctx)
 	if err != nil && !errors.Is(err, custody.ErrDenied) {
@@ -80,12 +79,11 @@ func (s *Sidecar) retire(ctx context.Context) error {
 	return s.custody(nil)
 }
 
-// rebuild asks for the storage to be emptied, after one more look at all that
-// speaks against it, and for Vault to be restarted.
+// rebuild rechecks the preconditions, requests a storage wipe, and restarts Vault.
 func (s *Sidecar) rebuild(ctx context.Context) error {
 	look := s.inspect
 	if s.facts.Rebuild {
-		look = s.waits // it was asked for, and Vault is to be restarted
+		look = s.inspectIfStale // already requested; only the restart remains
 	}
 	if err := s.custody(look(ctx)); err != nil {
 		s.facts.Inspected = false

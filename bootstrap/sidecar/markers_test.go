@@ -53,8 +53,7 @@ func (p *fakePod) set(change func(*fakePod)) {
 	change(p)
 }
 
-// mark gives the bench a folder for markers, and marks the storage under the
-// claim that stands.
+// mark gives the bench a marker directory, and marks the storage under the current claim.
 func mark(b *bench, purpose storage.Purpose) *storage.Dir {
 	b.t.Helper()
 	b.folder = b.t.TempDir()
@@ -76,15 +75,14 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// keep puts the first n shares into custody.
+// keep stores the first n unseal keys.
 func keep(b *bench, n int) {
 	for i := range n {
 		must(b.t, b.ring.Put(b.t.Context(), b.ring.Share(i), []byte{'a' + byte(i)}))
 	}
 }
 
-// TestRebuild is the state between sys/init and custody, in all its variants:
-// in which the storage is asked to be emptied, and in which it never is.
+// TestRebuild checks which crash states between sys/init and storing the keys lead to a wipe.
 func TestRebuild(t *testing.T) {
 	t.Parallel()
 	sign := func(b *bench) {
@@ -166,7 +164,7 @@ func lock(b *bench, d *storage.Dir) {
 	b.t.Cleanup(func() { must(b.t, release()) })
 }
 
-// TestAfterARestore: once the restore is through, the sidecar takes over again.
+// The sidecar resumes once the restore is complete.
 func TestAfterARestore(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	b.vault.initialised, b.vault.sealed = true, false
@@ -186,8 +184,7 @@ func TestAfterARestore(t *testing.T) {
 	}
 }
 
-// TestAfterAKilledRestore: the snapshot that it had fetched is as large as all of Vault's data, and on
-// the same volume.
+// The downloaded snapshot must be removed: it is as large as Vault's data and on the same volume.
 func TestAfterAKilledRestore(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	b.vault.initialised, b.vault.sealed = true, false
@@ -200,9 +197,8 @@ func TestAfterAKilledRestore(t *testing.T) {
 	}
 }
 
-// TestMarkGoesBeforeTheFirstShare: Vault never sees a share while its storage
-// is marked as never opened.
-func TestMarkGoesBeforeTheFirstShare(t *testing.T) {
+// Vault never receives an unseal key while its storage is marked as never unsealed.
+func TestMarkerIsRemovedBeforeUnseal(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	mark(b, "")
 	marked, unmarked := false, false
@@ -221,9 +217,8 @@ func TestMarkGoesBeforeTheFirstShare(t *testing.T) {
 	}
 }
 
-// TestRebuiltAnew: the storage was emptied, and custody holds keys of the life
-// before it. They are disabled, and new ones take their place.
-func TestRebuiltAnew(t *testing.T) {
+// After a wipe, the keys of the previous initialization are disabled and replaced.
+func TestReinitializesAfterWipe(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	take(b, "vault-0")
 	for i := range 4 {
@@ -247,7 +242,7 @@ func TestRebuiltAnew(t *testing.T) {
 	}
 }
 
-// TestRetireDenied: who may not disable versions still gets a Vault.
+// Initialization proceeds without the permission to disable versions.
 func TestRetireDenied(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	take(b, "vault-0")
@@ -257,9 +252,8 @@ func TestRetireDenied(t *testing.T) {
 	b.until("open", row("open-standby"))
 }
 
-// TestRestartTrouble: what keeps the pod from being deleted is told, with the
-// command for it.
-func TestRestartTrouble(t *testing.T) {
+// A failure to delete the pod is reported with the manual command.
+func TestPodDeletionFailureIsReported(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	b.vault.initialised = true
 	take(b, "vault-0")

@@ -1,5 +1,4 @@
-// Package sidecar carries out what the machine decides, with the real Vault
-// and the real custody.
+// Package sidecar performs the state machine's steps against Vault and the key store.
 // Not intended for use outside vaultproof.
 package sidecar
 
@@ -21,14 +20,13 @@ import (
 )
 
 const (
-	// roleEvery is how often an active Vault is asked whether it still is. A
-	// standby is asked on every turn: it may be elected, and its labels wait.
+	// roleEvery is how often an active Vault's role is polled. A standby is polled on every turn, because its labels
+	// must follow an election quickly.
 	roleEvery = 500 * time.Millisecond
-	// joinFor is how long a Vault that took its shares may fetch its data from
-	// the active pod before it is given the shares again.
+	// joinFor is how long a Vault may replicate from the active pod before the keys are submitted again.
 	joinFor = 15 * time.Second
-	// silentAfter is how many unanswered questions in a row make Vault silent:
-	// one may be a connection that was closed while idle.
+	// silentAfter is the number of consecutive failed requests after which Vault counts as unresponsive. A single
+	// failure may be a closed idle connection.
 	silentAfter = 2
 )
 
@@ -36,40 +34,39 @@ const (
 type Options struct {
 	Pod               string
 	Namespace         string // of the pod, for messages; empty if it is not known
-	Holder            string // who the pod claims as; Pod if empty
+	Holder            string // the pod's identity in claims; Pod if empty
 	Ordinal           int
 	Shares, Threshold int
 	Vault             *vault.Client
 	Peers             map[string]*vault.Client // by pod name, without this one
 	Ring              *keys.Ring
 	Provisioner       *provision.Provisioner
-	Markers           *storage.Dir // nil: what was never opened is not rebuilt
-	Self              Self         // nil: no hold, and no restart of its own pod
-	HoldFile          string       // keeps a hold while the container restarts, and no longer than the pod; empty: nothing does
-	Teardown          *Teardown    // nil: a Vault that hangs as it seals itself is left to its liveness probe
+	Markers           *storage.Dir // nil disables rebuilding
+	Self              Self         // nil disables holds and deleting this pod
+	HoldFile          string       // persists a hold across container restarts within the pod; optional
+	Teardown          *Teardown    // if nil, a Vault that hangs while sealing is left to its liveness probe
 	// CustodyFailed, if set, is called with the kind of failure (see keys.Kind) after each step
-	// that failed because of custody.
+	// that failed because of the key store.
 	CustodyFailed func(kind string)
-	// TokensLast, if set, is called after each look at the tokens in custody, with the time until
-	// which each live one is valid. Once Vault is no longer active it is called with none.
+	// TokensLast, if set, is called with the expiry of each valid token after every token check, and with nil once
+	// Vault is no longer active.
 	TokensLast func(until map[string]time.Time)
 	Log        *slog.Logger
-	// Resume is what an earlier life of this process knew; zero for none.
+	// Resume is the state of the previous process, if any.
 	Resume Resume
 }
 
-// Resume is what the next process needs to know to go on without reading secrets again. It holds
-// none.
+// Resume is the state that lets the next process continue without rereading secrets. It contains no secrets.
 type Resume struct {
 	Provisioned bool                 `json:"provisioned"`
 	RenewAt     time.Time            `json:"renewAt"`
-	RenewIn     time.Duration        `json:"renewIn"`          // the same: the clock may have been set since
-	Tokens      map[string]time.Time `json:"tokens,omitempty"` // until when each is valid
+	RenewIn     time.Duration        `json:"renewIn"`          // RenewAt as a duration, in case the clock changes
+	Tokens      map[string]time.Time `json:"tokens,omitempty"` // expiry of each token
 	Reservation string               `json:"reservation,omitempty"`
 	LastUnseal  time.Duration        `json:"lastUnseal"`
 	Held        bool                 `json:"held"` // a hold was on the pod
 	Hold        string               `json:"hold,omitempty"`
-	Answers     bool                 `json:"answers,omitempty"` // Vault did
+	Answers     bool                 `json:"answers,omitempty"` // Vault was responding
 }
 
 // Sidecar is the machine's actor. It is not safe for concurrent use: the
@@ -79,7 +76,7 @@ type Sidecar struct {
 	opener *seal.Opener
 	holder *holder // nil without Self
 	facts  machine.Facts
-	last   vault.Seal // of the last answer
+	last   vault.Seal // the last seal status
 	hand   *vault.Keys
 
 	silences   int
@@ -87,29 +84,29 @@ type Sidecar struct {
 	joinUntil  time.Time
 	renewAt    time.Time
 	prefetchAt time.Time // not before
-	prefetched bool      // since Vault went silent; shares are held once, not for as long as it is
-	// prefetchPause is the one that was made last since Vault went silent.
+	prefetched bool      // since Vault stopped responding; keys are prefetched only once per outage
+	// prefetchPause is the last prefetch backoff in this outage.
 	prefetchPause time.Duration
-	took          *seal.SilentError // how Vault took its shares and went silent, if it did
-	few           *seal.TooFewError // the last attempt to unseal for which the claim was looked at
-	explained     bool              // that succeeded
-	lookAt        time.Time         // when custody is due to be looked at again for a Vault that waits
+	took          *seal.SilentError // set if Vault stopped responding after receiving its keys
+	few           *seal.TooFewError // the last failed unseal for which the claim was read
+	explained     bool              // reading that claim succeeded
+	lookAt        time.Time         // next key store inspection for a waiting Vault
 	quota         quotaPause
 	created       bool      // every secret exists
 	closedAt      time.Time // when it was first seen sealed or silent
 	answeredAt    time.Time // when a sealed Vault first answered
-	heardAt       time.Time // when Vault's present process last answered
+	respondedAt   time.Time // when Vault's present process last answered
 	lastUnseal    time.Duration
-	tokens        map[string]time.Time // what TokensLast has heard
-	wanting       bool                 // provisioning was found incomplete
-	settled       bool                 // an open Vault's storage bears no mark
-	heldAt        time.Time            // when a hold was looked for since Vault is sealed
-	open          bool                 // Vault was open when it was asked last
-	deleteAt      time.Time            // not before, of the own pod
+	tokens        map[string]time.Time // the last value passed to TokensLast
+	incomplete    bool                 // provisioning was found incomplete
+	settled       bool                 // an unsealed Vault's storage has no markers
+	heldAt        time.Time            // when the hold was first checked after Vault sealed
+	open          bool                 // Vault was unsealed at the last poll
+	deleteAt      time.Time            // earliest time to delete this pod again
 	now           func() time.Time
 }
 
-// New makes a sidecar.
+// New returns a Sidecar.
 func New(o Options) *Sidecar {
 	o.Holder = cmp.Or(o.Holder, o.Pod)
 	s := &Sidecar{
@@ -130,12 +127,12 @@ func New(o Options) *Sidecar {
 
 func (s *Sidecar) resume(r Resume) {
 	s.facts.Provisioned, s.lastUnseal = r.Provisioned, r.LastUnseal
-	// The earlier one, as tokens live by Vault's time. Counted from now it bears a clock that nobody sets.
+	// Use the earlier deadline, because tokens expire by Vault's clock. Adding to now keeps the monotonic reading.
 	now := s.now()
 	s.renewAt = now.Add(min(r.RenewIn, r.RenewAt.Sub(now)))
 	s.facts.Provision = reservation(r.Reservation)
 	if r.Answers {
-		s.heardAt = now
+		s.respondedAt = now
 	}
 	if s.holder != nil && r.Held {
 		s.holder.held, s.holder.reason = r.Held, r.Hold
@@ -145,7 +142,7 @@ func (s *Sidecar) resume(r Resume) {
 	}
 }
 
-// Resume is what the next life of this process needs to know.
+// Resume returns the state for the next process.
 func (s *Sidecar) Resume() Resume {
 	return Resume{Provisioned: s.facts.Provisioned, RenewAt: s.renewAt, RenewIn: s.renewAt.Sub(s.now()), Tokens: s.tokens,
 		Reservation: s.facts.Provision.Text, LastUnseal: s.lastUnseal, Held: s.facts.Held, Hold: s.facts.Hold, Answers: s.facts.Answers}
@@ -162,13 +159,12 @@ func (s *Sidecar) Close() {
 	}
 }
 
-// Ready reports whether traffic may come here. An active Vault that was found to
-// lack its provisioning is not ready; one whose provisioning is merely not
-// checked yet is, for after a failover it must serve even if custody is down. One
-// that is open in the middle of a restore has none of its data.
+// Ready reports whether the pod can receive traffic. An active Vault with incomplete provisioning is not ready. One
+// whose provisioning is not checked yet is, because after a failover it must serve even if the key store is down. A
+// Vault that is unsealed during a restore is not ready, because it lacks its data.
 func (s *Sidecar) Ready() bool {
 	f := s.facts
-	return f.Answers && f.Initialised && !f.Sealed && !(s.wanting && f.Role == machine.Active) && f.Fresh != storage.Restore
+	return f.Answers && f.Initialised && !f.Sealed && !(s.incomplete && f.Role == machine.Active) && f.Fresh != storage.Restore
 }
 
 // LastUnseal is how long the last unseal took from Vault's first sealed answer.
@@ -182,7 +178,7 @@ func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	if err != nil {
 		s.silent(err, now)
 	} else {
-		s.heard(ctx, st, now)
+		s.onResponse(ctx, st, now)
 	}
 	s.markers()
 	s.hold(ctx, now)
@@ -196,8 +192,7 @@ func (s *Sidecar) Observe(ctx context.Context) machine.Facts {
 	return s.facts
 }
 
-// sealStatus asks a second time at once if the first question failed without
-// a timeout: it may have gone down a connection that Vault closed while idle.
+// sealStatus retries once after a failure other than a timeout, because Vault may have closed an idle connection.
 func (s *Sidecar) sealStatus(ctx context.Context) (vault.Seal, error) {
 	st, err := s.o.Vault.SealStatus(ctx)
 	if err == nil || s.silences > 0 || errors.Is(err, context.DeadlineExceeded) {
@@ -234,7 +229,7 @@ func (s *Sidecar) silent(err error, now time.Time) {
 	f.Silence = machine.Trouble{Kind: kind, Text: err.Error()}
 }
 
-func (s *Sidecar) heard(ctx context.Context, st vault.Seal, now time.Time) {
+func (s *Sidecar) onResponse(ctx context.Context, st vault.Seal, now time.Time) {
 	s.silences, s.last, s.prefetched, s.prefetchPause, s.took = 0, st, false, 0, nil
 	f := &s.facts
 	f.Answers, f.Silence = true, machine.Trouble{}
@@ -258,7 +253,7 @@ func (s *Sidecar) heard(ctx context.Context, st vault.Seal, now time.Time) {
 	}
 }
 
-// opened forgets what only mattered while Vault was sealed.
+// opened resets the state that applies only while Vault is sealed.
 func (s *Sidecar) opened(now time.Time) {
 	if !s.answeredAt.IsZero() {
 		s.lastUnseal = now.Sub(s.answeredAt)
@@ -278,8 +273,7 @@ func sinceOr(now, t, or time.Time) time.Duration {
 	return now.Sub(t)
 }
 
-// role asks Vault for its role. Failing to answer is no change of role: the
-// seal status is what reports whether Vault works.
+// role queries Vault's role. A failure leaves the role unchanged, because the seal status determines availability.
 func (s *Sidecar) role(ctx context.Context, now time.Time) {
 	active, err := s.o.Vault.Active(ctx)
 	if err != nil {

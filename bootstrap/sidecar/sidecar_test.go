@@ -27,7 +27,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// fakeVault answers what the sidecar asks, and counts sys/init.
+// fakeVault serves the sidecar's requests and counts sys/init calls.
 type fakeVault struct {
 	mu          sync.Mutex
 	initialised bool
@@ -38,7 +38,7 @@ type fakeVault struct {
 	onCall      func(path string) // before it is answered
 }
 
-// seals is what an admin does.
+// seals simulates an administrator sealing Vault.
 func (v *fakeVault) seals() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -83,7 +83,7 @@ func (v *fakeVault) initCalls() int {
 	return v.inits
 }
 
-// bench is a sidecar with a fake Vault and a real custody.
+// bench is a sidecar with a fake Vault and a real key store.
 type bench struct {
 	t       *testing.T
 	vault   *fakeVault
@@ -222,9 +222,8 @@ func take(b *bench, holder string) {
 	}
 }
 
-// TestKeysSurviveCustody: custody fails just after sys/init, and takes the
-// keys when it is back.
-func TestKeysSurviveCustody(t *testing.T) {
+// The key store fails right after sys/init. The keys are stored once it recovers.
+func TestKeysSurviveKeyStoreOutage(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	b.options.Holder = keys.Holder("vault-0", "vault", "1a2b3c4d")
 	failed, keysNamed := false, false
@@ -240,7 +239,7 @@ func TestKeysSurviveCustody(t *testing.T) {
 		return turn.Facts.Initialised && !turn.Facts.Sealed
 	})
 	if !failed || keysNamed {
-		t.Errorf("failure told: %t; keys in its text: %t", failed, keysNamed)
+		t.Errorf("failure reported: %t; keys in its text: %t", failed, keysNamed)
 	}
 	if n := b.vault.initCalls(); n != 1 {
 		t.Errorf("sys/init was called %d times", n)
@@ -255,8 +254,7 @@ func TestKeysSurviveCustody(t *testing.T) {
 	}
 }
 
-// TestReady: a failed-over pod serves although custody is down, a pod that is
-// known to lack its provisioning does not.
+// After a failover a pod is ready even if the key store is down, unless its provisioning is known to be incomplete.
 func TestReady(t *testing.T) {
 	t.Run("active, custody down", func(t *testing.T) {
 		b := newBench(t, "vault-1", 1)
@@ -295,28 +293,27 @@ func TestReady(t *testing.T) {
 	})
 }
 
-// TestTokensLast: what is known of tokens is told once, and no more when Vault is
-// no longer active.
-func TestTokensLast(t *testing.T) {
-	var told []map[string]time.Time
+// Token expiries are reported once, and cleared when Vault is no longer active.
+func TestTokenExpiriesAreReported(t *testing.T) {
+	var reported []map[string]time.Time
 	s := New(Options{Vault: newBench(t, "vault-1", 1).options.Vault, Ring: &keys.Ring{}, Log: slog.New(slog.DiscardHandler),
-		TokensLast: func(until map[string]time.Time) { told = append(told, until) }})
+		TokensLast: func(until map[string]time.Time) { reported = append(reported, until) }})
 	s.facts.Role = machine.Active
 	_ = s.provisioned(provision.Result{Tokens: map[string]time.Time{"handover": time.Now()}}, errors.New("the other one is dead"))
 	_ = s.provisioned(provision.Result{}, errors.New("custody is away"))
-	if len(told) != 1 || len(told[0]) != 1 {
-		t.Fatalf("told %v, want one token once", told)
+	if len(reported) != 1 || len(reported[0]) != 1 {
+		t.Fatalf("reported %v, want one token once", reported)
 	}
 	for range 2 {
 		s.Observe(t.Context()) // it is sealed
 	}
-	if len(told) != 2 || told[1] != nil {
-		t.Errorf("told %v, want none at the end", told)
+	if len(reported) != 2 || reported[1] != nil {
+		t.Errorf("reported %v, want none at the end", reported)
 	}
 }
 
-// TestWhatCustodyDeniesCounts although Vault is provisioned.
-func TestWhatCustodyDeniesCounts(t *testing.T) {
+// A key store denial is counted even if provisioning succeeds.
+func TestKeyStoreDenialIsCounted(t *testing.T) {
 	var counted []string
 	s := New(Options{Vault: newBench(t, "vault-1", 1).options.Vault, Ring: &keys.Ring{}, Log: slog.New(slog.DiscardHandler),
 		CustodyFailed: func(kind string) { counted = append(counted, kind) }})
@@ -327,8 +324,8 @@ func TestWhatCustodyDeniesCounts(t *testing.T) {
 	}
 }
 
-// TestClockIsSetWhileTheProcessExecutesItself: Vault ends the tokens by its own time.
-func TestClockIsSetWhileTheProcessExecutesItself(t *testing.T) {
+// Tokens expire by Vault's clock, so a clock change must not delay their renewal.
+func TestClockChangeDuringReexec(t *testing.T) {
 	o := newBench(t, "vault-1", 1).options
 	for name, set := range map[string]time.Duration{"not at all": 0, "back": -16 * time.Hour, "forward": 4 * time.Hour} {
 		first := New(o)
@@ -346,7 +343,7 @@ func TestClockIsSetWhileTheProcessExecutesItself(t *testing.T) {
 		if in, want := time.Until(at).Round(time.Hour), 8*time.Hour-max(set, 0); in != want {
 			t.Errorf("set %s: tokens are renewed in %s, want %s", name, in, want)
 		}
-		// The clock may be set later as well: a time that was read off it alone would move along.
+		// The deadline must have a monotonic reading, because the clock may also change later.
 		if at.Round(0) == at {
 			t.Errorf("set %s: the next process goes by the wall clock", name)
 		}

@@ -16,9 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// prefetchAgain is the pause after shares were fetched in vain for a Vault
-// that does not answer yet; there may be none, as before the first start.
-// It doubles up to prefetchRarely.
+// prefetchAgain is the initial delay between prefetches for an unresponsive Vault. The keys may not exist yet, as before
+// the first start. The delay doubles up to prefetchRarely.
 const prefetchAgain, prefetchRarely = 5 * time.Second, time.Minute
 
 // Do implements machine.Actor.
@@ -54,7 +53,7 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 	case machine.EndVault:
 		return s.endVault()
 	case machine.Inspect:
-		return s.custody(s.waits(ctx))
+		return s.custody(s.inspectIfStale(ctx))
 	case machine.Prove:
 		err := s.o.Ring.Prove(ctx)
 		s.facts.Proven = err == nil
@@ -92,7 +91,7 @@ func (s *Sidecar) try(ctx context.Context, step machine.Step) error {
 	return fmt.Errorf("the state machine requested unknown step %q", step)
 }
 
-// custody puts the failure of a step that needed custody into the facts.
+// custody records a step's key store failure in the facts.
 func (s *Sidecar) custody(err error) error {
 	s.facts.Custody = machine.Trouble{}
 	if err != nil {
@@ -102,7 +101,7 @@ func (s *Sidecar) custody(err error) error {
 	return err
 }
 
-// count reports a failure of custody to CustodyFailed.
+// count reports a key store failure to CustodyFailed.
 func (s *Sidecar) count(err error) {
 	if s.o.CustodyFailed != nil {
 		s.o.CustodyFailed(keys.Kind(err))
@@ -118,8 +117,8 @@ func (s *Sidecar) inspect(ctx context.Context) error {
 	return s.look(ctx)
 }
 
-// peerData names a peer that has data, if there is one. All are asked at once,
-// and one that does not answer tells nothing; before the first start none does.
+// peerData returns the name of a peer that has data, if any. It queries all peers concurrently and ignores those that
+// do not respond, as none does before the first start.
 func (s *Sidecar) peerData(ctx context.Context) (pod string) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -128,7 +127,7 @@ func (s *Sidecar) peerData(ctx context.Context) (pod string) {
 			if st, err := peer.SealStatus(ctx); err == nil && s.counts(st) {
 				mu.Lock()
 				defer mu.Unlock()
-				pod = max(pod, name) // the same one each time
+				pod = max(pod, name) // deterministic choice
 			}
 		})
 	}
@@ -136,9 +135,8 @@ func (s *Sidecar) peerData(ctx context.Context) (pod string) {
 	return pod
 }
 
-// counts reports whether a peer has data. While a restore that was cut short is being repeated, a
-// sealed peer has none: it asked the first attempt whether it may join, and has called itself
-// initialised since.
+// counts reports whether a peer has data. While an interrupted restore is being repeated, a sealed peer has none: it
+// reports itself as initialized only because it tried to join the first attempt.
 func (s *Sidecar) counts(peer vault.Seal) bool {
 	return peer.Initialised && (!peer.Sealed || s.facts.Fresh != storage.Restore)
 }
@@ -156,13 +154,12 @@ func (s *Sidecar) look(ctx context.Context) error {
 	s.claim(c)
 	f := &s.facts
 	f.KeyShares, f.RootKey, f.LiveKeys, f.Inspected = inv.Shares, inv.Root, inv.Live, true
-	s.lookAt = s.now().Add(lookAgain)
+	s.lookAt = s.now().Add(inspectInterval)
 	return nil
 }
 
 func (s *Sidecar) init(ctx context.Context) error {
-	// Custody may have kept us waiting since the peers were asked, and one that has data
-	// may have come up.
+	// Recheck the peers: one with data may have started while the key store calls were running.
 	if s.facts.PeerData = s.peerData(ctx); machine.Decide(s.facts).Step != machine.Init {
 		return nil
 	}
@@ -172,7 +169,7 @@ func (s *Sidecar) init(ctx context.Context) error {
 		s.facts.InitFailed = machine.Trouble{Kind: "refused", Text: err.Error()}
 		return err
 	}
-	s.hand, s.facts.KeysInHand, s.wanting = k, true, true
+	s.hand, s.facts.KeysInHand, s.incomplete = k, true, true
 	return nil
 }
 
@@ -219,8 +216,7 @@ func (s *Sidecar) unseal(ctx context.Context) error {
 	return err
 }
 
-// finish closes a claim that its holder left open although the keys are all
-// there: it died between the last key and the signature.
+// finish completes a claim whose holder died after storing the last key but before signing.
 func (s *Sidecar) finish(ctx context.Context) error {
 	if s.o.Ordinal != 0 || s.facts.ClaimDone {
 		return nil
@@ -236,7 +232,7 @@ func (s *Sidecar) finish(ctx context.Context) error {
 	return err
 }
 
-// tokensLast reports to TokensLast until when the tokens in custody are valid.
+// tokensLast reports the tokens' expiries to TokensLast.
 func (s *Sidecar) tokensLast(until map[string]time.Time) {
 	s.tokens = until
 	if s.o.TokensLast != nil {
@@ -244,7 +240,7 @@ func (s *Sidecar) tokensLast(until map[string]time.Time) {
 	}
 }
 
-// reservation is what could not be checked although Vault is provisioned.
+// reservation converts a provisioning warning to a Trouble.
 func reservation(text string) machine.Trouble {
 	if text == "" {
 		return machine.Trouble{}
@@ -260,7 +256,7 @@ func (s *Sidecar) provisioned(r provision.Result, err error) error {
 	f.Provision = machine.Trouble{}
 	if err != nil {
 		f.Provision = machine.Trouble{Kind: "failing", Text: err.Error()}
-		s.wanting = s.wanting || errors.Is(err, provision.ErrDead)
+		s.incomplete = s.incomplete || errors.Is(err, provision.ErrDead)
 		if failed := (*keys.Failure)(nil); errors.As(err, &failed) {
 			s.count(failed)
 		}
@@ -270,7 +266,7 @@ func (s *Sidecar) provisioned(r provision.Result, err error) error {
 		s.count(r.Denied)
 	}
 	f.Provision = reservation(r.Reservation)
-	f.Provisioned, s.wanting = true, false
+	f.Provisioned, s.incomplete = true, false
 	s.renewAt = s.now().Add(r.RenewIn)
 	return nil
 }

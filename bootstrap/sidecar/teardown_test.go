@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 )
 
-func TestOnlyAVaultThatHangsAsItSealsIsEnded(t *testing.T) {
+func TestDetectsHangWhileSealing(t *testing.T) {
 	timeout := fmt.Errorf("asking Vault: %w", context.DeadlineExceeded)
 	// Each letter is a second, in which Vault answers (a), is silent (.) or does not listen (x), or is silent
 	// and announces that it is inactive (I) or active (A).
@@ -23,7 +23,7 @@ func TestOnlyAVaultThatHangsAsItSealsIsEnded(t *testing.T) {
 		hangs  bool
 	}{
 		"hangs as it seals":                      {vault: "aI..........", hangs: true},
-		"hangs while the sidecar executes anew":  {resume: Resume{Answers: true}, vault: "I..........", hangs: true},
+		"hangs while the sidecar re-executes":    {resume: Resume{Answers: true}, vault: "I..........", hangs: true},
 		"may still finish":                       {vault: "aI........."},
 		"waits for its requests before it seals": {vault: "Aa...................."},
 		"is a standby that is frozen":            {vault: "aIa...................."},
@@ -60,7 +60,7 @@ func TestOnlyAVaultThatHangsAsItSealsIsEnded(t *testing.T) {
 	}
 }
 
-func TestAVaultThatCannotBeEndedIsReported(t *testing.T) {
+func TestFailureToKillVaultIsReported(t *testing.T) {
 	s := New(Options{Ring: &keys.Ring{}, Teardown: &Teardown{End: func() error { return errors.New("read-only file system") }}})
 	s.facts.SealHangs = true
 	if err := s.Do(t.Context(), machine.Decide(s.facts).Step); err == nil {
