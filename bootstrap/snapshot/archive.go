@@ -15,18 +15,18 @@ import (
 	"strings"
 )
 
-// ErrBad: the file is no Vault snapshot, or not a whole one.
+// ErrBad means that a file is not a complete Vault snapshot.
 var ErrBad = errors.New("not a complete Vault snapshot")
 
 // small bounds the files of an archive that are kept in memory: all but
 // state.bin are less than a kilobyte.
 const small = 64 << 10 // bytes
 
-// mostFiles is the limit of files in an archive, which has four.
-const mostFiles = 16
+// maxFiles limits the number of files in an archive. A valid one has four.
+const maxFiles = 16
 
-// The files in an archive. The last holds the sums again, encrypted with what
-// opens the Vault, and is missing if Vault failed while it wrote the archive.
+// The files in an archive. The last holds the checksums encrypted with the seal key, and is missing if Vault failed
+// while writing the archive.
 const (
 	metaFile   = "meta.json"
 	stateFile  = "state.bin"
@@ -34,28 +34,25 @@ const (
 	sealedFile = "SHA256SUMS.sealed"
 )
 
-// Meta is what a snapshot says of itself in the beginning.
+// Meta is the metadata at the start of a snapshot.
 type Meta struct {
-	Index uint64 // raft's, of the last change in it
+	Index uint64 // Raft index of the last change
 	Term  uint64
 }
 
-// Info is what is known of a snapshot that was read to its end.
+// Info describes a fully verified snapshot.
 type Info struct {
 	Meta
-	// Shares and Threshold of the seal that opens it, as they are stored in it;
-	// zero if that was not found.
+	// Shares and Threshold are the seal configuration in the snapshot, or zero if it was not found.
 	Shares, Threshold int
-	// Sums is the archive's list of sums, which were found right, and Sealed the
-	// same list encrypted with the key that the shares make.
+	// Sums is the archive's verified checksum list, and Sealed is the same list encrypted with the seal key.
 	Sums, Sealed []byte
 }
 
-// Check reads a snapshot to its end, in constant memory, and holds every file
-// in it against the sums. It fails with ErrBad, or as r does.
+// Check reads an entire snapshot in constant memory and verifies its checksums. It returns ErrBad or r's error.
 func Check(r io.Reader) (Info, error) { return check(r, func(Meta) {}) }
 
-// check calls begun once it knows the first file, which is the meta data.
+// check calls begun once it has read the metadata, which is the first file.
 func check(r io.Reader, begun func(Meta)) (Info, error) {
 	source := &failing{r: r}
 	info, err := walk(source, begun)
@@ -68,8 +65,7 @@ func check(r io.Reader, begun func(Meta)) (Info, error) {
 	return info, nil
 }
 
-// failing remembers how its reader failed, so that it can be told from an
-// archive that is bad.
+// failing records its reader's error, to distinguish it from a corrupt archive.
 type failing struct {
 	r   io.Reader
 	err error
@@ -99,8 +95,8 @@ func walk(r io.Reader, begun func(Meta)) (info Info, err error) {
 		} else if err != nil {
 			return Info{}, fmt.Errorf("truncated or not a tar archive (%w)", err)
 		}
-		if len(sums) == mostFiles {
-			return Info{}, fmt.Errorf("the archive has more than %d files", mostFiles)
+		if len(sums) == maxFiles {
+			return Info{}, fmt.Errorf("the archive has more than %d files", maxFiles)
 		}
 		sum := sha256.New()
 		if err := info.read(h.Name, archive, sum, begun); err != nil {
@@ -108,7 +104,7 @@ func walk(r io.Reader, begun func(Meta)) (info Info, err error) {
 		}
 		sums[h.Name] = hex.EncodeToString(sum.Sum(nil))
 	}
-	// The end of the gzip file bears a sum too, and nothing may come after it.
+	// Verify the gzip trailer's checksum, and that no data follows it.
 	if _, err := io.Copy(io.Discard, packed); err != nil {
 		return Info{}, fmt.Errorf("the end of the archive is truncated or corrupt (%w)", err)
 	}
@@ -118,7 +114,7 @@ func walk(r io.Reader, begun func(Meta)) (info Info, err error) {
 	return info, info.compare(sums)
 }
 
-// read takes one file of the archive in.
+// read processes one file of the archive.
 func (i *Info) read(name string, r io.Reader, sum hash.Hash, begun func(Meta)) error {
 	tee := io.TeeReader(r, sum)
 	if name == stateFile {
@@ -126,7 +122,7 @@ func (i *Info) read(name string, r io.Reader, sum hash.Hash, begun func(Meta)) e
 		if err == nil {
 			i.Shares, i.Threshold = shares, threshold
 		}
-		_, err = io.Copy(io.Discard, tee) // the sum is of all of it, understood or not
+		_, err = io.Copy(io.Discard, tee) // the checksum covers the entire file, parsed or not
 		return err
 	}
 	content, err := io.ReadAll(io.LimitReader(tee, small))
@@ -150,7 +146,7 @@ func (i *Info) read(name string, r io.Reader, sum hash.Hash, begun func(Meta)) e
 	return nil
 }
 
-// compare holds the files that were read against the list of sums.
+// compare verifies the files against the checksum list.
 func (i *Info) compare(sums map[string]string) error {
 	listed := 0
 	for line := range strings.Lines(string(i.Sums)) {

@@ -23,8 +23,8 @@ type file struct {
 	content []byte
 }
 
-// whole gives the files of a good archive of about size bytes.
-func whole(size int) []file {
+// valid returns the files of a valid archive of about size bytes.
+func valid(size int) []file {
 	var state []byte
 	add := func(key string, value []byte) {
 		var m []byte
@@ -32,7 +32,7 @@ func whole(size int) []file {
 		m = protowire.AppendBytes(protowire.AppendTag(m, 2, protowire.BytesType), value)
 		state = append(protowire.AppendVarint(state, uint64(len(m))), m...)
 	}
-	noise := make([]byte, size) // as encrypted data is, it does not get smaller
+	noise := make([]byte, size) // incompressible, like encrypted data
 	_, _ = rand.Read(noise)
 	add("core/lock", nil)
 	add("logical/big", noise)
@@ -58,7 +58,7 @@ func pack(files []file) []byte {
 	return out.Bytes()
 }
 
-// unpack gives the archive itself: of some bits of a gzip file nothing depends.
+// unpack decompresses raw. Some bits of a gzip file do not affect the result.
 func unpack(raw []byte) []byte {
 	packed, err := gzip.NewReader(bytes.NewReader(raw))
 	if err != nil {
@@ -70,17 +70,17 @@ func unpack(raw []byte) []byte {
 
 func TestCheck(t *testing.T) {
 	for _, size := range []int{100, 1 << 20} {
-		info, err := Check(iotest.HalfReader(bytes.NewReader(pack(whole(size)))))
+		info, err := Check(iotest.HalfReader(bytes.NewReader(pack(valid(size)))))
 		if err != nil || info.Index != 39 || info.Term != 3 || info.Shares != 5 || info.Threshold != 3 || string(info.Sealed) != "sealed" || len(info.Sums) == 0 {
 			t.Errorf("%d bytes: %+v, error %v", size, info, err)
 		}
 	}
 }
 
-// TestCheckRefuses: nothing counts as a snapshot that is not a whole one.
+// Incomplete or corrupt snapshots are rejected.
 func TestCheckRefuses(t *testing.T) {
 	change := func(name string, to []byte) []byte {
-		files := whole(100)
+		files := valid(100)
 		for i := range files {
 			if files[i].name == name {
 				files[i].content = to
@@ -89,7 +89,7 @@ func TestCheckRefuses(t *testing.T) {
 		return pack(files)
 	}
 	without := func(name string) []byte {
-		return pack(slices.DeleteFunc(whole(100), func(f file) bool { return f.name == name }))
+		return pack(slices.DeleteFunc(valid(100), func(f file) bool { return f.name == name }))
 	}
 	for name, raw := range map[string][]byte{
 		"empty":         nil,
@@ -111,8 +111,8 @@ func TestCheckRefuses(t *testing.T) {
 		"no list":         without(sumsFile),
 		"Vault gave up":   without(sealedFile),
 		"vast list":       change(sealedFile, make([]byte, small)),
-		"two in a row":    append(pack(whole(10)), pack(whole(10))...),
-		"something after": append(pack(whole(10)), "x"...),
+		"two in a row":    append(pack(valid(10)), pack(valid(10))...),
+		"something after": append(pack(valid(10)), "x"...),
 	} {
 		if _, err := Check(bytes.NewReader(raw)); !errors.Is(err, ErrBad) {
 			t.Errorf("%s: error %v; want ErrBad", name, err)
@@ -124,13 +124,13 @@ func TestCheckRefuses(t *testing.T) {
 
 // TestCheckFindsAnyDamage cuts a snapshot off at each byte, and flips each.
 func TestCheckFindsAnyDamage(t *testing.T) {
-	raw := pack(whole(300))
+	raw := pack(valid(300))
 	for i := range raw {
 		if _, err := Check(bytes.NewReader(raw[:i])); !errors.Is(err, ErrBad) {
 			t.Errorf("cut off after %d of %d bytes: error %v", i, len(raw), err)
 		}
 		if i < 10 {
-			continue // the time and flags of the gzip file, which bear no sum and mean nothing
+			continue // the gzip header's time and flags, which no checksum covers
 		}
 		damaged := bytes.Clone(raw)
 		damaged[i] ^= 0x10
@@ -140,18 +140,18 @@ func TestCheckFindsAnyDamage(t *testing.T) {
 	}
 }
 
-func TestCheckTellsABadConnection(t *testing.T) {
+func TestCheckReturnsReadErrors(t *testing.T) {
 	broken := errors.New("connection reset")
-	_, err := Check(io.MultiReader(bytes.NewReader(pack(whole(100))[:50]), iotest.ErrReader(broken)))
+	_, err := Check(io.MultiReader(bytes.NewReader(pack(valid(100))[:50]), iotest.ErrReader(broken)))
 	if !errors.Is(err, broken) || errors.Is(err, ErrBad) {
 		t.Errorf("error %v; want the connection's, not the snapshot's", err)
 	}
 }
 
-// TestCheckTakesAnySeal: what it does not understand of the state is no damage.
+// An unparsable state file does not count as corruption.
 func TestCheckTakesAnySeal(t *testing.T) {
 	for name, state := range map[string][]byte{"empty": nil, "no messages": []byte("\xff\xff\xff\xff"), "no seal": {1, 0}} {
-		files := whole(10)
+		files := valid(10)
 		files[1].content = state
 		files[2].content = fmt.Appendf(nil, "%x  %s\n%x  %s\n", sha256.Sum256(files[0].content), metaFile, sha256.Sum256(state), stateFile)
 		info, err := Check(bytes.NewReader(pack(files)))
@@ -161,10 +161,9 @@ func TestCheckTakesAnySeal(t *testing.T) {
 	}
 }
 
-// TestConstantMemory: a snapshot of any size passes through the sidecar, whose
-// container has little memory.
+// Snapshots of any size must stream through the sidecar's small memory limit.
 func TestConstantMemory(t *testing.T) {
-	raw := pack(whole(4 << 20))
+	raw := pack(valid(4 << 20))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	tap := newTap(bytes.NewReader(raw))
@@ -183,7 +182,7 @@ func TestConstantMemory(t *testing.T) {
 func TestTap(t *testing.T) {
 	broken := errors.New("connection reset")
 	for _, size := range []int{10, 3 << 20} {
-		raw := pack(whole(size))
+		raw := pack(valid(size))
 		for name, tt := range map[string]struct {
 			source io.Reader
 			want   error

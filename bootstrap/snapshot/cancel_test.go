@@ -22,7 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// stalling is a store that takes the beginning of a snapshot and then, while on, no more.
+// stalling is a store that, while on, stalls after the start of a snapshot.
 type stalling struct {
 	objectstore.Store
 	on   atomic.Bool
@@ -41,11 +41,10 @@ func (s *stalling) Put(ctx context.Context, name string, r io.Reader) error {
 	return ctx.Err()
 }
 
-// TestASnapshotGivesWay: while Vault writes one it cannot hand over, so the snapshot ends, which is no
-// failure, and is taken again soon.
-func TestASnapshotGivesWay(t *testing.T) {
+// A running snapshot blocks a handover, so it is canceled without a failure and retried soon.
+func TestSnapshotIsCanceledForHandover(t *testing.T) {
 	for name, tt := range map[string]struct {
-		begin, over func(*Taker, *atomic.Bool) // of what it gives way to
+		begin, over func(*Taker, *atomic.Bool) // start and end the cause of the cancellation
 	}{
 		"the role is lost": {func(b *Taker, _ *atomic.Bool) { b.Role(false) }, func(b *Taker, _ *atomic.Bool) { b.Role(true) }},
 		"a stop has begun": {func(_ *Taker, leaving *atomic.Bool) { leaving.Store(true) }, func(_ *Taker, leaving *atomic.Bool) { leaving.Store(false) }},
@@ -73,13 +72,13 @@ func TestASnapshotGivesWay(t *testing.T) {
 						t.Errorf("the store has %q, want the last good one, %s, alone", names, old)
 					}
 					tt.over(b.taker, leaving)
-					time.Sleep(afterGivingWay / 2)
+					time.Sleep(retryAfterCancel / 2)
 					synctest.Wait()
 					if n := store.puts.Load(); n != 1 {
 						t.Errorf("%d attempts within half a minute, want one: Vault was just silent", n)
 					}
 					store.on.Store(false)
-					time.Sleep(afterGivingWay)
+					time.Sleep(retryAfterCancel)
 					synctest.Wait()
 				})
 				if r := b.last(); r.Last.Name == "" || !r.Due.After(time.Now()) {
@@ -87,7 +86,7 @@ func TestASnapshotGivesWay(t *testing.T) {
 				}
 				for _, r := range b.reports {
 					if r.Error != "" {
-						t.Errorf("it is told as a failure: %s", r.Error)
+						t.Errorf("it is reported as a failure: %s", r.Error)
 					}
 				}
 				if strings.Contains(b.log.String(), "snapshot failed") {
@@ -98,9 +97,8 @@ func TestASnapshotGivesWay(t *testing.T) {
 	}
 }
 
-// TestEachSnapshotGivesWay: there are soon none, so it is told as a failure. The process executes itself
-// anew after each, because it has read a token.
-func TestEachSnapshotGivesWay(t *testing.T) {
+// Repeated cancellations are reported as a failure, even though the process re-executes itself after each attempt.
+func TestRepeatedCancellationsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 1)
 		store := &stalling{Store: b.store}
@@ -109,12 +107,12 @@ func TestEachSnapshotGivesWay(t *testing.T) {
 		for range 2 {
 			b.taker.Role(true)
 			b.run(func() {
-				time.Sleep(afterGivingWay / 2)
+				time.Sleep(retryAfterCancel / 2)
 				synctest.Wait()
 				if n := store.puts.Load(); n != 1 {
 					t.Errorf("%d attempts within half a minute, want one: Vault was just silent", n)
 				}
-				time.Sleep(afterGivingWay)
+				time.Sleep(retryAfterCancel)
 				b.taker.Role(false)
 				synctest.Wait()
 			})
@@ -123,12 +121,12 @@ func TestEachSnapshotGivesWay(t *testing.T) {
 			b.taker = next
 		}
 		if r := b.last(); !strings.Contains(r.Error, "the last 2 snapshots were canceled") {
-			t.Errorf("it is told as %+v, want a failure with its reason", r)
+			t.Errorf("report %+v, want a failure with its reason", r)
 		}
 	})
 }
 
-// TestVaultStepsDownDuringASnapshot: a real one does so once the snapshot has given way, and answers.
+// A real Vault steps down and responds again once the snapshot is canceled.
 func TestVaultStepsDownDuringASnapshot(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a Vault; left out with -short")
@@ -181,10 +179,10 @@ func TestVaultStepsDownDuringASnapshot(t *testing.T) {
 		return err
 	}
 	realvault.Must(t, answers())
-	told := make(chan error, 1)
-	go func() { told <- own.StepDown(ctx, []byte(keys.RootToken)) }()
+	reported := make(chan error, 1)
+	go func() { reported <- own.StepDown(ctx, []byte(keys.RootToken)) }()
 	await(func(context.Context) (bool, error) { return answers() != nil, nil }) // it waits for the snapshot
 	taker.Role(false)
-	realvault.Must(t, <-told)
+	realvault.Must(t, <-reported)
 	await(func(context.Context) (bool, error) { return answers() == nil, nil })
 }

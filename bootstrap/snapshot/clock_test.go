@@ -12,17 +12,17 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 )
 
-// add stores a whole snapshot, under a name of that time.
+// add stores a valid snapshot with the given time in its name.
 func (b *bench) add(at time.Time, index uint64) string {
 	b.t.Helper()
 	name := Name(at, index, ours)
-	if err := b.store.Put(b.t.Context(), name, bytes.NewReader(pack(whole(10)))); err != nil {
+	if err := b.store.Put(b.t.Context(), name, bytes.NewReader(pack(valid(10)))); err != nil {
 		b.t.Fatal(err)
 	}
 	return name
 }
 
-// TestSnapshotFromTheFuture: a node's clock was a day ahead once, or this one's is a day behind.
+// Another node's clock was a day ahead, or this one's is a day behind.
 func TestSnapshotFromTheFuture(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
@@ -70,8 +70,7 @@ func (c *clocked) List(ctx context.Context, prefix string) ([]objectstore.Object
 	return all, err
 }
 
-// TestWrongClockOfThisNode: a store that tells the time makes up for it, ahead or behind, in
-// the schedule and in the names.
+// The store's clock corrects this node's, in the schedule and in the names.
 func TestWrongClockOfThisNode(t *testing.T) {
 	for _, ahead := range []time.Duration{40 * time.Minute, -40 * time.Minute, 48 * time.Hour, -48 * time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
@@ -79,7 +78,7 @@ func TestWrongClockOfThisNode(t *testing.T) {
 			store := &clocked{Store: b.store, ahead: ahead, created: map[string]time.Time{}}
 			b.taker.Store = store
 			// Another pod, whose clock is right, took one just now.
-			if err := store.Put(t.Context(), Name(store.Now(), 7, ours), bytes.NewReader(pack(whole(10)))); err != nil {
+			if err := store.Put(t.Context(), Name(store.Now(), 7, ours), bytes.NewReader(pack(valid(10)))); err != nil {
 				t.Fatal(err)
 			}
 			b.taker.Role(true)
@@ -102,7 +101,7 @@ func TestWrongClockOfThisNode(t *testing.T) {
 	}
 }
 
-// TestNamedAheadOfTheServer: the server knows when it stored a snapshot that is dated later.
+// The store's creation time overrides a later time in the name.
 func TestNamedAheadOfTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
@@ -120,8 +119,8 @@ func TestNamedAheadOfTheServer(t *testing.T) {
 	})
 }
 
-// TestClockIsSetWhileTheProcessExecutesItself: the next life hears of times by the old clock.
-func TestClockIsSetWhileTheProcessExecutesItself(t *testing.T) {
+// The next process receives times from before the clock change.
+func TestClockChangeDuringReexec(t *testing.T) {
 	for _, failures := range []int{0, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, 3)
@@ -139,8 +138,7 @@ func TestClockIsSetWhileTheProcessExecutesItself(t *testing.T) {
 	}
 }
 
-// TestLateWithoutAStore: where the store cannot be looked at, nothing corrects a time by the old
-// clock, and it must not hide that no snapshot is taken.
+// If the store is unreachable, times from before a clock change must not hide that snapshots are overdue.
 func TestLateWithoutAStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)

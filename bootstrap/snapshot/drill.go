@@ -12,21 +12,20 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 )
 
-// Drill is the outcome of the last restore drill of a cluster, in which a snapshot was restored
-// into a Vault that was thrown away. It lies beside the snapshots, as drill-<cluster>.json, where
-// the sidecar of the active pod finds it.
+// Drill is the result of a cluster's last restore drill. It is stored with the snapshots as drill-<cluster>.json, where
+// the active pod's sidecar reads it.
 type Drill struct {
 	Snapshot string    `json:"snapshot"` // its name
 	At       time.Time `json:"at"`
 	Seconds  float64   `json:"seconds"`         // from the empty Vault to the active one
-	Error    string    `json:"error,omitempty"` // why it does not restore; empty if it does
+	Error    string    `json:"error,omitempty"` // why the restore failed; empty on success
 	// Restored is the newest snapshot that did restore; empty if none has. It is never deleted.
 	Restored string `json:"restored,omitempty"`
 }
 
 func drillName(cluster string) string { return "drill-" + short(cluster) + ".json" }
 
-// ReadDrill gives the outcome of a cluster's last drill; the zero value if there was none.
+// ReadDrill returns the result of a cluster's last drill, or the zero value if there was none.
 func ReadDrill(ctx context.Context, store objectstore.Store, cluster string) (d Drill, err error) {
 	name := drillName(cluster)
 	r, err := store.Get(ctx, name)
@@ -46,7 +45,7 @@ func ReadDrill(ctx context.Context, store objectstore.Store, cluster string) (d 
 	return d, nil
 }
 
-// Write stores the outcome for the cluster that the snapshot is of.
+// Write stores the result for the snapshot's cluster.
 func (d Drill) Write(ctx context.Context, store objectstore.Store) error {
 	_, cluster, ok := taken(d.Snapshot)
 	if !ok {
@@ -59,7 +58,7 @@ func (d Drill) Write(ctx context.Context, store objectstore.Store) error {
 	return store.Put(ctx, drillName(cluster), strings.NewReader(string(raw)))
 }
 
-// Newest gives the newest snapshot of each cluster in the store, the newest of all first.
+// Newest returns the newest snapshot of each cluster in the store, newest first.
 func Newest(ctx context.Context, store objectstore.Store) ([]Found, error) {
 	all, err := list(ctx, store, "")
 	if err != nil {
@@ -83,7 +82,7 @@ func Newest(ctx context.Context, store objectstore.Store) ([]Found, error) {
 // Found is a snapshot in a store.
 type Found struct {
 	Name    string
-	Cluster string    // the start of its id
+	Cluster string    // prefix of the cluster ID
 	At      time.Time // when it was taken, by the store's clock
 	Size    int64     // bytes
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestWhatTheStoreTells: alerts go by it.
-func TestWhatTheStoreTells(t *testing.T) {
+// Alerts depend on the store's status.
+func TestStoreStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
 		var seen []Stored
@@ -38,8 +38,8 @@ func TestWhatTheStoreTells(t *testing.T) {
 	})
 }
 
-// TestWhatRestoredIsKept: if those after it do not restore, it is the last that is of use.
-func TestWhatRestoredIsKept(t *testing.T) {
+// The last snapshot that restored is kept, because the later ones may be unusable.
+func TestLastRestoredSnapshotIsKept(t *testing.T) {
 	b := newBench(t, 1)
 	proven := b.add(time.Unix(1e9, 0), 1)
 	other := b.add(time.Unix(1e9+60, 0), 2)
@@ -71,7 +71,7 @@ func TestDrillExplains(t *testing.T) {
 	}
 }
 
-// TestNewestOfEachCluster: two Vaults may store in one place.
+// Two Vault clusters may share a store.
 func TestNewestOfEachCluster(t *testing.T) {
 	b := newBench(t, 1)
 	if _, err := Newest(t.Context(), b.store); err == nil {

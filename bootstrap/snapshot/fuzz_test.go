@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Whatever is taken for a snapshot's name sorts by its time, which is how the newest is found.
+// All valid snapshot names sort by time.
 func FuzzName(f *testing.F) {
 	noon := time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 	f.Add(Name(noon, 39, "7c9e6679-7425-40de-944b-e07fc1f90ae7"), Name(noon.Add(time.Second), 7, "7c9e6679"))
@@ -29,9 +29,9 @@ func FuzzName(f *testing.F) {
 	})
 }
 
-// The data in a snapshot is encrypted but for its keys: any bytes may be among it.
+// Only the storage keys in a snapshot are plaintext, so the parser must handle arbitrary bytes.
 func FuzzSeal(f *testing.F) {
-	state := whole(100)[1].content
+	state := valid(100)[1].content
 	f.Add(state)
 	f.Add(state[:len(state)-1])
 	f.Add(bytes.Repeat([]byte{0xff}, 20))
@@ -43,8 +43,8 @@ func FuzzSeal(f *testing.F) {
 }
 
 func TestAnArchiveOfManyFiles(t *testing.T) {
-	files := whole(100)
-	for i := range mostFiles {
+	files := valid(100)
+	for i := range maxFiles {
 		files = append(files, file{name: fmt.Sprint("more-", i)})
 	}
 	if _, err := Check(bytes.NewReader(pack(files))); err == nil || !strings.Contains(err.Error(), "more than 16 files") {

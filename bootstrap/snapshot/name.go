@@ -17,24 +17,23 @@ const (
 	stamp          = "20060102T150405Z"
 )
 
-// Name of a snapshot: vault-<UTC time>-<raft index>-<cluster>.snap, the last being the start of
-// the cluster's id. Names sort by time.
+// Name returns a snapshot's name: vault-<UTC time>-<Raft index>-<cluster ID prefix>.snap. Names sort by time.
 func Name(at time.Time, index uint64, cluster string) string {
 	return prefix + at.UTC().Format(stamp) + "-" + strconv.FormatUint(index, 10) + "-" + short(cluster) + suffix
 }
 
-// short is enough of a cluster's id, which is a UUID, to tell those apart that share a store.
+// short returns a prefix of a cluster's UUID that is long enough to distinguish clusters that share a store.
 func short(cluster string) string {
 	start, _, _ := strings.Cut(cluster, "-")
 	return start
 }
 
-// taken reads the time and the cluster from a name; ok is false if it is not of Name's form.
+// taken parses the time and the cluster from a name. ok is false if the name is not in Name's format.
 func taken(name string) (at time.Time, cluster string, ok bool) {
 	middle, hasPrefix := strings.CutPrefix(name, prefix)
 	middle, hasSuffix := strings.CutSuffix(middle, suffix)
 	parts := strings.Split(middle, "-")
-	// A time of another length has fractions of a second, by which names would not sort.
+	// Reject fractional seconds, which would break the sort order.
 	if !hasPrefix || !hasSuffix || len(parts) != 3 || len(parts[0]) != len(stamp) || parts[2] == "" {
 		return time.Time{}, "", false
 	}
@@ -43,12 +42,11 @@ func taken(name string) (at time.Time, cluster string, ok bool) {
 	return at, parts[2], err == nil && indexErr == nil
 }
 
-// ErrNone: the store holds no snapshot.
+// ErrNone means that the store holds no snapshot.
 var ErrNone = errors.New("there is no snapshot named vault-*.snap")
 
-// List gives the store's snapshots of a cluster, or of all if that is empty, the oldest first.
-// Those that are dated in the future count as the oldest. What bears another kind of name is
-// left out.
+// List returns a cluster's snapshots, or all snapshots if cluster is empty, oldest first. Future-dated snapshots count
+// as the oldest. Objects with other names are ignored.
 func List(ctx context.Context, store objectstore.Store, cluster string) ([]objectstore.Object, error) {
 	all, err := list(ctx, store, cluster)
 	out := make([]objectstore.Object, 0, len(all))
@@ -69,7 +67,7 @@ func list(ctx context.Context, store objectstore.Store, cluster string) ([]dated
 	})), nil
 }
 
-// Latest names the newest snapshot of any cluster. ErrNone if there is none.
+// Latest returns the name of the newest snapshot of any cluster, or ErrNone.
 func Latest(ctx context.Context, store objectstore.Store) (string, error) {
 	all, err := List(ctx, store, "")
 	if err != nil {

@@ -20,17 +20,16 @@ type dated struct {
 	future bool // it is dated in the future, so at and age are wrong
 }
 
-// date finds out when each snapshot was taken, and sorts them, the oldest first. Those that are
-// dated in the future come before all others: their age is unknown, and they must neither count
-// as the newest nor outlive the others.
+// date determines when each snapshot was taken and sorts them, oldest first. Future-dated snapshots come first: their
+// age is unknown, so they must neither count as the newest nor outlive the others.
 func date(store objectstore.Store, all []objectstore.Object) []dated {
 	now := objectstore.Now(store)
 	_, hasClock := store.(objectstore.Clock)
 	out := make([]dated, 0, len(all))
 	for _, o := range all {
 		at, _, _ := taken(o.Name)
-		// The node that named it had a clock that was ahead: it was taken before it was stored.
-		// The reverse proves nothing, because a copy of a snapshot is younger than its name.
+		// A name later than the creation time means that the node's clock was ahead. The reverse proves nothing,
+		// because a copied snapshot is newer than its name.
 		if hasClock && o.Created.Before(at) {
 			at = o.Created
 		}

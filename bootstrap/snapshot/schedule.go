@@ -6,12 +6,11 @@ import (
 	"time"
 )
 
-// due is when the next snapshot is, by the newest in the store that is whole. What was due
-// stays so until there is a newer one.
+// due returns when the next snapshot is due, based on the newest one in the store if it is valid. An overdue snapshot
+// stays overdue until there is a newer one.
 //
-// No time is taken from a name alone: the node that gave it may have had another clock than
-// this one. What counts is how old the newest snapshot is by the store's clock; one that is
-// dated in the future does not count at all.
+// It uses the snapshot's age by the store's clock, not just the time in its name, because nodes' clocks may differ.
+// Future-dated snapshots are ignored.
 func (t *Taker) due(ctx context.Context) (time.Time, error) {
 	cluster, err := t.Source.Cluster(ctx)
 	if err != nil {
@@ -30,9 +29,9 @@ func (t *Taker) due(ctx context.Context) (time.Time, error) {
 		return overdue, nil
 	}
 	newest := all[len(all)-1]
-	if whole, err := t.whole(ctx, newest.Name); err != nil {
+	if valid, err := t.valid(ctx, newest.Name); err != nil {
 		return time.Time{}, err
-	} else if !whole {
+	} else if !valid {
 		return overdue, nil
 	}
 	earliest := now.Add(t.Every - newest.age)

@@ -10,13 +10,13 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// sealKey is where Vault stores, in the clear, how many shares there are.
+// sealKey is the storage key of Vault's plaintext seal configuration.
 const sealKey = "core/seal-config"
 
 var errNoSeal = errors.New("no seal configuration found")
 
-// seal finds the number of shares in state.bin. That is a row of messages, each
-// after its length, of which field 1 is a key and field 2 its value.
+// seal finds the seal configuration in state.bin, a sequence of length-prefixed protobuf messages with the key in
+// field 1 and the value in field 2.
 func seal(r io.Reader) (shares, threshold int, err error) {
 	in := bufio.NewReader(r)
 	room := make([]byte, small)
@@ -48,7 +48,7 @@ func seal(r io.Reader) (shares, threshold int, err error) {
 	}
 }
 
-// entry takes a message apart; what is not understood stays empty.
+// entry decodes a message. It returns nil for a malformed one.
 func entry(message []byte) (key, value []byte) {
 	for len(message) > 0 {
 		number, kind, n := protowire.ConsumeTag(message)

@@ -5,22 +5,21 @@ import (
 	"time"
 )
 
-// lookEvery is how often the store is looked at for what alerts need to know.
+// lookEvery is how often the store's status is refreshed for alerts.
 const lookEvery = 5 * time.Minute
 
-// lookTimeout bounds one look, for which snapshots wait.
+// lookTimeout bounds one refresh, which delays snapshots.
 const lookTimeout = 30 * time.Second
 
-// Stored is what the store tells beside the newest snapshot.
+// Stored is the status of the store, other than its newest snapshot.
 type Stored struct {
 	Future int   // how many snapshots are dated in the future
 	Drill  Drill // the last restore drill; zero if there was none
-	// DrillDue is when the next drill is, or was, due. Zero where there are to be none.
+	// DrillDue is when the next drill is or was due. It is zero if drills are disabled.
 	DrillDue time.Time
 }
 
-// look tells what is in the store, if that was not done lately. It fails with a warning, for
-// taking snapshots does not need it.
+// look refreshes the store's status if it is stale. A failure is only a warning, because snapshots do not depend on it.
 func (t *Taker) look(ctx context.Context) {
 	if t.Stored == nil || !t.looked.IsZero() && time.Since(t.looked) < lookEvery {
 		return

@@ -7,14 +7,13 @@ import (
 	"io"
 )
 
-// tap passes a snapshot on and checks it on the way. Where the snapshot ends,
-// it ends with io.EOF only if that was a whole one, and else with what is wrong,
-// so that whoever stores it does not store a bad one.
+// tap verifies a snapshot while streaming it. It returns io.EOF only for a valid snapshot and the verification error
+// otherwise, so that a corrupt snapshot is never stored.
 type tap struct {
 	source  io.Reader
 	pipe    *io.PipeWriter
-	meta    chan Meta     // of the beginning
-	verdict chan error    // of all
+	meta    chan Meta     // receives the metadata
+	verdict chan error    // receives the verification result
 	head    *bytes.Buffer // read ahead to learn the meta data
 	ended   error
 }
@@ -35,10 +34,10 @@ func newTap(source io.Reader) *tap {
 	return t
 }
 
-// errStopped: the checking side has its verdict already.
+// errStopped means that the verifier already has its result.
 var errStopped = errors.New("snapshot verification has stopped")
 
-// begin reads as far as it takes to know the meta data.
+// begin reads ahead until the metadata is known.
 func (t *tap) begin() (Meta, error) {
 	piece := make([]byte, 4096)
 	for {
@@ -91,7 +90,7 @@ func (t *tap) next(p []byte) (int, error) {
 	return n, nil
 }
 
-// end closes the check and gives its verdict, or cause if that is why.
+// end stops the verification and returns cause if it is set, or else the result.
 func (t *tap) end(cause error) error {
 	t.pipe.CloseWithError(cause) // nil is an end of file
 	t.ended = <-t.verdict
@@ -103,7 +102,7 @@ func (t *tap) end(cause error) error {
 	return t.ended
 }
 
-// close ends the check of a tap that nobody reads any more.
+// close stops the verification of an abandoned tap.
 func (t *tap) close() {
 	if t.ended == nil {
 		_ = t.end(io.ErrClosedPipe)

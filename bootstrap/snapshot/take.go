@@ -14,23 +14,22 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// Source is where snapshots come from: the Vault of the own pod.
+// Source is the local Vault.
 type Source interface {
 	// Active reports whether it is the active one.
 	Active(ctx context.Context) (bool, error)
-	// Cluster is the id of the cluster that it belongs to.
+	// Cluster returns its cluster ID.
 	Cluster(ctx context.Context) (string, error)
 	// Snapshot opens a stream of its data. The caller closes it.
 	Snapshot(ctx context.Context, token []byte) (io.ReadCloser, error)
 }
 
-// Tokens gives the token to take snapshots with. The caller wipes it.
+// Tokens provides the snapshot token. The caller wipes it.
 type Tokens interface {
 	Token(ctx context.Context) ([]byte, error)
 }
 
-// CustodyToken reads the token from custody each time, so that a new one is
-// used as soon as it is there.
+// CustodyToken reads the token from the key store each time, so that a rotated token is used immediately.
 type CustodyToken struct {
 	Ring   *keys.Ring
 	Secret string // its name
@@ -39,7 +38,7 @@ type CustodyToken struct {
 // Token implements Tokens.
 func (c CustodyToken) Token(ctx context.Context) ([]byte, error) { return c.Ring.Get(ctx, c.Secret) }
 
-// Of is the Source that is Vault.
+// Of returns a Source backed by v.
 func Of(v *vault.Client) Source { return source{v} }
 
 type source struct{ *vault.Client }
@@ -60,7 +59,7 @@ func (s source) Snapshot(ctx context.Context, token []byte) (io.ReadCloser, erro
 	return resp.Body, nil
 }
 
-// Taken is a snapshot that was stored, read back and found whole.
+// Taken is a snapshot that was stored, read back and verified.
 type Taken struct {
 	Name  string
 	At    time.Time
@@ -68,11 +67,11 @@ type Taken struct {
 	Size  int64 // bytes
 }
 
-// errNotActive: there is nothing to be taken beside a standby.
+// errNotActive means that Vault is a standby, which takes no snapshots.
 var errNotActive = errors.New("this Vault is no longer active")
 
-// Take takes one snapshot and stores it, reads it back, and then deletes the
-// oldest ones that are too many. Where there is no room for another one, these go first.
+// Take stores and verifies one snapshot, and then deletes the oldest ones beyond Keep. If the store is full, it deletes
+// those first.
 func (t *Taker) Take(ctx context.Context) (Taken, error) {
 	ctx, cancel := context.WithTimeout(ctx, takeTimeout)
 	defer cancel()
@@ -106,7 +105,7 @@ func (t *Taker) Take(ctx context.Context) (Taken, error) {
 	return done, nil
 }
 
-// store streams a snapshot from Vault to the store, and sums up what it sends.
+// store streams a snapshot from Vault to the store, and hashes it into sent.
 func (t *Taker) store(ctx context.Context, cluster string, sent *digest) (name string, err error) {
 	token, err := t.Tokens.Token(ctx)
 	if err != nil {
@@ -115,8 +114,8 @@ func (t *Taker) store(ctx context.Context, cluster string, sent *digest) (name s
 	defer clear(token)
 	ctx, end := t.streaming(ctx)
 	defer func() {
-		if err != nil && errors.Is(context.Cause(ctx), errGaveWay) {
-			name, err = "", errGaveWay
+		if err != nil && errors.Is(context.Cause(ctx), errCanceled) {
+			name, err = "", errCanceled
 		}
 		end()
 	}()
@@ -140,8 +139,7 @@ func (t *Taker) store(ctx context.Context, cluster string, sent *digest) (name s
 	return name, nil
 }
 
-// makeRoom deletes old snapshots beyond those to keep, after a new one found no room. It returns full,
-// which says that, if there are none to delete.
+// makeRoom deletes the snapshots beyond Keep when the store is full. It returns the error full if there are none.
 func (t *Taker) makeRoom(ctx context.Context, cluster string, full error) error {
 	const fix = "expand the volume, or lower SNAPSHOT_KEEP"
 	all, err := list(ctx, t.Store, cluster)
@@ -150,7 +148,7 @@ func (t *Taker) makeRoom(ctx context.Context, cluster string, full error) error 
 	}
 	if len(all) > t.Keep {
 		// An older one may be the last that is good.
-		if whole, err := t.whole(ctx, all[len(all)-1].Name); err != nil || !whole {
+		if valid, err := t.valid(ctx, all[len(all)-1].Name); err != nil || !valid {
 			return errors.Join(fmt.Errorf("%w; %s: the newest snapshot could not be verified, so older snapshots are kept", full, fix), err)
 		}
 	}
@@ -161,9 +159,8 @@ func (t *Taker) makeRoom(ctx context.Context, cluster string, full error) error 
 	return nil
 }
 
-// prune deletes the oldest snapshots of a cluster beyond those to keep, but never the one that
-// was verified last, nor the last that is known to restore. What others store in the same place
-// is theirs, be it the Vault that was here before a disaster.
+// prune deletes a cluster's oldest snapshots beyond Keep, except the last verified and the last restored one. It never
+// deletes other clusters' snapshots, including those of a Vault that was lost in a disaster.
 func (t *Taker) prune(ctx context.Context, cluster string) (deleted int, err error) {
 	all, err := list(ctx, t.Store, cluster)
 	if err != nil {

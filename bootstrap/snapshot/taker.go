@@ -1,6 +1,5 @@
-// Package snapshot takes snapshots of Vault's raft storage and keeps them in an
-// object store. A snapshot is encrypted by Vault; the shares in custody open it,
-// and package restore brings it back.
+// Package snapshot takes snapshots of Vault's Raft storage and keeps them in an object store. Vault encrypts them, so
+// restoring one (package restore) requires the unseal keys in the key store.
 // Not intended for use outside vaultproof.
 package snapshot
 
@@ -15,33 +14,31 @@ import (
 )
 
 const (
-	// takeTimeout bounds one snapshot, from the first byte to the last old one
-	// that is deleted. It only keeps a hanging connection from ending them all.
+	// takeTimeout bounds one snapshot, including pruning. It only keeps a hung connection from blocking all later ones.
 	takeTimeout = time.Hour
-	// The pause after a failure grows between these.
+	// Bounds of the backoff after a failure.
 	firstRetry, lastRetry = 10 * time.Second, 10 * time.Minute
 	// jitter is the part of the interval that is added at random, so that many
 	// clusters do not all store at once.
 	jitter = 0.1
 )
 
-// Report is how the last attempt went, for a status page.
+// Report is the result of the last attempt, for the status page.
 type Report struct {
 	Last  Taken     // the last success; zero if there was none in this process
 	Error string    // of the attempt after it; empty if there was none
 	Next  time.Time // when the next attempt is
-	// Due is when the snapshot after the last one is due, or was: a failure moves Next alone.
+	// Due is when the next snapshot is or was due. A failure changes only Next.
 	Due time.Time
 }
 
-// Progress is what the next life of the process must know to keep to the schedule, and to
-// the pauses after failures. The zero value is none.
+// Progress is the schedule and backoff state to pass to the next process. The zero value is a fresh start.
 type Progress struct {
 	Failures int       `json:"failures,omitempty"` // in a row
 	Next     time.Time `json:"next,omitzero"`
 	Due      time.Time `json:"due,omitzero"`
 	Checked  Checked   `json:"checked,omitzero"`
-	// Yielded is how many snapshots gave way in a row, and Again when the next one may be taken.
+	// Yielded counts consecutive cancellations, and Again is the earliest time for the next attempt.
 	Yielded int       `json:"yielded,omitempty"`
 	Again   time.Time `json:"again,omitzero"`
 }
@@ -55,47 +52,45 @@ type Options struct {
 	Keep   int          // how many snapshots stay, at least 1
 	Report func(Report) // called after each attempt, and when the next one is known; may be nil
 	Stored func(Stored) // called every few minutes; may be nil
-	// DrillEvery is after how many snapshots another one is restored in a drill; 0 if none is.
+	// DrillEvery is the number of snapshots between restore drills; 0 disables drills.
 	DrillEvery int
-	// Leaving reports whether Vault is about to be stopped. A snapshot that is being taken gives way
-	// then. It is called often; nil if that cannot be told.
+	// Leaving reports whether Vault is about to be stopped, which cancels a running snapshot. It is called often, and
+	// may be nil.
 	Leaving func() bool
 	Log     *slog.Logger
 }
 
-// Taker takes snapshots on a schedule, while its pod is active. The schedule
-// goes by what is in the store, so that neither a restart nor a change of
-// leadership skips or doubles one.
+// Taker takes snapshots on a schedule while its pod is active. The schedule is derived from the store, so that a restart
+// or leader change neither skips nor duplicates a snapshot.
 type Taker struct {
 	Options
 	active, busy atomic.Bool
 	wake         chan struct{}
-	giveWay      atomic.Pointer[func()] // ends the reading of a snapshot that is under way
+	abort        atomic.Pointer[func()] // cancels the running snapshot
 
-	// Run's own.
+	// Accessed only by Run's goroutine.
 	report   Report
 	failures int
 	checked  Checked
-	looked   time.Time // at the store; zero if that is to be done at once
-	again    time.Time // not before, after a snapshot gave way
-	yielded  int       // how many did in a row
+	looked   time.Time // last store status refresh; zero forces one
+	again    time.Time // earliest attempt after a cancellation
+	yielded  int       // consecutive cancellations
 }
 
-// New makes a Taker.
+// New returns a Taker.
 func New(o Options) *Taker {
 	o.Keep = max(o.Keep, 1)
 	return &Taker{Options: o, wake: make(chan struct{}, 1)}
 }
 
-// Resume goes on where an earlier life of the process ended. Call it before Run.
+// Resume restores the state of the previous process. Call it before Run.
 func (t *Taker) Resume(p Progress) {
 	t.failures, t.checked, t.yielded = p.Failures, p.Checked, p.Yielded
 	if !p.Again.IsZero() {
-		t.again = time.Now().Add(min(time.Until(p.Again), afterGivingWay))
+		t.again = time.Now().Add(min(time.Until(p.Again), retryAfterCancel))
 	}
-	// Times from another life are of a clock that may have been set since. They never put the
-	// next look at the store off by more than a pause after a failure, and one that cannot be
-	// due so late would hide that none is taken.
+	// The clock may have changed since these times were saved. Limit the delay to the maximum backoff, and drop an
+	// impossibly late due time, which would hide missing snapshots.
 	next := time.Now()
 	if p.Failures > 0 {
 		next = next.Add(min(time.Until(p.Next), lastRetry))
@@ -104,28 +99,27 @@ func (t *Taker) Resume(p Progress) {
 	if time.Until(p.Due) <= t.Every+t.jitter() {
 		t.report.Due = p.Due
 	}
-	// There is progress beside an active Vault alone. Role tells if that is over.
+	// Only an active Vault has progress. Role corrects this if the role has changed.
 	t.active.Store(!p.Next.IsZero())
 }
 
-// Progress is for the next life. Call it when Run has returned.
+// Progress returns the state for the next process. Call it after Run has returned.
 func (t *Taker) Progress() Progress {
 	return Progress{Failures: t.failures, Next: t.report.Next, Due: t.report.Due, Checked: t.checked, Yielded: t.yielded, Again: t.again}
 }
 
-// Role tells whether Vault is active, as far as the caller knows. If it is not, a snapshot that
-// is being read from it is given up. Role never blocks and may be called from any goroutine, as
-// often as one likes.
+// Role notifies the Taker of Vault's role. Losing the active role cancels a running snapshot. Role never blocks and is
+// safe for concurrent use.
 func (t *Taker) Role(active bool) {
 	if t.active.Swap(active) == active {
 		return
 	}
-	if giveWay := t.giveWay.Load(); giveWay != nil && !active {
-		(*giveWay)()
+	if abort := t.abort.Load(); abort != nil && !active {
+		(*abort)()
 	}
 	select {
 	case t.wake <- struct{}{}:
-	default: // it looks anyway
+	default: // a wakeup is already pending
 	}
 }
 
@@ -152,7 +146,7 @@ func (t *Taker) Run(ctx context.Context) {
 		}
 		if !due.Equal(t.report.Due) {
 			t.report.Next, t.report.Due, t.report.Error = due, due, ""
-			t.tell()
+			t.sendReport()
 		}
 		if time.Until(due) > 0 {
 			t.failures, t.report.Next = 0, due
@@ -162,7 +156,7 @@ func (t *Taker) Run(ctx context.Context) {
 	}
 }
 
-// attempt takes a snapshot and tells how that went.
+// attempt takes a snapshot and reports the result.
 func (t *Taker) attempt(ctx context.Context) {
 	begin := time.Now()
 	t.busy.Store(true)
@@ -173,12 +167,12 @@ func (t *Taker) attempt(ctx context.Context) {
 		t.Log.Info("snapshot taken", "url", t.Store.URL(done.Name), "bytes", done.Size, "raftIndex", done.Index)
 	}
 	switch {
-	case ctx.Err() != nil: // the next life begins with it
+	case ctx.Err() != nil: // the next process retries
 		return
-	case errors.Is(err, errGaveWay):
-		t.gaveWay()
+	case errors.Is(err, errCanceled):
+		t.recordCancel()
 		return
-	case errors.Is(err, errNotActive): // whoever tells the role is about to tell it
+	case errors.Is(err, errNotActive): // Role is about to be called
 		t.report.Next = time.Now().Add(firstRetry)
 		return
 	case err != nil && done.Name == "":
@@ -192,7 +186,7 @@ func (t *Taker) attempt(ctx context.Context) {
 	}
 	next := begin.Add(t.pauseBetween())
 	t.failures, t.yielded, t.report.Next, t.report.Due = 0, 0, next, next
-	t.tell()
+	t.sendReport()
 }
 
 // failed reports a failure and sets when to try again.
@@ -207,10 +201,10 @@ func (t *Taker) failed(ctx context.Context, err error) {
 		t.report.Due = time.Now()
 	}
 	t.Log.Error("snapshot failed; will retry", "error", t.report.Error, "in", wait.String())
-	t.tell()
+	t.sendReport()
 }
 
-func (t *Taker) tell() {
+func (t *Taker) sendReport() {
 	if t.Report != nil {
 		t.Report(t.report)
 	}

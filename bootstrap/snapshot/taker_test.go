@@ -20,7 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/objectstore"
 )
 
-// fakeVault gives a snapshot each time, or what is set.
+// fakeVault returns the configured snapshot or error.
 type fakeVault struct {
 	mu      sync.Mutex
 	standby bool
@@ -50,7 +50,7 @@ func (v *fakeVault) Snapshot(_ context.Context, token []byte) (io.ReadCloser, er
 	return io.NopCloser(bytes.NewReader(v.raw)), nil
 }
 
-// count gives how often it was asked.
+// count returns the number of snapshot requests.
 func (v *fakeVault) count() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -67,7 +67,7 @@ type fixedToken string
 
 func (f fixedToken) Token(context.Context) ([]byte, error) { return []byte(f), nil }
 
-// spoiling gives other bytes than were put, while on, or fails to read so many times.
+// spoiling corrupts reads while on, and fails the next fail reads.
 type spoiling struct {
 	objectstore.Store
 	on   atomic.Bool
@@ -101,7 +101,7 @@ func newBench(t *testing.T, keep int) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{t: t, vault: &fakeVault{raw: pack(whole(1000))}, store: &spoiling{Store: store}}
+	b := &bench{t: t, vault: &fakeVault{raw: pack(valid(1000))}, store: &spoiling{Store: store}}
 	b.taker = New(Options{Source: b.vault, Tokens: fixedToken("hvs.snapshot"), Store: b.store, Every: time.Hour, Keep: keep,
 		Report: b.report, Log: slog.New(slog.NewJSONHandler(&b.log, nil))})
 	return b
@@ -119,7 +119,7 @@ func (b *bench) names() (out []string) {
 	return out
 }
 
-// run lets the taker work in a bubble of time, while with does what it does.
+// run runs the Taker until with returns.
 func (b *bench) run(with func()) {
 	ctx, cancel := context.WithCancel(b.t.Context())
 	var wg sync.WaitGroup
@@ -153,7 +153,7 @@ func TestSchedule(t *testing.T) {
 			time.Sleep(24 * time.Hour)
 			synctest.Wait()
 			if b.vault.count() != 0 {
-				t.Error("a snapshot was taken beside a standby")
+				t.Error("a snapshot was taken on a standby")
 			}
 			b.taker.Role(true)
 			synctest.Wait()
@@ -186,7 +186,7 @@ func TestSchedule(t *testing.T) {
 	})
 }
 
-// TestScheduleGoesByTheStore: another pod took one half an hour ago.
+// Another pod took a snapshot half an hour ago.
 func TestScheduleGoesByTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
@@ -207,7 +207,7 @@ func TestScheduleGoesByTheStore(t *testing.T) {
 	})
 }
 
-// TestAnotherClusterInTheSameStore neither delays a snapshot nor loses its own.
+// Another cluster's snapshot neither delays ours nor is deleted.
 func TestAnotherClusterInTheSameStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 1)
@@ -223,7 +223,7 @@ func TestAnotherClusterInTheSameStore(t *testing.T) {
 	})
 }
 
-// TestFailure: it tries again with growing pauses, tells why, and recovers.
+// The Taker reports a failure, retries with backoff, and recovers.
 func TestFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
@@ -248,9 +248,8 @@ func TestFailure(t *testing.T) {
 	})
 }
 
-// TestFailureOutlivesTheProcess: a use of the token makes the process execute itself anew
-// after seconds, and it must not begin with the next attempt each time.
-func TestFailureOutlivesTheProcess(t *testing.T) {
+// The process re-executes itself seconds after using the token, which must not reset the backoff.
+func TestBackoffSurvivesReexec(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
 		b.vault.err = errors.New("the bucket is away")
@@ -282,8 +281,8 @@ func TestFailureOutlivesTheProcess(t *testing.T) {
 	})
 }
 
-// TestAPastAsTheActiveOneEnds: the pod became a standby while the process executed itself.
-func TestAPastAsTheActiveOneEnds(t *testing.T) {
+// The pod became a standby while the process re-executed itself.
+func TestResumedProgressIsDroppedOnStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
 		b.taker.Resume(Progress{Failures: 2, Next: time.Now().Add(time.Minute), Due: time.Now()})
@@ -293,18 +292,18 @@ func TestAPastAsTheActiveOneEnds(t *testing.T) {
 			synctest.Wait()
 		})
 		if n := b.vault.count(); n != 0 || b.taker.Progress() != (Progress{}) {
-			t.Errorf("%d attempts beside a standby, progress %+v", n, b.taker.Progress())
+			t.Errorf("%d attempts on a standby, progress %+v", n, b.taker.Progress())
 		}
 	})
 }
 
-// TestOldOnesOutliveAFailure: none is deleted before the new one was read back.
-func TestOldOnesOutliveAFailure(t *testing.T) {
+// No old snapshot is deleted before the new one is verified.
+func TestOldSnapshotsSurviveAFailure(t *testing.T) {
 	old := []string{Name(time.Unix(1e9, 0), 1, ours), Name(time.Unix(2e9, 0), 2, ours)}
 	for name, spoil := range map[string]func(*bench){
 		"torn":          func(b *bench) { b.vault.raw = b.vault.raw[:len(b.vault.raw)-30] },
 		"no snapshot":   func(b *bench) { b.vault.raw = []byte("oops") },
-		"Vault gave up": func(b *bench) { b.vault.raw = pack(whole(10)[:3]) },
+		"Vault gave up": func(b *bench) { b.vault.raw = pack(valid(10)[:3]) },
 		"rots in store": func(b *bench) { b.store.on.Store(true) },
 		"not active":    func(b *bench) { b.vault.standby = true },
 	} {
@@ -351,8 +350,7 @@ func (c *crammed) Put(ctx context.Context, name string, r io.Reader) error {
 	return fmt.Errorf("writing %s: %w", name, &os.PathError{Op: "write", Path: name, Err: syscall.ENOSPC})
 }
 
-// TestNoRoom: on a full volume the old ones beyond those to keep go first, or a smaller number of them
-// would change nothing.
+// On a full volume, pruning comes first. Otherwise lowering Keep would have no effect.
 func TestNoRoom(t *testing.T) {
 	for name, tt := range map[string]struct {
 		keep  int
@@ -386,7 +384,7 @@ func TestNoRoom(t *testing.T) {
 	}
 }
 
-func TestPruneKnowsItsOwn(t *testing.T) {
+func TestPruneIgnoresOtherObjects(t *testing.T) {
 	b := newBench(t, 1)
 	foreign := []string{"vault-backup.snap", "vault-20260102T030405Z-x.snap", "vault-2026-7-x.snap", "vault-20260102T030405Z-7.snap", "notes",
 		Name(time.Unix(1e9, 0), 1, "ffffffff-0000-4000-8000-000000000000")}

@@ -10,13 +10,13 @@ import (
 	"io"
 )
 
-// Checked is the snapshot in the store that was read back last.
+// Checked is the result of the last snapshot verification.
 type Checked struct {
 	Name  string `json:"name"`
 	Whole bool   `json:"whole"`
 }
 
-// digest sums up what is written to it.
+// digest hashes and counts what is written to it.
 type digest struct {
 	hash.Hash
 	size int64 // bytes
@@ -29,7 +29,7 @@ func (d *digest) Write(p []byte) (int, error) {
 	return d.Hash.Write(p)
 }
 
-// readBack reads a snapshot in the store to its end. ErrBad if it is not a whole one.
+// readBack reads and verifies a stored snapshot. It returns ErrBad if the snapshot is corrupt.
 func (t *Taker) readBack(ctx context.Context, name string) (Taken, *digest, error) {
 	r, err := t.Store.Get(ctx, name)
 	if err != nil {
@@ -45,10 +45,8 @@ func (t *Taker) readBack(ctx context.Context, name string) (Taken, *digest, erro
 	return Taken{Name: name, At: at, Index: info.Index, Size: found.size}, found, nil
 }
 
-// verifyNew reads back the snapshot that was just stored, and compares it with what was sent.
-// What was sent was whole; what counts is what is there. One that is bad is deleted, so that it
-// is not taken for the latest. One that cannot be read at the moment stays, and is read again
-// before the next is taken.
+// verifyNew reads back the new snapshot and compares it with what was sent. A corrupt one is deleted, so that it does
+// not count as the latest. A temporarily unreadable one is kept, and verified before the next snapshot.
 func (t *Taker) verifyNew(ctx context.Context, name string, sent *digest) (Taken, error) {
 	done, found, err := t.readBack(ctx, name)
 	if err == nil && (found.size != sent.size || !bytes.Equal(found.Sum(nil), sent.Sum(nil))) {
@@ -66,10 +64,9 @@ func (t *Taker) verifyNew(ctx context.Context, name string, sent *digest) (Taken
 	return done, nil
 }
 
-// whole reports whether a snapshot in the store reads back whole: another pod may have been
-// stopped before it had verified it. The answer is remembered, because it takes reading all of
-// the snapshot.
-func (t *Taker) whole(ctx context.Context, name string) (bool, error) {
+// valid reports whether a stored snapshot passes verification; another pod may have stopped before verifying it. The
+// result is cached, because verification reads the entire snapshot.
+func (t *Taker) valid(ctx context.Context, name string) (bool, error) {
 	if t.checked.Name == name {
 		return t.checked.Whole, nil
 	}
@@ -84,7 +81,7 @@ func (t *Taker) whole(ctx context.Context, name string) (bool, error) {
 	if err != nil {
 		t.report.Error = err.Error()
 		t.Log.Error("the newest snapshot failed verification; taking another", "error", t.report.Error)
-		t.tell()
+		t.sendReport()
 		return false, nil
 	}
 	t.report.Last = found

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// TestTakenAgain: a snapshot that does not read back is none, and the next one is not an hour
-// away.
+// A snapshot that fails verification is retaken without waiting for the next interval.
 func TestTakenAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
@@ -30,7 +29,7 @@ func TestTakenAgain(t *testing.T) {
 	})
 }
 
-// TestReadBackLater: the store failed to answer, and the snapshot is there.
+// The snapshot was stored, but the store did not respond to the read.
 func TestReadBackLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
@@ -47,12 +46,12 @@ func TestReadBackLater(t *testing.T) {
 	})
 }
 
-// TestNewestOfAnotherPod: it was stopped before it had read its snapshot back.
+// Another pod stopped before it verified its snapshot.
 func TestNewestOfAnotherPod(t *testing.T) {
 	for content, want := range map[string]int{"whole": 0, "torn": 1} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, 1)
-			name, raw := Name(time.Now().Add(-time.Minute), 7, ours), string(pack(whole(100)))
+			name, raw := Name(time.Now().Add(-time.Minute), 7, ours), string(pack(valid(100)))
 			if content == "torn" {
 				raw = raw[:len(raw)/2]
 			}
@@ -67,8 +66,8 @@ func TestNewestOfAnotherPod(t *testing.T) {
 			if b.vault.count() != want {
 				t.Errorf("%s: %d snapshots within half an hour, want %d", content, b.vault.count(), want)
 			}
-			told := slices.ContainsFunc(b.reports, func(r Report) bool { return strings.Contains(r.Error, name) })
-			if told != (want == 1) {
+			reported := slices.ContainsFunc(b.reports, func(r Report) bool { return strings.Contains(r.Error, name) })
+			if reported != (want == 1) {
 				t.Errorf("%s: the reports are %+v", content, b.reports)
 			}
 		})
