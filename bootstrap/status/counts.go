@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// SetLabels shows what the fence holds to be right, and its trouble, if any.
+// SetLabels records the fence's desired labels and its last error, if any.
 func (b *Board) SetLabels(desired map[string]string, lastError string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -13,8 +13,7 @@ func (b *Board) SetLabels(desired map[string]string, lastError string) {
 	l.Desired, l.LastError = maps.Clone(desired), lastError
 }
 
-// LabelsPending shows the labels that Vault wants for its pod and the API server
-// does not have yet; since is of the oldest.
+// LabelsPending records the labels that are not yet written to the API server, and since when the oldest is pending.
 func (b *Board) LabelsPending(pending map[string]string, since time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -29,29 +28,28 @@ func (b *Board) Pending() bool {
 	return b.labels != nil && len(b.labels.Pending) > 0
 }
 
-// LabelRepaired counts one label of a pod that was put right.
+// LabelRepaired counts one label repair on a pod.
 func (b *Board) LabelRepaired(pod string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.count(labelRepairs, pod, 1)
 }
 
-// LabelFailed counts one failed call of the fence to the API server; kind is of
-// kube.Kind.
+// LabelFailed counts one failed API server call by the fence. kind comes from kube.Kind.
 func (b *Board) LabelFailed(kind string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.count(labelErrors, kind, 1)
 }
 
-// CustodyFailed counts one failed step with custody; kind is of keys.Kind.
+// CustodyFailed counts one step that failed because of the key store. kind comes from keys.Kind.
 func (b *Board) CustodyFailed(kind string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.count(custodyErrors, kind, 1)
 }
 
-// count adds to a counter, and remembers it for the next life of the process.
+// count adds to a counter, and records the total for the next process.
 func (b *Board) count(name, label string, n int) {
 	if b.counts[name] == nil {
 		b.counts[name] = map[string]int{}
@@ -63,21 +61,18 @@ func (b *Board) count(name, label string, n int) {
 	}
 }
 
-// TokensLast shows until when each live token in custody is valid, unless it is
-// renewed, by the name of its role, as provisioner. None are known beside a Vault
-// that is not active.
+// TokensLast records the expiry of each valid token by role name, such as provisioner. Only the active pod knows them.
 func (b *Board) TokensLast(until map[string]time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.expiries = maps.Clone(until)
 }
 
-// SetSnapshot shows how the last attempt to take a snapshot went, and counts it
-// if it failed.
+// SetSnapshot records the last snapshot attempt, and counts it if it failed.
 func (b *Board) SetSnapshot(s Snapshot) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.snapshot != nil && s.Name == "" { // of an earlier time as the active one
+	if b.snapshot != nil && s.Name == "" { // keep the last success from an earlier term as leader
 		s.Name, s.At, s.SizeBytes = b.snapshot.Name, b.snapshot.At, b.snapshot.SizeBytes
 	}
 	if b.snapshot != nil {
@@ -89,7 +84,7 @@ func (b *Board) SetSnapshot(s Snapshot) {
 	}
 }
 
-// SetStoredSnapshots shows what is known of the snapshots in the store.
+// SetStoredSnapshots records the status of the snapshot store.
 func (b *Board) SetStoredSnapshots(s StoredSnapshots) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -99,8 +94,8 @@ func (b *Board) SetStoredSnapshots(s StoredSnapshots) {
 	b.snapshot.Stored = &s
 }
 
-// beside is what is true of snapshots beside a Vault in that role.
-func (s *Snapshot) beside(role string) *Snapshot {
+// forRole returns a copy without the fields that do not apply to role.
+func (s *Snapshot) forRole(role string) *Snapshot {
 	if s == nil {
 		return nil
 	}

@@ -8,8 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// metrics are what Prometheus scrapes. Gauges are read off the board at the
-// moment of the scrape, all from one status.
+// metrics is the Prometheus collector. Each scrape reads all gauges from one copy of the board's status.
 type metrics struct {
 	board    *Board
 	registry *prometheus.Registry
@@ -17,7 +16,7 @@ type metrics struct {
 	counters map[string]*prometheus.CounterVec // by name
 }
 
-// The counters, each with one label, but for that of snapshots, which has none.
+// Counter names. Each has one label, except snapshotFailures, which has none.
 const (
 	custodyErrors    = "custody_errors_total"
 	labelRepairs     = "label_repairs_total"
@@ -61,7 +60,7 @@ func newMetrics(b *Board) *metrics {
 	counter(labelRepairs, "Number of vault-active labels that this sidecar corrected.", "pod")
 	counter(labelErrors, "Number of failed label requests to the API server.", "kind")
 	counter(snapshotFailures, "Number of failed attempts to take a snapshot or to delete old snapshots afterward.")
-	m.add(snapshotFailures, "", 0) // it is there from the start
+	m.add(snapshotFailures, "", 0) // export it before the first failure
 	return m
 }
 
@@ -116,7 +115,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// snapshots gives what is known of them, which may be nil.
+// snapshots collects the snapshot gauges. s may be nil.
 func (m *metrics) snapshots(s *Snapshot, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
 	if s == nil {
 		s = &Snapshot{}

@@ -103,8 +103,7 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestSnapshotsInTheStore: what alerts on them go by, beside the active Vault alone, and also
-// after the process has executed itself anew.
+// Only the active pod exports the store's metrics, and they survive a re-exec.
 func TestSnapshotsInTheStore(t *testing.T) {
 	first := NewBoard("vault-0")
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -130,11 +129,11 @@ func TestSnapshotsInTheStore(t *testing.T) {
 	}
 	b.Set(Status{State: "serving", Role: "standby"}, false)
 	if m := scrape(t, b); m["vaultproof_snapshot_drill_failed"][""] != 0 || m["vaultproof_snapshots_future"][""] != 0 {
-		t.Errorf("beside a standby: %v", m)
+		t.Errorf("on a standby: %v", m)
 	}
 }
 
-// What Set does not know outlives it.
+// Set preserves the fields that the board maintains.
 func TestStatusKeepsLabelsAndTokens(t *testing.T) {
 	b := NewBoard("vault-0")
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -167,6 +166,6 @@ func TestStatusKeepsLabelsAndTokens(t *testing.T) {
 	}
 	b.Set(Status{State: "serving", Role: "standby"}, false)
 	if sn := read().Snapshot; sn == nil || sn.Name != "vault-1.snap" || sn.LastError != "" || !sn.Next.IsZero() {
-		t.Errorf("beside a standby: snapshot %+v; want what was taken, and no attempt", sn)
+		t.Errorf("on a standby: snapshot %+v; want the last success, and no attempt", sn)
 	}
 }

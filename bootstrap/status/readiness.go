@@ -13,9 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// lookTimeout bounds what is looked at for one question. It is shorter than the two
-// seconds that the kubelet waits for /readyz.
-const lookTimeout = 1500 * time.Millisecond
+// probeTimeout bounds the checks for one request. It is shorter than the kubelet's two-second timeout for /readyz.
+const probeTimeout = 1500 * time.Millisecond
 
 var (
 	certificateDesc = describe("certificate_ttl_seconds", "Seconds until the certificate that Vault serves expires.")
@@ -23,30 +22,28 @@ var (
 	storageSizeDesc = describe("storage_size_bytes", "Size of Vault's data volume.")
 )
 
-// Vault is the own pod's, as it shows itself over a connection that was made for the
-// question: one that is kept goes on under the certificate that it began with.
+// Vault is the local Vault. Each call must use a new connection, because a reused one keeps its original certificate.
 type Vault interface {
 	SealStatus(ctx context.Context) (vault.Seal, error)
 	Certificate(ctx context.Context) (*x509.Certificate, error)
 }
 
-// CatchUp tells what an unsealed Vault still lacks; *catchup.Gate does.
+// CatchUp reports how an unsealed Vault lags. *catchup.Gate implements it.
 type CatchUp interface {
 	Behind(ctx context.Context) error
 	Shut()
 }
 
-// Surroundings are what is looked at when somebody asks, beside what the machine has
-// learnt.
+// Surroundings are checked on each request, in addition to the state machine's status.
 type Surroundings struct {
 	Vault Vault
-	// CatchUp is shut until Vault has the data that it lacked when it was unsealed.
+	// CatchUp stays closed until Vault has caught up after unsealing.
 	CatchUp CatchUp
-	// StorageDir is a folder of Vault's data volume; empty if that cannot be seen.
+	// StorageDir is a directory on Vault's data volume, or empty if that is not mounted.
 	StorageDir string
 }
 
-// Surround has /readyz and /metrics look around.
+// Surround enables the live checks of /readyz and /metrics.
 func (b *Board) Surround(s Surroundings) {
 	b.mu.Lock()
 	b.around = s
@@ -54,10 +51,9 @@ func (b *Board) Surround(s Surroundings) {
 	b.metrics.registry.MustRegister(s)
 }
 
-// unready says why this pod must get no traffic: its Vault, reached over TLS that is
-// verified, does not answer, is not open, or is open without its data: that of a snapshot,
-// or what was written while it was away. Nothing else counts, above all not custody, so
-// that trouble there takes no pod out of service.
+// unready returns why this pod must not receive traffic: its Vault does not respond over verified TLS, is not unsealed,
+// is being restored, or has not caught up. Nothing else counts. In particular, a key store outage must not take pods
+// out of service.
 func (b *Board) unready(ctx context.Context) error {
 	b.mu.Lock()
 	around, restore := b.around, b.status.Restore
@@ -65,10 +61,10 @@ func (b *Board) unready(ctx context.Context) error {
 	if around.Vault == nil {
 		return errors.New("the sidecar has just started")
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	s, err := around.Vault.SealStatus(ctx)
-	// One slow answer is no absence: a Vault that went refuses connections, or comes back sealed.
+	// A slow response is not a restart: a restarting Vault refuses connections or comes back sealed.
 	if s.Sealed || errors.Is(err, unix.ECONNREFUSED) {
 		around.CatchUp.Shut()
 	}
@@ -94,10 +90,10 @@ func (s Surroundings) Describe(out chan<- *prometheus.Desc) {
 	out <- storageSizeDesc
 }
 
-// Collect implements prometheus.Collector. What cannot be seen is left out.
+// Collect implements prometheus.Collector. It omits values that cannot be read.
 func (s Surroundings) Collect(out chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64) { out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v) }
-	ctx, cancel := context.WithTimeout(context.Background(), lookTimeout) // the collector gets none
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout) // collectors get no context
 	defer cancel()
 	if leaf, err := s.Vault.Certificate(ctx); err == nil {
 		gauge(certificateDesc, time.Until(leaf.NotAfter).Seconds())

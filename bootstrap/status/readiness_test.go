@@ -20,8 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// listener is a Vault that answers seal as its seal status, with a certificate that can
-// be replaced.
+// listener is a fake Vault with a fixed seal status and a replaceable certificate.
 type listener struct {
 	t      *testing.T
 	url    string
@@ -42,7 +41,7 @@ func listen(t *testing.T, seal string) *listener {
 	return l
 }
 
-// serve takes a new certificate by a CA, in use for new connections.
+// serve issues a certificate from ca for new connections.
 func (l *listener) serve(ca *issuer.CA) {
 	l.t.Helper()
 	pair, err := ca.Server("vault", []string{"localhost"}, time.Hour)
@@ -56,7 +55,7 @@ func (l *listener) serve(ca *issuer.CA) {
 	l.served.Store(&served)
 }
 
-// surroundings looks at the listener with trust in a CA.
+// surroundings returns Surroundings that reach the listener and trust ca.
 func (l *listener) surroundings(ca *issuer.CA) Surroundings {
 	l.t.Helper()
 	dir := l.t.TempDir()
@@ -90,9 +89,8 @@ const (
 	expelled = `{"initialized":true,"sealed":false,"removed_from_cluster":true}`
 )
 
-// TestReadyIsWhatTheOwnVaultAnswers: nothing that custody or provisioning do matters,
-// which Ready of the status would show.
-func TestReadyIsWhatTheOwnVaultAnswers(t *testing.T) {
+// Unlike Status.Ready, /readyz ignores the key store and provisioning.
+func TestReadinessDependsOnlyOnLocalVault(t *testing.T) {
 	ca, other := authority(t), authority(t)
 	for name, c := range map[string]struct {
 		seal    string
@@ -124,17 +122,16 @@ func TestReadyIsWhatTheOwnVaultAnswers(t *testing.T) {
 	}
 }
 
-// standby is one that lacks data, or not.
+// standby is a fake CatchUp.
 type standby struct {
 	lacks error
-	shut  int // how often it was told to catch up again
+	shut  int // number of Shut calls
 }
 
 func (s *standby) Behind(context.Context) error { return s.lacks }
 func (s *standby) Shut()                        { s.shut++ }
 
-// TestReadyWhenCaughtUp: a Vault that is open and has not got what was written while it was
-// away does not count, and one that was sealed has to catch up again.
+// An unsealed Vault that lags is not ready, and a sealed one must catch up again.
 func TestReadyWhenCaughtUp(t *testing.T) {
 	ca := authority(t)
 	for name, c := range map[string]struct {
@@ -163,8 +160,8 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 	}
 }
 
-// TestReadyEndsWithTheRightCertificate: a connection that was made before is no proof.
-func TestReadyEndsWithTheRightCertificate(t *testing.T) {
+// Readiness must not rely on an existing connection.
+func TestUntrustedCertificateIsNotReady(t *testing.T) {
 	ca := authority(t)
 	l := listen(t, open)
 	l.serve(ca)
@@ -183,7 +180,7 @@ func TestReadyEndsWithTheRightCertificate(t *testing.T) {
 	}
 }
 
-// silent is a Vault that takes a question and never answers.
+// silent is a Vault that never responds.
 type silent struct{ Vault }
 
 func (silent) SealStatus(ctx context.Context) (vault.Seal, error) {
@@ -194,10 +191,10 @@ func (silent) SealStatus(ctx context.Context) (vault.Seal, error) {
 func TestReadyDoesNotWaitForLong(t *testing.T) {
 	b := NewBoard("vault-0")
 	b.Surround(Surroundings{Vault: silent{}, CatchUp: &standby{}})
-	ctx, cancel := context.WithTimeout(t.Context(), lookTimeout+10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), probeTimeout+10*time.Second)
 	defer cancel()
 	if err := b.unready(ctx); !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
-		t.Errorf("got %v, want an end after %s", err, lookTimeout)
+		t.Errorf("got %v, want an end after %s", err, probeTimeout)
 	}
 }
 

@@ -5,18 +5,16 @@ import (
 	"time"
 )
 
-// Past is what a board knows that an earlier life of the process found out, and
-// that nobody can find out again.
+// Past is the board's state that the next process could not otherwise recover.
 type Past struct {
 	State    string    `json:"state"`
 	Since    time.Time `json:"since"` // of the state
 	Snapshot *Snapshot `json:"snapshot,omitempty"`
-	// Counts are those of the counters, by name and label. A life may end within seconds of
-	// what it counted: between two scrapes.
+	// Counts holds the counters by name and label, because the process may be replaced between two scrapes.
 	Counts map[string]map[string]int `json:"counts,omitempty"`
 }
 
-// Past of the life that ends.
+// Past returns the state for the next process.
 func (b *Board) Past() Past {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -27,15 +25,14 @@ func (b *Board) Past() Past {
 	return Past{State: b.status.State, Since: b.status.Since, Snapshot: b.snapshot, Counts: counts}
 }
 
-// Resume takes over from an earlier life. A state that the first Set finds again has
-// lasted since then.
+// Resume restores the state of the previous process. If the first Set reports the same state, its start time is kept.
 func (b *Board) Resume(p Past) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.past, b.snapshot = p, p.Snapshot
 	for name, by := range p.Counts {
 		if b.metrics.counters[name] == nil {
-			continue // of another version of the sidecar
+			continue // from another version of the sidecar
 		}
 		for label, n := range by {
 			b.count(name, label, n)

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// TestResume: a life of the process that goes on for another knows since when it is in its
-// state, and of the last snapshot.
+// A resumed board keeps the start time of its state and the last snapshot.
 func TestResume(t *testing.T) {
 	began := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	first := NewBoard("vault-0")
@@ -32,7 +31,7 @@ func TestResume(t *testing.T) {
 		if _, body := get(t, second, "/metrics"); !strings.Contains(body, "vaultproof_snapshot_size_bytes 7") {
 			t.Errorf("%s: the last snapshot is no longer in the metrics", state)
 		}
-		// What was before counts for the first look alone.
+		// The resumed start time applies only to the first Set.
 		second.now = func() time.Time { return later.Add(time.Hour) }
 		second.Set(Status{State: "blocked"}, false)
 		second.Set(Status{State: "serving"}, false)
@@ -42,9 +41,8 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// TestCountersGoOn: a sidecar that repairs a label sheds its memory some seconds later, before
-// anybody has scraped it.
-func TestCountersGoOn(t *testing.T) {
+// A sidecar may re-execute itself seconds after repairing a label, before the next scrape.
+func TestCountersSurviveReexec(t *testing.T) {
 	board := NewBoard("vault-0")
 	for range 2 {
 		board.LabelRepaired("vault-1")

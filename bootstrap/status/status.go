@@ -1,6 +1,5 @@
-// Package status tells the kubelet, people and Prometheus how the sidecar is
-// doing, over HTTPS with the pod's own certificate: /healthz, /readyz, /status
-// and /metrics. Nothing it shows is a secret.
+// Package status serves /healthz, /readyz, /status and /metrics over HTTPS with the pod's certificate. It exposes no
+// secrets.
 // Not intended for use outside vaultproof.
 package status
 
@@ -18,10 +17,10 @@ import (
 const stuckAfter = 3 * time.Minute
 
 const (
-	// hungAfter is how long a Vault into which nothing is restored may be silent after its start. It
-	// is as long as its liveness probe waits later.
+	// hungAfter is how long Vault may be unresponsive after it starts, unless it is being restored. It matches the
+	// liveness probe's threshold.
 	hungAfter = 3 * time.Minute
-	// probePause is longer than the startup probe ever pauses while Vault's container runs.
+	// probePause exceeds the longest gap between startup probes while Vault's container runs.
 	probePause = 5 * time.Second
 )
 
@@ -30,33 +29,33 @@ type Status struct {
 	State       string    `json:"state"`
 	Why         string    `json:"why"`
 	Since       time.Time `json:"since"`     // of the state
-	NextRetry   time.Time `json:"nextRetry"` // when Vault is looked at next
+	NextRetry   time.Time `json:"nextRetry"` // time of the next poll
 	Pod         string    `json:"pod"`
 	Role        string    `json:"role,omitempty"` // active, standby
 	Answers     bool      `json:"answers"`        // Vault answers
 	Sealed      bool      `json:"sealed"`
 	Initialised bool      `json:"initialised"`
-	Provisioned bool      `json:"provisioned"` // checked by this sidecar; only beside the active pod
-	// Ready: Vault is open and not known to lack its provisioning. /readyz asks for less.
+	Provisioned bool      `json:"provisioned"` // checked by this sidecar; active pod only
+	// Ready means that Vault is unsealed and not known to lack provisioning. /readyz ignores provisioning.
 	Ready bool `json:"ready"`
-	// Restore: a restore into this Vault is not through, it does not have its data.
+	// Restore means that a restore is incomplete, so Vault lacks its data.
 	Restore bool `json:"restore,omitempty"`
 	// LastUnsealSeconds from Vault's first sealed answer to unsealed.
 	LastUnsealSeconds float64 `json:"lastUnsealSeconds,omitempty"`
 	// Hold is the reason given by an admin to leave a sealed Vault sealed.
 	Hold string `json:"hold,omitempty"`
 
-	// What follows is kept by the board itself; Set ignores it.
+	// The board maintains the following fields; Set ignores them.
 
-	// Labels is nil where labels are not kept right.
+	// Labels is nil if the sidecar does not manage labels.
 	Labels *Labels `json:"labels,omitempty"`
 	// Snapshot is nil until it is known when one is due.
 	Snapshot *Snapshot `json:"snapshot,omitempty"`
-	// TokenTTLSeconds by name of the token, as of now; negative once it lapsed.
+	// TokenTTLSeconds is the current TTL of each token by name; negative after expiry.
 	TokenTTLSeconds map[string]float64 `json:"tokenTTLSeconds,omitempty"`
 }
 
-// Labels tells how the fence keeps the labels of the Vault pods.
+// Labels is the status of the fence.
 type Labels struct {
 	// Desired value of the label by pod, as far as this pod knows.
 	Desired map[string]string `json:"desired"`
@@ -64,46 +63,41 @@ type Labels struct {
 	Repaired map[string]int `json:"repaired"`
 	// LastError is empty while all is well.
 	LastError string `json:"lastError,omitempty"`
-	// Pending labels of this pod are not yet in the API server, for as long as
-	// PendingSince.
+	// Pending holds this pod's labels that are not yet written to the API server, since PendingSince.
 	Pending      map[string]string `json:"pending,omitempty"`
 	PendingSince time.Time         `json:"pendingSince,omitzero"`
 }
 
-// Snapshot tells how snapshots are going.
+// Snapshot is the status of scheduled snapshots.
 type Snapshot struct {
-	// Name, At and SizeBytes are of the last one that this sidecar stored and read
-	// back; empty if there is none.
+	// Name, At and SizeBytes describe the last snapshot that this sidecar stored and verified, if any.
 	Name      string    `json:"name,omitempty"`
 	At        time.Time `json:"at,omitzero"`
 	SizeBytes int64     `json:"sizeBytes,omitempty"`
-	// LastError is of the last attempt, and Next when the next one is. Due is when the
-	// snapshot is, or was, that comes next: failures do not move it. All three only
-	// beside the active pod.
+	// LastError is the last attempt's error, and Next the time of the next attempt. Due is when the next snapshot is or
+	// was due; failures do not change it. All three are set only on the active pod.
 	LastError string    `json:"lastError,omitempty"`
 	Next      time.Time `json:"next,omitzero"`
 	Due       time.Time `json:"due,omitzero"`
-	// Stored is nil until the store was looked at, which only the sidecar beside the active
-	// pod does.
+	// Stored is nil until the store has been read, which only the active pod does.
 	Stored *StoredSnapshots `json:"stored,omitempty"`
 }
 
-// StoredSnapshots tells what is known of the snapshots in the store.
+// StoredSnapshots is the status of the snapshot store.
 type StoredSnapshots struct {
 	Future int `json:"future,omitempty"` // how many are dated in the future
-	// Drill is nil if there was none. DrillDue is when the next one is, or was, due; zero if
-	// there are to be none.
+	// Drill is nil before the first drill. DrillDue is when the next one is or was due; zero if drills are disabled.
 	Drill    *Drill    `json:"drill,omitempty"`
 	DrillDue time.Time `json:"drillDue,omitzero"`
 }
 
-// Drill tells how the last restore of a snapshot into a throw-away Vault went.
+// Drill is the result of the last restore drill.
 type Drill struct {
 	Snapshot string    `json:"snapshot"`
 	At       time.Time `json:"at"`
 	Seconds  float64   `json:"seconds"`
 	Error    string    `json:"error,omitempty"`    // empty if it was restored
-	Restored string    `json:"restored,omitempty"` // the newest that was
+	Restored string    `json:"restored,omitempty"` // the newest snapshot that restored
 }
 
 // Board holds the current status.
@@ -115,18 +109,18 @@ type Board struct {
 	around  Surroundings
 	now     func() time.Time
 
-	// The startup probe of Vault's container asked last at probed, and since probing without a pause.
+	// probed is the time of Vault's last startup probe, and probing the start of the current series of probes.
 	probing, probed time.Time
 
-	past     Past // of an earlier life; until the first Set
+	past     Past // from the previous process; cleared by the first Set
 	labels   *Labels
 	snapshot *Snapshot
 	expiries map[string]time.Time // of tokens, by name
 	metrics  *metrics
-	counts   map[string]map[string]int // of this life and those before, by counter and label
+	counts   map[string]map[string]int // totals across re-execs, by counter and label
 }
 
-// NewBoard makes a board for a sidecar that has just started.
+// NewBoard returns a board for a sidecar that has just started.
 func NewBoard(pod string) *Board {
 	b := &Board{now: time.Now, counts: map[string]map[string]int{}}
 	b.metrics = newMetrics(b)
@@ -135,9 +129,8 @@ func NewBoard(pod string) *Board {
 	return b
 }
 
-// Set shows s, whose Since is kept from before while the state is the same.
-// holding says that keys exist only in memory, when nobody may call the
-// sidecar dead.
+// Set publishes s, preserving Since while the state is unchanged. holding means that keys exist only in memory, so the
+// liveness probe must not fail.
 func (b *Board) Set(s Status, holding bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -171,9 +164,8 @@ func (b *Board) Handler() http.Handler {
 		answer(w, err == nil, body)
 	})
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
-		// The startup probe of Vault's container asks for /status?started. It is no path of its own,
-		// because a sidecar of an earlier release may be beside that probe, and has to pass it: nodes
-		// keep the image that they have of a tag.
+		// Vault's startup probe requests /status?started. It is not a separate path because the probe must also pass with
+		// a sidecar of an earlier release: nodes keep their cached image of a tag.
 		s := b.get()
 		answer(w, !r.URL.Query().Has("started") || b.started(s), s)
 	})
@@ -181,9 +173,9 @@ func (b *Board) Handler() http.Handler {
 	return mux
 }
 
-// started reports whether the kubelet may end a Vault that is silent, when its startup probe asks. Until
-// Vault has data it may be loading a snapshot. One that has never answered this sidecar may have data and
-// hang. The kubelet asks only while the container runs, so an image that took long to pull does not count.
+// started reports whether the startup probe should pass, which lets the kubelet kill an unresponsive Vault. Until Vault
+// has data, it may be loading a snapshot. A Vault that has never responded may have data and be hung. The kubelet probes
+// only while the container runs, so a slow image pull does not count.
 func (b *Board) started(s Status) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -201,7 +193,7 @@ func (b *Board) get() Status {
 	defer b.mu.Unlock()
 	s := b.status
 	s.Labels, s.TokenTTLSeconds = b.labels.copy(), nil
-	s.Snapshot = b.snapshot.beside(s.Role)
+	s.Snapshot = b.snapshot.forRole(s.Role)
 	if len(b.expiries) > 0 {
 		s.TokenTTLSeconds = map[string]float64{}
 	}

@@ -58,12 +58,11 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// TestStarted: the kubelet must not end a Vault that is silent because it loads a snapshot, and must end
-// one that hangs.
+// The kubelet must kill a hung Vault, but not one that is loading a snapshot.
 func TestStarted(t *testing.T) {
 	for name, tt := range map[string]struct {
 		s              Status
-		before, asking time.Duration // it has been so, before the probe asked first and since
+		before, asking time.Duration // time in that state before and since the first probe
 		want           int
 	}{
 		"not heard of yet":                {Status{State: "connecting"}, 0, time.Minute, http.StatusServiceUnavailable},
@@ -90,7 +89,7 @@ func TestStarted(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d", name, code, body, tt.want)
 		}
 		if code, _ := get(t, b, "/status"); code != http.StatusOK {
-			t.Errorf("%s: /status: %d, want 200 for whoever does not ask whether Vault has started", name, code)
+			t.Errorf("%s: /status: %d, want 200 without the started parameter", name, code)
 		}
 	}
 }
@@ -152,7 +151,7 @@ func TestServe(t *testing.T) {
 	}
 }
 
-// serial is that of the certificate served, once the listener is up.
+// serial waits for the listener and returns its certificate's serial number.
 func serial(t *testing.T, address string, ca []byte) *big.Int {
 	t.Helper()
 	roots := x509.NewCertPool()
