@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// write puts a file into place as a whole. Its temporary file always has the same name, so that crashes
-// leave one at most beside Vault's data; google/renameio gives each another.
+// write writes a file atomically. Unlike google/renameio it uses a fixed temporary name, so that crashes leave at most
+// one temporary file on Vault's volume.
 func (d *Dir) write(name string, content []byte) error {
 	d.hit("before-write-" + name)
 	temp := d.file("." + name)
@@ -36,8 +36,8 @@ func (d *Dir) fill(path string, content []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// remove takes a file away. It syncs the folder even if there was none: an
-// earlier removal may not have reached the disk.
+// remove deletes a file. It syncs the directory even if the file is absent, because an earlier removal may not have
+// reached the disk.
 func (d *Dir) remove(name string) error {
 	d.hit("before-remove-" + name)
 	err := os.Remove(d.file(name))

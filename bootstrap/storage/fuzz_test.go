@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A marker that is understood is the same when it is written again.
+// A valid marker survives a round trip.
 func FuzzMarker(f *testing.F) {
 	f.Add([]byte(`{"purpose":"init","claim":"vault-0@2026-01-02T03:04:05Z","at":"2026-01-02T03:04:05Z"}` + "\n"))
 	f.Add([]byte(`{"purpose":"restore"}`))
@@ -30,8 +30,8 @@ func FuzzMarker(f *testing.F) {
 	})
 }
 
-// What a file system made of a marker when the machine lost its power is garbled, however long.
-func TestMarkerWithoutMeasure(t *testing.T) {
+// A power failure can leave a marker of any size. An oversized one counts as garbled.
+func TestOversizedMarker(t *testing.T) {
 	path := t.TempDir()
 	d, err := Open(path)
 	if err != nil {

@@ -10,14 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrLocked: another process is at work on this storage.
+// ErrLocked means that another process holds the storage lock.
 var ErrLocked = errors.New("the storage is locked by another process")
 
-// lockedTimeout is how long a call of Locked may be in the way of Lock.
+// lockedTimeout is how long Lock waits, because Locked briefly holds the lock.
 const lockedTimeout = 100 * time.Millisecond
 
-// Lock keeps the sidecar away from the storage while a snapshot is restored
-// into it. It ends with release, or with the process, however that ends.
+// Lock keeps the sidecar from acting on the storage during a restore. It lasts until release or process exit.
 func (d *Dir) Lock() (release func() error, err error) {
 	f, err := os.OpenFile(d.file(lock), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -31,7 +30,7 @@ func (d *Dir) Lock() (release func() error, err error) {
 		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) {
 			break
 		}
-		time.Sleep(lockedTimeout / 20) // a lock tells nobody that it is free
+		time.Sleep(lockedTimeout / 20) // a nonblocking flock must be polled
 	}
 	_ = f.Close()
 	if errors.Is(err, unix.EWOULDBLOCK) {
@@ -49,7 +48,7 @@ func (d *Dir) Locked() (bool, error) {
 		return false, fmt.Errorf("opening the storage lock: %w", err)
 	}
 	defer f.Close() // which unlocks
-	// Shared, so that two who look do not see each other.
+	// Use a shared lock, so that concurrent checks do not conflict.
 	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
 	switch {
 	case errors.Is(err, unix.EWOULDBLOCK):

@@ -1,18 +1,14 @@
-// Package storage keeps two marker files beside Vault's data, on the same
-// volume, so that they share its fate. They close the one gap that custody
-// cannot: the keys of a Vault whose initialiser died before it stored them.
+// Package storage keeps two marker files on Vault's data volume, so that they are lost only with the data. They cover
+// the one case that the key store cannot: a sidecar that initialized Vault and died before storing the keys.
 // Not intended for use outside vaultproof.
 //
-//   - "fresh" is written before sys/init and removed before the first share is
-//     submitted. While it is there, this storage was never opened, so nothing
-//     that it holds can be missed. It says for what it was begun, in one line
-//     of JSON, and holds no secret.
-//   - "rebuild" asks whoever starts Vault to empty its storage first. It is
-//     honoured only beside "fresh", and never written without it.
+//   - "fresh" is written before sys/init and removed before the first unseal key is submitted. While it exists, the
+//     storage was never unsealed and holds nothing of value. It records its purpose in one line of JSON, and
+//     contains no secret.
+//   - "rebuild" tells Vault's container to wipe the storage before starting Vault. It is written and honored only
+//     while "fresh" exists.
 //
-// Every change is complete on disk before the call returns, and at no moment of
-// it does a reader see half of one: files appear by rename, and the folder is
-// synced after.
+// Every change is atomic and durable before the call returns: files are renamed into place, and the directory is synced.
 package storage
 
 import (
@@ -28,35 +24,35 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// Purpose is what a fresh storage was begun for.
+// Purpose is the reason that storage was marked as fresh.
 type Purpose string
 
 // The purposes.
 const (
-	Init    Purpose = "init"    // a new Vault; its keys go to custody
-	Restore Purpose = "restore" // a snapshot; the keys that open it until then are kept nowhere
+	Init    Purpose = "init"    // a new Vault, whose keys go to the key store
+	Restore Purpose = "restore" // a restore, whose temporary keys are not stored
 )
 
-// Fresh is what the marker of that name says.
+// Fresh is the content of the "fresh" marker.
 type Fresh struct {
 	Purpose Purpose   `json:"purpose"`
-	Claim   string    `json:"claim"` // under which it was written, as keys.Claim.ID gives it
+	Claim   string    `json:"claim"` // keys.Claim.ID of the claim it was written under
 	At      time.Time `json:"at"`
-	// Loaded: the snapshot is there, and the shares in custody open it. Releases that do not know
-	// this have the snapshot loaded again.
+	// Loaded means that the snapshot is loaded and matches the stored keys. Releases without this field require
+	// loading the snapshot again.
 	Loaded bool `json:"loaded,omitempty"`
 }
 
-// ErrGarbled: the marker is there, and says nothing that this version understands.
+// ErrGarbled means that the marker exists but cannot be parsed.
 var ErrGarbled = errors.New("cannot parse its content")
 
 // Dir is the folder of the markers.
 type Dir struct {
 	path string
-	hit  func(moment string) // of a change, for tests of a crash at each
+	hit  func(moment string) // failpoint hook for crash tests
 }
 
-// Open takes the folder at path, which must exist.
+// Open opens the directory at path, which must exist.
 func Open(path string) (*Dir, error) {
 	const fix = "mount the bootstrap directory of Vault's data volume there, or set --storage-dir to an empty value to disable markers"
 	fi, err := os.Stat(path)
@@ -78,8 +74,8 @@ const (
 	staged  = "restoring.snap"
 )
 
-// Staged is the path for the snapshot that is being restored. It is on this volume because nowhere
-// else may have room for it. Settle removes the file, for a restore that was killed does not.
+// Staged returns the path for the snapshot being restored. It is on this volume because others may be too small. Settle
+// removes the file, because a killed restore does not.
 func (d *Dir) Staged() string { return d.file(staged) }
 
 // Fresh reads the marker; found is true even if its content is ErrGarbled.
@@ -98,7 +94,7 @@ func (d *Dir) Fresh() (f Fresh, found bool, err error) {
 	return f, true, nil
 }
 
-// largestMarker is the limit of a marker, in bytes; one has about a hundred.
+// largestMarker is the maximum size of a marker in bytes. A typical one has about a hundred.
 const largestMarker = 4 << 10
 
 // parseFresh reports whether text is a marker that this version understands.
@@ -109,8 +105,7 @@ func parseFresh(text []byte) (f Fresh, ok bool) {
 	return f, true
 }
 
-// Begin marks an empty storage as fresh, whatever was marked before: a request
-// to empty it has been met.
+// Begin marks empty storage as fresh, and clears any wipe request, which is now fulfilled.
 func (d *Dir) Begin(f Fresh) error {
 	f.At = f.At.UTC().Truncate(time.Second)
 	raw, err := json.Marshal(f)
@@ -148,11 +143,10 @@ func (d *Dir) RebuildAsked() (bool, error) {
 	return true, nil
 }
 
-// Settle removes both markers, the request first: from now on the storage is
-// worth keeping. Before them goes what a restore that was killed left, because
-// without a marker nobody looks for it.
+// Settle removes both markers, the wipe request first, so that the storage is kept from now on. It first removes any
+// snapshot left by a killed restore, because nothing looks for that file once the markers are gone.
 func (d *Dir) Settle() error {
-	left := os.Remove(d.Staged()) // complete on disk with the first marker
+	left := os.Remove(d.Staged()) // synced with the first marker's removal
 	if errors.Is(left, fs.ErrNotExist) {
 		left = nil
 	}

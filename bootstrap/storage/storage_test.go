@@ -37,7 +37,7 @@ func look(t *testing.T, d *Dir) (f Fresh, found, asked bool) {
 	return f, found, asked
 }
 
-func TestLife(t *testing.T) {
+func TestMarkerLifecycle(t *testing.T) {
 	d := open(t)
 	if _, found, asked := look(t, d); found || asked {
 		t.Error("an empty folder has markers")
@@ -64,7 +64,7 @@ func TestLife(t *testing.T) {
 	}
 }
 
-func TestNothingIsEmptiedThatIsNotFresh(t *testing.T) {
+func TestRebuildRequiresFreshMarker(t *testing.T) {
 	d := open(t)
 	if err := d.AskRebuild(); err == nil || !strings.Contains(err.Error(), "does not mark the storage as never unsealed") {
 		t.Errorf("error %v; want a refusal", err)
@@ -89,7 +89,7 @@ func TestGarbledMarker(t *testing.T) {
 			}
 			must(t, d.Begin(begun))
 			if f, found, _ := look(t, d); f != begun || !found {
-				t.Error("an empty storage cannot be marked anew")
+				t.Error("empty storage cannot be marked again")
 			}
 		})
 	}
@@ -98,8 +98,7 @@ func TestGarbledMarker(t *testing.T) {
 // crashed is what a simulated crash panics with.
 type crashed struct{}
 
-// TestCrashAtEveryMoment ends each change at each of its moments. What is left
-// is what was before, or what should be after; a repetition completes it.
+// A crash at any point of a change leaves a consistent state, and repeating the change completes it.
 func TestCrashAtEveryMoment(t *testing.T) {
 	prepared := func(changes ...func(*Dir) error) func(*testing.T, *Dir) {
 		return func(t *testing.T, d *Dir) {
@@ -112,7 +111,7 @@ func TestCrashAtEveryMoment(t *testing.T) {
 	for name, tt := range map[string]struct {
 		prepare      func(*testing.T, *Dir)
 		change       func(*Dir) error
-		fresh, asked bool // when it is through
+		fresh, asked bool // after the change
 	}{
 		"begin":                {prepared(), begin, true, false},
 		"begin after a wipe":   {prepared(begin, (*Dir).AskRebuild), begin, true, false},
@@ -175,7 +174,7 @@ func TestOpenExplains(t *testing.T) {
 
 func TestUnreadableMarker(t *testing.T) {
 	d := open(t)
-	must(t, os.Mkdir(filepath.Join(d.path, "fresh"), 0o700)) // root reads any file, but no folder as one
+	must(t, os.Mkdir(filepath.Join(d.path, "fresh"), 0o700)) // unreadable as a file, even for root
 	if _, _, err := d.Fresh(); err == nil || errors.Is(err, ErrGarbled) {
 		t.Errorf("error %v; want that of reading", err)
 	}
