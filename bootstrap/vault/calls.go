@@ -10,17 +10,17 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// Seal is what sys/seal-status says, as far as the sidecar uses it.
+// Seal is the part of sys/seal-status that the sidecar uses.
 type Seal struct {
 	Initialised, Sealed bool
 	// Removed: the node was removed from its raft cluster and cannot be unsealed.
 	Removed bool
-	// Threshold and Progress of the unseal in hand; Nonce names that attempt.
+	// Threshold and Progress describe the current unseal attempt, and Nonce identifies it.
 	Threshold, Progress int
 	Nonce               string
 }
 
-// Keys is the one answer of sys/init. It is the only copy until custody has it.
+// Keys is the sys/init response. It is the only copy until the keys are stored.
 type Keys struct {
 	Shares [][]byte // base64, as Vault returned them
 	Root   []byte
@@ -35,7 +35,7 @@ func (k *Keys) Wipe() {
 	k.Shares, k.Root = nil, nil
 }
 
-// SealStatus asks whether Vault is initialised and sealed.
+// SealStatus returns Vault's seal status.
 func (c *Client) SealStatus(ctx context.Context) (Seal, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -57,14 +57,14 @@ func sealOf(s *api.SealStatusResponse) Seal {
 	}
 }
 
-// Leader is what the pod's own sys/leader says.
+// Leader is the pod's sys/leader response.
 type Leader struct {
 	Self    bool
 	Address string // of the active Vault's API; empty while there is none
 	Applied uint64 // index up to which raft's log is applied; 0 without raft
 }
 
-// Leader asks the pod itself who is active. A sealed Vault does not say.
+// Leader queries the pod for the current leader. It fails on a sealed Vault.
 func (c *Client) Leader(ctx context.Context) (Leader, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -75,13 +75,13 @@ func (c *Client) Leader(ctx context.Context) (Leader, error) {
 	return Leader{Self: l.IsSelf, Address: l.LeaderAddress, Applied: l.RaftAppliedIndex}, nil
 }
 
-// Active asks the pod itself whether it is the active one.
+// Active reports whether the pod's Vault is the leader.
 func (c *Client) Active(ctx context.Context) (bool, error) {
 	l, err := c.Leader(ctx)
 	return l.Self, err
 }
 
-// Cluster is the id of the cluster that Vault belongs to. A sealed Vault does not know it.
+// Cluster returns Vault's cluster ID. It fails on a sealed Vault.
 func (c *Client) Cluster(ctx context.Context) (string, error) {
 	h, err := c.Health(ctx)
 	if err == nil && h.Cluster == "" {
@@ -90,8 +90,7 @@ func (c *Client) Cluster(ctx context.Context) (string, error) {
 	return h.Cluster, err
 }
 
-// StepDown tells Vault to give its leadership up. It returns before Vault has
-// done so, and does nothing on a standby.
+// StepDown requests that Vault give up leadership. It returns before Vault has done so, and does nothing on a standby.
 func (c *Client) StepDown(ctx context.Context, token []byte) error {
 	client, err := c.As(token)
 	if err != nil {
@@ -103,8 +102,7 @@ func (c *Client) StepDown(ctx context.Context, token []byte) error {
 	return nil
 }
 
-// Init initialises Vault. It is never cut short by the sidecar being told to
-// stop: once Vault has the request, its answer is the only copy of the keys.
+// Init initializes Vault. It ignores cancellation, because the response is the only copy of the keys.
 func (c *Client) Init(ctx context.Context, shares, threshold int) (*Keys, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), initTimeout)
 	defer cancel()
@@ -123,13 +121,13 @@ func (c *Client) Init(ctx context.Context, shares, threshold int) (*Keys, error)
 	return keys, nil
 }
 
-// ResetUnseal throws away the shares that Vault collected so far.
+// ResetUnseal discards the unseal keys submitted so far.
 func (c *Client) ResetUnseal(ctx context.Context) (Seal, error) {
 	return c.unseal(ctx, []byte(`{"reset":true}`), "resetting the unseal attempt")
 }
 
-// Submit gives Vault one share (base64). On a pod that is joining raft the last
-// share returns only when the join is through, hence the longer timeout.
+// Submit submits one base64 unseal key. On a pod that is joining Raft, the last key returns only after the join, hence
+// the longer timeout.
 func (c *Client) Submit(ctx context.Context, share []byte) (Seal, error) {
 	quoted, err := json.Marshal(string(share))
 	if err != nil {

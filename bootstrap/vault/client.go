@@ -1,8 +1,6 @@
-// Package vault speaks to the one Vault process that shares a pod with the
-// sidecar: over TLS verified against the cluster's own CA, on loopback, on one
-// kept-alive connection, without retries and without following redirects.
-// Shares of the seal go through here and nowhere else, so a client for an
-// address outside the pod cannot even be built.
+// Package vault is the client for the Vault in the sidecar's pod. It uses one keep-alive loopback connection with TLS
+// verified against the cluster's CA, and neither retries nor follows redirects. All unseal keys pass through it, so New
+// rejects addresses outside the pod.
 // Not intended for use outside vaultproof.
 package vault
 
@@ -29,8 +27,7 @@ const (
 	// millisecond; they only take longer while it holds its state lock, as it
 	// does in a raft join.
 	pollTimeout = 2 * time.Second
-	// initTimeout bounds sys/init. It is generous because giving up on an
-	// answer that was on its way would throw the only copy of the keys away.
+	// initTimeout bounds sys/init. It is generous because abandoning the response would lose the only copy of the keys.
 	initTimeout = 2 * time.Minute
 	// callTimeout bounds every other call.
 	callTimeout = 15 * time.Second
@@ -42,7 +39,7 @@ type Client struct {
 	at  endpoint
 }
 
-// endpoint is where a Vault listens, and how it proves that it is the right one.
+// endpoint is a Vault's address and TLS identity.
 type endpoint struct {
 	addr, caFile, serverName string
 }
@@ -57,12 +54,11 @@ func New(addr, caFile, serverName string) (*Client, error) {
 	return endpoint{addr, caFile, serverName}.client(true)
 }
 
-// Fresh is a client of the same Vault with a connection of its own for each question:
-// one that is kept goes on under the certificate that it began with.
+// Fresh returns a client that opens a new connection for each request, because a reused connection keeps its original
+// certificate.
 func (c *Client) Fresh() (*Client, error) { return c.at.client(false) }
 
-// NewPeer builds a client for another Vault pod, for questions about its state
-// only (see Initialised).
+// NewPeer returns a client for another Vault pod. Use it only for status queries.
 func NewPeer(addr, caFile string) (*Client, error) {
 	u, err := url.Parse(addr)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" {
@@ -82,8 +78,7 @@ func (e endpoint) client(keepAlive bool) (*Client, error) {
 		MaxIdleConnsPerHost: 1,
 		IdleConnTimeout:     90 * time.Second,
 		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			// A copy of the API's client follows redirects again (its Clone forgets
-			// DisableRedirects), and would take a token or a share along.
+			// A cloned API client follows redirects (Clone drops DisableRedirects), and would leak a token or key.
 			if address != own {
 				return nil, fmt.Errorf("Vault at %s redirects to %s, and the sidecar does not follow this redirect", own, address)
 			}
@@ -98,7 +93,7 @@ func (e endpoint) client(keepAlive bool) (*Client, error) {
 		Address: e.addr,
 		HttpClient: &http.Client{
 			Transport: transport,
-			// The client of net/http would take a share along to wherever it is sent.
+			// net/http would otherwise send the unseal key to the redirect target.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 		Timeout:          initTimeout,
@@ -113,7 +108,7 @@ func (e endpoint) client(keepAlive bool) (*Client, error) {
 	return &Client{api: client, at: e}, nil
 }
 
-// hostPort is where the address leads, as net/http dials it.
+// hostPort returns the address in the form that net/http dials.
 func (e endpoint) hostPort() (string, error) {
 	u, err := url.Parse(e.addr)
 	if err != nil {
@@ -122,7 +117,7 @@ func (e endpoint) hostPort() (string, error) {
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")), nil
 }
 
-// dial connects to address, host:port, and proves that the right Vault is there.
+// dial connects to address (host:port) and verifies Vault's certificate.
 func (e endpoint) dial(ctx context.Context, address string) (*tls.Conn, error) {
 	d := &net.Dialer{Timeout: pollTimeout, KeepAlive: 15 * time.Second}
 	raw, err := d.DialContext(ctx, "tcp", address)
@@ -153,8 +148,7 @@ func (e endpoint) handshake(ctx context.Context, raw net.Conn) (*tls.Conn, error
 	return conn, nil
 }
 
-// Certificate is the one that Vault serves now, over a connection made for it. One that
-// does not verify, or has lapsed, is an error.
+// Certificate returns Vault's current certificate, using a new connection. An untrusted or expired one is an error.
 func (c *Client) Certificate(ctx context.Context) (*x509.Certificate, error) {
 	own, err := c.at.hostPort()
 	if err != nil {
@@ -170,8 +164,7 @@ func (c *Client) Certificate(ctx context.Context) (*x509.Certificate, error) {
 	return conn.ConnectionState().PeerCertificates[0], nil
 }
 
-// ownPod refuses every address that could lead out of the pod or be read on
-// the way.
+// ownPod rejects addresses that are outside the pod or not HTTPS.
 func ownPod(addr string) error {
 	u, err := url.Parse(addr)
 	if err != nil {
@@ -186,7 +179,7 @@ func ownPod(addr string) error {
 	return nil
 }
 
-// As returns Vault's API client speaking with the token.
+// As returns a Vault API client that uses token.
 func (c *Client) As(token []byte) (*api.Client, error) {
 	clone, err := c.api.Clone()
 	if err != nil {
@@ -197,7 +190,7 @@ func (c *Client) As(token []byte) (*api.Client, error) {
 	return clone, nil
 }
 
-// Denied reports whether err is Vault's 403: the token is dead or may not do this.
+// Denied reports whether err is a 403 from Vault: the token is invalid or lacks permission.
 func Denied(err error) bool { return status(err) == http.StatusForbidden }
 
 func status(err error) int {
@@ -208,14 +201,13 @@ func status(err error) int {
 	return 0
 }
 
-// Invalid reports whether err is Vault's 400: it understood and did not accept.
+// Invalid reports whether err is a 400 from Vault.
 func Invalid(err error) bool { return status(err) == http.StatusBadRequest }
 
-// refusals are what Vault says of what can be no share of a seal.
+// refusals are Vault's error messages for a malformed unseal key.
 var refusals = []string{"must be a valid hex or base64 string", "key is shorter than minimum", "key is longer than maximum"}
 
-// NoShare reports whether err is Vault's word that what was submitted can be no share, whatever was
-// submitted before it.
+// NoShare reports whether Vault rejected the submitted key as malformed, regardless of earlier keys.
 func NoShare(err error) bool {
 	return Invalid(err) && slices.ContainsFunc(refusals, func(text string) bool { return strings.Contains(err.Error(), text) })
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// fake is a TLS server that answers as handler says, and the file of its CA.
+// fake starts a TLS server and returns its address and CA file.
 func fake(t *testing.T, handler http.HandlerFunc) (addr, ca string) {
 	t.Helper()
 	srv := httptest.NewTLSServer(handler)
@@ -47,8 +47,7 @@ func TestSharesOnlyGoToTheOwnPod(t *testing.T) {
 	}
 }
 
-// TestRogueListener: a listener with a certificate of another CA, or for
-// another name, gets no byte of a share.
+// A listener with a certificate from another CA or for another name receives no key.
 func TestRogueListener(t *testing.T) {
 	var got atomic.Int64
 	addr, ca := fake(t, func(w http.ResponseWriter, r *http.Request) {
@@ -77,8 +76,7 @@ func TestRogueListener(t *testing.T) {
 	}
 }
 
-// TestRedirectsAreNotFollowed: what is sent to the own Vault goes nowhere else, though
-// the other place has a certificate that is good.
+// Redirects are not followed, even to a server with a valid certificate.
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	var leaked atomic.Bool
 	elsewhere, _ := fake(t, func(http.ResponseWriter, *http.Request) { leaked.Store(true) })
@@ -123,8 +121,7 @@ func TestInitRefusesHalfAnAnswer(t *testing.T) {
 	}
 }
 
-// TestInitOutlivesStop: once sys/init is on its way, being told to stop must
-// not lose the answer.
+// Cancellation must not lose the sys/init response.
 func TestInitOutlivesStop(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	addr, ca := fake(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -153,7 +150,7 @@ func TestSealStatus(t *testing.T) {
 	}
 }
 
-// TestOneConnection: polling costs no handshake each time.
+// Polling reuses the connection.
 func TestOneConnection(t *testing.T) {
 	var handshakes atomic.Int64
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

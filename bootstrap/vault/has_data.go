@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// HasData reports whether Vault's own raft storage holds data. An empty Vault that asked another
-// one to join calls itself initialised in its seal status. Told to join, Vault says that it has
-// done so only where it has data. The question names no other Vault, so an empty one joins none.
+// HasData reports whether Vault's Raft storage holds data. The seal status is not sufficient, because an empty Vault
+// that has tried to join reports itself as initialized. A join request succeeds only if Vault has data; this one names
+// no leader, so an empty Vault joins nothing.
 func (c *Client) HasData(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -21,7 +21,7 @@ func (c *Client) HasData(ctx context.Context) (bool, error) {
 	case err == nil:
 		return r.Joined, nil
 	case errors.As(err, &answer) && strings.Contains(strings.Join(answer.Errors, " "), "failed to join raft cluster"):
-		return false, nil // it tried, which it does without data alone
+		return false, nil // only an empty Vault attempts the join
 	}
 	return false, fmt.Errorf("checking whether Vault's storage contains data: %w", err)
 }

@@ -5,16 +5,15 @@ import (
 	"fmt"
 )
 
-// Health is what the pod's own sys/health says, as far as labels tell it.
+// Health is the part of sys/health that labels and snapshots need.
 type Health struct {
 	Initialised, Sealed bool
-	Active, PerfStandby bool // neither: a standby, or not open at all
+	Active, PerfStandby bool // both false on a standby or sealed Vault
 	Version             string
-	Cluster             string // id; a sealed Vault does not know it
+	Cluster             string // cluster ID; empty while sealed
 }
 
-// Health asks the pod itself how it is. While Vault becomes active or joins
-// raft, it holds the answer back.
+// Health queries the pod's sys/health. Vault delays the response while it becomes active or joins Raft.
 func (c *Client) Health(ctx context.Context) (Health, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()

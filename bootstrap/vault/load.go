@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// LoadSnapshot gives Vault a snapshot, also one of other keys than it has. Vault answers before it
-// loads the snapshot, and seals itself then if it does not have the keys.
+// LoadSnapshot force-restores a snapshot, even one with different keys. Vault responds before it loads the snapshot,
+// and then seals itself if the keys differ.
 func (c *Client) LoadSnapshot(ctx context.Context, root []byte, snapshot io.Reader) error {
 	client, err := c.As(root)
 	if err != nil {
@@ -18,7 +18,7 @@ func (c *Client) LoadSnapshot(ctx context.Context, root []byte, snapshot io.Read
 	return client.Sys().RaftSnapshotRestoreWithContext(ctx, snapshot, true)
 }
 
-// Await asks every so often until done; the last failure is told if ctx ends first.
+// Await polls until done returns true. If ctx ends first, the error includes the last failure.
 func Await(ctx context.Context, every time.Duration, done func(context.Context) (bool, error)) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
