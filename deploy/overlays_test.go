@@ -18,10 +18,10 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest"
 )
 
-// objects are what an overlay renders to, by "Kind/name".
+// objects are an overlay's rendered objects, by "Kind/name".
 type objects map[string]runtime.Object
 
-// rendered is one of the overlays.
+// rendered renders an overlay.
 func rendered(t *testing.T, overlay string) objects {
 	t.Helper()
 	all := objects{}
@@ -58,7 +58,7 @@ func overlayNames(t *testing.T) []string {
 	return names
 }
 
-// weakened says what an overlay has taken away of the hardening; no overlay may.
+// weakened lists the hardening that an overlay has removed.
 func weakened(all objects) []string {
 	var lost []string
 	lose := func(bad bool, format string, args ...any) {
@@ -94,7 +94,7 @@ func weakened(all objects) []string {
 	return lost
 }
 
-// wide says what in a policy opens more than somebody can mean; empty if nothing does.
+// wide describes an overly permissive rule in policy, or returns "".
 func wide(policy *networkingv1.NetworkPolicy) string {
 	var peers []networkingv1.NetworkPolicyPeer
 	for _, rule := range policy.Spec.Ingress {

@@ -1,4 +1,4 @@
-// Package deploytest renders the manifests as their users would, for tests of what they say.
+// Package deploytest renders the manifests for tests, as a user would.
 // Not intended for use outside vaultproof.
 package deploytest
 
@@ -14,14 +14,14 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 )
 
-// Object is one that kustomize made, in its own type.
+// Object is a typed object rendered by kustomize.
 type Object struct {
 	Kind, Namespace, Name string
 	runtime.Object
 }
 
-// Render runs kustomize over a folder of an embedded tree. Every object is decoded strictly,
-// so that a field that does not exist is an error, and has to bear our label.
+// Render runs kustomize on a directory of tree. It fails the test if an object has unknown fields or lacks the
+// managed-by label.
 func Render(t testing.TB, tree fs.FS, folder string) []Object {
 	t.Helper()
 	memory := filesys.MakeFsInMemory()

@@ -1,6 +1,5 @@
-// Package monitoring carries the alert rules for the hardened stack and what a
-// Prometheus needs to see it. Nothing of it is applied by the deployer: whoever
-// runs a Prometheus takes from it what fits.
+// Package monitoring embeds the alert rules and Prometheus scrape configuration for the hardened stack. The deployer
+// does not apply them; operators pick the files that fit their Prometheus.
 // Not intended for use outside vaultproof.
 package monitoring
 
@@ -11,30 +10,30 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// FS holds the files of this directory, and in gke what Google's managed Prometheus takes.
+// FS holds the files of this directory. Those for Google's managed Prometheus are in gke.
 //
 //go:embed *.yaml gke
 var FS embed.FS
 
 // The files in FS.
 const (
-	// RulesFile is the one source of the rules, as plain Prometheus reads it.
+	// RulesFile is the source of the rules, in plain Prometheus format.
 	RulesFile = "rules.yaml"
-	// PrometheusRuleFile is made from it, for the Prometheus operator.
+	// PrometheusRuleFile is generated from RulesFile for the Prometheus operator.
 	PrometheusRuleFile = "prometheusrule.yaml"
-	// GoogleRulesFile is made from it too, for Google's managed Prometheus.
+	// GoogleRulesFile is generated from RulesFile for Google's managed Prometheus.
 	GoogleRulesFile = "gke/rules.yaml"
-	// CasesFile shows when each rule fires, on made-up series.
+	// CasesFile has test cases that show when each rule fires.
 	CasesFile = "cases.yaml"
 )
 
 // Rules returns the rules in the form of a Prometheus rule file.
 func Rules() ([]byte, error) { return FS.ReadFile(RulesFile) }
 
-// Cases returns the cases of the rules.
+// Cases returns the rules' test cases.
 func Cases() ([]byte, error) { return FS.ReadFile(CasesFile) }
 
-// header says where the generated file comes from.
+// header marks the generated files.
 const header = "# Generated from rules.yaml by go generate. Do not edit.\n"
 
 //go:generate go test . -run TestPrometheusRuleIsMadeFromTheRules -update

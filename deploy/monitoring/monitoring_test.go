@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest"
 )
 
-var update = flag.Bool("update", false, "write the generated file anew")
+var update = flag.Bool("update", false, "regenerate the generated files")
 
 func TestPrometheusRuleIsMadeFromTheRules(t *testing.T) {
 	for name, object := range map[string]func() ([]byte, error){PrometheusRuleFile: PrometheusRule, GoogleRulesFile: GoogleRules} {
@@ -91,7 +91,7 @@ func TestEveryFileIsYAML(t *testing.T) {
 	}
 }
 
-// TestNothingReplacesAPartOfTheStack: one of two objects of the same name undoes the other.
+// An object with the same name as one in the stack would overwrite it.
 func TestNothingReplacesAPartOfTheStack(t *testing.T) {
 	own := map[string]bool{}
 	for _, o := range deploytest.Render(t, deploy.FS, "vault/base") {
@@ -119,8 +119,8 @@ func TestNothingReplacesAPartOfTheStack(t *testing.T) {
 	}
 }
 
-// TestScrapesBearWhatTheRulesLookAt: all ways of scraping give the jobs their names.
-func TestScrapesBearWhatTheRulesLookAt(t *testing.T) {
+// Every scrape configuration has the job names that the rules select.
+func TestScrapeConfigsMatchTheRules(t *testing.T) {
 	for _, name := range []string{"podmonitor.yaml", "scrape.yaml", "gke/podmonitoring.yaml"} {
 		text, err := FS.ReadFile(name)
 		if err != nil {

@@ -25,15 +25,13 @@ var groups = map[string]string{
 	"AuthorizationV1": "authorization.k8s.io",
 }
 
-// verbs are those of RBAC by the method of the typed client; what stands behind a
-// slash is a subresource.
+// verbs maps typed client methods to RBAC verbs. A subresource follows the slash.
 var verbs = map[string]string{
 	"Get": "get", "List": "list", "Watch": "watch", "Create": "create", "Update": "update", "Patch": "patch", "Delete": "delete",
 	"DeleteCollection": "deletecollection", "GetLogs": "get/log", "ProxyGet": "get/proxy", "CreateToken": "create/token", "Evict": "create/eviction", "EvictV1": "create/eviction",
 }
 
-// call is one kind of request, as RBAC knows it: "get apps statefulsets", with * at its
-// end if it is made across namespaces.
+// call is a request in RBAC terms, such as "get apps statefulsets". A trailing * means across namespaces.
 type call string
 
 func callTo(verb, group, resource string) call {
@@ -43,7 +41,7 @@ func callTo(verb, group, resource string) call {
 	return call(strings.Join(strings.Fields(verb+" "+group+" "+resource), " "))
 }
 
-// handle is a client of the typed API, narrowed down so far.
+// handle is a typed client, narrowed to a group or resource.
 type handle struct {
 	group, resource string
 	everywhere      bool // of all namespaces
@@ -124,7 +122,7 @@ func (r *reader) note(verb string, h handle, n ast.Node) {
 	r.found[c] = r.files.Position(n.Pos()).String()
 }
 
-// calls reads the sources of a run and returns the calls in them, with a place of each.
+// calls parses the sources of a run and returns each API call with one source position.
 func calls(t *testing.T, root string) map[call]string {
 	t.Helper()
 	found := map[call]string{}
@@ -148,9 +146,8 @@ func calls(t *testing.T, root string) map[call]string {
 	return found
 }
 
-// chaosVerbs are what a run does to each kind of object of Chaos Mesh that package fault
-// knows, through a client that tells kinds apart only when it runs: fault.Env makes,
-// looks at and deletes one, fault.Recover looks for those that were left anywhere.
+// chaosVerbs are the verbs that package fault uses on each Chaos Mesh kind through a dynamic client. fault.Env creates,
+// reads and deletes objects, and fault.Recover also lists leftovers in all namespaces.
 var chaosVerbs = []string{"get", "create", "patch", "delete"}
 
 // chaos notes the kinds that are named as in madeOf(v1alpha1.KindPodChaos).

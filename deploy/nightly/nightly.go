@@ -1,13 +1,11 @@
-// Package nightly carries what runs the suites every night: a CronJob inside the
-// cluster, with the rights that it needs and no others, and pipelines for GitHub
-// Actions and GitLab to copy. Nothing of it is applied by the deployer.
+// Package nightly embeds the manifests for nightly runs: an in-cluster CronJob with minimal RBAC permissions, and example
+// pipelines for GitHub Actions and GitLab. The deployer does not apply them.
 // Not intended for use outside vaultproof.
 package nightly
 
 import "embed"
 
-// FS holds the files of this directory: a kustomize tree, and under pipelines the
-// examples.
+// FS holds a kustomize tree, and the examples under pipelines.
 //
 //go:embed base components overlays pipelines
 var FS embed.FS

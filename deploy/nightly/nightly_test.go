@@ -21,10 +21,10 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest"
 )
 
-// objects are what a folder renders to, by "Kind/namespace/name".
+// objects are a directory's rendered objects, by "Kind/namespace/name".
 type objects map[string]runtime.Object
 
-// rendered is a folder of FS.
+// rendered renders a directory of FS.
 func rendered(t *testing.T, folder string) objects {
 	t.Helper()
 	all := objects{}
@@ -69,7 +69,7 @@ func TestTheRunnerIsRestricted(t *testing.T) {
 	}
 }
 
-// TestTheRunnerKeepsAwayFromVault: by the labels that the stack gives to Vault's pods.
+// The runner's anti-affinity matches the labels of the stack's Vault pods.
 func TestTheRunnerKeepsAwayFromVault(t *testing.T) {
 	affinity := job(t, rendered(t, "base")).Affinity
 	if affinity.NodeAffinity == nil || affinity.PodAntiAffinity == nil || len(affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution) != 1 {
@@ -88,7 +88,7 @@ func TestTheRunnerKeepsAwayFromVault(t *testing.T) {
 	}
 }
 
-// TestTheVolumeDoesNotFillUp: nobody else deletes old runs there.
+// Nothing else deletes old runs from the volume.
 func TestTheVolumeDoesNotFillUp(t *testing.T) {
 	args := job(t, rendered(t, "base")).Containers[0].Args
 	if !slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "-keep=") && a != "-keep=0" }) {
@@ -96,8 +96,8 @@ func TestTheVolumeDoesNotFillUp(t *testing.T) {
 	}
 }
 
-// TestEveryRoleIsBoundToTheRunnerAlone: a role that nobody has, or somebody else, is a slip.
-func TestEveryRoleIsBoundToTheRunnerAlone(t *testing.T) {
+// An unbound role, or one bound to another subject, is a mistake.
+func TestEveryRoleIsBoundOnlyToTheRunner(t *testing.T) {
 	all := rendered(t, "base")
 	runner := rbacv1.Subject{Kind: "ServiceAccount", Name: "vaultproof-runner", Namespace: "vaultproof-system"}
 	if got := job(t, all).ServiceAccountName; got != runner.Name {
@@ -109,7 +109,7 @@ func TestEveryRoleIsBoundToTheRunnerAlone(t *testing.T) {
 		case *rbacv1.Role, *rbacv1.ClusterRole:
 			roles++
 			if _, bound := all[strings.Replace(name, "Role/", "RoleBinding/", 1)]; !bound {
-				t.Errorf("%s is bound to nobody", name)
+				t.Errorf("%s is not bound", name)
 			}
 		case *rbacv1.RoleBinding:
 			bindings++
@@ -146,7 +146,7 @@ func TestOverlayBaseline(t *testing.T) {
 	}
 }
 
-// withValues renders a kustomization of a user's, with lines of values.env of its own.
+// withValues renders a user's kustomization with a custom values.env.
 func withValues(t *testing.T, kustomization, values string) objects {
 	t.Helper()
 	tree := fstest.MapFS{"mine/kustomization.yaml": {Data: []byte(kustomization)}}
@@ -177,7 +177,7 @@ func cronJob(t *testing.T, all objects) *batchv1.CronJob {
 	return all["CronJob/vaultproof-system/vaultproof-nightly"].(*batchv1.CronJob)
 }
 
-// imagesOf are the images that the runner, and the pods that it makes, are told to take.
+// imagesOf returns the images configured for the runner and its pods.
 func imagesOf(t *testing.T, all objects) []string {
 	t.Helper()
 	c := job(t, all).Containers[0]
@@ -222,7 +222,7 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// TestCommentedComponents: a gate keeps the registry, the schedule and the profile of the nightly run.
+// A gate keeps the registry, schedule and profile of the nightly run.
 func TestCommentedComponents(t *testing.T) {
 	text, err := fs.ReadFile(FS, "overlays/values/kustomization.yaml")
 	if err != nil {
@@ -239,7 +239,7 @@ func TestCommentedComponents(t *testing.T) {
 	}
 }
 
-// TestWithoutChaosMesh: nothing may be asked for in a namespace that is not there.
+// The manifests must not refer to a namespace that does not exist.
 func TestWithoutChaosMesh(t *testing.T) {
 	all := withValues(t, "resources: [../base]\ncomponents: [../components/without-chaos-mesh]\n", "")
 	for name := range all {
@@ -255,7 +255,7 @@ func TestWithoutChaosMesh(t *testing.T) {
 	}
 }
 
-// TestARunIsOverInSixHours: module gke has nodes replaced at other times.
+// Module gke schedules node replacement outside this window.
 func TestARunIsOverInSixHours(t *testing.T) {
 	c := cronJob(t, rendered(t, "base"))
 	run := c.Spec.JobTemplate.Spec
@@ -265,7 +265,7 @@ func TestARunIsOverInSixHours(t *testing.T) {
 	}
 }
 
-// TestPipelinesAreYAML: what a user copies has to be read, whatever the user's CI is.
+// The example pipelines must parse.
 func TestPipelinesAreYAML(t *testing.T) {
 	entries, err := fs.ReadDir(FS, "pipelines")
 	if err != nil || len(entries) != 4 {
@@ -287,7 +287,7 @@ func TestPipelinesAreYAML(t *testing.T) {
 	}
 }
 
-// wrongs are what makes a pipeline useless as an example.
+// wrongs lists the defects of an example pipeline.
 func wrongs(pipeline map[string]any, text string) []string {
 	var found []string
 	jobs, github := pipeline["jobs"].(map[string]any)
@@ -329,7 +329,7 @@ func wrongs(pipeline map[string]any, text string) []string {
 	return found
 }
 
-func TestWrongPipelinesAreSeen(t *testing.T) {
+func TestInvalidPipelinesAreDetected(t *testing.T) {
 	for name, text := range map[string]string{
 		"no steps":  "jobs: {certify: {runs-on: x}}\n# -baseline if: always()",
 		"no runner": "jobs: {certify: {steps: [{run: x}]}}\n# -baseline if: always()",

@@ -16,7 +16,7 @@ import (
 
 const root = "../.."
 
-// elsewhere are calls in the code of a run that this runner does without, and why.
+// elsewhere lists the calls in the code that this runner does not need, with the reason.
 var elsewhere = map[call]string{
 	"create namespaces":                                    "the manifest has the namespace",
 	"delete namespaces":                                    "a run of this profile makes none",
@@ -30,10 +30,10 @@ var elsewhere = map[call]string{
 	"list batch cronjobs":                                  "only to search for an unsealer",
 	"get pods/proxy":                                       "only for a Vault that leaves TLS to a service mesh, which that of this runner does not",
 	"get coordination.k8s.io leases":                       "only where nodes are turned off, which takes the machine of a kind cluster",
-	"create authorization.k8s.io selfsubjectaccessreviews": "everybody may (system:basic-user)",
+	"create authorization.k8s.io selfsubjectaccessreviews": "granted to all users (system:basic-user)",
 }
 
-// unseen are grants whose calls do not stand in the code as such, and where they are made.
+// unseen lists the grants whose calls the parser cannot find, with their callers.
 var unseen = map[call]string{
 	"watch pods":                            "the informer of probe.Watch",
 	"watch discovery.k8s.io endpointslices": "likewise",
@@ -56,8 +56,7 @@ var unseen = map[call]string{
 	"list secrets.hashicorp.com vaultstaticsecrets *":                   "likewise",
 }
 
-// grants are what the roles of the manifest allow; with * what they allow across
-// namespaces.
+// grants returns what the manifest's roles allow. A trailing * means across namespaces.
 func grants(all objects) map[call]bool {
 	granted := map[call]bool{}
 	add := func(rules []rbacv1.PolicyRule, mark string) {
@@ -82,7 +81,7 @@ func grants(all objects) map[call]bool {
 	return granted
 }
 
-// clusterScoped are resources without a namespace: a call to them is one across all.
+// clusterScoped lists the resources without a namespace, whose calls count as across namespaces.
 var clusterScoped = []string{"nodes", "namespaces", "authorization.k8s.io subjectaccessreviews"}
 
 func scoped(c call) call {
@@ -93,8 +92,7 @@ func scoped(c call) call {
 	return c
 }
 
-// asked are the permissions that a run asks for before it begins: the literals in
-// pkg/target/access.go.
+// asked returns the permissions that a run checks at startup: the literals in pkg/target/access.go.
 func asked(t *testing.T) []call {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, "pkg/target/access.go"), nil, parser.SkipObjectResolution)
@@ -163,8 +161,8 @@ func gaps(granted map[call]bool, called map[call]string, beforehand []call) (mis
 	return missing, needless
 }
 
-// TestRightsAreThoseOfTheCode: no more and no less than the code of a run calls.
-func TestRightsAreThoseOfTheCode(t *testing.T) {
+// The manifest grants exactly the permissions that a run uses.
+func TestPermissionsMatchTheCode(t *testing.T) {
 	granted, called, beforehand := grants(rendered(t, "base")), calls(t, root), asked(t)
 	if len(called) < 20 || len(beforehand) < 10 {
 		t.Fatalf("only %d calls and %d permissions were found in the code: is it read as it should be?", len(called), len(beforehand))
@@ -183,7 +181,7 @@ func TestRightsAreThoseOfTheCode(t *testing.T) {
 	}
 }
 
-func TestGapsAreSeen(t *testing.T) {
+func TestGapsAreDetected(t *testing.T) {
 	source := `package p
 func f() {
 	pods := client.CoreV1().Pods("")

@@ -1,7 +1,6 @@
-// Package tenant carries what runs in the tenants' cluster: a PostgreSQL, and for each
-// tenant a namespace with an application and its Vault Agent. Both are kustomize bases. The
-// one of the application is that of a tenant called "example": whoever deploys it puts
-// another name in its place, and what only a cluster knows.
+// Package tenant embeds two kustomize bases for the tenants' cluster: PostgreSQL, and a per-tenant namespace with an
+// application and its Vault Agent. The latter uses the tenant name "example"; the deployer substitutes the real name and
+// cluster-specific values.
 // Not intended for use outside vaultproof.
 package tenant
 

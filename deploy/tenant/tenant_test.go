@@ -14,10 +14,10 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest"
 )
 
-// objects are what a base renders to, by "Kind/name".
+// objects are a base's rendered objects, by "Kind/name".
 type objects map[string]runtime.Object
 
-// rendered is one of the embedded bases.
+// rendered renders one of the embedded bases.
 func rendered(t *testing.T, base string) objects {
 	t.Helper()
 	all := objects{}
@@ -27,7 +27,7 @@ func rendered(t *testing.T, base string) objects {
 	return all
 }
 
-// shape is what both bases have in common, by other names.
+// shape names a base's namespace and workload.
 type shape struct{ namespace, workload string }
 
 var shapes = map[string]shape{
@@ -46,58 +46,58 @@ func podOf(all objects, workload string) *corev1.PodSpec {
 	return nil
 }
 
-// weak says what is not as hard as it has to be.
+// weak lists the missing hardening.
 func weak(all objects, is shape) []string {
 	var found []string
-	say := func(bad bool, format string, args ...any) {
+	report := func(bad bool, format string, args ...any) {
 		if bad {
 			found = append(found, fmt.Sprintf(format, args...))
 		}
 	}
 	ns, _ := all["Namespace/"+is.namespace].(*corev1.Namespace)
-	say(ns == nil || ns.Labels["pod-security.kubernetes.io/enforce"] != "restricted", "the namespace does not enforce restricted")
+	report(ns == nil || ns.Labels["pod-security.kubernetes.io/enforce"] != "restricted", "the namespace does not enforce restricted")
 	deny, _ := all["NetworkPolicy/default-deny"].(*networkingv1.NetworkPolicy)
-	say(deny == nil || len(deny.Spec.PodSelector.MatchLabels) > 0 || len(deny.Spec.PolicyTypes) != 2 || deny.Spec.Ingress != nil || deny.Spec.Egress != nil, "not everything is denied by default")
+	report(deny == nil || len(deny.Spec.PodSelector.MatchLabels) > 0 || len(deny.Spec.PolicyTypes) != 2 || deny.Spec.Ingress != nil || deny.Spec.Egress != nil, "not everything is denied by default")
 	for name, object := range all {
 		policy, ok := object.(*networkingv1.NetworkPolicy)
 		if !ok || name == "NetworkPolicy/default-deny" {
 			continue
 		}
 		for _, rule := range policy.Spec.Egress {
-			say(len(rule.To) == 0 || len(rule.Ports) == 0, "%s lets out to anywhere", name)
+			report(len(rule.To) == 0 || len(rule.Ports) == 0, "%s lets out to anywhere", name)
 		}
 		for _, rule := range policy.Spec.Ingress {
-			say(len(rule.From) == 0 || len(rule.Ports) == 0, "%s lets in from anywhere", name)
+			report(len(rule.From) == 0 || len(rule.Ports) == 0, "%s lets in from anywhere", name)
 		}
-		say(len(policy.Spec.PodSelector.MatchLabels) == 0, "%s is for every pod", name)
+		report(len(policy.Spec.PodSelector.MatchLabels) == 0, "%s is for every pod", name)
 	}
 	for name := range all {
 		kind, _, _ := strings.Cut(name, "/")
-		say(slices.Contains([]string{"Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding", "Secret"}, kind), "there is a %s", name)
+		report(slices.Contains([]string{"Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding", "Secret"}, kind), "there is a %s", name)
 	}
 	pod := podOf(all, is.workload)
 	if pod == nil {
 		return append(found, "there is no "+is.workload)
 	}
-	say(pod.HostNetwork || pod.HostPID || pod.HostIPC || pod.ShareProcessNamespace != nil && *pod.ShareProcessNamespace, "the pod shares a namespace")
-	say(pod.AutomountServiceAccountToken == nil || *pod.AutomountServiceAccountToken, "every container gets a token")
+	report(pod.HostNetwork || pod.HostPID || pod.HostIPC || pod.ShareProcessNamespace != nil && *pod.ShareProcessNamespace, "the pod shares a namespace")
+	report(pod.AutomountServiceAccountToken == nil || *pod.AutomountServiceAccountToken, "every container gets a token")
 	for _, c := range append(slices.Clone(pod.InitContainers), pod.Containers...) {
 		s := c.SecurityContext
 		if s == nil {
-			say(true, "container %s has no security context", c.Name)
+			report(true, "container %s has no security context", c.Name)
 			continue
 		}
-		say(s.ReadOnlyRootFilesystem == nil || !*s.ReadOnlyRootFilesystem, "container %s can write to its root filesystem", c.Name)
-		say(s.RunAsNonRoot == nil || !*s.RunAsNonRoot, "container %s may be root", c.Name)
-		say(s.AllowPrivilegeEscalation == nil || *s.AllowPrivilegeEscalation, "container %s may gain privileges", c.Name)
-		say(s.Capabilities == nil || !slices.Equal(s.Capabilities.Drop, []corev1.Capability{"ALL"}) || len(s.Capabilities.Add) > 0, "container %s has capabilities", c.Name)
-		say(s.SeccompProfile == nil || s.SeccompProfile.Type != corev1.SeccompProfileTypeRuntimeDefault, "container %s has no seccomp profile", c.Name)
-		say(c.Resources.Limits.Memory().IsZero() || c.Resources.Requests.Cpu().IsZero(), "container %s has no bounds", c.Name)
-		say(c.ImagePullPolicy != corev1.PullIfNotPresent, "the image of container %s is always pulled", c.Name)
+		report(s.ReadOnlyRootFilesystem == nil || !*s.ReadOnlyRootFilesystem, "container %s can write to its root filesystem", c.Name)
+		report(s.RunAsNonRoot == nil || !*s.RunAsNonRoot, "container %s may be root", c.Name)
+		report(s.AllowPrivilegeEscalation == nil || *s.AllowPrivilegeEscalation, "container %s may gain privileges", c.Name)
+		report(s.Capabilities == nil || !slices.Equal(s.Capabilities.Drop, []corev1.Capability{"ALL"}) || len(s.Capabilities.Add) > 0, "container %s has capabilities", c.Name)
+		report(s.SeccompProfile == nil || s.SeccompProfile.Type != corev1.SeccompProfileTypeRuntimeDefault, "container %s has no seccomp profile", c.Name)
+		report(c.Resources.Limits.Memory().IsZero() || c.Resources.Requests.Cpu().IsZero(), "container %s has no bounds", c.Name)
+		report(c.ImagePullPolicy != corev1.PullIfNotPresent, "the image of container %s is always pulled", c.Name)
 	}
 	for _, v := range pod.Volumes {
-		say(v.HostPath != nil, "volume %s is of the host", v.Name)
-		say(v.EmptyDir != nil && (v.EmptyDir.Medium != corev1.StorageMediumMemory || v.EmptyDir.SizeLimit == nil), "volume %s is on a disk, or has no bound", v.Name)
+		report(v.HostPath != nil, "volume %s is of the host", v.Name)
+		report(v.EmptyDir != nil && (v.EmptyDir.Medium != corev1.StorageMediumMemory || v.EmptyDir.SizeLimit == nil), "volume %s is on a disk, or has no bound", v.Name)
 	}
 	return found
 }
@@ -149,13 +149,13 @@ func TestWeakenedIsNoticed(t *testing.T) {
 	}
 }
 
-// What the agent writes is in memory, the application only reads it, and the service
-// account's token is for the agent alone, short, and for an audience of its own.
+// The agent's output is in memory and read-only for the application. Only the agent gets the service account token,
+// which is short-lived and has its own audience.
 func TestSecretsOfTheApplication(t *testing.T) {
 	pod := podOf(rendered(t, "app"), shapes["app"].workload)
 	agent, app := pod.InitContainers[0], pod.Containers[0]
 	if agent.RestartPolicy == nil || *agent.RestartPolicy != corev1.ContainerRestartPolicyAlways || agent.StartupProbe == nil {
-		t.Error("the agent does not run beside the application, or does not come first")
+		t.Error("the agent is not a sidecar that starts before the application")
 	}
 	for _, v := range pod.Volumes {
 		if v.Name == "vault" && (v.EmptyDir == nil || v.EmptyDir.Medium != corev1.StorageMediumMemory) {
@@ -179,7 +179,7 @@ func TestSecretsOfTheApplication(t *testing.T) {
 	}
 }
 
-// sticky says what keeps an agent with a pod that is not active any more.
+// sticky lists the configuration defects that would tie the agent to a formerly active pod.
 func sticky(config string) []string {
 	var found []string
 	for _, want := range []string{`disable_keep_alives = ["auto-auth", "templating"]`, `exit_on_retry_failure = false`} {
@@ -190,8 +190,8 @@ func sticky(config string) []string {
 	return found
 }
 
-// The agent comes in anew each time, and does not give up: who is active changes.
-func TestTheAgentFollowsWhoIsActive(t *testing.T) {
+// The agent reconnects for each request and keeps retrying, because the active pod changes.
+func TestAgentFollowsTheActivePod(t *testing.T) {
 	config, _ := rendered(t, "app")["ConfigMap/vault-agent"].(*corev1.ConfigMap)
 	if config == nil {
 		t.Fatal("there is no configuration of the agent")
@@ -207,8 +207,7 @@ func TestTheAgentFollowsWhoIsActive(t *testing.T) {
 	}
 }
 
-// The database has no password for its superuser, lets nobody in without TLS, and writes no
-// statement down.
+// The database has no superuser password, requires TLS, and logs no statements.
 func TestTheDatabaseKeepsItsSecrets(t *testing.T) {
 	config, _ := rendered(t, "postgres")["ConfigMap/postgres-config"].(*corev1.ConfigMap)
 	if config == nil {
@@ -235,7 +234,7 @@ func TestTheDatabaseKeepsItsSecrets(t *testing.T) {
 	for _, c := range podOf(rendered(t, "postgres"), shapes["postgres"].workload).Containers {
 		for _, e := range c.Env {
 			if strings.Contains(e.Name, "PASSWORD") || e.ValueFrom != nil {
-				t.Errorf("container %s is told %s", c.Name, e.Name)
+				t.Errorf("container %s has the variable %s", c.Name, e.Name)
 			}
 		}
 	}

@@ -11,15 +11,14 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-// desk is a machine with stand-ins for the programs that reach Google, which write down how they were
-// called.
-type desk struct {
+// workstation has fakes of the programs that reach Google, which record their calls.
+type workstation struct {
 	t   *testing.T
 	dir string
 }
 
-// standIns keep what there is in files: Terraform's output "region" and its resources, the cluster, and the
-// secret that Vault makes. With a file "fault" nothing can be made or deleted.
+// standIns keep their state in files: Terraform's "region" output and resources, the cluster, and Vault's claim secret.
+// A file named "fault" makes creation and deletion fail.
 var standIns = map[string]string{
 	"gcloud": `case $* in
 *print-access-token) [[ -e $DESK/login ]] ;;
@@ -60,9 +59,9 @@ esac`,
 	"gke-gcloud-auth-plugin": "",
 }
 
-func newDesk(t *testing.T) *desk {
+func newWorkstation(t *testing.T) *workstation {
 	t.Helper()
-	d := &desk{t, t.TempDir()}
+	d := &workstation{t, t.TempDir()}
 	for _, name := range []string{"bash", "cat", "mkdir", "rm"} {
 		path := testprogram.System(t, name)
 		if err := os.Symlink(path, filepath.Join(d.dir, name)); err != nil {
@@ -76,14 +75,14 @@ func newDesk(t *testing.T) *desk {
 	return d
 }
 
-func (d *desk) write(name, text string) {
+func (d *workstation) write(name, text string) {
 	d.t.Helper()
 	if err := os.WriteFile(filepath.Join(d.dir, name), []byte(text), 0o700); err != nil {
 		d.t.Fatal(err)
 	}
 }
 
-func (d *desk) without(names ...string) {
+func (d *workstation) without(names ...string) {
 	d.t.Helper()
 	for _, name := range names {
 		if err := os.Remove(filepath.Join(d.dir, name)); err != nil {
@@ -92,8 +91,8 @@ func (d *desk) without(names ...string) {
 	}
 }
 
-// cluster runs the script, and returns what it said and which calls it made.
-func (d *desk) cluster(command string, settings ...string) (said string, calls []string, err error) {
+// cluster runs the script, and returns its output and calls.
+func (d *workstation) cluster(command string, settings ...string) (output string, calls []string, err error) {
 	d.t.Helper()
 	d.write("calls", "")
 	cmd := exec.CommandContext(d.t.Context(), filepath.Join(d.dir, "bash"), filepath.Join("gke", "example", "cluster"), command)
@@ -132,16 +131,16 @@ var (
 	}
 )
 
-// Either command may be given again after an error, and one after the other, wherever it came from.
+// Each command can be retried after an error, or follow the other in any state.
 func TestClusterUpAndDown(t *testing.T) {
 	type step struct {
-		spoil   func(*desk)
+		spoil   func(*workstation)
 		command string
 		fails   bool
 		calls   []string
 	}
-	fault := func(d *desk) { d.write("fault", "") }
-	mended := func(d *desk) { d.without("fault") }
+	fault := func(d *workstation) { d.write("fault", "") }
+	fixed := func(d *workstation) { d.without("fault") }
 	makes := "terraform[my-project] apply" + sure + open
 	up := step{command: "up", calls: append([]string{enables, initial, makes}, deployment...)}
 	down := step{command: "down", calls: []string{
@@ -151,18 +150,18 @@ func TestClusterUpAndDown(t *testing.T) {
 		"twice":       {up, down, up, down},
 		"a new image": {up, {command: "up", calls: append([]string{enables, initial}, deployment...)}},
 		"no machines at first": {{fault, "up", true, []string{enables, initial, makes}},
-			{mended, "up", false, up.calls}},
+			{fixed, "up", false, up.calls}},
 		"no machines at all": {{fault, "up", true, []string{enables, initial, makes}},
-			{mended, "down", false, []string{initial, destroys}}},
-		"a login that lapses": {up, {func(d *desk) { d.write("resources", `"deletion_protection": false`); fault(d) }, "down", true, []string{initial, reaches, removes, destroys}},
-			{mended, "down", false, []string{initial, reaches, removes, destroys, forgets}}},
-		"a cluster deleted by hand": {up, {func(d *desk) { d.without("cluster") }, "down", false, []string{initial, makes + kept, destroys, forgets}}},
-		"a cluster that broke": {up, {func(d *desk) { d.write("cluster", "ERROR") }, "down", false,
+			{fixed, "down", false, []string{initial, destroys}}},
+		"a login that lapses": {up, {func(d *workstation) { d.write("resources", `"deletion_protection": false`); fault(d) }, "down", true, []string{initial, reaches, removes, destroys}},
+			{fixed, "down", false, []string{initial, reaches, removes, destroys, forgets}}},
+		"a cluster deleted by hand": {up, {func(d *workstation) { d.without("cluster") }, "down", false, []string{initial, makes + kept, destroys, forgets}}},
+		"a cluster that broke": {up, {func(d *workstation) { d.write("cluster", "ERROR") }, "down", false,
 			[]string{initial, "gcloud container clusters delete vault --location europe-west1 --project my-project --quiet", makes + kept, destroys, forgets}}},
 		"a mistyped region": {{fault, "up", true, []string{enables, initial, makes}},
-			{func(d *desk) { mended(d); d.without("region"); d.write("out/my-project/region", "europe-west99") }, "up", false, up.calls}},
+			{func(d *workstation) { fixed(d); d.without("region"); d.write("out/my-project/region", "europe-west99") }, "up", false, up.calls}},
 	} {
-		d := newDesk(t)
+		d := newWorkstation(t)
 		for i, s := range steps {
 			if s.spoil != nil {
 				s.spoil(d)
@@ -171,21 +170,21 @@ func TestClusterUpAndDown(t *testing.T) {
 			if s.command == "down" {
 				settings = []string{"DELETE=my-project"}
 			}
-			said, calls, err := d.cluster(s.command, settings...)
+			output, calls, err := d.cluster(s.command, settings...)
 			if s.fails != (err != nil) || !slices.Equal(calls, s.calls) {
-				t.Errorf("%s, call %d: error %v, calls\n%s\nwant\n%s\nit said\n%s", name, i+1, err, strings.Join(calls, "\n"), strings.Join(s.calls, "\n"), said)
+				t.Errorf("%s, call %d: error %v, calls\n%s\nwant\n%s\noutput\n%s", name, i+1, err, strings.Join(calls, "\n"), strings.Join(s.calls, "\n"), output)
 			}
-			if s.command == "up" && !s.fails && !strings.Contains(said, "--registry r-docker.pkg.dev/p/vault --profile smoke") {
-				t.Errorf("%s: it does not say how to prove Vault:\n%s", name, said)
+			if s.command == "up" && !s.fails && !strings.Contains(output, "--registry r-docker.pkg.dev/p/vault --profile smoke") {
+				t.Errorf("%s: it does not say how to prove Vault:\n%s", name, output)
 			}
 		}
 	}
 }
 
-// What is missing is said before anything is made, all of it at once.
-func TestNothingIsMadeOnAMachineThatLacksSomething(t *testing.T) {
+// All missing prerequisites are reported together, before anything is created.
+func TestMissingPrerequisitesCreateNothing(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil    func(*desk)
+		spoil    func(*workstation)
 		command  string
 		settings []string
 		says     []string
@@ -194,25 +193,25 @@ func TestNothingIsMadeOnAMachineThatLacksSomething(t *testing.T) {
 		"wrong ones": {nil, "up", []string{"PROJECT=My Project", "REGION=europe-west1-b", "HOST=laptop"},
 			[]string{"PROJECT must be", "REGION must be", "HOST must be"}},
 		"an old organisation's": {nil, "up", []string{"PROJECT=example.com:my-project", "REGION=europe-west1", "HOST=vault.example.com"}, []string{"without a colon"}},
-		"nothing installed": {func(d *desk) { d.without("gcloud", "terraform", "gke-gcloud-auth-plugin") }, "up", asked,
+		"nothing installed": {func(d *workstation) { d.without("gcloud", "terraform", "gke-gcloud-auth-plugin") }, "up", asked,
 			[]string{"Terraform is missing", "gcloud is missing", "gke-gcloud-auth-plugin is missing"}},
-		"nobody logged in": {func(d *desk) { d.without("login") }, "up", asked, []string{"gcloud auth login", "gcloud auth application-default login"}},
-		"another region":   {func(d *desk) { d.write("region", "us-central1"); d.write("resources", `"mode": "managed"`) }, "up", asked, []string{"already has a cluster in us-central1"}},
-		"not confirmed":    {nil, "down", asked, []string{"permanently deletes", "DELETE=my-project"}},
-		"never made":       {nil, "down", []string{"DELETE=my-project"}, []string{"No Terraform state for project my-project"}},
-		"no such command":  {nil, "sideways", nil, []string{"usage: cluster up|down"}},
+		"not logged in":   {func(d *workstation) { d.without("login") }, "up", asked, []string{"gcloud auth login", "gcloud auth application-default login"}},
+		"another region":  {func(d *workstation) { d.write("region", "us-central1"); d.write("resources", `"mode": "managed"`) }, "up", asked, []string{"already has a cluster in us-central1"}},
+		"not confirmed":   {nil, "down", asked, []string{"permanently deletes", "DELETE=my-project"}},
+		"never made":      {nil, "down", []string{"DELETE=my-project"}, []string{"No Terraform state for project my-project"}},
+		"no such command": {nil, "sideways", nil, []string{"usage: cluster up|down"}},
 	} {
-		d := newDesk(t)
+		d := newWorkstation(t)
 		if c.spoil != nil {
 			c.spoil(d)
 		}
-		said, calls, err := d.cluster(c.command, c.settings...)
+		output, calls, err := d.cluster(c.command, c.settings...)
 		if err == nil {
 			t.Errorf("%s: no error", name)
 		}
 		for _, want := range c.says {
-			if !strings.Contains(said, want) {
-				t.Errorf("%s: it does not say %q:\n%s", name, want, said)
+			if !strings.Contains(output, want) {
+				t.Errorf("%s: it does not say %q:\n%s", name, want, output)
 			}
 		}
 		for _, call := range calls {

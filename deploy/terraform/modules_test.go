@@ -84,8 +84,7 @@ func (m *module) isolate(name, text string) (filter string) {
 	return ""
 }
 
-// edit puts one text in the place of another, in any of the module's files, and returns what
-// undoes that.
+// edit replaces text in one of the module's files, and returns a function that undoes it.
 func (m *module) edit(from, to string) (undo func()) {
 	m.t.Helper()
 	files, err := filepath.Glob(filepath.Join(m.dir, "*.tf"))
@@ -136,8 +135,7 @@ func TestFormat(t *testing.T) {
 	}
 }
 
-// TestModulesByTheirOwnTests: validate, and the .tftest.hcl files. Module gke needs the
-// schema of Google's provider, which no mirror of ours has.
+// This runs validate and the .tftest.hcl files. Module gke is excluded, because the mirror lacks Google's provider.
 func TestModulesByTheirOwnTests(t *testing.T) {
 	for _, name := range []string{Tenant, Admin} {
 		t.Run(name, func(t *testing.T) {
@@ -151,8 +149,7 @@ func TestModulesByTheirOwnTests(t *testing.T) {
 	}
 }
 
-// TestAWrongModuleIsCaught makes modules wrong, one way at a time: their own tests have to
-// say what each would do.
+// Each module's own tests must detect each of these mutations.
 func TestAWrongModuleIsCaught(t *testing.T) {
 	for name, wrongs := range map[string][]struct{ from, to, says string }{
 		Tenant: {
@@ -194,7 +191,7 @@ func TestAWrongModuleIsCaught(t *testing.T) {
 			for _, wrong := range wrongs {
 				undo := m.edit(wrong.from, wrong.to)
 				out, err := m.run("test", "-no-color", m.isolate(name, wrong.says))
-				if said := strings.Join(strings.Fields(out), " "); err == nil || !strings.Contains(said, wrong.says) {
+				if output := strings.Join(strings.Fields(out), " "); err == nil || !strings.Contains(output, wrong.says) {
 					t.Errorf("with %q its tests do not say %q (%v):\n%s", wrong.to, wrong.says, err, out)
 				}
 				undo()
@@ -203,8 +200,7 @@ func TestAWrongModuleIsCaught(t *testing.T) {
 	}
 }
 
-// TestAtlantis: each project has a workflow, and each of its stages reads the token by a
-// command, so that it stands nowhere.
+// Each project has a workflow, whose stages read the token with a command so that it is never stored.
 func TestAtlantis(t *testing.T) {
 	text, err := fs.ReadFile(FS, "atlantis.yaml")
 	if err != nil {
@@ -241,7 +237,7 @@ func TestAtlantis(t *testing.T) {
 	}
 }
 
-// keepsState reports whether a step before init writes a backend, whose bucket init is told.
+// keepsState reports whether a step writes a backend before init, and init receives its bucket.
 func keepsState(steps []any) bool {
 	written := false
 	for _, step := range steps {

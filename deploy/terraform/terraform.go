@@ -1,6 +1,5 @@
-// Package terraform carries the Terraform modules: a tenant of Vault, the admins' way to log
-// in, and the cluster on Google's Kubernetes Engine that Vault runs in. Package
-// pkg/terraform applies them; so do Terraform and OpenTofu by hand, and Atlantis.
+// Package terraform embeds the Terraform modules for a Vault tenant, administrator login, and the GKE cluster. Package
+// pkg/terraform applies them; they also work with Terraform, OpenTofu and Atlantis.
 // Not intended for use outside vaultproof.
 package terraform
 
@@ -17,13 +16,12 @@ const (
 	GKE    = "gke"
 )
 
-// FS holds the modules, one directory each, and atlantis.yaml. State and providers that
-// somebody may have beside them stay out.
+// FS holds one directory per module, and atlantis.yaml. Local state and providers are not embedded.
 //
 //go:embed tenant/*.tf admin/*.tf gke/*.tf atlantis.yaml
 var FS embed.FS
 
-// Module is the directory of one module.
+// Module returns the directory of one module.
 func Module(name string) (fs.FS, error) {
 	files, err := fs.Sub(FS, name)
 	if err == nil {
