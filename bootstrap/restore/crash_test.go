@@ -6,12 +6,11 @@ import (
 	"testing"
 )
 
-// crashed is what a simulated crash panics with.
+// crashed is the panic value of a simulated crash.
 type crashed struct{}
 
-// TestCrash ends a restore at each of its moments. Either the sidecar does the
-// rest, though the restore is run again at once, or it has the storage emptied and
-// the restore is run again.
+// TestCrash interrupts a restore at each failpoint. Either the sidecar completes it, even if the restore is rerun
+// immediately, or the sidecar wipes the storage and the restore is repeated.
 func TestCrash(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -56,7 +55,7 @@ func TestCrash(t *testing.T) {
 		if through {
 			break
 		}
-		// Another disaster, and another pod.
+		// Lose the data again for the next failpoint.
 		p.stopSidecar()
 		p.Kill()
 		p.empty()
@@ -70,7 +69,7 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// emptied waits until the sidecar had the storage emptied.
+// emptied waits until the storage is wiped.
 func emptied(t *testing.T, p *pod) {
 	t.Helper()
 	eventually(t, "empty Vault", func() error {

@@ -15,15 +15,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// staged is a snapshot on the volume, and the shares that open it. It is fetched
-// first, so that the time in which Vault is open without its data is short.
+// staged is a downloaded snapshot with its unseal keys. Downloading first keeps the time short in which Vault is
+// unsealed without its data.
 type staged struct {
 	name, path       string
 	info             snapshot.Info
 	total, threshold int      // of the snapshot's seal
-	kept             [][]byte // all shares that can be read from custody
-	shares           [][]byte // those of them that unseal
-	fits             bool     // the shares are known to open it
+	kept             [][]byte // all readable keys in the key store
+	shares           [][]byte // the subset used to unseal
+	fits             bool     // the keys are known to match
 	hand             *vault.Keys
 }
 
@@ -37,8 +37,7 @@ func (s *staged) close() {
 	_ = os.Remove(s.path)
 }
 
-// fetch brings the snapshot to the volume and holds it against the shares. Of several it takes the
-// first one that is whole and that the shares open.
+// fetch downloads the first candidate snapshot that is valid and matches the unseal keys.
 func (r *restore) fetch(ctx context.Context) (*staged, error) {
 	var errs []error
 	for _, name := range r.names {
@@ -59,7 +58,7 @@ func (r *restore) fetch(ctx context.Context) (*staged, error) {
 
 func (r *restore) fetchOne(ctx context.Context, name string) (*staged, error) {
 	begin := time.Now()
-	// An attempt that was killed left its file; there is one at a time.
+	// The path is fixed, so this overwrites any file left by a killed attempt.
 	s := &staged{name: name, path: r.dir.Staged()}
 	if err := r.copy(ctx, s); err != nil {
 		s.close()
@@ -73,7 +72,7 @@ func (r *restore) fetchOne(ctx context.Context, name string) (*staged, error) {
 	return s, nil
 }
 
-// copy writes the snapshot to the volume, and checks it on the way.
+// copy streams the snapshot to the volume while verifying it.
 func (r *restore) copy(ctx context.Context, s *staged) error {
 	from, err := r.store.Get(ctx, s.name)
 	if err != nil {
@@ -96,7 +95,7 @@ func (r *restore) copy(ctx context.Context, s *staged) error {
 	return errors.Join(err, to.Close())
 }
 
-// disk remembers how writing failed, so that it is not taken for a bad snapshot.
+// disk records a write error, so that it is not mistaken for a corrupt snapshot.
 type disk struct {
 	*os.File
 	err error
@@ -110,7 +109,7 @@ func (d *disk) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// match reads the shares and reports whether they open the snapshot.
+// match reads the unseal keys and verifies that they match the snapshot.
 func (r *restore) match(ctx context.Context, s *staged) error {
 	s.total, s.threshold = s.info.Shares, s.info.Threshold
 	if s.threshold == 0 {
@@ -134,8 +133,7 @@ func (r *restore) match(ctx context.Context, s *staged) error {
 	return nil
 }
 
-// readShares reads all shares that can be had: those that are missing, or that this account may not
-// read, need not be those that it takes.
+// readShares reads every available unseal key. Missing or denied keys are tolerated if enough others remain.
 func (r *restore) readShares(ctx context.Context, s *staged) error {
 	if s.threshold > r.ring.Shares {
 		return fmt.Errorf("nothing was changed, %w: the snapshot requires %d unseal keys, but only %d are configured: set --shares to the number of unseal keys of the Vault that took it", ErrForeign, s.threshold, r.ring.Shares)
@@ -146,7 +144,7 @@ func (r *restore) readShares(ctx context.Context, s *staged) error {
 		if err != nil {
 			errs = append(errs, err)
 			if errors.Is(err, custody.ErrUnavailable) {
-				break // it would be the same with each
+				break // the remaining reads would fail too
 			}
 			continue
 		}
@@ -158,10 +156,10 @@ func (r *restore) readShares(ctx context.Context, s *staged) error {
 	return nil
 }
 
-// mostSets bounds the search for shares that open the snapshot: all sets of six out of twelve.
-const mostSets = 1000
+// maxKeySets bounds the search for matching keys. It covers all sets of six out of twelve.
+const maxKeySets = 1000
 
-// choose finds shares that open the snapshot. If none do it takes the first ones.
+// choose finds keys that match the snapshot, and falls back to the first ones.
 func (s *staged) choose() (trouble error) {
 	s.shares, trouble = Opening(s.info, s.kept, s.threshold)
 	if s.fits = s.shares != nil; !s.fits {
@@ -170,9 +168,9 @@ func (s *staged) choose() (trouble error) {
 	return trouble
 }
 
-// Opening returns those of the shares (base64) that are known to open the snapshot, as many as that
-// takes; nil if none are. One of those in custody may be wrong, which nobody notices while Vault is
-// unsealed with others. The error says what is wrong with shares, or why nothing can be told.
+// Opening returns threshold keys (base64) that are known to match the snapshot, or nil. It tries several sets, because
+// a wrong key in the key store goes unnoticed while others unseal Vault. The error describes a malformed key, or why a
+// match cannot be determined.
 func Opening(info snapshot.Info, shares [][]byte, threshold int) ([][]byte, error) {
 	if len(shares) < threshold {
 		return nil, nil
@@ -192,7 +190,7 @@ func Opening(info snapshot.Info, shares [][]byte, threshold int) ([][]byte, erro
 			return chosen, nil
 		}
 		trouble = cmp.Or(trouble, err)
-		if tried++; tried == mostSets {
+		if tried++; tried == maxKeySets {
 			break
 		}
 	}

@@ -17,11 +17,11 @@ import (
 const (
 	// peerWait is how long each of the other pods may take to answer.
 	peerWait = 20 * time.Second
-	// goneWait is the same for one that is said to be gone for good.
+	// goneWait is the timeout for a pod listed in --gone-pods.
 	goneWait = 3 * time.Second
 )
 
-// empty returns an error if the cluster has data, or if that cannot be told.
+// empty returns an error if the cluster has data, or if that cannot be determined.
 func (r *restore) empty(ctx context.Context) error {
 	r.progress.now("checking that all pods are empty")
 	if err := r.ownEmpty(ctx); err != nil {
@@ -49,7 +49,7 @@ func (r *restore) ownEmpty(ctx context.Context) error {
 		return err
 	}
 	opened := false
-	if mark.Loaded { // then clients may be at work on it already
+	if mark.Loaded { // clients may already be using it
 		seal, err := r.vault.SealStatus(ctx)
 		if err != nil {
 			return fmt.Errorf("checking whether the sidecar has unsealed the data from an earlier restore: %w", err)
@@ -73,8 +73,8 @@ func (r *restore) ownEmpty(ctx context.Context) error {
 // keepVolumes accompanies advice to delete volume claims. The snapshot is only fetched once the cluster is empty.
 const keepVolumes = "The snapshot has not been verified yet: set the reclaim policy of the PersistentVolumes to Retain first, and keep them until the restore has succeeded"
 
-// peersEmpty asks all other pods at once. One that does not answer may have data that its
-// clients count on: with such a peer back, there would be two clusters.
+// peersEmpty queries all other pods concurrently. An unresponsive pod may hold live data, and its return would create
+// a second cluster.
 func (r *restore) peersEmpty(ctx context.Context) error {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -119,13 +119,13 @@ func (r *restore) peersEmpty(ctx context.Context) error {
 		ErrSilent, strings.Join(pods, " and "), strings.Join(append(slices.Clone(r.gone), pods...), ","), silent[pods[0]])
 }
 
-// hasData asks one pod until it answers.
+// hasData polls one pod until it responds.
 func (r *restore) hasData(ctx context.Context, pod string, peer *vault.Client) (has bool, err error) {
-	patience := r.peerWait
+	maxWait := r.peerWait
 	if slices.Contains(r.gone, pod) {
-		patience = min(patience, goneWait)
+		maxWait = min(maxWait, goneWait)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	err = r.await(ctx, func(ctx context.Context) (bool, error) {
 		has, err = peer.HasData(ctx)

@@ -23,8 +23,8 @@ import (
 // own is the pod in which the restore runs.
 const own = "vault-0"
 
-// peers makes Vaults that answer as real ones do which they are: "data" (sealed), "open", "empty",
-// "late data", "silent" (accepts, and never answers) or "dead".
+// peers creates fake Vaults in the given states: "data" (sealed), "open", "empty", "late data", "silent" (accepts
+// connections but never responds) or "dead".
 func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 	t.Helper()
 	ca, err := issuer.NewCA("test", time.Hour)
@@ -64,7 +64,7 @@ func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 		address := server.URL
 		if state == "dead" {
 			server.Close()
-			lis, err := net.Listen("tcp", "127.0.0.1:0") // nobody else gets this address meanwhile
+			lis, err := net.Listen("tcp", "127.0.0.1:0") // holds the address for the rest of the test
 			must(t, err)
 			t.Cleanup(func() { _ = lis.Close() })
 			address = "https://" + lis.Addr().String()
@@ -87,7 +87,7 @@ func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 	return out
 }
 
-// TestPeers: nothing is restored while another pod has data, or may have.
+// Nothing is restored while another pod has or may have data.
 func TestPeers(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -103,7 +103,7 @@ func TestPeers(t *testing.T) {
 		"one is dead":                      {"dead", "empty", "", ErrSilent, "-gone-pods vault-1 "},
 		"both are silent":                  {"silent", "dead", "", ErrSilent, "-gone-pods vault-1,vault-2 "},
 		"one of two is known to be gone":   {"dead", "silent", "vault-1", ErrSilent, "-gone-pods vault-1,vault-2 "},
-		"the dead one is gone for good":    {"dead", "empty", "vault-1", nil, ""},
+		"the dead one is declared gone":    {"dead", "empty", "vault-1", nil, ""},
 		"one that is gone is back":         {"data", "empty", "vault-1", ErrHasData, "vault-1"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -123,20 +123,20 @@ func TestPeers(t *testing.T) {
 	}
 }
 
-// TestWhatAnEarlierRestoreLeft: with -discard it goes, but not once the sidecar has opened it.
-func TestWhatAnEarlierRestoreLeft(t *testing.T) {
+// -discard removes an earlier restore's data, unless the sidecar has unsealed it.
+func TestLeftoversOfAnEarlierRestore(t *testing.T) {
 	for name, tt := range map[string]struct {
 		vault           string
 		loaded, discard bool
 		says            string
 		keeps           bool // what was loaded
 	}{
-		"was not loaded":                 {"data", false, false, "deletes its leftover data", false},
-		"is loaded":                      {"data", true, false, "-discard", true},
-		"is loaded, and is not wanted":   {"data", true, true, "deletes its leftover data", false},
-		"is open":                        {"open", true, false, "the sidecar has completed it", true},
-		"is open, and was not wanted":    {"open", true, true, "the sidecar has completed it", true},
-		"is open with keys nobody keeps": {"open", false, false, "deletes its leftover data", false},
+		"was not loaded":               {"data", false, false, "deletes its leftover data", false},
+		"is loaded":                    {"data", true, false, "-discard", true},
+		"is loaded, and is not wanted": {"data", true, true, "deletes its leftover data", false},
+		"is open":                      {"open", true, false, "the sidecar has completed it", true},
+		"is open, and was not wanted":  {"open", true, true, "the sidecar has completed it", true},
+		"is open with temporary keys":  {"open", false, false, "deletes its leftover data", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -14,13 +14,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// errUnknown: whether the shares fit cannot be told, because this version does
-// not understand how the list of sums is encrypted.
+// errUnknown means that the checksum list's encryption is not recognized, so the keys cannot be verified.
 var errUnknown = errors.New("cannot determine from the snapshot whether the unseal keys match")
 
-// Fits reports whether the shares (base64) open the snapshot, before anything is
-// changed: with the key that they make, Vault encrypted the snapshot's list of
-// sums. It fails if that cannot be told.
+// Fits reports whether the unseal keys (base64) match the snapshot, by decrypting its checksum list with the key that
+// they combine to. It changes nothing, and returns an error if a match cannot be determined.
 func Fits(info snapshot.Info, shares [][]byte) (bool, error) {
 	if len(shares) == 0 {
 		return false, errUnknown
@@ -49,10 +47,10 @@ func Fits(info snapshot.Info, shares [][]byte) (bool, error) {
 	return err == nil && slices.Equal(sorted(sums), sorted(info.Sums)), nil
 }
 
-// sorted gives the lines of a list of sums, which Vault writes in any order.
+// sorted returns the sorted lines of a checksum list, which Vault writes in any order.
 func sorted(list []byte) []string { return slices.Sorted(strings.Lines(string(list))) }
 
-// blob takes the encrypted bytes out of their envelope, where they are field 1.
+// blob extracts the ciphertext from field 1 of its protobuf envelope.
 func blob(message []byte) ([]byte, error) {
 	number, kind, n := protowire.ConsumeTag(message)
 	if n < 0 || number != 1 || kind != protowire.BytesType {
@@ -65,9 +63,8 @@ func blob(message []byte) ([]byte, error) {
 	return sealed, nil
 }
 
-// combine makes the key of its shares, as Vault does: each byte of the key is
-// the value at 0 of a polynomial over GF(256), each share holds the values at
-// one point, and the point in its last byte. A single share is the key.
+// combine reconstructs the key from Shamir shares, as Vault does. Each key byte is a polynomial over GF(256) evaluated
+// at 0. A share holds the values at one point, followed by that point. A single share is the key itself.
 func combine(shares [][]byte) ([]byte, error) {
 	parts := make([][]byte, len(shares))
 	defer func() {

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// split makes n shares of a key, of which t make it again.
+// split splits a key into n shares with threshold t.
 func split(key []byte, n, t int) (shares [][]byte) {
 	if t == 1 {
 		return [][]byte{[]byte(base64.StdEncoding.EncodeToString(key))}
@@ -36,7 +36,7 @@ func split(key []byte, n, t int) (shares [][]byte) {
 	return shares
 }
 
-// info is of a snapshot whose list of sums is encrypted with the key.
+// info describes a snapshot whose checksum list is encrypted with key.
 func info(t *testing.T, key []byte) snapshot.Info {
 	t.Helper()
 	block, err := aes.NewCipher(key)

@@ -10,9 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 )
 
-// Log is where a restore tells what it does: to whoever began it, and in the pod's log. The
-// connection of `kubectl exec` may end long before a large snapshot is restored. From then on the
-// restore goes on, and only the pod's log tells of it.
+// Log returns a logger that writes to out and to the pod's log. The `kubectl exec` connection may end long before a
+// large restore does; the restore then continues, and is visible only in the pod's log.
 func Log(out io.Writer) *slog.Logger {
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
 	own := slog.NewJSONHandler(out, nil)

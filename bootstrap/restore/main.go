@@ -1,29 +1,22 @@
-// Package restore brings a snapshot up in an empty cluster, whose custody still
-// holds the shares of the Vault that the snapshot was taken of.
+// Package restore restores a snapshot into an empty cluster whose key store still holds the original unseal keys.
 // Not intended for use outside vaultproof.
 //
-// It runs beside the empty Vault of ordinal 0, in the sidecar's container:
+// It runs in the sidecar container of ordinal 0, whose Vault is empty:
 //
-//  1. the storage is locked, so that the sidecar keeps its hands off, and all pods
-//     are asked whether they have data: one that is silent may have some;
-//  2. the snapshot is fetched to the volume, checked, and held against the
-//     shares in custody: up to here nothing was changed;
-//  3. the storage is marked as begun for a restore, and Vault initialised with
-//     keys that are nowhere but in memory, and as many shares as the snapshot's
-//     Vault has (Vault remembers the number until it restarts);
-//  4. the snapshot is loaded. Vault does not have its keys, and seals itself;
-//  5. the mark says so, Vault is unsealed with the shares in custody, and the mark
-//     is removed.
+//  1. Lock the storage against the sidecar, and verify that no pod has data. An unresponsive pod might.
+//  2. Download the snapshot to the volume, verify it, and match it against the unseal keys. Nothing has changed yet.
+//  3. Mark the storage for a restore, and initialize Vault with temporary in-memory keys. Their number matches the
+//     snapshot's, because Vault caches it until it restarts.
+//  4. Load the snapshot. Vault lacks its keys and seals itself.
+//  5. Record that in the marker, unseal Vault with the keys in the key store, and remove the marker.
 //
-// Raft's configuration is the new cluster's: ordinal 0 alone. The others are
-// empty and join by themselves. One that asked to join before step 5 is out of
-// step: it would ask again only after a minute or more, so its pod is restarted.
+// The new Raft configuration contains only ordinal 0. The other pods are empty and join automatically. A pod that tried
+// to join before step 5 would not retry for a minute or more, so it is restarted.
 //
-// It outlives the connection that began it (see Log).
+// The restore survives the end of the connection that started it (see Log).
 //
-// If this process dies before step 5, the mark makes the sidecar have the
-// storage emptied, and the restore can be run again. If it dies in step 5, the
-// sidecar does the rest of it, and a restore that is run again leaves it alone.
+// If this process dies before step 5, the marker makes the sidecar wipe the storage, and the restore can be rerun. If
+// it dies during step 5, the sidecar completes the restore, and a rerun leaves the data unchanged.
 package restore
 
 import (
@@ -47,7 +40,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
-// latest stands for the newest snapshot that the shares in custody open.
+// latest selects the newest snapshot that matches the unseal keys.
 const latest = "latest"
 
 // config is the command line.
@@ -61,8 +54,8 @@ type config struct {
 	discard               bool
 }
 
-// Main restores one snapshot. It takes the sidecar's flags and variables that
-// say where Vault, custody and the snapshots are, and logs what it does.
+// Main restores one snapshot. It accepts the sidecar's flags and variables that locate Vault, the key store and the
+// snapshots.
 func Main(ctx context.Context, args []string, env func(string) (string, bool), log *slog.Logger) (err error) {
 	c, err := parse(args, env)
 	if err != nil {
@@ -114,7 +107,7 @@ func Main(ctx context.Context, args []string, env func(string) (string, bool), l
 	return r.run(ctx)
 }
 
-// newest names the newest snapshot of each Vault that stores there, the newest of all first.
+// newest returns the name of each cluster's newest snapshot, newest first.
 func newest(ctx context.Context, store objectstore.Store) (names []string, err error) {
 	found, err := snapshot.Newest(ctx, store)
 	for _, one := range found {
@@ -164,7 +157,7 @@ func (c config) check() error {
 	return c.Check()
 }
 
-// split gives the place of the snapshot and its name there.
+// split returns the snapshot's location and name.
 func (c config) split() (place, name string) {
 	if !strings.Contains(c.from, "://") {
 		return c.place, c.from

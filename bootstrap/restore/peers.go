@@ -7,7 +7,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 )
 
-// restarter gives what restarts another pod: nil without the Kubernetes API.
+// restarter returns a function that restarts another pod, or nil without the Kubernetes API.
 func (c config) restarter(env func(string) (string, bool), log *slog.Logger) func(context.Context, string) error {
 	client, err := kube.New(kube.FromEnv(c.kubeToken, env))
 	if err != nil {
@@ -17,9 +17,9 @@ func (c config) restarter(env func(string) (string, bool), log *slog.Logger) fun
 	return client.Restart
 }
 
-// joinedEarly returns the pods that asked this Vault to join before it had its data back. Such a
-// pod holds a challenge that no share answers. It was empty, so that is the only reason why it
-// calls itself initialised; and it does not answer while it tries the shares in custody.
+// joinedEarly returns the pods that tried to join before the data was restored. Such a pod holds a join challenge that
+// no unseal key can answer. It was empty, so reporting itself as initialized gives it away, as does not responding
+// while it tries the keys.
 func (r *restore) joinedEarly(ctx context.Context) (pods []string) {
 	for _, pod := range r.answered {
 		if st, err := r.peers[pod].SealStatus(ctx); err != nil || st.Initialised {

@@ -7,16 +7,15 @@ import (
 	"time"
 )
 
-// tellEvery is how often a restore that goes on says what it is at. A connection of kubectl
-// that nothing goes through is closed after some minutes.
-const tellEvery = 30 * time.Second
+// logEvery is the interval between progress messages. An idle kubectl connection is closed after a few minutes.
+const logEvery = 30 * time.Second
 
-// progress is what a restore is at.
+// progress tracks the current step of a restore.
 type progress struct {
 	mu    sync.Mutex
 	doing string
 	since time.Time
-	bytes int64 // that were moved meanwhile
+	bytes int64 // transferred in this step
 }
 
 // now notes the beginning of a step.
@@ -37,12 +36,12 @@ func (p *progress) Write(b []byte) (int, error) {
 // read counts what is read from r.
 func (p *progress) read(r io.Reader) io.Reader { return io.TeeReader(r, p) }
 
-// tell logs it regularly, until stop.
-func (p *progress) tell(log *slog.Logger) (stop func()) {
+// startLogging logs the progress periodically until stop is called.
+func (p *progress) startLogging(log *slog.Logger) (stop func()) {
 	done := make(chan struct{})
 	var ended sync.WaitGroup
 	ended.Go(func() {
-		tick := time.NewTicker(tellEvery)
+		tick := time.NewTicker(logEvery)
 		defer tick.Stop()
 		for {
 			select {

@@ -21,7 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// TestRefusals: what cannot work is refused before anything is changed.
+// An impossible restore is refused before anything is changed.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 1)
@@ -94,8 +94,7 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
-// TestForeignFoundLate: a snapshot that does not show whether the shares fit is
-// loaded, and found not to be ours. What it left is emptied again.
+// If the keys cannot be verified in advance, a mismatch is found after loading, and the storage is wiped.
 func TestForeignFoundLate(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 1)
@@ -120,8 +119,7 @@ func TestForeignFoundLate(t *testing.T) {
 	holds(t, r.pods[0], r.secret(r.Ring.Root()))
 }
 
-// TestNotLoaded: a Vault that took the snapshot and could not load it seals itself as one that did.
-// Whether the snapshot tells that the shares fit or not, they are not to blame.
+// Vault also seals itself if it fails to load the snapshot. That must not be reported as a key mismatch.
 func TestNotLoaded(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 1)
@@ -140,7 +138,7 @@ func TestNotLoaded(t *testing.T) {
 	holds(t, p, r.secret(r.Ring.Root()))
 }
 
-// full is a way to Vault on which a snapshot is taken, and not loaded, as with a full volume.
+// full returns a client whose snapshot upload is accepted but not loaded, as with a full volume.
 func (p *pod) full(t *testing.T) *vault.Client {
 	t.Helper()
 	to, err := url.Parse(p.URL())
@@ -168,7 +166,7 @@ func (p *pod) full(t *testing.T) *vault.Client {
 	return c
 }
 
-// spoiled gives another share of the same form.
+// spoiled returns a well-formed but wrong key.
 func spoiled(share []byte) []byte {
 	raw, err := base64.StdEncoding.DecodeString(string(share))
 	if err != nil {
@@ -188,10 +186,10 @@ func contents(t *testing.T, store objectstore.Store, name string) []byte {
 	return raw
 }
 
-// odd is an encrypted list of sums that nobody understands.
+// odd returns an unparsable encrypted checksum list.
 func odd([]byte) []byte { return []byte("\xff\xff\xff") }
 
-// resealed gives the snapshot with another encrypted list of sums.
+// resealed returns the snapshot with a modified encrypted checksum list.
 func resealed(t *testing.T, raw []byte, sealed func([]byte) []byte) []byte {
 	t.Helper()
 	packed, err := gzip.NewReader(bytes.NewReader(raw))

@@ -19,34 +19,34 @@ import (
 var (
 	// The lab matches on the text of this error and of ErrSilent.
 	ErrHasData = errors.New("Vault already has data")
-	// ErrForeign: the snapshot belongs to other shares.
+	// ErrForeign means that the snapshot requires different unseal keys.
 	ErrForeign = errors.New("the unseal keys in the key store do not match this snapshot")
-	// ErrSilent: a pod may have data, for it does not answer.
+	// ErrSilent means that a pod does not respond, and so may have data.
 	ErrSilent = errors.New("cannot verify that all pods are empty")
-	// ErrNotLoaded: Vault took the snapshot, and then failed to load it.
+	// ErrNotLoaded means that Vault accepted the snapshot but failed to load it.
 	ErrNotLoaded = errors.New("Vault did not load the snapshot")
 )
 
-// pollEvery is how often Vault is asked whether it got on.
+// pollEvery is the interval for polling Vault.
 const pollEvery = 50 * time.Millisecond
 
 // restore is one attempt.
 type restore struct {
 	vault     *vault.Client
 	peers     map[string]*vault.Client                    // by pod, without this one
-	gone      []string                                    // the peers whose data is gone for good
+	gone      []string                                    // peers whose data is permanently lost
 	peerWait  time.Duration                               // how long each of the others may take to answer
-	answered  []string                                    // the peers that said that they are empty
-	restart   func(ctx context.Context, pod string) error // nil: cannot
+	answered  []string                                    // peers that reported being empty
+	restart   func(ctx context.Context, pod string) error // nil without the Kubernetes API
 	ring      *keys.Ring
-	threshold int // if the snapshot does not tell
+	threshold int // used if the snapshot does not specify one
 	dir       *storage.Dir
 	store     objectstore.Store
-	names     []string // of the snapshot, or of several of which one is to be restored
-	discard   bool     // what an earlier restore loaded
+	names     []string // candidate snapshots
+	discard   bool     // discard data loaded by an earlier restore
 	log       *slog.Logger
 	progress  progress
-	hit       func(moment string) // for tests of a crash at each
+	hit       func(moment string) // failpoint hook for crash tests
 }
 
 func (r *restore) run(ctx context.Context) error {
@@ -57,7 +57,7 @@ func (r *restore) run(ctx context.Context) error {
 		return err
 	}
 	defer release()
-	defer r.progress.tell(r.log)()
+	defer r.progress.startLogging(r.log)()
 	if err := r.empty(ctx); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (r *restore) run(ctx context.Context) error {
 		return err
 	}
 	defer s.close()
-	// Fetching may have taken long.
+	// Check again, because the download may have taken a long time.
 	if err := r.empty(ctx); err != nil {
 		return err
 	}
@@ -83,8 +83,7 @@ func (r *restore) run(ctx context.Context) error {
 	return r.prove(ctx)
 }
 
-// load initialises Vault with keys of a moment and loads the snapshot. When it
-// returns without an error Vault is sealed.
+// load initializes Vault with temporary keys and loads the snapshot. On success, Vault is sealed.
 func (r *restore) load(ctx context.Context, s *staged) error {
 	claim, err := r.ring.FindClaim(ctx)
 	if err != nil {
@@ -111,8 +110,7 @@ func (r *restore) load(ctx context.Context, s *staged) error {
 		return err
 	}
 	r.hit("restore-after-upload")
-	// Vault answers before it loads the snapshot. It then finds that it does not
-	// have its keys, and seals itself.
+	// Vault responds before it loads the snapshot, and then seals itself because it lacks the snapshot's keys.
 	err = r.await(ctx, func(ctx context.Context) (bool, error) {
 		st, err := r.vault.SealStatus(ctx)
 		return st.Sealed, err
@@ -136,9 +134,9 @@ func (r *restore) upload(ctx context.Context, root []byte, s *staged) error {
 	return nil
 }
 
-// open unseals Vault with the shares in custody. The mark says before that the snapshot is there,
-// so that the sidecar could do the rest; without the mark, shares that do not fit would leave a
-// Vault that nobody can open or empty.
+// open unseals Vault with the keys in the key store. It first marks the snapshot as loaded, so that the sidecar can
+// finish after a crash. The marker stays until then, or mismatched keys would leave a Vault that can be neither unsealed
+// nor wiped.
 func (r *restore) open(ctx context.Context, s *staged) error {
 	r.progress.now("unsealing Vault with the keys in the key store")
 	if err := r.dir.Begin(storage.Fresh{Purpose: storage.Restore, Loaded: true, At: time.Now()}); err != nil {
@@ -148,7 +146,7 @@ func (r *restore) open(ctx context.Context, s *staged) error {
 	err := r.unseal(ctx, s.shares, s.threshold)
 	switch {
 	case errors.Is(err, seal.ErrWrong):
-		// Nothing was opened with kept keys, so this storage still has no past.
+		// The stored keys never unsealed this storage, so it is still safe to wipe.
 		return errors.Join(r.closed(ctx, s), r.dir.Begin(storage.Fresh{Purpose: storage.Restore, At: time.Now()}))
 	case err != nil:
 		return fmt.Errorf("the snapshot is loaded, but unsealing failed; the sidecar will retry: %w", err)
@@ -161,16 +159,15 @@ func (r *restore) open(ctx context.Context, s *staged) error {
 	return nil
 }
 
-// closed returns why the shares in custody do not open Vault after a snapshot was loaded: they
-// belong to another Vault, or loading failed. In the second case Vault seals itself as well, and
-// still has the keys that it was initialised with for the restore.
+// closed explains why the stored keys do not unseal Vault: they belong to another Vault, or loading failed. In the
+// latter case Vault also seals itself, but still accepts the temporary keys.
 func (r *restore) closed(ctx context.Context, s *staged) error {
 	const then = "the partial data is deleted the next time Vault starts (see /status)"
 	failed := s.fits
 	if !failed && r.unseal(ctx, s.hand.Shares, s.threshold) == nil {
 		failed = true
 		if client, err := r.vault.As(s.hand.Root); err == nil {
-			_ = client.Sys().SealWithContext(ctx) // else the sidecar has it restarted
+			_ = client.Sys().SealWithContext(ctx) // on failure, the sidecar restarts it
 		}
 	}
 	if failed {
@@ -197,7 +194,7 @@ func (r *restore) unseal(ctx context.Context, shares [][]byte, threshold int) er
 	return nil
 }
 
-// inMemory gives the opener, which overwrites what it uses, copies.
+// inMemory is a seal.Source that returns copies, because the opener overwrites the keys that it uses.
 type inMemory [][]byte
 
 func (m inMemory) Share(i int) string { return fmt.Sprint("unseal key ", i) }
@@ -211,8 +208,8 @@ func (m inMemory) Get(_ context.Context, id string) ([]byte, error) {
 	return nil, fmt.Errorf("%s does not exist", id)
 }
 
-// prove logs whether the restored Vault knows the provisioner token in custody. It need not: the
-// token may have been made after the snapshot, or its period may have passed.
+// prove logs whether the restored Vault accepts the stored provisioner token. It may not, if the token is newer than
+// the snapshot or has expired.
 func (r *restore) prove(ctx context.Context) error {
 	token, err := r.ring.Get(ctx, r.ring.Provisioner())
 	if err != nil {
@@ -235,7 +232,7 @@ func (r *restore) prove(ctx context.Context) error {
 	return nil
 }
 
-// await polls until done; the last failure is told if ctx ends first.
+// await polls until done returns true. If ctx ends first, the error includes the last failure.
 func (r *restore) await(ctx context.Context, done func(context.Context) (bool, error)) error {
 	return vault.Await(ctx, pollEvery, done)
 }

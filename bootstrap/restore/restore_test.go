@@ -25,8 +25,8 @@ type fixed string
 
 func (f fixed) Token(context.Context) ([]byte, error) { return []byte(f), nil }
 
-// disaster runs a cluster of n, stores data, takes a snapshot, and then takes
-// all data away. All pods are up again when it returns, empty.
+// disaster runs a cluster of n pods, stores data, takes a snapshot, and deletes all data. It returns with all pods
+// running and empty.
 func disaster(t *testing.T, n int) (r *rig, store objectstore.Store, taken snapshot.Taken) {
 	t.Helper()
 	r = newRig(t, n)
@@ -94,7 +94,7 @@ func attempt(r *rig, store objectstore.Store, name string) *restore {
 		}}
 }
 
-// holds looks whether the data is what it was.
+// holds verifies that the data is intact.
 func holds(t *testing.T, p *pod, token string) {
 	t.Helper()
 	for i := range 50 {
@@ -114,8 +114,7 @@ func clean(t *testing.T, r *rig) {
 	}
 }
 
-// TestRestore loses three Vaults' data, and brings it back, while the others
-// ask the Vault that is being restored to join it at the worst moment.
+// TestRestore restores a three-pod cluster while the other pods try to join at the worst moment.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 3)
@@ -129,15 +128,14 @@ func TestRestore(t *testing.T) {
 		if moment != "restore-before-load" {
 			return
 		}
-		// The others have a challenge of a Vault that is about to be no more, and
-		// their sidecars submit shares that do not fit it.
+		// The other pods hold join challenges of the temporary Vault, which their sidecars' keys do not match.
 		eventually(t, "peer that asks to join", func() error {
 			asked = 0
 			for _, p := range r.pods[1:] {
 				if turn, _ := p.state(); turn.Facts.Initialised {
 					asked++
 					if has, _ := p.own(t).HasData(t.Context()); has { // one that was given shares is silent
-						t.Errorf("%s only asked to join, and is said to have data", p.Name)
+						t.Errorf("%s only tried to join, but is reported to have data", p.Name)
 					}
 				}
 			}
@@ -159,7 +157,7 @@ func TestRestore(t *testing.T) {
 		t.Errorf("raft's servers are %v", names)
 	}
 	t.Logf("three voters after %s", time.Since(begin).Round(time.Millisecond))
-	// Left alone they take more than a minute to ask again.
+	// Without a restart, they would take more than a minute to retry.
 	if n := strings.Count(r.pods[0].log.String(), "restarted a pod"); n < asked {
 		t.Errorf("%d pods were restarted, but %d had asked too early", n, asked)
 	}
@@ -205,8 +203,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestMainRestoresTheLatest goes through the command line. One share in custody is wrong, one may not
-// be read, and another Vault that stores in the same place has done so since.
+// This test uses the command line. One key is wrong, one is denied, and another cluster has a newer snapshot in the
+// same location.
 func TestMainRestoresTheLatest(t *testing.T) {
 	t.Parallel()
 	r, store, taken := disaster(t, 1)
@@ -221,7 +219,7 @@ func TestMainRestoresTheLatest(t *testing.T) {
 	place := strings.TrimSuffix(store.URL(""), "/")
 	args := []string{"-vault-addr", p.URL(), "-vault-ca", r.Path("ca.crt"), "-custody-endpoint", r.Custody.Endpoint, "-custody-project", "vaultproof-test",
 		"-custody-audience", "https://custody.vaultproof.test", "-custody-ca", r.Path("custody-ca.crt"), "-custody-token-file", r.Path("token"),
-		"-from", "latest", "-threshold", "2"} // the snapshot knows better
+		"-from", "latest", "-threshold", "2"} // the snapshot's threshold takes precedence
 	env := map[string]string{"POD_NAME": p.Name, "STORAGE_DIR": p.markers(), "SNAPSHOT_URL": place}
 	log := slog.New(slog.NewJSONHandler(&p.log, nil))
 	lookup := func(name string) (string, bool) { v, ok := env[name]; return v, ok }

@@ -25,8 +25,7 @@ const settle = 90 * time.Second // a loaded machine; a peer may ask to join only
 
 var must = realvault.Must
 
-// rig is a cluster of real Vaults, each with the real sidecar's machine beside
-// it, and a real custody server.
+// rig is a cluster of real Vaults, each with the sidecar's state machine, and a real key store.
 type rig struct {
 	*realvault.Ground
 	*realvault.Custody
@@ -185,7 +184,7 @@ func (r *rig) secret(id string) string {
 	return r.Secret(r.T, id)
 }
 
-// active gives the pod whose Vault is active.
+// active returns the pod whose Vault is active.
 func (r *rig) active() (found *pod) {
 	r.T.Helper()
 	eventually(r.T, "an active Vault", func() error {
