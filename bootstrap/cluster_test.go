@@ -19,8 +19,7 @@ const settle = 60 * time.Second // a loaded machine with two cores
 
 func ready(s status.Status) bool { return s.Ready && s.State == "serving" }
 
-// TestCluster takes three real Vaults from nothing to serving, and through
-// what a cluster goes through afterwards.
+// TestCluster bootstraps three real Vaults, and then exercises common failures and operations.
 func TestCluster(t *testing.T) {
 	parallel(t)
 	r := newRig(t, 3)
@@ -57,8 +56,7 @@ func TestCluster(t *testing.T) {
 		}
 	})
 	t.Run("provisioner token", func(t *testing.T) { provisionerToken(t, r, active) })
-	// Before any other step-down: for 10 s after one Vault does not become active
-	// again, and raft may choose it all the same.
+	// This must precede any other step-down: for 10 s afterward Vault does not become active, even if Raft elects it.
 	t.Run("handover", func(t *testing.T) { handsOver(t, r) })
 	active = r.active()
 	t.Run("policies", func(t *testing.T) { policyMatrix(t, r, active) })
@@ -112,7 +110,7 @@ func oneCluster(t *testing.T, r *rig) {
 	if len(ids) != 1 {
 		t.Errorf("the pods belong to %d clusters", len(ids))
 	}
-	// Raft's autopilot makes a newcomer a voter when it was stable for 10 s.
+	// Raft's autopilot promotes a new server to voter after it has been stable for 10 s.
 	var voters []string
 	if !eventually(settle, func() bool { voters = r.voters(); return len(voters) == len(r.pods) }) {
 		t.Errorf("raft's voters are %v, want all %d", voters, len(r.pods))
@@ -172,7 +170,7 @@ func custodyDown(t *testing.T, r *rig) {
 	p.Kill()
 	r.Custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny})
 	p.await("silent", settle, func(s status.Status) bool { return !s.Answers })
-	// What was fetched ahead before the fault must not help.
+	// Restart the sidecar to discard prefetched keys.
 	must(t, p.stop())
 	p.startSidecar()
 	p.startVault()
@@ -246,8 +244,7 @@ func indexOf(r *rig, p *pod) int {
 	return -1
 }
 
-// TestLostStorage: an empty Vault whose keys exist in custody is never
-// initialised.
+// An empty Vault whose keys exist in the key store is never initialized.
 func TestLostStorage(t *testing.T) {
 	parallel(t)
 	r := newRig(t, 1)

@@ -26,24 +26,22 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// awaitSealedFor bounds the wait for Vault's announcement that it is sealed, once the pod is being
-// stopped. A Vault that was active stays on as a standby for ten seconds. With the preStop hooks
-// before, which take up to 20 s, it must fit into the pod's grace period.
+// awaitSealedFor bounds the wait during shutdown for Vault's announcement that it is sealed. A formerly active Vault
+// stays up as a standby for ten seconds. Together with the preStop hooks (up to 20 s), this must fit in the grace period.
 const awaitSealedFor = 20 * time.Second
 
-// parts are what the sidecar is made of.
+// parts are the sidecar's components.
 type parts struct {
 	sidecar sidecar.Options
 	gate    *catchup.Gate
-	fence   *fence.Fence // nil if labels are not kept right
-	// registrar is what Vault's service registration speaks to; nil if that is
-	// the API server.
+	fence   *fence.Fence // nil if labels are not managed
+	// registrar serves Vault's service registration. It is nil if Vault uses the API server directly.
 	registrar *registrar.Server
 	taker     *snapshot.Taker // nil if no snapshots are taken
 	close     func()
 }
 
-// connect makes the parts and connects them.
+// connect creates and wires the components.
 func (c *config) connect(ctx context.Context, board *status.Board, used func(), log *slog.Logger) (parts, error) {
 	hcl, err := policies.Load(c.policyDir)
 	if err != nil {
@@ -101,7 +99,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	case c.registrar != "":
 		err = fmt.Errorf("cannot forward Vault's service registration labels to the API server (leave --registrar-listen empty to disable forwarding): %w", err)
 	default:
-		without(ctx, log, c.pod, err)
+		logNoKubernetes(ctx, log, c.pod, err)
 		err = nil
 	}
 	if err != nil {
@@ -111,8 +109,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 	return p, nil
 }
 
-// labels makes the fence, which labels all pods, the registrar, which takes the labels of the own
-// one, or both. Without fencing the fence labels the own pod alone.
+// labels creates the fence and the registrar, as configured. With fencing disabled, the fence labels only this pod.
 func (c *config) labels(p *parts, client *kube.Client, o fence.Options) (err error) {
 	if c.registrar != "" {
 		o.Registration = registrar.NewMemory()
@@ -129,7 +126,7 @@ func (c *config) labels(p *parts, client *kube.Client, o fence.Options) (err err
 	return err
 }
 
-// listenToVault answers Vault's service registration until ctx ends.
+// listenToVault serves Vault's service registration until ctx is done.
 func (c *config) listenToVault(ctx context.Context, s *registrar.Server) error {
 	if err := c.access.Prepare(); err != nil {
 		return err
@@ -138,8 +135,8 @@ func (c *config) listenToVault(ctx context.Context, s *registrar.Server) error {
 		Log: s.Log}.Serve(ctx, s)
 }
 
-// awaitSealed keeps the registrar up until a Vault that is being stopped has announced that it is
-// sealed. Vault would not end before somebody took the announcement.
+// awaitSealed keeps the registrar up until a stopping Vault has announced that it is sealed. Vault does not exit until
+// that announcement is acknowledged.
 func (c *config) awaitSealed(ctx context.Context, s *registrar.Server) {
 	if files := (handover.Files{Done: c.handoverDone}); !files.Stopping(ctx) || files.Killed() {
 		return // only the sidecar is being stopped, or Vault was killed
@@ -149,9 +146,8 @@ func (c *config) awaitSealed(ctx context.Context, s *registrar.Server) {
 	s.Memory.Drain(bounded)
 }
 
-// without logs what is missing when the Kubernetes API cannot be used. Vault is unsealed all the
-// same.
-func without(ctx context.Context, log *slog.Logger, pod string, err error) {
+// logNoKubernetes logs the features that are disabled without the Kubernetes API. Unsealing still works.
+func logNoKubernetes(ctx context.Context, log *slog.Logger, pod string, err error) {
 	level := slog.LevelWarn
 	if errors.Is(err, kube.ErrAbsent) {
 		level = slog.LevelInfo
@@ -160,7 +156,7 @@ func without(ctx context.Context, log *slog.Logger, pod string, err error) {
 		"pod", pod, "reason", err.Error())
 }
 
-// markers opens the folder of the storage markers, if there is to be one.
+// markers opens the storage marker directory, if one is configured.
 func (c *config) markers() (*storage.Dir, error) {
 	if c.storageDir == "" {
 		return nil, nil
@@ -176,7 +172,7 @@ func podNames(own string, peers map[string]*vault.Client) []string {
 	return names
 }
 
-// ownPod is this pod, as the sidecar sees and deletes it.
+// ownPod implements sidecar.Self for this pod.
 type ownPod struct {
 	client *kube.Client
 	name   string
@@ -191,8 +187,8 @@ func (p *ownPod) Annotations(ctx context.Context) (map[string]string, error) {
 	return pod.Annotations, nil
 }
 
-// Delete implements sidecar.Self. A pod of the same name that is not this one
-// cannot be met: a StatefulSet makes it only when this one is gone.
+// Delete implements sidecar.Self. It cannot hit a replacement pod, because a StatefulSet creates that only after this
+// one is gone.
 func (p *ownPod) Delete(ctx context.Context) error {
 	if err := p.client.Restart(ctx, p.name); err != nil {
 		return fmt.Errorf("restarting this pod: %w", err)

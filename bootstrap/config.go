@@ -34,7 +34,7 @@ type config struct {
 	logLevel                  slog.Level
 }
 
-// parse reads the flags of the sidecar, and what is not given from env.
+// parse reads the sidecar's flags, falling back to env.
 func parse(args []string, env func(string) (string, bool)) (config, error) {
 	var c config
 	fs := flag.NewFlagSet("bootstrap", flag.ContinueOnError)
@@ -95,7 +95,7 @@ func (c *config) check() error {
 	return err
 }
 
-// ordinal of a StatefulSet's pod: only 0 initialises.
+// ordinal returns a StatefulSet pod's ordinal. Only ordinal 0 initializes Vault.
 func ordinal(pod string) (int, error) {
 	i := strings.LastIndexByte(pod, '-')
 	n, err := strconv.Atoi(pod[i+1:])

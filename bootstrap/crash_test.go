@@ -21,20 +21,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// matrix is an environment variable. "every" takes every moment of the records,
-// "full" crosses them with every state of custody, too. Without it, moments are
-// left out that leave behind what another one does.
+// matrix is an environment variable. "every" tests every recorded failpoint, and "full" also combines each with every
+// key store fault. By default, failpoints that leave the same state as another are skipped.
 const matrix = "CRASH_MATRIX"
 
-// healthy is a custody without a fault.
+// healthy means that no fault is injected into the key store.
 const healthy secretmanager.FaultMode = ""
 
 func serves(s status.Status) bool { return ready(s) && s.Provisioned }
 
-// TestCrash kills the sidecar at the moments of a first start, and then at those
-// of the recovery from a crash that lost keys, and lets the next sidecar find
-// what is left. It must always end with a Vault that serves, and all its keys in
-// custody. The moments are those that a run recorded, so there is no list to keep.
+// TestCrash kills the sidecar at the failpoints of a first start, and of the recovery from a crash that lost keys. The
+// next sidecar must always end with a serving Vault and all keys stored. The failpoints are recorded from a real run,
+// so there is no list to maintain.
 func TestCrash(t *testing.T) {
 	parallel(t)
 	if testing.Short() {
@@ -46,7 +44,7 @@ func TestCrash(t *testing.T) {
 	if os.Getenv(matrix) == "full" {
 		faults = append(faults, secretmanager.FaultDeny, secretmanager.FaultUnavailable, secretmanager.FaultDelay)
 	}
-	const lost = "after-add-vault-unseal-share-2" // enough to open it, but not all
+	const lost = "after-add-vault-unseal-share-2" // enough keys to unseal, but not all
 	first := record(t, binary, "")
 	second := slices.DeleteFunc(record(t, binary, lost), func(m string) bool { return slices.Contains(first, m) })
 	t.Logf("%d moments of a first start, and %d more of the recovery from a crash at %s", len(first), len(second), lost)
@@ -61,7 +59,7 @@ func TestCrash(t *testing.T) {
 		name := strings.Join(moments, ", then ")
 		t.Run(strings.ReplaceAll(name, "/", "-"), func(t *testing.T) {
 			t.Parallel()
-			begin, ended := time.Now(), "LOST" // unless it is seen to be kept
+			begin, ended := time.Now(), "LOST" // until the cell passes
 			defer func() {
 				mu.Lock()
 				defer mu.Unlock()
@@ -87,8 +85,7 @@ func TestCrash(t *testing.T) {
 	t.Logf("crash matrix, %d cells:\n%s", len(table), strings.Join(table, "\n"))
 }
 
-// sample leaves out moments that find what the one before left, and those that
-// differ from another in a share's number alone.
+// sample skips failpoints that leave the same state as the previous one, or differ only in the key's index.
 func sample(moments []string) []string {
 	if os.Getenv(matrix) != "" {
 		return moments
@@ -99,8 +96,8 @@ func sample(moments []string) []string {
 	})
 }
 
-// crashCell crashes at one moment after another, lets the next sidecar begin
-// with the fault and end without, and returns how often the storage was emptied.
+// crashCell crashes at each failpoint in turn, starts the next sidecar under the fault, and then removes the fault. It
+// returns the number of storage wipes.
 func crashCell(t *testing.T, binary string, fault secretmanager.FaultMode, moments []string) int {
 	r := newRig(t, 1)
 	p := r.pods[0]
@@ -131,15 +128,15 @@ func crashCell(t *testing.T, binary string, fault secretmanager.FaultMode, momen
 	return int(p.rebuilds.Load())
 }
 
-// stored reports whether the claim says that all keys are in custody.
+// stored reports whether the claim is signed as Stored.
 func (r *rig) stored() bool {
 	c, err := r.Ring.ReadClaim(r.T.Context())
 	must(r.T, err)
 	return c.Phase == "stored"
 }
 
-// complete checks that custody holds one good version of every share, that
-// they open this very Vault, and that no mark is left on its storage.
+// complete checks that the key store has one enabled version of every key, that the keys unseal this Vault, and that no
+// storage marker is left.
 func complete(t *testing.T, p *pod) {
 	t.Helper()
 	r := p.rig
@@ -165,8 +162,8 @@ func complete(t *testing.T, p *pod) {
 	p.await("serving after a restart of Vault", settle, serves)
 }
 
-// record lists the moments that a sidecar goes through until it serves and is
-// stopped, each once; the sidecar before it crashed at the moment given, if any.
+// record lists the distinct failpoints that a sidecar passes until it serves and is stopped. If crashed is set, a
+// previous sidecar crashes there first.
 func record(t *testing.T, binary, crashed string) (moments []string) {
 	t.Helper()
 	r := newRig(t, 1)
@@ -193,7 +190,7 @@ func record(t *testing.T, binary, crashed string) (moments []string) {
 	return moments
 }
 
-// crash runs the sidecar as a process until it kills itself at the moment.
+// crash runs the sidecar until it kills itself at the given failpoint.
 func crash(t *testing.T, p *pod, binary, moment string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
@@ -205,8 +202,7 @@ func crash(t *testing.T, p *pod, binary, moment string) {
 	}
 }
 
-// process is the sidecar of a pod as a process of its own, with the defaults
-// that the StatefulSet leaves.
+// process returns a command that runs the pod's sidecar with the StatefulSet's defaults.
 func (p *pod) process(ctx context.Context, binary string, extra ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, append(append(p.args(), "-keep-root-token=false"), extra...)...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}

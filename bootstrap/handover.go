@@ -11,15 +11,13 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 )
 
-// handOver is the subcommand that the kubelet runs before it stops the pod. It
-// takes the sidecar's flags and environment, and logs one line to out. The
-// error is what the kubelet shows as an event; the end is told to Vault's hook
-// in every case, because nothing may hold a stop up.
+// handOver is the preStop subcommand. It accepts the sidecar's flags and environment, and logs one line to out. The
+// kubelet reports its error as an event. It always signals completion to Vault's hook, so that it cannot block shutdown.
 func handOver(ctx context.Context, args []string, out io.Writer) (err error) {
 	c, err := parse(args, os.LookupEnv)
 	log := slog.New(slog.NewJSONHandler(out, &slog.HandlerOptions{Level: c.logLevel}))
 	files := handover.Files{Done: c.handoverDone}
-	said := ""
+	result := ""
 	defer func() {
 		if errors.Is(err, handover.ErrStuck) {
 			err = errors.Join(err, files.Stuck())
@@ -28,7 +26,7 @@ func handOver(ctx context.Context, args []string, out io.Writer) (err error) {
 			log.Error("leadership handover before shutdown failed; Vault gives up leadership as it stops, which can take a few seconds", "pod", c.pod, "error", err.Error())
 			return
 		}
-		log.Info("leadership handover before shutdown", "pod", c.pod, "result", said)
+		log.Info("leadership handover before shutdown", "pod", c.pod, "result", result)
 	}()
 	if err != nil {
 		return err
@@ -43,8 +41,8 @@ func handOver(ctx context.Context, args []string, out io.Writer) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, handover.Budget+handover.Settle)
 	defer cancel()
 	secret := (&keys.Ring{Prefix: c.Prefix}).Handover()
-	said, err = (&handover.Handover{Vault: own, Secret: secret, Stopping: files.Stopping, Settle: handover.Settle,
-		// Custody is only asked by the pod that is active.
+	result, err = (&handover.Handover{Vault: own, Secret: secret, Stopping: files.Stopping, Settle: handover.Settle,
+		// Only the active pod contacts the key store.
 		Token: func(ctx context.Context) ([]byte, error) {
 			store, err := c.Custody(ctx)
 			if err != nil {

@@ -16,26 +16,25 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
-// hook runs the preStop hook of a pod, with Vault's hook beside it or without,
-// and returns its log.
-func (p *pod) hook(beside bool, extra ...string) (log string, err error) {
+// hook runs a pod's preStop hook, optionally with Vault's hook, and returns its log.
+func (p *pod) hook(withVault bool, extra ...string) (log string, err error) {
 	stopping := p.rig.Path(p.Name + ".d/stopping")
 	must(p.rig.T, handover.Files{Done: p.done()}.Clear())
-	if beside {
+	if withVault {
 		p.rig.File(p.Name+".d/stopping", nil)
 		defer os.Remove(stopping)
 	}
 	var out realvault.Log
 	err = handOver(p.rig.T.Context(), append(p.args(), extra...), &out)
 	if _, statErr := os.Stat(p.done()); statErr != nil {
-		p.rig.T.Errorf("the end was not told: %v", statErr)
+		p.rig.T.Errorf("completion was not signaled: %v", statErr)
 	}
 	return out.String(), err
 }
 
 func (p *pod) done() string { return p.rig.Path(p.Name + ".d/done") }
 
-// handsOver: the active Vault gives its leadership away, and stays a standby.
+// handsOver checks that the active Vault transfers leadership and remains a standby.
 func handsOver(t *testing.T, r *rig) {
 	if !eventually(settle, func() bool { return len(r.voters()) == len(r.pods) }) {
 		t.Fatal("not every Vault is a voter")
@@ -86,13 +85,13 @@ func handsOver(t *testing.T, r *rig) {
 	stops(t, old, next)
 }
 
-// stops: a Vault that handed over can be stopped without another election.
+// stops checks that stopping a Vault after its handover causes no further election.
 func stops(t *testing.T, old, next *pod) {
 	begin, ended := time.Now(), old.Terminate()
 	c := next.Client("")
 	for tick := time.NewTicker(50 * time.Millisecond); ; <-tick.C {
 		if l, err := c.Sys().Leader(); err != nil || !l.IsSelf {
-			t.Fatalf("%s is no longer active %s after %s was told to stop: %+v, error %v", next.Name, time.Since(begin), old.Name, l, err)
+			t.Fatalf("%s is no longer active %s after %s received SIGTERM: %+v, error %v", next.Name, time.Since(begin), old.Name, l, err)
 		}
 		select {
 		case <-ended:
@@ -109,9 +108,8 @@ func stops(t *testing.T, old, next *pod) {
 	old.await("ready again", settle, ready)
 }
 
-// TestEndIsAlwaysTold: whatever is wrong with the hook's surroundings, Vault's
-// hook does not wait in vain, and the kubelet hears of it.
-func TestEndIsAlwaysTold(t *testing.T) {
+// Even a misconfigured hook releases Vault's hook, and reports its error to the kubelet.
+func TestCompletionIsAlwaysSignaled(t *testing.T) {
 	done := filepath.Join(t.TempDir(), "done")
 	good := []string{"-custody-project=p", "-pod-name=vault-0", "-handover-done=" + done, "-vault-addr=https://127.0.0.1:1"}
 	for name, tt := range map[string]struct {
@@ -130,7 +128,7 @@ func TestEndIsAlwaysTold(t *testing.T) {
 				t.Errorf("error %v, want %q", err, tt.want)
 			}
 			if _, err := os.Stat(done); err != nil {
-				t.Errorf("the end was not told: %v", err)
+				t.Errorf("completion was not signaled: %v", err)
 			}
 			if line := out.String(); strings.Count(line, "\n") != 1 || !json.Valid([]byte(line)) {
 				t.Errorf("logged %q, want one line", line)

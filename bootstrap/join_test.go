@@ -8,8 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// TestJoinAroundAWrongShare: a share of another Vault keeps a pod that joins from opening once.
-// Vault never answers to it; the restart that its liveness probe would make lets it in.
+// A wrong unseal key hangs a joining Vault only once. It joins after the restart that its liveness probe would cause.
 func TestJoinAroundAWrongShare(t *testing.T) {
 	parallel(t)
 	if testing.Short() {

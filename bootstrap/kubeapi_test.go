@@ -17,17 +17,17 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 )
 
-// kubeAPI is an API server that knows the pods of a rig, and nothing more.
+// kubeAPI is a fake API server that serves only a rig's pods.
 type kubeAPI struct {
-	token string // file, with the two others beside it
+	token string // path; ca.crt and namespace are in the same directory
 
 	mu      sync.Mutex
 	holds   map[string]string // by pod
-	down    bool              // it answers nothing but 503
-	deletes func(pod string)  // what the kubelet does then; runs by itself
+	down    bool              // respond with 503
+	deletes func(pod string)  // simulates the kubelet after a deletion; runs in its own goroutine
 }
 
-// newKubeAPI serves from the environment that the kubelet would make.
+// newKubeAPI starts the server and sets the environment variables that the kubelet would.
 func newKubeAPI(t *testing.T) *kubeAPI {
 	t.Helper()
 	a := &kubeAPI{holds: map[string]string{}}
@@ -75,7 +75,7 @@ func (a *kubeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// hold sets the annotation on a pod, or ends it.
+// hold sets or removes a pod's hold annotation.
 func (a *kubeAPI) hold(pod, reason string, on bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -21,8 +21,7 @@ func newLab(t *testing.T) *lab.Lab {
 	return l
 }
 
-// TestRace starts three replicas together, again and again. Each time there must be one
-// cluster, and one set of keys.
+// TestRace repeatedly starts three replicas at once. Each round must produce one cluster and one set of keys.
 func TestRace(t *testing.T) {
 	l := newLab(t)
 	rounds := 4
@@ -34,8 +33,8 @@ func TestRace(t *testing.T) {
 	must(t, r.Judge())
 }
 
-// TestMemoryForgets searches all of the sidecar for keys, 10 s after a first start and 10 s
-// after Vault was unsealed again. A search while it holds keys has to find them.
+// TestMemoryForgets scans the sidecar's memory for keys 10 s after a first start and 10 s after a later unseal. As a
+// control, a scan while it holds keys must find them.
 func TestMemoryForgets(t *testing.T) {
 	parallel(t)
 	scan, err := newLab(t).Scan(t.Context())

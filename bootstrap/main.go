@@ -1,13 +1,14 @@
-// Command bootstrap is the sidecar in every Vault pod. It initialises Vault
-// exactly once, keeps its keys in custody, unseals its own pod, provisions
-// policies and tokens, takes snapshots, and says at any time what it waits for.
-// How it decides is written down in package machine.
+// Command bootstrap is the sidecar in every Vault pod. It initializes Vault exactly once, keeps its keys in the key
+// store, unseals its own pod, provisions policies and tokens, takes snapshots, and reports what it is waiting for.
+// Package machine describes its decisions.
 //
-// "bootstrap handover" is its preStop hook: it makes an active Vault hand its
-// leadership over before it is stopped. "bootstrap break-glass" makes a root
-// token with the shares in custody, and "bootstrap restore" brings a snapshot up in
-// an empty cluster. "bootstrap restore-drill" proves, in a pod of its own, that the
-// newest snapshot restores. "bootstrap version" prints a hash of the sources.
+// Subcommands:
+//
+//   - handover is the preStop hook, which makes an active Vault transfer leadership before it stops.
+//   - break-glass generates a root token from the unseal keys.
+//   - restore restores a snapshot into an empty cluster.
+//   - restore-drill verifies, in a separate pod, that the newest snapshot can be restored.
+//   - version prints a hash of the sources.
 package main
 
 import (
@@ -32,8 +33,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// buildID is a hash of the sources this was built from; builds that differ by
-// their tags alone share it. The linker sets it.
+// buildID is a hash of the sources, set by the linker. It does not depend on build tags.
 var buildID = "unknown"
 
 func main() {
@@ -49,7 +49,7 @@ func main() {
 			os.Exit(2)
 		}
 		if subcommand(os.Args[1:]) != "" {
-			// For people: what a preStop hook writes here ends up in an event of the pod.
+			// Use plain text: a preStop hook's output ends up in a pod event.
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -90,7 +90,7 @@ func subcommand(args []string) string {
 	return args[0]
 }
 
-// run works until ctx ends, which is no error, or ends with errShed. It logs to out.
+// run runs the sidecar and logs to out. It returns nil when ctx is done, or errShed to request a re-exec.
 func run(ctx context.Context, args []string, out io.Writer) error {
 	c, err := parse(args, os.LookupEnv)
 	if err != nil {
@@ -101,8 +101,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	// Of an earlier life of this container in the same pod. One of this process is
-	// not over: its handover may be under way.
+	// Clear handover files left by a previous container, but not after a re-exec: a handover may be in progress.
 	if again {
 		log.Debug("resumed after re-executing to clear memory", "pod", c.pod)
 	} else if err := (handover.Files{Done: c.handoverDone}).Clear(); err != nil {

@@ -9,8 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-// TestHold seals a real Vault on purpose, and wants it to stay so until the
-// hold ends, whatever becomes of the sidecar, Vault and the API server.
+// TestHold checks that a hold keeps a real Vault sealed across sidecar and Vault restarts and an API server outage.
 func TestHold(t *testing.T) {
 	testprogram.Vault(t)
 	api := newKubeAPI(t)
@@ -54,8 +53,7 @@ func TestHold(t *testing.T) {
 	t.Logf("serving %s after the hold ended", time.Since(begin).Round(time.Millisecond))
 }
 
-// TestRebuildDeletesItsPod: the sidecar needs nobody to have a Vault emptied
-// that was never opened.
+// The sidecar wipes a Vault that was never unsealed without manual intervention.
 func TestRebuildDeletesItsPod(t *testing.T) {
 	testprogram.Vault(t)
 	binary := testprogram.Build(t, ".", "failpoints")

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 )
 
-// root makes a root token with the shares in custody, for the rest of the test.
+// root generates a root token from the unseal keys, for the rest of the test.
 func (p *pod) root() *api.Client {
 	r := p.rig
 	r.T.Helper()
@@ -32,9 +32,8 @@ func (p *pod) root() *api.Client {
 	return root
 }
 
-// policyMatrix checks that what the sidecar wrote is what package policies
-// tries one by one, and what it takes more than one Vault for: an admin may make
-// the active one step down, and the provisioner may not.
+// policyMatrix checks that the sidecar wrote the policies that package policies tests, and covers the case that needs
+// several Vaults: an administrator can make the leader step down, and the provisioner cannot.
 func policyMatrix(t *testing.T, r *rig, active *pod) {
 	root := active.root()
 	hcl, err := policies.Load("")

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/storage"
 )
 
-// process is the machine, and what runs beside it, until the binary is executed anew.
+// process runs the state machine and the background workers until shutdown or re-exec.
 type process struct {
 	parts
 	c       config
@@ -25,15 +25,14 @@ type process struct {
 	log     *slog.Logger
 }
 
-// live works until ctx ends, which is no error, or ends with errShed.
+// live returns nil when ctx is done, or errShed to request a re-exec.
 func (p *process) live(ctx context.Context) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	// Status is served and labels are carried until the machine has ended, keys in
-	// hand included.
+	// Keep serving status and publishing labels until the machine has ended, which includes storing any pending keys.
 	serving, endServing := context.WithCancel(context.WithoutCancel(ctx))
 	defer endServing()
-	beside := p.beside(ctx, serving, end)
+	workers := p.startBackground(ctx, serving, end)
 	machine.Run(ctx, p.actor, p.c.stopGrace,
 		func(t machine.Turn) { p.decided(ctx, t) },
 		func(t machine.Turn) {
@@ -46,12 +45,12 @@ func (p *process) live(ctx context.Context) error {
 		p.c.awaitSealed(serving, p.registrar)
 	}
 	endServing()
-	beside.Wait()
+	workers.Wait()
 	return p.ended(context.Cause(ctx))
 }
 
-// beside starts what runs beside the machine. What cannot go on without ends all of it.
-func (p *process) beside(ctx, serving context.Context, end context.CancelCauseFunc) *sync.WaitGroup {
+// startBackground starts the background workers. If a vital one fails, the process ends.
+func (p *process) startBackground(ctx, serving context.Context, end context.CancelCauseFunc) *sync.WaitGroup {
 	var wg sync.WaitGroup
 	vital := func(run func() error) {
 		wg.Go(func() {
@@ -75,7 +74,7 @@ func (p *process) beside(ctx, serving context.Context, end context.CancelCauseFu
 	return &wg
 }
 
-// decided announces a turn of the machine to the other parts, before its step is taken.
+// decided notifies the other components of a decision, before its step runs.
 func (p *process) decided(ctx context.Context, t machine.Turn) {
 	if t.News {
 		transition(ctx, p.log, p.c.pod, t)
@@ -89,8 +88,8 @@ func (p *process) decided(ctx context.Context, t machine.Turn) {
 	p.show(t)
 }
 
-// done notes how a turn ended. shed reports whether the process is to execute itself anew now: not
-// while the pod is being stopped, because a process that has only just begun would die of SIGTERM.
+// done publishes a turn's result and reports whether to re-execute now. It never does during pod shutdown, because
+// SIGTERM would kill a process that has only just started.
 func (p *process) done(t machine.Turn) (shed bool) {
 	p.show(t)
 	if !p.secrets.due(t, time.Now()) {
@@ -102,7 +101,7 @@ func (p *process) done(t machine.Turn) (shed bool) {
 
 func (p *process) show(t machine.Turn) { p.board.Set(show(p.actor, p.c.pod, t), p.actor.Holding()) }
 
-// ended turns the cause for which the process ends into what live returns.
+// ended converts the cause of the shutdown to live's result.
 func (p *process) ended(cause error) error {
 	switch {
 	case p.actor.Holding():
@@ -123,7 +122,7 @@ func (p *process) ended(cause error) error {
 	return nil
 }
 
-// show returns a turn as /status shows it.
+// show converts a turn to the /status response.
 func show(s *sidecar.Sidecar, pod string, t machine.Turn) status.Status {
 	return status.Status{
 		State:             string(t.Decision.State),
@@ -153,7 +152,7 @@ func hold(t machine.Turn) string {
 	return t.Facts.Hold
 }
 
-// transition logs the one line of a transition, loud enough for what it says.
+// transition logs a state transition at the appropriate level.
 func transition(ctx context.Context, log *slog.Logger, pod string, t machine.Turn) {
 	level := slog.LevelInfo
 	switch {

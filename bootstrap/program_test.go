@@ -8,8 +8,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-// maxProgram is how large the sidecar's image may be, in bytes; it holds this program and
-// little more.
+// maxProgram is the size limit in bytes of the sidecar's image, which contains little more than this binary.
 const maxProgram = 25_000_000
 
 // TestProgram builds the sidecar as its image does. An image from scratch has no loader

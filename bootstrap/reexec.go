@@ -18,45 +18,40 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/status"
 )
 
-// Shares and tokens leave copies in memory that nobody can wipe: in the buffers
-// of gRPC, TLS and JSON, until the garbage collector gives the pages to something
-// else. So once the secrets have done their work the process sheds its memory: it
-// executes its own binary anew, in place. The container goes on, and what the next
-// life must know, which is no secret, is handed over in its environment.
+// Keys and tokens leave copies in gRPC, TLS and JSON buffers that cannot be wiped and remain until the memory is reused.
+// Once the secrets are no longer needed, the process therefore sheds its memory by re-executing its own binary. The
+// container keeps running, and the state for the next process, which contains no secrets, is passed in the environment.
 
 // resumeEnv is the environment variable with the resumeState, as JSON.
 const resumeEnv = "BOOTSTRAP_RESUME"
 
-// resumeState is what one process leaves to the next, which executes the same binary in its place.
+// resumeState is the state passed to the re-executed process.
 // It holds no secret.
 type resumeState struct {
 	Sidecar sidecar.Resume `json:"sidecar"`
 	Board   status.Past    `json:"board"`
 	// CatchUp keeps a pod that is ready from having to prove that again.
 	CatchUp catchup.Progress `json:"catchUp"`
-	// Snapshots keeps one that cannot be stored from being tried again at once, for that is a
-	// use of secrets, too, and the next life would soon end like this one.
+	// Snapshots preserves the backoff. An immediate retry would use a secret and cause another re-exec, in a loop.
 	Snapshots snapshot.Progress `json:"snapshots,omitzero"`
-	// LastWordDue makes the next process wait for Vault's announcement that it is sealed, even if
-	// it is told to stop at once: Vault would repeat the announcement until it is killed.
+	// LastWordDue makes the next process wait for Vault's announcement that it is sealed, even if it is stopped
+	// immediately. Vault would otherwise retry the announcement until it is killed.
 	LastWordDue bool `json:"lastWordDue,omitempty"`
 }
 
-// errShed ends the process so that it can execute itself anew.
+// errShed ends the run so that the process can re-execute itself.
 var errShed = errors.New("the sidecar is re-executing to clear its memory")
 
-// secretAge says how long ago a secret was last in memory, and so when the process should execute
-// itself anew.
+// secretAge tracks when a secret was last used, to decide when to re-execute.
 type secretAge struct {
-	after time.Duration // of quiet, until memory is shed; 0: never
+	after time.Duration // idle time before a re-exec; 0 disables it
 	used  atomic.Int64  // when a secret was last used, in Unix nanoseconds; 0: not at all
 }
 
 // touch notes that a secret is in memory now.
 func (s *secretAge) touch() { s.used.Store(time.Now().UnixNano()) }
 
-// due reports whether memory is to be shed now: secrets were used and are no longer
-// needed, and Vault serves, so that nobody waits for us.
+// due reports whether to re-execute now: secrets were used but are no longer needed, and Vault is serving.
 func (s *secretAge) due(t machine.Turn, now time.Time) bool {
 	used := s.used.Load()
 	return s.after > 0 && used != 0 && now.Sub(time.Unix(0, used)) >= s.after &&
@@ -75,7 +70,7 @@ func resumed(env func(string) (string, bool)) (past resumeState, again bool, err
 	return past, true, nil
 }
 
-// storeResume leaves s to the next process, in the environment.
+// storeResume passes s to the next process in the environment.
 func storeResume(s resumeState) error {
 	raw, err := json.Marshal(s)
 	if err == nil {
@@ -87,10 +82,10 @@ func storeResume(s resumeState) error {
 	return nil
 }
 
-// shed executes the sidecar anew, in this process. It returns only if that fails.
+// shed re-executes the sidecar in place. It returns only on failure or cancellation.
 func shed(ctx context.Context, log *slog.Logger) error {
 	if ctx.Err() != nil {
-		return nil // told to stop meanwhile
+		return nil // shutting down
 	}
 	self, err := os.Executable()
 	if err != nil {

@@ -19,7 +19,7 @@ func serving() machine.Turn {
 	return machine.Turn{Decision: machine.Decision{Row: machine.Row{State: machine.Serving}}}
 }
 
-func TestMemoryIsShedWhenSecretsHaveDoneTheirWork(t *testing.T) {
+func TestReexecIsDueWhenSecretsAreIdle(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
 		after time.Duration
@@ -49,7 +49,7 @@ func TestMemoryIsShedWhenSecretsHaveDoneTheirWork(t *testing.T) {
 	}
 }
 
-func TestWhatIsHandedOn(t *testing.T) {
+func TestResumeStateRoundTrip(t *testing.T) {
 	t.Setenv(resumeEnv, "")
 	now := time.Now().Round(0).UTC()
 	want := resumeState{
@@ -67,15 +67,14 @@ func TestWhatIsHandedOn(t *testing.T) {
 		t.Errorf("handed on %+v (%t, %v), want %+v", got, again, err, want)
 	}
 	if _, _, err := resumed(func(string) (string, bool) { return "{", true }); err == nil {
-		t.Error("garbage was taken for a past life")
+		t.Error("invalid resume state was accepted")
 	}
 	if _, again, err := resumed(func(string) (string, bool) { return "", false }); again || err != nil {
-		t.Errorf("a first life takes itself for another (%v)", err)
+		t.Errorf("a first start counts as resumed (%v)", err)
 	}
 }
 
-// TestShed: a life that ends by shedding says so, and the next one goes on without
-// looking at the tokens in custody again.
+// After a re-exec, the next process continues without rereading the tokens in the key store.
 func TestShed(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.pods[0]
@@ -86,17 +85,17 @@ func TestShed(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
 	if err := run(ctx, p.args(), &p.log); err == nil || err.Error() != errShed.Error() {
-		t.Fatalf("the first life ended with %v, want that memory is shed", err)
+		t.Fatalf("the first run ended with %v, want errShed", err)
 	}
 	past, again, err := resumed(os.LookupEnv)
 	if err != nil || !again || !past.Sidecar.Provisioned || len(past.Sidecar.Tokens) == 0 || past.Board.State != "serving" {
 		t.Fatalf("handed on %+v (%t, %v)", past, again, err)
 	}
-	// It has no need of custody, so it does not notice that it is shut.
+	// The sidecar does not need the key store now, so a denial has no effect.
 	r.Custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny})
 	p.startSidecar()
 	s := p.await("provisioned", settle, func(s status.Status) bool { return ready(s) && s.Provisioned })
 	if !s.Since.Equal(past.Board.Since) {
-		t.Errorf("it is said to serve since %s, want %s, in the life before", s.Since, past.Board.Since)
+		t.Errorf("it reports serving since %s, want %s from the previous process", s.Since, past.Board.Since)
 	}
 }

@@ -25,8 +25,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-// TestRegistrar: what Vault tells the sidecar's registrar ends up in the API
-// server, with or without the fence.
+// Vault's announcements reach the API server, with or without fencing.
 func TestRegistrar(t *testing.T) {
 	for _, fence := range []string{"-fence=true", "-fence=false"} {
 		t.Run(fence, func(t *testing.T) {
@@ -44,7 +43,7 @@ func TestRegistrar(t *testing.T) {
 				known, err = os.ReadFile(r.Path(p.Name + ".d/ca.crt"))
 				return err == nil
 			}) {
-				t.Fatal("Vault is not told what to know the registrar by")
+				t.Fatal("the registrar's certificate was not published")
 			}
 			roots := x509.NewCertPool()
 			roots.AppendCertsFromPEM(known)
@@ -77,7 +76,7 @@ func TestRegistrar(t *testing.T) {
 	}
 }
 
-// A sidecar that cannot carry what Vault announces must not pretend to.
+// The sidecar refuses to start a registrar that cannot publish labels.
 func TestRegistrarWithoutKubernetes(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	r := newRig(t, 1)
@@ -88,12 +87,11 @@ func TestRegistrarWithoutKubernetes(t *testing.T) {
 	}
 }
 
-// TestLastWords: a Vault that is being stopped with the sidecar is listened to
-// until it is sealed, though it is told a moment later; one that is not stopped is not
-// waited for.
-func TestLastWords(t *testing.T) { synctest.Test(t, testLastWords) }
+// The sidecar waits for a stopping Vault to seal, even if Vault's hook starts slightly later. It does not wait for a
+// Vault that is not stopping.
+func TestWaitsForFinalAnnouncement(t *testing.T) { synctest.Test(t, testWaitsForFinalAnnouncement) }
 
-func testLastWords(t *testing.T) {
+func testWaitsForFinalAnnouncement(t *testing.T) {
 	dir := t.TempDir()
 	c := config{handoverDone: filepath.Join(dir, "done")}
 	s := &registrar.Server{Memory: registrar.NewMemory()}
@@ -117,7 +115,7 @@ func testLastWords(t *testing.T) {
 	select {
 	case <-heard:
 	case <-time.After(time.Second):
-		t.Error("still waits, though Vault has said its last word")
+		t.Error("still waiting after Vault's final announcement")
 	}
 	s.Memory.Announce(map[string]string{registrar.Sealed: "false"})
 	must(t, (handover.Files{Done: c.handoverDone}).Stuck())
@@ -128,8 +126,7 @@ func testLastWords(t *testing.T) {
 	}
 }
 
-// patched is an API server that knows one pod, sets its labels, and tells which patches
-// it got. It returns the folder that Kubernetes would mount.
+// patched starts an API server for one pod that sends each patch to patches. It returns the service account directory.
 func patched(t *testing.T, patches chan<- string) string {
 	t.Helper()
 	labels := map[string]string{}

@@ -30,7 +30,7 @@ var released = map[string]map[string]string{
 const connection = `-vault-addr=https://127.0.0.1:8200 -vault-ca=ca.crt -vault-server-name=localhost -custody-endpoint= -custody-project=p -custody-audience=
 	-custody-ca= -custody-token-file=token -custody-prefix=vault -custody-region= `
 
-// TestReleasedFlags asks for help behind all flags: the answer is that only if each takes its value.
+// TestReleasedFlags appends -h to all flags. That yields ErrHelp only if every earlier flag is accepted.
 func TestReleasedFlags(t *testing.T) {
 	for release, subcommands := range released {
 		for subcommand, flags := range subcommands {

@@ -17,8 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// TestToken is the life of the tokens beside one Vault: renewed, replaced when
-// they are old or dead, without a root token and with one of break-glass.
+// TestToken covers token renewal and replacement on one Vault, with and without a break-glass root token.
 func TestToken(t *testing.T) {
 	parallel(t)
 	r := newRig(t, 1)
@@ -114,7 +113,7 @@ func TestToken(t *testing.T) {
 			t.Error("the provisioner token was replaced although it lives")
 		}
 	})
-	t.Run("a changed policy is told, and mended by break-glass", func(t *testing.T) {
+	t.Run("a changed policy is reported, and fixed by break-glass", func(t *testing.T) {
 		must(t, root.Sys().PutPolicy("admin", `path "*" { capabilities = ["read"] }`))
 		restart()
 		s := p.await("telling", settle, reserved)
@@ -123,7 +122,7 @@ func TestToken(t *testing.T) {
 		}
 		p.breakGlass()
 		restart() // or a minute later
-		p.await("mended", settle, func(s status.Status) bool { return provisioned(s) && !reserved(s) })
+		p.await("fixed", settle, func(s status.Status) bool { return provisioned(s) && !reserved(s) })
 		if have, err := root.Sys().GetPolicy("admin"); err != nil || strings.Contains(have, `path "*"`) {
 			t.Errorf("policy admin is %q (error %v)", have, err)
 		}
@@ -169,7 +168,7 @@ func TestToken(t *testing.T) {
 
 func reserved(s status.Status) bool { return strings.Contains(s.Why, "with a warning") }
 
-// states are those of a secret's versions, oldest first.
+// states returns the states of a secret's versions, oldest first.
 func (r *rig) states(id string) (out []custody.State) {
 	r.T.Helper()
 	versions, err := r.Store.Versions(r.T.Context(), id)
@@ -197,7 +196,7 @@ func liveRoots(t *testing.T, root *api.Client) (n int) {
 	return n
 }
 
-// breakGlass runs "bootstrap break-glass" beside the pod's sidecar.
+// breakGlass runs "bootstrap break-glass" for the pod.
 func (p *pod) breakGlass() {
 	r := p.rig
 	r.T.Helper()

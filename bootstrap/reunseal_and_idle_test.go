@@ -20,8 +20,8 @@ import (
 // enforced only then, because they require an idle machine.
 const measure = "MEASURE"
 
-// TestReunseal restarts a standby and measures from its listener's first answer
-// to unsealed, with a clock that is not the sidecar's.
+// TestReunseal restarts a standby and measures the time from its first response to unsealed, independently of the
+// sidecar.
 func TestReunseal(t *testing.T) {
 	parallel(t)
 	if testing.Short() {
@@ -56,8 +56,7 @@ func TestReunseal(t *testing.T) {
 	}
 }
 
-// unsealsWithin measures from Vault's first answer to the first that says it is
-// unsealed, on a clock of 5 ms.
+// unsealsWithin measures the time from Vault's first response until it is unsealed, polling every 5 ms.
 func (p *pod) unsealsWithin(t *testing.T) time.Duration {
 	t.Helper()
 	c := p.Client("")
@@ -78,11 +77,10 @@ func (p *pod) unsealsWithin(t *testing.T) time.Duration {
 	return 0
 }
 
-// maxMemory is what the sidecar may have resident, in bytes.
+// maxMemory is the sidecar's resident memory limit in bytes.
 const maxMemory = 30 << 20
 
-// TestIdle measures what the sidecar costs beside a healthy Vault, active and
-// standby.
+// TestIdle measures the sidecar's CPU and memory use with a healthy active or standby Vault.
 func TestIdle(t *testing.T) {
 	parallel(t)
 	if testing.Short() {
@@ -127,17 +125,17 @@ func TestIdle(t *testing.T) {
 		pid := sidecars[i].Process.Pid
 		share := float64(cpuTime(t, pid)-before[p.Name]) / float64(span) * 100
 		memory := resident(t, pid)
-		t.Logf("beside the %s Vault: %.2f %% of a core over %s, %.1f MiB of memory", role, share, span, float64(memory)/(1<<20))
+		t.Logf("with the %s Vault: %.2f %% of a core over %s, %.1f MiB of memory", role, share, span, float64(memory)/(1<<20))
 		if memory > maxMemory {
-			t.Errorf("%.1f MiB of memory beside an idle %s Vault, want %d at most", float64(memory)/(1<<20), role, maxMemory>>20)
+			t.Errorf("%.1f MiB of memory with an idle %s Vault, want %d at most", float64(memory)/(1<<20), role, maxMemory>>20)
 		}
 		if share > maxShare {
-			t.Errorf("%.2f %% of a core beside an idle %s Vault, want %.1f at most", share, role, maxShare)
+			t.Errorf("%.2f %% of a core with an idle %s Vault, want %.1f at most", share, role, maxShare)
 		}
 	}
 }
 
-// cpuTime is what a process has used, by /proc/PID/stat.
+// cpuTime returns a process's CPU time from /proc/PID/stat.
 func cpuTime(t *testing.T, pid int) time.Duration {
 	t.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))

@@ -44,8 +44,7 @@ func parallel(t *testing.T) {
 	}
 }
 
-// rig is a Vault cluster of real processes on loopback, with a real custody
-// server and TLS everywhere, but without Kubernetes.
+// rig is a cluster of real Vault processes on loopback, with a real key store and TLS, but without Kubernetes.
 type rig struct {
 	*realvault.Ground
 	*realvault.Custody
@@ -53,13 +52,13 @@ type rig struct {
 	http *http.Client
 }
 
-// pod is one Vault process and the sidecar beside it.
+// pod is one Vault process and its sidecar.
 type pod struct {
 	*realvault.Vault
 	rig        *rig
 	statusPort int
 	stop       func() error  // the sidecar
-	log        realvault.Log // of the sidecar, all its lives
+	log        realvault.Log // the sidecar's log, across restarts
 	extra      []string      // flags
 	rebuilds   atomic.Int32  // times that the storage was emptied
 }
@@ -193,7 +192,7 @@ func (p *pod) status() (s status.Status, err error) {
 	return s, json.NewDecoder(resp.Body).Decode(&s)
 }
 
-// readyz is what the kubelet gets from the readiness probe.
+// readyz returns the status code of the readiness probe.
 func (p *pod) readyz() int {
 	p.rig.T.Helper()
 	resp, err := p.rig.http.Get(fmt.Sprintf("https://127.0.0.1:%d/readyz", p.statusPort))
@@ -202,7 +201,7 @@ func (p *pod) readyz() int {
 	return resp.StatusCode
 }
 
-// await polls until the status of the pod fits, and tells what it was if not.
+// await polls until the pod's status matches, or fails the test with the last status.
 func (p *pod) await(what string, within time.Duration, fits func(status.Status) bool) status.Status {
 	p.rig.T.Helper()
 	var s status.Status
@@ -236,7 +235,7 @@ func (r *rig) voters() []string {
 	return voters
 }
 
-// secret reads a secret of custody as the test.
+// secret reads a secret from the key store.
 func (r *rig) secret(id string) string {
 	r.T.Helper()
 	return r.Secret(r.T, id)

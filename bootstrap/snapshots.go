@@ -16,8 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
 )
 
-// snapshots say where snapshots go, and how often. Their token is in custody only
-// where they are taken.
+// snapshots holds the snapshot flags. The snapshot token exists only if snapshots are enabled.
 type snapshots struct {
 	url, endpoint string
 	every         time.Duration
@@ -59,7 +58,7 @@ func (s *snapshots) open() (objectstore.Store, error) {
 	return objectstore.Open(objectstore.Options{URL: s.url, Endpoint: s.endpoint})
 }
 
-// taker takes the snapshots; nil if there are to be none.
+// taker returns the snapshot Taker, or nil if snapshots are disabled.
 func (s *snapshots) taker(own *vault.Client, ring *keys.Ring, board *status.Board, log *slog.Logger) (*snapshot.Taker, error) {
 	if !s.on() {
 		return nil, nil

@@ -12,8 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 )
 
-// TestSnapshots: the active of two real Vaults stores snapshots that are whole, and
-// after a step-down the other one goes on.
+// The active one of two real Vaults stores valid snapshots, and the other takes over after a step-down.
 func TestSnapshots(t *testing.T) {
 	parallel(t)
 	r := newRig(t, 2)
@@ -57,9 +56,9 @@ func TestSnapshots(t *testing.T) {
 	}
 }
 
-// TestRestoreDrillIsTold: a drill leaves its outcome where the sidecar finds it. It is not parallel,
+// The sidecar reports a drill's result. This test is not parallel,
 // because a drill ends an OS thread, which kills the processes that other tests started from that thread.
-func TestRestoreDrillIsTold(t *testing.T) {
+func TestRestoreDrillIsReported(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.pods[0]
 	url := "-snapshot-url=file://" + r.Path("snapshots")
@@ -71,14 +70,14 @@ func TestRestoreDrillIsTold(t *testing.T) {
 	must(t, dispatch(t.Context(), []string{"restore-drill", url, "-drill-dir=" + r.Path("drill"), "-vault-program=" + p.Binary(),
 		"-custody-endpoint=" + r.Custody.Endpoint, "-custody-project=" + secretmanagertest.Project, "-custody-audience=" + secretmanagertest.Audience,
 		"-custody-ca=" + r.Path("custody-ca.crt"), "-custody-token-file=" + r.Path("token")}))
-	// It looks every few minutes, and when it starts.
+	// The sidecar reads the result at startup and every few minutes.
 	must(t, p.stop())
 	p.startSidecar()
-	told := p.await("telling of the drill", settle, func(s status.Status) bool {
+	got := p.await("telling of the drill", settle, func(s status.Status) bool {
 		return s.Snapshot != nil && s.Snapshot.Stored != nil && s.Snapshot.Stored.Drill != nil
 	}).Snapshot.Stored
-	if told.Drill.Restored != s.Snapshot.Name || told.Drill.Error != "" || !told.DrillDue.After(told.Drill.At) {
-		t.Errorf("it tells %+v, due %s; want %s restored, and another drill a day later", told.Drill, told.DrillDue, s.Snapshot.Name)
+	if got.Drill.Restored != s.Snapshot.Name || got.Drill.Error != "" || !got.DrillDue.After(got.Drill.At) {
+		t.Errorf("it tells %+v, due %s; want %s restored, and another drill a day later", got.Drill, got.DrillDue, s.Snapshot.Name)
 	}
 }
 

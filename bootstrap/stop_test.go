@@ -9,9 +9,8 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 )
 
-// TestStop sends the sidecar SIGTERM at moments all over a first start. It must
-// end cleanly and in time, and the next one must end serving, on the same
-// storage: whoever is told to stop stores the keys that it holds first.
+// TestStop sends SIGTERM at failpoints throughout a first start. The sidecar must store its pending keys and exit
+// cleanly in time, and the next one must reach serving without a wipe.
 func TestStop(t *testing.T) {
 	parallel(t)
 	if testing.Short() {

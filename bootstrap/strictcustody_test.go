@@ -7,8 +7,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 )
 
-// TestFirstStartWithStrictCustody: Secret Manager denies to read what does not exist yet, and its
-// other users have left a tenth of the project's 600 reads a minute.
+// Secret Manager denies reads of nonexistent secrets, and only a tenth of the project's 600 reads a minute is left.
 func TestFirstStartWithStrictCustody(t *testing.T) {
 	parallel(t)
 	r := newRig(t, 1)

@@ -71,7 +71,7 @@ type Options struct {
 	Kube  Kube
 	Self  Own
 	Peers map[string]LeaderAsker // by pod name, without this one
-	// Registration is what Vault announces to the registrar; nil if Vault labels
+	// Registration holds Vault's announcements to the registrar; nil if Vault labels
 	// its own pod.
 	Registration *registrar.Memory
 	Board        *status.Board // receives metrics and /status updates

@@ -235,7 +235,7 @@ func TestWronglyClearedLabelIsRepaired(t *testing.T) {
 		w.run(old)
 		time.Sleep(2*peerDelay + 2*settle)
 		if w.labels() != "vault-0" {
-			t.Fatalf("labelled %q: the mistake to be mended did not happen", w.labels())
+			t.Fatalf("labelled %q: the label was not cleared by mistake", w.labels())
 		}
 		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active, v.names = false, true, "vault-1" })
 		for _, pod := range []string{"vault-0", "vault-2"} {

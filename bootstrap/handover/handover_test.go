@@ -27,7 +27,7 @@ type standIn struct {
 	sealed bool
 	denies bool
 	steps  int // step-downs asked for
-	// onStep is what a step-down does, n counted from 1.
+	// onStep simulates the nth step-down, counted from 1.
 	onStep func(v *standIn, n int)
 	leader string
 }

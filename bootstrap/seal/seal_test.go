@@ -146,11 +146,11 @@ func TestOpenWithAMalformedKey(t *testing.T) {
 		for tries := 0; tries < 10 && !opened; tries++ { // as many sets as there are
 			var err error
 			if opened, err = o.Open(t.Context(), 3, vault.Seal{}, time.Now()); err != nil && !errors.Is(err, ErrWrong) {
-				t.Errorf("share %d is none: error %v, want that it is wrong", at, err)
+				t.Errorf("share %d is malformed: error %v, want ErrWrong", at, err)
 			}
 		}
 		if !opened {
-			t.Errorf("share %d is none, and the others do not open Vault", at)
+			t.Errorf("share %d is malformed, and the others do not unseal Vault", at)
 		}
 	}
 }

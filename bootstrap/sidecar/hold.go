@@ -123,16 +123,16 @@ func (s *Sidecar) hold(ctx context.Context, now time.Time) {
 	}
 	f := &s.facts
 	sealed := f.Answers && f.Initialised && f.Sealed
-	patience := holdWait
+	maxWait := holdWait
 	if s.open {
-		patience = holdTimeout
+		maxWait = holdTimeout
 	}
 	s.open = f.Answers && !f.Sealed
 	switch {
 	case sealed && s.heldAt.IsZero():
 		s.heldAt = now
 		for range 2 { // the first poll may have started too early
-			if s.holder.since(now) || !wait(ctx, s.holder.refresh(ctx, now, 0), patience) {
+			if s.holder.since(now) || !wait(ctx, s.holder.refresh(ctx, now, 0), maxWait) {
 				break
 			}
 		}

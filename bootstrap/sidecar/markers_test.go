@@ -127,7 +127,7 @@ func TestRebuild(t *testing.T) {
 			tt.prepare(b)
 			settled := thrice(tt.row)
 			b.until("in row "+tt.row, func(s *Sidecar, turn machine.Turn) bool {
-				if tt.row == "open-standby" { // its pace is that of a healthy Vault
+				if tt.row == "open-standby" { // polled at the slower pace of a healthy Vault
 					return row(tt.row)(s, turn)
 				}
 				return settled(s, turn)

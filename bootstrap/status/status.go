@@ -24,7 +24,7 @@ const (
 	probePause = 5 * time.Second
 )
 
-// Status is what /status shows. It never holds a secret.
+// Status is the /status response. It never contains a secret.
 type Status struct {
 	State       string    `json:"state"`
 	Why         string    `json:"why"`

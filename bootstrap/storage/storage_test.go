@@ -95,7 +95,7 @@ func TestGarbledMarker(t *testing.T) {
 	}
 }
 
-// crashed is what a simulated crash panics with.
+// crashed is the panic value of a simulated crash.
 type crashed struct{}
 
 // A crash at any point of a change leaves a consistent state, and repeating the change completes it.
