@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// pageFile is for people who want to know what is looked for without running it.
+// pageFile documents the built-in changes.
 const pageFile = "CHANGES.md"
 
 var updateDocs = flag.Bool("update-docs", false, "write "+pageFile+" instead of comparing it")
@@ -32,11 +32,11 @@ func TestPageIsUpToDate(t *testing.T) {
 		t.Fatalf("%s cannot be read (%v): run `make docs`", pageFile, err)
 	}
 	if string(have) != want {
-		t.Errorf("%s does not say what changes.yaml does: run `make docs`", pageFile)
+		t.Errorf("%s does not match changes.yaml: run `make docs`", pageFile)
 	}
 }
 
-// headings are what the page calls effects, and what their findings come to.
+// headings has the section title and introduction for each effect.
 var headings = map[Effect]string{
 	EffectStart:   "Vault fails to start or unseal\n\nA finding blocks the upgrade.",
 	EffectClients: "Client requests fail\n\nA finding blocks the upgrade.",
@@ -101,7 +101,7 @@ func row(c Change) string {
 	return fmt.Sprintf("| `%s` | %s | %s | %s | %s | [retrieved %s](%s) |\n", c.ID, literal(c.Title), releases, where, literal(fix), c.Seen, c.Source)
 }
 
-// literal has Markdown show a text as it is, in a cell of a table.
+// literal escapes text for a Markdown table cell.
 func literal(text string) string {
 	return strings.NewReplacer("\\", "\\\\", "*", "\\*", "_", "\\_", "<", "&lt;", "[", "\\[", "|", "\\|").Replace(text)
 }

@@ -10,7 +10,7 @@ import (
 
 // judge compares the facts with the changes between the versions.
 func (r *Result) judge(changes []Change, found *facts, from, to *version.Version) {
-	r.Findings = append(r.Findings, broken(found, from)...)
+	r.Findings = append(r.Findings, invalidConfigFindings(found, from)...)
 	unread := map[gap]*Unread{}
 	hide := func(c Change, gaps map[gap][]string) {
 		for g, namespaces := range gaps {

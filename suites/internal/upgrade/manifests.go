@@ -117,7 +117,7 @@ func manifestFacts(ctx context.Context, t *target.Target) (*facts, error) {
 	if err := f.envFromError(); err != nil {
 		f.unread[partVariables] = err.Error()
 	}
-	for _, part := range behindToken {
+	for _, part := range authenticatedParts {
 		f.unread[part] = "run vaultproof upgrade check on the cluster"
 	}
 	return f, nil

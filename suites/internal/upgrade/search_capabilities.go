@@ -74,7 +74,7 @@ func (f *facts) runsAsRoot() bool {
 	return user != nil && *user == 0
 }
 
-// user returns the user ID of Vault's container; nil for that of the image.
+// user returns the user ID of the Vault container, or nil if the image determines it.
 func (f *facts) user() *int64 {
 	var user *int64
 	if pod := f.pod.SecurityContext; pod != nil {

@@ -31,13 +31,13 @@ func (f *facts) readNames(ctx context.Context, client *api.Client) error {
 		}
 		// The list has all names. Metadata takes one request for each entry.
 		entries, _ := list.Data["key_info"].(map[string]any)
-		if len(entries) > mostEntities {
+		if len(entries) > maxEntities {
 			f.metadataSkipped = fmt.Errorf("%w: %d under identity/%s", errTooMany, len(entries), kind)
 		}
 		for _, id := range slices.Sorted(maps.Keys(entries)) {
 			path := base + "/" + id
 			data, _ := entries[id].(map[string]any)
-			if len(entries) <= mostEntities {
+			if len(entries) <= maxEntities {
 				full, err := client.Logical().ReadWithContext(ctx, path)
 				if err != nil {
 					return err

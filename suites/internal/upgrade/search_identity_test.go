@@ -62,10 +62,10 @@ func TestTemplatedWildcardsOnARealVault(t *testing.T) {
 // Vault's default policy has a template with the entity name, so the number of entities must not hide names.
 func TestManyEntitiesHideOnlyMetadata(t *testing.T) {
 	entities := map[string]any{"odd": map[string]any{"name": "a+b"}}
-	for i := range mostEntities {
+	for i := range maxEntities {
 		entities[fmt.Sprint(i)] = map[string]any{"name": "plain"}
 	}
-	client, requests := kept{"identity/entity/id": map[string]any{"key_info": entities}}.start(t)
+	client, requests := fakeVault{"identity/entity/id": map[string]any{"key_info": entities}}.start(t)
 	f := &facts{policies: map[string]string{"default": `path "identity/entity/name/{{identity.entity.name}}" {}`}}
 	if err := f.readNames(t.Context(), client); err != nil || len(templatedWildcards(f)) != 1 || requests.Load() != 2 {
 		t.Errorf("found %v with %d requests (%v), want one hit from the two lists", templatedWildcards(f), requests.Load(), err)

@@ -22,29 +22,29 @@ import (
 )
 
 const (
-	// twinStart is how long the new image may take to be pulled and to answer.
-	twinStart = 3 * time.Minute
-	// twinLife ends a twin whose maker was killed. Kubernetes then deletes all of it.
-	twinLife = 6 * time.Minute
-	// afterwards is for how long an ended twin stays, so that its log can be read.
-	afterwards = 2 * time.Minute
-	// twinName is what the twin's objects are called, with a random end.
+	// twinStartTimeout is the time allowed to pull and start the new image.
+	twinStartTimeout = 3 * time.Minute
+	// twinDeadline stops the test pod if vaultproof was killed. Kubernetes then deletes all of its objects.
+	twinDeadline = 6 * time.Minute
+	// twinRetention keeps a finished test pod so that its log can be read.
+	twinRetention = 2 * time.Minute
+	// twinName is the name prefix of the test pod's objects.
 	twinName = "vaultproof-upgrade-"
 )
 
-// TwinResult is what the new version said of what this Vault has.
+// TwinResult is the result of testing this Vault's settings on the new version.
 type TwinResult struct {
-	// Version that it says it is.
+	// Version is the version that the test pod reports.
 	Version string `json:"version"`
-	// ImageID has the digest of its image; it is empty if that was not pulled.
+	// ImageID includes the image digest. It is empty if the image was not pulled.
 	ImageID string `json:"imageID,omitempty"`
-	// Refused is what it did not take.
+	// Refused lists the items that the new version rejected.
 	Refused []Hit `json:"refused"`
-	// Untried says why it was not asked; empty if it was.
+	// Untried explains why the test was not completed. It is empty otherwise.
 	Untried string `json:"untried,omitempty"`
-	// Taken counts what it took.
+	// Taken counts the items that the new version accepted.
 	Taken int `json:"taken"`
-	// Reached says why it is not certain that its pod reached nobody; empty if that was shown.
+	// Reached explains why network isolation could not be confirmed. It is empty if it was confirmed.
 	Reached string `json:"reached,omitempty"`
 	// Replaced lists how the test pod differs from the next restart of a Vault pod.
 	Replaced []string `json:"replaced,omitempty"`
@@ -52,20 +52,19 @@ type TwinResult struct {
 	sameConfig bool // see Pod
 }
 
-// twin is a pod on the new image with this Vault's configuration, security context and volumes, but
-// with storage of its own, no peers, no service account, no way out of its pod and no secret of the
-// original.
+// twin is a test pod on the new image with this Vault's configuration, security context and volumes. It has its own
+// storage, no peers, service account or egress, and none of the original's secrets.
 type twin struct {
 	target *target.Target
 	job    *batchv1.Job
 	pod    string
-	image  string // its id, once it runs
-	alone  error  // why it has no neighbours
+	image  string // image ID, set when the pod runs
+	alone  error  // why the neighbor pods could not be created
 	made   *Pod
 }
 
-// tryTwin offers what the Vault has to the new version. If that does not even start, the present
-// version is tried in the same way: a pod that neither can live in says nothing of the upgrade.
+// tryTwin tests the Vault's settings on the new version. If that does not start, it tests the current version as a
+// control: a test pod in which neither version starts proves nothing about the upgrade.
 func tryTwin(ctx context.Context, t *target.Target, found *facts, image string) *TwinResult {
 	result := try(ctx, t, found, image, true)
 	if result.Version != "" || len(result.Refused) == 0 {
@@ -107,8 +106,8 @@ func (r *TwinResult) failedSetcap(found *facts) bool {
 	return r.Version == "" && len(r.Refused) > 0 && strings.Contains(r.Refused[0].What, "unable to set CAP_SETFCAP") && found.forbidsSetcap()
 }
 
-// imageOf is what a pod with a version runs on. The StatefulSet may name the new image already: with the common
-// chart `helm upgrade` replaces no pod.
+// imageOf returns the image of a pod that runs the version. The StatefulSet may already have the new image, because
+// `helm upgrade` replaces no pods with HashiCorp's chart.
 func imageOf(states []target.PodState, version, container string) string {
 	at := slices.IndexFunc(states, func(s target.PodState) bool { return s.Version == version })
 	if at < 0 {
@@ -117,7 +116,7 @@ func imageOf(states []target.PodState, version, container string) string {
 	return ImageIn(states[at].Pod.Spec, container)
 }
 
-// try starts a pod on an image. With witness it also tries whether that reaches anybody.
+// try runs a test pod on an image. If witness is true, it also verifies network isolation.
 func try(ctx context.Context, t *target.Target, found *facts, image string, witness bool) *TwinResult {
 	result := &TwinResult{}
 	tw := &twin{target: t}
@@ -139,13 +138,13 @@ func try(ctx context.Context, t *target.Target, found *facts, image string, witn
 	if err != nil {
 		result.Untried = Why(err)
 	}
-	if errors.Is(err, errMadeElsewhere) {
-		result.Untried += ": " + leaveOut
+	if errors.Is(err, errConfigUnavailable) {
+		result.Untried += ": " + skipTwinHint
 	}
 	return result
 }
 
-// tried offers the twin what the Vault has. With witness it is tried meanwhile whether the twin reaches anybody.
+// tried applies the Vault's settings to the test pod. If witness is true, it verifies isolation concurrently.
 func (tw *twin) tried(ctx context.Context, found *facts, result *TwinResult, witness bool) error {
 	if !witness {
 		return tw.offer(ctx, found, result)
@@ -155,14 +154,13 @@ func (tw *twin) tried(ctx context.Context, found *facts, result *TwinResult, wit
 	reached := make(chan string, 1)
 	go func() { reached <- tw.reached(trying) }()
 	err := tw.offer(ctx, found, result)
-	if result.Version != "" { // a program that has ended reaches nobody
+	if result.Version != "" { // isolation cannot be tested after Vault has exited
 		result.Reached = <-reached
 	}
 	return err
 }
 
-// start makes the twin's objects. All belong to a Job: whoever deletes that, be it Kubernetes when
-// its time is over, deletes them all.
+// start creates the test pod's objects. A Job owns them all, so deleting it or letting it expire removes them.
 func (tw *twin) start(ctx context.Context, found *facts, image string, witness bool) error {
 	made, err := manifest(tw.target, found, image)
 	if err != nil {
@@ -172,7 +170,7 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 	name := twinName + strings.ToLower(rand.Text()[:8])
 	marks := map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: name, partLabel: partTwin}
 	unfitted := made.Spec.DeepCopy()
-	if err := tw.around().Fit(&made.Spec); err != nil { // the account that let Vault have its own user is not the twin's
+	if err := tw.namespacePods().Fit(&made.Spec); err != nil { // the test pod lacks the service account that permits Vault's user ID
 		return err
 	}
 	if !equality.Semantic.DeepEqual(unfitted, &made.Spec) {
@@ -180,14 +178,14 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 	}
 	made.Spec.RestartPolicy = corev1.RestartPolicyNever
 	made.UseFiles(name)
-	life, none, gone := int64(twinLife.Seconds()), int32(0), int32(afterwards.Seconds())
+	life, none, gone := int64(twinDeadline.Seconds()), int32(0), int32(twinRetention.Seconds())
 	namespace := tw.target.Namespace
 	job, err := tw.target.Client.BatchV1().Jobs(namespace).Create(ctx, &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: marks},
 		Spec: batchv1.JobSpec{
 			ActiveDeadlineSeconds: &life, BackoffLimit: &none, TTLSecondsAfterFinished: &gone,
-			// The pod waits for its configuration, and so for the policy that shuts it in.
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: marks, Annotations: kube.NeededFor(twinLife)}, Spec: made.Spec},
+			// The pod waits for its ConfigMap, which is created after the NetworkPolicy that isolates it.
+			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: marks, Annotations: kube.NeededFor(twinDeadline)}, Spec: made.Spec},
 		},
 	}, metav1.CreateOptions{})
 	if err != nil {
@@ -204,7 +202,7 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 		return fmt.Errorf("creating the NetworkPolicy that isolates the test pod: %w", err)
 	}
 	if witness {
-		tw.alone = tw.startNeighbours(ctx, found.image, made.Spec.ImagePullSecrets, meta)
+		tw.alone = tw.startNeighbors(ctx, found.image, made.Spec.ImagePullSecrets, meta)
 	}
 	if _, err := tw.target.Client.CoreV1().ConfigMaps(namespace).Create(ctx, &corev1.ConfigMap{ObjectMeta: meta, Data: made.Files}, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("creating the test pod's ConfigMap: %w", err)
@@ -212,9 +210,9 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 	return tw.awaitPod(ctx)
 }
 
-// awaitPod waits until Vault's process runs, or ends.
+// awaitPod waits until the Vault process is running or has exited.
 func (tw *twin) awaitPod(ctx context.Context) error {
-	pods, err := tw.around().Await(ctx, tw.job.Name, 1, twinStart)
+	pods, err := tw.namespacePods().Await(ctx, tw.job.Name, 1, twinStartTimeout)
 	if err != nil {
 		return fmt.Errorf("the test pod for the new version did not start: %w", err)
 	}
@@ -225,19 +223,19 @@ func (tw *twin) awaitPod(ctx context.Context) error {
 	return nil
 }
 
-// around are the pods beside the twin, and itself.
-func (tw *twin) around() isolation.Pods {
-	return isolation.Pods{Config: tw.target.Config, Client: tw.target.Client, Namespace: tw.target.Namespace, Patience: shutIn}
+// namespacePods gives access to the test pod and its neighbors.
+func (tw *twin) namespacePods() isolation.Pods {
+	return isolation.Pods{Config: tw.target.Config, Client: tw.target.Client, Namespace: tw.target.Namespace, Patience: isolationTimeout}
 }
 
-// remove deletes the Job, and all that belongs to it.
+// remove deletes the Job and its dependents.
 func (tw *twin) remove(ctx context.Context) error {
 	if tw.job == nil {
 		return nil
 	}
 	background := metav1.DeletePropagationBackground
 	if err := tw.target.Client.BatchV1().Jobs(tw.target.Namespace).Delete(ctx, tw.job.Name, metav1.DeleteOptions{PropagationPolicy: &background}); err != nil {
-		return fmt.Errorf("deleting the test pod's Job %s/%s (Kubernetes removes it after %s): %w", tw.target.Namespace, tw.job.Name, twinLife, err)
+		return fmt.Errorf("deleting the test pod's Job %s/%s (Kubernetes removes it after %s): %w", tw.target.Namespace, tw.job.Name, twinDeadline, err)
 	}
 	return nil
 }

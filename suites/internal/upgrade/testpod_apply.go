@@ -18,13 +18,13 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
 
-// answerIn is how long a Vault that runs may take to answer, and to be active once it is open.
-const answerIn = 45 * time.Second
+// responseTimeout is the time allowed for a running Vault to respond, and to become active after it is unsealed.
+const responseTimeout = 45 * time.Second
 
-// errEnded means that Vault's process ended by itself.
-var errEnded = errors.New("the process exited")
+// errExited means that the Vault process exited on its own.
+var errExited = errors.New("the process exited")
 
-// offer gives the new version what the Vault has, and notes what it refuses.
+// offer applies the Vault's settings to the new version and records those that it rejects.
 func (tw *twin) offer(ctx context.Context, found *facts, result *TwinResult) error {
 	client, done, err := tw.client()
 	if err != nil {
@@ -32,7 +32,7 @@ func (tw *twin) offer(ctx context.Context, found *facts, result *TwinResult) err
 	}
 	defer done()
 	status, err := tw.awaitAnswer(ctx, client)
-	if errors.Is(err, errEnded) {
+	if errors.Is(err, errExited) {
 		result.Refused = append(result.Refused, Hit{Where: "the test pod", What: "Vault exited during startup; " +
 			LastWords(ctx, tw.target.Client, tw.target.Namespace, tw.pod, tw.target.Container)})
 		return nil
@@ -50,16 +50,16 @@ func (tw *twin) offer(ctx context.Context, found *facts, result *TwinResult) err
 	return result.offerMounts(ctx, client, found)
 }
 
-// client speaks with the twin through the API server, and takes the twin's certificate alone.
+// client connects to the test pod through the API server and trusts only its certificate.
 func (tw *twin) client() (*api.Client, func(), error) {
 	return Client(tw.made.CA, tw.target.Scheme(), func(ctx context.Context) (net.Conn, error) {
 		return tw.target.DialPod(ctx, tw.pod, target.VaultPort)
 	})
 }
 
-// awaitAnswer waits until the new version answers. It is errEnded if its process ended instead.
+// awaitAnswer waits until the new version responds. It returns errExited if the process exits first.
 func (tw *twin) awaitAnswer(ctx context.Context, client *api.Client) (*api.SealStatusResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerIn)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	var status *api.SealStatusResponse
 	last := errors.New("no request was sent")
@@ -72,7 +72,7 @@ func (tw *twin) awaitAnswer(ctx context.Context, client *api.Client) (*api.SealS
 			if how := isolation.Taken(pod); how != "" {
 				return false, fmt.Errorf("the cluster terminated the test pod: %s", how)
 			}
-			return false, errEnded
+			return false, errExited
 		}
 		return false, nil
 	})
@@ -80,14 +80,14 @@ func (tw *twin) awaitAnswer(ctx context.Context, client *api.Client) (*api.SealS
 	case err != nil && !wait.Interrupted(err):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("the new version started but did not respond within %s: %w", answerIn, last)
+		return nil, fmt.Errorf("the new version started but did not respond within %s: %w", responseTimeout, last)
 	}
 	return status, nil
 }
 
-// open initialises and unseals the twin, and gives the client its root token.
+// open initializes and unseals the test pod, and sets the root token on the client.
 func open(ctx context.Context, client *api.Client) error {
-	client.SetClientTimeout(answerIn) // initialization includes a Raft election, which takes up to 10 s by default
+	client.SetClientTimeout(responseTimeout) // initialization includes a Raft election, which takes up to 10 s by default
 	made, err := client.Sys().InitWithContext(ctx, &api.InitRequest{SecretShares: 1, SecretThreshold: 1})
 	if err != nil {
 		return fmt.Errorf("initializing the new version: %w", err)
@@ -96,7 +96,7 @@ func open(ctx context.Context, client *api.Client) error {
 		return fmt.Errorf("unsealing the new version: %w", err)
 	}
 	client.SetToken(made.RootToken)
-	ctx, cancel := context.WithTimeout(ctx, answerIn)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	last := errors.New("no request was sent")
 	err = wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
@@ -104,12 +104,12 @@ func open(ctx context.Context, client *api.Client) error {
 		return last == nil, nil
 	})
 	if err != nil {
-		return fmt.Errorf("the new version did not become active within %s: %w", answerIn, last)
+		return fmt.Errorf("the new version did not become active within %s: %w", responseTimeout, last)
 	}
 	return nil
 }
 
-// take notes whether the new version took something.
+// take records whether the new version accepted an item.
 func (r *TwinResult) take(where string, err error) {
 	if err == nil {
 		r.Taken++
@@ -123,7 +123,7 @@ func (r *TwinResult) take(where string, err error) {
 	r.Untried = fmt.Sprintf("testing %s: %v", where, err)
 }
 
-// offerPolicies offers those of all namespaces to the root one: it takes the same text.
+// offerPolicies writes the policies of all namespaces to the root namespace, which accepts the same syntax.
 func (r *TwinResult) offerPolicies(ctx context.Context, client *api.Client, found *facts) {
 	for _, in := range found.all() {
 		for _, name := range slices.Sorted(maps.Keys(in.policies)) {
@@ -132,7 +132,7 @@ func (r *TwinResult) offerPolicies(ctx context.Context, client *api.Client, foun
 	}
 }
 
-// offerAudit enables devices that write files: others need somebody outside of the pod.
+// offerAudit enables the file audit devices. Other types need an endpoint outside the pod.
 func (r *TwinResult) offerAudit(ctx context.Context, client *api.Client, devices map[string]*api.Audit) {
 	for _, path := range slices.Sorted(maps.Keys(devices)) {
 		if d := devices[path]; d.Type == "file" {
@@ -145,7 +145,7 @@ func (r *TwinResult) offerAudit(ctx context.Context, client *api.Client, devices
 	}
 }
 
-// offerMounts looks for the type of each mount among what the new version has built in.
+// offerMounts verifies that the new version has a built-in plugin for the type of each mount.
 func (r *TwinResult) offerMounts(ctx context.Context, client *api.Client, found *facts) error {
 	plugins, err := client.Sys().ListPluginsWithContext(ctx, &api.ListPluginsInput{})
 	if err != nil {

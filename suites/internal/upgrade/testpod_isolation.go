@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// partLabel tells the pods of a check apart.
+	// partLabel distinguishes the pods of a check.
 	partLabel = "vaultproof.dev/upgrade-check"
 	partTwin  = "twin"
-	// neighbours are two pods beside the twin. One listens, and the other is the control that reaches it.
-	neighbours = "neighbour"
-	// neighboursIn is how long they may take to run: their image is on the nodes.
-	neighboursIn = time.Minute
-	// shutIn is how long the network may take to follow the policies, which are older than the pods.
-	shutIn = 20 * time.Second
+	// neighbors are two pods in the test pod's namespace: a listener, and a control that connects to it.
+	neighbors = "neighbour"
+	// neighborsTimeout is the time allowed for them to start. Their image is already on the nodes.
+	neighborsTimeout = time.Minute
+	// isolationTimeout is the time allowed for the network to enforce the policies, which predate the pods.
+	isolationTimeout = 20 * time.Second
 )
 
 // only selects the pods of a check, or one part of them.
@@ -38,11 +38,11 @@ func only(run, part string) metav1.LabelSelector {
 	return metav1.LabelSelector{MatchLabels: labels}
 }
 
-// startNeighbours makes pods that the twin would reach if its own policy had no effect. They are open for it
-// and each other, whatever else is forbidden in the namespace. meta makes them go with the twin.
-func (tw *twin) startNeighbours(ctx context.Context, image string, pull []corev1.LocalObjectReference, meta metav1.ObjectMeta) error {
-	all, own := only(tw.job.Name, ""), only(tw.job.Name, neighbours)
-	meta.Name += "-" + neighbours
+// startNeighbors creates pods that the test pod could reach if its NetworkPolicy had no effect. They accept traffic
+// from it and from each other, regardless of other policies in the namespace. meta ties them to the test pod's Job.
+func (tw *twin) startNeighbors(ctx context.Context, image string, pull []corev1.LocalObjectReference, meta metav1.ObjectMeta) error {
+	all, own := only(tw.job.Name, ""), only(tw.job.Name, neighbors)
+	meta.Name += "-" + neighbors
 	open := &networkingv1.NetworkPolicy{ObjectMeta: meta, Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: own,
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
@@ -53,33 +53,33 @@ func (tw *twin) startNeighbours(ctx context.Context, image string, pull []corev1
 		return err
 	}
 	spec := isolation.Listener(image, pull)
-	if err := tw.around().Fit(&spec); err != nil {
+	if err := tw.namespacePods().Fit(&spec); err != nil {
 		return err
 	}
 	spec.RestartPolicy = corev1.RestartPolicyNever
-	two, none, life := int32(2), int32(0), int64(twinLife.Seconds())
+	two, none, life := int32(2), int32(0), int64(twinDeadline.Seconds())
 	labels := maps.Clone(own.MatchLabels)
 	labels[target.ManagedBy] = target.ManagedByValue
 	_, err := tw.target.Client.BatchV1().Jobs(meta.Namespace).Create(ctx, &batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{
 		Parallelism: &two, Completions: &two, BackoffLimit: &none, ActiveDeadlineSeconds: &life,
-		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: kube.NeededFor(twinLife)}, Spec: spec},
+		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: kube.NeededFor(twinDeadline)}, Spec: spec},
 	}}, metav1.CreateOptions{})
 	return err
 }
 
-// reached says why it is not certain that the twin reached nobody; empty if that was shown.
+// reached explains why the test pod's isolation could not be confirmed, or returns "" if it was.
 func (tw *twin) reached(ctx context.Context) string {
 	if tw.alone != nil {
 		return "cannot create the pods that verify isolation: " + Why(tw.alone)
 	}
-	near, err := tw.around().Await(ctx, tw.job.Name+"-"+neighbours, 2, neighboursIn)
+	near, err := tw.namespacePods().Await(ctx, tw.job.Name+"-"+neighbors, 2, neighborsTimeout)
 	if err != nil {
 		return "the pods that verify isolation did not start: " + Why(err)
 	}
 	if len(near) < 2 {
 		return "pod " + near[0].Name + ", which verifies isolation, exited"
 	}
-	trial := isolation.Trial{Pods: tw.around(), Control: &near[0], Listener: &near[1]}
+	trial := isolation.Trial{Pods: tw.namespacePods(), Control: &near[0], Listener: &near[1]}
 	itself := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: tw.pod}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: tw.target.Container}}}}
 	err = trial.Try(ctx, func(ctx context.Context) error { return trial.Shut(ctx, itself) })
 	switch {

@@ -96,7 +96,7 @@ func (m *Pod) isolatePod() {
 // isolateContainer adds a container of the template to a list of the test pod.
 func (m *Pod) isolateContainer(next *nextstart.Start, original corev1.Container, list *[]corev1.Container) error {
 	if next.ScriptsStorageOrSeal(original) {
-		return fmt.Errorf("%w, because the command of container %s configures the storage or the seal", errMadeElsewhere, original.Name)
+		return fmt.Errorf("%w, because the command of container %s configures the storage or the seal", errConfigUnavailable, original.Name)
 	}
 	c := original.DeepCopy()
 	if c.LivenessProbe != nil || c.ReadinessProbe != nil || c.StartupProbe != nil || c.Lifecycle != nil || len(c.Ports) > 0 {

@@ -103,7 +103,7 @@ func (m *Pod) replaceVolumes(next *nextstart.Start, config nextstart.Config, kno
 		}
 	}
 	if len(known) > 0 && len(texts) == 0 && len(config.Files) == 0 {
-		return fmt.Errorf("%w: %w", errMadeElsewhere, config.Incomplete)
+		return fmt.Errorf("%w: %w", errConfigUnavailable, config.Incomplete)
 	}
 	if err := m.addStandIns(standIns(texts, m.Spec.Containers[0]), originals, files); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (m *Pod) copyFiles(next *nextstart.Start, v corev1.Volume, config nextstart
 			m.replace("volume %s: no keys, certificates or credentials from %s", v.Name, f.Source)
 			continue
 		case loaded && unparsable(f):
-			return nil, fmt.Errorf("%w, because the storage and the seal cannot be removed from %s, which is not valid HCL or JSON", errMadeElsewhere, f.Name())
+			return nil, fmt.Errorf("%w, because the storage and the seal cannot be removed from %s, which is not valid HCL or JSON", errConfigUnavailable, f.Name())
 		case f.IsConfig() && unparsable(f):
 			m.replace("%s: omitted, because it may configure a storage or a seal", f.Name())
 			continue

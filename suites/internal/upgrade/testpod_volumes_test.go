@@ -196,11 +196,11 @@ func TestTestPodRunsTheInitContainerThatGeneratesTheConfiguration(t *testing.T) 
 
 	// In both cases the test pod could open the storage of the original.
 	f.config["raw/vault.json"] = "storage \"consul\" {\n{{ end }}"
-	if _, err := manifest(&target.Target{}, mounting(f, nil), "vault:2"); !errors.Is(err, errMadeElsewhere) {
+	if _, err := manifest(&target.Target{}, mounting(f, nil), "vault:2"); !errors.Is(err, errConfigUnavailable) {
 		t.Errorf("a template that is not HCL: %v", err)
 	}
 	f.config["raw/vault.json"], f.pod.InitContainers[0].Args = generatedConfig, []string{`echo 'storage "consul" {}' >>/vault/config/more.hcl`}
-	if _, err := manifest(&target.Target{}, mounting(f, nil), "vault:2"); !errors.Is(err, errMadeElsewhere) {
+	if _, err := manifest(&target.Target{}, mounting(f, nil), "vault:2"); !errors.Is(err, errConfigUnavailable) {
 		t.Errorf("a script that adds a storage: %v", err)
 	}
 }
@@ -225,7 +225,7 @@ func TestTestPodOfTheHardenedStack(t *testing.T) {
 	wantReplaced(t, made, "removed retry_join, service_registration", "container bootstrap: not started")
 }
 
-func TestWhichFailuresOfBothVersionsAreTheConfigurations(t *testing.T) {
+func TestRejectedConfig(t *testing.T) {
 	for log, want := range map[string]bool{
 		`error loading configuration from v.hcl: error parsing 'listener': listeners.0: unsupported listener type "tpc"`:        true,
 		`Error initializing listener of type tcp: 'tls_min_version' value "tls99" not supported, please specify one of [tls12]`: true,

@@ -89,7 +89,7 @@ var allowRootGeneration = addition{
 // logIn returns a token for a restored backup, which contains none that the rehearsal created. It generates a root
 // token in the copy if it has the keys, and otherwise uses the user's token.
 func (c *raftCopy) logIn(ctx context.Context, o *original) (token string, err error) {
-	err = c.ask(c.names[0], string(o.token), func(client *api.Client) error {
+	err = c.withClient(c.names[0], string(o.token), func(client *api.Client) error {
 		failure := errors.New("no token or keys were provided")
 		if len(o.unseal) > 0 {
 			root, err := ceremony.Root(ctx, client, o.keys, o.token)
@@ -128,16 +128,16 @@ func (o *original) keys(_ context.Context, n int) ([][]byte, error) {
 // survey takes the inventory of a restored backup. The running Vault cannot be the reference, because it has changed
 // since the backup.
 func (c *raftCopy) survey(ctx context.Context, token string) (has *inventory, err error) {
-	err = c.ask(c.names[0], token, func(client *api.Client) error {
+	err = c.withClient(c.names[0], token, func(client *api.Client) error {
 		self, err := client.Auth().Token().LookupSelfWithContext(ctx)
 		if err != nil {
 			return fmt.Errorf("%w: %s", errNoAccess, upgrade.Why(err))
 		}
-		before, err := takeSteadily(ctx, client, nil)
+		before, err := takeWithRetry(ctx, client, nil)
 		if err != nil {
 			return err
 		}
-		after, err := takeSteadily(ctx, client, before)
+		after, err := takeWithRetry(ctx, client, before)
 		if err != nil {
 			return err
 		}

@@ -47,14 +47,14 @@ func TestABackupIsRestoredWithOnlyTheUnsealKeys(t *testing.T) {
 	p, err := openBackup(path)
 	must(t, err)
 	r := &rehearsal{original: o, past: p, result: &Result{}}
-	defer r.forget()
+	defer r.closeSnapshot()
 	if age := time.Since(p.at); age.Abs() > time.Hour {
 		t.Errorf("the snapshot is dated %s, want the time at which it was taken", p.at)
 	}
 	for _, binary := range []string{*oldVault, *newVault} {
 		t.Run("copy", func(t *testing.T) {
 			var trial Trial
-			c := launch{binary: binary, count: many, edit: adding(t, allowRootGeneration)}.start(t)
+			c := launch{binary: binary, count: copyReplicas, edit: adding(t, allowRootGeneration)}.start(t)
 			must(t, r.exercise(t.Context(), c, &trial, 0, true))
 			if len(trial.Refused) > 0 || trial.Open <= 0 || p.has.has[partPolicies]["app"] == "" || p.has.has[partPolicies]["later"] != "" {
 				t.Errorf("got %+v with policies %v, want the contents of the snapshot", trial, p.has.has[partPolicies])

@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// lasting is what two readings of a Vault have in common. What changed between them may or may not be
-// in a snapshot that was taken in the meantime.
+// lasting returns the entries that are equal in two readings of a Vault. An entry that changed between them may or
+// may not be in a snapshot taken in the meantime.
 func lasting(before, after *inventory) *inventory {
 	both := &inventory{has: map[part]map[string]string{}, unread: map[part]error{}}
 	for _, reading := range []*inventory{before, after} {
@@ -31,16 +31,16 @@ func lasting(before, after *inventory) *inventory {
 	return both
 }
 
-// difference is something that a copy does not have as the original has it.
+// difference is an entry that is missing or different in a copy.
 type difference struct {
 	part part
 	name string
-	what string // empty if the copy does not have it
+	what string // empty if the entry is missing
 }
 
-// compare finds what a copy lacks, or has in another way. What it has besides is no loss: a new version
-// may bring policies and mounts of its own. A part that the original does not let be read shows nothing: the
-// copy has the same policies, and as many leases.
+// compare finds the entries that are missing or different in a copy. Additional entries are ignored, because a new
+// version may add its own policies and mounts. Parts that could not be read from the original are skipped: the copy
+// has the same policies and as many leases, so it would fail in the same way.
 func compare(original, copied *inventory) []difference {
 	var found []difference
 	for _, p := range order {
@@ -106,12 +106,11 @@ func losses(path string, before, after any) []string {
 	return []string{strings.TrimSpace(fmt.Sprintf("%s changed from %s to %s", path, canonical(before), canonical(after)))}
 }
 
-// anonymous are the parts whose names are nobody's business: whoever knows the accessor of a token or
-// the id of a lease can have it revoked.
+// anonymous are the parts whose names must not be reported, because a token accessor or lease ID allows revocation.
 var anonymous = []part{partTokens, partLeases}
 
-// told puts differences into words. Those without a name are counted.
-func told(all []difference) []Hit {
+// describeDifferences converts differences to hits. Those in anonymous parts are only counted.
+func describeDifferences(all []difference) []Hit {
 	var hits []Hit
 	missing := map[part]int{}
 	for _, d := range all {

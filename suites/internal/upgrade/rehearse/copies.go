@@ -23,15 +23,15 @@ import (
 )
 
 const (
-	// many is how many pods a copy with a Shamir seal has.
-	many = 3
-	// takenIn is how long the cluster may take to say that it ended a pod.
-	takenIn = 5 * time.Second
+	// copyReplicas is the number of pods in a copy with a Shamir seal.
+	copyReplicas = 3
+	// terminationTimeout is the time allowed for the cluster to report that it terminated a pod.
+	terminationTimeout = 5 * time.Second
 )
 
 // copies are the pods of one copy. Until a snapshot is restored, they are empty.
 type copies struct {
-	*place
+	*rehearsalNamespace
 	job   string
 	ca    []byte
 	pods  []corev1.Pod
@@ -48,16 +48,16 @@ func (o *original) copySize() int {
 	if o.seal != nil {
 		return 1
 	}
-	return many
+	return copyReplicas
 }
 
 // newCopies starts pods on an image with the original's configuration.
-func (p *place) newCopies(ctx context.Context, o *original, job, image string) (*copies, error) {
+func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, image string) (*copies, error) {
 	pod, err := upgrade.NewPod(ctx, p.t, image)
 	if err != nil {
 		return nil, err
 	}
-	c := &copies{place: p, job: job, ca: pod.CA, mlock: mlockOf(pod)}
+	c := &copies{rehearsalNamespace: p, job: job, ca: pod.CA, mlock: mlockOf(pod)}
 	for _, setting := range p.additions {
 		if err := setting.addTo(pod.Files); err != nil {
 			return nil, err
@@ -76,7 +76,7 @@ func (p *place) newCopies(ctx context.Context, o *original, job, image string) (
 		p.seal.applyTo(spec)
 	}
 	setEnv(&spec.Containers[0], corev1.EnvVar{Name: mlockVariable, Value: "true"})
-	p.introduce(&spec.Containers[0], o.pod.Status.PodIP, clusterPort(pod.Files, p.t.Port()))
+	p.advertisePodIP(&spec.Containers[0], o.pod.Status.PodIP, clusterPort(pod.Files, p.t.Port()))
 	if _, err := p.t.Client.CoreV1().ConfigMaps(p.name).Create(ctx, &corev1.ConfigMap{ObjectMeta: p.meta(job), Data: pod.Files}, metav1.CreateOptions{}); err != nil {
 		return nil, fmt.Errorf("%w: creating the configuration of a copy: %w", ErrCluster, err)
 	}
@@ -100,9 +100,9 @@ func schedule(spec *corev1.PodSpec, original corev1.Pod) {
 	}}
 }
 
-// introduce makes a pod advertise its IP address, because the copy has no DNS. like is the address of any pod in
+// advertisePodIP makes a pod advertise its IP address, because the copy has no DNS. like is the address of any pod in
 // the cluster, and determines the IP family.
-func (p *place) introduce(vault *corev1.Container, like string, port int) {
+func (p *rehearsalNamespace) advertisePodIP(vault *corev1.Container, like string, port int) {
 	field := func(path string) *corev1.EnvVarSource {
 		return &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: path}}
 	}
@@ -130,7 +130,7 @@ func setEnv(c *corev1.Container, variables ...corev1.EnvVar) {
 	}
 }
 
-// clusterPort is where Vaults listen for each other: beside the API, unless a listener says otherwise.
+// clusterPort returns Vault's cluster port: the API port plus one, unless a listener sets cluster_address.
 func clusterPort(files map[string]string, port int) int {
 	for _, text := range files {
 		for _, address := range vaulthcl.Settings(text, "cluster_address") {
@@ -144,7 +144,7 @@ func clusterPort(files map[string]string, port int) int {
 	return port + 1
 }
 
-// address of a copy, for the others.
+// address returns the URL at which the other pods of the copy reach a pod.
 func (c *copies) address(pod *corev1.Pod) string {
 	return (&url.URL{Scheme: c.t.Scheme(), Host: net.JoinHostPort(pod.Status.PodIP, strconv.Itoa(c.t.Port()))}).String()
 }
@@ -180,15 +180,15 @@ func (c *copies) exited(ctx context.Context, name string) bool {
 
 func (c *copies) reachable(ctx context.Context) error { return c.t.Reach(ctx) }
 
-// lastWords say what a pod's log tells of trouble.
+// lastWords returns the errors at the end of a pod's log.
 func (c *copies) lastWords(ctx context.Context, pod string) string {
 	return upgrade.LastWords(ctx, c.t.Client, c.name, pod, c.pods[0].Spec.Containers[0].Name)
 }
 
-// taken is ErrCluster if the cluster ended a pod of the copy, which then shows nothing of Vault.
+// taken returns ErrCluster if the cluster terminated a pod of the copy, which makes the result inconclusive.
 func (c *copies) taken(ctx context.Context) error {
 	how := ""
-	_ = wait.PollUntilContextTimeout(ctx, time.Second, takenIn, true, func(ctx context.Context) (bool, error) {
+	_ = wait.PollUntilContextTimeout(ctx, time.Second, terminationTimeout, true, func(ctx context.Context) (bool, error) {
 		now, err := c.t.Client.CoreV1().Pods(c.name).List(ctx, metav1.ListOptions{LabelSelector: "job-name=" + c.job})
 		if err == nil {
 			how = lost(c.pods, now.Items)
@@ -201,8 +201,8 @@ func (c *copies) taken(ctx context.Context) error {
 	return fmt.Errorf("%w: it terminated a pod of the copy, which is not a finding about Vault: %s. Fix the cluster problem and run the rehearsal again", ErrCluster, how)
 }
 
-// lost says which of the pods that a copy had was ended by the cluster, and how. It is empty if a program ended by
-// itself: then the Job deletes the other pods.
+// lost describes the first pod of a copy that the cluster terminated. It returns "" if a Vault process exited on its
+// own, because the Job then deletes the other pods.
 func lost(had, now []corev1.Pod) string {
 	first := ""
 	for _, pod := range had {

@@ -24,31 +24,31 @@ import (
 )
 
 const (
-	// NamePrefix begins the name of each namespace of a rehearsal.
+	// NamePrefix is the name prefix of rehearsal namespaces.
 	NamePrefix = "vaultproof-rehearse-"
-	// roleLabel says what a pod is for: roleCopy, keeper or listener.
+	// roleLabel identifies the role of a pod: roleCopy, keeper or listener.
 	roleLabel = fault.RehearsalLabel
 	roleCopy  = fault.RehearsalCopy
-	// keeper deletes the namespace when its time is over. It is also the control for the witness.
+	// keeper is the pod that deletes the namespace at the deadline. It is also the control of the isolation test.
 	keeper = "keeper"
-	// goneIn is how long the namespace may take to be gone.
-	goneIn = 2 * time.Minute
-	// stopsIn is how long the keeper waits for the copies to stop before it deletes the namespace (see fault.StopCopies).
-	stopsIn = 30 * time.Second
-	// afterwards is the time that the keeper has to do its work.
-	afterwards = 10 * time.Minute
+	// deletionTimeout is the time allowed to delete the namespace.
+	deletionTimeout = 2 * time.Minute
+	// stopGracePeriod is how long the keeper lets the copies stop before it deletes the namespace (see fault.StopCopies).
+	stopGracePeriod = 30 * time.Second
+	// keeperGracePeriod is how long the keeper may run after the deadline.
+	keeperGracePeriod = 10 * time.Minute
 )
 
-// ErrCluster means that the cluster could not do what a rehearsal takes, which says nothing of Vault.
+// ErrCluster means that the cluster could not run the rehearsal. It is not a finding about Vault.
 var ErrCluster = errors.New("cluster error")
 
-// place is a namespace for one rehearsal.
-type place struct {
+// rehearsalNamespace is the namespace of one rehearsal.
+type rehearsalNamespace struct {
 	t     *target.Target
 	name  string
-	image string // of the present Vault: its program is in all pods
+	image string // the current Vault image, whose binary the helper pods run
 	until time.Time
-	pull  []corev1.LocalObjectReference // what pulls that image
+	pull  []corev1.LocalObjectReference // pull secrets for that image
 	claim *fault.Claim
 	// hasCopies means that the Job of a copy may have been created.
 	hasCopies bool
@@ -62,15 +62,14 @@ type place struct {
 	unprobed map[string]string
 }
 
-// newPlace makes a namespace that is deleted from within after until, if nobody did it before. What
-// will be a copy in it is shut in from the beginning. Until its keeper runs, the namespace of a process that
-// was killed goes with the next rehearsal, run of the suites or `vaultproof recover`: they see by its label
-// that it is of a run, and by its claim whether that is alive.
-func newPlace(ctx context.Context, t *target.Target, template corev1.PodSpec, o *original, until time.Time) (*place, error) {
+// newNamespace creates a namespace that deletes itself after until. Its NetworkPolicy exists before any copy does.
+// If this process is killed before the keeper runs, the next rehearsal, suite run or `vaultproof recover` deletes the
+// namespace: its label identifies the run, and its claim shows whether that run is alive.
+func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec, o *original, until time.Time) (*rehearsalNamespace, error) {
 	if err := fault.RecoverNamespaces(ctx, t.Client, NamePrefix); err != nil {
 		slog.Warn("cannot delete resources left by earlier rehearsals", "why", upgrade.Why(err))
 	}
-	p := &place{t: t, name: NamePrefix + strings.ToLower(rand.Text()[:8]), until: until, seal: o.seal, unprobed: map[string]string{}}
+	p := &rehearsalNamespace{t: t, name: NamePrefix + strings.ToLower(rand.Text()[:8]), until: until, seal: o.seal, unprobed: map[string]string{}}
 	p.image, p.ipcLock = upgrade.ImageIn(o.pod.Spec, t.Container), addsIPCLock(template, t.Container)
 	pull, level := upgrade.PullSecrets(template, []corev1.Pod{o.pod}), "restricted"
 	if p.ipcLock {
@@ -85,8 +84,8 @@ func newPlace(ctx context.Context, t *target.Target, template corev1.PodSpec, o 
 		return nil, fmt.Errorf("%w: creating a namespace for the copies: %w", ErrCluster, err)
 	}
 	for _, step := range []func(context.Context) error{
-		p.takeClaim, p.shut, p.letKeeperDelete,
-		func(ctx context.Context) error { return p.bringPullSecrets(ctx, pull) },
+		p.takeClaim, p.isolate, p.letKeeperDelete,
+		func(ctx context.Context) error { return p.copyPullSecrets(ctx, pull) },
 		func(ctx context.Context) error { return p.run(ctx, keeper, keeper, 1, p.keeperSpec()) },
 		func(ctx context.Context) error {
 			return p.run(ctx, listener, listener, 1, isolation.Listener(p.image, p.pull))
@@ -99,20 +98,20 @@ func newPlace(ctx context.Context, t *target.Target, template corev1.PodSpec, o 
 	return p, nil
 }
 
-// takeClaim has other runs see that this one is alive, and leave the namespace alone.
-func (p *place) takeClaim(ctx context.Context) (err error) {
+// takeClaim marks this run as alive, so that other runs do not delete the namespace.
+func (p *rehearsalNamespace) takeClaim(ctx context.Context) (err error) {
 	p.claim, err = (&fault.Env{Client: p.t.Client, Namespace: p.name, RunID: p.name}).Claim(ctx)
 	return err
 }
 
-func (p *place) meta(name string) metav1.ObjectMeta {
+func (p *rehearsalNamespace) meta(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, Namespace: p.name, Labels: map[string]string{
 		target.ManagedBy: target.ManagedByValue, target.RunLabel: p.name, roleLabel: name,
 	}}
 }
 
-// letKeeperDelete gives the keeper an account that may delete this namespace, and nothing else.
-func (p *place) letKeeperDelete(ctx context.Context) error {
+// letKeeperDelete gives the keeper a service account that may only delete this namespace.
+func (p *rehearsalNamespace) letKeeperDelete(ctx context.Context) error {
 	meta, rbac := p.meta(keeper), p.t.Client.RbacV1()
 	if _, err := p.t.Client.CoreV1().ServiceAccounts(p.name).Create(ctx, &corev1.ServiceAccount{ObjectMeta: meta}, metav1.CreateOptions{}); err != nil {
 		return err
@@ -130,13 +129,12 @@ func (p *place) letKeeperDelete(ctx context.Context) error {
 	return err
 }
 
-// bringPullSecrets copies the credentials of the registry, without which a private image would not
-// be pulled here.
-func (p *place) bringPullSecrets(ctx context.Context, names []corev1.LocalObjectReference) error {
+// copyPullSecrets copies the image pull secrets, which a private image requires in this namespace too.
+func (p *rehearsalNamespace) copyPullSecrets(ctx context.Context, names []corev1.LocalObjectReference) error {
 	for _, one := range names {
 		secret, err := p.t.Client.CoreV1().Secrets(p.t.Namespace).Get(ctx, one.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			continue // the kubelet passes over it, too
+			continue // the kubelet also ignores a missing Secret
 		}
 		if apierrors.IsForbidden(err) { // the nodes may have the image, or it is public
 			slog.Warn("no permission to read Vault's image pull secret; starting the copies without it", "secret", one.Name)
@@ -154,27 +152,27 @@ func (p *place) bringPullSecrets(ctx context.Context, names []corev1.LocalObject
 	return nil
 }
 
-// keeperScript deletes the namespace at a time that is its first argument. The only program that is
-// sure to be in the image and can send a DELETE is Vault's client. It puts /v1/ before the path, as
-// the API server has it below /api.
+// keeperScript deletes the namespace at the Unix time in its first argument. It uses the Vault CLI, the only program
+// certain to be in the image that can send a DELETE. The CLI prefixes the path with /v1/, which matches the API
+// server's layout under /api.
 const keeperScript = `
 account=/var/run/secrets/kubernetes.io/serviceaccount
 until [ "$(date +%s)" -ge "$1" ]; do sleep 5; done
 until vault delete -address=https://kubernetes.default.svc/api -ca-cert=$account/ca.crt \
   -header="Authorization=Bearer $(cat $account/token)" "namespaces/$2" > /dev/null; do sleep 10; done`
 
-func (p *place) keeperSpec() corev1.PodSpec {
-	spec := isolation.Small(p.image, p.pull, "/bin/sh", "-c", keeperScript, "sh", strconv.FormatInt(p.until.Add(stopsIn).Unix(), 10), p.name)
+func (p *rehearsalNamespace) keeperSpec() corev1.PodSpec {
+	spec := isolation.Small(p.image, p.pull, "/bin/sh", "-c", keeperScript, "sh", strconv.FormatInt(p.until.Add(stopGracePeriod).Unix(), 10), p.name)
 	yes := true
 	spec.ServiceAccountName, spec.AutomountServiceAccountToken = keeper, &yes
 	return spec
 }
 
-// run makes pods that end by themselves soon after the rehearsal had to be over.
-func (p *place) run(ctx context.Context, role, name string, pods int32, spec corev1.PodSpec) error {
+// run creates a Job whose pods stop on their own at, or soon after, the rehearsal's deadline.
+func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods int32, spec corev1.PodSpec) error {
 	meta := p.meta(name)
 	meta.Labels[roleLabel] = role
-	life, again := int64((time.Until(p.until) + afterwards).Seconds()), int32(0)
+	life, again := int64((time.Until(p.until) + keeperGracePeriod).Seconds()), int32(0)
 	switch role {
 	case keeper:
 		again = 6
@@ -182,7 +180,7 @@ func (p *place) run(ctx context.Context, role, name string, pods int32, spec cor
 		p.hasCopies = true
 		life = max(0, int64(time.Until(p.until).Seconds())) + 1
 	}
-	if err := p.podsHere().Fit(&spec); err != nil {
+	if err := p.namespacePods().Fit(&spec); err != nil {
 		return err
 	}
 	spec.RestartPolicy = corev1.RestartPolicyNever
@@ -202,7 +200,7 @@ func (p *place) run(ctx context.Context, role, name string, pods int32, spec cor
 }
 
 // deleteJob requests the deletion of a Job, which then exists until its pods are gone.
-func (p *place) deleteJob(ctx context.Context, name string) error {
+func (p *rehearsalNamespace) deleteJob(ctx context.Context, name string) error {
 	foreground := metav1.DeletePropagationForeground
 	if err := p.t.Client.BatchV1().Jobs(p.name).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &foreground}); err != nil {
 		return fmt.Errorf("%w: deleting the pods of %s: %w", ErrCluster, name, err)
@@ -210,14 +208,14 @@ func (p *place) deleteJob(ctx context.Context, name string) error {
 	return nil
 }
 
-// remove deletes the namespace with all that is in it, and waits until it is gone.
-func (p *place) remove(ctx context.Context) error {
+// remove deletes the namespace and waits until it is gone.
+func (p *rehearsalNamespace) remove(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	var running error
 	if p.hasCopies {
 		running = fault.StopCopies(ctx, p.t.Client, p.name)
 	}
-	ctx, cancel := context.WithTimeout(ctx, goneIn)
+	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
 	defer cancel()
 	_ = p.claim.Release(ctx) // it expires by itself
 	if running != nil {
@@ -236,7 +234,7 @@ func (p *place) remove(ctx context.Context) error {
 		return false, nil
 	})
 	if err != nil {
-		return fmt.Errorf("rehearsal namespace %s still exists after %s (it deletes itself at %s): %w", p.name, goneIn, p.until.Add(stopsIn).Format(time.TimeOnly), last)
+		return fmt.Errorf("rehearsal namespace %s still exists after %s (it deletes itself at %s): %w", p.name, deletionTimeout, p.until.Add(stopGracePeriod).Format(time.TimeOnly), last)
 	}
 	return nil
 }

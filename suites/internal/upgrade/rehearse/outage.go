@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// writeEvery is the pause between two writes to a pod while an outage is timed.
+	// writeEvery is the interval between writes to a pod while an outage is measured.
 	writeEvery = 20 * time.Millisecond
-	// steady is how long writes go on before the active pod steps down, and after Vault is back.
+	// steady is how long writes continue before the step-down and after the recovery.
 	steady = 2 * time.Second
-	// electsIn is how long another pod may take to become active.
-	electsIn = time.Minute
+	// electionTimeout is the time allowed for another pod to become active.
+	electionTimeout = time.Minute
 	// maxStepDowns is how often the active pod steps down before the failover counts as untested.
 	maxStepDowns = 5
 	// minWriteTimeout keeps a write that hangs at one pod from extending the measured outage.
@@ -32,7 +32,7 @@ const (
 // transfer once; if that times out, as it does under load, the same pod becomes active again 10 seconds later.
 var errNoFailover = errors.New("no other pod became active")
 
-// stepDown makes another pod of the copy active, and returns for how long no write succeeded at any pod.
+// stepDown makes another pod of the copy active, and returns how long no write succeeded on any pod.
 func (c *raftCopy) stepDown(ctx context.Context, token string) (outage time.Duration, err error) {
 	for range maxStepDowns {
 		outage, err = c.stepDownOnce(ctx, token)
@@ -66,7 +66,7 @@ func (c *raftCopy) stepDownOnce(ctx context.Context, token string) (time.Duratio
 		return 0, err
 	}
 	at := time.Now()
-	failure := c.ask(before.pod, token, func(client *api.Client) error { return client.Sys().StepDownWithContext(ctx) })
+	failure := c.withClient(before.pod, token, func(client *api.Client) error { return client.Sys().StepDownWithContext(ctx) })
 	if rejected := (*api.ResponseError)(nil); errors.As(failure, &rejected) { // after any other error, Vault may still step down
 		return 0, fmt.Errorf("%w: pod %s rejected the request: %s", errNoFailover, before.pod, upgrade.Why(failure))
 	}
@@ -84,11 +84,11 @@ func (c *raftCopy) stepDownOnce(ctx context.Context, token string) (time.Duratio
 }
 
 // awaitWrites waits until a write succeeds under a leadership other than old. It returns old if that is still
-// serving writes after electsIn.
+// serving writes after electionTimeout.
 func (c *raftCopy) awaitWrites(ctx context.Context, writes *successes, old leadership, what string) (current leadership, err error) {
 	var seen time.Time
-	deadline := time.Now().Add(electsIn)
-	err = c.until(ctx, 2*electsIn, c.names[0], "", what, func(ctx context.Context, _ *api.Client) error {
+	deadline := time.Now().Add(electionTimeout)
+	err = c.until(ctx, 2*electionTimeout, c.names[0], "", what, func(ctx context.Context, _ *api.Client) error {
 		now, err := c.active(ctx)
 		if err != nil {
 			return err
@@ -107,11 +107,11 @@ func (c *raftCopy) awaitWrites(ctx context.Context, writes *successes, old leade
 	return current, err
 }
 
-// write writes to a pod until ctx ends. The token's own cubbyhole is nobody else's, and raft has to
-// agree on each write.
+// write writes to a pod until ctx is canceled. It uses the token's cubbyhole, which is private but still requires
+// a Raft commit for each write.
 func (c *raftCopy) write(ctx context.Context, pod, token string, done *successes) {
 	for ctx.Err() == nil {
-		_ = c.ask(pod, token, func(client *api.Client) error {
+		_ = c.withClient(pod, token, func(client *api.Client) error {
 			for timeout := minWriteTimeout; ctx.Err() == nil; {
 				client.SetClientTimeout(timeout)
 				begin := time.Now()
@@ -160,7 +160,7 @@ func (s *successes) after(then time.Time) bool {
 	return slices.ContainsFunc(s.times(), func(at time.Time) bool { return at.After(then) })
 }
 
-// longest is the longest time without a success that was not over at a moment.
+// longest returns the longest gap between successes that ended after moment.
 func longest(successes []time.Time, moment time.Time) time.Duration {
 	slices.SortFunc(successes, time.Time.Compare)
 	var gap time.Duration

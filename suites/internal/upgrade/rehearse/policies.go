@@ -20,8 +20,8 @@ const ownPolicy = "shut"
 // cover every address that they may allow.
 var errForeignPolicy = errors.New("other NetworkPolicies allow egress from the copy")
 
-// shut allows the copies to connect only to each other and to the key service. They cannot reach DNS.
-func (p *place) shut(ctx context.Context) error {
+// isolate allows the copies to connect only to each other and to the key service. They cannot reach DNS.
+func (p *rehearsalNamespace) isolate(ctx context.Context) error {
 	copies := metav1.LabelSelector{MatchLabels: map[string]string{roleLabel: roleCopy}}
 	peers := []networkingv1.NetworkPolicyPeer{{PodSelector: &copies}}
 	egress := []networkingv1.NetworkPolicyEgressRule{{To: peers}}

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
-// Print writes the result for people.
+// Print writes the result as text.
 func (r *Result) Print(w io.Writer) error {
 	var failed []error
 	line := func(format string, args ...any) {
@@ -97,7 +97,7 @@ func (r *Result) Print(w io.Writer) error {
 	return errors.Join(failed...)
 }
 
-// notRehearsed is what no copy can show.
+// notRehearsed lists what a copy can never test.
 var notRehearsed = []string{
 	"clients, their logins and their leases: a copy is isolated from the network in both directions",
 	"cluster-wide network policies (AdminNetworkPolicy, Calico, Cilium), which can allow egress to addresses that were not probed",

@@ -20,7 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
-// Options say what is rehearsed.
+// Options configure Rehearse.
 type Options struct {
 	// To is the new version, such as 2.0.4, or an image. If it is empty, the rehearsal is a restore drill, which
 	// requires Snapshot.
@@ -33,29 +33,28 @@ type Options struct {
 	SealSecret string
 	// SealAddresses are the IP addresses of a key service outside the cluster. They must serve nothing else.
 	SealAddresses []netip.Addr
-	// Registry, and a folder in it, that has a copy of the new image; empty means that of the present one.
+	// Registry is a mirror of the new image, with an optional path. It defaults to the current image's registry.
 	Registry string
-	// Timeout ends the rehearsal, and deletes what it made also if this process was killed.
+	// Timeout ends the rehearsal. Its resources are then deleted, even if this process was killed.
 	Timeout time.Duration
-	// Kubeconfig is the path that the runbook names, and Context one of it; empty means its current one.
+	// Kubeconfig and Context select the cluster in the runbook. An empty Context means the current one.
 	Kubeconfig, Context string
-	// Meddle is called with an admin's client of each copy before it is compared; nil for nothing. A
-	// test breaks the copy in it.
+	// Meddle, if set, is called with an admin client of each copy before the comparison. Tests use it to damage the copy.
 	Meddle func(ctx context.Context, copied *api.Client) error
 }
 
-// rehearsal is one that is under way.
+// rehearsal is a rehearsal in progress.
 type rehearsal struct {
-	*place
+	*rehearsalNamespace
 	original *original
-	past     *past // nil until a copy was shown to be shut in
+	past     *past // nil until the isolation of a copy is confirmed
 	backup   *past // nil unless Options.Snapshot is set
 	result   *Result
 	meddle   func(context.Context, *api.Client) error
 }
 
-// Rehearse upgrades a copy of a Vault, and brings another copy back to the present version. The Vault
-// itself gives a snapshot, and is not changed. ErrCluster means that the cluster is to blame.
+// Rehearse tests an upgrade on one copy of a Vault, and a rollback to the current version on another. It takes a
+// snapshot of the Vault but does not change it. It returns ErrCluster if the cluster fails.
 func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Result, err error) {
 	if opts.To == "" && opts.Snapshot == "" {
 		return nil, errors.New("a rehearsal requires a version to upgrade to, or a snapshot file for a restore drill")
@@ -77,13 +76,13 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 		return nil, err
 	}
 	defer o.wipe()
-	if !upgrade.NamesImage(opts.To) { // of an image the copy tells
+	if !upgrade.NamesImage(opts.To) { // the version of an image is checked when the copy runs
 		if err := notOlder(o.version, opts.To); err != nil {
 			return nil, err
 		}
 	}
 	r := &rehearsal{original: o, result: &Result{From: o.version, Drill: opts.To == "", started: time.Now()}, meddle: opts.Meddle}
-	defer r.forget()
+	defer r.closeSnapshot()
 	if opts.Snapshot != "" {
 		r.result.Backup = &Backup{File: opts.Snapshot}
 		r.backup, err = openBackup(opts.Snapshot)
@@ -101,7 +100,7 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	slog.Info("creating a namespace for copies of this Vault", "until", until.Format(time.TimeOnly))
-	p, err := newPlace(ctx, t, template.Spec, o, until)
+	p, err := newNamespace(ctx, t, template.Spec, o, until)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +113,7 @@ func Rehearse(ctx context.Context, t *target.Target, opts Options) (result *Resu
 			err = errors.Join(err, left)
 		}
 	}()
-	r.place = p
+	r.rehearsalNamespace = p
 	if o.seal != nil {
 		slog.Info("verifying the key service", "host", o.seal.service.host)
 		if err := p.grantSeal(ctx); err != nil {
@@ -155,7 +154,7 @@ func (r *rehearsal) tryLive(ctx context.Context, present, next string) (err erro
 	} else if r.result.Back, err = r.try(ctx, "back", present, true); err != nil {
 		return err
 	}
-	r.result.doubt()
+	r.result.applyControl()
 	return nil
 }
 
@@ -172,14 +171,14 @@ func (r *rehearsal) tryBackup(ctx context.Context, present, next string) (err er
 	return err
 }
 
-func (r *rehearsal) forget() {
+func (r *rehearsal) closeSnapshot() {
 	if p := cmp.Or(r.past, r.backup); p != nil {
 		_ = p.snapshot.Close()
 	}
 }
 
-// try restores the snapshot into a copy on an image, and compares that with the original. An error ends
-// the rehearsal; what Vault itself would not do is in the trial. back says that this is the way back.
+// try restores the snapshot into a copy on an image and compares it with the original. Failures of Vault are recorded
+// in the trial, while an error aborts the rehearsal. back is true for the rollback.
 func (r *rehearsal) try(ctx context.Context, job, image string, back bool) (Trial, error) {
 	trial := Trial{Image: image}
 	slog.Info("starting a copy", "image", image)
@@ -223,14 +222,14 @@ func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial 
 			return err
 		}
 	}
-	if err := vault.ask(vault.names[0], "", func(client *api.Client) error {
+	if err := vault.withClient(vault.names[0], "", func(client *api.Client) error {
 		status, err := client.Sys().SealStatusWithContext(ctx)
 		if err != nil {
 			return err
 		}
 		trial.Version = status.Version
 		if back {
-			return leadsBack(r.original.version, trial)
+			return requireSameVersion(r.original.version, trial)
 		}
 		return notOlder(r.original.version, trial.Version)
 	}); err != nil {
@@ -249,7 +248,7 @@ func (r *rehearsal) fill(ctx context.Context, c *copies, vault *raftCopy, trial 
 		refused, unread := c.mlock.evaluate(r.original.version, trial.Version, limits)
 		trial.Refused, r.result.Unread = append(trial.Refused, refused...), append(r.result.Unread, unread...)
 	}
-	if err := r.remember(ctx); err != nil {
+	if err := r.takeSnapshot(ctx); err != nil {
 		return err
 	}
 	if err := checkMemory(c.pods, r.past.snapshot.size, func(pod *corev1.Pod) (string, error) { return c.output(ctx, pod, "cat", "/proc/meminfo") }); err != nil {
@@ -271,7 +270,7 @@ func (r *rehearsal) exercise(ctx context.Context, vault *raftCopy, trial *Trial,
 	}
 	trial.Whole = (started + time.Since(begin)).Seconds()
 	if r.meddle != nil {
-		if err := vault.ask(vault.names[0], r.past.token, func(client *api.Client) error { return r.meddle(ctx, client) }); err != nil {
+		if err := vault.withClient(vault.names[0], r.past.token, func(client *api.Client) error { return r.meddle(ctx, client) }); err != nil {
 			return err
 		}
 	}
@@ -312,8 +311,8 @@ func (r *rehearsal) measureOutage(ctx context.Context, vault *raftCopy) error {
 	return nil
 }
 
-// remember takes the snapshot, once.
-func (r *rehearsal) remember(ctx context.Context) (err error) {
+// takeSnapshot takes the snapshot, once.
+func (r *rehearsal) takeSnapshot(ctx context.Context) (err error) {
 	if r.past != nil {
 		return nil
 	}
@@ -323,7 +322,7 @@ func (r *rehearsal) remember(ctx context.Context) (err error) {
 	}
 	slog.Info("taking a snapshot of the running Vault")
 	begin := time.Now()
-	if r.past, err = r.original.remember(ctx, time.Until(r.until)); err != nil {
+	if r.past, err = r.original.takeSnapshot(ctx, time.Until(r.until)); err != nil {
 		return err
 	}
 	r.result.SnapshotBytes, r.result.SnapshotSeconds = r.past.snapshot.size, time.Since(begin).Seconds()
@@ -331,13 +330,13 @@ func (r *rehearsal) remember(ctx context.Context) (err error) {
 	return nil
 }
 
-// compare reads the copy by each of its pods, standbys included.
+// compare reads the copy through each of its pods, including the standbys.
 func (r *rehearsal) compare(ctx context.Context, c *raftCopy, trial *Trial) error {
 	for _, pod := range c.names {
 		var found []difference
 		looked := time.Now()
-		err := c.ask(pod, r.past.token, func(client *api.Client) error {
-			copied, err := takeSteadily(ctx, client, r.past.has)
+		err := c.withClient(pod, r.past.token, func(client *api.Client) error {
+			copied, err := takeWithRetry(ctx, client, r.past.has)
 			if err == nil {
 				looked, found = time.Now(), compare(r.past.has, copied)
 			}
@@ -346,12 +345,12 @@ func (r *rehearsal) compare(ctx context.Context, c *raftCopy, trial *Trial) erro
 		if err != nil {
 			return err
 		}
-		if found, err = r.original.excuse(ctx, found, r.past.at, looked); err != nil {
+		if found, err = r.original.dropExpired(ctx, found, r.past.at, looked); err != nil {
 			return err
 		}
-		if hits := told(found); len(hits) > 0 {
+		if hits := describeDifferences(found); len(hits) > 0 {
 			trial.Refused = append(trial.Refused, hits...)
-			return nil // the others would say the same
+			return nil // the other pods would report the same
 		}
 	}
 	return nil

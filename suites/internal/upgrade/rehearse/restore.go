@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// answersIn is how long a pod that runs may take to answer, and to be active once it is open.
-	answersIn = time.Minute
-	// votesIn is how long raft may take to let all pods vote: it watches new ones for ten seconds.
-	votesIn = 3 * time.Minute
-	// lookEvery is how often a copy is looked at.
-	lookEvery = 200 * time.Millisecond
+	// responseTimeout is the time allowed for a running pod to respond, and to become active after it is unsealed.
+	responseTimeout = time.Minute
+	// votersTimeout is the time allowed for all pods to become voters. Autopilot observes a new server for 10 seconds.
+	votersTimeout = 3 * time.Minute
+	// pollInterval is how often a copy is queried.
+	pollInterval = 200 * time.Millisecond
 )
 
-// errEnded means that Vault's program has ended by itself.
-var errEnded = errors.New("Vault exited during startup")
+// errExited means that the Vault process exited on its own.
+var errExited = errors.New("Vault exited during startup")
 
-// refusal is what a copy would not do, which is an answer and no failure of the rehearsal.
+// refusal is a failure of Vault in a copy. It is a finding, not an error of the rehearsal.
 type refusal struct{ Where, What string }
 
 func (r *refusal) Error() string { return r.Where + ": " + r.What }
@@ -48,12 +48,12 @@ type raftCopy struct {
 	names []string
 	// received means that the snapshot was sent. An earlier failure is not caused by the snapshot.
 	received bool
-	// size is that of the snapshot. Each standby receives and loads as much when it joins.
+	// size is the size of the snapshot. Each standby receives and loads that much data when it joins.
 	size int64
 }
 
-// ask calls do with a client of one pod.
-func (c *raftCopy) ask(pod, token string, do func(*api.Client) error) error {
+// withClient calls do with a client of one pod.
+func (c *raftCopy) withClient(pod, token string, do func(*api.Client) error) error {
 	client, done, err := c.client(pod)
 	if err != nil {
 		return err
@@ -109,19 +109,18 @@ func (c *raftCopy) joinAll(ctx context.Context, keys [][]byte) error {
 	return nil
 }
 
-// until asks a pod again and again until do has no error. The last one is a refusal, unless the
-// cluster is to blame.
+// until polls a pod until do succeeds. On timeout, it returns the last error as a refusal, unless the cluster failed.
 func (c *raftCopy) until(ctx context.Context, limit time.Duration, pod, token, what string, do func(context.Context, *api.Client) error) error {
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	last := errors.New("no request was sent")
-	err := c.ask(pod, token, func(client *api.Client) error {
-		return wait.PollUntilContextCancel(within, lookEvery, true, func(ctx context.Context) (bool, error) {
+	err := c.withClient(pod, token, func(client *api.Client) error {
+		return wait.PollUntilContextCancel(within, pollInterval, true, func(ctx context.Context) (bool, error) {
 			err := do(ctx, client)
 			if err != nil && ctx.Err() == nil {
 				last = err
 			}
-			if errors.Is(err, errEnded) {
+			if errors.Is(err, errExited) {
 				return false, err
 			}
 			return err == nil, nil
@@ -130,7 +129,7 @@ func (c *raftCopy) until(ctx context.Context, limit time.Duration, pod, token, w
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, errEnded):
+	case errors.Is(err, errExited):
 		return &refusal{"pod " + pod, "Vault exited during startup; " + c.lastWords(ctx, pod)}
 	case ctx.Err() != nil:
 		return fmt.Errorf("the rehearsal timed out while waiting until %s: %w", what, last)
@@ -150,15 +149,15 @@ func (c *raftCopy) failed(ctx context.Context, pod string, err error, refused re
 	return fmt.Errorf("pod %s of the copy did not respond: %w", pod, err)
 }
 
-// awaitAnswer waits until the program of a pod answers. One that ended instead is a refusal.
+// awaitAnswer waits until Vault responds in a pod. It returns a refusal if Vault exits first.
 func (c *raftCopy) awaitAnswer(ctx context.Context, name string) error {
-	return c.until(ctx, answersIn, name, "", "Vault responds", func(ctx context.Context, client *api.Client) error {
+	return c.until(ctx, responseTimeout, name, "", "Vault responds", func(ctx context.Context, client *api.Client) error {
 		_, err := client.Sys().SealStatusWithContext(ctx)
 		if err == nil {
 			return nil
 		}
 		if c.exited(ctx, name) {
-			return errEnded
+			return errExited
 		}
 		return err
 	})
@@ -166,7 +165,7 @@ func (c *raftCopy) awaitAnswer(ctx context.Context, name string) error {
 
 // awaitActive waits until the first pod can serve requests, and returns its cluster ID.
 func (c *raftCopy) awaitActive(ctx context.Context, what string) (clusterID string, err error) {
-	err = c.until(ctx, loadsIn(c.size), c.names[0], "", what, func(ctx context.Context, client *api.Client) error {
+	err = c.until(ctx, loadTimeout(c.size), c.names[0], "", what, func(ctx context.Context, client *api.Client) error {
 		health, err := client.Sys().HealthWithContext(ctx)
 		switch {
 		case err != nil:
@@ -188,8 +187,8 @@ func (c *raftCopy) awaitActive(ctx context.Context, what string) (clusterID stri
 // loaded the snapshot. With a Shamir seal it then seals itself, and with auto-unseal it continues with the new data.
 func (c *raftCopy) load(ctx context.Context, o *original, p *past) error {
 	first := c.names[0]
-	return c.ask(first, "", func(client *api.Client) error {
-		client.SetClientTimeout(answersIn) // initialization includes a leader election
+	return c.withClient(first, "", func(client *api.Client) error {
+		client.SetClientTimeout(responseTimeout) // initialization includes a leader election
 		// Vault caches the number of keys until it restarts, so it must be the original's.
 		request := &api.InitRequest{SecretShares: o.shares, SecretThreshold: o.threshold}
 		if o.seal != nil {
@@ -212,12 +211,12 @@ func (c *raftCopy) load(ctx context.Context, o *original, p *past) error {
 		}
 		client.SetToken(made.RootToken)
 		c.received = true
-		client.SetClientTimeout(0) // a large snapshot takes long; ctx ends it
+		client.SetClientTimeout(0) // a large snapshot is slow; ctx limits it
 		if err := client.Sys().RaftSnapshotRestoreWithContext(ctx, p.snapshot.reader(), true); err != nil {
 			return c.failed(ctx, first, err, refusal{"the snapshot", "Vault rejected it: " + upgrade.Why(err)})
 		}
 		sealed := false
-		err = c.until(ctx, loadsIn(c.size), first, "", "the snapshot is loaded", func(ctx context.Context, client *api.Client) error {
+		err = c.until(ctx, loadTimeout(c.size), first, "", "the snapshot is loaded", func(ctx context.Context, client *api.Client) error {
 			status, err := client.Sys().SealStatusWithContext(ctx)
 			if err != nil {
 				return err
@@ -243,7 +242,7 @@ func (c *raftCopy) reopen(ctx context.Context, keys [][]byte) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	if err := c.until(ctx, answersIn, c.names[0], "", "Vault finishes sealing", func(ctx context.Context, client *api.Client) error {
+	if err := c.until(ctx, responseTimeout, c.names[0], "", "Vault finishes sealing", func(ctx context.Context, client *api.Client) error {
 		_, err := client.Sys().ResetUnsealProcessWithContext(ctx) // blocks while Vault seals
 		return err
 	}); err != nil {
@@ -252,15 +251,15 @@ func (c *raftCopy) reopen(ctx context.Context, keys [][]byte) error {
 	return c.open(ctx, c.names[0], keys)
 }
 
-// loadsIn is how long Vault may take to load a snapshot: a minute, and one more for each GiB.
-func loadsIn(size int64) time.Duration {
+// loadTimeout is the time allowed to load a snapshot: one minute, plus one per GiB.
+func loadTimeout(size int64) time.Duration {
 	return time.Minute + time.Duration(size>>20)*time.Minute/1024
 }
 
 // open unseals a pod.
 func (c *raftCopy) open(ctx context.Context, pod string, shares [][]byte) error {
-	return c.ask(pod, "", func(client *api.Client) error {
-		client.SetClientTimeout(loadsIn(c.size)) // the last key starts Raft, which opens the data
+	return c.withClient(pod, "", func(client *api.Client) error {
+		client.SetClientTimeout(loadTimeout(c.size)) // the last key starts Raft, which opens the data
 		for _, share := range shares {
 			status, err := client.Sys().UnsealWithContext(ctx, string(share))
 			if err != nil {
@@ -271,13 +270,13 @@ func (c *raftCopy) open(ctx context.Context, pod string, shares [][]byte) error 
 				return nil
 			}
 		}
-		return nil // one that joins opens when the active one has let it in
+		return nil // a joining pod unseals only after the active pod admits it
 	})
 }
 
 // join makes an empty pod a standby of the first.
 func (c *raftCopy) join(ctx context.Context, pod string, shares [][]byte) error {
-	if err := c.until(ctx, answersIn, pod, "", "the pod joins the cluster", func(ctx context.Context, client *api.Client) error {
+	if err := c.until(ctx, responseTimeout, pod, "", "the pod joins the cluster", func(ctx context.Context, client *api.Client) error {
 		_, err := client.Logical().WriteWithContext(ctx, "sys/storage/raft/join", c.joinRequest())
 		return err
 	}); err != nil {
@@ -286,7 +285,7 @@ func (c *raftCopy) join(ctx context.Context, pod string, shares [][]byte) error 
 	if err := c.open(ctx, pod, shares); err != nil {
 		return err
 	}
-	return c.until(ctx, loadsIn(c.size), pod, "", "the standby is unsealed", func(ctx context.Context, client *api.Client) error {
+	return c.until(ctx, loadTimeout(c.size), pod, "", "the standby is unsealed", func(ctx context.Context, client *api.Client) error {
 		status, err := client.Sys().SealStatusWithContext(ctx)
 		if err == nil && status.Sealed {
 			return errors.New("Vault is sealed")
@@ -295,9 +294,9 @@ func (c *raftCopy) join(ctx context.Context, pod string, shares [][]byte) error 
 	})
 }
 
-// awaitVoters waits until autopilot finds all pods healthy, and all vote.
+// awaitVoters waits until autopilot reports all pods as healthy voters.
 func (c *raftCopy) awaitVoters(ctx context.Context, token string) error {
-	return c.until(ctx, votesIn, c.names[0], token, "all pods are Raft voters", func(ctx context.Context, client *api.Client) error {
+	return c.until(ctx, votersTimeout, c.names[0], token, "all pods are Raft voters", func(ctx context.Context, client *api.Client) error {
 		state, err := client.Sys().RaftAutopilotStateWithContext(ctx)
 		if err == nil && (state == nil || !state.Healthy || len(state.Voters) != len(c.names)) {
 			return fmt.Errorf("autopilot reports: %v", state)
@@ -316,7 +315,7 @@ type leadership struct {
 func (c *raftCopy) active(ctx context.Context) (leadership, error) {
 	for _, name := range c.names {
 		var leader *api.LeaderResponse
-		err := c.ask(name, "", func(client *api.Client) (err error) {
+		err := c.withClient(name, "", func(client *api.Client) (err error) {
 			leader, err = client.Sys().LeaderWithContext(ctx)
 			return err
 		})

@@ -11,10 +11,10 @@ import (
 // restoreAndCompare takes a snapshot, restores it into a new copy, and fails the test if the copy differs.
 func restoreAndCompare(t *testing.T, o *original, l launch) {
 	t.Helper()
-	p, err := o.remember(t.Context(), time.Hour)
+	p, err := o.takeSnapshot(t.Context(), time.Hour)
 	must(t, err)
 	r := &rehearsal{original: o, past: p}
-	defer r.forget()
+	defer r.closeSnapshot()
 	for _, part := range order {
 		if len(p.has.has[part]) == 0 {
 			t.Errorf("the original has no %s: %v", part, p.has.unread[part])

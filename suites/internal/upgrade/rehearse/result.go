@@ -14,29 +14,29 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
-// Hit is something that went another way than it should.
+// Hit describes a failure or a difference.
 type Hit = upgrade.Hit
 
-// Trial is what came of one copy.
+// Trial is the result of one copy.
 type Trial struct {
-	// Version that the copy says it is.
+	// Version is the version that the copy reports.
 	Version string `json:"version"`
 	Image   string `json:"image"`
-	// ImageID has the digest of that; it is empty if no pod ran.
+	// ImageID includes the image digest. It is empty if no pod ran.
 	ImageID string `json:"imageID,omitempty"`
 	// Pods is the number of pods in the copy; zero if none started.
 	Pods int `json:"pods,omitempty"`
-	// Open is how many seconds it took from empty pods until Vault was active with the snapshot, and
-	// Whole until all pods voted.
+	// Open is the time in seconds from empty pods until Vault was active with the snapshot. Whole is the time until all
+	// pods were voters.
 	Open  float64 `json:"openSeconds"`
 	Whole float64 `json:"wholeSeconds"`
-	// Refused is what the copy did not do, or does not have as the original has it.
+	// Refused lists the copy's failures and its differences from the original.
 	Refused []Hit `json:"refused"`
-	// Untried says why it was not tried to the end; empty if it was.
+	// Untried explains why the test was not completed. It is empty otherwise.
 	Untried string `json:"untried,omitempty"`
 }
 
-// reached is how far a copy came: from pods in which Vault does not answer to a copy that can be compared.
+// reached ranks the progress of a copy, from 0 (Vault did not respond) to 3 (ready for comparison).
 func (t *Trial) reached() int {
 	switch {
 	case t.Whole > 0:
@@ -49,12 +49,12 @@ func (t *Trial) reached() int {
 	return 0
 }
 
-// Result is the answer.
+// Result is the result of Rehearse.
 type Result struct {
 	Answer upgrade.Answer `json:"answer"`
 	From   string         `json:"from"`
 	To     string         `json:"to"`
-	// New is the copy on the new version, Back the one on the present version that shows the way back.
+	// New is the copy on the new version. Back is the copy on the current version, which tests the rollback.
 	New  Trial `json:"new,omitzero"`
 	Back Trial `json:"back"`
 	// Drill means that only the restore of Backup was tested, and no upgrade. Back has the recovery time.
@@ -65,20 +65,20 @@ type Result struct {
 	KeyService string `json:"keyService,omitempty"`
 	// Outage is for how many seconds no write succeeded while another pod became active; zero if it was not measured.
 	Outage float64 `json:"outageSeconds"`
-	// Compared counts what the copies were compared by.
+	// Compared counts the compared entries of each part.
 	Compared map[string]int `json:"compared"`
 	// Unread are parts that were not compared.
 	Unread []Unread `json:"unread"`
-	// SnapshotBytes is the size of the snapshot, and SnapshotSeconds how long taking it took.
+	// SnapshotBytes is the size of the snapshot, and SnapshotSeconds is the time that it took.
 	SnapshotBytes   int64   `json:"snapshotBytes"`
 	SnapshotSeconds float64 `json:"snapshotSeconds"`
-	// Runbook is the way back for this very Vault.
+	// Runbook is the rollback procedure for this Vault.
 	Runbook []runbook.Step `json:"runbook"`
 
 	started, ended time.Time
 }
 
-// Report is the rehearsal as a report that was judged.
+// Report converts the result to a report with a verdict.
 func (r *Result) Report(of report.Target) *report.Report {
 	checks := []report.Check{
 		upgrade.Proof("rehearse-new", "a copy on the new version has the same data as this Vault", r.New.Refused, r.New.Untried),
@@ -151,13 +151,13 @@ func (r *Result) finish() *Result {
 type Unread struct {
 	Part string `json:"part"`
 	Why  string `json:"why"`
-	// Blocks reports whether the answer has to wait for it.
+	// Blocks is true if this makes the answer inconclusive.
 	Blocks bool `json:"blocks"`
 }
 
-// doubt takes a refusal of the new version back if the present one came no further: a place that neither can live
-// in says nothing of the upgrade.
-func (r *Result) doubt() {
+// applyControl makes a failure of the new version inconclusive if the current version got no further. An environment
+// in which neither version works proves nothing about the upgrade.
+func (r *Result) applyControl() {
 	isControl := r.Back.Version == "" || r.Back.Version == r.From
 	if len(r.New.Refused) == 0 || len(r.Back.Refused) == 0 || !isControl || r.New.Whole > 0 || r.Back.reached() > r.New.reached() {
 		return
@@ -168,7 +168,7 @@ func (r *Result) doubt() {
 	r.New.Refused, r.Back.Refused = nil, nil
 }
 
-// answer weighs what was found.
+// answer derives the overall outcome from the findings.
 func (r *Result) answer() upgrade.Answer {
 	for _, t := range []Trial{r.New, r.Back} {
 		if len(t.Refused) > 0 {

@@ -78,12 +78,12 @@ func readVariables(run func(args ...string) (string, error), names []string) (ma
 }
 
 // grantSeal verifies the key service from the control pod, and then stores the seal's credentials in the namespace.
-func (p *place) grantSeal(ctx context.Context) error {
+func (p *rehearsalNamespace) grantSeal(ctx context.Context) error {
 	control, err := p.await(ctx, keeper, 1)
 	if err != nil {
 		return err
 	}
-	pods, service := p.podsHere(), p.seal.service
+	pods, service := p.namespacePods(), p.seal.service
 	for _, address := range service.endpoints() {
 		if err := pods.Connects(ctx, &control[0], address, true); err != nil {
 			return fmt.Errorf("the key service %s is unreachable from the rehearsal's namespace: %w: allow connections to it from namespaces with the label %s", service.host, err, roleLabel)
@@ -91,7 +91,7 @@ func (p *place) grantSeal(ctx context.Context) error {
 	}
 	if service.kind == transitSeal {
 		// A proxy that serves several hosts routes by name, so it does not respond as Vault at its bare IP address.
-		pods.Patience = controlIn
+		pods.Patience = controlTimeout
 		for _, address := range service.endpoints() {
 			if err := pods.Become(ctx, &control[0], service.scheme+"://"+address, true); err != nil {
 				return service.shared("%s does not respond as a Vault without the host name %s (%v)", address, service.host, err)

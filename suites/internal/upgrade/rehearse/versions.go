@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// images are the one that Vault runs on, and the one to go to. The template may have the second already: with
-// the common chart `helm upgrade` replaces no pod, and an upgrade that was broken off leaves it so.
+// images returns the running image and the target image. The template may already have the target, after an
+// interrupted upgrade or because `helm upgrade` replaces no pods with HashiCorp's chart.
 func images(template, running corev1.PodSpec, container string, opts Options) (present, next string, err error) {
 	if opts.To == "" {
 		return upgrade.ImageIn(running, container), "", nil
@@ -20,11 +20,11 @@ func images(template, running corev1.PodSpec, container string, opts Options) (p
 	return upgrade.ImageIn(running, container), kube.InRegistry(opts.Registry, next), err
 }
 
-// notOlder refuses the way down, which no Vault supports with the data of a newer one.
+// notOlder rejects a downgrade, because Vault does not support the data of a newer version.
 func notOlder(from, to string) error {
 	present, err := version.ParseGeneric(from)
 	if err != nil {
-		return nil // a build of one's own
+		return nil // a custom build
 	}
 	if next, err := version.ParseGeneric(to); err == nil && next.LessThan(present) {
 		return fmt.Errorf("%s is older than this Vault (%s): to roll back, restore a snapshot taken before the upgrade", to, from)
@@ -32,9 +32,9 @@ func notOlder(from, to string) error {
 	return nil
 }
 
-// leadsBack refuses a way back to another version than the present one: the tag of an image may have moved
-// since Vault's pods were started.
-func leadsBack(present string, t *Trial) error {
+// requireSameVersion rejects a rollback to a version other than the current one. The image tag may have moved since
+// Vault's pods started.
+func requireSameVersion(present string, t *Trial) error {
 	if t.Version == present {
 		return nil
 	}

@@ -18,27 +18,27 @@ import (
 )
 
 const (
-	// listener stands for a database that a copy must not reach.
+	// listener is the pod that simulates a database, which a copy must not reach.
 	listener = "listener"
-	// shutIn is how long the network may take to follow a NetworkPolicy, and to lead to a new pod.
-	shutIn = 45 * time.Second
-	// controlIn is how long the control may take to reach an address outside the namespace.
-	controlIn = 15 * time.Second
+	// isolationTimeout is the time allowed for the network to enforce a NetworkPolicy or to route to a new pod.
+	isolationTimeout = 45 * time.Second
+	// controlTimeout is how long the control may take to reach an address outside the namespace.
+	controlTimeout = 15 * time.Second
 	// concurrentProbeMemory is the lowest memory limit of a container that runs several probes at once.
 	concurrentProbeMemory = 512 << 20
-	// runsIn is how long a pod may take to run, its image included.
-	runsIn = 5 * time.Minute
+	// podStartTimeout is the time allowed for a pod to start, including the image pull.
+	podStartTimeout = 5 * time.Minute
 )
 
-// ErrOpen means that it was not shown that copies reach nobody.
+// ErrOpen means that the network isolation of a copy could not be confirmed.
 var ErrOpen = errors.New("cannot confirm that the copy is isolated from the network, so nothing was restored")
 
-func (p *place) podsHere() isolation.Pods {
-	return isolation.Pods{Config: p.t.Config, Client: p.t.Client, Namespace: p.name, Patience: shutIn}
+func (p *rehearsalNamespace) namespacePods() isolation.Pods {
+	return isolation.Pods{Config: p.t.Config, Client: p.t.Client, Namespace: p.name, Patience: isolationTimeout}
 }
 
 // output runs a command in a pod of the rehearsal.
-func (p *place) output(ctx context.Context, pod *corev1.Pod, args ...string) (string, error) {
+func (p *rehearsalNamespace) output(ctx context.Context, pod *corev1.Pod, args ...string) (string, error) {
 	text, err := kube.Command{Namespace: p.name, Pod: pod.Name, Container: pod.Spec.Containers[0].Name, Args: args}.Output(ctx, p.t.Config, p.t.Client)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrCluster, err)
@@ -46,9 +46,9 @@ func (p *place) output(ctx context.Context, pod *corev1.Pod, args ...string) (st
 	return text, nil
 }
 
-// await waits until all pods of a Job run, or have ended.
-func (p *place) await(ctx context.Context, job string, want int) ([]corev1.Pod, error) {
-	pods, err := p.podsHere().Await(ctx, job, want, runsIn)
+// await waits until all pods of a Job are running or have exited.
+func (p *rehearsalNamespace) await(ctx context.Context, job string, want int) ([]corev1.Pod, error) {
+	pods, err := p.namespacePods().Await(ctx, job, want, podStartTimeout)
 	if err != nil && !errors.Is(err, isolation.ErrNoImage) {
 		return nil, fmt.Errorf("%w: the pods of %s did not start: %w", ErrCluster, job, err)
 	}
@@ -58,7 +58,7 @@ func (p *place) await(ctx context.Context, job string, want int) ([]corev1.Pod, 
 // witness verifies that the pods of a copy reach each other (a single pod reaches its own address), which shows that
 // the probe works, and that they reach neither the listener, the API server nor the external address in the target
 // file. A copy with access to a key service has reached it, because Vault does not start otherwise.
-func (p *place) witness(ctx context.Context, c *copies) error {
+func (p *rehearsalNamespace) witness(ctx context.Context, c *copies) error {
 	control, err := p.await(ctx, keeper, 1)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (p *place) witness(ctx context.Context, c *copies) error {
 	if err != nil {
 		return err
 	}
-	trial := isolation.Trial{Pods: p.podsHere(), Control: &control[0], Listener: &listening[0]}
+	trial := isolation.Trial{Pods: p.namespacePods(), Control: &control[0], Listener: &listening[0]}
 	probe := func(ctx context.Context) error {
 		forbidden, err := p.forbidden(ctx, trial)
 		if err != nil {
@@ -96,7 +96,7 @@ func (p *place) witness(ctx context.Context, c *copies) error {
 type endpoint struct{ name, address string }
 
 // forbidden returns the endpoints outside the namespace, and records those that the control cannot reach either.
-func (p *place) forbidden(ctx context.Context, trial isolation.Trial) ([]endpoint, error) {
+func (p *rehearsalNamespace) forbidden(ctx context.Context, trial isolation.Trial) ([]endpoint, error) {
 	// The kubelet sets these variables in every container, so no permission in namespace default is required.
 	text, err := p.output(ctx, trial.Control, "sh", "-c", `echo "$KUBERNETES_SERVICE_HOST $KUBERNETES_SERVICE_PORT"`)
 	if err != nil {
@@ -107,7 +107,7 @@ func (p *place) forbidden(ctx context.Context, trial isolation.Trial) ([]endpoin
 	if p.t.Outside != "" {
 		all = append(all, endpoint{"the outside address of the target file", p.t.Outside})
 	}
-	trial.Patience = controlIn
+	trial.Patience = controlTimeout
 	for _, e := range all {
 		if err := trial.Connects(ctx, trial.Control, e.address, true); err != nil {
 			p.unprobed[e.name] = "the control pod did not reach it either, so the probe proves nothing: " + upgrade.Why(err)

@@ -18,21 +18,21 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// versionLabel is the label by which Vault's service registration tells its version.
+// versionLabel is the label in which Vault's service registration publishes the version.
 const versionLabel = "vault-version"
 
-// Change is what a pod is from an instant on.
+// Change is the state of a pod from a point in time.
 type Change struct {
 	At      time.Time `json:"at"`
 	Pod     string    `json:"pod"`
 	Version string    `json:"version"`
-	// Active reports whether the pod bears the label of the active one.
+	// Active is true if the pod has the active label.
 	Active bool `json:"active"`
-	// Ending reports whether the pod was told to end, or is gone.
+	// Ending is true if the pod is terminating or deleted.
 	Ending bool `json:"ending,omitempty"`
 }
 
-// recorder follows the labels of Vault's pods.
+// recorder watches the labels of Vault's pods.
 type recorder struct {
 	container, label string
 
@@ -41,7 +41,7 @@ type recorder struct {
 	last    map[string]Change
 }
 
-// record follows the pods until stop is called.
+// record watches the pods until stop is called.
 func record(ctx context.Context, t *target.Target) (r *recorder, stop func(), err error) {
 	r = &recorder{container: t.Container, label: t.ActiveLabel, last: map[string]Change{}}
 	factory := informers.NewSharedInformerFactoryWithOptions(t.Client, 0, informers.WithNamespace(t.Namespace),
@@ -85,25 +85,24 @@ func (r *recorder) note(at time.Time, pod *corev1.Pod, gone bool) {
 	r.changes = append(r.changes, c)
 }
 
-// all are the changes so far, in their order.
+// all returns the recorded changes in order.
 func (r *recorder) all() []Change {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.changes)
 }
 
-// hasLed reports whether a pod was active with a release, be it between two looks at the pods.
-func hasLed(changes []Change, release string) bool {
+// hasBeenActive reports whether a pod with the release was ever active, even briefly between two polls.
+func hasBeenActive(changes []Change, release string) bool {
 	return slices.ContainsFunc(changes, func(c Change) bool { return c.Active && sameRelease(release, c.Version) })
 }
 
-// wrongOrder finds in the changes of an upgrade what breaks its order: an older version that became
-// active after a newer one, and an active pod that was ended before all others had the new version.
-// Which pod a fault killed says nothing of the order.
+// wrongOrder finds violations of the upgrade order: an older version that became active after a newer one, or an
+// active pod that was terminated before all others had the new version. A pod killed by a fault is exempt.
 func wrongOrder(changes []Change, to, killed string) []string {
 	var found []string
 	was := map[string]Change{}
-	var newest *version.Version // that has been active
+	var newest *version.Version // newest version that has been active
 	for _, c := range changes {
 		before := was[c.Pod]
 		was[c.Pod] = c

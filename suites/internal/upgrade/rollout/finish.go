@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
 
-// finish lets the StatefulSet go on as before, and asks Vault for its own record of the upgrade.
+// finish restores the StatefulSet's update strategy and checks Vault's own record of the upgrade.
 func (u *running) finish(ctx context.Context) {
 	r := u.result
 	if err := u.set.release(ctx); err != nil {
@@ -24,7 +24,7 @@ func (u *running) finish(ctx context.Context) {
 	u.offerRollback()
 }
 
-// offerRollback is for a Vault whose data the new version has written. The steps in last end the rollback.
+// offerRollback adds the rollback for a Vault whose data the new version has written. last are its final steps.
 func (u *running) offerRollback(last ...runbook.Step) {
 	r, by := u.result, u.set.owner
 	if by.kind == selfHealing {
@@ -36,10 +36,10 @@ func (u *running) offerRollback(last ...runbook.Step) {
 	}
 }
 
-// judgeEnd judges what only a Vault that has been upgraded can tell. All its pods serve and vote by then.
+// judgeEnd runs the checks that require a completed upgrade, in which all pods serve and vote.
 func (r *Result) judgeEnd(ctx context.Context, l *live) {
-	if l.blind != nil {
-		r.object(upgrade.Unsure, "cannot determine whether all pods are Raft voters: "+upgrade.Why(l.blind))
+	if l.votersUnknown != nil {
+		r.object(upgrade.Unsure, "cannot determine whether all pods are Raft voters: "+upgrade.Why(l.votersUnknown))
 	}
 	switch has, err := l.history(ctx, r.To); {
 	case err != nil:
@@ -49,7 +49,7 @@ func (r *Result) judgeEnd(ctx context.Context, l *live) {
 	}
 }
 
-// judgeOrder holds the changes of the pods to the order of an upgrade. killed is the pod that a fault hit.
+// judgeOrder checks the pod changes against the required upgrade order. killed is the pod that a fault hit.
 func (r *Result) judgeOrder(changes []Change, killed string) {
 	r.Changes = changes
 	several := slices.ContainsFunc(changes, func(c Change) bool { return c.Pod != changes[0].Pod })
@@ -61,7 +61,7 @@ func (r *Result) judgeOrder(changes []Change, killed string) {
 	}
 }
 
-// judgeCluster is ErrCluster if the Kubernetes API does not answer at the end: what was seen may be its doing.
+// judgeCluster returns ErrCluster if the Kubernetes API is unreachable at the end, which may have caused the results.
 func (r *Result) judgeCluster(ctx context.Context, v *faulttest.Vault) error {
 	err := v.Reach(ctx)
 	if err == nil {
@@ -71,8 +71,8 @@ func (r *Result) judgeCluster(ctx context.Context, v *faulttest.Vault) error {
 	return fmt.Errorf("%w: %w", ErrCluster, err)
 }
 
-// halt leaves the pods as they are, and says how to return. As long as the new version has not been
-// active, whatever pod ends from now on gets the old one again.
+// halt leaves the pods as they are and adds recovery instructions. If the new version has not been active, pods that
+// restart from now on get the old version.
 func (u *running) halt(ctx context.Context, why error) {
 	r, answer := u.result, upgrade.No
 	if errors.Is(why, context.Canceled) || errors.Is(why, context.DeadlineExceeded) {
@@ -95,14 +95,14 @@ func (u *running) halt(ctx context.Context, why error) {
 		}
 	}
 	reverted := errors.Is(why, errReverted)
-	if u.roller.led {
+	if u.roller.wasActive {
 		u.haltAfterTakeover(pod, reverted)
 	} else {
 		u.haltBeforeTakeover(ctx, moved, reverted)
 	}
 }
 
-// haltAfterTakeover is for a Vault whose data the new version has written already.
+// haltAfterTakeover adds the instructions for a Vault whose data the new version has already written.
 func (u *running) haltAfterTakeover(pod string, reverted bool) {
 	r := u.result
 	r.Next = []string{"# The new version has already been active. Fix the problem and run the command again to resume the upgrade."}
@@ -119,8 +119,8 @@ func (u *running) haltAfterTakeover(pod string, reverted bool) {
 	}
 }
 
-// haltBeforeTakeover says how to return the moved pods to the old version. It sets the old image itself only if
-// the template's image is the one that it set.
+// haltBeforeTakeover adds instructions for returning the moved pods to the old version. It reverts the template's
+// image only if this upgrade set it.
 func (u *running) haltBeforeTakeover(ctx context.Context, moved []string, reverted bool) {
 	r := u.result
 	if u.set.readOnly || reverted {
@@ -132,14 +132,14 @@ func (u *running) haltBeforeTakeover(ctx context.Context, moved []string, revert
 		r.Next = append(r.Next, u.kubectl("set image statefulset/%s %s=%s", u.vault.StatefulSet, u.vault.Container, u.old))
 	}
 	r.Next = append(r.Next, "# The new version was never active. To return the upgraded pods to the old version, run:")
-	r.Next = append(r.Next, u.renew(moved)...)
+	r.Next = append(r.Next, u.recreateCommands(moved)...)
 	if !u.set.readOnly {
 		r.Next = append(r.Next, "# When all pods are ready, restore the StatefulSet's update strategy:", u.strategyCommand())
 	}
 }
 
-// renew deletes one pod after another. Each has to be back before the next one goes, or raft loses its quorum.
-func (u *running) renew(pods []string) []string {
+// recreateCommands delete the pods one at a time. Each must be Ready before the next is deleted, to keep the quorum.
+func (u *running) recreateCommands(pods []string) []string {
 	var commands []string
 	for _, name := range pods {
 		commands = append(commands, u.kubectl("delete pod %s", name),

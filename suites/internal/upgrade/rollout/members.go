@@ -17,17 +17,17 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// askTimeout bounds the questions to one pod.
-const askTimeout = 5 * time.Second
+// queryTimeout limits the requests to one pod.
+const queryTimeout = 5 * time.Second
 
-// live is a Vault in a cluster.
+// live implements vault for a real cluster.
 type live struct {
 	*target.Target
 	raft  bool
 	given revisions
-	// blind is why nobody can say who votes; nil if somebody can.
-	blind error
-	// spares reports whether there may be servers without a vote, votes how many had one at first; 0 before that.
+	// votersUnknown is why the Raft voters cannot be read, or nil if they can.
+	votersUnknown error
+	// spares is true if the cluster may have non-voters. votes is the initial voter count, or 0 until it is read.
 	spares bool
 	votes  int
 }
@@ -50,60 +50,60 @@ func (l *live) members(ctx context.Context) ([]member, error) {
 	members := make([]member, len(pods))
 	var asked sync.WaitGroup
 	for i := range pods {
-		asked.Go(func() { members[i] = l.ask(ctx, &pods[i], images[i]) })
+		asked.Go(func() { members[i] = l.queryPod(ctx, &pods[i], images[i]) })
 	}
 	asked.Wait()
 	return members, nil
 }
 
-func (l *live) ask(ctx context.Context, pod *corev1.Pod, image string) member {
+func (l *live) queryPod(ctx context.Context, pod *corev1.Pod, image string) member {
 	m := member{name: pod.Name, uid: string(pod.UID), image: image}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		m.restarts = max(m.restarts, c.RestartCount)
 	}
 	if why := waiting(pod, l.Container); why != "" {
-		m.lacks = "is not running: " + why
+		m.problem = "is not running: " + why
 		return m
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	client, done, err := l.Pod(ctx, pod.Name)
 	if err != nil {
-		m.lacks = "is unreachable: " + upgrade.Why(err)
+		m.problem = "is unreachable: " + upgrade.Why(err)
 		return m
 	}
 	defer done()
 	health, err := client.Sys().HealthWithContext(ctx)
 	if err != nil {
-		m.lacks = "is not responding: " + upgrade.Why(err)
+		m.problem = "is not responding: " + upgrade.Why(err)
 		return m
 	}
 	m.version = health.Version
 	switch {
 	case health.RemovedFromCluster != nil && *health.RemovedFromCluster:
-		m.lacks = "was removed from the Raft cluster and cannot rejoin with its existing data"
+		m.problem = "was removed from the Raft cluster and cannot rejoin with its existing data"
 	case !health.Initialized:
-		m.lacks = "is not initialized"
+		m.problem = "is not initialized"
 	case health.Sealed:
-		m.lacks = "is sealed"
+		m.problem = "is sealed"
 	}
-	if m.lacks != "" {
-		return m // sys/leader answers 503 there
+	if m.problem != "" {
+		return m // sys/leader would return 503
 	}
 	leader, err := client.Sys().LeaderWithContext(ctx)
 	if err != nil {
-		m.lacks = "does not report a leader: " + upgrade.Why(err)
+		m.problem = "does not report a leader: " + upgrade.Why(err)
 		return m
 	}
 	m.active = leader.IsSelf || !leader.HAEnabled
 	m.applied, m.committed = leader.RaftAppliedIndex, leader.RaftCommittedIndex
 	if !target.PodReady(pod) {
-		m.lacks = "is not Ready"
+		m.problem = "is not Ready"
 	}
 	return m
 }
 
-// waiting says why a container does not run; empty if it does.
+// waiting returns why a container is not running, or "" if it is.
 func waiting(pod *corev1.Pod, container string) string {
 	for _, c := range pod.Status.ContainerStatuses {
 		switch {
@@ -119,13 +119,13 @@ func waiting(pod *corev1.Pod, container string) string {
 
 func (l *live) replace(ctx context.Context, m member) error {
 	err := l.Client.CoreV1().Pods(l.Namespace).Delete(ctx, m.name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(m.uid)})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // it was replaced meanwhile
+	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the pod may have been replaced already
 		return fmt.Errorf("deleting pod %s/%s: %w", l.Namespace, m.name, err)
 	}
 	return nil
 }
 
-// history reports whether Vault's own history of versions has a release.
+// history reports whether Vault's version history includes a release.
 func (l *live) history(ctx context.Context, release string) (bool, error) {
 	has := false
 	err := l.WithProvisioner(ctx, func(client *api.Client) error {

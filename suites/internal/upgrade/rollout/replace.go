@@ -51,8 +51,8 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 	defer abort(nil)
 	pods := &byAge{live: newLive(v.Target, traits), abort: abort}
 	u := &running{result: r, opts: Options{Say: say}}
-	roll := &roller{vault: pods, replicas: v.Replicas, image: newPod, patience: replaceTimeout, step: u.step}
-	if pods.old, err = roll.whole(ctx, member{}); err != nil {
+	roll := &roller{vault: pods, replicas: v.Replicas, image: newPod, podTimeout: replaceTimeout, step: u.step}
+	if pods.old, err = roll.awaitHealthy(ctx, member{}); err != nil {
 		return false, fmt.Errorf("Vault is unhealthy before the change: %w", err)
 	}
 	say("starting read and write clients")
@@ -80,7 +80,7 @@ func Replace(ctx context.Context, v *faulttest.Vault, r *Result, apply func(cont
 		load.Abandon()
 		return false, nil
 	}
-	members, err := roll.whole(ctx, member{})
+	members, err := roll.awaitHealthy(ctx, member{})
 	if err != nil {
 		return false, err
 	}
@@ -119,7 +119,7 @@ func (b *byAge) members(ctx context.Context) ([]member, error) {
 		if members[i].image = ""; !b.isNew(m.uid) {
 			continue
 		}
-		if members[i].image = newPod; m.lacks != "" && m.restarts >= crashLimit {
+		if members[i].image = newPod; m.problem != "" && m.restarts >= crashLimit {
 			b.abort(errCrashes)
 		}
 	}

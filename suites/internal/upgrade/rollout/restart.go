@@ -12,7 +12,7 @@ import (
 const (
 	// failoverBudget is the default outage budget of a Vault that fails over to a standby.
 	failoverBudget = 8 * time.Second
-	// restartBudget is that of a Vault that is down until the replaced pod has pulled its image and is unsealed.
+	// restartBudget is the default for a Vault that is down until the replaced pod has pulled its image and is unsealed.
 	restartBudget = 2 * time.Minute
 )
 

@@ -13,29 +13,29 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// Result is what came of an upgrade.
+// Result is the outcome of an upgrade.
 type Result struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
 	Image string `json:"image,omitempty"`
-	// Answer is Go if the upgrade kept all promises.
+	// Answer is Go if the upgrade met all requirements.
 	Answer  upgrade.Answer `json:"answer"`
 	Reasons []string       `json:"reasons,omitempty"`
-	// Overridden is what -force went past; empty if nothing.
+	// Overridden lists the objections that --force overrode.
 	Overridden []string `json:"overridden,omitempty"`
-	// Check is what was known before; nil if nobody asked.
+	// Check is the result of the pre-upgrade check, or nil if none ran.
 	Check *upgrade.Result `json:"check,omitempty"`
-	// DryRun is what a real run would do; nil unless this is a dry run.
+	// DryRun is the plan of a real run. It is nil unless this is a dry run.
 	DryRun *Plan  `json:"dryRun,omitempty"`
 	Steps  []Step `json:"steps,omitempty"`
-	// Changes are those of the pods' versions and of their label for the active one.
+	// Changes are the transitions of the pods' versions and active labels.
 	Changes []Change `json:"changes,omitempty"`
 	Clients *Clients `json:"clients,omitempty"`
-	// Notes are for people to know, and change nothing.
+	// Notes are informational and do not affect the answer.
 	Notes []string `json:"notes,omitempty"`
-	// Next says what to do after an upgrade that did not end, with commands for a shell.
+	// Next has the shell commands to run after an incomplete upgrade.
 	Next []string `json:"next,omitempty"`
-	// Back is the way back once the new version has been active, in the same form.
+	// Back has the shell commands for a rollback after the new version has been active.
 	Back []string `json:"back,omitempty"`
 	// Substitutions list how a rehearsal differed from the manifests.
 	Substitutions []report.Substitution `json:"substitutions,omitempty"`
@@ -44,7 +44,7 @@ type Result struct {
 	started time.Time
 }
 
-// Report is the upgrade as a report that was judged.
+// Report converts the result to a report with a verdict.
 func (r *Result) Report(of report.Target) *report.Report {
 	var refused []upgrade.Hit
 	untried := ""
@@ -68,15 +68,15 @@ func (r *Result) Report(of report.Target) *report.Report {
 	return judged
 }
 
-// Step is a pod that was replaced, or a fault.
+// Step is a pod replacement or an injected fault.
 type Step struct {
 	What  string    `json:"what"`
 	Began time.Time `json:"began"`
-	// Took is the time until Vault was whole again, in seconds; 0 if it was not.
+	// Took is the time in seconds until Vault was healthy again, or 0 if it did not recover.
 	Took float64 `json:"tookSeconds,omitempty"`
 }
 
-// Clients is what those who read and wrote meanwhile saw.
+// Clients summarizes the impact on the read and write clients.
 type Clients struct {
 	Outages      []Outage `json:"outages"`
 	Budget       float64  `json:"budgetSeconds"`
@@ -86,35 +86,35 @@ type Clients struct {
 	Lost         []string `json:"lostWrites"`
 }
 
-// Outage is a time without service.
+// Outage is a period in which Vault was unavailable.
 type Outage struct {
 	Start time.Time `json:"start"`
 	Took  float64   `json:"tookSeconds"`
-	// Error is the first that a client got.
+	// Error is the first error that a client received.
 	Error string `json:"error"`
 }
 
-// weight orders the answers: the heaviest reason decides.
-var weight = map[upgrade.Answer]int{upgrade.Go: 0, upgrade.Unsure: 1, upgrade.No: 2}
+// severity ranks the answers. The most severe one decides.
+var severity = map[upgrade.Answer]int{upgrade.Go: 0, upgrade.Unsure: 1, upgrade.No: 2}
 
 // object adds a reason against the upgrade.
 func (r *Result) object(answer upgrade.Answer, reason string) {
-	if weight[answer] > weight[r.Answer] {
-		r.Answer, r.Reasons = answer, slices.Insert(r.Reasons, 0, reason) // what decides comes first
+	if severity[answer] > severity[r.Answer] {
+		r.Answer, r.Reasons = answer, slices.Insert(r.Reasons, 0, reason) // the deciding reason comes first
 		return
 	}
 	r.Reasons = append(r.Reasons, reason)
 }
 
-// judgeLoad stops the load and judges it. Clients reach a pod only some time after it is Ready, so without the
-// wait an upgrade of a single pod would end with an open outage.
+// judgeLoad stops the load and evaluates it. It first lets the load settle: clients reach a pod only some time after
+// it is Ready, so a single-pod upgrade would otherwise end with an open outage.
 func (r *Result) judgeLoad(ctx context.Context, load *faulttest.Load, budget time.Duration) {
 	settled := load.Settle(ctx)
 	seen, err := load.Stop(ctx)
 	r.judgeClients(seen, errors.Join(settled, err), budget)
 }
 
-// judgeClients holds what clients saw to the budget. err says why it is not complete.
+// judgeClients checks the clients' observations against the budget. err explains why they are incomplete.
 func (r *Result) judgeClients(seen faulttest.Result, err error, budget time.Duration) {
 	c := &Clients{
 		Budget: budget.Seconds(), Operations: seen.Operations.Total, Failed: seen.Operations.Total - seen.Operations.OK,

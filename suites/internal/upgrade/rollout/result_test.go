@@ -26,14 +26,14 @@ func TestClientsDecide(t *testing.T) {
 	}{
 		"a short outage":      {faulttest.Result{Outages: outage(time.Second, false), Acknowledged: 9}, nil, upgrade.Go, "Vault unavailable for 1s (read: timeout)"},
 		"a long outage":       {faulttest.Result{Outages: outage(9*time.Second, false), Acknowledged: 9}, nil, upgrade.No, "for 9s; the budget is 8s"},
-		"one without an end":  {faulttest.Result{Outages: outage(time.Second, true)}, nil, upgrade.No, "until the end of the run"},
+		"an open outage":      {faulttest.Result{Outages: outage(time.Second, true)}, nil, upgrade.No, "until the end of the run"},
 		"a lost write":        {faulttest.Result{Acknowledged: 9, Lost: []history.Loss{{Key: "k", Version: 3, Reason: "gone"}}}, nil, upgrade.No, "1 of 9 acknowledged writes were lost"},
-		"nobody could look":   {faulttest.Result{}, errors.New("the prober\nis gone"), upgrade.Unsure, "the prober is gone"},
+		"no measurement":      {faulttest.Result{}, errors.New("the prober\nis gone"), upgrade.Unsure, "the prober is gone"},
 		"lost, and not known": {faulttest.Result{Lost: []history.Loss{{Key: "k"}}}, errors.New("x"), upgrade.No, "NO"},
 	} {
 		r := &Result{From: "1.20.4", To: "1.21.1", Answer: upgrade.Go}
 		r.judgeClients(c.seen, c.err, 8*time.Second)
-		// Gates read the report.
+		// CI gates read the report.
 		if certified := r.Report(report.Target{}).Verdict == report.Certified; certified != (c.want == upgrade.Go) {
 			t.Errorf("%s: the answer is %s, and certified is %t", name, r.Answer, certified)
 		}
@@ -44,7 +44,7 @@ func TestClientsDecide(t *testing.T) {
 	}
 }
 
-// What was forced, or not measured, certifies nothing.
+// A forced or unmeasured upgrade is not certified.
 func TestOnlyAMeasuredUpgradeIsCertified(t *testing.T) {
 	for name, c := range map[string]struct {
 		r    Result
@@ -60,8 +60,8 @@ func TestOnlyAMeasuredUpgradeIsCertified(t *testing.T) {
 	}
 }
 
-// What decides is what the program ends with.
-func TestTheHeaviestReasonComesFirst(t *testing.T) {
+// The command's final message is the first reason.
+func TestTheMostSevereReasonComesFirst(t *testing.T) {
 	r := &Result{Answer: upgrade.Go}
 	r.object(upgrade.Unsure, "a")
 	r.object(upgrade.No, "b")

@@ -15,11 +15,11 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// revisions are the images that a StatefulSet gave its pods, by its revisions.
+// revisions caches the template image of each StatefulSet revision.
 type revisions map[string]string
 
-// imageOf is the image that the StatefulSet gave a pod. The pod itself may have another one: admission
-// adds a digest, or names a mirror. Where revisions may not be read, that of the pod has to do.
+// imageOf returns the image in the pod's StatefulSet revision. The pod's own image may differ, because admission can
+// add a digest or a mirror. It is the fallback if the revision cannot be read.
 func (r revisions) imageOf(ctx context.Context, t *target.Target, pod *corev1.Pod) (string, error) {
 	own, name := upgrade.ImageIn(pod.Spec, t.Container), pod.Labels[appsv1.ControllerRevisionHashLabelKey]
 	if image, known := r[name]; known || name == "" {
@@ -32,7 +32,7 @@ func (r revisions) imageOf(ctx context.Context, t *target.Target, pod *corev1.Po
 	case err != nil:
 		return "", fmt.Errorf("reading the revision of StatefulSet %s/%s used by pod %s: %w", t.Namespace, t.StatefulSet, pod.Name, err)
 	}
-	var of appsv1.StatefulSet // the part of it that makes pods
+	var of appsv1.StatefulSet // a revision holds only the pod template
 	if err := json.Unmarshal(revision.Data.Raw, &of); err != nil {
 		return "", fmt.Errorf("revision %s/%s is not a valid StatefulSet revision: %w", t.Namespace, name, err)
 	}

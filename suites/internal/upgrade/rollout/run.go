@@ -21,42 +21,42 @@ import (
 )
 
 const (
-	// wholeBefore is how long Vault may take to be whole before an upgrade begins.
-	wholeBefore = 30 * time.Second
-	// endTimeout bounds each thing that is done after an upgrade, however it ended.
+	// healthyTimeout is the time allowed for Vault to become healthy before an upgrade.
+	healthyTimeout = 30 * time.Second
+	// endTimeout limits each final step of an upgrade, whatever its outcome.
 	endTimeout = 3 * time.Minute
 )
 
-// ErrCluster means that the cluster is out of order, not Vault.
+// ErrCluster means that the cluster failed, not Vault.
 var ErrCluster = errors.New("the cluster is not working")
 
-// Options say how a Vault is taken to another version.
+// Options configure Run.
 type Options struct {
-	// Check is what is asked before anything is changed.
+	// Check configures the check that runs before any change.
 	Check upgrade.Options
-	// Force goes on although that speaks against it.
+	// Force proceeds despite objections from the check.
 	Force bool
 	// DryRun stops after the check and the preconditions, and returns the plan in Result.DryRun.
 	DryRun bool
-	// Outage is how long clients may be without Vault at a time; 0 means the default for this Vault.
+	// Outage is the longest acceptable client outage. Zero selects the default for this Vault.
 	Outage time.Duration
-	// Patience is how long a pod may take to be back.
+	// Patience is the time allowed for a pod to recover.
 	Patience time.Duration
 	// Fault kills a pod while the versions are mixed. Seed decides which one, and when.
 	Fault bool
 	Seed  uint64
 	// TestLogins logs in at each Kubernetes auth mount before and after the upgrade, with a temporary role.
 	TestLogins bool
-	// Snapshot is a new file for one from before the upgrade; empty if none is to be kept.
+	// Snapshot is the path of a new file for the pre-upgrade snapshot. If empty, no snapshot is saved.
 	Snapshot string
-	// Kubeconfig is the path for the commands that are printed, and Context one of it; empty means its current one.
+	// Kubeconfig and Context select the cluster in printed commands. An empty Context means the current one.
 	Kubeconfig, Context string
 	// Say prints a line of progress.
 	Say func(format string, args ...any)
 }
 
-// Run checks whether a Vault may go to another version, and takes it there under load. There is no result
-// if something kept the upgrade from being begun. With one, the only error is ErrCluster.
+// Run checks whether a Vault can be upgraded, and upgrades it under load. The result is nil if an error prevented
+// the upgrade from starting. The only error returned with a result is ErrCluster.
 func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error) {
 	owners, err := dynamic.NewForConfig(v.Config)
 	if err != nil {
@@ -73,7 +73,7 @@ func Run(ctx context.Context, v *faulttest.Vault, opts Options) (*Result, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := unused(opts.Snapshot); err != nil && !s.begun() { // before Vault is asked for a minute
+	if err := unused(opts.Snapshot); err != nil && !s.begun() { // fail before the check, which takes about a minute
 		return nil, err
 	}
 	opts.Say("checking whether this Vault can be upgraded to %s", opts.Check.To)
@@ -116,7 +116,7 @@ func execute(ctx context.Context, u *running, s *set, r *Result) (*Result, error
 		return r, nil
 	}
 	if u == nil {
-		if s.held && s.image == s.next && len(s.pending) == 0 { // the upgrade ended when nobody looked
+		if s.held && s.image == s.next && len(s.pending) == 0 { // the upgrade completed after an earlier run was interrupted
 			if err := s.release(ctx); err != nil {
 				r.Notes = append(r.Notes, "cannot restore the StatefulSet's update strategy: "+upgrade.Why(err))
 			}
@@ -130,7 +130,7 @@ func execute(ctx context.Context, u *running, s *set, r *Result) (*Result, error
 	return u.run(ctx)
 }
 
-// objections sums up what speaks against an upgrade.
+// objections summarizes the reasons against an upgrade.
 func objections(c *upgrade.Result) string {
 	var all []string
 	for _, f := range c.Findings {
@@ -154,7 +154,7 @@ func objections(c *upgrade.Result) string {
 	return strings.Join(all, "; ")
 }
 
-// running is an upgrade under way.
+// running is an upgrade in progress.
 type running struct {
 	vault  *faulttest.Vault
 	live   *live
@@ -164,13 +164,13 @@ type running struct {
 	before []member // the pods when the upgrade was prepared
 	back   runbook.Vault
 	killed string // pod that the fault hit
-	part   string // file with the snapshot until the upgrade is begun; empty if there is none
+	part   string // temporary snapshot file until the upgrade starts, if any
 	opts   Options
 	result *Result
 }
 
-// prepare looks whether pods can be replaced at all. Nothing is changed yet. It returns nil if all pods
-// have the image already.
+// prepare verifies that the pods can be replaced, and changes nothing. It returns nil if all pods already have the
+// new image.
 func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Options) (*running, error) {
 	needed := []target.Permission{
 		{Verb: "delete", Resource: "pods", Namespace: v.Namespace},
@@ -198,18 +198,18 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	if err := u.requireUnsealer(ctx, traits); err != nil {
 		return nil, err
 	}
-	u.roller = &roller{vault: l, replicas: v.Replicas, image: s.next, version: r.To, patience: wholeBefore, step: u.step}
-	members, err := u.roller.whole(ctx, member{})
+	u.roller = &roller{vault: l, replicas: v.Replicas, image: s.next, version: r.To, podTimeout: healthyTimeout, step: u.step}
+	members, err := u.roller.awaitHealthy(ctx, member{})
 	if err != nil {
 		return nil, fmt.Errorf("this Vault is unhealthy, so nothing was changed: %w", err)
 	}
-	u.roller.patience, u.roller.verify = opts.Patience, s.verify
+	u.roller.podTimeout, u.roller.verify = opts.Patience, s.verify
 	at := slices.IndexFunc(members, func(m member) bool { return m.image != s.next })
 	if at < 0 {
 		r.Notes = append(r.Notes, "all pods already run "+r.Image)
 		return nil, nil
 	}
-	if err := l.votesStay(ctx, traits.Version); err != nil {
+	if err := l.checkAutopilot(ctx, traits.Version); err != nil {
 		return nil, err
 	}
 	if err := u.requireDurableData(ctx, traits); err != nil {
@@ -221,7 +221,7 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	} else if warning := s.owner.warning(r.Image, u.old); warning != "" {
 		opts.Say("this upgrade changes StatefulSet %s directly: %s", v.StatefulSet, warning)
 	}
-	// Read while Vault is whole: the way back is needed when it may not be.
+	// Read this while Vault is healthy. It may not be when a rollback is needed.
 	if u.back, err = runbook.Of(ctx, v.Target, u.old, opts.Kubeconfig); err != nil {
 		return nil, err
 	}
@@ -232,7 +232,7 @@ func prepare(ctx context.Context, v *faulttest.Vault, r *Result, s *set, opts Op
 	return u, nil
 }
 
-// run replaces the pods under load, and judges what came of it.
+// run replaces the pods under load and evaluates the outcome.
 func (u *running) run(ctx context.Context) (*Result, error) {
 	labels, stop, err := record(ctx, u.vault.Target)
 	if err != nil {
@@ -262,7 +262,7 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 		ending, cancel = context.WithTimeout(context.WithoutCancel(ctx), endTimeout) // the clients have their own budget
 		defer cancel()
 	} else {
-		u.roller.led = u.roller.led || hasLed(labels.all(), u.result.To)
+		u.roller.wasActive = u.roller.wasActive || hasBeenActive(labels.all(), u.result.To)
 		u.halt(ending, rolled)
 	}
 	u.opts.Say("verifying the clients' writes")
@@ -274,13 +274,13 @@ func (u *running) run(ctx context.Context) (*Result, error) {
 	return u.result, u.result.judgeCluster(ending, u.vault)
 }
 
-// plan draws the fault, and says which before it happens.
+// plan selects a random fault and announces it.
 func (u *running) plan(load *faulttest.Load) {
 	random := rand.New(rand.NewPCG(u.opts.Seed, 0))
 	after, victim := 1+random.IntN(u.vault.Replicas-1), fmt.Sprintf("%s-%d", u.vault.StatefulSet, random.IntN(u.vault.Replicas))
 	u.opts.Say("seed %d: %s will be killed when %d of %d pods run the new version", u.opts.Seed, victim, after, u.vault.Replicas)
-	u.roller.strikeAfter = after
-	u.roller.strike = func(ctx context.Context) (string, error) {
+	u.roller.injectAfter = after
+	u.roller.injectFault = func(ctx context.Context) (string, error) {
 		u.opts.Say("killing %s", victim)
 		u.killed = victim
 		hit, err := load.Inject(ctx, func(now faulttest.State) (fault.Fault, error) {
@@ -294,7 +294,7 @@ func (u *running) plan(load *faulttest.Load) {
 	}
 }
 
-// step keeps a step and tells of it.
+// step records and prints a step.
 func (u *running) step(s Step) {
 	if last := len(u.result.Steps) - 1; last >= 0 && u.result.Steps[last].Began.Equal(s.Began) {
 		u.result.Steps[last] = s
@@ -308,10 +308,10 @@ func (u *running) step(s Step) {
 	}
 }
 
-// cleanups are what a load has undone at its end, as a test does.
+// cleanups collects the cleanup functions and errors of a load, as testing.T does.
 type cleanups struct {
-	undo []func()
-	said []string
+	undo          []func()
+	errorMessages []string
 }
 
 // Cleanup implements faulttest.T.
@@ -319,12 +319,12 @@ func (c *cleanups) Cleanup(f func()) { c.undo = append(c.undo, f) }
 
 // Errorf implements faulttest.T.
 func (c *cleanups) Errorf(format string, args ...any) {
-	c.said = append(c.said, fmt.Sprintf(format, args...))
+	c.errorMessages = append(c.errorMessages, fmt.Sprintf(format, args...))
 }
 
 func (c *cleanups) run(r *Result) {
 	for _, f := range slices.Backward(c.undo) {
 		f()
 	}
-	r.Notes = append(r.Notes, c.said...)
+	r.Notes = append(r.Notes, c.errorMessages...)
 }

@@ -16,19 +16,19 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// snapshotNote is the annotation with the path of the snapshot from before the upgrade.
-const snapshotNote = "vaultproof.dev/upgrade-snapshot"
+// snapshotAnnotation is the annotation with the path of the snapshot from before the upgrade.
+const snapshotAnnotation = "vaultproof.dev/upgrade-snapshot"
 
 // set is Vault's StatefulSet during an upgrade.
 type set struct {
 	t *target.Target
-	// strategy is its own, image the one that it had.
+	// strategy is the original update strategy. image is the template's image when it was read.
 	strategy appsv1.StatefulSetUpdateStrategy
 	image    string
-	next     string // the new image, as the StatefulSet has it: admission may add a digest, or name a mirror
-	held     bool   // an upgrade was begun, and has not ended
-	snapshot string // the path of the one from before it; empty if none was kept
-	// pending are pods that lack a change of the StatefulSet that is not one of the image.
+	next     string // the new image after admission, which may add a digest or a mirror
+	held     bool   // an upgrade has started and not finished
+	snapshot string // path of the pre-upgrade snapshot, if any
+	// pending are the pods that lack a template change unrelated to the image.
 	pending []string
 
 	owner    owner
@@ -53,7 +53,7 @@ func readSet(ctx context.Context, t *target.Target, owners dynamic.Interface) (*
 		return nil, err
 	}
 	s := &set{
-		t: t, strategy: live.Spec.UpdateStrategy, image: upgrade.ImageIn(live.Spec.Template.Spec, t.Container), snapshot: live.Annotations[snapshotNote],
+		t: t, strategy: live.Spec.UpdateStrategy, image: upgrade.ImageIn(live.Spec.Template.Spec, t.Container), snapshot: live.Annotations[snapshotAnnotation],
 		owner: findOwner(ctx, owners, live), edited: editedInCluster(live, t.Container),
 	}
 	if note := live.Annotations[target.UpgradeNote]; note != "" {
@@ -80,8 +80,8 @@ func readSet(ctx context.Context, t *target.Target, owners dynamic.Interface) (*
 	return s, nil
 }
 
-// hold gives the StatefulSet an image that a pod gets when it is deleted, and not before. With
-// metav1.DryRunAll it only learns what the StatefulSet would have.
+// hold sets the image and the OnDelete strategy, so that a pod gets the image only when it is deleted. With
+// metav1.DryRunAll, it only determines the image after admission.
 func (s *set) hold(ctx context.Context, image string, dryRun ...string) error {
 	if s.readOnly {
 		return nil
@@ -90,9 +90,9 @@ func (s *set) hold(ctx context.Context, image string, dryRun ...string) error {
 	if err != nil {
 		return fmt.Errorf("encoding the update strategy: %w", err)
 	}
-	notes := map[string]any{target.UpgradeNote: string(note), snapshotNote: nil}
+	notes := map[string]any{target.UpgradeNote: string(note), snapshotAnnotation: nil}
 	if s.snapshot != "" {
-		notes[snapshotNote] = s.snapshot
+		notes[snapshotAnnotation] = s.snapshot
 	}
 	changed, err := s.patch(ctx, map[string]any{
 		"metadata": map[string]any{"annotations": notes},
@@ -107,7 +107,7 @@ func (s *set) hold(ctx context.Context, image string, dryRun ...string) error {
 	return err
 }
 
-// back gives the StatefulSet the image that it had, for pods that are deleted from now on.
+// back reverts the template's image, which applies to pods deleted from now on.
 func (s *set) back(ctx context.Context, image string) error {
 	_, err := s.patch(ctx, map[string]any{"spec": map[string]any{"template": s.template(image)}})
 	return err
@@ -117,8 +117,8 @@ func (s *set) template(image string) map[string]any {
 	return map[string]any{"spec": map[string]any{"containers": []any{map[string]any{"name": s.t.Container, "image": image}}}}
 }
 
-// release lets the StatefulSet replace its pods as it did before. All have to have its image, or it would
-// go on with the upgrade by itself.
+// release restores the original update strategy. All pods must have the template's image, or the StatefulSet
+// controller would continue the upgrade itself.
 func (s *set) release(ctx context.Context) error {
 	if s.readOnly {
 		return nil
@@ -133,7 +133,7 @@ func (s *set) released() map[string]any {
 		strategy["rollingUpdate"] = s.strategy.RollingUpdate
 	}
 	return map[string]any{
-		"metadata": map[string]any{"annotations": map[string]any{target.UpgradeNote: nil, snapshotNote: nil}},
+		"metadata": map[string]any{"annotations": map[string]any{target.UpgradeNote: nil, snapshotAnnotation: nil}},
 		"spec":     map[string]any{"updateStrategy": strategy},
 	}
 }

@@ -31,7 +31,7 @@ func TestARevertedStatefulSetStopsTheUpgrade(t *testing.T) {
 				}
 				began := time.Now()
 				err := r.roll(t.Context())
-				if !errors.Is(err, errReverted) || !strings.Contains(err.Error(), want) || len(s.did) != deleted || time.Since(began) >= r.patience {
+				if !errors.Is(err, errReverted) || !strings.Contains(err.Error(), want) || len(s.did) != deleted || time.Since(began) >= r.podTimeout {
 					t.Errorf("got %v after deleting %v in %s, want %q after %d deletions", err, s.did, time.Since(began), want, deleted)
 				}
 			})

@@ -12,13 +12,13 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// WatchOptions say how an upgrade is judged that somebody else makes.
+// WatchOptions configure Watch.
 type WatchOptions struct {
-	// To is the version that all pods are to have, or an image.
+	// To is the target version or image.
 	To string
-	// Outage is how long clients may be without Vault at a time; 0 means the default for this Vault.
+	// Outage is the longest acceptable client outage. Zero selects the default for this Vault.
 	Outage time.Duration
-	// Timeout is when the watch ends at the latest.
+	// Timeout limits the duration of the watch.
 	Timeout time.Duration
 	// TestLogins logs in at each Kubernetes auth mount before and after the upgrade, with a temporary role.
 	TestLogins bool
@@ -26,8 +26,8 @@ type WatchOptions struct {
 	Say func(format string, args ...any)
 }
 
-// Watch sends load to a Vault until all its pods have the new version, until the time is over or ctx
-// ends, and judges the upgrade as Run does.
+// Watch evaluates an upgrade that another tool performs, as Run does. It sends load to Vault until all pods have the
+// new version, the timeout expires, or ctx is canceled.
 func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result, error) {
 	to := opts.To
 	if upgrade.NamesImage(to) {
@@ -49,10 +49,10 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 	if older(members, to) == nil {
 		return nil, fmt.Errorf("all pods already run %s: start the watch before the upgrade", to)
 	}
-	if err := l.voters(ctx); err != nil { // as many have to vote at the end
+	if err := l.voters(ctx); err != nil { // records the voter count required at the end
 		r.Notes = append(r.Notes, "before the upgrade: "+upgrade.Why(err))
 	}
-	if err := l.votesStay(ctx, traits.Version); err != nil {
+	if err := l.checkAutopilot(ctx, traits.Version); err != nil {
 		opts.Say("before you start the upgrade: %s", upgrade.Why(err))
 	}
 	labels, stop, err := record(ctx, v.Target)
@@ -89,24 +89,24 @@ func Watch(ctx context.Context, v *faulttest.Vault, opts WatchOptions) (*Result,
 	return r, r.judgeCluster(ending, v)
 }
 
-// await waits until Vault is whole with the new version, and tells each change of a pod. It returns the
-// image of the pods, or an error that says what was still missing.
+// await waits until Vault is healthy on the new version, and prints each pod change. It returns the image of the
+// pods, or an error with the unmet condition.
 func await(ctx context.Context, l *live, to string, opts WatchOptions, labels *recorder) (image string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, opts.Timeout)
 	defer cancel()
-	told := 0
-	whole := &roller{vault: l, replicas: l.Replicas}
+	printedCount := 0
+	checker := &roller{vault: l, replicas: l.Replicas}
 	missing := errors.New("the pods have not been checked yet")
-	err := wait.PollUntilContextCancel(ctx, look, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
 		changes := labels.all()
-		for _, c := range changes[told:] {
+		for _, c := range changes[printedCount:] {
 			opts.Say("%s", c)
 		}
-		told = len(changes)
+		printedCount = len(changes)
 		members, err := l.members(ctx)
 		if err == nil {
 			if err = older(members, to); err == nil {
-				err = whole.missing(ctx, members, member{}, new(uint64))
+				err = checker.missing(ctx, members, member{}, new(uint64))
 			}
 		}
 		if err == nil {
@@ -122,12 +122,12 @@ func await(ctx context.Context, l *live, to string, opts WatchOptions, labels *r
 	return image, nil
 }
 
-// older is an error that names a pod with another version than the new one; nil if there is none.
+// older returns an error if a pod does not run the new version.
 func older(members []member, to string) error {
 	for _, m := range members {
 		switch {
 		case m.version == "":
-			return fmt.Errorf("pod %s %s", m.name, m.lacks)
+			return fmt.Errorf("pod %s %s", m.name, m.problem)
 		case !sameRelease(to, m.version):
 			return fmt.Errorf("pod %s runs %s", m.name, m.version)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
-// Of reads from a running Vault what the commands need. image is the one to return to.
+// Of reads the details that the commands need from a running Vault. image is the image to roll back to.
 func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vault, err error) {
 	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
 	if err != nil {
@@ -44,7 +44,7 @@ func Of(ctx context.Context, t *target.Target, image, kubeconfig string) (v Vaul
 	return v, v.readSeal(ctx, t, traits.Unsealer)
 }
 
-// readSeal asks the active pod for the shares that people have.
+// readSeal reads the seal type and the number of unseal keys from the active pod.
 func (v *Vault) readSeal(ctx context.Context, t *target.Target, unsealer string) error {
 	active, err := t.Active(ctx)
 	if err != nil {
@@ -68,7 +68,7 @@ func (v *Vault) readSeal(ctx context.Context, t *target.Target, unsealer string)
 	return nil
 }
 
-// ProgramOf is the name of Vault's program in its container.
+// ProgramOf returns the name of the Vault binary in its container.
 func ProgramOf(traits target.Traits) string {
 	if traits.Product == target.ProductOpenBao {
 		return "bao"
