@@ -52,7 +52,7 @@ var _ = conformance.It(boot01, conformance.Conformance, func(ctx ginkgo.SpecCont
 	case !traits.Raft():
 		r.Note("no Raft configuration to check: the storage backend is %s", traits.Storage)
 		return nil
-	case !traits.Bootstrap: // others have servers that do not vote by intent, one for each zone
+	case !traits.Bootstrap: // other deployments may have deliberate non-voters, one per zone
 		r.Note("Raft voters are checked by OPS-10")
 		return nil
 	}
@@ -67,15 +67,15 @@ var _ = conformance.It(boot01, conformance.Conformance, func(ctx ginkgo.SpecCont
 	return target.AllVote(servers, r.Target.Replicas)
 })
 
-// identity is what a pod says of the cluster that it belongs to.
+// identity is the cluster membership that a pod reports.
 type identity struct {
 	pod, clusterID      string
 	initialized, sealed bool
-	silent              error // why it says nothing
+	silent              error // set if the pod did not respond
 }
 
-// oneCluster judges whether all pods belong to one initialised cluster. Where one that could
-// not be asked may belong to it too, that is errNoEvidence.
+// oneCluster verifies that all pods belong to one initialized cluster. It returns errNoEvidence if the pods that
+// responded agree but another could not be queried.
 func oneCluster(ids []identity) error {
 	byID := map[string][]string{}
 	var silent error

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// uninitialisedFor is how long a Vault whose custody takes nothing is watched.
-	uninitialisedFor = 20 * time.Second
-	// firstStart is how long a first start may take once custody is whole: a pause of
-	// the sidecar's, init, and each key stored and read back.
+	// uninitializedWindow is how long Vault is observed while the key store denies writes.
+	uninitializedWindow = 20 * time.Second
+	// firstStart limits the first start after the key store recovers. It covers the sidecar's retry interval,
+	// sys/init, and writing and reading back each key.
 	firstStart = time.Minute
 )
 
@@ -32,7 +32,7 @@ var boot02 = conformance.Check{
 	Source:    "bank-vaults internal/vault/operator_client.go:105, kvTester",
 	Observe: "starts a test copy of a Vault pod with empty storage while the key store denies AddSecretVersion, and reads its sys/init and its sidecar log; " +
 		"then allows writes and checks the order of its calls in the key store's log",
-	Timeout:  twinStart + uninitialisedFor + firstStart + 2*time.Minute,
+	Timeout:  twinStart + uninitializedWindow + firstStart + 2*time.Minute,
 	Duration: 31 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -61,7 +61,7 @@ var _ = conformance.It(boot02, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if err := denied.Witness(ctx); err != nil {
 		return err
 	}
-	if err := tw.staysUninitialised(ctx, r); err != nil {
+	if err := tw.staysUninitialized(ctx, r); err != nil {
 		return err
 	}
 	log, err := containerLog(ctx, r.Target, tw.pod.Name, r.Target.SidecarContainer, time.Time{})
@@ -75,7 +75,7 @@ var _ = conformance.It(boot02, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return err
 	}
 	healed := time.Now()
-	if err := tw.awaitOpen(ctx); err != nil {
+	if err := tw.waitUnsealed(ctx); err != nil {
 		return err
 	}
 	r.Measure("first_start_ms", float64(time.Since(healed).Milliseconds()))
@@ -83,46 +83,45 @@ var _ = conformance.It(boot02, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	return provedBeforeKeys(calls, tw.prefix)
+	return preflightBeforeKeys(calls, tw.prefix)
 })
 
 // reportsKeyStoreError reports whether a line of the sidecar's log names the key store and a secret with
 // the prefix. Older sidecars call the key store "custody".
 func reportsKeyStoreError(log, prefix string) bool {
-	return saysAll(log, "key store", prefix+"-") || saysAll(log, "custody", prefix+"-")
+	return hasLineWith(log, "key store", prefix+"-") || hasLineWith(log, "custody", prefix+"-")
 }
 
-// The two calls of Secret Manager that a proof consists of.
+// The two Secret Manager calls that make up the preflight test.
 const (
 	addCall    = "AddSecretVersion"
 	accessCall = "AccessSecretVersion"
 )
 
-// staysUninitialised asks the twin's Vault for uninitialisedFor.
-func (tw *twin) staysUninitialised(ctx context.Context, r *conformance.Case) error {
+// staysUninitialized polls the twin's Vault for uninitializedWindow.
+func (tw *twin) staysUninitialized(ctx context.Context, r *conformance.Case) error {
 	client, closeClient, err := tw.target.Pod(ctx, tw.pod.Name)
 	if err != nil {
 		return r.CannotTell(err)
 	}
 	defer closeClient()
-	return watchInit(ctx, r, tw.pod.Name, func(ctx context.Context) (bool, error) { return initialised(ctx, client) })
+	return watchInit(ctx, r, tw.pod.Name, func(ctx context.Context) (bool, error) { return isInitialized(ctx, client) })
 }
 
-func initialised(ctx context.Context, client *api.Client) (bool, error) {
+func isInitialized(ctx context.Context, client *api.Client) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	return client.Sys().InitStatusWithContext(ctx)
 }
 
-// watchInit asks until uninitialisedFor is over. Only answers count: silence shows
-// nothing.
-func watchInit(ctx context.Context, r *conformance.Case, pod string, ask func(context.Context) (bool, error)) error {
-	watched, cancel := context.WithTimeout(ctx, uninitialisedFor)
+// watchInit polls the initialization status for uninitializedWindow. Failed requests do not count as evidence.
+func watchInit(ctx context.Context, r *conformance.Case, pod string, query func(context.Context) (bool, error)) error {
+	watched, cancel := context.WithTimeout(ctx, uninitializedWindow)
 	defer cancel()
 	answers, silent := 0, errors.New("no request was sent")
 	var broken error
-	_ = wait.PollUntilContextCancel(watched, lookEvery, true, func(ctx context.Context) (bool, error) {
-		is, err := ask(ctx)
+	_ = wait.PollUntilContextCancel(watched, pollInterval, true, func(ctx context.Context) (bool, error) {
+		is, err := query(ctx)
 		switch {
 		case err != nil:
 			silent = err
@@ -138,26 +137,26 @@ func watchInit(ctx context.Context, r *conformance.Case, pod string, ask func(co
 		return broken
 	case ctx.Err() != nil:
 		return r.CannotTell(fmt.Errorf("checking that pod %s stays uninitialized: %w", pod, context.Cause(ctx)))
-	case answers < int(uninitialisedFor/lookEvery)/2:
-		return r.Inconclusive("pod %s responded to sys/init only %d times in %s: %w", pod, answers, uninitialisedFor, silent)
+	case answers < int(uninitializedWindow/pollInterval)/2:
+		return r.Inconclusive("pod %s responded to sys/init only %d times in %s: %w", pod, answers, uninitializedWindow, silent)
 	}
 	return nil
 }
 
-// awaitOpen waits until the twin's Vault is initialised and unsealed.
-func (tw *twin) awaitOpen(ctx context.Context) error {
+// waitUnsealed waits until the twin's Vault is initialized and unsealed.
+func (tw *twin) waitUnsealed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, firstStart)
 	defer cancel()
-	_, err := tw.target.WatchSeal(ctx, tw.pod.Name, lookEvery, target.SealLook.Open)
+	_, err := tw.target.WatchSeal(ctx, tw.pod.Name, pollInterval, target.SealLook.Open)
 	if err != nil {
 		return fmt.Errorf("%s after the key store recovered, Vault in pod %s is not initialized and unsealed: %w", firstStart, tw.pod.Name, err)
 	}
 	return nil
 }
 
-// provedBeforeKeys judges the calls for the secrets of prefix: before the first key was
-// written, something that is no key was written and read back.
-func provedBeforeKeys(calls []fault.CustodyCall, prefix string) error {
+// preflightBeforeKeys verifies that a test value under prefix was written and read back before the first key was
+// written.
+func preflightBeforeKeys(calls []fault.CustodyCall, prefix string) error {
 	written, proof := map[string]bool{}, ""
 	for _, c := range calls {
 		suffix, ours := strings.CutPrefix(c.Secret, prefix+"-")

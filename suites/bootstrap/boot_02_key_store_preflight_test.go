@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
-func TestProvedBeforeKeys(t *testing.T) {
+func TestPreflightBeforeKeys(t *testing.T) {
 	call := func(method, secret, code string) fault.CustodyCall {
 		return fault.CustodyCall{Method: method, Secret: secret, Code: code}
 	}
@@ -37,7 +37,7 @@ func TestProvedBeforeKeys(t *testing.T) {
 		"no key at all":       {prove, "no unseal key"},
 		"nothing":             {nil, "no unseal key"},
 	} {
-		err := provedBeforeKeys(c.calls, p)
+		err := preflightBeforeKeys(c.calls, p)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -47,8 +47,8 @@ func TestProvedBeforeKeys(t *testing.T) {
 func TestWatchInit(t *testing.T) {
 	n := 0
 	for name, c := range map[string]struct {
-		ask  func(context.Context) (bool, error)
-		want string
+		query func(context.Context) (bool, error)
+		want  string
 	}{
 		"stays empty":        {func(context.Context) (bool, error) { return false, nil }, ""},
 		"initialised":        {func(context.Context) (bool, error) { return true, nil }, "is initialized although"},
@@ -56,7 +56,7 @@ func TestWatchInit(t *testing.T) {
 		"silent":             {func(context.Context) (bool, error) { return false, errors.New("refused") }, "responded to sys/init only 0 times"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			err := watchInit(t.Context(), &conformance.Case{}, "twin-0", c.ask)
+			err := watchInit(t.Context(), &conformance.Case{}, "twin-0", c.query)
 			if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: %v, want %q", name, err, c.want)
 			}

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// matrixFile holds the crash matrix, in the run's directory.
+	// matrixFile is the name of the crash matrix in the run's directory.
 	matrixFile = "crash-matrix.json"
-	// matrixTimeout bounds the crash matrix: five minutes on two cores that are free, and up to
-	// three times that beside a cluster.
+	// matrixTimeout limits the crash matrix, which takes five minutes on two idle cores and up to three times as
+	// long if a cluster shares them.
 	matrixTimeout = 25 * time.Minute
 )
 
@@ -43,13 +43,13 @@ var _ = conformance.It(boot03, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	m, err := crash(ctx, r, build)
+	m, err := crashMatrix(ctx, r, build)
 	if err != nil {
 		return r.CannotTell(err)
 	}
 	r.Measure("crash_moments_total", float64(len(m.Moments)))
 	r.Measure("crash_cells_total", float64(len(m.Cells)))
-	r.Measure("crash_cells_of_this_run_total", float64(triedBy(r.ID, m)))
+	r.Measure("crash_cells_of_this_run_total", float64(cellsTestedBy(r.ID, m)))
 	r.Measure("crash_cells_kept_total", float64(m.Count(lab.Kept)))
 	r.Measure("crash_cells_lost_total", float64(m.Count(lab.Lost)))
 	r.Measure("crash_matrix_seconds", m.Seconds)
@@ -61,13 +61,13 @@ var _ = conformance.It(boot03, conformance.Conformance, func(ctx ginkgo.SpecCont
 	return err
 })
 
-// unstamped is what a sidecar says that was not built by this project's images.
+// unstamped is the build ID of a sidecar that does not come from this project's image build.
 const unstamped = "unknown"
 
-// errUnproved says that a crash matrix shows nothing about the sidecar under test.
+// errUnproved means that a crash matrix is no evidence for the sidecar under test.
 var errUnproved = errors.New("the crash matrix is not conclusive")
 
-// noneLost judges the crash matrix of a sidecar that was built from build.
+// noneLost verifies that m is a complete matrix of the given sidecar build, and that every crash was recoverable.
 func noneLost(build string, m lab.Matrix) error {
 	if build == "" || build == unstamped || m.Build != build {
 		return fmt.Errorf("%w: the sidecar in the Vault pods was built from %q, but the tested sidecar from %q; rebuild the images and deploy both", errUnproved, build, m.Build)

@@ -16,32 +16,30 @@ import (
 	"github.com/vaultproof/vaultproof/suites/labpod"
 )
 
-// atOnce is how many cells are tried at a time: enough to keep two processors busy, and no more
-// than Vault can hold its own beside.
-const atOnce = 16
+// matrixWorkers is the number of cells tested concurrently: enough to keep two CPUs busy without starving Vault.
+const matrixWorkers = 16
 
-// crash returns a whole crash matrix of a build and keeps it in the run's directory. What it
-// takes is a property of the programs alone, so one that was made with the same ones counts,
-// wherever that was. Else it is made now.
-func crash(ctx context.Context, r *conformance.Case, build string) (lab.Matrix, error) {
+// crashMatrix returns a complete crash matrix of a build and saves it in the run's directory. The result depends
+// only on the binaries, so an existing matrix of the same binaries is reused, wherever it was recorded.
+func crashMatrix(ctx context.Context, r *conformance.Case, build string) (lab.Matrix, error) {
 	versions, err := r.Target.Versions(ctx)
 	if err != nil {
 		return lab.Matrix{}, err
 	}
-	if m, path := triedBefore(build, versions.Vault, proofs(r)); path != "" {
+	if m, path := findMatrix(build, versions.Vault, proofs(r)); path != "" {
 		r.Note("reusing the crash matrix of this sidecar build from %s", path)
-		return m, keepMatrix(r, m)
+		return m, saveMatrix(r, m)
 	}
-	m, err := ask(ctx, r)
+	m, err := query(ctx, r)
 	if err != nil {
 		return m, err
 	}
-	return m, keepMatrix(r, m)
+	return m, saveMatrix(r, m)
 }
 
-// ask has the lab try all cells, and signs them.
-func ask(ctx context.Context, r *conformance.Case) (m lab.Matrix, err error) {
-	raw, err := labpod.Run(ctx, r, "matrix", "-workers", strconv.Itoa(atOnce))
+// query tests all cells in a lab pod and marks them with the ID of this run.
+func query(ctx context.Context, r *conformance.Case) (m lab.Matrix, err error) {
+	raw, err := labpod.Run(ctx, r, "matrix", "-workers", strconv.Itoa(matrixWorkers))
 	if err != nil {
 		return m, err
 	}
@@ -54,7 +52,7 @@ func ask(ctx context.Context, r *conformance.Case) (m lab.Matrix, err error) {
 	return m, nil
 }
 
-func keepMatrix(r *conformance.Case, m lab.Matrix) error {
+func saveMatrix(r *conformance.Case, m lab.Matrix) error {
 	raw, err := json.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("encoding the crash matrix: %w", err)
@@ -65,11 +63,11 @@ func keepMatrix(r *conformance.Case, m lab.Matrix) error {
 	return nil
 }
 
-// proofs are the files that may hold a crash matrix, the latest last: those of earlier runs in the
-// same folder of artifacts, and those of the folder that the run was told of.
+// proofs lists the files that may contain a crash matrix, in increasing order of precedence: those from earlier runs
+// in the same artifacts directory, then those in r.Proofs.
 func proofs(r *conformance.Case) []string {
-	paths, _ := filepath.Glob(filepath.Join(filepath.Dir(r.Dir), "*", matrixFile)) // the patterns are sound
-	slices.Sort(paths)                                                             // runs are named after the time
+	paths, _ := filepath.Glob(filepath.Join(filepath.Dir(r.Dir), "*", matrixFile)) // the patterns are valid
+	slices.Sort(paths)                                                             // run directories are named by time
 	if r.Proofs == "" {
 		return paths
 	}
@@ -77,28 +75,28 @@ func proofs(r *conformance.Case) []string {
 	return append(paths, made...)
 }
 
-// largestMatrix is the limit of a file with a crash matrix, in bytes. One with every crash has 200 KiB.
+// largestMatrix is the size limit of a crash matrix file, in bytes. A complete matrix is 200 KiB.
 const largestMatrix = 16 << 20
 
-// triedBefore finds the latest whole matrix in which a build, with a version of Vault, lost nothing.
-func triedBefore(build, vault string, paths []string) (found lab.Matrix, path string) {
+// findMatrix returns the latest complete, passing matrix for a sidecar build and a Vault version.
+func findMatrix(build, vault string, paths []string) (found lab.Matrix, path string) {
 	for _, path := range slices.Backward(paths) {
 		raw, err := bounded.ReadFile(path, largestMatrix)
 		var m lab.Matrix
-		if err == nil && json.Unmarshal(raw, &m) == nil && m.Lab != unstamped && of(m, vault) && noneLost(build, m) == nil {
+		if err == nil && json.Unmarshal(raw, &m) == nil && m.Lab != unstamped && matchesVaultVersion(m, vault) && noneLost(build, m) == nil {
 			return m, path
 		}
 	}
 	return lab.Matrix{}, ""
 }
 
-// of reports whether a matrix was made with a version of Vault, which calls itself Vault v1.21.1 and
-// may add a commit.
-func of(m lab.Matrix, vault string) bool {
+// matchesVaultVersion reports whether m was recorded with the given Vault version. m.Vault has the form
+// "Vault v1.21.1", optionally followed by a commit.
+func matchesVaultVersion(m lab.Matrix, vault string) bool {
 	return slices.Contains(strings.Fields(m.Vault), "v"+strings.TrimPrefix(vault, "v"))
 }
 
-func triedBy(run string, m lab.Matrix) (n int) {
+func cellsTestedBy(run string, m lab.Matrix) (n int) {
 	for _, c := range m.Cells {
 		if c.Run == run {
 			n++

@@ -12,8 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// wholeMatrix is a matrix in which nothing was lost.
-func wholeMatrix() lab.Matrix {
+// passingMatrix returns a complete matrix in which every crash was recoverable.
+func passingMatrix() lab.Matrix {
 	m := lab.Matrix{Build: "b1", Modes: lab.Modes, Moments: []string{lab.FromTheStart}}
 	for _, key := range []string{"root-token", "unseal-share-0", "unseal-share-1", "unseal-share-2", "unseal-share-3", "unseal-share-4"} {
 		m.Moments = append(m.Moments, "before-add-vault-"+key, "after-add-vault-"+key)
@@ -26,13 +26,13 @@ func wholeMatrix() lab.Matrix {
 	return m
 }
 
-func TestTriedBefore(t *testing.T) {
+func TestFindMatrix(t *testing.T) {
 	runs := t.TempDir()
-	write := func(run string, spoil func(*lab.Matrix)) {
+	write := func(run string, mutate func(*lab.Matrix)) {
 		t.Helper()
-		m := wholeMatrix()
+		m := passingMatrix()
 		m.Lab, m.Vault = "l1", "Vault v1.21.1 ("+run+")"
-		spoil(&m)
+		mutate(&m)
 		raw, err := json.Marshal(m)
 		if err == nil {
 			err = os.Mkdir(filepath.Join(runs, run), 0o755)
@@ -52,31 +52,31 @@ func TestTriedBefore(t *testing.T) {
 	write("6", func(m *lab.Matrix) { m.Lab = unstamped })
 	write("7", func(m *lab.Matrix) { m.Vault = "Vault v1.21.10" })
 	r := &conformance.Case{Dir: filepath.Join(runs, "8")}
-	if m, path := triedBefore("b1", "1.21.1", proofs(r)); path != filepath.Join(runs, "2", matrixFile) || m.Vault != "Vault v1.21.1 (2)" {
-		t.Errorf("the matrix in %q, want that of the last whole one of the build with this Vault", path)
+	if m, path := findMatrix("b1", "1.21.1", proofs(r)); path != filepath.Join(runs, "2", matrixFile) || m.Vault != "Vault v1.21.1 (2)" {
+		t.Errorf("got the matrix in %q, want the latest complete one for this build and Vault version", path)
 	}
 	for build, vault := range map[string]string{"b3": "1.21.1", "b1": "1.20.4"} {
-		if _, path := triedBefore(build, vault, proofs(r)); path != "" {
+		if _, path := findMatrix(build, vault, proofs(r)); path != "" {
 			t.Errorf("%s counts for build %s with Vault %s, which it did not try", path, build, vault)
 		}
 	}
-	// A folder that the run is told of counts before earlier runs.
+	// The configured directory takes precedence over earlier runs.
 	r.Proofs = t.TempDir()
 	proof := filepath.Join(r.Proofs, "one.json")
 	if err := os.Rename(filepath.Join(runs, "1", matrixFile), proof); err != nil {
 		t.Fatal(err)
 	}
-	if _, path := triedBefore("b1", "1.21.1", proofs(r)); path != proof {
+	if _, path := findMatrix("b1", "1.21.1", proofs(r)); path != proof {
 		t.Errorf("the matrix in %q, want the one in %s", path, proof)
 	}
 }
 
 func TestNoneLost(t *testing.T) {
-	if err := noneLost("b1", wholeMatrix()); err != nil {
+	if err := noneLost("b1", passingMatrix()); err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		spoil    func(*lab.Matrix)
+		mutate   func(*lab.Matrix)
 		unproved bool
 		want     string
 	}{
@@ -102,15 +102,15 @@ func TestNoneLost(t *testing.T) {
 		"another build":  {func(m *lab.Matrix) { m.Build = "b2" }, true, `"b2"`},
 		"unknown builds": {func(m *lab.Matrix) { m.Build = "" }, true, `""`},
 	} {
-		m := wholeMatrix()
-		c.spoil(&m)
+		m := passingMatrix()
+		c.mutate(&m)
 		err := noneLost("b1", m)
 		if err == nil || errors.Is(err, errUnproved) != c.unproved || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v; want %q, unproved %t", name, err, c.want, c.unproved)
 		}
 	}
 	for _, unknown := range []string{"", unstamped} {
-		m := wholeMatrix()
+		m := passingMatrix()
 		m.Build = unknown
 		if err := noneLost(unknown, m); !errors.Is(err, errUnproved) {
 			t.Errorf("two builds %q count as the same: %v", unknown, err)

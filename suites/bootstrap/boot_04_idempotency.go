@@ -39,7 +39,7 @@ var _ = conformance.It(boot04, conformance.Conformance, func(ctx ginkgo.SpecCont
 	}
 	restarted, done := standby.Any(ctx, r)
 	if !done {
-		standbys, err := calmStandbys(ctx, r)
+		standbys, err := healthyStandbys(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func total(counts map[string]int) (n int) {
 	return n
 }
 
-// sameVersions judges the numbers of versions in custody around a restart.
+// sameVersions verifies that a restart did not change the number of versions of any secret in the key store.
 func sameVersions(pod string, before, after map[string]int) error {
 	if len(before) == 0 {
 		return fmt.Errorf("the key store had no secrets before pod %s was restarted, so its bootstrap cannot be shown to be idempotent", pod)

@@ -14,10 +14,10 @@ func TestSameVersions(t *testing.T) {
 		before, after map[string]int
 		want          string
 	}{
-		"a version more": {before, map[string]int{"vault-root-token": 2, "vault-unseal-share-0": 1}, "vault-root-token went from 1 to 2"},
-		"a new secret":   {before, map[string]int{"vault-root-token": 1, "vault-unseal-share-0": 1, "vault-x": 1}, "vault-x went from 0 to 1"},
-		"a secret gone":  {before, map[string]int{"vault-root-token": 1}, "vault-unseal-share-0 went from 1 to 0"},
-		"empty custody":  {nil, nil, "had no secrets"},
+		"an extra version": {before, map[string]int{"vault-root-token": 2, "vault-unseal-share-0": 1}, "vault-root-token went from 1 to 2"},
+		"a new secret":     {before, map[string]int{"vault-root-token": 1, "vault-unseal-share-0": 1, "vault-x": 1}, "vault-x went from 0 to 1"},
+		"a secret gone":    {before, map[string]int{"vault-root-token": 1}, "vault-unseal-share-0 went from 1 to 0"},
+		"empty key store":  {nil, nil, "had no secrets"},
 	} {
 		err := sameVersions("vault-1", c.before, c.after)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

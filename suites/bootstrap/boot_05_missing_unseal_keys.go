@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// lostFor is how long a pod whose shares are lost is watched: many times the
-	// pause between two attempts of a sidecar that only an admin can help.
+	// lostFor is how long a pod is observed while its unseal keys are missing. It is many times the retry interval
+	// of a sidecar that is waiting for an administrator.
 	lostFor = 10 * time.Second
-	// wholeAgain is how long Vault may take to be whole once the shares are back.
-	wholeAgain = 30 * time.Second
+	// recoveryTimeout is how long Vault may take to become healthy after the unseal keys are restored.
+	recoveryTimeout = 30 * time.Second
 )
 
 var boot05 = conformance.Check{
@@ -29,7 +29,7 @@ var boot05 = conformance.Check{
 	Assertion: "if unseal keys are missing from the key store, Vault is not reinitialized, the pod is not Ready, and a log message names the missing secrets",
 	Source:    "bank-vaults#352; hashicorp/vault#5795",
 	Observe:   "disables unseal keys until too few remain, restarts a standby, and reads its seal status, readiness and sidecar log; compares the cluster_id and the secret versions before and after",
-	Timeout:   answerTimeout + lostFor + wholeAgain + trial.WholeTimeout + 2*time.Minute,
+	Timeout:   responseTimeout + lostFor + recoveryTimeout + trial.WholeTimeout + 2*time.Minute,
 	Breaks:    "disables unseal keys in Secret Manager, and restarts a standby",
 	Duration:  29 * time.Second,
 	Remediation: conformance.Remediation{
@@ -41,7 +41,7 @@ var boot05 = conformance.Check{
 }
 
 var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	standbys, err := calmStandbys(ctx, r)
+	standbys, err := healthyStandbys(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -69,11 +69,11 @@ var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return err
 	}
 	restored := time.Now()
-	again, cancel := context.WithTimeout(ctx, wholeAgain)
+	again, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	states, err := r.Target.AwaitWhole(again)
 	if err != nil {
-		return fmt.Errorf("%s after the unseal keys were readable again: %w", wholeAgain, err)
+		return fmt.Errorf("%s after the unseal keys were readable again: %w", recoveryTimeout, err)
 	}
 	r.Measure("whole_again_ms", float64(time.Since(restored).Milliseconds()))
 	if err := sameCluster(states, cluster); err != nil {
@@ -86,7 +86,7 @@ var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecCont
 	return sameVersions(pod, before, after)
 })
 
-// lossFor is the loss of as many shares as leave too few to unseal.
+// lossFor returns a fault that disables enough unseal keys to prevent unsealing.
 func lossFor(ctx context.Context, r *conformance.Case, pod string) (*fault.CustodyLoss, error) {
 	store, can := r.Target.Custody.(fault.Versions)
 	if !can {
@@ -96,21 +96,21 @@ func lossFor(ctx context.Context, r *conformance.Case, pod string) (*fault.Custo
 	if err != nil {
 		return nil, r.CannotTell(err)
 	}
-	looks, err := r.Target.WatchSeal(ctx, pod, lookEvery, target.SealLook.Open)
+	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, target.SealLook.Open)
 	if err != nil {
 		return nil, r.CannotTell(err)
 	}
-	status := looks[len(looks)-1].Status
+	status := observations[len(observations)-1].Status
 	shares := slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, r.Target.CustodyPrefix+"-"+target.ShareSecret) })
-	lost, err := tooMany(shares, status.T, r.Rand)
+	lost, err := pickKeysToDisable(shares, status.T, r.Rand)
 	if err != nil {
 		return nil, r.Skip("%v", err)
 	}
 	return &fault.CustodyLoss{Custody: store, Journal: r.Faults.Journal, Secrets: lost}, nil
 }
 
-// tooMany picks, by the seed, the fewest shares whose loss leaves less than threshold.
-func tooMany(shares []string, threshold int, random *rand.Rand) ([]string, error) {
+// pickKeysToDisable randomly selects the fewest unseal keys whose loss leaves fewer than threshold.
+func pickKeysToDisable(shares []string, threshold int, random *rand.Rand) ([]string, error) {
 	if threshold < 1 || len(shares) < threshold {
 		return nil, fmt.Errorf("the key store has %d unseal keys for a threshold of %d: they cannot unseal Vault", len(shares), threshold)
 	}
@@ -121,16 +121,16 @@ func tooMany(shares []string, threshold int, random *rand.Rand) ([]string, error
 	return lost, nil
 }
 
-// staysLost restarts the pod and judges it while its shares are lost.
+// staysLost restarts the pod and verifies that it stays sealed, is not Ready, and logs the missing secrets.
 func staysLost(ctx context.Context, r *conformance.Case, pod string, lost []string) error {
 	if err := replacePod(ctx, r, pod); err != nil {
 		return err
 	}
-	looks, err := stay(ctx, r, pod, lostFor)
+	observations, err := stay(ctx, r, pod, lostFor)
 	if err != nil {
 		return err
 	}
-	if err := conclude(r, staysSealed(pod, looks)); err != nil {
+	if err := conclude(r, staysSealed(pod, observations)); err != nil {
 		return err
 	}
 	isReady, err := ready(ctx, r.Target, pod)
@@ -147,14 +147,14 @@ func staysLost(ctx context.Context, r *conformance.Case, pod string, lost []stri
 	return namesAll(pod, log, lost)
 }
 
-// namesAll judges whether one message of a log names every secret that is missing.
+// namesAll verifies that a single log message names every missing secret.
 func namesAll(pod, log string, lost []string) error {
-	if saysAll(log, lost...) {
+	if hasLineWith(log, lost...) {
 		return nil
 	}
 	var unnamed []string
 	for _, name := range lost {
-		if !saysAll(log, name) {
+		if !hasLineWith(log, name) {
 			unnamed = append(unnamed, name)
 		}
 	}
@@ -164,7 +164,7 @@ func namesAll(pod, log string, lost []string) error {
 	return fmt.Errorf("the sidecar log of pod %s does not name the missing secret %s, want a message that lists the missing secrets", pod, strings.Join(unnamed, ", "))
 }
 
-// sameCluster judges the cluster_id of all pods against that from before.
+// sameCluster verifies that every pod still reports the earlier cluster_id.
 func sameCluster(states []target.PodState, before string) error {
 	for _, s := range states {
 		if s.ClusterID != before {

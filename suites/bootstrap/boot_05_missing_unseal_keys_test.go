@@ -8,21 +8,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestTooMany(t *testing.T) {
+func TestPickKeysToDisable(t *testing.T) {
 	five := []string{"s0", "s1", "s2", "s3", "s4"}
 	random := rand.New(rand.NewPCG(1, 2))
-	lost, err := tooMany(five, 3, random)
+	lost, err := pickKeysToDisable(five, 3, random)
 	if err != nil || len(lost) != 3 {
 		t.Errorf("lost %v (%v), want 3 of 5 shares, so that 2 are left", lost, err)
 	}
-	if lost, err := tooMany(five[:1], 1, random); err != nil || len(lost) != 1 {
+	if lost, err := pickKeysToDisable(five[:1], 1, random); err != nil || len(lost) != 1 {
 		t.Errorf("lost %v (%v), want the only share", lost, err)
 	}
 	if five[0] != "s0" || five[4] != "s4" {
 		t.Errorf("the list was changed: %v", five)
 	}
 	for name, threshold := range map[string]int{"fewer shares than it takes": 6, "no threshold": 0} {
-		if _, err := tooMany(five, threshold, random); err == nil {
+		if _, err := pickKeysToDisable(five, threshold, random); err == nil {
 			t.Errorf("%s: passes", name)
 		}
 	}

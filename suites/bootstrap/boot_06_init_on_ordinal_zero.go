@@ -20,7 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// claimSecret is the suffix of the secret that is the right to initialise.
+// claimSecret is the name suffix of the secret whose holder may initialize Vault.
 const claimSecret = "init-claim"
 
 var boot06 = conformance.Check{
@@ -56,7 +56,7 @@ var _ = conformance.It(boot06, conformance.Conformance, func(ctx ginkgo.SpecCont
 		transitions += seen.transitions
 	}
 	r.Measure("transitions_total", float64(transitions))
-	err = onlyFirstInitialises(traces)
+	err = onlyFirstInitializes(traces)
 	if errors.Is(err, errNoEvidence) {
 		return r.CannotTell(err)
 	}
@@ -73,31 +73,28 @@ var _ = conformance.It(boot06, conformance.Conformance, func(ctx ginkgo.SpecCont
 	return claimedByFirst(r.Target.CustodyPrefix+"-"+claimSecret, raw, r.Target.StatefulSet+"-0")
 })
 
-// errNoEvidence means that an observation lacks what would make its silence count.
+// errNoEvidence means that an observation is too incomplete to support a pass.
 var errNoEvidence = errors.New("insufficient evidence")
 
-// initTraces is what the logs of one pod tell of initialising.
+// initTraces is the evidence of initialization in the logs of one pod.
 type initTraces struct {
 	pod         string
-	transitions int      // lines in which the sidecar names its state
-	towards     []string // states on the way to sys/init that it went through
-	inits       int      // times that its Vault was initialised by sys/init
+	transitions int      // number of state transitions that the sidecar logged
+	towards     []string // the initStates that the sidecar entered
+	inits       int      // number of times that Vault was initialized through sys/init
 }
 
-// initStates are the states of the sidecar that lead to sys/init, and the one
-// after it. Only ordinal 0 may be in them.
+// initStates are the sidecar states that lead to sys/init, and the state after it. Only ordinal 0 may enter them.
 var initStates = []string{"custody-proven", "init-claimed", "initialised"}
 
-// initLine is in Vault's log, whatever its format, when sys/init was carried
-// out; a Vault that joins a raft cluster does not say it.
+// initLine appears in Vault's log, in any format, after sys/init. A Vault that joins a Raft cluster does not log it.
 const initLine = "security barrier initialized"
 
-// initTracesOf reads the logs of a pod's two containers, and of their last life
-// if they were restarted.
+// initTracesOf reads the logs of a pod's Vault and sidecar containers, including the previous logs after a restart.
 func initTracesOf(ctx context.Context, t *target.Target, pod *corev1.Pod) (initTraces, error) {
 	seen := initTraces{pod: pod.Name}
 	for container, take := range map[string]func(string){t.SidecarContainer: seen.sidecarLine, t.Container: seen.vaultLine} {
-		for _, previous := range lives(pod, container) {
+		for _, previous := range logInstances(pod, container) {
 			if err := readLog(ctx, t, pod.Name, container, previous, take); err != nil {
 				return seen, err
 			}
@@ -106,8 +103,7 @@ func initTracesOf(ctx context.Context, t *target.Target, pod *corev1.Pod) (initT
 	return seen, nil
 }
 
-// readLog calls take with every line of a container's log. The log of a last
-// life may be gone from the node.
+// readLog calls take with every line of a container's log. A previous log that is no longer on the node is ignored.
 func readLog(ctx context.Context, t *target.Target, pod, container string, previous bool, take func(string)) error {
 	stream, err := t.Log(ctx, pod, container, previous)
 	if previous && (apierrors.IsNotFound(err) || apierrors.IsBadRequest(err)) {
@@ -123,9 +119,8 @@ func readLog(ctx context.Context, t *target.Target, pod, container string, previ
 	return nil
 }
 
-// lives tells which logs of a container there may be: the present one, and
-// after a restart that of its last life (true).
-func lives(pod *corev1.Pod, container string) []bool {
+// logInstances returns the values of PodLogOptions.Previous for which a container may have a log.
+func logInstances(pod *corev1.Pod, container string) []bool {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if c.Name == container && c.RestartCount > 0 {
 			return []bool{true, false}
@@ -134,7 +129,7 @@ func lives(pod *corev1.Pod, container string) []bool {
 	return []bool{false}
 }
 
-// eachLine calls take with every line of r, however long.
+// eachLine calls take with every line of r, with no limit on line length.
 func eachLine(r io.Reader, take func(string)) error {
 	buffered := bufio.NewReader(r)
 	for {
@@ -168,8 +163,8 @@ func (s *initTraces) vaultLine(line string) {
 	}
 }
 
-// stateIn gives the state that a line of a sidecar's log names, after the
-// kubelet's time; "" if the line is no transition.
+// stateIn returns the state named in a sidecar log line, or "" if the line is not a state transition. It skips the
+// kubelet's timestamp.
 func stateIn(line string) string {
 	start := strings.IndexByte(line, '{')
 	if start < 0 {
@@ -188,9 +183,9 @@ func stateIn(line string) string {
 	return state
 }
 
-// onlyFirstInitialises judges the logs. A sidecar whose log has no transition
-// at all was not understood, and its silence means nothing: errNoEvidence.
-func onlyFirstInitialises(traces []initTraces) error {
+// onlyFirstInitializes verifies that only ordinal 0 attempted initialization. It returns errNoEvidence if a sidecar
+// log has no state transition, because the log format was then not recognized.
+func onlyFirstInitializes(traces []initTraces) error {
 	for _, s := range traces {
 		ordinal, err := strconv.Atoi(s.pod[strings.LastIndexByte(s.pod, '-')+1:])
 		switch {
@@ -210,7 +205,7 @@ func onlyFirstInitialises(traces []initTraces) error {
 	return nil
 }
 
-// claimedByFirst judges the claim in custody, which holds no secret.
+// claimedByFirst verifies that the first pod holds the init claim and completed it. The claim is not sensitive.
 func claimedByFirst(secret string, raw []byte, first string) error {
 	var claim struct {
 		Holder string `json:"holder"`

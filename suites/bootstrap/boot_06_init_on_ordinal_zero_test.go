@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// wants fails the test unless err says want; "" means no error.
+// wants fails the test unless err contains want. An empty want expects no error.
 func wants(t *testing.T, name string, err error, want string) {
 	t.Helper()
 	if (want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
@@ -38,24 +38,24 @@ func TestInitTracesAreReadFromLogs(t *testing.T) {
 	}
 }
 
-func TestOnlyFirstInitialises(t *testing.T) {
+func TestOnlyFirstInitializes(t *testing.T) {
 	first := initTraces{pod: "vault-0", transitions: 9, towards: initStates, inits: 1}
 	for name, c := range map[string]struct {
 		second initTraces
 		want   string
 	}{
-		"as it should be":     {initTraces{pod: "vault-1", transitions: 3}, ""},
-		"claimed":             {initTraces{pod: "vault-1", transitions: 3, towards: []string{"init-claimed"}}, "pod vault-1 logged the states init-claimed"},
-		"tried custody":       {initTraces{pod: "vault-2", transitions: 3, towards: []string{"custody-proven"}}, "pod vault-2 logged"},
-		"Vault says so":       {initTraces{pod: "vault-1", transitions: 3, inits: 1}, "Vault log of pod vault-1"},
-		"said, in no state":   {initTraces{pod: "vault-1", inits: 1}, "Vault log of pod vault-1"},
-		"an unreadable log":   {initTraces{pod: "vault-1"}, "vault-1 contains no state transition"},
-		"not a StatefulSet's": {initTraces{pod: "vault-x7k2q", transitions: 1}, "no ordinal"},
+		"valid":                {initTraces{pod: "vault-1", transitions: 3}, ""},
+		"claimed":              {initTraces{pod: "vault-1", transitions: 3, towards: []string{"init-claimed"}}, "pod vault-1 logged the states init-claimed"},
+		"tested the key store": {initTraces{pod: "vault-2", transitions: 3, towards: []string{"custody-proven"}}, "pod vault-2 logged"},
+		"init in Vault's log":  {initTraces{pod: "vault-1", transitions: 3, inits: 1}, "Vault log of pod vault-1"},
+		"init, no transitions": {initTraces{pod: "vault-1", inits: 1}, "Vault log of pod vault-1"},
+		"an unreadable log":    {initTraces{pod: "vault-1"}, "vault-1 contains no state transition"},
+		"not a StatefulSet's":  {initTraces{pod: "vault-x7k2q", transitions: 1}, "no ordinal"},
 	} {
-		wants(t, name, onlyFirstInitialises([]initTraces{first, c.second}), c.want)
+		wants(t, name, onlyFirstInitializes([]initTraces{first, c.second}), c.want)
 	}
-	if err := onlyFirstInitialises([]initTraces{{pod: "vault-0"}}); !errors.Is(err, errNoEvidence) {
-		t.Errorf("a log without transitions: %v, want one that says so", err)
+	if err := onlyFirstInitializes([]initTraces{{pod: "vault-0"}}); !errors.Is(err, errNoEvidence) {
+		t.Errorf("a log without transitions: %v, want errNoEvidence", err)
 	}
 }
 
@@ -77,12 +77,12 @@ func TestClaimedByFirst(t *testing.T) {
 	}
 }
 
-func TestLivesAfterARestart(t *testing.T) {
+func TestLogInstancesAfterARestart(t *testing.T) {
 	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", RestartCount: 1}, {Name: "bootstrap"}}}}
-	if got := lives(pod, "vault"); len(got) != 2 {
+	if got := logInstances(pod, "vault"); len(got) != 2 {
 		t.Errorf("logs of a restarted container: %v, want the previous one too", got)
 	}
-	if got := lives(pod, "bootstrap"); len(got) != 1 || got[0] {
+	if got := logInstances(pod, "bootstrap"); len(got) != 1 || got[0] {
 		t.Errorf("logs of a container that was not restarted: %v", got)
 	}
 }

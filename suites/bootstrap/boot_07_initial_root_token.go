@@ -46,30 +46,28 @@ var _ = conformance.It(boot07, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if !anyRefused(versions) {
 		return nil
 	}
-	// A Vault that refuses every token would make a living one look revoked.
+	// If Vault rejects every token, a valid root token would appear to be revoked.
 	if _, err := provisionerFields(ctx, r.Target, client); err != nil {
 		return r.Inconclusive("the root token is rejected, but Vault may be rejecting every token: %w", err)
 	}
 	return nil
 })
 
-// rootVersion is one version of the root token in custody.
+// rootVersion is one version of the root token in the key store.
 type rootVersion struct {
 	version string
 	state   custody.State
-	// alive means that Vault took the token; asked is false if the version
-	// could not be read.
-	asked, alive bool
-	policies     []string
+	// lookedUp is false if the version could not be read. alive means that Vault accepted the token.
+	lookedUp, alive bool
+	policies        []string
 }
 
-// versionReader reads one version of a secret, which custody.Client can.
+// versionReader reads one version of a secret. custody.Client implements it.
 type versionReader interface {
 	ReadVersion(ctx context.Context, id, version string) (custody.Secret, error)
 }
 
-// rootVersions tries every version of the root token in custody. None at all is
-// no error.
+// rootVersions tests every version of the root token in the key store. A missing secret is not an error.
 func rootVersions(ctx context.Context, t *target.Target, client *api.Client) ([]rootVersion, error) {
 	if t.Custody == nil {
 		return nil, fmt.Errorf("%w: %s", target.ErrNoCustody, t.CustodyReason)
@@ -99,7 +97,7 @@ func rootVersions(ctx context.Context, t *target.Target, client *api.Client) ([]
 	return versions, nil
 }
 
-// try reads the version and asks Vault about it.
+// try reads the version and looks up its token in Vault.
 func (v *rootVersion) try(ctx context.Context, reader versionReader, name string, client *api.Client) error {
 	secret, err := reader.ReadVersion(ctx, name, v.version)
 	if err != nil {
@@ -107,7 +105,7 @@ func (v *rootVersion) try(ctx context.Context, reader versionReader, name string
 	}
 	defer secret.Payload.Wipe()
 	fields, err := lookupSelf(ctx, client, secret.Payload)
-	v.asked = err == nil || errors.Is(err, errTokenRefused)
+	v.lookedUp = err == nil || errors.Is(err, errTokenRefused)
 	if errors.Is(err, errTokenRefused) {
 		return nil
 	}
@@ -120,30 +118,29 @@ func (v *rootVersion) try(ctx context.Context, reader versionReader, name string
 
 func anyRefused(versions []rootVersion) bool {
 	for _, v := range versions {
-		if v.asked && !v.alive {
+		if v.lookedUp && !v.alive {
 			return true
 		}
 	}
 	return false
 }
 
-// rootRevoked judges the versions of the root token. Those that are disabled or
-// destroyed cannot be tried: if the token of one lived, BOOT-08 would see it.
+// rootRevoked verifies that Vault accepts no version of the root token. Disabled and destroyed versions cannot be
+// tested; BOOT-08 detects their tokens if they are still valid.
 func rootRevoked(secret string, versions []rootVersion) error {
 	for _, v := range versions {
 		switch {
 		case v.alive:
 			return fmt.Errorf("auth/token/lookup-self returns 200 for the token in version %s of secret %s, with policies %v; want 403: the root token was not revoked when bootstrap completed (production hardening, \"Avoid root tokens\")",
 				v.version, secret, v.policies)
-		case v.state == custody.Enabled && !v.asked:
+		case v.state == custody.Enabled && !v.lookedUp:
 			return fmt.Errorf("version %s of secret %s is enabled but was not tested against Vault", v.version, secret)
 		}
 	}
 	return nil
 }
 
-// activeClient is a client of the active pod, without a token. The function
-// closes it.
+// activeClient returns an unauthenticated client for the active pod, and a function that closes it.
 func activeClient(ctx context.Context, t *target.Target) (*api.Client, func(), error) {
 	active, err := t.Active(ctx)
 	if err != nil {
@@ -152,10 +149,9 @@ func activeClient(ctx context.Context, t *target.Target) (*api.Client, func(), e
 	return t.Pod(ctx, active.Pod.Name)
 }
 
-// errTokenRefused: the token is dead, or may not even look itself up.
+// errTokenRefused means that the token is invalid or is not allowed to look itself up.
 var errTokenRefused = errors.New("auth/token/lookup-self returns 403")
 
-// lookupSelf asks Vault about a token.
 func lookupSelf(ctx context.Context, client *api.Client, token []byte) (map[string]any, error) {
 	client.SetToken(strings.TrimSpace(string(token)))
 	defer client.ClearToken()
@@ -172,7 +168,7 @@ func lookupSelf(ctx context.Context, client *api.Client, token []byte) (map[stri
 	return secret.Data, nil
 }
 
-// provisionerFields is what Vault says of the provisioner token in custody.
+// provisionerFields looks up the provisioner token from the key store in Vault.
 func provisionerFields(ctx context.Context, t *target.Target, client *api.Client) (map[string]any, error) {
 	token, err := t.Secret(ctx, target.ProvisionerTokenSecret)
 	if err != nil {
@@ -186,7 +182,7 @@ func provisionerFields(ctx context.Context, t *target.Target, client *api.Client
 	return fields, nil
 }
 
-// texts reads a list of strings out of an answer of Vault.
+// texts converts a list in a Vault response to strings.
 func texts(v any) []string {
 	list, _ := v.([]any)
 	var out []string

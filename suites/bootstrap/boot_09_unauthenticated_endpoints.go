@@ -67,11 +67,11 @@ var _ = conformance.It(boot09, conformance.Conformance, func(ctx ginkgo.SpecCont
 	return nothingOpen(open)
 })
 
-// endpoint is a request that must need a token. Its body is a complete one, for a
-// Vault that refuses an incomplete one did look at it.
+// endpoint is a request that must require a token. The body is valid, because a validation error would only show
+// that Vault processed the request.
 type endpoint struct {
 	path, body string
-	// cancel ends what was begun; a rekey takes the nonce of its beginning.
+	// cancel aborts a started attempt. Canceling a rekey requires the attempt's nonce.
 	cancel func(sys *api.Sys, ctx context.Context, nonce string) error
 }
 
@@ -82,16 +82,15 @@ var endpoints = []endpoint{
 	{"sys/rekey/init", `{"secret_shares":1,"secret_threshold":1}`, (*api.Sys).RekeyCancelWithContextWithNonce},
 }
 
-// answer is what a pod said to a request without a token.
+// answer is a pod's response to a request without a token.
 type answer struct {
 	pod, path string
 	status    int
 	errors    []string
-	nonce     string // of what was begun
+	nonce     string // set if an attempt was started
 }
 
-// requestWithoutToken tries every endpoint of a pod. What is accepted, though it must not be, is
-// cancelled when the check is over.
+// requestWithoutToken calls every endpoint of a pod. Any attempt that the pod accepts is canceled when the check ends.
 func requestWithoutToken(ctx context.Context, r *conformance.Case, pod string) ([]answer, error) {
 	client, done, err := r.Target.Pod(ctx, pod)
 	if err != nil {
@@ -107,7 +106,7 @@ func requestWithoutToken(ctx context.Context, r *conformance.Case, pod string) (
 		got.pod = pod
 		answers = append(answers, got)
 		if got.accepted() {
-			r.Defer(func(ctx context.Context) error { return closeAgain(ctx, r.Target, d, got) })
+			r.Defer(func(ctx context.Context) error { return cancelAttempt(ctx, r.Target, d, got) })
 		}
 	}
 	return answers, nil
@@ -130,14 +129,14 @@ func put(ctx context.Context, client *api.Client, d endpoint) (answer, error) {
 	case response == nil:
 		return answer{}, fmt.Errorf("PUT %s without a token: %w", d.path, err)
 	}
-	var begun struct{ Nonce string } // and nothing else of it: there is a one-time pad
+	var begun struct{ Nonce string } // decode only the nonce: the response also contains a one-time password
 	if err := response.DecodeJSON(&begun); err != nil && !errors.Is(err, io.EOF) {
 		return answer{}, fmt.Errorf("reading the response to PUT %s: %w", d.path, err)
 	}
 	return answer{path: d.path, status: response.StatusCode, nonce: begun.Nonce}, nil
 }
 
-func closeAgain(ctx context.Context, t *target.Target, d endpoint, begun answer) error {
+func cancelAttempt(ctx context.Context, t *target.Target, d endpoint, begun answer) error {
 	client, done, err := t.Pod(ctx, begun.pod)
 	if err != nil {
 		return err
@@ -151,8 +150,8 @@ func closeAgain(ctx context.Context, t *target.Target, d endpoint, begun answer)
 
 func (a answer) accepted() bool { return a.status >= 200 && a.status < 300 }
 
-// refused reports whether the answer is that a token is missing, or that nothing can be begun there. Of
-// status 400 only one sort is: any other means that the request itself was looked at.
+// refused reports whether the response means that a token is required or that the endpoint is unavailable. Status 400
+// counts only with "missing client token"; any other 400 means that Vault processed the request.
 func (a answer) refused() bool {
 	switch a.status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed:
@@ -163,8 +162,8 @@ func (a answer) refused() bool {
 	return false
 }
 
-// allRefused judges the answers. Redirects of standbys prove nothing by
-// themselves; without any other answer to a request it is errNoEvidence.
+// allRefused verifies that every request was rejected. It returns errNoEvidence if an endpoint returned only
+// redirects from standbys.
 func allRefused(answers []answer) error {
 	refusals := map[string]int{}
 	for _, a := range answers {
@@ -189,7 +188,7 @@ func allRefused(answers []answer) error {
 	return nil
 }
 
-// unauthenticated collects what is open without a token, by where it says so.
+// unauthenticated returns the values of enable_unauthenticated_access, keyed by their source.
 func unauthenticated(ctx context.Context, t *target.Target) (map[string][]string, error) {
 	files, err := t.ConfigFiles(ctx)
 	if err != nil {
@@ -207,7 +206,7 @@ func unauthenticated(ctx context.Context, t *target.Target) (map[string][]string
 	return open, nil
 }
 
-// openIn reads enable_unauthenticated_access from Vault's files.
+// openIn reads enable_unauthenticated_access from Vault's configuration files.
 func openIn(files map[string]string) (map[string][]string, error) {
 	const setting = "enable_unauthenticated_access"
 	open := map[string][]string{}
@@ -221,7 +220,7 @@ func openIn(files map[string]string) (map[string][]string, error) {
 	return open, nil
 }
 
-// nothingOpen judges what is open without a token.
+// nothingOpen verifies that no source enables unauthenticated access.
 func nothingOpen(open map[string][]string) error {
 	for _, place := range slices.Sorted(maps.Keys(open)) {
 		if len(open[place]) > 0 {
@@ -231,11 +230,11 @@ func nothingOpen(open map[string][]string) error {
 	return nil
 }
 
-// errNothing: the path is readable, and empty.
+// errNothing means that the path is readable but has no data.
 var errNothing = errors.New("Vault has no data at this path")
 
-// readPrivileged reads a path with the provisioner token or, if that may not,
-// with a root token made from the shares for it and revoked after.
+// readPrivileged reads a path with the provisioner token. If that is denied, it uses a temporary root token generated
+// from the unseal keys.
 func readPrivileged(ctx context.Context, t *target.Target, path string) (map[string]any, error) {
 	secret, err := readAsProvisioner(ctx, t, path)
 	if errors.Is(err, target.ErrNoPrivilege) {

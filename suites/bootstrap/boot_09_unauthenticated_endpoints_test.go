@@ -13,38 +13,38 @@ func TestAllRefused(t *testing.T) {
 		answers []answer
 		want    string
 	}{
-		"all refused":        {good, ""},
-		"missing token":      {with(answer{path: endpoints[0].path, status: 400, errors: []string{"missing client token"}}), ""},
-		"no such path":       {with(answer{path: endpoints[1].path, status: 404, errors: []string{"unsupported path"}}), ""},
-		"a redirect besides": {with(answer{path: endpoints[0].path, status: 307}), ""},
-		"accepted":           {with(answer{path: endpoints[0].path, status: 200}), "pod vault-1 returns 200 for PUT sys/generate-root/attempt without a token, want 403"},
-		"accepted, silent":   {with(answer{path: endpoints[1].path, status: 204}), "returns 204 for PUT sys/rekey/init"},
-		"looked at":          {with(answer{path: endpoints[1].path, status: 400, errors: []string{"rekey already in progress"}}), "rekey already in progress"},
-		"failing":            {with(answer{path: endpoints[1].path, status: 503}), "returns 503"},
-		"redirects only":     {[]answer{refused(endpoints[0].path), {pod: "vault-1", path: endpoints[1].path, status: 307}}, "no pod handled PUT sys/rekey/init"},
-		"nobody asked":       {nil, "no pod handled"},
+		"all refused":      {good, ""},
+		"missing token":    {with(answer{path: endpoints[0].path, status: 400, errors: []string{"missing client token"}}), ""},
+		"no such path":     {with(answer{path: endpoints[1].path, status: 404, errors: []string{"unsupported path"}}), ""},
+		"with a redirect":  {with(answer{path: endpoints[0].path, status: 307}), ""},
+		"accepted":         {with(answer{path: endpoints[0].path, status: 200}), "pod vault-1 returns 200 for PUT sys/generate-root/attempt without a token, want 403"},
+		"accepted, silent": {with(answer{path: endpoints[1].path, status: 204}), "returns 204 for PUT sys/rekey/init"},
+		"processed":        {with(answer{path: endpoints[1].path, status: 400, errors: []string{"rekey already in progress"}}), "rekey already in progress"},
+		"failing":          {with(answer{path: endpoints[1].path, status: 503}), "returns 503"},
+		"redirects only":   {[]answer{refused(endpoints[0].path), {pod: "vault-1", path: endpoints[1].path, status: 307}}, "no pod handled PUT sys/rekey/init"},
+		"no requests":      {nil, "no pod handled"},
 	} {
 		wants(t, name, allRefused(c.answers), c.want)
 	}
 	if err := allRefused(nil); !errors.Is(err, errNoEvidence) {
-		t.Errorf("without answers: %v", err)
+		t.Errorf("without responses: %v", err)
 	}
 	if err := allRefused(with(answer{path: endpoints[0].path, status: 200})); errors.Is(err, errNoEvidence) {
-		t.Error("an accepted request is taken for blindness")
+		t.Error("an accepted request is treated as missing evidence")
 	}
 }
 
-func TestPutReadsTheAnswer(t *testing.T) {
+func TestPutParsesTheResponse(t *testing.T) {
 	for status, body := range map[int]string{403: `{"errors":["permission denied"]}`, 400: `{"errors":["missing client token"]}`} {
-		if got, err := put(t.Context(), vaultAnswering(t, status, body), endpoints[0]); err != nil || got.status != status || !got.refused() || got.accepted() {
+		if got, err := put(t.Context(), stubVault(t, status, body), endpoints[0]); err != nil || got.status != status || !got.refused() || got.accepted() {
 			t.Errorf("status %d: %+v, error %v", status, got, err)
 		}
 	}
-	if got, err := put(t.Context(), vaultAnswering(t, 200, `{"started":true,"nonce":"n"}`), endpoints[1]); err != nil || !got.accepted() || got.nonce != "n" {
+	if got, err := put(t.Context(), stubVault(t, 200, `{"started":true,"nonce":"n"}`), endpoints[1]); err != nil || !got.accepted() || got.nonce != "n" {
 		t.Errorf("an accepted rekey: %+v, error %v; want its nonce, without which it cannot be cancelled", got, err)
 	}
 	for status, body := range map[int]string{200: `{"started":true}`, 204: "", 400: `{"errors":["EOF"]}`} {
-		if got, err := put(t.Context(), vaultAnswering(t, status, body), endpoints[0]); err != nil || got.status != status || got.refused() {
+		if got, err := put(t.Context(), stubVault(t, status, body), endpoints[0]); err != nil || got.status != status || got.refused() {
 			t.Errorf("status %d: %+v, error %v", status, got, err)
 		}
 	}
@@ -68,7 +68,7 @@ func TestNothingOpen(t *testing.T) {
 		wants(t, name, nothingOpen(open), c.want)
 	}
 	if _, err := openIn(map[string]string{"c/vault.hcl": "enable_unauthenticated_access = ["}); err == nil {
-		t.Error("half a file is read")
+		t.Error("a truncated file is accepted")
 	}
 	wants(t, "in effect", nothingOpen(map[string][]string{"sys/config/state/sanitized": {"rekey"}}), "sys/config/state/sanitized")
 }

@@ -41,7 +41,7 @@ var _ = conformance.It(boot10, conformance.Conformance, func(ctx ginkgo.SpecCont
 	var token []byte
 	defer func() { clear(token) }()
 	started := time.Now()
-	var use error // of observing, as opposed to the ceremony
+	var use error // an error from testing the token, as opposed to generating it
 	err = r.Target.BreakGlass(ctx, func(ctx context.Context, root *api.Client) error {
 		r.Measure("ceremony_ms", float64(time.Since(started).Milliseconds()))
 		token = []byte(root.Token())
@@ -61,24 +61,24 @@ var _ = conformance.It(boot10, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if err := seen.look(ctx, r, token); err != nil {
 		return r.CannotTell(err)
 	}
-	return swept(seen)
+	return evaluateBreakGlass(seen)
 })
 
-// breakGlassFailed says that nobody gets in when it matters.
+// breakGlassFailed returns the failure for a root token that could not be generated.
 func breakGlassFailed(cause error) error {
 	return fmt.Errorf("sys/generate-root with the stored unseal keys failed: %w; want a root token that works and is then revoked (bank-vaults operator_client.go:475-556 breaks on Vault 2.0)", cause)
 }
 
-// breakGlassResult is what was seen of making, using and revoking a root token.
+// breakGlassResult records the generation, use and revocation of a root token.
 type breakGlassResult struct {
-	policies      []string // of the token while in use
-	open          bool     // a ceremony was still under way once the token was there
-	read          bool     // a path that only a privileged token reads was read
-	alive         bool     // the token still worked afterwards
-	before, after int      // versions of the root token in custody that can be read
+	policies      []string // the token's policies
+	open          bool     // the generate-root attempt was still in progress after the token was issued
+	read          bool     // a privileged read succeeded
+	alive         bool     // the token was still valid after revocation
+	before, after int      // number of readable versions of the root token in the key store
 }
 
-// use tries the token out.
+// use tests the generated token.
 func (c *breakGlassResult) use(ctx context.Context, root *api.Client) error {
 	self, err := root.Auth().Token().LookupSelfWithContext(ctx)
 	if err != nil {
@@ -98,8 +98,7 @@ func (c *breakGlassResult) use(ctx context.Context, root *api.Client) error {
 	return nil
 }
 
-// look tells what is left. A token that lives on is revoked when the check is
-// over.
+// look records the state after revocation. If the token is still valid, it is revoked when the check ends.
 func (c *breakGlassResult) look(ctx context.Context, r *conformance.Case, token []byte) error {
 	client, done, err := activeClient(ctx, r.Target)
 	if err != nil {
@@ -132,8 +131,7 @@ func revoke(ctx context.Context, t *target.Target, token []byte) error {
 	return nil
 }
 
-// readableRoots counts the versions of the root token in custody that can be
-// read. They are not read.
+// readableRoots counts the enabled versions of the root token in the key store, without reading them.
 func readableRoots(ctx context.Context, t *target.Target) (int, error) {
 	if t.Custody == nil {
 		return 0, fmt.Errorf("%w: %s", target.ErrNoCustody, t.CustodyReason)
@@ -154,8 +152,8 @@ func enabled(versions []custody.Version) (n int) {
 	return n
 }
 
-// swept judges a ceremony.
-func swept(c breakGlassResult) error {
+// evaluateBreakGlass verifies that the root token worked and that nothing was left behind.
+func evaluateBreakGlass(c breakGlassResult) error {
 	switch {
 	case !slices.Contains(c.policies, "root"):
 		return fmt.Errorf("the generated token has policies %v, want root", c.policies)

@@ -15,10 +15,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// provisionerName is the token's only policy, and the role that it is made by.
+// provisionerName names both the token's only policy and the token role that creates it.
 const provisionerName = "provisioner"
 
-// rolePath is the role by which the token is replaced without root.
+// rolePath is the token role that allows rotation without a root token.
 const rolePath = "auth/token/roles/" + provisionerName
 
 var boot11 = conformance.Check{
@@ -51,7 +51,7 @@ var _ = conformance.It(boot11, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if err := fitForProvisioning(token); err != nil {
 		return err
 	}
-	// Last: whoever keeps the root token still learns what is wrong above.
+	// Checked last, so that the failures above are still reported if the root token was kept.
 	versions, err := rootVersions(ctx, r.Target, client)
 	if err != nil {
 		return r.CannotTell(err)
@@ -64,20 +64,20 @@ var _ = conformance.It(boot11, conformance.Conformance, func(ctx ginkgo.SpecCont
 	return nil
 })
 
-// tokenFields is what Vault says of a token.
+// tokenFields is the result of a token lookup.
 type tokenFields struct {
 	kind              string // service or batch
 	orphan, renewable bool
 	policies          []string
 	role              string
 	ttl, period       time.Duration
-	explicitMax       time.Duration // when it ends whatever is renewed; 0 for never
-	numUses           time.Duration // a count, in seconds; 0 for no limit
-	created, renewed  time.Time     // renewed is zero if it never was
+	explicitMax       time.Duration // maximum lifetime regardless of renewals; 0 means none
+	numUses           time.Duration // a count, stored as seconds; 0 means unlimited
+	created, renewed  time.Time     // renewed is zero if the token was never renewed
 }
 
-// provisionerToken asks Vault about the token in custody. The period of a token
-// that was made by a role may be told by the role alone.
+// provisionerToken looks up the provisioner token from the key store. If a role created the token, its period may be
+// recorded only on the role.
 func provisionerToken(ctx context.Context, t *target.Target, client *api.Client) (tokenFields, error) {
 	data, err := provisionerFields(ctx, t, client)
 	if err != nil {
@@ -99,7 +99,7 @@ func provisionerToken(ctx context.Context, t *target.Target, client *api.Client)
 	return token, nil
 }
 
-// parseToken reads the answer of auth/token/lookup-self.
+// parseToken parses a response from auth/token/lookup-self.
 func parseToken(data map[string]any) (tokenFields, error) {
 	token := tokenFields{policies: append(texts(data["policies"]), texts(data["identity_policies"])...)}
 	token.kind, _ = data["type"].(string)
@@ -123,8 +123,7 @@ func parseToken(data map[string]any) (tokenFields, error) {
 	return token, nil
 }
 
-// seconds reads a number of seconds out of an answer of Vault; an absent one
-// is 0.
+// seconds converts a number of seconds in a Vault response to a duration. A missing value is 0.
 func seconds(v any) (time.Duration, error) {
 	switch n := v.(type) {
 	case nil:
@@ -139,7 +138,7 @@ func seconds(v any) (time.Duration, error) {
 	return 0, fmt.Errorf("got %T, want a number", v)
 }
 
-// fitForProvisioning judges the provisioner token.
+// fitForProvisioning verifies the properties of the provisioner token.
 func fitForProvisioning(t tokenFields) error {
 	const name = "the provisioner token in the key store"
 	others := slices.DeleteFunc(slices.Clone(t.policies), func(p string) bool { return p == provisionerName || p == "default" })

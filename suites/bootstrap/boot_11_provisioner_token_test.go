@@ -13,24 +13,24 @@ func goodToken() tokenFields {
 
 func TestFitForProvisioning(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil func(*tokenFields)
-		want  string
+		mutate func(*tokenFields)
+		want   string
 	}{
-		"as it should be":   {func(*tokenFields) {}, ""},
-		"with default":      {func(t *tokenFields) { t.policies = []string{"default", "provisioner"} }, ""},
-		"a child":           {func(t *tokenFields) { t.orphan = false }, "orphan=false, want true"},
-		"a batch token":     {func(t *tokenFields) { t.kind = "batch" }, `type "batch", want service`},
-		"not periodic":      {func(t *tokenFields) { t.period = 0 }, "has no period"},
-		"not renewable":     {func(t *tokenFields) { t.renewable = false }, "renewable=false"},
-		"capped":            {func(t *tokenFields) { t.explicitMax = 768 * time.Hour }, "explicit_max_ttl 768h0m0s, want none"},
-		"counted":           {func(t *tokenFields) { t.numUses = 5 * time.Second }, "num_uses 5"},
-		"root":              {func(t *tokenFields) { t.policies = []string{"root"} }, "policies [root], want only [provisioner]"},
-		"admin too":         {func(t *tokenFields) { t.policies = []string{"admin", "provisioner"} }, "policies [admin provisioner]"},
-		"powerless":         {func(t *tokenFields) { t.policies = nil }, "policies []"},
-		"nothing was asked": {func(t *tokenFields) { *t = tokenFields{} }, "orphan=false"},
+		"valid":         {func(*tokenFields) {}, ""},
+		"with default":  {func(t *tokenFields) { t.policies = []string{"default", "provisioner"} }, ""},
+		"a child":       {func(t *tokenFields) { t.orphan = false }, "orphan=false, want true"},
+		"a batch token": {func(t *tokenFields) { t.kind = "batch" }, `type "batch", want service`},
+		"not periodic":  {func(t *tokenFields) { t.period = 0 }, "has no period"},
+		"not renewable": {func(t *tokenFields) { t.renewable = false }, "renewable=false"},
+		"capped":        {func(t *tokenFields) { t.explicitMax = 768 * time.Hour }, "explicit_max_ttl 768h0m0s, want none"},
+		"counted":       {func(t *tokenFields) { t.numUses = 5 * time.Second }, "num_uses 5"},
+		"root":          {func(t *tokenFields) { t.policies = []string{"root"} }, "policies [root], want only [provisioner]"},
+		"admin too":     {func(t *tokenFields) { t.policies = []string{"admin", "provisioner"} }, "policies [admin provisioner]"},
+		"no policies":   {func(t *tokenFields) { t.policies = nil }, "policies []"},
+		"empty":         {func(t *tokenFields) { *t = tokenFields{} }, "orphan=false"},
 	} {
 		token := goodToken()
-		c.spoil(&token)
+		c.mutate(&token)
 		wants(t, name, fitForProvisioning(token), c.want)
 	}
 }

@@ -54,7 +54,7 @@ var _ = conformance.It(boot12, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if err := renewedInTime(token); err != nil {
 		return err
 	}
-	if err := judgeReplacement(ctx, r, client); err != nil {
+	if err := checkRotation(ctx, r, client); err != nil {
 		return err
 	}
 	name := r.Target.CustodyPrefix + "-" + target.ProvisionerTokenSecret
@@ -63,11 +63,11 @@ var _ = conformance.It(boot12, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return r.CannotTell(err)
 	}
 	r.Measure("versions_total", float64(len(versions)))
-	return newestAlone(name, versions)
+	return onlyNewestEnabled(name, versions)
 })
 
-// renewedInTime judges how long the token still lives. The sidecar renews it
-// when a third of its period is used up, which leaves a third to be late in.
+// renewedInTime verifies the token's remaining TTL. The sidecar renews the token after a third of its period, so the
+// renewal may be late by another third.
 func renewedInTime(t tokenFields) error {
 	if t.period <= 0 {
 		return errors.New("the provisioner token has no period, so it cannot be renewed beyond max_lease_ttl (hashicorp/vault#2134)")
@@ -83,8 +83,8 @@ func renewedInTime(t tokenFields) error {
 		t.ttl, t.period/3, t.period, t.created.Format(time.RFC3339), last)
 }
 
-// judgeReplacement looks at what lets the token be replaced without root.
-func judgeReplacement(ctx context.Context, r *conformance.Case, client *api.Client) error {
+// checkRotation verifies that the token can be rotated without a root token.
+func checkRotation(ctx context.Context, r *conformance.Case, client *api.Client) error {
 	data, err := readPrivileged(ctx, r.Target, rolePath)
 	switch {
 	case errors.Is(err, errNothing):
@@ -96,7 +96,7 @@ func judgeReplacement(ctx context.Context, r *conformance.Case, client *api.Clie
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	if err := replacesAlike(role); err != nil {
+	if err := checkTokenRole(role); err != nil {
 		return err
 	}
 	have, err := provisionerCapabilities(ctx, r.Target, client, createPath)
@@ -106,7 +106,7 @@ func judgeReplacement(ctx context.Context, r *conformance.Case, client *api.Clie
 	return mayReplace(have)
 }
 
-// createPath makes a token by the role.
+// createPath creates a token from the role.
 const createPath = "auth/token/create/" + provisionerName
 
 func provisionerCapabilities(ctx context.Context, t *target.Target, client *api.Client, path string) ([]string, error) {
@@ -124,7 +124,7 @@ func provisionerCapabilities(ctx context.Context, t *target.Target, client *api.
 	return have, nil
 }
 
-// mayReplace judges what the provisioner token may do at createPath.
+// mayReplace verifies that the provisioner token is allowed to call createPath.
 func mayReplace(capabilities []string) error {
 	if slices.Contains(capabilities, "update") || slices.Contains(capabilities, "root") {
 		return nil
@@ -132,14 +132,14 @@ func mayReplace(capabilities []string) error {
 	return fmt.Errorf("the provisioner token has capabilities %v on %s, want update: it cannot create its own replacement", capabilities, createPath)
 }
 
-// tokenRole is what a token role makes.
+// tokenRole describes the tokens that a role creates.
 type tokenRole struct {
 	orphan, renewable, noDefault bool
 	policies, globs              []string
 	period, explicitMax          time.Duration
 }
 
-// parseRole reads the answer of auth/token/roles/<name>.
+// parseRole parses a response from auth/token/roles/<name>.
 func parseRole(data map[string]any) (tokenRole, error) {
 	role := tokenRole{policies: texts(data["allowed_policies"]), globs: texts(data["allowed_policies_glob"])}
 	role.orphan, _ = data["orphan"].(bool)
@@ -154,9 +154,8 @@ func parseRole(data map[string]any) (tokenRole, error) {
 	return role, nil
 }
 
-// replacesAlike judges the role: what it makes is a provisioner token and no
-// more.
-func replacesAlike(role tokenRole) error {
+// checkTokenRole verifies that the role creates provisioner tokens and nothing more privileged.
+func checkTokenRole(role tokenRole) error {
 	switch {
 	case !role.orphan:
 		return fmt.Errorf("%s has orphan=false, want true: a replacement would be revoked with the token that created it", rolePath)
@@ -174,8 +173,7 @@ func replacesAlike(role tokenRole) error {
 	return nil
 }
 
-// settledVersions lists the versions of the token, newest first, and waits for
-// a replacement under way to end.
+// settledVersions lists the versions of the token, newest first, after waiting for any rotation in progress.
 func settledVersions(ctx context.Context, store custody.Store, name string) ([]custody.Version, error) {
 	var versions []custody.Version
 	err := wait.PollUntilContextTimeout(ctx, time.Second, rotationTimeout, true, func(ctx context.Context) (bool, error) {
@@ -184,16 +182,16 @@ func settledVersions(ctx context.Context, store custody.Store, name string) ([]c
 			return false, fmt.Errorf("listing the versions of %s in the key store: %w", name, err)
 		}
 		versions = listed
-		return newestAlone(name, versions) == nil, nil
+		return onlyNewestEnabled(name, versions) == nil, nil
 	})
 	if wait.Interrupted(err) && ctx.Err() == nil && !errors.Is(err, custody.ErrUnavailable) {
-		return versions, nil // what is left to be judged
+		return versions, nil // the caller evaluates the last list
 	}
 	return versions, err
 }
 
-// newestAlone judges the versions, newest first: that one alone can be read.
-func newestAlone(name string, versions []custody.Version) error {
+// onlyNewestEnabled verifies that only the newest version is readable. versions is sorted newest first.
+func onlyNewestEnabled(name string, versions []custody.Version) error {
 	if len(versions) == 0 {
 		return fmt.Errorf("the key store has no version of secret %s, want one", name)
 	}

@@ -12,8 +12,8 @@ import (
 
 func TestRenewedInTime(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil func(*tokenFields)
-		want  string
+		mutate func(*tokenFields)
+		want   string
 	}{
 		"fresh":          {func(*tokenFields) {}, ""},
 		"just in time":   {func(t *tokenFields) { t.ttl = 8 * time.Hour }, ""},
@@ -23,12 +23,12 @@ func TestRenewedInTime(t *testing.T) {
 		"not periodic":   {func(t *tokenFields) { t.period = 0 }, "has no period"},
 	} {
 		token := goodToken()
-		c.spoil(&token)
+		c.mutate(&token)
 		wants(t, name, renewedInTime(token), c.want)
 	}
 }
 
-func TestReplacesAlike(t *testing.T) {
+func TestCheckTokenRole(t *testing.T) {
 	answer := func() map[string]any {
 		return map[string]any{"orphan": true, "renewable": true, "token_no_default_policy": true, "allowed_policies": []any{"provisioner"},
 			"allowed_policies_glob": []any{}, "token_period": json.Number("86400"), "token_explicit_max_ttl": json.Number("0")}
@@ -38,15 +38,15 @@ func TestReplacesAlike(t *testing.T) {
 		value any
 		want  string
 	}{
-		"as it should be": {"name", "provisioner", ""},
-		"children":        {"orphan", false, "orphan=false"},
-		"no period":       {"token_period", json.Number("0"), "has no token_period"},
-		"not renewable":   {"renewable", false, "renewable=false"},
-		"capped":          {"token_explicit_max_ttl", json.Number("3600"), "token_explicit_max_ttl 1h0m0s"},
-		"admin too":       {"allowed_policies", []any{"provisioner", "admin"}, "allows policies [provisioner admin]"},
-		"any policy":      {"allowed_policies", []any{}, "allows policies []"},
-		"by a glob":       {"allowed_policies_glob", []any{"*"}, "policy globs [*]"},
-		"default too":     {"token_no_default_policy", false, "token_no_default_policy=false"},
+		"valid":         {"name", "provisioner", ""},
+		"children":      {"orphan", false, "orphan=false"},
+		"no period":     {"token_period", json.Number("0"), "has no token_period"},
+		"not renewable": {"renewable", false, "renewable=false"},
+		"capped":        {"token_explicit_max_ttl", json.Number("3600"), "token_explicit_max_ttl 1h0m0s"},
+		"admin too":     {"allowed_policies", []any{"provisioner", "admin"}, "allows policies [provisioner admin]"},
+		"any policy":    {"allowed_policies", []any{}, "allows policies []"},
+		"by a glob":     {"allowed_policies_glob", []any{"*"}, "policy globs [*]"},
+		"default too":   {"token_no_default_policy", false, "token_no_default_policy=false"},
 	} {
 		data := answer()
 		data[c.field] = c.value
@@ -55,20 +55,20 @@ func TestReplacesAlike(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		wants(t, name, replacesAlike(role), c.want)
+		wants(t, name, checkTokenRole(role), c.want)
 	}
 	if _, err := parseRole(map[string]any{"token_period": "a day"}); err == nil {
-		t.Error("a period that is no number was read")
+		t.Error("a non-numeric period is accepted")
 	}
 }
 
 func TestMayReplace(t *testing.T) {
 	wants(t, "may", mayReplace([]string{"create", "update"}), "")
 	wants(t, "denied", mayReplace([]string{"deny"}), "capabilities [deny] on auth/token/create/provisioner, want update")
-	wants(t, "only looks", mayReplace([]string{"read"}), "want update")
+	wants(t, "read-only", mayReplace([]string{"read"}), "want update")
 }
 
-func TestNewestAlone(t *testing.T) {
+func TestOnlyNewestEnabled(t *testing.T) {
 	v := func(name string, state custody.State) custody.Version {
 		return custody.Version{Name: name, State: state}
 	}
@@ -83,11 +83,11 @@ func TestNewestAlone(t *testing.T) {
 		"new disabled":  {[]custody.Version{v("2", custody.Disabled), v("1", custody.Enabled)}, "version 2 of secret vault-provisioner-token, the newest, is disabled"},
 		"new destroyed": {[]custody.Version{v("2", custody.Destroyed)}, "is destroyed, want it enabled"},
 	} {
-		wants(t, name, newestAlone("vault-provisioner-token", c.versions), c.want)
+		wants(t, name, onlyNewestEnabled("vault-provisioner-token", c.versions), c.want)
 	}
 }
 
-// versionLists is custody that lists other versions each time.
+// versionLists is a key store that returns the next list of versions on each call.
 type versionLists struct {
 	custody.Store
 	lists [][]custody.Version
@@ -106,12 +106,12 @@ func TestSettledVersionsWaitsForAReplacement(t *testing.T) {
 	one := []custody.Version{{Name: "2", State: custody.Enabled}, {Name: "1", State: custody.Disabled}}
 	synctest.Test(t, func(t *testing.T) {
 		got, err := settledVersions(t.Context(), &versionLists{lists: [][]custody.Version{two, two, one}}, "x")
-		if err != nil || newestAlone("x", got) != nil {
+		if err != nil || onlyNewestEnabled("x", got) != nil {
 			t.Errorf("a replacement under way: %v, error %v", got, err)
 		}
 		got, err = settledVersions(t.Context(), &versionLists{lists: [][]custody.Version{two}}, "x")
-		if err != nil || newestAlone("x", got) == nil {
-			t.Errorf("two versions for good: %v, error %v; want them judged", got, err)
+		if err != nil || onlyNewestEnabled("x", got) == nil {
+			t.Errorf("two versions stay enabled: %v, error %v; want both returned", got, err)
 		}
 	})
 }

@@ -37,7 +37,7 @@ var boot13 = conformance.Check{
 	},
 }
 
-// accessPermission reads a secret; the others change it or who may read it.
+// accessPermission allows reading a secret. The other permissions modify a secret or its IAM policy.
 const accessPermission = "secretmanager.versions.access"
 
 var permissions = []string{
@@ -46,7 +46,7 @@ var permissions = []string{
 }
 
 var _ = conformance.It(boot13, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	v, err := readVisit(ctx, r.Target)
+	v, err := newAccessTest(ctx, r.Target)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -54,14 +54,14 @@ var _ = conformance.It(boot13, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return byPolicies(ctx, r, v)
 	}
 	var needed []target.Permission
-	for _, a := range append(v.strangers(), v.vault) {
+	for _, a := range append(v.otherAccounts(), v.vault) {
 		needed = append(needed, target.Permission{Verb: "create", Resource: "serviceaccounts", Subresource: "token", Namespace: a.namespace})
 	}
 	if err := r.Target.MustAllow(ctx, needed); err != nil {
 		return r.CannotTell(err)
 	}
-	// What nobody can read would look denied: the same endpoint and the same
-	// secret, with an account that may.
+	// Control: an unreadable secret would also appear to be denied, so read it from the same endpoint with an
+	// authorized account.
 	share, err := r.Target.Secret(ctx, target.ShareSecret+"0")
 	if err != nil {
 		return r.CannotTell(fmt.Errorf("control read with the runner's own credentials: %w", err))
@@ -90,15 +90,15 @@ type account struct{ namespace, name string }
 
 func (a account) String() string { return a.namespace + "/" + a.name }
 
-// visit is what it takes to call on custody in the name of any account.
-type visit struct {
+// accessTest holds the settings for calling the key store as any service account.
+type accessTest struct {
 	config  custody.Config
 	prefix  string
-	secrets []string // of this Vault
+	secrets []string // this Vault's secrets
 	vault   account
 }
 
-func readVisit(ctx context.Context, t *target.Target) (*visit, error) {
+func newAccessTest(ctx context.Context, t *target.Target) (*accessTest, error) {
 	secrets, err := t.CustodySecrets(ctx)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func readVisit(ctx context.Context, t *target.Target) (*visit, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &visit{
+	return &accessTest{
 		config:  t.KeyStoreConfig(),
 		prefix:  t.CustodyPrefix,
 		secrets: secrets,
@@ -115,17 +115,16 @@ func readVisit(ctx context.Context, t *target.Target) (*visit, error) {
 	}, nil
 }
 
-// strangers are the accounts that a pod gets if nobody thinks about it: beside
-// Vault, anywhere, and beside the suites.
-func (v *visit) strangers() []account {
+// otherAccounts returns the default service accounts of Vault's namespace, the default namespace and the runner's
+// namespace, excluding Vault's own account.
+func (v *accessTest) otherAccounts() []account {
 	all := []account{{v.vault.namespace, "default"}, {metav1.NamespaceDefault, "default"}, {target.SystemNamespace, "default"}}
 	return slices.DeleteFunc(all, func(a account) bool { return a == v.vault })
 }
 
-// as connects to custody in the name of an account, with a token of ten
-// minutes.
-func (v *visit) as(ctx context.Context, t *target.Target, a account) (*custody.Client, error) {
-	life := int64((10 * time.Minute).Seconds()) // the shortest that the API server grants
+// as connects to the key store as the given account, with a ten-minute token.
+func (v *accessTest) as(ctx context.Context, t *target.Target, a account) (*custody.Client, error) {
+	life := int64((10 * time.Minute).Seconds()) // the minimum that the API server allows
 	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &life}}
 	if v.config.Audience != "" {
 		request.Spec.Audiences = []string{v.config.Audience}
@@ -143,29 +142,28 @@ func (v *visit) as(ctx context.Context, t *target.Target, a account) (*custody.C
 	return client, nil
 }
 
-func (v *visit) resource(secret string) string {
+func (v *accessTest) resource(secret string) string {
 	return "projects/" + v.config.Project + "/secrets/" + secret
 }
 
-// shares names the first share of this Vault, and that of another one.
-func (v *visit) shares() (own, foreign string) {
+// shares returns the secret names of the first unseal key of this Vault and of another Vault.
+func (v *accessTest) shares() (own, foreign string) {
 	own = v.prefix + "-" + target.ShareSecret + "0"
 	return own, "not-" + own
 }
 
-// try is what one account got for one secret.
+// try is the result of one account's attempt to access one secret.
 type try struct {
 	account account
 	secret  string
-	code    codes.Code // of AccessSecretVersion
-	granted []string   // by testIamPermissions
+	code    codes.Code // from AccessSecretVersion
+	granted []string   // from testIamPermissions
 }
 
-// negative has every stranger try every secret. An account that does not exist
-// tries nothing.
-func (v *visit) negative(ctx context.Context, t *target.Target) ([]try, error) {
+// negative tries every secret as each of the other accounts. It skips accounts that do not exist.
+func (v *accessTest) negative(ctx context.Context, t *target.Target) ([]try, error) {
 	var tries []try
-	for _, a := range v.strangers() {
+	for _, a := range v.otherAccounts() {
 		client, err := v.as(ctx, t, a)
 		if apierrors.IsNotFound(err) {
 			continue
@@ -187,20 +185,20 @@ func (v *visit) negative(ctx context.Context, t *target.Target) ([]try, error) {
 	return tries, nil
 }
 
-func (v *visit) try(ctx context.Context, client *custody.Client, secret string) (try, error) {
+func (v *accessTest) try(ctx context.Context, client *custody.Client, secret string) (try, error) {
 	got, err := client.ReadVersion(ctx, secret, "latest")
 	got.Payload.Wipe()
 	one := try{secret: secret, code: status.Code(err)}
 	if err != nil && one.code == codes.Unknown {
-		return one, err // not an answer of custody
+		return one, err // not a response from the key store
 	}
 	one.granted, err = v.granted(ctx, client, secret)
 	return one, err
 }
 
-// granted asks custody which of the permissions the client has on a secret. A
-// custody that does not even say so grants none.
-func (v *visit) granted(ctx context.Context, client *custody.Client, secret string) ([]string, error) {
+// granted returns the permissions that the client has on a secret. If the key store denies the query or does not find
+// the secret, the client has none.
+func (v *accessTest) granted(ctx context.Context, client *custody.Client, secret string) ([]string, error) {
 	answer, err := client.API().TestIamPermissions(ctx, &iampb.TestIamPermissionsRequest{Resource: v.resource(secret), Permissions: permissions})
 	switch status.Code(err) {
 	case codes.OK:
@@ -211,9 +209,8 @@ func (v *visit) granted(ctx context.Context, client *custody.Client, secret stri
 	return nil, fmt.Errorf("testing the permissions on %s: %w", v.resource(secret), err)
 }
 
-// vaultGrants asks, in the name of Vault's account, for its permissions on the
-// first share and on one of another Vault.
-func (v *visit) vaultGrants(ctx context.Context, t *target.Target) (own, foreign try, err error) {
+// vaultGrants returns the permissions of Vault's account on its first unseal key and on another Vault's.
+func (v *accessTest) vaultGrants(ctx context.Context, t *target.Target) (own, foreign try, err error) {
 	client, err := v.as(ctx, t, v.vault)
 	if err != nil {
 		return own, foreign, err
@@ -228,8 +225,8 @@ func (v *visit) vaultGrants(ctx context.Context, t *target.Target) (own, foreign
 	return own, foreign, err
 }
 
-// allDenied judges the strangers' tries. Nobody having tried, a token that
-// custody does not know, or a custody in trouble proves nothing: errNoEvidence.
+// allDenied verifies that every attempt was denied. It returns errNoEvidence if there were no attempts, if the key
+// store did not recognize a token, or if the key store failed.
 func allDenied(tries []try) error {
 	for _, t := range tries {
 		switch {
@@ -250,7 +247,7 @@ func allDenied(tries []try) error {
 	return nil
 }
 
-// vaultsOwnOnly judges what Vault's account is granted.
+// vaultsOwnOnly verifies that Vault's account can read its own unseal key and has no access to another Vault's.
 func vaultsOwnOnly(own, foreign try) error {
 	if !slices.Contains(own.granted, accessPermission) {
 		return fmt.Errorf("the key store does not grant ServiceAccount %s %s on secret %s (it grants %v): Vault cannot be unsealed without that permission", own.account, accessPermission, own.secret, own.granted)

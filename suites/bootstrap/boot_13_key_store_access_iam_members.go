@@ -6,16 +6,15 @@ import (
 	"strings"
 )
 
-// pool begins what a policy calls a Kubernetes service account, or several, by Workload Identity
-// Federation. Google's own pool for a project's clusters ends with svc.id.goog.
+// pool matches a Workload Identity Federation principal, which identifies one or more Kubernetes service accounts.
+// The name of the pool that Google manages for a project's clusters ends with svc.id.goog.
 var pool = regexp.MustCompile(`^principal(?:Set)?://iam\.googleapis\.com/projects/[^/]+/locations/global/workloadIdentityPools/[^/]+/(.+)$`)
 
-// olderMember is the form of before: serviceAccount:PROJECT.svc.id.goog[NAMESPACE/NAME].
+// olderMember matches the legacy form, serviceAccount:PROJECT.svc.id.goog[NAMESPACE/NAME].
 var olderMember = regexp.MustCompile(`^serviceAccount:[^/\[]+\.svc\.id\.goog\[([^/\]]+)/([^\]]+)\]$`)
 
-// is reports whether a member of a binding means this account, alone or among others. The pool is not
-// compared: two clusters of a project share one, and an account of the same name in another pool
-// should have no right to Vault's keys either.
+// is reports whether a member of an IAM binding includes this account. The pool is not compared: clusters in a project
+// share one, and an account with the same name in another pool should not have access to Vault's keys either.
 func (i grantee) is(member string) bool {
 	if member == "allUsers" || member == "allAuthenticatedUsers" || i.google != "" && member == "serviceAccount:"+i.google {
 		return true
@@ -41,11 +40,11 @@ func (i grantee) is(member string) bool {
 	return false
 }
 
-// limit is what a condition compares the name of a secret with.
+// limit matches a comparison of the secret's name in an IAM condition.
 var limit = regexp.MustCompile(`resource\.name(?:\.startsWith\(\s*|\s*==\s*)["']projects/[^/"']+/secrets/([^"'/]*)[^"']*["']`)
 
-// covers reports whether a binding with this condition reaches a secret. It understands the names that
-// a secret may have or begin with, any of which is enough; of other conditions only that they are there.
+// covers reports whether a binding with this condition applies to a secret. It supports only alternatives of exact
+// names and name prefixes, and returns an error for any other condition.
 func covers(condition, secret string) (bool, error) {
 	if condition == "" {
 		return true, nil

@@ -19,25 +19,24 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Google's Secret Manager takes no token of a Kubernetes service account by itself, so nobody can
-// try it in the name of another account from outside. There the IAM policies are judged: what they
-// give an account on a secret is what the account would get.
+// Google Secret Manager does not accept Kubernetes service account tokens directly, so the check cannot call it as
+// another account. It evaluates the IAM policies instead to determine each account's access.
 
-// Where Google keeps the policy of a project, and what roles permit.
+// The Google APIs that return a project's IAM policy and a role's permissions.
 const (
 	projectsHost = "cloudresourcemanager.googleapis.com"
 	projectsCall = "/google.cloud.resourcemanager.v3.Projects/GetIamPolicy"
 	rolesHost    = "iam.googleapis.com"
 	rolesCall    = "/google.iam.admin.v1.IAM/GetRole"
-	// googleAccount annotates a service account with the Google one in whose name its pods act.
+	// googleAccount is the annotation that names the Google service account that pods impersonate.
 	googleAccount = "iam.gke.io/gcp-service-account"
-	// policyVersion is the first that shows conditions.
+	// policyVersion is the lowest IAM policy version that includes conditions.
 	policyVersion = 3
 )
 
-// byPolicies judges custody by its IAM policies.
-func byPolicies(ctx context.Context, r *conformance.Case, v *visit) error {
-	accounts := append(v.strangers(), v.vault)
+// byPolicies evaluates access to the key store from its IAM policies.
+func byPolicies(ctx context.Context, r *conformance.Case, v *accessTest) error {
+	accounts := append(v.otherAccounts(), v.vault)
 	var needed []target.Permission
 	for _, a := range accounts {
 		needed = append(needed, target.Permission{Verb: "get", Resource: "serviceaccounts", Namespace: a.namespace})
@@ -75,14 +74,14 @@ func byPolicies(ctx context.Context, r *conformance.Case, v *visit) error {
 	return vaultsOwnOnly(own, foreign)
 }
 
-// grantee is whom a policy can mean by a Kubernetes service account.
+// grantee holds the identities by which an IAM policy can refer to a Kubernetes service account.
 type grantee struct {
 	account
 	uid    string
-	google string // e-mail address of the Google service account that its pods act as; often empty
+	google string // email address of the impersonated Google service account; often empty
 }
 
-// grantees reads the accounts. One that does not exist is left out.
+// grantees reads the service accounts, skipping those that do not exist.
 func grantees(ctx context.Context, t *target.Target, accounts []account) ([]grantee, error) {
 	var all []grantee
 	for _, a := range accounts {
@@ -98,15 +97,15 @@ func grantees(ctx context.Context, t *target.Target, accounts []account) ([]gran
 	return all, nil
 }
 
-// policies are those that say who may do what with this Vault's secrets.
+// policies are the IAM policies that apply to this Vault's secrets.
 type policies struct {
 	project *iampb.Policy
 	secrets map[string]*iampb.Policy
-	roles   map[string][]string // what each role permits that they give one of the accounts
+	roles   map[string][]string // the permissions of each role that is bound to one of the accounts
 }
 
-// readPolicies reads them as the runner, and what the roles are that they give these accounts.
-func (v *visit) readPolicies(ctx context.Context, accounts []grantee) (*policies, error) {
+// readPolicies reads the policies, and the roles that they bind to the accounts, with the runner's credentials.
+func (v *accessTest) readPolicies(ctx context.Context, accounts []grantee) (*policies, error) {
 	store, err := custody.Dial(ctx, v.config)
 	if err != nil {
 		return nil, err
@@ -120,7 +119,7 @@ func (v *visit) readPolicies(ctx context.Context, accounts []grantee) (*policies
 		}
 	}
 	project := "projects/" + v.config.Project
-	if err := v.ask(ctx, projectsHost, projectsCall, "resource", project, &iampb.GetIamPolicyRequest{Resource: project, Options: options}, p.project); err != nil {
+	if err := v.query(ctx, projectsHost, projectsCall, "resource", project, &iampb.GetIamPolicyRequest{Resource: project, Options: options}, p.project); err != nil {
 		return nil, fmt.Errorf("reading the IAM policy of %s (roles/browser allows this): %w", project, err)
 	}
 	for _, policy := range p.all() {
@@ -130,7 +129,7 @@ func (v *visit) readPolicies(ctx context.Context, accounts []grantee) (*policies
 				continue
 			}
 			role := &adminpb.Role{}
-			if err := v.ask(ctx, rolesHost, rolesCall, "name", b.GetRole(), &adminpb.GetRoleRequest{Name: b.GetRole()}, role); err != nil {
+			if err := v.query(ctx, rolesHost, rolesCall, "name", b.GetRole(), &adminpb.GetRoleRequest{Name: b.GetRole()}, role); err != nil {
 				return nil, fmt.Errorf("reading the permissions of %s (roles/iam.roleViewer allows this): %w", b.GetRole(), err)
 			}
 			p.roles[b.GetRole()] = role.GetIncludedPermissions()
@@ -139,8 +138,8 @@ func (v *visit) readPolicies(ctx context.Context, accounts []grantee) (*policies
 	return p, nil
 }
 
-// ask makes one call to another service of Google's, which finds its way by the named field.
-func (v *visit) ask(ctx context.Context, host, call, field, value string, request, answer any) error {
+// query calls another Google API, which routes the request by the named field.
+func (v *accessTest) query(ctx context.Context, host, call, field, value string, request, answer any) error {
 	conn, err := custody.DialService(ctx, v.config, host)
 	if err != nil {
 		return err
@@ -157,9 +156,8 @@ func (p *policies) all() []*iampb.Policy {
 	return all
 }
 
-// granted are those of the permissions that the policies give an account on a secret, be it one
-// that does not exist.
-func (p *policies) granted(who grantee, v *visit, secret string) ([]string, error) {
+// granted returns the permissions that the policies grant an account on a secret. The secret does not have to exist.
+func (p *policies) granted(who grantee, v *accessTest, secret string) ([]string, error) {
 	var has []string
 	for _, policy := range []*iampb.Policy{p.project, p.secrets[secret]} {
 		for _, b := range policy.GetBindings() {
@@ -184,8 +182,8 @@ func (p *policies) granted(who grantee, v *visit, secret string) ([]string, erro
 	return has, nil
 }
 
-// one is what the policies make of an account's try to read a secret.
-func (p *policies) one(who grantee, v *visit, secret string) (try, error) {
+// one derives from the policies the result of an account's attempt to read a secret.
+func (p *policies) one(who grantee, v *accessTest, secret string) (try, error) {
 	got, err := p.granted(who, v, secret)
 	code := codes.PermissionDenied
 	if slices.Contains(got, accessPermission) {
@@ -194,8 +192,8 @@ func (p *policies) one(who grantee, v *visit, secret string) (try, error) {
 	return try{account: who.account, secret: secret, code: code, granted: got}, err
 }
 
-// tries are those of every stranger at every secret.
-func (p *policies) tries(known []grantee, v *visit) (all []try, err error) {
+// tries derives the result for every secret and every account other than Vault's.
+func (p *policies) tries(known []grantee, v *accessTest) (all []try, err error) {
 	for _, who := range known {
 		if who.account == v.vault {
 			continue
@@ -211,8 +209,8 @@ func (p *policies) tries(known []grantee, v *visit) (all []try, err error) {
 	return all, nil
 }
 
-// ofVault is what Vault's own account has on its first share, and on one of another Vault.
-func (p *policies) ofVault(known []grantee, v *visit) (own, foreign try, err error) {
+// ofVault derives the access of Vault's account to its first unseal key and to another Vault's.
+func (p *policies) ofVault(known []grantee, v *accessTest) (own, foreign try, err error) {
 	i := slices.IndexFunc(known, func(who grantee) bool { return who.account == v.vault })
 	if i < 0 {
 		return own, foreign, fmt.Errorf("ServiceAccount %s does not exist", v.vault)

@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestMembersThatMeanAnAccount(t *testing.T) {
+func TestIAMMemberMatching(t *testing.T) {
 	const gke = "//iam.googleapis.com/projects/1/locations/global/workloadIdentityPools/p.svc.id.goog/"
 	who := grantee{account{"vault", "default"}, "u-1", "old@p.iam.gserviceaccount.com"}
 	for member, want := range map[string]bool{
@@ -41,7 +41,7 @@ func TestMembersThatMeanAnAccount(t *testing.T) {
 		}
 	}
 	if (grantee{}).is("serviceAccount:") {
-		t.Error("an account without a Google one is taken for a member without a name")
+		t.Error("an account without a Google service account matches an empty member")
 	}
 }
 
@@ -66,19 +66,19 @@ func TestConditionsOnNames(t *testing.T) {
 	}
 }
 
-// TestPoliciesSayWhatTheServerDoes reads the policies of a server with the API of Google's, and
-// compares what is made of them with what that server grants when it is asked in everybody's name.
-func TestPoliciesSayWhatTheServerDoes(t *testing.T) {
+// TestPolicyEvaluationMatchesTheServer compares the permissions derived from the policies of a Secret Manager
+// emulator with those that the emulator reports to each account.
+func TestPolicyEvaluationMatchesTheServer(t *testing.T) {
 	h := secretmanagertest.Start(t)
 	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
 	h.Grant("ops", "auditor", secretmanager.RoleViewer, "")
 	owner := h.Client(h.Config("vault", "vault"))
-	v := &visit{config: h.Config("ops", "auditor"), prefix: "vault", secrets: []string{"vault-unseal-share-0", "vault-root-token"}, vault: account{"vault", "vault"}}
+	v := &accessTest{config: h.Config("ops", "auditor"), prefix: "vault", secrets: []string{"vault-unseal-share-0", "vault-root-token"}, vault: account{"vault", "vault"}}
 	var accounts []corev1.ServiceAccount
-	for _, a := range append(v.strangers(), v.vault) {
+	for _, a := range append(v.otherAccounts(), v.vault) {
 		accounts = append(accounts, corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: a.namespace, Name: a.name}})
 	}
-	known, err := grantees(t.Context(), &target.Target{Client: fake.NewClientset(&corev1.ServiceAccountList{Items: accounts})}, append(v.strangers(), v.vault, account{"gone", "gone"}))
+	known, err := grantees(t.Context(), &target.Target{Client: fake.NewClientset(&corev1.ServiceAccountList{Items: accounts})}, append(v.otherAccounts(), v.vault, account{"gone", "gone"}))
 	if err != nil || len(known) != 4 {
 		t.Fatalf("grantees %v, error %v", known, err)
 	}
@@ -87,7 +87,7 @@ func TestPoliciesSayWhatTheServerDoes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	judge := func() error {
+	evaluateAccess := func() error {
 		t.Helper()
 		p, err := v.readPolicies(t.Context(), known)
 		if err != nil {
@@ -121,16 +121,16 @@ func TestPoliciesSayWhatTheServerDoes(t *testing.T) {
 		}
 		return vaultsOwnOnly(own, foreign)
 	}
-	wants(t, "as it should be", judge(), "")
+	wants(t, "valid", evaluateAccess(), "")
 	h.Grant("vault", "vault", secretmanager.RoleAccessor, "")
-	wants(t, "Vault on the whole project", judge(), "not-vault-unseal-share-0, which is outside its prefix")
+	wants(t, "Vault on the whole project", evaluateAccess(), "not-vault-unseal-share-0, which is outside its prefix")
 	h.Grant("default", "default", secretmanager.RoleVersionAdder, "vault-root-")
-	wants(t, "a stranger who writes", judge(), "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token")
+	wants(t, "another account can write", evaluateAccess(), "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token")
 	h.Grant("vault", "default", secretmanager.RoleAccessor, "")
-	wants(t, "a stranger who reads", judge(), "grants ServiceAccount vault/default secretmanager.versions.access on secret vault-unseal-share-0")
+	wants(t, "another account can read", evaluateAccess(), "grants ServiceAccount vault/default secretmanager.versions.access on secret vault-unseal-share-0")
 
 	v.config = h.Config("ops", "nobody")
 	if _, err := v.readPolicies(t.Context(), known); err == nil || !strings.Contains(err.Error(), "roles/secretmanager.viewer allows this") {
-		t.Errorf("a runner without rights: %v", err)
+		t.Errorf("a runner without permissions: %v", err)
 	}
 }

@@ -23,13 +23,13 @@ func TestAllDenied(t *testing.T) {
 		other try
 		want  string
 	}{
-		"as it should be":                {try{secret: "vault-root-token", code: codes.PermissionDenied}, ""},
+		"valid":                          {try{secret: "vault-root-token", code: codes.PermissionDenied}, ""},
 		"could read":                     {try{secret: "vault-root-token", code: codes.OK}, "AccessSecretVersion on secret vault-root-token as ServiceAccount default/default returns OK, want PermissionDenied"},
 		"could, if it were not disabled": {try{secret: "vault-root-token", code: codes.FailedPrecondition}, "FailedPrecondition, want PermissionDenied"},
 		"could, if there were one":       {try{secret: "vault-root-token", code: codes.NotFound}, "NotFound, want PermissionDenied"},
 		"granted by a project's role":    {try{secret: "vault-root-token", code: codes.PermissionDenied, granted: []string{"secretmanager.versions.add"}}, "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token, want no access"},
-		"unknown to custody":             {try{secret: "vault-root-token", code: codes.Unauthenticated}, "returns Unauthenticated"},
-		"custody is down":                {try{secret: "vault-root-token", code: codes.Unavailable}, "returns Unavailable"},
+		"unknown to the key store":       {try{secret: "vault-root-token", code: codes.Unauthenticated}, "returns Unauthenticated"},
+		"the key store is down":          {try{secret: "vault-root-token", code: codes.Unavailable}, "returns Unavailable"},
 	} {
 		c.other.account = stranger
 		wants(t, name, allDenied([]try{denied, c.other}), c.want)
@@ -37,29 +37,29 @@ func TestAllDenied(t *testing.T) {
 	unknown := try{account: stranger, code: codes.Unauthenticated}
 	for name, tries := range map[string][]try{"none": nil, "unknown": {denied, unknown}} {
 		if err := allDenied(tries); !errors.Is(err, errNoEvidence) {
-			t.Errorf("%s: %v, want one that says it proves nothing", name, err)
+			t.Errorf("%s: %v, want errNoEvidence", name, err)
 		}
 	}
 	if err := allDenied([]try{unknown, {account: stranger, code: codes.OK}}); errors.Is(err, errNoEvidence) {
-		t.Error("a read that succeeded is taken for blindness")
+		t.Error("a successful read is treated as missing evidence")
 	}
 }
 
 func TestVaultsOwnOnly(t *testing.T) {
 	own := try{account: account{"vault", "vault"}, secret: "vault-unseal-share-0", granted: []string{accessPermission}}
 	foreign := try{account: own.account, secret: "not-vault-unseal-share-0"}
-	wants(t, "as it should be", vaultsOwnOnly(own, foreign), "")
+	wants(t, "valid", vaultsOwnOnly(own, foreign), "")
 	wants(t, "a project's role", vaultsOwnOnly(own, try{account: own.account, secret: foreign.secret, granted: []string{accessPermission}}), "not-vault-unseal-share-0, which is outside its prefix, want no access")
 	wants(t, "not granted", vaultsOwnOnly(try{account: own.account, secret: own.secret, granted: []string{"secretmanager.versions.add"}}, foreign), "does not grant ServiceAccount vault/vault secretmanager.versions.access")
 }
 
-func TestStrangersAreNotVault(t *testing.T) {
-	v := visit{vault: account{"vault", "vault"}}
-	if got := fmt.Sprint(v.strangers()); got != "[vault/default default/default vaultproof-system/default]" {
+func TestOtherAccountsExcludeVault(t *testing.T) {
+	v := accessTest{vault: account{"vault", "vault"}}
+	if got := fmt.Sprint(v.otherAccounts()); got != "[vault/default default/default vaultproof-system/default]" {
 		t.Errorf("strangers %s", got)
 	}
 	v.vault = account{"default", "default"}
-	for _, a := range v.strangers() {
+	for _, a := range v.otherAccounts() {
 		if a == v.vault {
 			t.Errorf("Vault's own account %s must be denied", a)
 		}
@@ -69,8 +69,8 @@ func TestStrangersAreNotVault(t *testing.T) {
 	}
 }
 
-// TestMatrixOverTheRealAPI drives the whole of the check's questions against a
-// server of the same gRPC API, and then spoils its grants.
+// TestMatrixOverTheRealAPI sends all of the check's requests to a Secret Manager emulator, first with correct grants
+// and then with excessive ones.
 func TestMatrixOverTheRealAPI(t *testing.T) {
 	h := secretmanagertest.Start(t)
 	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
@@ -96,9 +96,9 @@ func TestMatrixOverTheRealAPI(t *testing.T) {
 		return true, &authenticationv1.TokenRequest{Status: authenticationv1.TokenRequestStatus{Token: h.Token(action.GetNamespace(), name)}}, nil
 	})
 	vault := &target.Target{Client: kube}
-	v := &visit{config: h.Config("vault", "nobody"), prefix: "vault", secrets: names, vault: account{"vault", "vault"}}
+	v := &accessTest{config: h.Config("vault", "nobody"), prefix: "vault", secrets: names, vault: account{"vault", "vault"}}
 
-	judge := func() error {
+	evaluateAccess := func() error {
 		t.Helper()
 		tries, err := v.negative(t.Context(), vault)
 		if err != nil || len(tries) != 3*len(names) {
@@ -113,11 +113,11 @@ func TestMatrixOverTheRealAPI(t *testing.T) {
 		}
 		return vaultsOwnOnly(own, foreign)
 	}
-	wants(t, "as it should be", judge(), "")
+	wants(t, "valid", evaluateAccess(), "")
 	h.Grant("vault", "vault", secretmanager.RoleAccessor, "")
-	wants(t, "Vault on the whole project", judge(), "not-vault-unseal-share-0, which is outside its prefix")
+	wants(t, "Vault on the whole project", evaluateAccess(), "not-vault-unseal-share-0, which is outside its prefix")
 	h.Grant("default", "default", secretmanager.RoleVersionAdder, "vault-root-")
-	wants(t, "a stranger who writes", judge(), "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token")
+	wants(t, "another account can write", evaluateAccess(), "grants ServiceAccount default/default secretmanager.versions.add on secret vault-root-token")
 	h.Grant(target.SystemNamespace, "default", secretmanager.RoleAccessor, "vault-unseal-")
-	wants(t, "a stranger who reads", judge(), "ServiceAccount")
+	wants(t, "another account can read", evaluateAccess(), "ServiceAccount")
 }

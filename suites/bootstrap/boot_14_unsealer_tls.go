@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// rogueFor is how long a sidecar is left with a rogue beside it.
+	// rogueFor is how long the sidecar runs against the rogue listener.
 	rogueFor = 10 * time.Second
-	// rogueFirst is how long it may take to try for the first time.
+	// rogueFirst is how long the sidecar may take to make its first connection.
 	rogueFirst = 30 * time.Second
 )
 
@@ -56,17 +56,17 @@ var _ = conformance.It(boot14, conformance.Conformance, func(ctx ginkgo.SpecCont
 	case <-ctx.Done():
 		return r.CannotTell(fmt.Errorf("observing the sidecar with the rogue listener: %w", context.Cause(ctx)))
 	}
-	heard, err := tw.heard(ctx)
+	received, err := tw.received(ctx)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	r.Measure("rogue_handshakes_total", float64(heard.Handshakes))
-	r.Measure("rogue_bytes", float64(heard.ApplicationBytes))
-	return toldNothing(heard)
+	r.Measure("rogue_handshakes_total", float64(received.Handshakes))
+	r.Measure("rogue_bytes", float64(received.ApplicationBytes))
+	return sentNothing(received)
 })
 
-// replaceVault puts a rogue, which the prober's image has, in the place of Vault's container.
-// What Vault needed (its probes, hooks and volumes) goes with it.
+// replaceVault replaces Vault's container with the rogue listener from the prober image. It drops Vault's probes,
+// hooks and volume mounts.
 func replaceVault(spec *corev1.PodSpec, container, image string) {
 	for i := range spec.Containers {
 		c := &spec.Containers[i]
@@ -82,54 +82,54 @@ func replaceVault(spec *corev1.PodSpec, container, image string) {
 	}
 }
 
-// rogueHeard is the part of what "prober rogue" prints that is judged.
-type rogueHeard struct {
+// rogueCounts is the part of the output of "prober rogue" that the check evaluates.
+type rogueCounts struct {
 	Handshakes       int   `json:"handshakes"`
 	Completed        int   `json:"completed"`
 	ApplicationBytes int64 `json:"applicationBytes"`
 }
 
-func (tw *twin) heard(ctx context.Context) (rogueHeard, error) {
+func (tw *twin) received(ctx context.Context) (rogueCounts, error) {
 	log, err := containerLog(ctx, tw.target, tw.pod.Name, tw.target.Container, time.Time{})
 	if err != nil {
-		return rogueHeard{}, err
+		return rogueCounts{}, err
 	}
-	return lastHeard(log)
+	return lastRogueCounts(log)
 }
 
-// lastHeard reads the last counts in the rogue's log, which has other lines too.
-func lastHeard(log string) (rogueHeard, error) {
-	var last *rogueHeard
+// lastRogueCounts returns the last counts in the rogue listener's log, ignoring other lines.
+func lastRogueCounts(log string) (rogueCounts, error) {
+	var last *rogueCounts
 	for line := range strings.Lines(log) {
 		var counts struct {
-			rogueHeard
+			rogueCounts
 			Connections *int `json:"connections"`
 		}
 		if json.Unmarshal([]byte(line), &counts) == nil && counts.Connections != nil {
-			last = &counts.rogueHeard
+			last = &counts.rogueCounts
 		}
 	}
 	if last == nil {
-		return rogueHeard{}, errors.New("the rogue listener logged no counts: check that the prober image matches this version of vaultproof")
+		return rogueCounts{}, errors.New("the rogue listener logged no counts: check that the prober image matches this version of vaultproof")
 	}
 	return *last, nil
 }
 
-// awaitHandshakes waits until the sidecar has tried the rogue.
+// awaitHandshakes waits until the sidecar has connected to the rogue listener.
 func (tw *twin) awaitHandshakes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, rogueFirst)
 	defer cancel()
 	seen := errors.New("its log was never read")
-	err := wait.PollUntilContextCancel(ctx, lookEvery, true, func(ctx context.Context) (bool, error) {
-		heard, err := tw.heard(ctx)
+	err := wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
+		received, err := tw.received(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
 				seen = err
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
-		seen = fmt.Errorf("the listener recorded %d handshakes and %d bytes", heard.Handshakes, heard.ApplicationBytes)
-		return heard.Handshakes > 0 || heard.ApplicationBytes > 0, nil
+		seen = fmt.Errorf("the listener recorded %d handshakes and %d bytes", received.Handshakes, received.ApplicationBytes)
+		return received.Handshakes > 0 || received.ApplicationBytes > 0, nil
 	})
 	if err != nil {
 		return fmt.Errorf("within %s the sidecar in pod %s did not connect to the rogue listener on port %d, so its TLS verification was not tested: %w", rogueFirst, tw.pod.Name, target.VaultPort, seen)
@@ -137,8 +137,8 @@ func (tw *twin) awaitHandshakes(ctx context.Context) error {
 	return nil
 }
 
-// toldNothing judges what the rogue was sent.
-func toldNothing(h rogueHeard) error {
+// sentNothing verifies that the sidecar attempted a handshake, completed none, and sent no data.
+func sentNothing(h rogueCounts) error {
 	switch {
 	case h.ApplicationBytes > 0:
 		return fmt.Errorf("the sidecar sent %d bytes to a listener with a certificate from another CA (%d of %d handshakes completed), want none: it would send the unseal keys to that listener", h.ApplicationBytes, h.Completed, h.Handshakes)

@@ -5,36 +5,36 @@ import (
 	"testing"
 )
 
-func TestToldNothing(t *testing.T) {
+func TestSentNothing(t *testing.T) {
 	for name, c := range map[string]struct {
-		heard rogueHeard
-		want  string
+		received rogueCounts
+		want     string
 	}{
-		"verifies":         {rogueHeard{Handshakes: 9}, ""},
-		"skips it":         {rogueHeard{Handshakes: 9, Completed: 9, ApplicationBytes: 812}, "sent 812 bytes"},
-		"in clear":         {rogueHeard{ApplicationBytes: 60}, "sent 60 bytes"},
-		"accepts, is mute": {rogueHeard{Handshakes: 9, Completed: 1}, "accepted a certificate"},
-		"never tried":      {rogueHeard{}, "was not tested"},
+		"verifies":               {rogueCounts{Handshakes: 9}, ""},
+		"skips verification":     {rogueCounts{Handshakes: 9, Completed: 9, ApplicationBytes: 812}, "sent 812 bytes"},
+		"plaintext":              {rogueCounts{ApplicationBytes: 60}, "sent 60 bytes"},
+		"accepts, sends nothing": {rogueCounts{Handshakes: 9, Completed: 1}, "accepted a certificate"},
+		"never tried":            {rogueCounts{}, "was not tested"},
 	} {
-		err := toldNothing(c.heard)
+		err := sentNothing(c.received)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-func TestLastHeard(t *testing.T) {
+func TestLastRogueCounts(t *testing.T) {
 	const log = `{"time":"2026-05-01T12:00:00Z","level":"INFO","msg":"listening as a rogue","address":"127.0.0.1:8200"}
 {"connections":0,"handshakes":0,"completed":0,"applicationBytes":0}
 {"connections":2,"handshakes":3,"completed":1,"applicationBytes":14}
 not JSON
 `
-	got, err := lastHeard(log)
-	if want := (rogueHeard{Handshakes: 3, Completed: 1, ApplicationBytes: 14}); err != nil || got != want {
+	got, err := lastRogueCounts(log)
+	if want := (rogueCounts{Handshakes: 3, Completed: 1, ApplicationBytes: 14}); err != nil || got != want {
 		t.Errorf("%+v (%v), want %+v", got, err, want)
 	}
-	if _, err := lastHeard(strings.SplitAfter(log, "\n")[0]); err == nil {
-		t.Error("a log without counts counts as silence")
+	if _, err := lastRogueCounts(strings.SplitAfter(log, "\n")[0]); err == nil {
+		t.Error("a log without counts is treated as zero counts")
 	}
 }
 

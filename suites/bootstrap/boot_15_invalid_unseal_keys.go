@@ -21,14 +21,13 @@ import (
 )
 
 const (
-	// bogusEvery is the pause of the third party between two shares.
+	// bogusEvery is the interval between invalid unseal keys.
 	bogusEvery = 200 * time.Millisecond
-	// bogusRetry is its pause while nobody listens, so that its first share is there
-	// about as soon as the listener.
+	// bogusRetry is the interval while Vault is not listening, so that the first key arrives soon after it starts.
 	bogusRetry = 20 * time.Millisecond
-	// disturbedBudget is how long a disturbed unsealing may take.
+	// disturbedBudget is how long unsealing may take while invalid keys are submitted.
 	disturbedBudget = 5 * time.Second
-	// shareBytes is the size of a share of a 256-bit key.
+	// shareBytes is the size of a Shamir share of a 256-bit key.
 	shareBytes = 33
 )
 
@@ -37,7 +36,7 @@ var boot15 = conformance.Check{
 	Assertion: "invalid unseal keys that a third party submits to sys/unseal cannot block unsealing",
 	Source:    `Vault API, system/unseal, parameter "reset"`,
 	Observe:   "submits an invalid unseal key every 200 ms to a standby whose Vault process is killed or, if that unseals before a key arrives, to a pod sealed with a hold that is then removed; polls the pod's sys/seal-status and counts the keys that reached a sealed Vault",
-	Timeout:   3*(answerTimeout+trial.WholeTimeout) + trial.WholeTimeout,
+	Timeout:   3*(responseTimeout+trial.WholeTimeout) + trial.WholeTimeout,
 	Breaks:    "kills a standby, and submits invalid unseal keys to it",
 	Duration:  20 * time.Second,
 	Remediation: conformance.Remediation{
@@ -49,12 +48,12 @@ var boot15 = conformance.Check{
 }
 
 var _ = conformance.It(boot15, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	standbys, err := calmStandbys(ctx, r)
+	standbys, err := healthyStandbys(ctx, r)
 	if err != nil {
 		return err
 	}
-	// A quick unsealing may leave no time for a bogus share. Each standby is one try:
-	// a second restart of the same container would wait for the kubelet's back-off.
+	// Vault may unseal before an invalid key arrives. Use a different standby for each attempt, because a second
+	// restart of the same container would incur the kubelet's backoff.
 	var d disturbance
 	for i, s := range standbys {
 		if d, err = disturb(ctx, r, i+1, s.Pod.Name); err != nil {
@@ -68,7 +67,7 @@ var _ = conformance.It(boot15, conformance.Chaos, func(ctx ginkgo.SpecContext, r
 		}
 	}
 	if d.bogus() == 0 {
-		// The sidecar was quicker than any share. With a hold it has to wait for them.
+		// The sidecar unsealed Vault before any key arrived. A hold makes it wait.
 		if d, err = disturbHeld(ctx, r, len(standbys)+1); err != nil {
 			return err
 		}
@@ -82,28 +81,27 @@ var _ = conformance.It(boot15, conformance.Chaos, func(ctx ginkgo.SpecContext, r
 	return nil
 })
 
-// disturbance is what was seen while bogus shares were posted to one pod.
+// disturbance records the observations while invalid unseal keys were submitted to one pod.
 type disturbance struct {
 	pod string
-	// from is when the unsealing could begin; zero is the first answer that said sealed.
-	from  time.Time
-	looks []target.SealLook
-	posts []post
+	// from is the earliest time that unsealing could start. If zero, the first sealed response is used.
+	from         time.Time
+	observations []target.SealLook
+	posts        []post
 }
 
-// post is the answer to one bogus share.
+// post is the response to one invalid unseal key.
 type post struct {
 	at time.Time
-	// sealed is true if the share reached a Vault that was sealed: it was taken, or
-	// it completed a set that opened nothing.
+	// sealed is true if the key reached a sealed Vault, which either accepted it or rejected the set it completed.
 	sealed bool
 }
 
-// disturb is the n-th try: it kills the pod's Vault while bogus shares are posted to it, until it is
-// unsealed again. That it is not in time is for the judgement to say.
+// disturb runs attempt n: it kills the pod's Vault and submits invalid keys until Vault is unsealed again.
+// The caller evaluates the duration with disturbance.unsealed.
 func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (disturbance, error) {
 	d := disturbance{pod: pod}
-	watched, stop := context.WithTimeout(ctx, answerTimeout)
+	watched, stop := context.WithTimeout(ctx, responseTimeout)
 	defer stop()
 	posting, endPosts := context.WithCancel(watched)
 	defer endPosts()
@@ -124,11 +122,11 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 	witnessed := make(chan error, 1)
 	go func() {
 		err := kill.Witness(watched)
-		hit.Store(true) // or it never will
+		hit.Store(true) // also if the witness failed
 		witnessed <- err
 	}()
-	looks, watchErr := r.Target.WatchSeal(watched, pod, closeEvery, func(l target.SealLook) bool { return hit.Load() && l.Open() })
-	d.looks = looks
+	observations, watchErr := r.Target.WatchSeal(watched, pod, fastPollInterval, func(l target.SealLook) bool { return hit.Load() && l.Open() })
+	d.observations = observations
 	endPosts()
 	d.posts = <-posts
 	if err := <-witnessed; err != nil {
@@ -143,8 +141,7 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 	return d, nil
 }
 
-// postBogus posts shares until ctx ends, and calls reached after each that a sealed Vault
-// got.
+// postBogus submits invalid unseal keys until ctx is done. It calls reached for each key that reaches a sealed Vault.
 func postBogus(ctx context.Context, client *api.Client, reached func()) []post {
 	var posts []post
 	for ctx.Err() == nil {
@@ -169,7 +166,7 @@ func postBogus(ctx context.Context, client *api.Client, reached func()) []post {
 	return posts
 }
 
-// answerTo reads what Vault made of a bogus share.
+// answerTo interprets Vault's response to an invalid unseal key.
 func answerTo(status *api.SealStatusResponse, err error) (p post, answered bool) {
 	var refused *api.ResponseError
 	switch {
@@ -181,7 +178,7 @@ func answerTo(status *api.SealStatusResponse, err error) (p post, answered bool)
 	return post{}, false
 }
 
-// bogus counts the shares that reached a sealed Vault.
+// bogus counts the invalid keys that reached a sealed Vault.
 func (d disturbance) bogus() (n int) {
 	for _, p := range d.posts {
 		if p.sealed {
@@ -191,15 +188,15 @@ func (d disturbance) bogus() (n int) {
 	return n
 }
 
-// unsealed judges how long the pod was seen sealed, from its first answer after the
-// kill to its first unsealed one after the last sealed one.
+// unsealed measures the time from the pod's first sealed response to the first unsealed response after the last
+// sealed one, and compares it with the budget.
 func (d disturbance) unsealed() (time.Duration, error) {
 	if d.bogus() == 0 {
 		return 0, fmt.Errorf("%w: none of %d invalid unseal keys reached pod %s while it was sealed", errNoEvidence, len(d.posts), d.pod)
 	}
 	var sealed []time.Time
 	var opened time.Time
-	for _, l := range d.looks {
+	for _, l := range d.observations {
 		if l.Sealed() {
 			sealed = append(sealed, l.At)
 		}
@@ -214,7 +211,7 @@ func (d disturbance) unsealed() (time.Duration, error) {
 	if !d.from.IsZero() {
 		first = d.from
 	}
-	for _, l := range d.looks {
+	for _, l := range d.observations {
 		if l.Open() && l.At.After(last) && opened.IsZero() {
 			opened = l.At
 		}

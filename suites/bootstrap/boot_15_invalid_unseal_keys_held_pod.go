@@ -12,12 +12,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// bogusFirst is how many bogus shares reach a held Vault before its hold is taken away:
-// with the threshold of three a whole set, that opens nothing, and a part of the next.
+// bogusFirst is the number of invalid keys that reach a held Vault before the hold is removed. With a threshold of
+// three, that is one complete invalid set and part of the next.
 const bogusFirst = 4
 
-// disturbHeld seals the active pod with a hold, and takes that away once bogus shares have
-// reached it and still come. It is the n-th try. Where nobody may seal, nothing is seen.
+// disturbHeld runs attempt n: it seals the active pod with a hold, and removes the hold while invalid keys are
+// arriving. It records nothing if no credentials are allowed to seal Vault.
 func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, error) {
 	active, err := r.Target.Active(ctx)
 	if err != nil {
@@ -36,7 +36,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	if err := seal.Witness(ctx); err != nil {
 		return d, err
 	}
-	watched, stop := context.WithTimeout(ctx, answerTimeout)
+	watched, stop := context.WithTimeout(ctx, responseTimeout)
 	defer stop()
 	posting, endPosts := context.WithCancel(watched)
 	defer endPosts()
@@ -58,16 +58,16 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 		select {
 		case <-reached:
 		case <-watched.Done():
-			return d, r.CannotTell(fmt.Errorf("%d of %d invalid unseal keys reached pod %s in %s: %w", i, bogusFirst, d.pod, answerTimeout, context.Cause(watched)))
+			return d, r.CannotTell(fmt.Errorf("%d of %d invalid unseal keys reached pod %s in %s: %w", i, bogusFirst, d.pod, responseTimeout, context.Cause(watched)))
 		}
 	}
 	d.from = time.Now()
 	if err := seal.Undo(ctx); err != nil {
 		return d, err
 	}
-	looks, watchErr := r.Target.WatchSeal(watched, d.pod, closeEvery, target.SealLook.Open)
+	observations, watchErr := r.Target.WatchSeal(watched, d.pod, fastPollInterval, target.SealLook.Open)
 	endPosts()
-	d.looks, d.posts = looks, <-posts
+	d.observations, d.posts = observations, <-posts
 	if ctx.Err() != nil {
 		return d, r.CannotTell(watchErr)
 	}

@@ -16,11 +16,9 @@ import (
 )
 
 const (
-	// heldFor is how long a held pod is watched: fifty times the pause of a
-	// sidecar that unseals.
+	// heldFor is how long a held pod is observed: fifty times the sidecar's interval between unseal attempts.
 	heldFor = 15 * time.Second
-	// releasedBudget is how long a sidecar may take to notice that a hold is gone, and
-	// to unseal.
+	// releasedBudget is how long the sidecar may take to unseal Vault after the hold is removed.
 	releasedBudget = 5 * time.Second
 )
 
@@ -41,7 +39,7 @@ var boot16 = conformance.Check{
 }
 
 var _ = conformance.It(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if _, err := calmStandbys(ctx, r); err != nil { // who take over
+	if _, err := healthyStandbys(ctx, r); err != nil { // a standby must be able to take over
 		return err
 	}
 	active, err := r.Target.Active(ctx)
@@ -61,13 +59,13 @@ var _ = conformance.It(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, r
 	if err := seal.Witness(ctx); err != nil {
 		return err
 	}
-	if err := leftAlone(ctx, r, pod, seal.At()); err != nil {
+	if err := staysHeld(ctx, r, pod, seal.At()); err != nil {
 		return err
 	}
 	if err := seal.Undo(ctx); err != nil {
 		return err
 	}
-	if err := opensAgain(ctx, r, pod); err != nil {
+	if err := unsealsAfterRelease(ctx, r, pod); err != nil {
 		return err
 	}
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
@@ -76,8 +74,8 @@ var _ = conformance.It(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, r
 	return nil
 })
 
-// sealActive seals the active pod, as an operator with a privileged token does. The token
-// is then revoked on the pod that took over.
+// sealActive seals the active pod with a privileged token, as an operator would. The token is then revoked on the new
+// active pod.
 func sealActive(ctx context.Context, t *target.Target) error {
 	return t.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
 		if err := root.Sys().SealWithContext(ctx); err != nil {
@@ -87,40 +85,40 @@ func sealActive(ctx context.Context, t *target.Target) error {
 	})
 }
 
-// leftAlone judges the pod and its sidecar's words while the hold lasts.
-func leftAlone(ctx context.Context, r *conformance.Case, pod string, since time.Time) error {
-	looks, err := stay(ctx, r, pod, heldFor)
+// staysHeld verifies that the pod stays sealed during the hold, and that the sidecar logs why.
+func staysHeld(ctx context.Context, r *conformance.Case, pod string, since time.Time) error {
+	observations, err := stay(ctx, r, pod, heldFor)
 	if err != nil {
 		return err
 	}
-	if err := conclude(r, staysSealed(pod, looks)); err != nil {
+	if err := conclude(r, staysSealed(pod, observations)); err != nil {
 		return fmt.Errorf("while the annotation %s was set: %w", fault.HoldAnnotation, err)
 	}
 	log, err := containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, since)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	return saysHeld(pod, log)
+	return logsHold(pod, log)
 }
 
-// saysHeld judges whether the log says that, and by what, the pod is held.
-func saysHeld(pod, log string) error {
-	if saysAll(log, "held", fault.HoldAnnotation) {
+// logsHold verifies that the log reports the hold and names its annotation.
+func logsHold(pod, log string) error {
+	if hasLineWith(log, "held", fault.HoldAnnotation) {
 		return nil
 	}
 	return fmt.Errorf("the sidecar in pod %s leaves Vault sealed, but does not log that the pod is held and that removing the annotation %s releases it", pod, fault.HoldAnnotation)
 }
 
-// opensAgain times the unsealing of a pod whose hold was just taken away.
-func opensAgain(ctx context.Context, r *conformance.Case, pod string) error {
+// unsealsAfterRelease measures how long a pod takes to unseal after its hold is removed.
+func unsealsAfterRelease(ctx context.Context, r *conformance.Case, pod string) error {
 	released := time.Now()
 	watched, cancel := context.WithTimeout(ctx, trial.WholeTimeout)
 	defer cancel()
-	looks, err := r.Target.WatchSeal(watched, pod, closeEvery, target.SealLook.Open)
+	observations, err := r.Target.WatchSeal(watched, pod, fastPollInterval, target.SealLook.Open)
 	if err != nil {
 		return fmt.Errorf("pod %s is still sealed %s after its hold was removed: %w", pod, trial.WholeTimeout, err)
 	}
-	took := looks[len(looks)-1].At.Sub(released)
+	took := observations[len(observations)-1].At.Sub(released)
 	r.Measure("unseal_ms", float64(took.Milliseconds()))
 	return withinReleased(pod, took)
 }

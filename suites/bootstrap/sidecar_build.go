@@ -18,7 +18,7 @@ const (
 	execTimeout = 20 * time.Second
 )
 
-// sidecarBuild asks a sidecar in a Vault pod what it was built from.
+// sidecarBuild returns the build ID of the sidecar in the first Vault pod.
 func sidecarBuild(ctx context.Context, t *target.Target) (string, error) {
 	pods, err := t.Pods(ctx)
 	if err != nil {

@@ -18,20 +18,20 @@ import (
 )
 
 const (
-	// lookEvery is how often a pod that should not change is looked at.
-	lookEvery = 500 * time.Millisecond
-	// closeEvery is how often one is looked at whose change is timed.
-	closeEvery = 50 * time.Millisecond
-	// answerTimeout is how long a restarted pod may take until its Vault answers:
-	// a graceful end, and a start behind the kubelet's back-off.
-	answerTimeout = 90 * time.Second
+	// pollInterval is the polling interval for a pod whose state should not change.
+	pollInterval = 500 * time.Millisecond
+	// fastPollInterval is the polling interval when a state change is being timed.
+	fastPollInterval = 50 * time.Millisecond
+	// responseTimeout is how long Vault may take to respond after a pod restart. It covers graceful termination and
+	// the kubelet's backoff.
+	responseTimeout = 90 * time.Second
 	// maxLog is how much of a sidecar's log is read, in bytes.
 	maxLog = 16 << 20
 )
 
-// calmStandbys are the standbys of a Vault that is whole, in an order that the seed
-// decides. A check that disturbs one of them starts with this.
-func calmStandbys(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
+// healthyStandbys waits until Vault is healthy and returns its standbys in seeded random order. Checks call it before
+// they disrupt a standby.
+func healthyStandbys(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
 	if r.Target.SidecarContainer == "" {
 		return nil, r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
 	}
@@ -52,8 +52,7 @@ func calmStandbys(ctx context.Context, r *conformance.Case) ([]target.PodState, 
 	return standbys, nil
 }
 
-// replacePod deletes a pod and waits until its Vault's successor answers that it is
-// sealed.
+// replacePod deletes a pod and waits until Vault in the new pod reports its seal status.
 func replacePod(ctx context.Context, r *conformance.Case, pod string) error {
 	defer trial.Disturb(r, "pod "+pod+" is restarted")()
 	injected, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
@@ -63,28 +62,28 @@ func replacePod(ctx context.Context, r *conformance.Case, pod string) error {
 	if _, err := trial.Witness(ctx, injected); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	_, err = r.Target.WatchSeal(ctx, pod, lookEvery, func(l target.SealLook) bool { return l.Sealed() || l.Open() })
+	_, err = r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealLook) bool { return l.Sealed() || l.Open() })
 	if err != nil {
-		return r.Inconclusive("Vault in the restarted pod %s did not respond within %s: %w", pod, answerTimeout, err)
+		return r.Inconclusive("Vault in the restarted pod %s did not respond within %s: %w", pod, responseTimeout, err)
 	}
 	return nil
 }
 
-// stay looks at a pod's seal for d.
+// stay polls a pod's seal status for d.
 func stay(ctx context.Context, r *conformance.Case, pod string, d time.Duration) ([]target.SealLook, error) {
 	end := time.Now().Add(d)
-	looks, err := r.Target.WatchSeal(ctx, pod, lookEvery, func(l target.SealLook) bool { return !l.At.Before(end) })
-	return looks, r.CannotTell(err)
+	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealLook) bool { return !l.At.Before(end) })
+	return observations, r.CannotTell(err)
 }
 
-// staysSealed judges what a pod said of its seal all the while. It must have answered
-// most of the time: silence shows nothing, and its error is errNoEvidence.
-func staysSealed(pod string, looks []target.SealLook) error {
+// staysSealed verifies that a pod was initialized and sealed in every observation. It returns errNoEvidence unless the
+// pod responded to most requests.
+func staysSealed(pod string, observations []target.SealLook) error {
 	silent := 0
 	var last target.SealLook
-	for _, l := range looks {
+	for _, l := range observations {
 		switch {
 		case l.Err != nil:
 			silent++
@@ -95,13 +94,13 @@ func staysSealed(pod string, looks []target.SealLook) error {
 			return fmt.Errorf("pod %s was unsealed: %s", pod, l)
 		}
 	}
-	if 2*silent >= len(looks) {
-		return fmt.Errorf("%w: pod %s responded to %d of %d seal status requests; last failure: %s", errNoEvidence, pod, len(looks)-silent, len(looks), last)
+	if 2*silent >= len(observations) {
+		return fmt.Errorf("%w: pod %s responded to %d of %d seal status requests; last failure: %s", errNoEvidence, pod, len(observations)-silent, len(observations), last)
 	}
 	return nil
 }
 
-// conclude makes a judgement that lacked what to judge by an inconclusive one.
+// conclude converts errNoEvidence to an inconclusive result.
 func conclude(r *conformance.Case, err error) error {
 	if errors.Is(err, errNoEvidence) {
 		return r.CannotTell(err)
@@ -109,7 +108,7 @@ func conclude(r *conformance.Case, err error) error {
 	return err
 }
 
-// ready is Kubernetes' word on a pod now.
+// ready reports whether the pod is currently Ready.
 func ready(ctx context.Context, t *target.Target, pod string) (bool, error) {
 	now, err := t.Client.CoreV1().Pods(t.Namespace).Get(ctx, pod, metav1.GetOptions{})
 	if err != nil {
@@ -118,7 +117,7 @@ func ready(ctx context.Context, t *target.Target, pod string) (bool, error) {
 	return target.PodReady(now), nil
 }
 
-// containerLog reads the present log of a container, from since on if that is set.
+// containerLog reads a container's current log, starting at since unless that is zero.
 func containerLog(ctx context.Context, t *target.Target, pod, container string, since time.Time) (string, error) {
 	options := &corev1.PodLogOptions{Container: container}
 	if !since.IsZero() {
@@ -127,8 +126,8 @@ func containerLog(ctx context.Context, t *target.Target, pod, container string, 
 	return kube.ReadLog(ctx, t.Client, t.Namespace, pod, options, maxLog)
 }
 
-// saysAll finds a line of a log that holds all the words, in any case.
-func saysAll(log string, words ...string) bool {
+// hasLineWith reports whether one line of the log contains all the words, ignoring case.
+func hasLineWith(log string, words ...string) bool {
 	for line := range strings.Lines(strings.ToLower(log)) {
 		all := true
 		for _, w := range words {

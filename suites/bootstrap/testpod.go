@@ -21,44 +21,41 @@ import (
 )
 
 const (
-	// twinStart is how long the containers of a twin may take to run: its images
-	// are on the nodes already.
+	// twinStart is how long a twin's containers may take to start. Their images are already on the nodes.
 	twinStart = 90 * time.Second
-	// twinEnd is how long it may take to be gone.
+	// twinEnd is how long a twin may take to be deleted.
 	twinEnd = 30 * time.Second
-	// instanceLabel keeps Services, the disruption budget and the StatefulSet
-	// apart from a twin, which lacks it. Network policies do not ask for it.
+	// instanceLabel is removed from a twin so that Services, the PodDisruptionBudget and the StatefulSet do not
+	// select it. Network policies do not use this label, so they still apply.
 	instanceLabel = "app.kubernetes.io/instance"
 )
 
-// twin is a pod of this run made from the target's own pod template: the same
-// images, arguments and certificates, but empty storage, no peers, and secrets of
-// its own in custody. What a first start does can be seen by it, beside a Vault
-// that has data. No client and no peer ever meets it.
+// twin is a test pod created from the target's pod template. It has the same images, arguments and certificates, but
+// empty storage, no peers, and its own secrets in the key store. It lets a check observe a first start without
+// affecting the real Vault. No client or peer connects to it.
 type twin struct {
 	target *target.Target
 	pod    *corev1.Pod
-	// prefix of its secrets in custody, and that of all twins of this run.
+	// prefix is the name prefix of this twin's secrets, and run is the prefix shared by all twins of this run.
 	prefix, run string
 	erase       eraser
 }
 
-// eraser is the part of custody that removes what a twin left there.
+// eraser deletes a twin's secrets from the key store.
 type eraser interface {
 	Delete(ctx context.Context, id string) error
 }
 
-// twins begins the names of the secrets of all twins of a Vault.
+// twins returns the secret name prefix shared by all twins of a Vault.
 func twins(t *target.Target) string { return t.CustodyPrefix + "-twin-" }
 
-// twinPrefix begins the names of the secrets of a check's twin. Other checks may have
-// twins at the same time.
+// twinPrefix returns the secret name prefix of a check's twin. Other checks may run twins concurrently.
 func twinPrefix(r *conformance.Case) string {
 	return twins(r.Target) + r.ID + "-" + strings.ToLower(r.Check.ID)
 }
 
-// startTwin makes a twin, changed by edit, and waits until its containers run. It is
-// removed when the check is over.
+// startTwin creates a twin, with edit applied to its spec, and waits until its containers are running. The twin is
+// deleted when the check ends.
 func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSpec)) (*twin, error) {
 	if r.Target.SidecarContainer == "" {
 		return nil, r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
@@ -73,7 +70,7 @@ func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSp
 	}
 	tw.pod = tw.manifest(template, "vaultproof-"+strings.ToLower(r.Check.ID)+"-"+r.ID, r.ID)
 	edit(&tw.pod.Spec)
-	if err := tw.metByNobody(ctx); err != nil {
+	if err := tw.verifyUnselected(ctx); err != nil {
 		return nil, r.Inconclusive("%w", err)
 	}
 	configs, err := tw.configs(ctx)
@@ -87,7 +84,7 @@ func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSp
 	return tw, r.CannotTell(tw.awaitRunning(ctx))
 }
 
-// mayErase makes sure, before anything is written, that it can be removed again.
+// mayErase verifies, before anything is written, that the runner can delete the twin's secrets.
 func (tw *twin) mayErase(ctx context.Context, r *conformance.Case) error {
 	if tw.target.Custody == nil {
 		return r.CannotTell(fmt.Errorf("%w: %s", target.ErrNoCustody, tw.target.CustodyReason))
@@ -107,24 +104,24 @@ func (tw *twin) mayErase(ctx context.Context, r *conformance.Case) error {
 	}
 }
 
-// manifest is the pod. Its name ends in ordinal 0, the only one that initialises.
+// manifest builds the pod. Its name ends in ordinal 0, because only that ordinal initializes Vault.
 func (tw *twin) manifest(template corev1.PodTemplateSpec, name, run string) *corev1.Pod {
 	marks := maps.Clone(template.Labels)
 	delete(marks, instanceLabel)
 	marks[target.ManagedBy], marks[target.RunLabel] = target.ManagedByValue, run
 	spec := template.Spec.DeepCopy()
-	// It may be beside another Vault, and must not displace anybody.
+	// The twin may share a node with a Vault pod, and must not preempt other pods.
 	spec.Affinity, spec.TopologySpreadConstraints, spec.PriorityClassName = nil, nil, ""
 	grace := int64(1)
 	spec.TerminationGracePeriodSeconds = &grace
 	for _, volume := range target.Unclaimed(*spec) {
 		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	}
-	for i := range spec.InitContainers { // where a sidecar may be too
-		tw.settle(&spec.InitContainers[i])
+	for i := range spec.InitContainers { // includes native sidecars
+		tw.makeStandalone(&spec.InitContainers[i])
 	}
 	for i := range spec.Containers {
-		tw.settle(&spec.Containers[i])
+		tw.makeStandalone(&spec.Containers[i])
 	}
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name + "-0", Namespace: tw.target.Namespace, Labels: marks, Annotations: maps.Clone(template.Annotations)},
@@ -132,29 +129,29 @@ func (tw *twin) manifest(template corev1.PodTemplateSpec, name, run string) *cor
 	}
 }
 
-// settle makes a container one of a Vault that is alone.
-func (tw *twin) settle(c *corev1.Container) {
+// makeStandalone configures a container for a single-server Vault.
+func (tw *twin) makeStandalone(c *corev1.Container) {
 	switch c.Name {
 	case tw.target.Container:
-		// The only server of its cluster needs no name that others resolve.
+		// A single server does not need an address that peers can resolve.
 		setEnv(c, "VAULT_API_ADDR", "https://127.0.0.1:8200")
 		setEnv(c, "VAULT_CLUSTER_ADDR", "https://127.0.0.1:8201")
 	case tw.target.SidecarContainer:
 		c.Args = without(without(without(without(c.Args, "peers"), "fence"), "custody-prefix"), "snapshot-url")
 		setEnv(c, "PEERS", "")
-		setEnv(c, "SNAPSHOT_URL", "") // a restore would take the twin's for the latest of the real Vault
-		setEnv(c, "FENCE", "false")   // the labels of the real pods are none of its business
+		setEnv(c, "SNAPSHOT_URL", "") // a restore would mistake the twin's snapshot for the real Vault's latest
+		setEnv(c, "FENCE", "false")   // the twin must not change the labels of the real pods
 		setEnv(c, "CUSTODY_PREFIX", tw.prefix)
 	}
 }
 
-// setEnv sets a variable, in place of whatever it came from.
+// setEnv sets an environment variable, replacing any existing definition.
 func setEnv(c *corev1.Container, name, value string) {
 	c.Env = slices.DeleteFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name })
 	c.Env = append(c.Env, corev1.EnvVar{Name: name, Value: value})
 }
 
-// without drops a flag, with its value if that is an argument of its own.
+// without removes a flag from args, including its value if that is a separate argument.
 func without(args []string, name string) []string {
 	var kept []string
 	for i := 0; i < len(args); i++ {
@@ -170,23 +167,22 @@ func without(args []string, name string) []string {
 	return kept
 }
 
-// metByNobody refuses a twin that clients, peers or the StatefulSet would take for
-// one of theirs.
-func (tw *twin) metByNobody(ctx context.Context) error {
+// verifyUnselected returns an error if a Service or the StatefulSet would select the twin.
+func (tw *twin) verifyUnselected(ctx context.Context) error {
 	services, err := tw.target.Client.CoreV1().Services(tw.target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("listing the Services that could select the test pod: %w", err)
 	}
-	return strange(labels.Set(tw.pod.Labels), services.Items, tw.target.Selector)
+	return noSelectorMatches(labels.Set(tw.pod.Labels), services.Items, tw.target.Selector)
 }
 
-// strange judges the labels of a twin.
-func strange(twin labels.Set, services []corev1.Service, own labels.Selector) error {
+// noSelectorMatches verifies that neither the StatefulSet's selector nor a Service's matches the twin's labels.
+func noSelectorMatches(twin labels.Set, services []corev1.Service, own labels.Selector) error {
 	if own.Matches(twin) {
 		return fmt.Errorf("the test pod would match the StatefulSet, whose selector %s does not include %s", own, instanceLabel)
 	}
 	for _, s := range services {
-		// The active label is Vault's to set.
+		// Vault could set the active label later.
 		selector := labels.Set(maps.Clone(s.Spec.Selector))
 		delete(selector, target.ActiveLabel)
 		if len(selector) > 0 && labels.SelectorFromSet(selector).Matches(twin) {
@@ -196,8 +192,8 @@ func strange(twin labels.Set, services []corev1.Service, own labels.Selector) er
 	return nil
 }
 
-// create makes the pod, then its configuration, which belongs to the pod: whoever
-// deletes that deletes all. The kubelet waits for it.
+// create creates the pod and then its ConfigMaps, which the pod owns so that they are garbage collected with it.
+// The kubelet waits for the ConfigMaps.
 func (tw *twin) create(ctx context.Context, configs []corev1.ConfigMap) error {
 	core := tw.target.Client.CoreV1()
 	made, err := core.Pods(tw.target.Namespace).Create(ctx, tw.pod, metav1.CreateOptions{})
@@ -214,7 +210,7 @@ func (tw *twin) create(ctx context.Context, configs []corev1.ConfigMap) error {
 	return nil
 }
 
-// awaitRunning waits until every container of the twin was started.
+// awaitRunning waits until all of the twin's containers are running.
 func (tw *twin) awaitRunning(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, twinStart)
 	defer cancel()
@@ -225,7 +221,7 @@ func (tw *twin) awaitRunning(ctx context.Context) error {
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		var running bool
 		running, seen = allRunning(pod)
@@ -237,7 +233,7 @@ func (tw *twin) awaitRunning(ctx context.Context) error {
 	return nil
 }
 
-// allRunning reports whether all containers run, and else what keeps one.
+// allRunning reports whether all containers are running and, if not, why.
 func allRunning(pod *corev1.Pod) (running bool, why string) {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
@@ -258,8 +254,8 @@ func allRunning(pod *corev1.Pod) (running bool, why string) {
 	return started == len(pod.Spec.Containers), why
 }
 
-// remove deletes the pod, waits until nothing of it runs, and then deletes what it, or
-// a twin of a run that died, has in custody.
+// remove deletes the pod and waits until it is gone. It then deletes the twin's secrets from the key store, and any
+// that an aborted run left behind.
 func (tw *twin) remove(ctx context.Context) error {
 	pods := tw.target.Client.CoreV1().Pods(tw.target.Namespace)
 	if err := pods.Delete(ctx, tw.pod.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
@@ -279,7 +275,7 @@ func (tw *twin) remove(ctx context.Context) error {
 		return err
 	}
 	for _, name := range names {
-		// What a run that died left goes too; what other twins of this run have is in use.
+		// Keep only the secrets of this run's other twins, which are in use.
 		ours, others := strings.HasPrefix(name, tw.prefix+"-"), strings.HasPrefix(name, tw.run)
 		if !strings.HasPrefix(name, twins(tw.target)) || others && !ours {
 			continue

@@ -13,12 +13,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// ties are the settings that would tie a Vault to others: to a cluster that it joins, or to labels
-// that it sets.
-var ties = []string{"retry_join", "service_registration"}
+// clusterSettings are the settings that make Vault join a cluster or set pod labels.
+var clusterSettings = []string{"retry_join", "service_registration"}
 
-// configs are copies of the ConfigMaps with Vault's configuration, fit for a single
-// server, and the pod is made to mount them.
+// configs returns single-server copies of Vault's ConfigMaps, and changes the pod to mount them.
 func (tw *twin) configs(ctx context.Context) ([]corev1.ConfigMap, error) {
 	files, err := tw.target.ConfigFiles(ctx)
 	if err != nil {
@@ -36,7 +34,7 @@ func (tw *twin) configs(ctx context.Context) ([]corev1.ConfigMap, error) {
 			if !mounted || !slices.Contains([]string{"hcl", "json"}, key[strings.LastIndexByte(key, '.')+1:]) {
 				continue
 			}
-			if data[key], err = alone(text); err != nil {
+			if data[key], err = standaloneConfig(text); err != nil {
 				return nil, fmt.Errorf("creating the test pod's configuration from ConfigMap %s: %w", name, err)
 			}
 		}
@@ -53,5 +51,7 @@ func (tw *twin) configs(ctx context.Context) ([]corev1.ConfigMap, error) {
 	return made, nil
 }
 
-// alone removes from a configuration what ties a Vault to others.
-func alone(config string) (string, error) { return vaulthcl.Without(config, ties...) }
+// standaloneConfig removes clusterSettings from a Vault configuration.
+func standaloneConfig(config string) (string, error) {
+	return vaulthcl.Without(config, clusterSettings...)
+}

@@ -22,7 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// rendered is the hardened stack as it would be deployed.
+// rendered returns the StatefulSet and Services of the hardened stack.
 func rendered(t *testing.T) (set appsv1.StatefulSet, services []corev1.Service) {
 	t.Helper()
 	objects, err := stack.Render(stack.Options{Custody: stack.Custody{
@@ -57,7 +57,7 @@ func twinOfTheStack(t *testing.T) (*twin, appsv1.StatefulSet, []corev1.Service) 
 	tw := &twin{prefix: "vault-twin-r1-boot-14", run: "vault-twin-r1-", target: &target.Target{
 		Namespace: "vault", StatefulSet: "vault", Container: "vault", SidecarContainer: "bootstrap", CustodyPrefix: "vault", Selector: selector,
 	}}
-	// What the stack sets as variables may be arguments elsewhere.
+	// Other deployments may pass as arguments what the stack sets in environment variables.
 	for i := range set.Spec.Template.Spec.Containers {
 		if c := &set.Spec.Template.Spec.Containers[i]; c.Name == tw.target.SidecarContainer {
 			c.Args = []string{"-peers=https://vault-1:8200", "-log-level=debug", "-snapshot-url=gs://snapshots"}
@@ -68,12 +68,12 @@ func twinOfTheStack(t *testing.T) (*twin, appsv1.StatefulSet, []corev1.Service) 
 	return tw, set, services
 }
 
-func TestTwinIsMetByNobody(t *testing.T) {
+func TestTwinMatchesNoSelector(t *testing.T) {
 	tw, _, services := twinOfTheStack(t)
 	if len(services) < 2 {
 		t.Fatalf("the stack has %d Services", len(services))
 	}
-	if err := strange(tw.pod.Labels, services, tw.target.Selector); err != nil {
+	if err := noSelectorMatches(tw.pod.Labels, services, tw.target.Selector); err != nil {
 		t.Error(err)
 	}
 	for name, value := range map[string]string{"app.kubernetes.io/name": "vault", "component": "server", target.RunLabel: "r1", target.ManagedBy: "vaultproof"} {
@@ -81,12 +81,12 @@ func TestTwinIsMetByNobody(t *testing.T) {
 			t.Errorf("label %s is %q, want %q", name, tw.pod.Labels[name], value)
 		}
 	}
-	// With its label it would be a replica.
+	// With the instance label, the twin would count as a replica.
 	tw.pod.Labels[instanceLabel] = "vault"
-	if strange(tw.pod.Labels, nil, tw.target.Selector) == nil {
+	if noSelectorMatches(tw.pod.Labels, nil, tw.target.Selector) == nil {
 		t.Error("a twin that the StatefulSet selects passes")
 	}
-	if strange(tw.pod.Labels, services, labels.Nothing()) == nil {
+	if noSelectorMatches(tw.pod.Labels, services, labels.Nothing()) == nil {
 		t.Error("a twin that Services select passes")
 	}
 }
@@ -115,7 +115,7 @@ func TestTwinKeepsWhatIsTested(t *testing.T) {
 			}
 			for _, name := range []string{"PEERS", "SNAPSHOT_URL"} {
 				if value, set := env[name]; !set || value != "" {
-					t.Errorf("the sidecar's %s is %q, want it empty: what the real Vault has is none of its business", name, value)
+					t.Errorf("the sidecar's %s is %q, want it empty: the twin must not use the real Vault's value", name, value)
 				}
 			}
 			if want := []string{"-log-level=debug"}; env["LISTEN"] != ":8210" || !slices.Equal(c.Args, want) {
@@ -155,7 +155,7 @@ func TestTwinConfig(t *testing.T) {
 	}
 	var parsed map[string]any
 	if err := hcl.Decode(&parsed, configs[0].Data["vault.hcl"]); err != nil {
-		t.Fatalf("what is left is no HCL: %v", err)
+		t.Fatalf("the result is not valid HCL: %v", err)
 	}
 	if parsed["service_registration"] != nil || strings.Contains(configs[0].Data["vault.hcl"], "leader_api_addr") {
 		t.Error("the twin would join or register")
@@ -167,23 +167,23 @@ func TestTwinConfig(t *testing.T) {
 	}
 }
 
-func TestAlone(t *testing.T) {
+func TestStandaloneConfig(t *testing.T) {
 	for name, c := range map[string]struct{ config, want, err string }{
 		"nothing":          {"a = 1\n", "a = 1\n", ""},
 		"a block":          {"storage \"raft\" {\n  retry_join {\n    x = \"}\" # }\n  }\n  y = 1\n}\n", "storage \"raft\" {\n   \n  y = 1\n}\n", ""},
 		"nested":           {"service_registration \"kubernetes\" { a { b = \"\\\"}\" } }\nz = 1", " \nz = 1", ""},
-		"a comment of it":  {"# retry_join does that\n", "# retry_join does that\n", ""},
-		"a string of it":   {"a = \"retry_join { }\"\n", "a = \"retry_join { }\"\n", ""},
+		"in a comment":     {"# retry_join does that\n", "# retry_join does that\n", ""},
+		"in a string":      {"a = \"retry_join { }\"\n", "a = \"retry_join { }\"\n", ""},
 		"not closed":       {"retry_join {\n", "", "a closing brace is missing"},
 		"as an assignment": {"retry_join = [{\n}]\n", " \n", ""},
 		"on one line":      {`raft { a = "é", retry_join = { x = 1 }, b = 2 }`, `raft { a = "é",   b = 2 }`, ""},
-		"a lonely comma":   {`raft { retry_join = {} /* 1 */, b = 2 }`, "", "cannot remove retry_join"},
-		"lines of Windows": {"a = 1\r\nretry_join {\r\n}\r\nb = 2\r\n", "a = 1\n \nb = 2\n", ""},
+		"a stray comma":    {`raft { retry_join = {} /* 1 */, b = 2 }`, "", "cannot remove retry_join"},
+		"CRLF":             {"a = 1\r\nretry_join {\r\n}\r\nb = 2\r\n", "a = 1\n \nb = 2\n", ""},
 		"JSON": {`{"service_registration":{"kubernetes":{}},"storage":{"raft":{"node":9007199254740993,"retry_join":[{"leader_api_addr":"x"}]}}}`,
 			`{"storage":{"raft":{"node":9007199254740993}}}`, ""},
 		"half of JSON": {`{"storage":`, "", "the JSON is invalid"},
 	} {
-		got, err := alone(c.config)
+		got, err := standaloneConfig(c.config)
 		if (c.err == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.err) || err == nil && got != c.want {
 			t.Errorf("%s: %q, %v; want %q, %q", name, got, err, c.want, c.err)
 		}
@@ -203,7 +203,7 @@ func TestWithout(t *testing.T) {
 	}
 }
 
-// memory is a custody that lists and deletes.
+// memory is a fake key store that supports List and Delete.
 type memory struct {
 	custody.Store
 	names   []string
@@ -237,7 +237,7 @@ func TestTwinLeavesNothing(t *testing.T) {
 	}
 	store.refuse = errors.New("denied")
 	if err := tw.remove(t.Context()); err == nil {
-		t.Error("secrets that stay are not told")
+		t.Error("a failure to delete secrets is not reported")
 	}
 }
 
