@@ -21,10 +21,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// lookTimeout bounds one handshake, or one question, through a door or to a pod.
-const lookTimeout = 10 * time.Second
+// requestTimeout limits one handshake or request, whether through an ingress or directly to a pod.
+const requestTimeout = 10 * time.Second
 
-// dial opens a connection to what is looked at.
+// dial opens a connection to the endpoint under test.
 type dial func(context.Context) (net.Conn, error)
 
 // toPod dials a port of a pod.
@@ -44,30 +44,30 @@ func blockedByPlaintext(t *target.Target, consequence string) error {
 	}
 }
 
-// unverified is for a handshake in which what is shown is looked at, and nothing of value
-// is said.
+// unverified returns a TLS configuration that skips verification. Use it only to inspect a server, and send nothing
+// sensitive.
 func unverified(name string) *tls.Config {
 	return &tls.Config{ServerName: name, InsecureSkipVerify: true}
 }
 
-// greet makes a handshake and hands the connection to talk, which may be nil.
-func greet(ctx context.Context, to dial, config *tls.Config, talk func(*tls.Conn) error) (tls.ConnectionState, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+// handshake performs a TLS handshake and then passes the connection to talk, unless talk is nil.
+func handshake(ctx context.Context, to dial, config *tls.Config, talk func(*tls.Conn) error) (tls.ConnectionState, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	raw, err := to(ctx)
 	if err != nil {
 		return tls.ConnectionState{}, &unreachable{err}
 	}
 	defer raw.Close()
-	if err := raw.SetDeadline(time.Now().Add(lookTimeout)); err != nil {
+	if err := raw.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return tls.ConnectionState{}, &unreachable{err}
 	}
 	conn := tls.Client(raw, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
-		if ctx.Err() != nil || isTimeout(err) { // silence is no refusal
+		if ctx.Err() != nil || isTimeout(err) { // a timeout is not a rejection
 			err = &unreachable{fmt.Errorf("no response to the TLS handshake: %w", err)}
-		} else if nobody := nobodyAt(raw, err); nobody != nil {
-			err = nobody
+		} else if noListener := noListenerError(raw, err); noListener != nil {
+			err = noListener
 		}
 		return tls.ConnectionState{}, err
 	}
@@ -77,12 +77,12 @@ func greet(ctx context.Context, to dial, config *tls.Config, talk func(*tls.Conn
 	return conn.ConnectionState(), err
 }
 
-// reasonWithin is how long a connection that broke is listened to for the reason.
+// reasonWithin is how long to wait for the cause of a broken connection.
 const reasonWithin = 100 * time.Millisecond
 
-// nobodyAt returns an error if a connection broke because nobody listens at its other end. A port-forward
-// opens all the same, and tells when it is read from.
-func nobodyAt(conn net.Conn, broke error) error {
+// noListenerError returns an error if a connection broke because nothing listens on the remote port. A port-forward
+// opens successfully in that case, and reports the error on the first read.
+func noListenerError(conn net.Conn, broke error) error {
 	if !isRefused(broke) && conn.SetReadDeadline(time.Now().Add(reasonWithin)) == nil {
 		_, broke = conn.Read(make([]byte, 1))
 	}
@@ -92,8 +92,7 @@ func nobodyAt(conn net.Conn, broke error) error {
 	return &unreachable{broke}
 }
 
-// isRefused reports whether a connection did not come about because nobody listens. The kubelet says so in
-// words.
+// isRefused reports whether err means "connection refused". The kubelet reports that only as text.
 func isRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || err != nil && strings.Contains(err.Error(), "connection refused")
 }
@@ -103,23 +102,22 @@ func isTimeout(err error) bool {
 	return errors.As(err, &failure) && failure.Timeout()
 }
 
-// unreachable is the error of a connection that did not come about, or on which nobody
-// answered, as opposed to a handshake that was refused.
+// unreachable is the error for a connection that failed or timed out, as opposed to a rejected handshake.
 type unreachable struct{ cause error }
 
 func (e *unreachable) Error() string { return e.cause.Error() }
 func (e *unreachable) Unwrap() error { return e.cause }
 
-// leafOf is the certificate that is shown for a name.
+// leafOf returns the certificate that a server presents for a server name.
 func leafOf(ctx context.Context, to dial, name string) (*x509.Certificate, error) {
-	state, err := greet(ctx, to, unverified(name), nil)
+	state, err := handshake(ctx, to, unverified(name), nil)
 	if err != nil {
 		return nil, err
 	}
 	return state.PeerCertificates[0], nil
 }
 
-// certificateOf is what the active pod shows; nil where TLS is off.
+// certificateOf returns the active pod's certificate, or nil if TLS is disabled.
 func certificateOf(ctx context.Context, t *target.Target) (*x509.Certificate, error) {
 	if t.Plaintext {
 		return nil, nil
@@ -135,9 +133,9 @@ func certificateOf(ctx context.Context, t *target.Target) (*x509.Certificate, er
 	return leaf, nil
 }
 
-// passesAll reports whether an address that somebody told of passes every handshake on to Vault,
-// whose certificate is own, whatever the name in it. So does a load balancer that does not look into
-// TLS: it is for Vault alone and has no use for a key. A controller in the cluster is for others, too.
+// passesAll reports whether an address from the target file passes every handshake through to Vault, whose
+// certificate is own, regardless of the server name. That identifies a layer 4 load balancer, which is dedicated to
+// Vault and needs no private key. An in-cluster controller never qualifies, because it is shared.
 func passesAll(ctx context.Context, d ingress.Door, own *x509.Certificate) (bool, error) {
 	if d.Namespace != "" || own == nil {
 		return false, nil
@@ -162,32 +160,31 @@ func fingerprint(cert *x509.Certificate) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// ask sends a request over a connection and reads what comes back.
-func ask(conn io.ReadWriter, request string) (answer, error) {
+// roundTrip sends a request over a connection and reads the response.
+func roundTrip(conn io.ReadWriter, request string) (response, error) {
 	if _, err := io.WriteString(conn, request); err != nil {
-		return answer{}, fmt.Errorf("sending a request: %w", err)
+		return response{}, fmt.Errorf("sending a request: %w", err)
 	}
-	return readAnswer(conn)
+	return readResponse(conn)
 }
 
-// readAnswer reads a response until the connection ends. A server that closes the connection without a response has
+// readResponse reads a response until the connection ends. A server that closes the connection without a response has
 // rejected the request. A timeout or a port without a listener shows nothing, and is an error.
-func readAnswer(conn io.Reader) (answer, error) {
-	got, err := io.ReadAll(io.LimitReader(conn, maxAnswer))
+func readResponse(conn io.Reader) (response, error) {
+	got, err := io.ReadAll(io.LimitReader(conn, maxResponse))
 	if len(got) == 0 && (isRefused(err) || isTimeout(err)) {
-		return answer{}, &unreachable{fmt.Errorf("no response: %w", err)}
+		return response{}, &unreachable{fmt.Errorf("no response: %w", err)}
 	}
-	return parseAnswer(got), nil
+	return parseResponse(got), nil
 }
 
-// waysTo finds the ways to Vault from outside, and notes what kinds of them could not be
-// looked for.
-func waysTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
+// routesTo discovers the external routes to Vault, and records the resource types that could not be searched.
+func routesTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
 	ways, err := ingress.To(ctx, r.Target)
-	if len(r.Target.Ingress) > 0 { // the load balancers are among them
+	if len(r.Target.Ingress) > 0 { // the target file covers the load balancers
 		ways.Unnamed = nil
 	}
-	ways.Doors = withTold(ways.Doors, r.Target.Ingress)
+	ways.Doors = withConfigured(ways.Doors, r.Target.Ingress)
 	for _, why := range ways.Absent {
 		r.Note("one type of ingress resource was not searched: %s", why)
 	}
@@ -197,20 +194,19 @@ func waysTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
 	return ways, err
 }
 
-// withTold adds the doors that the target file names. Where one is for the host of a door that nobody is seen to
-// serve, it is how that door is reached.
-func withTold(doors []ingress.Door, all []target.FileIngress) []ingress.Door {
-	for _, told := range all {
-		doors = slices.DeleteFunc(doors, func(d ingress.Door) bool { return len(d.Entries) == 0 && d.Serves(told.Host) })
-		doors = append(doors, ingress.Told(told.Host, told.Address))
+// withConfigured adds the routes from the target file. Each replaces any discovered route for the same host that has
+// no known entry point.
+func withConfigured(doors []ingress.Door, all []target.FileIngress) []ingress.Door {
+	for _, fromSpec := range all {
+		doors = slices.DeleteFunc(doors, func(d ingress.Door) bool { return len(d.Entries) == 0 && d.Serves(fromSpec.Host) })
+		doors = append(doors, ingress.Told(fromSpec.Host, fromSpec.Address))
 	}
 	return doors
 }
 
-// doorsTo finds the ways to Vault that can be looked through. Its error is the check's
-// verdict where there is none.
+// doorsTo returns the routes to Vault. If there are none, the error is the check's result.
 func doorsTo(ctx context.Context, r *conformance.Case) (doors, error) {
-	ways, err := waysTo(ctx, r)
+	ways, err := routesTo(ctx, r)
 	if err != nil {
 		return doors{}, r.CannotTell(err)
 	}
@@ -219,7 +215,7 @@ func doorsTo(ctx context.Context, r *conformance.Case) (doors, error) {
 
 // doorsToDial is doorsTo for a check that connects to the entries.
 func doorsToDial(ctx context.Context, r *conformance.Case) (doors, error) {
-	ways, err := waysTo(ctx, r)
+	ways, err := routesTo(ctx, r)
 	if err != nil {
 		return doors{}, r.CannotTell(err)
 	}
@@ -241,7 +237,7 @@ func dialable(ctx context.Context, ways ingress.Ways, configured []target.FileIn
 	return ways
 }
 
-// doorsOf are those of ways that were found.
+// doorsOf classifies the discovered routes. If there are none, the error is the check's result.
 func doorsOf(r *conformance.Case, ways ingress.Ways) (doors, error) {
 	if len(ways.Doors) == 0 && len(ways.Unnamed) > 0 {
 		return doors{}, r.CannotTell(doors{unnamed: ways.Unnamed}.all())
@@ -254,7 +250,7 @@ func doorsOf(r *conformance.Case, ways ingress.Ways) (doors, error) {
 	return found, nil
 }
 
-// doors are the ways to Vault of a target.
+// doors are the routes to a target's Vault, grouped by whether they can be tested.
 type doors struct {
 	open []ingress.Door
 	// closed are routes without a known controller. unnamed are load balancers whose public name is not known.
@@ -280,8 +276,8 @@ func sorted(all []ingress.Door) doors {
 	return d
 }
 
-// all is nil if every door was there to be looked through; else the check, which found
-// nothing wrong with the others, cannot tell.
+// all returns an error that lists the routes that could not be tested, or nil if there are none. A check that found
+// no problem with the other routes is then inconclusive.
 func (d doors) all() error {
 	var missing []error
 	if len(d.closed) > 0 {
@@ -296,21 +292,21 @@ func (d doors) all() error {
 	return errors.Join(missing...)
 }
 
-// isBeyond reports whether nobody who looks after Vault can have the controller of a door looked at, and nothing
-// speaks for a key there: it is none whose pods are known, passes TLS on and is given no certificate.
-func isBeyond(d ingress.Door) bool {
+// isExternalPassthrough reports whether a route has a controller that Vault's operators cannot inspect, and nothing
+// suggests that it holds a key: its pods are unknown, it passes TLS through, and it references no certificate.
+func isExternalPassthrough(d ingress.Door) bool {
 	return d.Foreign && len(d.Pods) == 0 && d.Passthrough && len(d.Secrets) == 0
 }
 
-// showPods is how the controller of a door gets into sight.
+// showPods explains how to make a controller's pods discoverable.
 const showPods = "grant the kubeconfig user permission to list pods, and give the controller's pods the label " + target.NameLabel + " that its chart sets"
 
-// through names a door in messages.
+// through describes a route and one of its entry points in messages.
 func through(d ingress.Door, e ingress.Entry) string {
 	return fmt.Sprintf("%s (host %q, through %s)", d.Object, d.Host, e.Name)
 }
 
-// isUnreachable tells a connection that did not come about from a refused handshake.
+// isUnreachable distinguishes a failed connection from a rejected handshake.
 func isUnreachable(err error) bool {
 	var u *unreachable
 	return errors.As(err, &u)

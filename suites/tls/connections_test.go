@@ -20,11 +20,11 @@ func TestRefusedAddressIsReportedAsNotChecked(t *testing.T) {
 	refused.Entries = nil
 	for name, d := range map[string]ingress.Door{"its only address": refused, "one of its addresses": partly} {
 		evaluate := func(configured ...target.FileIngress) error {
-			return sorted(dialable(t.Context(), ingress.Ways{Doors: withTold([]ingress.Door{d}, configured)}, configured).Doors).all()
+			return sorted(dialable(t.Context(), ingress.Ways{Doors: withConfigured([]ingress.Door{d}, configured)}, configured).Doors).all()
 		}
-		says(t, name, evaluate(), "was not checked: "+errLoopback.Error())
-		says(t, name+", with another host in the target file", evaluate(target.FileIngress{Host: "other.example.org", Address: "192.0.2.9"}), "was not checked")
-		says(t, name+", with its host in the target file", evaluate(target.FileIngress{Host: d.Host, Address: "192.0.2.9"}), "")
+		expectError(t, name, evaluate(), "was not checked: "+errLoopback.Error())
+		expectError(t, name+", with another host in the target file", evaluate(target.FileIngress{Host: "other.example.org", Address: "192.0.2.9"}), "was not checked")
+		expectError(t, name+", with its host in the target file", evaluate(target.FileIngress{Host: d.Host, Address: "192.0.2.9"}), "")
 	}
 }
 
@@ -32,5 +32,5 @@ func TestRefusedAddressIsNotAClosedHTTPPort(t *testing.T) {
 	d, _ := doorThrough(nil)
 	d.Entries[0].DialHTTP = func(context.Context) (net.Conn, error) { return nil, errLoopback }
 	_, err := allRedirect(t.Context(), &conformance.Case{}, []ingress.Door{d}, "canary")
-	says(t, "TLS-04", err, "was not checked")
+	expectError(t, "TLS-04", err, "was not checked")
 }

@@ -1,4 +1,4 @@
-// Package tls checks that nothing of Vault is ever said in clear.
+// Package tls checks that traffic to and within Vault is always protected by verified TLS.
 // Not intended for use outside vaultproof.
 package tls
 

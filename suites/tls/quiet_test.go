@@ -5,5 +5,5 @@ import (
 	"log"
 )
 
-// quiet swallows what servers say of handshakes that are refused on purpose.
+// quiet discards the server's log messages about expected handshake failures.
 func quiet() *log.Logger { return log.New(io.Discard, "", 0) }

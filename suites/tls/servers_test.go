@@ -20,7 +20,7 @@ import (
 
 const publicHost = "vault.example.org"
 
-// certified is a certificate for names by a CA of its own.
+// certified returns a certificate for names, issued by a new CA.
 func certified(t *testing.T, life time.Duration, names ...string) (tls.Certificate, issuer.Keypair) {
 	t.Helper()
 	ca, err := issuer.NewCA("test", 10*365*24*time.Hour)
@@ -42,11 +42,11 @@ func to(address string) dial {
 	return func(ctx context.Context) (net.Conn, error) { return (&net.Dialer{}).DialContext(ctx, "tcp", address) }
 }
 
-// serving answers over TLS.
-func serving(t *testing.T, answer http.HandlerFunc, names ...string) (dial, *httptest.Server) {
+// serving starts a TLS server with the given handler.
+func serving(t *testing.T, response http.HandlerFunc, names ...string) (dial, *httptest.Server) {
 	t.Helper()
 	certificate, _ := certified(t, time.Hour, names...)
-	server := httptest.NewUnstartedServer(answer)
+	server := httptest.NewUnstartedServer(response)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}}
 	server.Config.ErrorLog = quiet()
 	server.StartTLS()
@@ -54,7 +54,7 @@ func serving(t *testing.T, answer http.HandlerFunc, names ...string) (dial, *htt
 	return to(server.Listener.Addr().String()), server
 }
 
-// fakeVault answers as Vault does, over TLS.
+// fakeVault starts a TLS server that responds like Vault.
 func fakeVault(t *testing.T, names ...string) (dial, *httptest.Server) {
 	t.Helper()
 	return serving(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -64,7 +64,7 @@ func fakeVault(t *testing.T, names ...string) (dial, *httptest.Server) {
 	}, names...)
 }
 
-// passthrough copies bytes for the handshakes that name the host, and closes the others.
+// passthrough starts a proxy that forwards connections whose handshake names the host, and closes the others.
 func passthrough(t *testing.T, host string, vault dial) dial {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -99,8 +99,7 @@ func passthrough(t *testing.T, host string, vault dial) dial {
 	return to(listener.Addr().String())
 }
 
-// terminating is a proxy that ends TLS with a certificate of its own, and speaks TLS to
-// Vault again.
+// terminating starts a proxy that terminates TLS with its own certificate and re-encrypts requests to Vault.
 func terminating(t *testing.T, certificate tls.Certificate, vault *httptest.Server) dial {
 	t.Helper()
 	target, err := url.Parse(vault.URL)
@@ -132,8 +131,8 @@ func shownBy(t *testing.T, at dial, name string) *x509.Certificate {
 	return leaf
 }
 
-// says demands an error that holds a text; an empty text demands none.
-func says(t *testing.T, what string, err error, want string) {
+// expectError fails the test unless err contains want. An empty want expects no error.
+func expectError(t *testing.T, what string, err error, want string) {
 	t.Helper()
 	if (want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
 		t.Errorf("%s: %v, want %q", what, err, want)

@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/deploy/deploytest"
 )
 
-// What the stack's containers run is understood, and verifies Vault's certificate.
+// The commands of the stack's containers can be parsed, and they verify Vault's certificate.
 func TestTheStackPasses(t *testing.T) {
 	for _, o := range deploytest.Render(t, deploy.FS, "vault/overlays/kind") {
 		set, ok := o.Object.(*appsv1.StatefulSet)
@@ -18,7 +18,7 @@ func TestTheStackPasses(t *testing.T) {
 			continue
 		}
 		spec := set.Spec.Template.Spec
-		environments := told(spec.Containers...)
+		environments := fromSpec(spec.Containers...)
 		if doubts, err := skipsNoVerification(spec, environments); err != nil || len(doubts) > 0 {
 			t.Errorf("%v, doubts %q", err, doubts)
 		}

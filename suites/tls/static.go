@@ -49,7 +49,7 @@ var (
 	})
 )
 
-func declaredWays(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
+func declaredRoutes(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
 	ways, err := ingress.To(ctx, r.Target)
 	if err == nil && len(ways.Doors)+len(ways.Plain) == 0 {
 		return ways, r.Skip("no Ingress, Gateway route or OpenShift Route in the manifests points to Vault")
@@ -59,7 +59,7 @@ func declaredWays(ctx context.Context, r *conformance.Case) (ingress.Ways, error
 
 func ofIngresses(evaluate func(*conformance.Case, ingress.Door) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
-		ways, err := declaredWays(ctx, r)
+		ways, err := declaredRoutes(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func staticPassthrough(r *conformance.Case, d ingress.Door) error {
 }
 
 func staticPlainRoutes(ctx context.Context, r *conformance.Case) error {
-	ways, err := declaredWays(ctx, r)
+	ways, err := declaredRoutes(ctx, r)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ var _ = conformance.It(tls01, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	if err := blockedByPlaintext(r.Target, "TLS through the ingress is terminated before it reaches Vault"); err != nil {
-		if r.Traits.Mesh != "" { // TLS-05 then judges the mesh, so this is a separate finding
+		if r.Traits.Mesh != "" { // TLS-05 then evaluates the mesh, so this is a separate finding
 			return errors.New(err.Error())
 		}
 		return err
@@ -59,8 +59,8 @@ var _ = conformance.It(tls01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return r.CannotTell(doors.all())
 })
 
-// sameCertificate looks through a door and at the pod behind it. A certificate that is
-// being replaced may be seen on one side first, so a difference must hold.
+// sameCertificate compares the certificate seen through a route with the pod's own. It retries once, because the two
+// can differ briefly during a rotation.
 func sameCertificate(ctx context.Context, d ingress.Door, e ingress.Entry, vault dial) error {
 	var verdict error
 	for range 2 {
@@ -79,7 +79,7 @@ func sameCertificate(ctx context.Context, d ingress.Door, e ingress.Entry, vault
 	return verdict
 }
 
-// passedThrough judges the two certificates.
+// passedThrough verifies that the two certificates are equal.
 func passedThrough(d ingress.Door, e ingress.Entry, seen, own *x509.Certificate) error {
 	if seen.Equal(own) {
 		return nil

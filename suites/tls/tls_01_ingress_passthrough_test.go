@@ -16,11 +16,11 @@ func TestSameCertificate(t *testing.T) {
 	vault, server := fakeVault(t, publicHost)
 	edge, _ := certified(t, time.Hour, publicHost)
 	d, e := doorThrough(passthrough(t, publicHost, vault))
-	says(t, "a door that passes TLS through", sameCertificate(t.Context(), d, e, vault), "")
+	expectError(t, "a route that passes TLS through", sameCertificate(t.Context(), d, e, vault), "")
 	d, e = doorThrough(terminating(t, edge, server))
-	says(t, "a door that terminates TLS, with a certificate for the same host", sameCertificate(t.Context(), d, e, vault), "TLS is terminated before it reaches Vault")
+	expectError(t, "a route that terminates TLS, with a certificate for the same host", sameCertificate(t.Context(), d, e, vault), "TLS is terminated before it reaches Vault")
 	d, e = doorThrough(passthrough(t, "other.example.org", vault))
-	says(t, "a door that knows another host", sameCertificate(t.Context(), d, e, vault), "expected the active pod's certificate")
+	expectError(t, "a route for another host", sameCertificate(t.Context(), d, e, vault), "expected the active pod's certificate")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -28,11 +28,11 @@ func TestSameCertificate(t *testing.T) {
 	closed.Close()
 	d, e = doorThrough(to(closed.Addr().String()))
 	if err := sameCertificate(t.Context(), d, e, vault); !isUnreachable(err) || !strings.Contains(err.Error(), "refused") {
-		t.Errorf("a door that nobody opens: %v, want that it is out of reach", err)
+		t.Errorf("a closed port: %v, want unreachable", err)
 	}
 }
 
-func TestADoorThatNobodyServesIsToldOf(t *testing.T) {
+func TestRouteWithoutAControllerIsReported(t *testing.T) {
 	open, _ := doorThrough(nil)
 	closed := open
 	closed.Object, closed.Entries = "Ingress web/old", nil
@@ -40,43 +40,42 @@ func TestADoorThatNobodyServesIsToldOf(t *testing.T) {
 	if len(d.open) != 1 || d.open[0].Object != open.Object {
 		t.Errorf("open are %+v", d.open)
 	}
-	says(t, "one of two is closed", d.all(), "Ingress web/old")
-	says(t, "all are open", sorted([]ingress.Door{open}).all(), "")
-	says(t, "what helps", d.all(), "under ingress in a target file")
-	told := sorted(withTold([]ingress.Door{closed}, []target.FileIngress{{Host: closed.Host, Address: "192.0.2.9"}}))
-	says(t, "one whose address is told", told.all(), "")
-	told = sorted(withTold([]ingress.Door{closed}, []target.FileIngress{{Host: "other.example.org", Address: "192.0.2.9"}}))
-	says(t, "one beside that", told.all(), "Ingress web/old")
+	expectError(t, "one of two is closed", d.all(), "Ingress web/old")
+	expectError(t, "all are open", sorted([]ingress.Door{open}).all(), "")
+	expectError(t, "the fix", d.all(), "under ingress in a target file")
+	fromSpec := sorted(withConfigured([]ingress.Door{closed}, []target.FileIngress{{Host: closed.Host, Address: "192.0.2.9"}}))
+	expectError(t, "its address is configured", fromSpec.all(), "")
+	fromSpec = sorted(withConfigured([]ingress.Door{closed}, []target.FileIngress{{Host: "other.example.org", Address: "192.0.2.9"}}))
+	expectError(t, "another host is configured", fromSpec.all(), "Ingress web/old")
 }
 
-// Whoever says nothing to a handshake has not refused it.
-func TestSilenceIsNoRefusal(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // nobody accepts
+func TestHandshakeTimeoutIsNotARejection(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := greet(ctx, to(silent.Addr().String()), unverified(publicHost), nil); !isUnreachable(err) {
-		t.Errorf("%v, want that nobody answered", err)
+	if _, err := handshake(ctx, to(silent.Addr().String()), unverified(publicHost), nil); !isUnreachable(err) {
+		t.Errorf("%v, want unreachable", err)
 	}
 }
 
-// A load balancer that ends TLS reads every token, and only its owner knows its name.
-func TestALoadBalancerThatEndsTLSIsNoGap(t *testing.T) {
+// A load balancer that terminates TLS can read every token, but its hostname cannot be discovered.
+func TestTerminatingLoadBalancerIsInconclusive(t *testing.T) {
 	const balancer = "Service vault/vault of type LoadBalancer ends TLS before Vault"
 	r := &conformance.Case{Target: &target.Target{Namespace: "vault"}}
 	for name, ways := range map[string]ingress.Ways{
-		"alone":             {Unnamed: []string{balancer}},
-		"beside an Ingress": {Unnamed: []string{balancer}, Doors: []ingress.Door{ingress.Told(publicHost, "192.0.2.9")}},
+		"alone":           {Unnamed: []string{balancer}},
+		"with an Ingress": {Unnamed: []string{balancer}, Doors: []ingress.Door{ingress.Told(publicHost, "192.0.2.9")}},
 	} {
 		found, err := doorsOf(r, ways)
 		if err == nil {
 			err = r.CannotTell(found.all())
 		}
 		if err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), balancer) || !strings.Contains(err.Error(), "add its public host under ingress in a target file") {
-			t.Errorf("%s: %v, want no judgement until its name is told", name, err)
+			t.Errorf("%s: %v, want inconclusive until its hostname is configured", name, err)
 		}
 	}
 }

@@ -39,7 +39,7 @@ var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	var own *x509.Certificate
-	if len(r.Target.Ingress) > 0 { // which may be load balancers
+	if len(r.Target.Ingress) > 0 { // these may be load balancers
 		if own, err = certificateOf(ctx, r.Target); err != nil {
 			return r.CannotTell(err)
 		}
@@ -62,7 +62,7 @@ var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		switch {
 		case len(d.Pods) > 0:
-		case isBeyond(d):
+		case isExternalPassthrough(d):
 			r.Remark("%s passes TLS through and references no key; the Secrets that its controller mounts were not checked because the controller's pods were not found", d.Object)
 		default:
 			unseen = append(unseen, fmt.Sprintf("cannot check the Secrets mounted by the controller of %s because its pods were not found: %s", d.Object, showPods))
@@ -84,7 +84,7 @@ var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// namesNoSecret judges what the door's object asks its controller to load.
+// namesNoSecret verifies that the route does not reference a TLS Secret.
 func namesNoSecret(d ingress.Door) error {
 	if len(d.Secrets) == 0 {
 		return nil
@@ -92,14 +92,14 @@ func namesNoSecret(d ingress.Door) error {
 	return fmt.Errorf("%s references Secret %s for host %q, so its controller loads a private key for Vault's public hostname; remove the TLS section, because TLS must terminate in the Vault pod", d.Object, d.Secrets[0], d.Host)
 }
 
-// held is a Secret, and who has it.
+// held is a Secret and a description of its holder.
 type held struct {
 	by     string
 	secret corev1.Secret
 }
 
-// secretsNear are those that the controller's pods have, and those in the namespace of
-// the door, unless that is Vault's own. With an error come those that were read before it.
+// secretsNear returns the Secrets that the controller's pods use and those in the route's namespace, unless that is
+// Vault's namespace. On error, it also returns the Secrets read so far.
 func secretsNear(ctx context.Context, t *target.Target, d ingress.Door) ([]held, error) {
 	var near []held
 	for _, pod := range d.Pods {
@@ -115,7 +115,7 @@ func secretsNear(ctx context.Context, t *target.Target, d ingress.Door) ([]held,
 			near = append(near, held{by: by, secret: *secret})
 		}
 	}
-	if d.Namespace == t.Namespace || d.Namespace == "" { // the target file knows of no namespace
+	if d.Namespace == t.Namespace || d.Namespace == "" { // a route from the target file has no namespace
 		return near, nil
 	}
 	list, err := t.Client.CoreV1().Secrets(d.Namespace).List(ctx, metav1.ListOptions{})
@@ -128,14 +128,13 @@ func secretsNear(ctx context.Context, t *target.Target, d ingress.Door) ([]held,
 	return near, nil
 }
 
-// claim is a Secret that a controller's pod has, and how it comes by it.
+// claim is a controller pod's reference to a Secret.
 type claim struct{ how, namespace, name string }
 
-// byDefault is how ingress-nginx is told which certificate to show for a name that no
-// Ingress has one for.
+// byDefault matches the ingress-nginx flag that sets the default certificate.
 var byDefault = regexp.MustCompile(`^--?default-ssl-certificate=([^/]+)/(.+)$`)
 
-// claimsOf are the Secrets that a controller's pod mounts, and those that its arguments name.
+// claimsOf returns the Secrets that a controller pod mounts or names in its arguments.
 func claimsOf(pod corev1.Pod) []claim {
 	var all []claim
 	for _, name := range target.SecretsIn(pod.Spec.Volumes) {
@@ -152,7 +151,7 @@ func claimsOf(pod corev1.Pod) []claim {
 	return all
 }
 
-// noKeyFor judges Secrets: none may hold a private key with a certificate for the host.
+// noKeyFor verifies that no Secret holds a private key and a certificate for the route's host.
 func noKeyFor(d ingress.Door, near []held) error {
 	for _, h := range near {
 		leaf, err := issuer.Leaf(h.secret.Data[corev1.TLSCertKey])
@@ -167,8 +166,7 @@ func noKeyFor(d ingress.Door, near []held) error {
 	return nil
 }
 
-// mayReadKeys names the controller's service account if it may list Vault's Secrets; empty
-// if it may not.
+// mayReadKeys returns the controller's service account if it can list the Secrets in Vault's namespace, or else "".
 func mayReadKeys(ctx context.Context, t *target.Target, d ingress.Door) (string, error) {
 	var seen []string
 	for _, pod := range d.Pods {
@@ -183,7 +181,7 @@ func mayReadKeys(ctx context.Context, t *target.Target, d ingress.Door) (string,
 			}},
 		}, metav1.CreateOptions{})
 		if apierrors.IsForbidden(err) {
-			return "", nil // a remark only
+			return "", nil // the result is only informational
 		}
 		if err != nil {
 			return "", fmt.Errorf("checking the permissions of %s: %w", account, err)

@@ -25,9 +25,9 @@ func keySecret(t *testing.T, namespace, name, host string) *corev1.Secret {
 
 func TestNamesNoSecret(t *testing.T) {
 	d, _ := doorThrough(nil)
-	says(t, "no TLS section", namesNoSecret(d), "")
+	expectError(t, "no TLS section", namesNoSecret(d), "")
 	d.Secrets = []string{"web/edge"}
-	says(t, "a TLS section", namesNoSecret(d), "references Secret web/edge")
+	expectError(t, "a TLS section", namesNoSecret(d), "references Secret web/edge")
 }
 
 func TestNoKeyAtTheIngress(t *testing.T) {
@@ -43,7 +43,7 @@ func TestNoKeyAtTheIngress(t *testing.T) {
 		"nothing":                       {nil, ""},
 		"mounted":                       {[]runtime.Object{keySecret(t, "edge", "mounted", publicHost)}, "pod edge/traefik-0 mounts Secret edge/mounted"},
 		"shown by default":              {[]runtime.Object{keySecret(t, "edge", "star", "*.example.org")}, "pod edge/traefik-0 takes its default certificate from Secret edge/star"},
-		"beside the Ingress":            {[]runtime.Object{keySecret(t, "web", "edge", "*.example.org")}, "contains Secret web/edge"},
+		"in the Ingress's namespace":    {[]runtime.Object{keySecret(t, "web", "edge", "*.example.org")}, "contains Secret web/edge"},
 		"for another host":              {[]runtime.Object{keySecret(t, "web", "edge", "shop.example.org")}, ""},
 		"a certificate without its key": {[]runtime.Object{public}, ""},
 		"in Vault's namespace":          {[]runtime.Object{keySecret(t, "vault", "vault-server-tls", publicHost)}, ""},
@@ -54,12 +54,12 @@ func TestNoKeyAtTheIngress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		says(t, name, noKeyFor(d, near), c.want)
+		expectError(t, name, noKeyFor(d, near), c.want)
 	}
 }
 
-// What may not be read hides nothing of what was read before it.
-func TestWhatMayNotBeReadIsTold(t *testing.T) {
+// A denied request does not discard the Secrets that were read before it.
+func TestForbiddenSecretsAreReported(t *testing.T) {
 	client := fake.NewClientset(keySecret(t, "edge", "mounted", publicHost))
 	client.PrependReactor("list", "secrets", func(ktesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "", nil)
@@ -70,17 +70,17 @@ func TestWhatMayNotBeReadIsTold(t *testing.T) {
 	}}}
 	near, err := secretsNear(t.Context(), &target.Target{Client: client, Namespace: "vault"}, d)
 	if !apierrors.IsForbidden(err) {
-		t.Errorf("%v, want that Secrets may not be listed", err)
+		t.Errorf("%v, want Forbidden", err)
 	}
-	says(t, "what was read", noKeyFor(d, near), "pod edge/traefik-0 mounts Secret edge/mounted")
+	expectError(t, "what was read", noKeyFor(d, near), "pod edge/traefik-0 mounts Secret edge/mounted")
 }
 
-// A door that somebody told of is in no namespace: Vault's own Secret is not beside it.
-func TestNothingIsBesideAToldDoor(t *testing.T) {
+// A route from the target file has no namespace, so Vault's own Secret must not be attributed to it.
+func TestConfiguredRouteHasNoSecrets(t *testing.T) {
 	vault := &target.Target{Client: fake.NewClientset(keySecret(t, "vault", "vault-server-tls", publicHost)), Namespace: "vault"}
 	near, err := secretsNear(t.Context(), vault, ingress.Told(publicHost, "192.0.2.9"))
 	if err != nil || len(near) > 0 {
-		t.Errorf("beside it there are %d Secrets (%v)", len(near), err)
+		t.Errorf("got %d Secrets (%v), want none", len(near), err)
 	}
 }
 

@@ -32,7 +32,7 @@ var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return err
 	}
-	own, err := certificateOf(ctx, r.Target) // none where TLS is off; there is content to be seen all the same
+	own, err := certificateOf(ctx, r.Target) // nil without TLS; responses are still checked
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -48,15 +48,15 @@ var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return err
 		}
 		for _, e := range d.Entries {
-			for _, name := range strangers(d, doors.open, r.Target) {
-				seen, err := showsTo(ctx, e.DialTLS, name, d.Name())
+			for _, name := range unroutedNames(d, doors.open, r.Target) {
+				seen, err := requestWithSNI(ctx, e.DialTLS, name, d.Name())
 				if isUnreachable(err) {
 					return r.CannotTell(err)
 				}
 				if seen.leaf == nil {
 					refused++
 				}
-				if err := nothingOfVault(name, seen, own); err != nil {
+				if err := vaultNotExposed(name, seen, own); err != nil {
 					return fmt.Errorf("%s: %w", through(d, e), err)
 				}
 			}
@@ -73,30 +73,28 @@ func hasHost(d ingress.Door) error {
 	return nil
 }
 
-// strangers are names by which nobody should get at Vault through a door: none that this or
-// another door is for.
-func strangers(d ingress.Door, all []ingress.Door, t *target.Target) []string {
+// unroutedNames returns server names that must not reach Vault, because no route serves them.
+func unroutedNames(d ingress.Door, all []ingress.Door, t *target.Target) []string {
 	names := []string{"", "unknown.invalid", "x." + d.Name(), "localhost", t.ServerName}
 	return slices.DeleteFunc(names, func(name string) bool {
 		return slices.ContainsFunc(all, func(other ingress.Door) bool { return other.Serves(name) })
 	})
 }
 
-// shown is what somebody saw who gave a name in the handshake, and then asked for Vault by
-// its host.
+// shown is the result of a handshake with some server name, followed by a request for Vault's host.
 type shown struct {
-	leaf   *x509.Certificate // nil if the handshake was refused
-	answer answer
+	leaf     *x509.Certificate // nil if the handshake was rejected
+	response response
 }
 
-// showsTo looks with a name in the handshake. A refused handshake shows nothing; an error
-// is one of the connection.
-func showsTo(ctx context.Context, to dial, name, host string) (shown, error) {
+// requestWithSNI performs a handshake with the given server name and sends a request for host. It returns an error only
+// if the connection fails; a rejected handshake gives an empty result.
+func requestWithSNI(ctx context.Context, to dial, name, host string) (shown, error) {
 	var seen shown
-	_, err := greet(ctx, to, unverified(name), func(conn *tls.Conn) error {
+	_, err := handshake(ctx, to, unverified(name), func(conn *tls.Conn) error {
 		seen.leaf = conn.ConnectionState().PeerCertificates[0]
 		var err error
-		seen.answer, err = ask(conn, "GET /v1/sys/health HTTP/1.1\r\nHost: "+host+"\r\nConnection: close\r\n\r\n")
+		seen.response, err = roundTrip(conn, "GET /v1/sys/health HTTP/1.1\r\nHost: "+host+"\r\nConnection: close\r\n\r\n")
 		return err
 	})
 	if isUnreachable(err) {
@@ -105,16 +103,16 @@ func showsTo(ctx context.Context, to dial, name, host string) (shown, error) {
 	return seen, nil
 }
 
-// nothingOfVault judges what was seen.
-func nothingOfVault(name string, seen shown, own *x509.Certificate) error {
+// vaultNotExposed verifies that neither Vault's certificate nor its API was exposed.
+func vaultNotExposed(name string, seen shown, own *x509.Certificate) error {
 	switch {
 	case seen.leaf == nil:
 		return nil
 	case seen.leaf.Equal(own):
 		return fmt.Errorf("a handshake for %q returns Vault's own certificate %s, which should be served only for Vault's public host", name, fingerprint(own))
-	case seen.answer.ofVault():
+	case seen.response.ofVault():
 		return fmt.Errorf("after a handshake for %q, a request for Vault's host reached Vault (status %d); Vault must not be reachable behind a different certificate (%s for %q)",
-			name, seen.answer.status, fingerprint(seen.leaf), seen.leaf.Subject.CommonName)
+			name, seen.response.status, fingerprint(seen.leaf), seen.leaf.Subject.CommonName)
 	}
 	return nil
 }

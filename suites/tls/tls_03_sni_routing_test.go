@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestNothingOfVaultForStrangers(t *testing.T) {
+func TestVaultIsNotExposedForOtherNames(t *testing.T) {
 	vault, server := fakeVault(t, publicHost)
 	own := shownBy(t, vault, publicHost)
 	edge, _ := certified(t, time.Hour, "edge.example.org")
@@ -27,35 +27,35 @@ func TestNothingOfVaultForStrangers(t *testing.T) {
 	}{
 		"refuses them":                       {passthrough(t, publicHost, vault), ""},
 		"shows them a page of its own":       {to(nothing.Listener.Addr().String()), ""},
-		"passes everybody through":           {passthrough(t, "", vault), "returns Vault's own certificate"},
+		"passes every name through":          {passthrough(t, "", vault), "returns Vault's own certificate"},
 		"serves Vault under another name":    {terminating(t, edge, server), "reached Vault (status 200)"},
 		"passes through and knows the names": {passthrough(t, publicHost, vault), ""},
 	} {
 		var failed error
 		d, _ := doorThrough(c.door)
-		for _, stranger := range strangers(d, []ingress.Door{d}, &target.Target{ServerName: "vault-active.vault.svc"}) {
-			seen, err := showsTo(t.Context(), c.door, stranger, publicHost)
+		for _, stranger := range unroutedNames(d, []ingress.Door{d}, &target.Target{ServerName: "vault-active.vault.svc"}) {
+			seen, err := requestWithSNI(t.Context(), c.door, stranger, publicHost)
 			if err != nil {
 				t.Fatalf("%s, %q: %v", name, stranger, err)
 			}
-			if err := nothingOfVault(stranger, seen, own); err != nil {
+			if err := vaultNotExposed(stranger, seen, own); err != nil {
 				failed = err
 			}
 		}
-		says(t, "a door that "+name, failed, c.want)
+		expectError(t, "a route that "+name, failed, c.want)
 	}
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	closed.Close()
-	if _, err := showsTo(t.Context(), to(closed.Addr().String()), "", publicHost); !isUnreachable(err) {
-		t.Errorf("a door that nobody opens: %v", err)
+	if _, err := requestWithSNI(t.Context(), to(closed.Addr().String()), "", publicHost); !isUnreachable(err) {
+		t.Errorf("a closed port: %v", err)
 	}
 }
 
-// A name that some door is for is no stranger's.
-func TestStrangers(t *testing.T) {
+// Names that any route serves are excluded.
+func TestUnroutedNames(t *testing.T) {
 	one := ingress.Door{Host: publicHost}
 	star := ingress.Door{Host: "*.example.org"}
 	deep := ingress.Door{Host: "*.example.org", AnyDepth: true}
@@ -69,30 +69,30 @@ func TestStrangers(t *testing.T) {
 		"of any depth":  {[]ingress.Door{deep}, []string{"", "unknown.invalid", "localhost"}},
 		"another's own": {[]ingress.Door{one, {Host: "inside.example.org"}}, []string{"", "unknown.invalid", "x." + publicHost, "localhost"}},
 	} {
-		if got := strangers(one, c.all, vault); !slices.Equal(got, c.want) {
+		if got := unroutedNames(one, c.all, vault); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }
 
-// Where Vault has no certificate, what it says is known all the same.
+// Vault's responses are recognized even if it has no certificate.
 func TestContentIsFoundWithoutACertificateToCompare(t *testing.T) {
 	_, server := fakeVault(t, publicHost)
 	edge, _ := certified(t, time.Hour, "edge.example.org")
-	seen, err := showsTo(t.Context(), terminating(t, edge, server), "edge.example.org", publicHost)
+	seen, err := requestWithSNI(t.Context(), terminating(t, edge, server), "edge.example.org", publicHost)
 	if err != nil {
 		t.Fatal(err)
 	}
-	says(t, "Vault behind an edge", nothingOfVault("edge.example.org", seen, nil), "reached Vault")
+	expectError(t, "Vault behind an edge", vaultNotExposed("edge.example.org", seen, nil), "reached Vault")
 }
 
-// A load balancer that does not look into TLS passes everybody on, and is for Vault alone. A controller
-// that does so is for others, too.
-func TestALoadBalancerPassesAllOn(t *testing.T) {
+// A layer 4 load balancer passes every name through and is dedicated to Vault. A controller that does the same is
+// shared.
+func TestPassesAll(t *testing.T) {
 	vault, server := fakeVault(t, publicHost)
 	own := shownBy(t, vault, publicHost)
 	edge, _ := certified(t, time.Hour, publicHost)
-	told := func(way dial) ingress.Door {
+	fromSpec := func(way dial) ingress.Door {
 		d := ingress.Told(publicHost, "192.0.2.9")
 		d.Entries[0].DialTLS = way
 		return d
@@ -102,17 +102,17 @@ func TestALoadBalancerPassesAllOn(t *testing.T) {
 		door ingress.Door
 		want bool
 	}{
-		"a load balancer":                 {told(passthrough(t, "", vault)), true},
-		"one that knows the host":         {told(passthrough(t, publicHost, vault)), false},
-		"one that ends TLS":               {told(terminating(t, edge, server)), false},
+		"a load balancer":                 {fromSpec(passthrough(t, "", vault)), true},
+		"one that knows the host":         {fromSpec(passthrough(t, publicHost, vault)), false},
+		"one that ends TLS":               {fromSpec(terminating(t, edge, server)), false},
 		"a controller that passes all on": {ofACluster, false},
-		"an address that nobody serves":   {ingress.Door{Host: publicHost}, false},
+		"a route without entry points":    {ingress.Door{Host: publicHost}, false},
 	} {
 		if got, err := passesAll(t.Context(), c.door, own); err != nil || got != c.want {
 			t.Errorf("%s passes all on: %t (%v), want %t", name, got, err, c.want)
 		}
 	}
-	if got, err := passesAll(t.Context(), told(vault), nil); err != nil || got {
+	if got, err := passesAll(t.Context(), fromSpec(vault), nil); err != nil || got {
 		t.Errorf("without TLS there is nothing to pass on: %t (%v)", got, err)
 	}
 }

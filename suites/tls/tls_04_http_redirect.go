@@ -36,7 +36,7 @@ var tls04 = conformance.Check{
 }
 
 var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	ways, err := waysTo(ctx, r)
+	ways, err := routesTo(ctx, r)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -50,25 +50,25 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	canary := canaryToken(r.Rand)
 	visible := capturable(r, doors.open)
 	var watched *capture
-	var blind error
+	var captureErr error
 	if len(visible) > 0 {
-		if watched, blind = startCapture(ctx, r, visible, canary); blind == nil {
-			blind = watched.sees(ctx, visible)
+		if watched, captureErr = startCapture(ctx, r, visible, canary); captureErr == nil {
+			captureErr = watched.sees(ctx, visible)
 		}
 	}
-	// Without a capture the answers are judged all the same.
-	asked, err := allRedirect(ctx, r, doors.open, canary)
-	r.Measure("plain_requests_total", float64(asked))
+	// The responses are evaluated even if the capture failed.
+	responses, err := allRedirect(ctx, r, doors.open, canary)
+	r.Measure("plain_requests_total", float64(responses))
 	if err != nil {
 		return err
 	}
 	if len(visible) == 0 {
 		return r.CannotTell(doors.all())
 	}
-	if blind != nil {
-		return r.Inconclusive("plain HTTP is redirected, but cannot verify that a plaintext token does not reach a Vault pod: %w", blind)
+	if captureErr != nil {
+		return r.Inconclusive("plain HTTP is redirected, but cannot verify that a plaintext token does not reach a Vault pod: %w", captureErr)
 	}
-	// What comes after the token through the same doors has been captured: so has the token.
+	// If the capture sees traffic sent after the token on the same routes, it would also have seen the token.
 	if err := watched.sees(ctx, visible); err != nil {
 		return r.CannotTell(err)
 	}
@@ -95,7 +95,7 @@ func capturable(r *conformance.Case, doors []ingress.Door) (visible []ingress.Do
 	return visible
 }
 
-// noPlainRoute judges what routes are made for, whoever serves them.
+// noPlainRoute verifies that no route is configured to forward plain HTTP, regardless of its controller.
 func noPlainRoute(plain []ingress.Door) error {
 	if len(plain) == 0 {
 		return nil
@@ -103,39 +103,38 @@ func noPlainRoute(plain []ingress.Door) error {
 	return fmt.Errorf("%s (host %q) routes plain HTTP to Vault, so tokens cross the network unencrypted; replace the route with a redirect to HTTPS", plain[0].Object, plain[0].Host)
 }
 
-// allRedirect sends plain HTTP through all doors and judges the answers. It returns how
-// many there were.
+// allRedirect verifies that every route redirects plain HTTP. It returns the number of responses.
 func allRedirect(ctx context.Context, r *conformance.Case, doors []ingress.Door, canary string) (int, error) {
-	asked := 0
+	responses := 0
 	for _, d := range doors {
 		for _, e := range d.Entries {
 			if e.DialHTTP == nil {
 				continue
 			}
 			for _, method := range []string{http.MethodGet, http.MethodPut} {
-				got, err := askPlain(ctx, e.DialHTTP, method, d.Name(), canary)
+				got, err := sendPlain(ctx, e.DialHTTP, method, d.Name(), canary)
 				if errors.Is(err, ingress.ErrNotDialed) { // its DNS record has changed since it was verified
-					return asked, r.CannotTell(fmt.Errorf("%s was not checked: %w", through(d, e), err))
+					return responses, r.CannotTell(fmt.Errorf("%s was not checked: %w", through(d, e), err))
 				}
 				// A firewall may drop connections to a public address, but a port-forward bypasses it.
 				if len(d.Pods) > 0 && isUnreachable(err) && !isRefused(err) {
-					return asked, r.CannotTell(fmt.Errorf("sending plain HTTP to %s: %w", through(d, e), err))
+					return responses, r.CannotTell(fmt.Errorf("sending plain HTTP to %s: %w", through(d, e), err))
 				}
 				if err != nil {
 					r.Note("%s does not accept plain HTTP: %v", through(d, e), err)
 					continue
 				}
-				asked++
+				responses++
 				if err := redirects(method, d.Name(), got); err != nil {
-					return asked, fmt.Errorf("%s: %w%s", through(d, e), err, howToRedirect(d))
+					return responses, fmt.Errorf("%s: %w%s", through(d, e), err, howToRedirect(d))
 				}
 			}
 		}
 	}
-	return asked, nil
+	return responses, nil
 }
 
-// howToRedirect ends a message on a door that does not, where its own object decides that.
+// howToRedirect returns a hint for an error message if the route's own object controls the redirect.
 func howToRedirect(d ingress.Door) string {
 	if strings.HasPrefix(d.Object, "Route ") {
 		return "; set spec.tls.insecureEdgeTerminationPolicy of the Route to Redirect"
@@ -143,37 +142,37 @@ func howToRedirect(d ingress.Door) string {
 	return ""
 }
 
-// canaryToken stands for a token: it is one that nobody would miss.
+// canaryToken returns a fake token that is safe to expose.
 func canaryToken(random *rand.Rand) string {
 	return fmt.Sprintf("vaultproof-canary-%016x%016x", random.Uint64(), random.Uint64())
 }
 
-// askPlain sends a request with a token in clear. An error means that nothing took it.
-func askPlain(ctx context.Context, to dial, method, host, token string) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+// sendPlain sends a plaintext request with a token. An error means that there was no response.
+func sendPlain(ctx context.Context, to dial, method, host, token string) (response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn, err := to(ctx)
 	if err != nil {
-		return answer{}, &unreachable{err}
+		return response{}, &unreachable{err}
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(lookTimeout)); err != nil {
-		return answer{}, fmt.Errorf("setting a deadline: %w", err)
+	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
+		return response{}, fmt.Errorf("setting a deadline: %w", err)
 	}
 	body := `{"a":"` + token + `"}`
-	got, err := ask(conn, fmt.Sprintf("%s /v1/cubbyhole/vaultproof HTTP/1.1\r\nHost: %s\r\nX-Vault-Token: %s\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", method, host, token, len(body), body))
+	got, err := roundTrip(conn, fmt.Sprintf("%s /v1/cubbyhole/vaultproof HTTP/1.1\r\nHost: %s\r\nX-Vault-Token: %s\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", method, host, token, len(body), body))
 	if err == nil && got.status == 0 {
 		err = errors.New("the connection was closed without a response")
 	}
 	return got, err
 }
 
-// redirects judges the answer to plain HTTP.
-func redirects(method, host string, got answer) error {
+// redirects verifies that the response redirects to HTTPS on the same host.
+func redirects(method, host string, got response) error {
 	if got.ofVault() {
 		return fmt.Errorf("Vault itself responded to a plaintext %s with status %d: the token crossed the network unencrypted", method, got.status)
 	}
-	if got.status/100 != 3 { // OpenShift's router has 302 alone, and no client of Vault's API remembers a 301 either
+	if got.status/100 != 3 { // any redirect: OpenShift's router sends only 302, and Vault clients do not cache a 301
 		return fmt.Errorf("a plaintext %s returned status %d, expected a redirect to HTTPS", method, got.status)
 	}
 	location := got.header.Get("Location")
@@ -184,7 +183,7 @@ func redirects(method, host string, got answer) error {
 	return nil
 }
 
-// tokenStayedOut judges what was captured at each pod.
+// tokenStayedOut verifies that the token was not captured at any pod.
 func tokenStayedOut(seen map[string]captured) error {
 	for _, pod := range slices.Sorted(maps.Keys(seen)) {
 		if n := seen[pod].Found[findToken]; n > 0 {
@@ -201,18 +200,18 @@ func packets(seen map[string]captured) (total int64) {
 	return total
 }
 
-// knock sends the name of each route to Vault through each of its entries. The handshake carries the name, but does not
+// sendControlTraffic sends the name of each route to Vault through each of its entries. The handshake carries the name, but does not
 // reach a Vault without TLS, which therefore also gets a request.
-func knock(ctx context.Context, doors []ingress.Door, plaintext bool) error {
+func sendControlTraffic(ctx context.Context, doors []ingress.Door, plaintext bool) error {
 	for _, d := range doors {
 		request := func(conn *tls.Conn) (err error) {
 			if plaintext { // the name is also in the query, because an ingress may rewrite Host
-				_, err = ask(conn, fmt.Sprintf("GET /v1/sys/health?host=%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", url.QueryEscape(d.Name()), d.Name()))
+				_, err = roundTrip(conn, fmt.Sprintf("GET /v1/sys/health?host=%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", url.QueryEscape(d.Name()), d.Name()))
 			}
 			return err
 		}
 		for _, e := range d.Entries {
-			if _, err := greet(ctx, e.DialTLS, unverified(d.Name()), request); err != nil {
+			if _, err := handshake(ctx, e.DialTLS, unverified(d.Name()), request); err != nil {
 				return fmt.Errorf("TLS handshake through %s: %w", through(d, e), err)
 			}
 		}

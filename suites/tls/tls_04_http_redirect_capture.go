@@ -22,37 +22,36 @@ import (
 )
 
 const (
-	// captureNamespace and the id of the run name the namespace.
+	// captureNamespace is the prefix of the namespace's name, which ends with the run ID.
 	captureNamespace = "vaultproof-capture-"
-	// captureStart is how long the capturing pods may take to begin.
+	// captureStart is how long the capture pods may take to start.
 	captureStart = 60 * time.Second
-	// captureSees is how long a packet may take from the wire into the counts.
+	// captureSees is how long a packet may take to appear in the counts.
 	captureSees = 20 * time.Second
-	// captureLife ends a capture that nobody ends, in seconds.
+	// captureLife is the deadline of a capture pod, in seconds, in case it is never deleted.
 	captureLife = int64(180)
 
-	// What is looked for: the name in a handshake, which is in clear, and the token.
+	// The names of the search patterns: the server name in a ClientHello, which is unencrypted, and the token.
 	findHello, findToken = "hello", "token"
 )
 
-// captured is what "prober capture" prints.
+// captured is the output of "prober capture".
 type captured struct {
 	Interface string         `json:"interface"`
 	Packets   int64          `json:"packets"`
 	Found     map[string]int `json:"found"`
 }
 
-// capture is a pod on the node of each Vault pod that watches the interface of that one.
-// It takes the node's network and CAP_NET_RAW, which no pod of the stack has, so it is in a
-// namespace of its own, which exists as long as the check.
+// capture runs a pod on the node of each Vault pod to capture packets on that pod's interface. The pods need the host
+// network and CAP_NET_RAW, which no pod of the stack has, so they run in a temporary namespace.
 type capture struct {
 	target    *target.Target
-	image     string // of the prober
+	image     string // the prober image
 	namespace string
-	pods      map[string]string // Vault pod to capturing pod
+	pods      map[string]string // maps each Vault pod to its capture pod
 }
 
-// startCapture begins to watch every Vault pod.
+// startCapture starts a packet capture for every Vault pod.
 func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door, token string) (*capture, error) {
 	c := &capture{target: r.Target, image: r.ProberImage, namespace: captureNamespace + r.ID, pods: map[string]string{}}
 	vaults, err := r.Target.Pods(ctx)
@@ -77,7 +76,7 @@ func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door
 	return c, c.await(ctx, captureStart, "the packet capture did not start", func(map[string]captured) error { return nil })
 }
 
-// manifest is the pod that watches one Vault pod.
+// manifest builds the capture pod for one Vault pod.
 func (c *capture) manifest(vault *corev1.Pod, doors []ingress.Door, token string) *corev1.Pod {
 	yes, no, root, grace, life := true, false, int64(0), int64(0), captureLife
 	args := []string{"capture", "-ip", vault.Status.PodIP, "-find", findToken + "=" + token}
@@ -94,7 +93,7 @@ func (c *capture) manifest(vault *corev1.Pod, doors []ingress.Door, token string
 			Containers: []corev1.Container{{
 				Name: "capture", Image: c.image, ImagePullPolicy: corev1.PullIfNotPresent, Args: args,
 				Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("128Mi")}},
-				// A capability reaches a process that is not root only by way of its file.
+				// Run as root, because a non-root process gains a capability only through file capabilities.
 				SecurityContext: &corev1.SecurityContext{
 					RunAsUser: &root, AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,
 					Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}, Add: []corev1.Capability{"NET_RAW"}},
@@ -104,8 +103,7 @@ func (c *capture) manifest(vault *corev1.Pod, doors []ingress.Door, token string
 	}
 }
 
-// namesFor are the names that the doors are for, each once. A door without one is left to
-// the check that demands it.
+// namesFor returns the distinct hostnames of the routes. TLS-03 reports routes without a hostname.
 func namesFor(doors []ingress.Door) []string {
 	var names []string
 	for _, d := range doors {
@@ -116,8 +114,8 @@ func namesFor(doors []ingress.Door) []string {
 	return names
 }
 
-// sees knocks at the doors until the captures have seen one more handshake for the name of
-// each, through each of its entries: what passes is captured.
+// sees verifies that the capture works: it sends a handshake through every entry point of every route, and waits
+// until all of them are counted.
 func (c *capture) sees(ctx context.Context, doors []ingress.Door) error {
 	names := namesFor(doors)
 	if len(names) == 0 {
@@ -127,13 +125,13 @@ func (c *capture) sees(ctx context.Context, doors []ingress.Door) error {
 	if err != nil {
 		return err
 	}
-	if err := knock(ctx, doors, c.target.Plaintext); err != nil {
+	if err := sendControlTraffic(ctx, doors, c.target.Plaintext); err != nil {
 		return err
 	}
 	return c.await(ctx, captureSees, "the packet capture did not see the test traffic from the ingress", func(now map[string]captured) error {
 		for i, name := range names {
 			hello := fmt.Sprintf("%s%d", findHello, i)
-			if seen, want := total(now, hello)-total(before, hello), knocks(doors, name); seen < want {
+			if seen, want := total(now, hello)-total(before, hello), controlHandshakes(doors, name); seen < want {
 				return fmt.Errorf("sent %d handshakes for %s, but captured %d at the Vault pods", want, name, seen)
 			}
 		}
@@ -141,8 +139,8 @@ func (c *capture) sees(ctx context.Context, doors []ingress.Door) error {
 	})
 }
 
-// knocks is how many handshakes for a name one round of knocking makes.
-func knocks(doors []ingress.Door, name string) int {
+// controlHandshakes returns the number of handshakes that sendControlTraffic sends for a name.
+func controlHandshakes(doors []ingress.Door, name string) int {
 	n := 0
 	for _, d := range doors {
 		if d.Name() == name {
@@ -160,7 +158,7 @@ func total(seen map[string]captured, name string) int {
 	return n
 }
 
-// await reads the counts until they are there and satisfy.
+// await polls the counts until satisfied accepts them.
 func (c *capture) await(ctx context.Context, within time.Duration, failed string, satisfied func(map[string]captured) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -181,7 +179,7 @@ func (c *capture) await(ctx context.Context, within time.Duration, failed string
 	return nil
 }
 
-// counts are the last ones of every capture, by Vault pod.
+// counts returns the latest counts of every capture, by Vault pod.
 func (c *capture) counts(ctx context.Context) (map[string]captured, error) {
 	seen := map[string]captured{}
 	for vault, pod := range c.pods {
@@ -203,7 +201,7 @@ func (c *capture) counts(ctx context.Context) (map[string]captured, error) {
 	return seen, nil
 }
 
-// lastCaptured reads the last counts in a log, which may have other lines.
+// lastCaptured returns the last counts in a log, ignoring other lines.
 func lastCaptured(log string) (captured, error) {
 	var last *captured
 	for line := range strings.Lines(log) {
@@ -218,7 +216,7 @@ func lastCaptured(log string) (captured, error) {
 	return *last, nil
 }
 
-// remove deletes the namespace with all it holds.
+// remove deletes the namespace, including the capture pods.
 func (c *capture) remove(ctx context.Context) error {
 	err := c.target.Client.CoreV1().Namespaces().Delete(ctx, c.namespace, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {

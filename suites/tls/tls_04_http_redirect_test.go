@@ -18,7 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// plainDoor listens for HTTP in clear.
+// plainDoor starts a plain HTTP server.
 func plainDoor(t *testing.T, handler http.HandlerFunc) dial {
 	t.Helper()
 	server := httptest.NewServer(handler)
@@ -27,8 +27,8 @@ func plainDoor(t *testing.T, handler http.HandlerFunc) dial {
 }
 
 func TestNoPlainRoute(t *testing.T) {
-	says(t, "none", noPlainRoute(nil), "")
-	says(t, "one", noPlainRoute([]ingress.Door{{Object: "HTTPRoute vault/vault", Host: publicHost}}), "HTTPRoute vault/vault (host \""+publicHost+"\") routes plain HTTP to Vault")
+	expectError(t, "none", noPlainRoute(nil), "")
+	expectError(t, "one", noPlainRoute([]ingress.Door{{Object: "HTTPRoute vault/vault", Host: publicHost}}), "HTTPRoute vault/vault (host \""+publicHost+"\") routes plain HTTP to Vault")
 }
 
 func TestPlainHTTPIsRedirected(t *testing.T) {
@@ -39,12 +39,12 @@ func TestPlainHTTPIsRedirected(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		answer http.HandlerFunc
-		want   string
+		response http.HandlerFunc
+		want     string
 	}{
 		"308":               {redirect(308, "https://"+publicHost+"/v1/cubbyhole/vaultproof"), ""},
 		"301 with the port": {redirect(301, "https://"+publicHost+":443/"), ""},
-		"302":               {redirect(302, "https://"+publicHost+"/"), ""}, // of OpenShift's router
+		"302":               {redirect(302, "https://"+publicHost+"/"), ""}, // OpenShift's router
 		"not modified":      {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(304) }, "redirected to"},
 		"to another port":   {redirect(308, "https://"+publicHost+":8443/"), "redirected to"},
 		"to another host":   {redirect(308, "https://evil.example.org/"), "redirected to"},
@@ -57,42 +57,42 @@ func TestPlainHTTPIsRedirected(t *testing.T) {
 		}, "Vault itself responded"},
 	} {
 		for _, method := range []string{http.MethodGet, http.MethodPut} {
-			got, err := askPlain(t.Context(), plainDoor(t, c.answer), method, publicHost, "canary")
+			got, err := sendPlain(t.Context(), plainDoor(t, c.response), method, publicHost, "canary")
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			says(t, name, redirects(method, publicHost, got), c.want)
+			expectError(t, name, redirects(method, publicHost, got), c.want)
 		}
 	}
 }
 
-// What has a Route's router redirect is not to be guessed.
-func TestARouteIsToldHowToRedirect(t *testing.T) {
+// The setting that makes an OpenShift Route redirect is not obvious, so the message names it.
+func TestRedirectHintForOpenShiftRoutes(t *testing.T) {
 	d, e := doorThrough(nil)
 	e.DialHTTP = plainDoor(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	d.Entries = []ingress.Entry{e}
 	for object, want := range map[string]bool{"Route vault/vault": true, "Ingress web/vault": false} {
 		d.Object = object
 		_, err := allRedirect(t.Context(), &conformance.Case{}, []ingress.Door{d}, "canary")
-		says(t, object, err, "status 503, expected a redirect to HTTPS")
+		expectError(t, object, err, "status 503, expected a redirect to HTTPS")
 		if err != nil && want != strings.Contains(err.Error(), "set spec.tls.insecureEdgeTerminationPolicy") {
 			t.Errorf("%s: %v, want the field of a Route named: %t", object, err, want)
 		}
 	}
 }
 
-func TestTheTokenIsSentInClear(t *testing.T) {
+func TestTheTokenIsSentInPlaintext(t *testing.T) {
 	heard := make(chan string, 1)
 	door := plainDoor(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		heard <- r.Host + " " + r.Header.Get("X-Vault-Token") + " " + string(body)
 		w.WriteHeader(308)
 	})
-	if _, err := askPlain(t.Context(), door, http.MethodPut, publicHost, "canary"); err != nil {
+	if _, err := sendPlain(t.Context(), door, http.MethodPut, publicHost, "canary"); err != nil {
 		t.Fatal(err)
 	}
 	if got := <-heard; got != publicHost+` canary {"a":"canary"}` {
-		t.Errorf("the door heard %q: without the token nothing is shown", got)
+		t.Errorf("the server received %q, want the token in the header and the body", got)
 	}
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -104,16 +104,16 @@ func TestTheTokenIsSentInClear(t *testing.T) {
 		}
 	}()
 	defer closed.Close()
-	if _, err := askPlain(t.Context(), to(closed.Addr().String()), http.MethodGet, publicHost, "canary"); err == nil {
-		t.Error("a door that says nothing answered")
+	if _, err := sendPlain(t.Context(), to(closed.Addr().String()), http.MethodGet, publicHost, "canary"); err == nil {
+		t.Error("a connection closed without a response is not an error")
 	}
 }
 
 func TestTokenStayedOut(t *testing.T) {
 	clean := map[string]captured{"vault-0": {Found: map[string]int{findToken: 0, "hello0": 4}}, "vault-1": {Found: map[string]int{findToken: 0}}}
-	says(t, "a token that got no further", tokenStayedOut(clean), "")
+	expectError(t, "a token that got no further", tokenStayedOut(clean), "")
 	clean["vault-1"] = captured{Interface: "veth1", Found: map[string]int{findToken: 1}}
-	says(t, "a token that arrived", tokenStayedOut(clean), "at Vault pod vault-1")
+	expectError(t, "a token that arrived", tokenStayedOut(clean), "at Vault pod vault-1")
 	if n := total(clean, "hello0"); n != 4 {
 		t.Errorf("counted %d handshakes", n)
 	}
@@ -126,7 +126,7 @@ func TestLastCaptured(t *testing.T) {
 		t.Errorf("read %+v (%v)", got, err)
 	}
 	if _, err := lastCaptured("capture failed\n"); err == nil || !strings.Contains(err.Error(), "capture failed") {
-		t.Errorf("a capture that said nothing: %v", err)
+		t.Errorf("a log without counts: %v", err)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestCaptureManifest(t *testing.T) {
 	d, _ := doorThrough(nil)
 	c := &capture{namespace: "vaultproof-capture-run"}
 	vault := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1"}, Spec: corev1.PodSpec{NodeName: "node-b"}, Status: corev1.PodStatus{PodIP: "10.244.2.3"}}
-	// Two ways with the same name, and one without any.
+	// Two routes with the same hostname, and one without a hostname.
 	pod := c.manifest(vault, []ingress.Door{d, d, {}}, "canary")
 	s := pod.Spec.Containers[0].SecurityContext
 	if pod.Spec.NodeName != "node-b" || !pod.Spec.HostNetwork || pod.Spec.ActiveDeadlineSeconds == nil || s.Privileged != nil || *s.AllowPrivilegeEscalation ||
@@ -142,13 +142,13 @@ func TestCaptureManifest(t *testing.T) {
 		t.Errorf("the capturing pod is %+v", pod.Spec)
 	}
 	if args := strings.Join(pod.Spec.Containers[0].Args, " "); args != "capture -ip 10.244.2.3 -find token=canary -find hello0="+publicHost {
-		t.Errorf("it is told %q", args)
+		t.Errorf("the arguments are %q", args)
 	}
-	if n := knocks([]ingress.Door{d, d, {}}, publicHost); n != 2 {
+	if n := controlHandshakes([]ingress.Door{d, d, {}}, publicHost); n != 2 {
 		t.Errorf("%d handshakes are waited for, want one for each entry of both", n)
 	}
 	if err := c.sees(t.Context(), []ingress.Door{{}}); err == nil {
-		t.Error("a door without a name is seen in a capture")
+		t.Error("a route without a hostname is accepted")
 	}
 	a, b := canaryToken(rand.New(rand.NewPCG(1, 2))), canaryToken(rand.New(rand.NewPCG(1, 3)))
 	if a == b || len(a) < 32 {
@@ -162,7 +162,7 @@ func TestControlTrafficWithTLSAtTheIngress(t *testing.T) {
 	d, _ := doorThrough(at)
 	d.Passthrough = false
 	doors := []ingress.Door{d}
-	if err := knock(t.Context(), doors, true); err != nil || len(queries) == 0 || <-queries != "host="+publicHost {
+	if err := sendControlTraffic(t.Context(), doors, true); err != nil || len(queries) == 0 || <-queries != "host="+publicHost {
 		t.Errorf("no request carried the host name (error: %v)", err)
 	}
 	for plaintext, want := range map[bool]int{true: 1, false: 0} {

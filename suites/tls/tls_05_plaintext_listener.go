@@ -21,11 +21,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// plainTimeout bounds one request in clear: an answer comes at once or never.
+// plainTimeout limits one plaintext request. A server responds immediately or not at all.
 const plainTimeout = 10 * time.Second
 
-// maxAnswer is how much of an answer is looked at, in bytes.
-const maxAnswer = 64 << 10
+// maxResponse is the number of bytes of a response that are read.
+const maxResponse = 64 << 10
 
 var tls05 = conformance.Check{
 	ID: "TLS-05", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
@@ -57,10 +57,10 @@ var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	if traits.Plaintext && traits.Mesh != "" {
-		return meshInsists(ctx, r, traits.Mesh, pods)
+		return meshEnforcesTLS(ctx, r, traits.Mesh, pods)
 	}
 	for _, pod := range pods {
-		a, err := askInClear(ctx, r.Target, pod.Name)
+		a, err := plainHealthRequest(ctx, r.Target, pod.Name)
 		if err != nil {
 			return r.CannotTell(err)
 		}
@@ -75,8 +75,7 @@ var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := noPlainListenerIn(files); err != nil {
 		return err
 	}
-	// A standby forwards this question, so the answer is the active pod's; the
-	// files above are what all pods share.
+	// Standbys forward this request, so the response describes only the active pod. The files above cover all pods.
 	secret, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
 	if errors.Is(err, target.ErrNoPrivilege) {
 		if !r.Target.HasToken() && mentionsListener(files) {
@@ -92,31 +91,31 @@ var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return err
 })
 
-// answer is what came back from a request in clear.
-type answer struct {
-	status int // 0 if the connection was closed without an HTTP answer
+// response is a leniently parsed HTTP response.
+type response struct {
+	status int // 0 if the connection was closed without an HTTP response
 	header http.Header
 	body   string
 }
 
-// askInClear sends sys/health in plain HTTP to the API port of a pod. A
-// connection that is closed without an answer is no error.
-func askInClear(ctx context.Context, t *target.Target, pod string) (answer, error) {
+// plainHealthRequest requests sys/health over plain HTTP from a pod's API port. A connection that is closed without a
+// response is not an error.
+func plainHealthRequest(ctx context.Context, t *target.Target, pod string) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, plainTimeout)
 	defer cancel()
 	conn, err := t.DialPod(ctx, pod, t.Port())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(plainTimeout)); err != nil {
-		return answer{}, fmt.Errorf("setting a deadline on the connection to pod %s: %w", pod, err)
+		return response{}, fmt.Errorf("setting a deadline on the connection to pod %s: %w", pod, err)
 	}
 	const request = "GET /v1/sys/health HTTP/1.1\r\nHost: vault\r\nConnection: close\r\n\r\n"
 	if _, err := io.WriteString(conn, request); err != nil {
-		return answer{}, fmt.Errorf("sending a plaintext request to pod %s: %w", pod, err)
+		return response{}, fmt.Errorf("sending a plaintext request to pod %s: %w", pod, err)
 	}
-	a, err := readAnswer(conn)
+	a, err := readResponse(conn)
 	if isRefused(err) {
 		return a, fmt.Errorf("nothing is listening on port %d of pod %s: %w", t.Port(), pod, err)
 	} else if err != nil {
@@ -125,11 +124,11 @@ func askInClear(ctx context.Context, t *target.Target, pod string) (answer, erro
 	return a, nil
 }
 
-// parseAnswer reads what may be HTTP, a TLS alert, or nothing.
-func parseAnswer(raw []byte) answer {
+// parseResponse parses data that may be an HTTP response, a TLS alert, or empty.
+func parseResponse(raw []byte) response {
 	head, body, _ := strings.Cut(string(raw), "\r\n\r\n")
 	lines := strings.Split(head, "\r\n")
-	a := answer{body: body, header: http.Header{}}
+	a := response{body: body, header: http.Header{}}
 	if version, rest, ok := strings.Cut(lines[0], " "); ok && strings.HasPrefix(version, "HTTP/") {
 		code, _, _ := strings.Cut(rest, " ")
 		a.status, _ = strconv.Atoi(code)
@@ -142,8 +141,8 @@ func parseAnswer(raw []byte) answer {
 	return a
 }
 
-// ofVault reports whether a Vault gave the answer.
-func (a answer) ofVault() bool {
+// ofVault reports whether the response came from Vault.
+func (a response) ofVault() bool {
 	for name := range a.header {
 		if strings.HasPrefix(strings.ToLower(name), "x-vault-") {
 			return true
@@ -153,9 +152,9 @@ func (a answer) ofVault() bool {
 	return json.Unmarshal([]byte(a.body), &health) == nil && (health["initialized"] != nil || health["errors"] != nil)
 }
 
-// refusesPlaintext judges an answer to a request in clear. Go's TLS listener
-// says in clear that it wants HTTPS, which is no answer of Vault.
-func refusesPlaintext(pod string, a answer) error {
+// refusesPlaintext verifies that a plaintext request was rejected. Go's TLS listener responds to one with a plaintext
+// 400, which does not come from Vault's API.
+func refusesPlaintext(pod string, a response) error {
 	switch {
 	case a.ofVault():
 		return fmt.Errorf("Vault in pod %s served sys/health in plaintext (status %d) on port %d; enable TLS on every listener", pod, a.status, target.VaultPort)
@@ -166,8 +165,7 @@ func refusesPlaintext(pod string, a answer) error {
 	}
 }
 
-// onlyTLSListeners judges the listeners in sys/config/state/sanitized and counts
-// them.
+// onlyTLSListeners verifies that every listener in sys/config/state/sanitized uses TLS, and returns their number.
 func onlyTLSListeners(config map[string]any) (int, error) {
 	listeners, ok := config["listeners"].([]any)
 	if !ok || len(listeners) == 0 {
@@ -193,7 +191,7 @@ func onlyTLSListeners(config map[string]any) (int, error) {
 
 var listener = regexp.MustCompile(`(?m)^[^#/\n]*\blistener\b`)
 
-// noPlainListenerIn judges Vault's configuration files.
+// noPlainListenerIn verifies that no configuration file sets tls_disable.
 func noPlainListenerIn(files map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		for _, value := range vaulthcl.Settings(files[name], "tls_disable") {
@@ -214,7 +212,7 @@ func mentionsListener(files map[string]string) bool {
 	return false
 }
 
-// isTrue knows the ways in which Vault's configuration says yes.
+// isTrue interprets a boolean in any form that Vault's configuration accepts.
 func isTrue(value any) bool {
 	switch v := value.(type) {
 	case bool:

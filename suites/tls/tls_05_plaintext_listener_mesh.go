@@ -15,9 +15,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// meshInsists judges a Vault without TLS behind the proxies of a service mesh. Over loopback, and so
-// by a port-forward, these are passed by; the API server comes from outside, and is in no mesh.
-func meshInsists(ctx context.Context, r *conformance.Case, mesh string, pods []corev1.Pod) error {
+// meshEnforcesTLS checks a Vault without TLS behind a service mesh. Loopback connections, including port-forwards,
+// bypass the mesh proxies, so it sends the requests through the API server, which is outside the mesh.
+func meshEnforcesTLS(ctx context.Context, r *conformance.Case, mesh string, pods []corev1.Pod) error {
 	proxy := target.Permission{Verb: "get", Resource: "pods", Subresource: "proxy", Namespace: r.Target.Namespace}
 	if err := r.Requires(ctx, "through the API server whether the service mesh "+mesh+" enforces TLS", proxy); err != nil {
 		return err
@@ -27,8 +27,8 @@ func meshInsists(ctx context.Context, r *conformance.Case, mesh string, pods []c
 		body, err := r.Target.Client.CoreV1().Pods(pod.Namespace).ProxyGet("http", pod.Name, strconv.Itoa(port), "v1/sys/health", map[string]string{
 			"standbyok": "true", "perfstandbyok": "true", "sealedcode": "200", "uninitcode": "200",
 		}).DoRaw(ctx)
-		err = refusedByMesh(mesh, pod.Name, port, answer{body: string(body)}, err)
-		if errors.Is(err, errSilent) {
+		err = refusedByMesh(mesh, pod.Name, port, response{body: string(body)}, err)
+		if errors.Is(err, errNoResponse) {
 			return r.CannotTell(err)
 		}
 		if err != nil {
@@ -39,27 +39,27 @@ func meshInsists(ctx context.Context, r *conformance.Case, mesh string, pods []c
 	return nil
 }
 
-// errSilent means that it is not known why no answer came.
-var errSilent = errors.New("the API server received no response")
+// errNoResponse means that a request got no response for an unknown reason.
+var errNoResponse = errors.New("the API server received no response")
 
-// refusedByMesh judges what came back from a question in clear, from outside of the mesh.
-func refusedByMesh(mesh, pod string, port int, a answer, err error) error {
+// refusedByMesh verifies that a plaintext request from outside the mesh was rejected.
+func refusedByMesh(mesh, pod string, port int, a response, err error) error {
 	if a.ofVault() {
 		return fmt.Errorf("Vault in pod %s serves plain HTTP on port %d, and the service mesh %s allows it from outside the mesh: enforce TLS in the mesh (PeerAuthentication with mode STRICT in Istio, a policy for authenticated clients in Linkerd), or configure a certificate for the listener", pod, port, mesh)
 	}
 	var status apierrors.APIStatus
 	if errors.As(err, &status) && status.Status().Code == http.StatusForbidden {
-		return nil // by the proxy: the API server lets us ask
+		return nil // from the mesh proxy, because the API server's permission was already verified
 	}
 	if err == nil {
 		err = errors.New("the response did not come from Vault")
 	} else if a.body != "" {
-		err = fmt.Errorf("%w: %.300s", err, strings.TrimSpace(a.body)) // which says what the API server met with
+		err = fmt.Errorf("%w: %.300s", err, strings.TrimSpace(a.body)) // the body contains the API server's connection error
 	}
 	for _, refusal := range []string{"connection refused", "connection reset", "EOF"} {
 		if strings.Contains(err.Error(), refusal) {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w from port %d of pod %s that shows whether the service mesh %s rejects plain HTTP: %w", errSilent, port, pod, mesh, err)
+	return fmt.Errorf("%w from port %d of pod %s that shows whether the service mesh %s rejects plain HTTP: %w", errNoResponse, port, pod, mesh, err)
 }

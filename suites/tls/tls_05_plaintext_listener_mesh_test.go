@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-func TestAMeshThatLetsPlainHTTPThrough(t *testing.T) {
+func TestRefusedByMesh(t *testing.T) {
 	pods := schema.GroupResource{Resource: "pods"}
 	away := apierrors.NewServiceUnavailable("the server is currently unable to handle the request")
 	for name, c := range map[string]struct {
@@ -17,14 +17,14 @@ func TestAMeshThatLetsPlainHTTPThrough(t *testing.T) {
 		err  error
 		want string
 	}{
-		"Vault answers":          {`{"initialized": true, "sealed": false}`, nil, "the service mesh istio allows it from outside the mesh"},
-		"the connection is cut":  {"error trying to reach service: read tcp 10.0.0.1:1->10.0.0.2:8200: read: connection reset by peer", away, ""},
-		"nothing comes back":     {"error trying to reach service: EOF", away, ""},
-		"refused by the proxy":   {"", apierrors.NewForbidden(pods, "vault-0", errors.New("unauthenticated")), ""},
-		"the way there is shut":  {"error trying to reach service: dial tcp 10.0.0.2:8200: i/o timeout", away, "received no response"},
-		"somebody else answered": {"hello", nil, "received no response"},
+		"Vault answers":           {`{"initialized": true, "sealed": false}`, nil, "the service mesh istio allows it from outside the mesh"},
+		"the connection is cut":   {"error trying to reach service: read tcp 10.0.0.1:1->10.0.0.2:8200: read: connection reset by peer", away, ""},
+		"nothing comes back":      {"error trying to reach service: EOF", away, ""},
+		"refused by the proxy":    {"", apierrors.NewForbidden(pods, "vault-0", errors.New("unauthenticated")), ""},
+		"timeout":                 {"error trying to reach service: dial tcp 10.0.0.2:8200: i/o timeout", away, "received no response"},
+		"another server responds": {"hello", nil, "received no response"},
 	} {
-		err := refusedByMesh("istio", "vault-0", 8200, answer{body: c.body}, c.err)
+		err := refusedByMesh("istio", "vault-0", 8200, response{body: c.body}, c.err)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -20,7 +20,7 @@ func TestRefusesPlaintext(t *testing.T) {
 		"Vault by header":    {"HTTP/1.1 400 Bad Request\r\nX-Vault-Hostname: vault-0\r\n\r\n", "in plaintext"},
 		"a proxy":            {"HTTP/1.1 301 Moved\r\nLocation: https://x\r\n\r\n", "responded to plain HTTP with status 301"},
 	} {
-		err := refusesPlaintext("vault-0", parseAnswer([]byte(c.raw)))
+		err := refusesPlaintext("vault-0", parseResponse([]byte(c.raw)))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -63,7 +63,7 @@ func TestNoPlainListenerIn(t *testing.T) {
 		t.Error(err)
 	}
 	if !mentionsListener(map[string]string{"a": good}) || mentionsListener(map[string]string{"a": "# listener\nui = true"}) {
-		t.Error("whether a file configures a listener is not told right")
+		t.Error("mentionsListener misclassifies a file")
 	}
 	for _, text := range []string{
 		"listener \"tcp\" {\n  tls_disable = 1\n}",

@@ -33,7 +33,7 @@ var _ = conformance.It(tls06, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	for _, pod := range pods {
-		m, err := shake(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
+		m, err := negotiate(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
 		if err != nil {
 			return r.CannotTell(fmt.Errorf("TLS handshake with pod %s: %w", pod.Name, err))
 		}
@@ -44,23 +44,23 @@ var _ = conformance.It(tls06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// matrix is what a server agreed to.
+// matrix records the TLS versions and ciphers that a server accepted.
 type matrix struct {
 	versions map[uint16]bool
-	// weak is a cipher that it accepted of those that it should not, 0 if none.
+	// weak is an insecure cipher suite that the server accepted, or 0.
 	weak uint16
 }
 
 var allVersions = []uint16{tls.VersionTLS10, tls.VersionTLS11, tls.VersionTLS12, tls.VersionTLS13}
 
-// shake offers one thing after the other. The error is one of the connection; a refused
-// handshake is an answer.
-func shake(ctx context.Context, to dial, name string) (matrix, error) {
+// negotiate tries each TLS version and then the insecure ciphers. It returns an error only if a connection fails; a
+// rejected handshake is a result.
+func negotiate(ctx context.Context, to dial, name string) (matrix, error) {
 	m := matrix{versions: map[uint16]bool{}}
 	for _, version := range allVersions {
 		config := unverified(name)
 		config.MinVersion, config.MaxVersion = version, version
-		_, err := greet(ctx, to, config, nil)
+		_, err := handshake(ctx, to, config, nil)
 		if isUnreachable(err) {
 			return m, err
 		}
@@ -71,7 +71,7 @@ func shake(ctx context.Context, to dial, name string) (matrix, error) {
 	for _, suite := range tls.InsecureCipherSuites() {
 		config.CipherSuites = append(config.CipherSuites, suite.ID)
 	}
-	state, err := greet(ctx, to, config, nil)
+	state, err := handshake(ctx, to, config, nil)
 	if isUnreachable(err) {
 		return m, err
 	}
@@ -81,7 +81,7 @@ func shake(ctx context.Context, to dial, name string) (matrix, error) {
 	return m, nil
 }
 
-// modern judges what a server agreed to.
+// modern verifies that the server accepts TLS 1.3, nothing older than TLS 1.2, and no insecure cipher.
 func modern(pod string, m matrix) error {
 	if !m.versions[tls.VersionTLS12] && !m.versions[tls.VersionTLS13] {
 		return fmt.Errorf("pod %s supports neither TLS 1.2 nor TLS 1.3 on port %d", pod, target.VaultPort)

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// rsaCertificate is one that ciphers of the last century can be used with.
+// rsaCertificate returns an RSA certificate, which the legacy cipher suites require.
 func rsaCertificate(t *testing.T) tls.Certificate {
 	t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -58,20 +58,20 @@ func TestModernTLS(t *testing.T) {
 		"triple DES": {&tls.Config{Certificates: []tls.Certificate{old}, MinVersion: tls.VersionTLS12,
 			CipherSuites: []uint16{tls.TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}}, "3DES"},
 	} {
-		m, err := shake(t.Context(), serverWith(t, c.config), "vault")
+		m, err := negotiate(t.Context(), serverWith(t, c.config), "vault")
 		if err != nil {
 			t.Fatal(err)
 		}
-		says(t, name, modern("vault-0", m), c.want)
+		expectError(t, name, modern("vault-0", m), c.want)
 	}
-	says(t, "nothing at all", modern("vault-0", matrix{versions: map[uint16]bool{}}), "supports neither")
+	expectError(t, "nothing at all", modern("vault-0", matrix{versions: map[uint16]bool{}}), "supports neither")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	closed.Close()
-	if _, err := shake(t.Context(), to(closed.Addr().String()), "vault"); !isUnreachable(err) {
-		t.Errorf("nobody listens: %v", err)
+	if _, err := negotiate(t.Context(), to(closed.Addr().String()), "vault"); !isUnreachable(err) {
+		t.Errorf("a closed port: %v", err)
 	}
 	if key, ok := good.PrivateKey.(*ecdsa.PrivateKey); !ok || key.Curve != elliptic.P256() {
 		t.Errorf("the key is a %T", good.PrivateKey)

@@ -41,7 +41,7 @@ var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return err
 	}
-	ways, err := waysTo(ctx, r)
+	ways, err := routesTo(ctx, r)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -61,12 +61,12 @@ var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return err
 	}
-	roots, _ := x509.SystemCertPool() // without it no CA counts as public
+	roots, _ := x509.SystemCertPool() // on error, no CA is treated as public
 	use := usage{target: r.Target, hosts: publicHosts(ways.Doors), joined: joined, local: localNames(template.Spec, r.Target.Container)}
 	var names []anyForm
 	elects, active := false, false
 	for _, pod := range pods {
-		seen, err := lookAt(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
+		seen, err := inspectPod(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
 		if isUnreachable(err) {
 			return r.CannotTell(err)
 		}
@@ -80,7 +80,7 @@ var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		if seen.leader.IsSelf {
 			active = true
-			if err := handsOut(pod.Name, seen.leader.Address, leaf, ways.Doors); err != nil {
+			if err := checkRedirectAddress(pod.Name, seen.leader.Address, leaf, ways.Doors); err != nil {
 				return err
 			}
 		}
@@ -93,7 +93,7 @@ var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// covers judges a certificate.
+// covers verifies that the certificate is valid for at least one form of each name.
 func covers(pod string, leaf *x509.Certificate, names []anyForm) error {
 	for _, name := range names {
 		var err error
@@ -105,15 +105,14 @@ func covers(pod string, leaf *x509.Certificate, names []anyForm) error {
 	return nil
 }
 
-// join is a block retry_join of Vault's configuration.
+// join is a retry_join block in Vault's configuration.
 type join struct {
 	Address    string `hcl:"leader_api_addr"`
 	ServerName string `hcl:"leader_tls_servername"`
 	file       string
 }
 
-// joinsIn returns the blocks retry_join in Vault's files that name an address. The others have a
-// cloud find the peers.
+// joinsIn returns the retry_join blocks that specify an address. The others use cloud auto-join.
 func joinsIn(files map[string]string) ([]join, error) {
 	var all []join
 	for _, file := range slices.Sorted(maps.Keys(files)) {
@@ -130,11 +129,11 @@ func joinsIn(files map[string]string) ([]join, error) {
 	return all, nil
 }
 
-// ofPod matches the name of a StatefulSet's pod at the beginning of its host name.
+// ofPod matches the name of a StatefulSet pod at the start of a hostname.
 var ofPod = regexp.MustCompile(`^([a-z0-9-]+-[0-9]+)\.`)
 
-// peerNames returns the names that peers verify a pod's certificate for when they join, by pod. Names
-// that may be any pod's have the key "". It fails at an address without TLS.
+// peerNames returns, by pod, the names that joining peers verify in the pod's certificate. Names that can refer to any
+// pod have the key "". An address without TLS is an error.
 func peerNames(joins []join) (map[string][]string, error) {
 	names := map[string][]string{}
 	for _, j := range joins {

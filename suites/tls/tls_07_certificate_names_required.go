@@ -18,39 +18,38 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// podLook is what a pod shows to anybody who asks.
-type podLook struct {
+// podInfo is the information that a pod provides without authentication.
+type podInfo struct {
 	chain  []*x509.Certificate
 	leader leader // empty if the pod is sealed
 }
 
-// leader is the answer of sys/leader.
+// leader is the response of sys/leader.
 type leader struct {
 	Enabled bool   `json:"ha_enabled"`
 	IsSelf  bool   `json:"is_self"`
 	Address string `json:"leader_address"`
 }
 
-// lookAt asks a pod for its certificate and for the active pod. Neither is a secret, so the
-// certificate is not verified for that.
-func lookAt(ctx context.Context, to dial, name string) (podLook, error) {
-	var got answer
-	state, err := greet(ctx, to, unverified(name), func(conn *tls.Conn) error {
+// inspectPod reads a pod's certificate chain and sys/leader. Neither is sensitive, so the certificate is not verified.
+func inspectPod(ctx context.Context, to dial, name string) (podInfo, error) {
+	var got response
+	state, err := handshake(ctx, to, unverified(name), func(conn *tls.Conn) error {
 		var err error
-		got, err = ask(conn, "GET /v1/sys/leader HTTP/1.0\r\nHost: vault\r\n\r\n")
+		got, err = roundTrip(conn, "GET /v1/sys/leader HTTP/1.0\r\nHost: vault\r\n\r\n")
 		return err
 	})
 	if len(state.PeerCertificates) == 0 {
-		return podLook{}, err
+		return podInfo{}, err
 	}
-	seen := podLook{chain: state.PeerCertificates}
+	seen := podInfo{chain: state.PeerCertificates}
 	_ = json.Unmarshal([]byte(got.body), &seen.leader)
 	return seen, nil
 }
 
-// handsOut judges the address that the active pod gives to clients whom a standby cannot serve. Where a
-// door ends TLS, clients see the certificate of the door.
-func handsOut(pod, address string, leaf *x509.Certificate, doors []ingress.Door) error {
+// checkRedirectAddress verifies that the certificate covers the address to which standbys redirect clients. A host
+// whose route terminates TLS is exempt, because clients see the route's certificate.
+func checkRedirectAddress(pod, address string, leaf *x509.Certificate, doors []ingress.Door) error {
 	if address == "" {
 		return nil
 	}
@@ -68,8 +67,8 @@ func handsOut(pod, address string, leaf *x509.Certificate, doors []ingress.Door)
 	return nil
 }
 
-// byPublicCA reports whether a CA made the certificate that all machines trust. Such a CA certifies no
-// addresses and no names within a cluster; if the certificate has some, it is the CA of a company.
+// byPublicCA reports whether a publicly trusted CA issued the certificate. Public CAs do not certify IP addresses or
+// cluster-internal names, so a trusted certificate that has any comes from a corporate CA.
 func byPublicCA(chain []*x509.Certificate, roots *x509.CertPool) bool {
 	if roots == nil || len(chain[0].IPAddresses) > 0 || slices.ContainsFunc(chain[0].DNSNames, isInternal) {
 		return false
@@ -82,17 +81,16 @@ func byPublicCA(chain []*x509.Certificate, roots *x509.CertPool) bool {
 	return err == nil
 }
 
-// isInternal reports whether a name is one that no public CA certifies.
+// isInternal reports whether a public CA would refuse to certify the name.
 func isInternal(name string) bool {
 	return net.ParseIP(name) != nil || !strings.Contains(name, ".") || strings.Contains(name+".", ".svc.") ||
 		strings.HasSuffix(name, ".local") || strings.HasSuffix(name, ".internal")
 }
 
-// anyForm is one name in the forms that the cluster's DNS knows it by. Which of them are used
-// is up to those who made the certificate: one will do.
+// anyForm lists the forms of one name in cluster DNS. The certificate needs to cover only one of them.
 type anyForm []string
 
-// formsOf are those of a name in a namespace, by the domains that a cluster may have.
+// formsOf returns the DNS forms of a name in a namespace, for the given cluster domains.
 func formsOf(name, namespace string, domains []string) anyForm {
 	long := name + "." + namespace
 	forms := anyForm{name, long, long + ".svc"}
@@ -102,7 +100,7 @@ func formsOf(name, namespace string, domains []string) anyForm {
 	return forms
 }
 
-// domainsOf are the cluster domains in the names of a certificate, beside the usual one.
+// domainsOf returns cluster.local and any other cluster domains in the certificate's names.
 func domainsOf(leaf *x509.Certificate) []string {
 	domains := []string{"cluster.local"}
 	for _, name := range leaf.DNSNames {
@@ -113,16 +111,16 @@ func domainsOf(leaf *x509.Certificate) []string {
 	return domains
 }
 
-// usage is who reaches a Vault by which names.
+// usage lists the names that are used to reach Vault.
 type usage struct {
 	target *target.Target
-	hosts  []string            // public ones
-	joined map[string][]string // by which peers verify each other, by pod; "" for any
-	local  []string            // by which the containers of a pod reach their Vault
+	hosts  []string            // public hostnames
+	joined map[string][]string // names that peers verify, by pod; "" applies to every pod
+	local  []string            // names that a pod's containers use for their own Vault
 }
 
-// namesOf are the names that a pod's certificate has to be for. Of a public CA nobody can have those of
-// the cluster: whoever uses them has to say which name to verify instead.
+// namesOf returns the names that a pod's certificate must cover. A public CA cannot certify cluster-internal names, so
+// they are omitted if public is set; clients that use them must configure another server name.
 func (u usage) namesOf(pod string, leaf *x509.Certificate, public bool) []anyForm {
 	t, domains := u.target, domainsOf(leaf)
 	var names []anyForm
@@ -134,7 +132,7 @@ func (u usage) namesOf(pod string, leaf *x509.Certificate, public bool) []anyFor
 	if t.ActiveService != "" && !public {
 		names = append(names, formsOf(t.ActiveService, t.Namespace, domains))
 	}
-	if t.HeadlessService != "" && !public && len(u.joined) == 0 { // people have peers join by that name
+	if t.HeadlessService != "" && !public && len(u.joined) == 0 { // operators use this name to join peers manually
 		names = append(names, formsOf(pod+"."+t.HeadlessService, t.Namespace, domains))
 	}
 	for _, name := range slices.Concat(u.hosts, u.joined[pod], u.joined[""]) {
@@ -143,7 +141,7 @@ func (u usage) namesOf(pod string, leaf *x509.Certificate, public bool) []anyFor
 	return names
 }
 
-// publicHosts are those of doors that pass TLS through; the others show a certificate of their own.
+// publicHosts returns the hosts of the passthrough routes. Other routes present their own certificate.
 func publicHosts(doors []ingress.Door) []string {
 	var hosts []string
 	for _, d := range doors {
@@ -154,9 +152,8 @@ func publicHosts(doors []ingress.Door) []string {
 	return hosts
 }
 
-// localNames are the names that the clients in a Vault pod verify: what VAULT_TLS_SERVER_NAME says, else
-// the host of VAULT_ADDR, which by default is loopback in Vault's own container. A value that is not
-// written in the template is left out.
+// localNames returns the names that clients in a Vault pod verify: VAULT_TLS_SERVER_NAME, or else the host of
+// VAULT_ADDR, which defaults to loopback in Vault's container. It omits values that are not literal in the template.
 func localNames(spec corev1.PodSpec, vault string) []string {
 	var names []string
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
@@ -167,7 +164,7 @@ func localNames(spec corev1.PodSpec, vault string) []string {
 				values[e.Name] = "$(" + e.Name + ")"
 			}
 		}
-		// OpenBao has names of its own, and takes Vault's where these are not set.
+		// OpenBao prefers its own variables and falls back to Vault's.
 		address := cmp.Or(values["BAO_ADDR"], values["VAULT_ADDR"])
 		if address == "" && c.Name == vault {
 			address = "https://127.0.0.1:8200"

@@ -38,7 +38,7 @@ func TestTheCertificateIsForEveryName(t *testing.T) {
 		use usage
 		all []string
 	}{
-		"that of HashiCorp's tutorial":         {use, []string{"127.0.0.1", "*.vault", "*.vault-internal", publicHost}},
+		"HashiCorp's tutorial":                 {use, []string{"127.0.0.1", "*.vault", "*.vault-internal", publicHost}},
 		"one for long names":                   {use, []string{"127.0.0.1", "vault-active.vault.svc", "*.vault-internal.vault.svc.cluster.local", publicHost}},
 		"one of a cluster with its own domain": {use, []string{"127.0.0.1", "vault-active.vault.svc.k8s.example", "*.vault-internal.vault.svc.k8s.example", publicHost}},
 		"one for the names in retry_join":      {joined, []string{"127.0.0.1", "vault-active.vault.svc", "vault-0.vault-internal", publicHost}},
@@ -49,13 +49,13 @@ func TestTheCertificateIsForEveryName(t *testing.T) {
 			if missing != "" {
 				want = "is not valid for"
 			}
-			says(t, certificate+" without "+missing, covers("vault-2", leaf, c.use.namesOf("vault-2", leaf, false)), want)
+			expectError(t, certificate+" without "+missing, covers("vault-2", leaf, c.use.namesOf("vault-2", leaf, false)), want)
 		}
 	}
 }
 
-// A public CA certifies no address and no name of a cluster. Those who use such names have to say which
-// one to verify.
+// A public CA does not certify IP addresses or cluster-internal names. Clients that use them must configure another
+// server name.
 func TestACertificateOfAPublicCA(t *testing.T) {
 	use := usage{
 		target: &target.Target{Namespace: "vault", ActiveService: "vault-active", HeadlessService: "vault-internal", ServerName: "vault-active.vault.svc"},
@@ -79,7 +79,7 @@ func TestACertificateOfAPublicCA(t *testing.T) {
 	roots := x509.NewCertPool()
 	acme := made(publicHost)
 	if !roots.AppendCertsFromPEM(ca.PEM()) || !byPublicCA(acme, roots) {
-		t.Error("a certificate by a CA that this machine trusts is by none")
+		t.Error("a certificate from a trusted CA is not treated as public")
 	}
 	for name, c := range map[string]struct {
 		chain []*x509.Certificate
@@ -95,14 +95,14 @@ func TestACertificateOfAPublicCA(t *testing.T) {
 			t.Errorf("%s: it counts as one of a public CA", name)
 		}
 	}
-	says(t, "by a public CA", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "")
-	says(t, "by a CA of one's own", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], false)), "is not valid for")
+	expectError(t, "by a public CA", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "")
+	expectError(t, "by a CA of one's own", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], false)), "is not valid for")
 	use.joined = map[string][]string{"vault-0": {"vault-0.vault-internal"}}
-	says(t, "joined by a name that it is not for", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "is not valid for vault-0.vault-internal")
+	expectError(t, "joined by a name that it is not for", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "is not valid for vault-0.vault-internal")
 	use.joined = map[string][]string{"vault-0": {publicHost}} // by leader_tls_servername
-	says(t, "joined by its own name", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "")
+	expectError(t, "joined by its own name", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "")
 	use.hosts = []string{"other.example.org"}
-	says(t, "for another public host", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "is not valid for other.example.org")
+	expectError(t, "for another public host", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "is not valid for other.example.org")
 }
 
 func TestLocalNames(t *testing.T) {
@@ -131,32 +131,32 @@ func TestLocalNames(t *testing.T) {
 	}
 }
 
-// Clients whom a standby cannot serve are sent to the active pod by its own address: the chart's is the
-// pod's IP, which is on no certificate.
-func TestTheAddressThatClientsAreGiven(t *testing.T) {
+// Standbys redirect clients to the active pod's api_addr. The Helm chart sets it to the pod's IP address, which no
+// certificate covers.
+func TestCheckRedirectAddress(t *testing.T) {
 	leaf := leafFor(t, publicHost, "vault-0.vault-internal", "127.0.0.1")
 	ended := ingress.Door{Host: "edge.example.org"}
 	for address, want := range map[string]string{
 		"":                                    "",
 		"https://vault-0.vault-internal:8200": "",
 		"https://" + publicHost:               "",
-		"https://edge.example.org":            "", // TLS ends there, and the door has a certificate of its own
+		"https://edge.example.org":            "", // the route terminates TLS with its own certificate
 		"https://10.244.1.3:8200":             "redirects clients to https://10.244.1.3:8200, which its certificate",
 		"https://vault-0:8200":                "set VAULT_API_ADDR",
 		"https://[fd00::3]:8200":              "https://[fd00::3]:8200",
 		"http://vault-0.vault-internal:8200":  "is not an https address",
 	} {
-		says(t, address, handsOut("vault-0", address, leaf, []ingress.Door{ended}), want)
+		expectError(t, address, checkRedirectAddress("vault-0", address, leaf, []ingress.Door{ended}), want)
 	}
 }
 
-func TestLookAt(t *testing.T) {
+func TestInspectPod(t *testing.T) {
 	vault, _ := serving(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/sys/leader" {
 			_, _ = io.WriteString(w, `{"ha_enabled":true,"is_self":true,"leader_address":"https://10.244.1.3:8200"}`)
 		}
 	}, publicHost)
-	seen, err := lookAt(t.Context(), vault, publicHost)
+	seen, err := inspectPod(t.Context(), vault, publicHost)
 	if err != nil || len(seen.chain) == 0 || seen.leader != (leader{Enabled: true, IsSelf: true, Address: "https://10.244.1.3:8200"}) {
 		t.Errorf("saw %+v (%v)", seen, err)
 	}
@@ -190,10 +190,10 @@ func TestPeerNames(t *testing.T) {
 		"no URL":           `retry_join { leader_api_addr = "::" }`,
 	} {
 		_, err := namesIn(text)
-		says(t, name, err, "use https")
+		expectError(t, name, err, "use https")
 	}
 	if _, err := joinsIn(map[string]string{"vault-config/vault.hcl": "retry_join {"}); err == nil || !strings.Contains(err.Error(), "ConfigMap vault-config/vault.hcl") {
-		t.Errorf("half a file: %v, want an error that names it", err)
+		t.Errorf("a truncated file: %v, want an error that names it", err)
 	}
 }
 
@@ -205,11 +205,11 @@ func namesIn(text string) (map[string][]string, error) {
 	return peerNames(joins)
 }
 
-func TestAVaultWithoutTLSIsNamed(t *testing.T) {
+func TestBlockedByPlaintext(t *testing.T) {
 	vault := &target.Target{Namespace: "vault"}
-	says(t, "TLS is on", blockedByPlaintext(vault, "this"), "")
+	expectError(t, "TLS is on", blockedByPlaintext(vault, "this"), "")
 	vault.Plaintext = true
-	says(t, "TLS is off", blockedByPlaintext(vault, "this"), "namespace vault serves plain HTTP on port 8200")
+	expectError(t, "TLS is off", blockedByPlaintext(vault, "this"), "namespace vault serves plain HTTP on port 8200")
 	if c := (report.Check{ID: tls07.ID, Status: report.Failed}).WithCause(blockedByPlaintext(vault, "this")); c.BlockedBy != "TLS-05" || c.Status != report.Failed {
 		t.Errorf("TLS-07 is %s and blocked by %q, want it to fail as part of TLS-05", c.Status, c.BlockedBy)
 	}

@@ -16,11 +16,9 @@ import (
 )
 
 const (
-	// impostorStart is how long the impostor's pod may take to run: its images are on the
-	// nodes already.
+	// impostorStart is how long the impostor pod may take to start. Its images are already on the nodes.
 	impostorStart = 90 * time.Second
-	// impostorWatch is how long at least its readiness is watched after somebody first
-	// tried it.
+	// impostorWatch is the minimum time that its readiness is observed after the first connection.
 	impostorWatch = 10 * time.Second
 )
 
@@ -66,7 +64,7 @@ var _ = conformance.It(tls08, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(doubted(doubts))
 	}
 	if !othersProbed(template.Spec, r.Target.Container) {
-		return own.alone(r)
+		return own.evaluateAlone(r)
 	}
 	i, err := startImpostor(ctx, r, template)
 	if err != nil {
@@ -80,58 +78,58 @@ var _ = conformance.It(tls08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("impostor_refusals_total", float64(seen.refused))
 	err = neverReady(seen)
 	switch {
-	case errors.Is(err, errBlind):
+	case errors.Is(err, errNoEvidence):
 		return r.CannotTell(err)
 	case err != nil && own.command != "" && own.trust == unclear:
-		return own.alone(r) // it was not in the copy, and may have made the difference
+		return own.evaluateAlone(r) // the test pod lacked this probe, which might have kept it unready
 	case err != nil:
 		return err
 	}
 	return r.CannotTell(doubted(doubts))
 })
 
-// errBlind marks a judgement that had too little to judge by.
-var errBlind = errors.New("cannot determine whether the certificate is verified")
+// errNoEvidence means that there were too few observations for a result.
+var errNoEvidence = errors.New("cannot determine whether the certificate is verified")
 
-// deception is what became of an impostor's pod.
-type deception struct {
-	// ready since when the pod counted as Ready; zero if it never did.
+// impostorResult records the observations of an impostor pod.
+type impostorResult struct {
+	// ready is when the pod became Ready, or zero if it never did.
 	ready time.Time
-	// answered and refused are how many requests the impostor answered, and how many
-	// clients would not speak with it.
+	// answered is the number of requests that the impostor served, and refused the number of clients that rejected
+	// its certificate.
 	answered, refused int
-	// sidecar is what the sidecar's log has to say; noSidecar that there is none.
+	// sidecar is the sidecar's log. noSidecar is set if the pod has no sidecar.
 	sidecar   string
 	noSidecar bool
 }
 
-// neverReady judges it.
-func neverReady(d deception) error {
+// neverReady verifies that the pod never became Ready, and that its certificate was the cause.
+func neverReady(d impostorResult) error {
 	switch {
 	case !d.ready.IsZero():
 		return fmt.Errorf("a test pod with a certificate from another CA became Ready at %s after serving %d requests, so it would receive traffic: no readiness probe verifies the certificate (the kubelet's built-in HTTPS probes never do); %s",
 			d.ready.UTC().Format("15:04:05"), d.answered, readinessFix)
 	case d.answered == 0 && d.refused == 0:
-		return fmt.Errorf("%w: no client connected to the test pod", errBlind)
+		return fmt.Errorf("%w: no client connected to the test pod", errNoEvidence)
 	case d.refused == 0 && !blamesCertificate(d.sidecar):
-		return fmt.Errorf("%w: the test pod never became ready, but no client rejected the certificate and the sidecar logged no certificate error", errBlind)
+		return fmt.Errorf("%w: the test pod never became ready, but no client rejected the certificate and the sidecar logged no certificate error", errNoEvidence)
 	}
 	return nil
 }
 
-// blamesCertificate looks for the words of crypto/tls.
+// blamesCertificate reports whether the log contains a certificate error from crypto/tls.
 func blamesCertificate(log string) bool {
 	return strings.Contains(log, "x509:") || strings.Contains(log, "certificate signed by unknown authority")
 }
 
-// Kubernetes' defaults for a probe that does not say, in seconds.
+// Kubernetes' probe defaults, in seconds.
 const (
 	defaultPeriod  = 10
 	defaultTimeout = 1
 )
 
-// watchFor is how long an impostor's readiness is watched: until the slowest probe must have
-// come to its answer, and once more, since a pod is ready only when all of them say so.
+// watchFor returns how long to observe the impostor's readiness. A pod is Ready only when all probes succeed, so this
+// is the time that the slowest probe needs, plus one period.
 func watchFor(spec corev1.PodSpec) time.Duration {
 	longest := impostorWatch
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
@@ -144,12 +142,12 @@ func watchFor(spec corev1.PodSpec) time.Duration {
 	return longest
 }
 
-// watch waits until somebody has tried the impostor, and then looks at its pod for a while.
-func (i *impostor) watch(ctx context.Context) (deception, error) {
+// watch waits for the first connection to the impostor, and then observes its pod for watchFor.
+func (i *impostor) watch(ctx context.Context) (impostorResult, error) {
 	watch := watchFor(i.pod.Spec)
 	ctx, cancel := context.WithTimeout(ctx, impostorStart+watch)
 	defer cancel()
-	d := deception{noSidecar: i.target.SidecarContainer == ""}
+	d := impostorResult{noSidecar: i.target.SidecarContainer == ""}
 	var until time.Time
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
@@ -166,7 +164,7 @@ func (i *impostor) watch(ctx context.Context) (deception, error) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return d, nil // what was seen is judged
+			return d, nil // the caller evaluates the observations so far
 		}
 	}
 	return d, nil

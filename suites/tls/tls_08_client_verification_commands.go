@@ -7,21 +7,21 @@ import (
 	"strings"
 )
 
-// trust is how a client deals with Vault's certificate.
+// trust describes how a client treats Vault's certificate.
 type trust int
 
-// How a client deals with it. Unclear is also what is no client of Vault.
+// The values of trust. A program that is not a Vault client is unclear.
 const (
 	unclear trust = iota
 	verifies
 	skips
-	plain // it speaks plain HTTP, and sees no certificate
+	plain // uses plain HTTP, so there is no certificate
 )
 
-// call is one program with its arguments, as a shell runs it.
+// call is one invocation of a program in a shell script.
 type call struct {
 	words []string
-	// open means that there may be more arguments than are known.
+	// open means that there may be additional, unknown arguments.
 	open bool
 	env  environment
 }
@@ -29,10 +29,10 @@ type call struct {
 // wrappers run the program that is named after their own arguments.
 var wrappers = []string{"command", "env", "exec", "nice", "sudo", "time", "timeout", "xargs"}
 
-// clients are the programs whose arguments are known here.
+// clients are the programs whose arguments this package can interpret.
 var clients = []string{"bao", "curl", "vault", "wget"}
 
-// client is the program that the call runs in the end, with its arguments and the words before it.
+// client returns the program that the call runs after any wrappers, its arguments, and the words before it.
 func (c call) client() (name string, args, before []string) {
 	for i, word := range c.words {
 		if name = path.Base(word); slices.Contains(clients, name) {
@@ -45,49 +45,49 @@ func (c call) client() (name string, args, before []string) {
 	return "", c.words, nil
 }
 
-// trust reads from the arguments and variables of a call how it deals with Vault's certificate.
+// trust determines from a call's arguments and variables how it treats Vault's certificate.
 func (c call) trust() trust {
 	name, args, before := c.client()
-	set := map[string]string{} // by env
+	set := map[string]string{} // variables passed to env
 	for _, word := range before {
 		if variable, value, given := strings.Cut(word, "="); given {
 			set[variable] = value
 		}
 	}
-	said := unclear
+	result := unclear
 	switch name {
 	case "vault", "bao":
-		said = trustOfVault(args, c.env.with(set))
+		result = trustOfVault(args, c.env.with(set))
 	case "curl":
-		said = trustOfCurl(args)
-	case "wget": // that of BusyBox may verify nothing, whatever it is told
-		if onlyInClear(args) {
-			said = plain
+		result = trustOfCurl(args)
+	case "wget": // never counts as verifying, because BusyBox wget may skip verification regardless of its flags
+		if onlyPlainHTTP(args) {
+			result = plain
 		}
 	}
 	switch {
 	case slices.ContainsFunc(args, skipFlag.MatchString):
 		return skips
-	case said == verifies && c.open:
+	case result == verifies && c.open:
 		return unclear
 	}
-	return said
+	return result
 }
 
-// skipFlag matches what Vault's programs and wget are told not to verify by.
+// skipFlag matches the flags that disable verification in vault, bao and wget.
 var skipFlag = regexp.MustCompile(`^--?(tls-skip-verify|no-check-certificate)(=([1tT]|true|TRUE|True))?$`)
 
-// maybeFlag matches what other programs are told something like that by, of whatever server.
+// maybeFlag matches similar flags of other programs, which may refer to a server other than Vault.
 var maybeFlag = regexp.MustCompile(`^--?(insecure|insecure-skip-verify|skip-verify)(=([1tT]|true|TRUE|True))?$`)
 
-// offline are the commands of Vault's program that speak with no server.
+// offline are the Vault CLI commands that do not act as a client of the server.
 var offline = []string{"", "agent", "proxy", "server", "version", "-v", "-version", "--version", "-h", "-help", "--help"}
 
 func trustOfVault(args []string, env environment) trust {
 	if slices.Contains(offline, strings.Join(args[:min(len(args), 1)], "")) {
 		return unclear
 	}
-	inClear := env.inClear()
+	usesPlainHTTP := env.usesPlainHTTP()
 	for i, arg := range args {
 		name, value, given := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		if arg == name || name != "address" {
@@ -96,10 +96,10 @@ func trustOfVault(args []string, env environment) trust {
 		if !given && i+1 < len(args) {
 			value = args[i+1]
 		}
-		inClear = strings.HasPrefix(value, "http://")
+		usesPlainHTTP = strings.HasPrefix(value, "http://")
 	}
 	switch {
-	case inClear:
+	case usesPlainHTTP:
 		return plain
 	case env.skips() != "":
 		return skips
@@ -112,8 +112,8 @@ func trustOfVault(args []string, env environment) trust {
 // curlValues are the short options of curl that take a value, which may follow in the same word.
 const curlValues = "AbcCdDeEFHKmoPQrtTuUwxXyYz"
 
-// groupOf cuts short options off at the first that takes a value; next reports whether that is the next
-// word.
+// groupOf truncates a group of short options after the first that takes a value. next reports whether the value is
+// the next word.
 func groupOf(options string) (letters string, next bool) {
 	if at := strings.IndexAny(options, curlValues); at >= 0 {
 		return options[:at+1], at == len(options)-1
@@ -146,7 +146,7 @@ func trustOfCurl(args []string) trust {
 		}
 	}
 	switch {
-	case onlyInClear(operands):
+	case onlyPlainHTTP(operands):
 		return plain
 	case slices.ContainsFunc(operands, func(o string) bool { return strings.HasPrefix(o, "https://") }):
 		return verifies
@@ -154,8 +154,8 @@ func trustOfCurl(args []string) trust {
 	return unclear
 }
 
-// onlyInClear reports whether there are URLs among the words, and all of plain HTTP.
-func onlyInClear(words []string) bool {
+// onlyPlainHTTP reports whether the words include at least one URL, and all URLs use plain HTTP.
+func onlyPlainHTTP(words []string) bool {
 	http := slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "http://") })
 	return http && !slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "https://") })
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// environment is what is known of the variables of a container.
+// environment holds the known environment variables of a container.
 type environment struct {
 	values map[string]string
-	// hidden says why some cannot be known.
+	// hidden lists the reasons why some variables are unknown.
 	hidden []string
 }
 
-// skipVariables tell clients not to verify Vault's certificate, addressVariables where Vault is.
+// skipVariables disable certificate verification, and addressVariables set Vault's address.
 var (
 	skipVariables    = []string{"VAULT_SKIP_VERIFY", "BAO_SKIP_VERIFY"}
 	addressVariables = []string{"VAULT_ADDR", "BAO_ADDR"}
@@ -61,7 +61,7 @@ func environmentOf(ctx context.Context, t *target.Target, c corev1.Container) (e
 			continue
 		case from.ConfigMapKeyRef != nil:
 			kind, object, key = ofConfigMap, from.ConfigMapKeyRef.Name, from.ConfigMapKeyRef.Key
-		case from.SecretKeyRef != nil && matters(v.Name):
+		case from.SecretKeyRef != nil && isConnectionVariable(v.Name):
 			kind, object, key = ofSecret, from.SecretKeyRef.Name, from.SecretKeyRef.Key
 		}
 		data, err := e.read(ctx, t, kind, object)
@@ -75,7 +75,7 @@ func environmentOf(ctx context.Context, t *target.Target, c corev1.Container) (e
 	return e, nil
 }
 
-// read returns what an object holds. One that is not there is optional, or the pod would not run.
+// read returns the data of a ConfigMap or Secret. A missing object must be optional, or the pod would not be running.
 func (e *environment) read(ctx context.Context, t *target.Target, kind, name string) (data map[string]string, err error) {
 	if name == "" {
 		return nil, nil
@@ -106,19 +106,19 @@ func (e *environment) read(ctx context.Context, t *target.Target, kind, name str
 	return data, nil
 }
 
-// set keeps a variable; of a Secret only what says how Vault is reached, which is none.
+// set records a variable. From a Secret, it keeps only the Vault connection settings, which are not sensitive.
 func (e *environment) set(kind, name, value string) {
-	if kind == ofConfigMap || matters(name) {
+	if kind == ofConfigMap || isConnectionVariable(name) {
 		e.values[name] = value
 	}
 }
 
-// matters reports whether a variable says how Vault is reached.
-func matters(name string) bool {
+// isConnectionVariable reports whether a variable configures the connection to Vault.
+func isConnectionVariable(name string) bool {
 	return slices.Contains(skipVariables, name) || slices.Contains(addressVariables, name)
 }
 
-// skips names a variable that turns the verification off; empty if there is none.
+// skips returns the assignment that disables verification, or "" if there is none.
 func (e environment) skips() string {
 	for _, name := range skipVariables {
 		if isTrue(e.values[name]) {
@@ -128,12 +128,12 @@ func (e environment) skips() string {
 	return ""
 }
 
-// inClear reports whether the variables lead clients to plain HTTP.
-func (e environment) inClear() bool {
+// usesPlainHTTP reports whether Vault's address is set to an http:// URL.
+func (e environment) usesPlainHTTP() bool {
 	return slices.ContainsFunc(addressVariables, func(name string) bool { return strings.HasPrefix(e.values[name], "http://") })
 }
 
-// with is the environment with other variables on top of it.
+// with returns a copy of the environment with the given variables overridden.
 func (e environment) with(set map[string]string) environment {
 	all := map[string]string{}
 	maps.Copy(all, e.values)

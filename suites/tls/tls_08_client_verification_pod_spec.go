@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// environmentsOf are those of all containers of a pod, by name.
+// environmentsOf returns the environment of each container in a pod, by name.
 func environmentsOf(ctx context.Context, t *target.Target, spec corev1.PodSpec) (map[string]environment, error) {
 	all := map[string]environment{}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
@@ -25,8 +25,8 @@ func environmentsOf(ctx context.Context, t *target.Target, spec corev1.PodSpec) 
 	return all, nil
 }
 
-// skipsNoVerification judges what the containers are told, but for their probes, which give nothing
-// away. doubts are words that may mean the same, and variables that cannot be read.
+// skipsNoVerification verifies that no container's command, hook or environment disables verification. Probes are
+// exempt, because they send nothing sensitive. doubts lists ambiguous flags and unreadable variables.
 func skipsNoVerification(spec corev1.PodSpec, environments map[string]environment) (doubts []string, err error) {
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		env := environments[c.Name]
@@ -42,12 +42,12 @@ func skipsNoVerification(spec corev1.PodSpec, environments map[string]environmen
 				continue
 			}
 			for _, run := range s.calls() {
-				said := strings.Join(run.words, " ")
+				result := strings.Join(run.words, " ")
 				if run.trust() == skips {
-					return nil, fmt.Errorf("the %s of container %s runs %.200q, which accepts any certificate; make it verify Vault's certificate", where, c.Name, said)
+					return nil, fmt.Errorf("the %s of container %s runs %.200q, which accepts any certificate; make it verify Vault's certificate", where, c.Name, result)
 				}
 				if slices.ContainsFunc(run.words, maybeFlag.MatchString) {
-					doubts = append(doubts, fmt.Sprintf("the %s of container %s runs %.200q, which may skip verification of Vault's certificate", where, c.Name, said))
+					doubts = append(doubts, fmt.Sprintf("the %s of container %s runs %.200q, which may skip verification of Vault's certificate", where, c.Name, result))
 				}
 			}
 		}
@@ -55,7 +55,7 @@ func skipsNoVerification(spec corev1.PodSpec, environments map[string]environmen
 	return doubts, nil
 }
 
-// doubted is an error if there are doubts.
+// doubted combines doubts into an error, or returns nil if there are none.
 func doubted(doubts []string) error {
 	if len(doubts) == 0 {
 		return nil
@@ -81,9 +81,9 @@ func readinessOf(spec corev1.PodSpec, container string, environments map[string]
 	return own
 }
 
-// alone judges a probe by its words where no other one counts: a command runs a program of Vault's image,
-// and cannot be tried on an impostor; what the kubelet asks by itself need not be.
-func (own readiness) alone(r *conformance.Case) error {
+// evaluateAlone evaluates the probe from its definition, for a pod in which it alone decides readiness. An exec probe
+// needs Vault's image, so it cannot run against an impostor, and the kubelet's built-in probes never verify.
+func (own readiness) evaluateAlone(r *conformance.Case) error {
 	if own.command == "" {
 		return fmt.Errorf("no readiness probe verifies Vault's certificate (the kubelet's built-in probes never do); %s", readinessFix)
 	}
@@ -93,18 +93,18 @@ func (own readiness) alone(r *conformance.Case) error {
 	return r.Inconclusive("the Vault container's readiness probe runs %q: cannot determine from the command whether it verifies Vault's certificate, and it cannot be run in a test pod", own.command)
 }
 
-// othersProbed reports whether other containers have a say in whether the pod is ready.
+// othersProbed reports whether any other container has a readiness probe.
 func othersProbed(spec corev1.PodSpec, container string) bool {
 	return slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), func(c corev1.Container) bool {
 		return c.Name != container && c.ReadinessProbe != nil
 	})
 }
 
-// commandsOf are the commands of a container by what they are for, but for its probes.
+// commandsOf returns a container's command and lifecycle hooks, keyed by their purpose. It excludes probes.
 func commandsOf(c corev1.Container) map[string][]string {
 	program := c.Command
 	if len(program) == 0 {
-		program = []string{"entrypoint"} // which only the image knows
+		program = []string{"entrypoint"} // placeholder for the image's entrypoint
 	}
 	commands := map[string][]string{"command": slices.Concat(program, c.Args)}
 	if c.Lifecycle != nil {

@@ -11,15 +11,15 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/shell"
 )
 
-// script is what a container runs, as a shell would read it.
+// script is a container command, parsed as a shell script.
 type script struct {
 	file *syntax.File
-	// strict means that a command which fails ends it (sh -e).
+	// strict means that the script exits when a command fails (sh -e).
 	strict bool
 	env    environment
 }
 
-// readScript reads a command. It is nil if that cannot be read, as a script in a file.
+// readScript parses a command. It returns nil if that is not possible, for example if the script is in a file.
 func readScript(command []string, env environment) *script {
 	s := &script{env: env}
 	if s.file, s.strict = shell.Read(command); s.file == nil {
@@ -30,7 +30,7 @@ func readScript(command []string, env environment) *script {
 	return s
 }
 
-// assigned are the variables that the script sets for all its commands.
+// assigned returns the variables that the script sets for all of its commands.
 func (s *script) assigned() map[string]string {
 	set := map[string]string{}
 	for node := range syntax.Preorder(s.file) {
@@ -46,7 +46,7 @@ func (s *script) assigned() map[string]string {
 	return set
 }
 
-// values reads assignments. One that cannot be known is left out, and noted if it matters.
+// values evaluates assignments. It omits unknown values, and records those of connection variables as hidden.
 func (s *script) values(all []*syntax.Assign) map[string]string {
 	set := map[string]string{}
 	for _, a := range all {
@@ -54,7 +54,7 @@ func (s *script) values(all []*syntax.Assign) map[string]string {
 			continue
 		}
 		value, err := expand.Literal(s.config(), a.Value)
-		if err != nil && matters(a.Name.Value) {
+		if err != nil && isConnectionVariable(a.Name.Value) {
 			s.env.hidden = append(slices.Clone(s.env.hidden), a.Name.Value+" is computed by a script")
 		}
 		if err == nil {
@@ -64,7 +64,7 @@ func (s *script) values(all []*syntax.Assign) map[string]string {
 	return set
 }
 
-// config expands words by what is known, and fails on everything else.
+// config expands words with the known variables, and fails on anything else.
 func (s *script) config() *expand.Config {
 	return &expand.Config{
 		Env: expand.FuncEnviron(func(name string) string { return s.env.values[name] }), NoUnset: true,
@@ -72,14 +72,14 @@ func (s *script) config() *expand.Config {
 	}
 }
 
-// call reads a simple command.
+// call evaluates a simple command.
 func (s *script) call(n *syntax.CallExpr) call {
 	set := s.values(n.Assigns)
 	c := call{env: s.env.with(set)}
 	for _, word := range n.Args {
 		fields, err := expand.Fields(s.config(), word)
 		if err != nil {
-			// An address with an unknown part is an address all the same.
+			// Keep the literal prefix, which still identifies an address.
 			if fields = []string{beginningOf(word.Parts)}; fields[0] == "" || fields[0][0] == '-' {
 				c.open = true
 				continue
@@ -90,7 +90,7 @@ func (s *script) call(n *syntax.CallExpr) call {
 	return c
 }
 
-// beginningOf is what a word has before its first unknown part.
+// beginningOf returns the leading literal part of a word.
 func beginningOf(parts []syntax.WordPart) string {
 	if len(parts) == 0 {
 		return ""
@@ -106,7 +106,7 @@ func beginningOf(parts []syntax.WordPart) string {
 	return ""
 }
 
-// calls are all simple commands of the script, wherever they are in it.
+// calls returns all simple commands in the script, at any depth.
 func (s *script) calls() (all []call) {
 	for node := range syntax.Preorder(s.file) {
 		if n, ok := node.(*syntax.CallExpr); ok && len(n.Args) > 0 {
@@ -116,8 +116,8 @@ func (s *script) calls() (all []call) {
 	return all
 }
 
-// trust is how the exit code of the script depends on Vault's certificate: it verifies if the script must
-// fail by a wrong one, and skips if a client in it takes any, or sees none.
+// trust returns verifies if an invalid certificate must make the script fail, and skips if a client in the script
+// accepts any certificate or uses plain HTTP.
 func (s *script) trust() trust {
 	if s.fails(s.file.Stmts) {
 		return verifies
@@ -128,8 +128,8 @@ func (s *script) trust() trust {
 	return unclear
 }
 
-// fails reports whether a sequence of statements must fail if a client refuses the certificate: the last
-// one does, or a simple command that ends the script.
+// fails reports whether a sequence of statements must fail when a client rejects the certificate. That requires the
+// last statement to fail or, under sh -e, any simple command.
 func (s *script) fails(statements []*syntax.Stmt) bool {
 	for i, statement := range statements {
 		_, simple := statement.Cmd.(*syntax.CallExpr)
@@ -175,7 +175,7 @@ func (s *script) isFailure(statement *syntax.Stmt) bool {
 	return slices.Equal(words, []string{"false"}) || len(words) == 2 && words[0] == "exit" && words[1] != "0"
 }
 
-// isFilter reports whether a statement looks for something in its input, and fails if there is none.
+// isFilter reports whether a statement searches its input and fails if there is no match.
 func (s *script) isFilter(statement *syntax.Stmt) bool {
 	c, ok := statement.Cmd.(*syntax.CallExpr)
 	if !ok || statement.Negated {

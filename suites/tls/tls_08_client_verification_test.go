@@ -20,8 +20,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// told are the environments of containers without any from elsewhere.
-func told(containers ...corev1.Container) map[string]environment {
+// fromSpec returns the environments of the containers, using only the literal values in their specs.
+func fromSpec(containers ...corev1.Container) map[string]environment {
 	all := map[string]environment{}
 	for _, c := range containers {
 		e := environment{values: map[string]string{}}
@@ -52,26 +52,26 @@ func TestSkipsNoVerification(t *testing.T) {
 		"by grouped options":   {corev1.Container{Name: "vault", Lifecycle: hook("sh", "-c", "curl -sk -X PUT https://127.0.0.1:8200/v1/sys/step-down")}, "preStop hook"},
 		"by its own arguments": {corev1.Container{Name: "unseal", Args: []string{"-tls-skip-verify"}}, "command of container unseal"},
 		"by a variable":        {corev1.Container{Name: "unseal", Command: []string{"sh", "-c", "export VAULT_SKIP_VERIFY=1; while true; do vault operator unseal $KEY; sleep 1; done"}}, "command of container unseal"},
-		// As the kubelet's own probes do: it gives nothing away.
+		// Probes are exempt, like the kubelet's built-in probes, because they send nothing sensitive.
 		"a probe":                {corev1.Container{Name: "vault", LivenessProbe: run("curl", "--insecure", "https://127.0.0.1:8200"), ReadinessProbe: run("vault", "status", "-tls-skip-verify")}, ""},
 		"a word that is no flag": {corev1.Container{Name: "proxy", Args: []string{"--insecure-listen-address=:8080"}}, ""},
 		"the official chart": {corev1.Container{Name: "vault", Command: []string{"/bin/sh", "-ec"}, Args: []string{
 			"cp /vault/config/extraconfig-from-values.hcl /tmp/storageconfig.hcl;\n[ -n \"${HOST_IP}\" ] && sed -Ei \"s|HOST_IP|${HOST_IP?}|g\" /tmp/storageconfig.hcl;\n/usr/local/bin/docker-entrypoint.sh vault server -config=/tmp/storageconfig.hcl \n",
 		}, Lifecycle: hook("/bin/sh", "-c", "sleep 5 && kill -SIGTERM $(pidof vault)")}, ""},
 	} {
-		doubts, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{c.container}}, told(c.container))
-		says(t, name, err, c.want)
+		doubts, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{c.container}}, fromSpec(c.container))
+		expectError(t, name, err, c.want)
 		if len(doubts) > 0 {
 			t.Errorf("%s: doubts %q", name, doubts)
 		}
 	}
 	exporter := corev1.Container{Name: "unseal", Args: []string{"--insecure"}}
-	if doubts, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{exporter}}, told(exporter)); err != nil || len(doubts) != 1 {
+	if doubts, err := skipsNoVerification(corev1.PodSpec{Containers: []corev1.Container{exporter}}, fromSpec(exporter)); err != nil || len(doubts) != 1 {
 		t.Errorf("a flag that may be about Vault: doubts %q (%v), want one", doubts, err)
 	}
 }
 
-// What a ConfigMap or a Secret adds to the environment counts like what the template says.
+// Variables from a ConfigMap or Secret are treated like those in the template.
 func TestEnvironmentOf(t *testing.T) {
 	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "settings"}, Data: map[string]string{"VAULT_SKIP_VERIFY": "true", "SKIP_VERIFY": "true", "skip": "1"}}
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "settings"}, Data: map[string][]byte{"VAULT_SKIP_VERIFY": []byte("true"), "PASSWORD": []byte("hidden")}}
@@ -120,20 +120,20 @@ func TestEnvironmentOf(t *testing.T) {
 func TestNeverReady(t *testing.T) {
 	const blame = `{"msg":"Vault does not answer","error":"TLS with Vault as \"localhost\": tls: failed to verify certificate: x509: certificate signed by unknown authority"}`
 	for name, c := range map[string]struct {
-		seen deception
+		seen impostorResult
 		want string
 	}{
-		"the sidecar keeps it unready":  {deception{answered: 9, sidecar: blame}, ""},
-		"the probe itself verifies":     {deception{refused: 9, noSidecar: true}, ""},
-		"a pod that became ready":       {deception{answered: 2, ready: time.Now()}, "became Ready"},
-		"nobody tried":                  {deception{}, "no client connected"},
-		"unready for some other reason": {deception{answered: 9, sidecar: "custody is away"}, "no client rejected the certificate"},
+		"the sidecar keeps it unready":  {impostorResult{answered: 9, sidecar: blame}, ""},
+		"the probe itself verifies":     {impostorResult{refused: 9, noSidecar: true}, ""},
+		"a pod that became ready":       {impostorResult{answered: 2, ready: time.Now()}, "became Ready"},
+		"no connections":                {impostorResult{}, "no client connected"},
+		"unready for some other reason": {impostorResult{answered: 9, sidecar: "custody is away"}, "no client rejected the certificate"},
 	} {
-		says(t, name, neverReady(c.seen), c.want)
+		expectError(t, name, neverReady(c.seen), c.want)
 	}
 }
 
-// An impostor is watched for as long as the slowest probe needs, whoever tried it first.
+// An impostor is observed for as long as the slowest probe needs, regardless of which client connected first.
 func TestWatchFor(t *testing.T) {
 	for name, c := range map[string]struct {
 		probes []*corev1.Probe
@@ -181,7 +181,7 @@ func TestImpostorManifest(t *testing.T) {
 	vault, sidecar := pod.Spec.Containers[0], pod.Spec.Containers[1]
 	template.Spec.Containers[0].ReadinessProbe = run("vault", "status")
 	if again := i.manifest(template, "impostor", "run"); again.Spec.Containers[0].ReadinessProbe != nil {
-		t.Error("the impostor is asked by a program of Vault's image, which it does not have")
+		t.Error("the impostor has an exec probe that requires Vault's image")
 	}
 	if vault.Args[0] != "impostor" || vault.Command != nil || vault.ReadinessProbe == nil || vault.LivenessProbe != nil || len(vault.VolumeMounts) > 0 || vault.SecurityContext == nil {
 		t.Errorf("in Vault's place there is %+v", vault)
@@ -194,21 +194,21 @@ func TestImpostorManifest(t *testing.T) {
 		t.Errorf("the sidecar is %+v", sidecar)
 	}
 	if pod.Spec.ActiveDeadlineSeconds == nil || pod.Labels[target.ManagedBy] != target.ManagedByValue {
-		t.Error("an impostor outlives its run, or is not known for one of a run")
+		t.Error("the impostor lacks a deadline or the managed-by label")
 	}
 	if pod.Spec.PriorityClassName != "" || pod.Labels[target.RunLabel] != "run" || len(pod.Spec.Volumes) != 1 || pod.Spec.Volumes[0].EmptyDir == nil {
 		t.Errorf("the pod is %+v", pod)
 	}
 }
 
-// An impostor is nobody's endpoint and no pod of the StatefulSet, whatever tells Vaults apart there.
-func TestAnImpostorIsMetByNobody(t *testing.T) {
+// Neither a Service nor the StatefulSet selects an impostor, whichever labels the deployment uses.
+func TestImpostorMatchesNoSelector(t *testing.T) {
 	common := map[string]string{"app.kubernetes.io/name": "vault", instanceLabel: "vault", "component": "server"}
 	operators := map[string]string{"app.kubernetes.io/name": "vault", "vault_cr": "vault"}
 	for name, c := range map[string]struct {
 		labels, set map[string]string
 		services    []map[string]string
-		without     string // the label that it lacks; empty if none will do
+		without     string // the label that is removed; empty if removing one is not enough
 		want        string
 	}{
 		"a common chart":                  {common, common, []map[string]string{common}, instanceLabel, ""},
@@ -225,15 +225,15 @@ func TestAnImpostorIsMetByNobody(t *testing.T) {
 		}
 		marks := maps.Clone(c.labels)
 		marks[target.ManagedBy], marks[target.RunLabel] = target.ManagedByValue, "run"
-		got, err := i.apart(marks, services)
-		says(t, name, err, c.want)
+		got, err := i.unselectedLabels(marks, services)
+		expectError(t, name, err, c.want)
 		if _, has := got[c.without]; has || got[target.RunLabel] == "" || len(got) != len(marks)-min(len(c.without), 1) {
 			t.Errorf("%s: the impostor bears %v, want it without %q", name, got, c.without)
 		}
 	}
 }
 
-// Only a command that is fully understood, and that must fail by a wrong certificate, verifies it.
+// A command counts as verifying only if it is fully understood and must fail on an invalid certificate.
 func TestTrustOfACommand(t *testing.T) {
 	const health = "https://127.0.0.1:8200/v1/sys/health?standbyok=true"
 	sh := func(text string) []string { return []string{"/bin/sh", "-c", text} }
@@ -284,16 +284,16 @@ func TestTrustOfACommand(t *testing.T) {
 
 		"a wget of BusyBox":              {env(), []string{"wget", "-q", "-O-", health}, unclear},
 		"a port alone":                   {env(), []string{"nc", "-z", "127.0.0.1", "8200"}, unclear},
-		"options that nobody knows":      {env(), sh("curl $OPTS " + health), unclear},
+		"unknown options":                {env(), sh("curl $OPTS " + health), unclear},
 		"options in a file":              {env(), []string{"curl", "-K", "/etc/curlrc", health}, unclear},
 		"a variable made up":             {env(), sh("export VAULT_SKIP_VERIFY=$(cat /skip); vault status"), unclear},
 		"variables that may not be read": {unread, []string{"vault", "status"}, unclear},
 		"a failure that is ignored":      {env(), sh("vault status || true"), unclear},
 		"a failure in between":           {env(), sh("vault status; echo done"), unclear},
-		"a failure turned round":         {env(), sh("! vault status"), unclear},
+		"a negated command":              {env(), sh("! vault status"), unclear},
 		"a file":                         {env(), []string{"/bin/sh", "/probe.sh"}, unclear},
 		"no server":                      {env(), []string{"vault", "version"}, unclear},
-		"what no shell reads":            {env(), sh("vault status ("), unclear},
+		"a syntax error":                 {env(), sh("vault status ("), unclear},
 		"no command":                     {env(), nil, unclear},
 	} {
 		vault := corev1.Container{Name: "vault", ReadinessProbe: run(c.command...)}
@@ -307,25 +307,25 @@ func TestTrustOfACommand(t *testing.T) {
 	}
 }
 
-// A probe of Vault's container cannot be tried on an impostor, so its words have to do where no other
-// container has a say.
-func TestAProbeThatIsAlone(t *testing.T) {
+// The Vault container's probe cannot run against an impostor, so its definition decides the result if no other
+// container has a readiness probe.
+func TestOnlyReadinessProbe(t *testing.T) {
 	r := &conformance.Case{}
-	if err := (readiness{"vault status -tls-skip-verify", skips}).alone(r); !conformance.Broken(err) || !strings.Contains(err.Error(), "server.extraContainers") {
-		t.Errorf("one that verifies nothing: %v, want it to fail, and to say what helps", err)
+	if err := (readiness{"vault status -tls-skip-verify", skips}).evaluateAlone(r); !conformance.Broken(err) || !strings.Contains(err.Error(), "server.extraContainers") {
+		t.Errorf("a probe that skips verification: %v, want a failure that names the fix", err)
 	}
-	if err := (readiness{}).alone(r); !conformance.Broken(err) || !strings.Contains(err.Error(), "the kubelet's built-in probes never do") {
+	if err := (readiness{}).evaluateAlone(r); !conformance.Broken(err) || !strings.Contains(err.Error(), "the kubelet's built-in probes never do") {
 		t.Errorf("one of the kubelet's own: %v, want it to fail", err)
 	}
-	if err := (readiness{"/probe.sh", unclear}).alone(r); err == nil || conformance.Broken(err) {
-		t.Errorf("one that nobody can read: %v, want no judgement", err)
+	if err := (readiness{"/probe.sh", unclear}).evaluateAlone(r); err == nil || conformance.Broken(err) {
+		t.Errorf("an unreadable probe: %v, want inconclusive", err)
 	}
 	spec := corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: run("vault", "status")}, {Name: "exporter"}}}
 	if othersProbed(spec, "vault") {
-		t.Error("a container without a probe has a say")
+		t.Error("a container without a probe is counted")
 	}
 	spec.Containers[1].ReadinessProbe = run("vault", "status")
 	if !othersProbed(spec, "vault") {
-		t.Error("a container with a probe has no say")
+		t.Error("a container with a probe is not counted")
 	}
 }

@@ -22,28 +22,27 @@ import (
 )
 
 const (
-	// instanceLabel keeps Services, the disruption budget and the StatefulSet apart from
-	// the impostor, which lacks it, wherever the usual charts are used.
+	// instanceLabel is removed from the impostor so that, with the common charts, Services, the PodDisruptionBudget
+	// and the StatefulSet do not select it.
 	instanceLabel = "app.kubernetes.io/instance"
 	// nowhere is an address on which nothing listens.
 	nowhere = "127.0.0.1:1"
-	// impostorLife ends an impostor that nobody ends, in seconds; the next run deletes what
-	// is left of it, by its label.
+	// impostorLife is the deadline of an impostor pod, in seconds, in case it is never deleted. The next run deletes
+	// the terminated pod by its label.
 	impostorLife = int64(300)
 	// maxLog is how much of a log is read, in bytes.
 	maxLog = 1 << 20
 )
 
-// impostor is a pod of this run made from the Vault pods' own template, in which something
-// that answers like a healthy Vault, with a certificate of another CA, is in Vault's place.
-// No client and no peer ever meets it, and its sidecar has no custody.
+// impostor is a test pod created from Vault's pod template, in which Vault is replaced by a mock that appears healthy
+// but has a certificate from another CA. No client or peer connects to it, and its sidecar has no key store.
 type impostor struct {
 	target *target.Target
-	image  string // of the prober
+	image  string // the prober image
 	pod    *corev1.Pod
 }
 
-// startImpostor makes the pod and waits until its containers run.
+// startImpostor creates the pod and waits until its containers are running.
 func startImpostor(ctx context.Context, r *conformance.Case, template corev1.PodTemplateSpec) (*impostor, error) {
 	i := &impostor{target: r.Target, image: r.ProberImage}
 	i.pod = i.manifest(template, "vaultproof-tls-08-"+r.ID, r.ID)
@@ -51,7 +50,7 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 	if err != nil {
 		return nil, r.CannotTell(fmt.Errorf("listing the Services that might select the test pod: %w", err))
 	}
-	if i.pod.Labels, err = i.apart(i.pod.Labels, services.Items); err != nil {
+	if i.pod.Labels, err = i.unselectedLabels(i.pod.Labels, services.Items); err != nil {
 		return nil, r.Inconclusive("%w", err)
 	}
 	r.Defer(i.remove)
@@ -61,7 +60,7 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 	return i, r.CannotTell(i.awaitRunning(ctx))
 }
 
-// named is the container of that name; the zero value if there is none.
+// named returns the container with the given name, or the zero value.
 func named(spec corev1.PodSpec, container string) corev1.Container {
 	for _, c := range spec.Containers {
 		if c.Name == container {
@@ -71,21 +70,21 @@ func named(spec corev1.PodSpec, container string) corev1.Container {
 	return corev1.Container{}
 }
 
-// manifest is the pod.
+// manifest builds the impostor pod.
 func (i *impostor) manifest(template corev1.PodTemplateSpec, name, run string) *corev1.Pod {
 	marks := map[string]string{}
 	maps.Copy(marks, template.Labels)
 	marks[target.ManagedBy], marks[target.RunLabel] = target.ManagedByValue, run
 	spec := template.Spec.DeepCopy()
-	// It may be beside a Vault, and must not displace anybody.
+	// The impostor may share a node with a Vault pod, and must not preempt other pods.
 	spec.Affinity, spec.TopologySpreadConstraints, spec.PriorityClassName = nil, nil, ""
 	grace, life := int64(1), impostorLife
 	spec.TerminationGracePeriodSeconds, spec.ActiveDeadlineSeconds = &grace, &life
 	for n := range spec.Containers {
-		i.settle(&spec.Containers[n])
+		i.adaptContainer(&spec.Containers[n])
 	}
-	for n := range spec.InitContainers { // where a sidecar may be too
-		i.settle(&spec.InitContainers[n])
+	for n := range spec.InitContainers { // includes native sidecars
+		i.adaptContainer(&spec.InitContainers[n])
 	}
 	for _, volume := range target.Unclaimed(*spec) {
 		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
@@ -96,12 +95,12 @@ func (i *impostor) manifest(template corev1.PodTemplateSpec, name, run string) *
 	}
 }
 
-// settle puts the impostor into Vault's place, and leaves a sidecar alone in the world.
-func (i *impostor) settle(c *corev1.Container) {
+// adaptContainer replaces Vault with the mock, and disconnects the sidecar from its peers and the key store.
+func (i *impostor) adaptContainer(c *corev1.Container) {
 	switch c.Name {
 	case i.target.Container:
 		probe := c.ReadinessProbe
-		if probe != nil && probe.Exec != nil { // it runs a program that only Vault's image has
+		if probe != nil && probe.Exec != nil { // the command requires Vault's image
 			probe = nil
 		}
 		*c = corev1.Container{
@@ -120,9 +119,9 @@ func (i *impostor) settle(c *corev1.Container) {
 	}
 }
 
-// apart takes a label off the impostor by which clients, peers or the StatefulSet would take it for one
-// of theirs: the usual one, or another that will do, since bank-vaults has its own.
-func (i *impostor) apart(marks map[string]string, services []corev1.Service) (map[string]string, error) {
+// unselectedLabels removes one label so that no Service or StatefulSet selects the impostor. It tries instanceLabel
+// first and then the others, because bank-vaults uses different labels.
+func (i *impostor) unselectedLabels(marks map[string]string, services []corev1.Service) (map[string]string, error) {
 	keys := []string{instanceLabel}
 	for _, key := range slices.Sorted(maps.Keys(marks)) {
 		if key != target.ManagedBy && key != target.RunLabel {
@@ -133,20 +132,20 @@ func (i *impostor) apart(marks map[string]string, services []corev1.Service) (ma
 	for _, key := range keys {
 		fewer := maps.Clone(marks)
 		delete(fewer, key)
-		if last = i.metByNobody(fewer, services); last == nil {
+		if last = i.noSelectorMatches(fewer, services); last == nil {
 			return fewer, nil
 		}
 	}
 	return marks, fmt.Errorf("%w, regardless of which label is removed", last)
 }
 
-// metByNobody refuses labels by which the impostor would be taken for a pod of Vault's.
-func (i *impostor) metByNobody(marks map[string]string, services []corev1.Service) error {
+// noSelectorMatches verifies that neither the StatefulSet's selector nor a Service's matches the labels.
+func (i *impostor) noSelectorMatches(marks map[string]string, services []corev1.Service) error {
 	if i.target.Selector.Matches(labels.Set(marks)) {
 		return fmt.Errorf("the test pod would match the StatefulSet's selector %s", i.target.Selector)
 	}
 	for _, s := range services {
-		// The active label is Vault's to set.
+		// Vault could set the active label later.
 		selector := labels.Set(maps.Clone(s.Spec.Selector))
 		delete(selector, cmp.Or(i.target.ActiveLabel, target.ActiveLabel))
 		if len(selector) > 0 && labels.SelectorFromSet(selector).Matches(labels.Set(marks)) {
@@ -156,7 +155,7 @@ func (i *impostor) metByNobody(marks map[string]string, services []corev1.Servic
 	return nil
 }
 
-// awaitRunning waits until every container was started.
+// awaitRunning waits until all containers are running.
 func (i *impostor) awaitRunning(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, impostorStart)
 	defer cancel()
@@ -164,7 +163,7 @@ func (i *impostor) awaitRunning(ctx context.Context) error {
 	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		pod, err := i.target.Client.CoreV1().Pods(i.target.Namespace).Get(ctx, i.pod.Name, metav1.GetOptions{})
 		if err != nil {
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		if err := target.Unpullable(pod); err != nil {
 			return false, err
@@ -189,8 +188,8 @@ func (i *impostor) awaitRunning(ctx context.Context) error {
 	return nil
 }
 
-// look adds to d what is to be seen now.
-func (i *impostor) look(ctx context.Context, d *deception) error {
+// look updates d with the pod's current readiness and logs.
+func (i *impostor) look(ctx context.Context, d *impostorResult) error {
 	pod, err := i.target.Client.CoreV1().Pods(i.target.Namespace).Get(ctx, i.pod.Name, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("reading test pod %s: %w", i.pod.Name, err)
@@ -215,7 +214,7 @@ func (i *impostor) log(ctx context.Context, container string) (string, error) {
 	return kube.ReadLog(ctx, i.target.Client, i.target.Namespace, i.pod.Name, &corev1.PodLogOptions{Container: container}, maxLog)
 }
 
-// lastCounts reads the last counts in the impostor's log, which has other lines too.
+// lastCounts returns the last counts in the impostor's log, ignoring other lines.
 func lastCounts(log string) (answered, refused int) {
 	for line := range strings.Lines(log) {
 		var counts struct{ Answered, Refused *int }
@@ -226,7 +225,6 @@ func lastCounts(log string) (answered, refused int) {
 	return answered, refused
 }
 
-// remove deletes the pod.
 func (i *impostor) remove(ctx context.Context) error {
 	err := i.target.Client.CoreV1().Pods(i.target.Namespace).Delete(ctx, i.pod.Name, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {

@@ -14,14 +14,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// What Vault's pods speak there, named in the handshake (vault/sdk/helper/consts).
+// The ALPN protocols of Vault's cluster port (vault/sdk/helper/consts).
 const (
 	raftALPN       = "raft_storage_v1"
 	forwardingALPN = "req_fw_sb-act_v1"
 )
 
-// hangsAfter is how long a server may take to refuse a client: it says so at once.
-const hangsAfter = 5 * time.Second
+// rejectionTimeout is how long to wait for a server to reject a client, which it normally does immediately.
+const rejectionTimeout = 5 * time.Second
 
 var tls09 = conformance.Check{
 	ID: "TLS-09", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
@@ -42,7 +42,7 @@ var _ = conformance.It(tls09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return err
 	}
-	stranger, err := strangerCertificate()
+	stranger, err := untrustedCertificate()
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -69,8 +69,8 @@ var _ = conformance.It(tls09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// strangerCertificate is for a client that no server has reason to trust.
-func strangerCertificate() (tls.Certificate, error) {
+// untrustedCertificate returns a client certificate from a new CA.
+func untrustedCertificate() (tls.Certificate, error) {
 	ca, err := issuer.NewCA("not the CA of this Vault", 24*time.Hour)
 	if err != nil {
 		return tls.Certificate{}, err
@@ -82,10 +82,10 @@ func strangerCertificate() (tls.Certificate, error) {
 	return tls.X509KeyPair(pair.Cert, pair.Key)
 }
 
-// intrusion is one way to try the cluster port.
+// intrusion is one unauthorized connection attempt to the cluster port.
 type intrusion struct {
 	what string
-	// config of the handshake; nil means in clear.
+	// config is the TLS configuration, or nil for plaintext.
 	config *tls.Config
 }
 
@@ -110,22 +110,22 @@ func intrusions(stranger tls.Certificate) []intrusion {
 	}
 }
 
-// reception is how an intruder was received.
+// reception is the server's reaction to an attempt.
 type reception struct {
-	answer   answer // to plain HTTP
-	accepted bool   // the handshake came about, and the connection stayed
+	response response // the response to plain HTTP
+	accepted bool     // the handshake succeeded and the connection stayed open
 }
 
-// try makes the attempt. In TLS 1.3 a client hears only after its handshake that it was
-// refused, so it listens for that. An error means that there was nothing to try.
+// try makes the attempt. In TLS 1.3, a client learns of a rejection only after the handshake, so it also reads from
+// the connection. An error means that the port was unreachable.
 func (i intrusion) try(ctx context.Context, to dial) (reception, error) {
 	if i.config == nil {
-		got, err := askOn(ctx, to)
-		return reception{answer: got}, err
+		got, err := plainRequest(ctx, to)
+		return reception{response: got}, err
 	}
 	var accepted bool
-	_, err := greet(ctx, to, i.config, func(conn *tls.Conn) error {
-		if err := conn.SetReadDeadline(time.Now().Add(hangsAfter)); err != nil {
+	_, err := handshake(ctx, to, i.config, func(conn *tls.Conn) error {
+		if err := conn.SetReadDeadline(time.Now().Add(rejectionTimeout)); err != nil {
 			return err
 		}
 		n, err := conn.Read(make([]byte, 1))
@@ -138,31 +138,31 @@ func (i intrusion) try(ctx context.Context, to dial) (reception, error) {
 	return reception{accepted: accepted}, nil
 }
 
-// askOn sends a request in clear; a connection that is closed without an answer is none.
-func askOn(ctx context.Context, to dial) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+// plainRequest sends a plaintext request. A connection that is closed without a response is not an error.
+func plainRequest(ctx context.Context, to dial) (response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn, err := to(ctx)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(lookTimeout)); err != nil {
-		return answer{}, fmt.Errorf("setting a deadline: %w", err)
+	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
+		return response{}, fmt.Errorf("setting a deadline: %w", err)
 	}
 	if _, err := io.WriteString(conn, "GET /v1/sys/health HTTP/1.1\r\nHost: vault\r\nConnection: close\r\n\r\n"); err != nil {
-		return answer{}, nobodyAt(conn, err) // or refused before it was said
+		return response{}, noListenerError(conn, err) // nil if the server closed the connection before the request was sent
 	}
-	return readAnswer(conn)
+	return readResponse(conn)
 }
 
-// keptOut judges how an intruder was received.
+// keptOut verifies that the server rejected an attempt.
 func keptOut(where, what string, got reception) error {
 	switch {
 	case got.accepted:
 		return fmt.Errorf("%s accepted %s; it must accept only mutual TLS from the servers of this Vault cluster", where, what)
-	case got.answer.ofVault(), got.answer.status != 0 && got.answer.status != http.StatusBadRequest:
-		return fmt.Errorf("%s responded to %s with status %d, expected no response", where, what, got.answer.status)
+	case got.response.ofVault(), got.response.status != 0 && got.response.status != http.StatusBadRequest:
+		return fmt.Errorf("%s responded to %s with status %d, expected no response", where, what, got.response.status)
 	}
 	return nil
 }

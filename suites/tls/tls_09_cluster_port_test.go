@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// clusterServer speaks TLS as Vault's cluster port does: only clients with a certificate
-// of the right CA that name a known protocol get anywhere.
+// clusterServer imitates Vault's cluster port: it requires a known protocol and a client certificate from its CA.
 func clusterServer(t *testing.T, edit func(*tls.Config)) dial {
 	t.Helper()
 	certificate, pair := certified(t, time.Hour, "localhost")
@@ -40,7 +39,7 @@ func clusterServer(t *testing.T, edit func(*tls.Config)) dial {
 	return to(listener.Addr().String())
 }
 
-// hold keeps the connections that come about, and says nothing.
+// hold accepts connections and keeps them open without responding.
 func hold(listener net.Listener) {
 	for {
 		conn, err := listener.Accept()
@@ -75,7 +74,7 @@ func plainServer(t *testing.T) dial {
 }
 
 func TestIntrudersAreKeptOut(t *testing.T) {
-	stranger, err := strangerCertificate()
+	stranger, err := untrustedCertificate()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +105,7 @@ func TestIntrudersAreKeptOut(t *testing.T) {
 					break
 				}
 			}
-			says(t, name, failed, c.want)
+			expectError(t, name, failed, c.want)
 		})
 	}
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
@@ -114,17 +113,17 @@ func TestIntrudersAreKeptOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed.Close()
-	for name, nobody := range map[string]dial{"a port": to(closed.Addr().String()), "a port-forward": forwarded(false), "a port-forward that broke first": forwarded(true)} {
+	for name, noListener := range map[string]dial{"a port": to(closed.Addr().String()), "a port-forward": forwarded(false), "a port-forward that broke first": forwarded(true)} {
 		for _, attempt := range intrusions(stranger) {
-			if _, err := attempt.try(t.Context(), nobody); !isRefused(err) || !isUnreachable(err) && name != "a port" {
-				t.Errorf("%s through %s: nobody listens, and it says %v", attempt.what, name, err)
+			if _, err := attempt.try(t.Context(), noListener); !isRefused(err) || !isUnreachable(err) && name != "a port" {
+				t.Errorf("%s through %s: got %v, want connection refused", attempt.what, name, err)
 			}
 		}
 	}
 }
 
-// forward is a port-forward to a port on which nobody listens: it opens, and the kubelet tells when it is
-// read from. Writing may fail before.
+// forward simulates a port-forward to a closed port. It opens successfully, and the kubelet's error appears on the
+// first read. A write may fail earlier.
 type forward struct {
 	net.Conn
 	broke bool

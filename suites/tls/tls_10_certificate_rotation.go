@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// servedWithin is how long a kubelet may take to bring a Secret to its pods, by its
-	// default periods (sync 60 s and its jitter, cache 60 s), and Vault to load it.
+	// servedWithin is how long the kubelet may take to update a Secret volume with its default settings (60 s sync
+	// period plus jitter, 60 s cache), and Vault to reload the certificate.
 	servedWithin = 150 * time.Second
-	// hastenEvery is how often the kubelets are asked to look again.
+	// hastenEvery is how often the kubelets are prompted to refresh the volume.
 	hastenEvery = 5 * time.Second
 )
 
@@ -45,7 +45,7 @@ var tls10 = conformance.Check{
 	},
 }
 
-// There is nothing to undo: the new certificate is by the same root and lasts as long.
+// No rollback is needed, because the new certificate has the same root and lifetime.
 var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	switch own, err := installedByUs(ctx, r.Target); {
 	case err != nil:
@@ -102,7 +102,7 @@ var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	return r.CannotTell(trial.Crowded(r, r.Log.Since(span.Start), span.Fault, span.End, enough(ops, span, r.Traffic.Rate())))
 })
 
-// installedByUs reports whether the Vault is one that vaultproof deployed.
+// installedByUs reports whether vaultproof deployed this Vault.
 func installedByUs(ctx context.Context, t *target.Target) (bool, error) {
 	set, err := t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{})
 	if err != nil {
@@ -111,8 +111,8 @@ func installedByUs(ctx context.Context, t *target.Target) (bool, error) {
 	return set.Labels[target.ManagedBy] == target.ManagedByValue, nil
 }
 
-// awaitServed waits until every pod serves the certificate, and returns how long that took.
-// All the while each pod is greeted by a client that verifies, and must never be refused.
+// awaitServed waits until every pod serves the certificate, and returns how long that took. It fails if any verified
+// handshake fails in the meantime.
 func awaitServed(ctx context.Context, r *conformance.Case, leaf *x509.Certificate, pods []corev1.Pod) (time.Duration, error) {
 	config, err := r.Target.TLS()
 	if err != nil {
@@ -121,37 +121,37 @@ func awaitServed(ctx context.Context, r *conformance.Case, leaf *x509.Certificat
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, servedWithin)
 	defer cancel()
-	greeted := 0
-	defer func() { r.Measure("handshakes_total", float64(greeted)) }()
+	handshakes := 0
+	defer func() { r.Measure("handshakes_total", float64(handshakes)) }()
 	var hastened time.Time
-	serials := map[string]*x509.Certificate{} // as each pod showed last
+	serials := map[string]*x509.Certificate{} // the last certificate that each pod served
 	for {
 		if time.Since(hastened) >= hastenEvery {
-			// Where that is not allowed the kubelets take their time.
+			// Without permission for this, the kubelets refresh at their normal interval.
 			if err := stack.HastenCertificate(ctx, r.Target); err != nil {
 				r.Note("cannot trigger an early refresh of the Secret volume by the kubelets: %v", err)
 			}
 			hastened = time.Now()
 		}
 		for _, pod := range pods {
-			state, err := greet(ctx, toPod(r.Target, pod.Name, r.Target.Port()), config, nil)
+			state, err := handshake(ctx, toPod(r.Target, pod.Name, r.Target.Port()), config, nil)
 			switch {
 			case ctx.Err() != nil:
 				return 0, late(start, leaf, serials, pods)
-			case isUnreachable(err): // the way there is not Vault's
+			case isUnreachable(err): // a port-forward failure is not Vault's fault
 				r.Note("cannot reach pod %s: %v", pod.Name, err)
 				continue
 			case err != nil:
 				return 0, fmt.Errorf("a verified TLS handshake with pod %s failed %s after the certificate in the Secret was renewed: %w", pod.Name, trial.Round(time.Since(start)), err)
 			}
 			serials[pod.Name] = state.PeerCertificates[0]
-			greeted++
+			handshakes++
 		}
 		if everywhere(leaf, serials, pods) {
 			return time.Since(start), nil
 		}
 		select {
-		case <-time.After(100 * time.Millisecond): // the next look, not a guess how long it takes
+		case <-time.After(100 * time.Millisecond): // polling interval
 		case <-ctx.Done():
 			return 0, late(start, leaf, serials, pods)
 		}
@@ -162,7 +162,7 @@ func everywhere(leaf *x509.Certificate, seen map[string]*x509.Certificate, pods 
 	return !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return seen[p.Name] == nil || !seen[p.Name].Equal(leaf) })
 }
 
-// late says which pods serve something else.
+// late returns an error that lists the pods that still serve another certificate.
 func late(start time.Time, leaf *x509.Certificate, seen map[string]*x509.Certificate, pods []corev1.Pod) error {
 	var old []string
 	for _, p := range pods {
@@ -177,7 +177,7 @@ func late(start time.Time, leaf *x509.Certificate, seen map[string]*x509.Certifi
 		trial.Round(time.Since(start)), leaf.SerialNumber, strings.Join(old, ", "))
 }
 
-// notRestarted judges the pods before and after.
+// notRestarted verifies that no pod was replaced and no container restarted.
 func notRestarted(before, after []corev1.Pod) error {
 	now := map[string]corev1.Pod{}
 	for _, p := range after {
@@ -199,7 +199,7 @@ func notRestarted(before, after []corev1.Pod) error {
 	return nil
 }
 
-// during are the operations that began between from and to.
+// during returns the operations that started between from and to.
 func during(ops []history.Op, from, to time.Time) []history.Op {
 	var chosen []history.Op
 	for _, op := range ops {
@@ -210,7 +210,7 @@ func during(ops []history.Op, from, to time.Time) []history.Op {
 	return chosen
 }
 
-// enough reports whether there was the load that was promised.
+// enough verifies that the load reached at least 90% of the requested rate.
 func enough(ops []history.Op, span probe.Span, rate float64) error {
 	want := int(0.9 * rate * span.End.Sub(span.Fault).Seconds())
 	if len(ops) < want {

@@ -33,7 +33,7 @@ func TestNotRestarted(t *testing.T) {
 		"a pod was replaced":    {[]corev1.Pod{before[0], somePod("vault-1", "c", 0)}, "pod vault-1 was replaced"},
 		"a pod is gone":         {before[:1], "pod vault-1 was replaced"},
 	} {
-		says(t, name, notRestarted(before, c.after), c.want)
+		expectError(t, name, notRestarted(before, c.after), c.want)
 	}
 }
 
@@ -55,7 +55,7 @@ func TestServedEverywhere(t *testing.T) {
 	if everywhere(next, mixed, pods) || everywhere(next, map[string]*x509.Certificate{"vault-0": next}, pods) {
 		t.Error("a certificate that one pod does not serve is served everywhere")
 	}
-	says(t, "one serves the old one", late(time.Now(), next, mixed, pods), "vault-1 serves serial "+old.SerialNumber.String())
+	expectError(t, "one serves the old one", late(time.Now(), next, mixed, pods), "vault-1 serves serial "+old.SerialNumber.String())
 }
 
 func TestInstalledByUs(t *testing.T) {
@@ -70,7 +70,7 @@ func TestInstalledByUs(t *testing.T) {
 		}
 	}
 	if _, err := installedByUs(t.Context(), &target.Target{Client: fake.NewClientset(), Namespace: "vault", StatefulSet: "gone"}); err == nil {
-		t.Error("a StatefulSet that is not there was installed by us, or by somebody else")
+		t.Error("a missing StatefulSet is not an error")
 	}
 }
 
@@ -87,18 +87,18 @@ func TestWhatCountsAsLoad(t *testing.T) {
 	if err := enough(all, span, 100); !errors.Is(err, probe.ErrTraffic) {
 		t.Errorf("four operations in ten seconds suffice: %v", err)
 	}
-	says(t, "a rate of none", enough(nil, span, 0), "")
+	expectError(t, "a rate of none", enough(nil, span, 0), "")
 }
 
-// TestVerifiedHandshakes greets a server whose certificate is by the wrong CA.
+// A certificate from the wrong CA fails the handshake, and is not reported as unreachable.
 func TestAClientThatVerifiesIsRefused(t *testing.T) {
 	vault, _ := fakeVault(t, "vault-active.vault.svc")
-	if _, err := greet(t.Context(), vault, unverified("vault-active.vault.svc"), nil); err != nil {
+	if _, err := handshake(t.Context(), vault, unverified("vault-active.vault.svc"), nil); err != nil {
 		t.Fatal(err)
 	}
 	config := unverified("vault-active.vault.svc")
 	config.InsecureSkipVerify, config.RootCAs = false, x509.NewCertPool()
-	if _, err := greet(t.Context(), vault, config, nil); err == nil || isUnreachable(err) {
-		t.Errorf("a certificate by nobody: %v", err)
+	if _, err := handshake(t.Context(), vault, config, nil); err == nil || isUnreachable(err) {
+		t.Errorf("an untrusted certificate: %v", err)
 	}
 }

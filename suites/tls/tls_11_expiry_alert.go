@@ -23,12 +23,11 @@ import (
 )
 
 const (
-	// warning is how long before a certificate expires somebody must be told: a week in
-	// which to find out why it was not renewed.
+	// warning is how long before expiry the alert must fire. It gives operators a week to fix the renewal.
 	warning = 168 * time.Hour
-	// statusPort is where the sidecar shows its metrics.
+	// statusPort is the sidecar's metrics port.
 	statusPort = 8210
-	// clockSlack is how far a metric may be from the certificate: a scrape, and a clock.
+	// clockSlack is the allowed difference between the metric and the certificate, for scrape delay and clock skew.
 	clockSlack = 5 * time.Minute
 )
 
@@ -94,7 +93,7 @@ var _ = conformance.It(tls11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// renewed judges a certificate: less than a week is left only of one that lives shortly.
+// renewed verifies that a certificate has at least a week left, or a third of its lifetime if that is shorter.
 func renewed(pod string, leaf *x509.Certificate, now time.Time) error {
 	due := min(warning, leaf.NotAfter.Sub(leaf.NotBefore)/3)
 	if left := leaf.NotAfter.Sub(now); left < due {
@@ -103,7 +102,7 @@ func renewed(pod string, leaf *x509.Certificate, now time.Time) error {
 	return nil
 }
 
-// ofCertificates matches metrics of how long certificates last.
+// ofCertificates matches the names of certificate expiry metrics.
 var ofCertificates = regexp.MustCompile(`(?i)cert.*(ttl|expir|not_?after)`)
 
 // warns finds a rule that fires a week before a certificate expires, and not when there is
@@ -126,7 +125,7 @@ func warns(ctx context.Context, rules alert.Rules) (alert.Rule, error) {
 	return alert.Rule{}, errors.Join(problems...)
 }
 
-// lifetimes are the two cases that a rule is tried with.
+// lifetimes returns the two test cases for a rule.
 func lifetimes(rule alert.Rule) alert.Cases {
 	constant := func(left time.Duration) map[string]string {
 		series := map[string]string{}
@@ -143,19 +142,19 @@ func lifetimes(rule alert.Rule) alert.Cases {
 	}}
 }
 
-// samples is how many minutes it takes to see whether a rule fires.
+// samples returns the number of one-minute samples needed to evaluate a rule.
 func samples(rule alert.Rule) int { return int(rule.For/time.Minute) + 5 }
 
-// sidecarMetrics are those that a pod's sidecar shows.
+// sidecarMetrics scrapes the metrics of a pod's sidecar.
 func sidecarMetrics(ctx context.Context, t *target.Target, pod string) (string, error) {
 	config, err := t.TLS()
 	if err != nil {
 		return "", err
 	}
-	var got answer
-	_, err = greet(ctx, toPod(t, pod, statusPort), config, func(conn *tls.Conn) error {
+	var got response
+	_, err = handshake(ctx, toPod(t, pod, statusPort), config, func(conn *tls.Conn) error {
 		var err error
-		got, err = ask(conn, "GET /metrics HTTP/1.0\r\nHost: vault\r\n\r\n")
+		got, err = roundTrip(conn, "GET /metrics HTTP/1.0\r\nHost: vault\r\n\r\n")
 		return err
 	})
 	if err == nil && got.status != http.StatusOK {
@@ -167,7 +166,7 @@ func sidecarMetrics(ctx context.Context, t *target.Target, pod string) (string, 
 	return got.body, nil
 }
 
-// measures judges whether a metric that the rule looks at tells of this very certificate.
+// measures verifies that one of the rule's metrics reports the remaining lifetime of this certificate.
 func measures(pod string, names []string, metrics string, leaf *x509.Certificate, now time.Time) error {
 	var seen []string
 	for _, name := range names {
@@ -187,7 +186,7 @@ func measures(pod string, names []string, metrics string, leaf *x509.Certificate
 	return fmt.Errorf("the certificate that pod %s serves expires in %s, but %s: the alert is not monitoring this certificate", pod, leaf.NotAfter.Sub(now).Round(time.Second), strings.Join(seen, ", "))
 }
 
-// sample reads a metric in Prometheus' text form.
+// sample reads a metric's value from the Prometheus text format.
 func sample(metrics, name string) (float64, bool) {
 	for line := range strings.Lines(metrics) {
 		fields := strings.Fields(line)

@@ -18,15 +18,15 @@ func TestRenewedInTime(t *testing.T) {
 		"a quarter":            {90 * 24 * time.Hour, time.Hour, ""},
 		"overdue":              {90 * 24 * time.Hour, 84 * 24 * time.Hour, "renewal is overdue"},
 		"expired":              {90 * 24 * time.Hour, 91 * 24 * time.Hour, "renewal is overdue"},
-		"a day is its life":    {24 * time.Hour, time.Hour, ""},
-		"of a day little left": {24 * time.Hour, 20 * time.Hour, "renewal is overdue"},
+		"short-lived":          {24 * time.Hour, time.Hour, ""},
+		"short-lived, overdue": {24 * time.Hour, 20 * time.Hour, "renewal is overdue"},
 	} {
 		_, pair := certified(t, c.life, "vault")
 		leaf, err := issuer.Leaf(pair.Cert)
 		if err != nil {
 			t.Fatal(err)
 		}
-		says(t, name, renewed("vault-0", leaf, time.Now().Add(c.in)), c.want)
+		expectError(t, name, renewed("vault-0", leaf, time.Now().Add(c.in)), c.want)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestARuleThatWarns(t *testing.T) {
 		"the wrong way":  {"vaultproof_certificate_ttl_seconds > 7 * 86400", "5m", "does not warn a week ahead"},
 	} {
 		_, err := warns(t.Context(), rulesOf(t, c.expr, c.wait))
-		says(t, name, err, c.want)
+		expectError(t, name, err, c.want)
 	}
 }
 
@@ -80,6 +80,6 @@ func TestTheMetricIsOfThisCertificate(t *testing.T) {
 		"not a number":    {"vaultproof_certificate_ttl_seconds x\n", "can never fire"},
 		"nothing exports": {"", "can never fire"},
 	} {
-		says(t, name, measures("vault-0", names, c.metrics, leaf, time.Now()), c.want)
+		expectError(t, name, measures("vault-0", names, c.metrics, leaf, time.Now()), c.want)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 )
 
-// hstsAtLeast is what browsers' own lists demand at the very least: half a year.
+// hstsAtLeast is the minimum max-age: half a year, the least that browsers' preload lists require.
 const hstsAtLeast = 180 * 24 * time.Hour
 
 var tls12 = conformance.Check{
@@ -49,10 +49,10 @@ var _ = conformance.It(tls12, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	for _, pod := range pods {
-		var got answer
-		_, err := greet(ctx, toPod(r.Target, pod.Name, r.Target.Port()), unverified(r.Target.ServerName), func(conn *tls.Conn) error {
+		var got response
+		_, err := handshake(ctx, toPod(r.Target, pod.Name, r.Target.Port()), unverified(r.Target.ServerName), func(conn *tls.Conn) error {
 			var err error
-			got, err = ask(conn, "GET /v1/sys/health?standbyok=true HTTP/1.0\r\nHost: vault\r\n\r\n")
+			got, err = roundTrip(conn, "GET /v1/sys/health?standbyok=true HTTP/1.0\r\nHost: vault\r\n\r\n")
 			return err
 		})
 		if err != nil {
@@ -62,12 +62,12 @@ var _ = conformance.It(tls12, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return err
 		}
 	}
-	ways, err := waysTo(ctx, r)
+	ways, err := routesTo(ctx, r)
 	if err != nil {
 		return r.CannotTell(err)
 	}
 	var own *x509.Certificate
-	if len(r.Target.Ingress) > 0 { // which may be load balancers
+	if len(r.Target.Ingress) > 0 { // these may be load balancers
 		if own, err = certificateOf(ctx, r.Target); err != nil {
 			return r.CannotTell(err)
 		}
@@ -85,9 +85,9 @@ var _ = conformance.It(tls12, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// controllerOf judges whether the controller of a door is maintained.
+// controllerOf verifies that a route's controller is maintained.
 func controllerOf(r *conformance.Case, d ingress.Door) error {
-	if isBeyond(d) {
+	if isExternalPassthrough(d) {
 		r.Note("did not check whether the controller of %s is maintained because its pods were not found", d.Object)
 		return nil
 	}
@@ -99,7 +99,7 @@ func controllerOf(r *conformance.Case, d ingress.Door) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", d.Object, err)
 		}
-		if !known { // the owner of Vault cannot change what an image is called
+		if !known { // only a note, because Vault's operators do not control the image name
 			r.Note("cannot determine whether the ingress controller in pod %s/%s (%s) is maintained: unrecognized image or version", d.Pods[i].Namespace, d.Pods[i].Name, imagesOf(&d.Pods[i]))
 		}
 	}
@@ -108,7 +108,7 @@ func controllerOf(r *conformance.Case, d ingress.Door) error {
 
 var maxAge = regexp.MustCompile(`(?i)max-age="?([0-9]+)"?`)
 
-// strict judges the headers of an answer.
+// strict verifies the Strict-Transport-Security header of a response.
 func strict(pod string, header http.Header) error {
 	value := header.Get("Strict-Transport-Security")
 	match := maxAge.FindStringSubmatch(value)
@@ -122,11 +122,10 @@ func strict(pod string, header http.Header) error {
 	return nil
 }
 
-// release says of a controller's image from which version on it is maintained, as of the
-// time that this was written.
+// release records which versions of a controller image were maintained when this table was last updated.
 type release struct {
 	image *regexp.Regexp
-	// since is the first major version with support; 0 means that none has any.
+	// since is the oldest supported major version, or 0 if no version is supported.
 	since int
 	why   string
 }
@@ -144,7 +143,7 @@ var releases = []release{
 // imageForm splits a reference into its name and the version in its tag.
 var imageForm = regexp.MustCompile(`^([^@]+?)(?::v?([0-9]+)[^@/]*)?(?:@.*)?$`)
 
-// maintained judges the images of a controller's pod; known is false if none is listed.
+// maintained checks the images of a controller pod against releases. known is false if no image is recognized.
 func maintained(pod *corev1.Pod) (known bool, err error) {
 	for _, c := range pod.Spec.Containers {
 		parts := imageForm.FindStringSubmatch(c.Image)
@@ -160,7 +159,7 @@ func maintained(pod *corev1.Pod) (known bool, err error) {
 			case r.since == 0:
 				return true, fmt.Errorf("pod %s/%s runs %s: %s; migrate to a maintained controller, such as Traefik with its kubernetesIngressNGINX provider", pod.Namespace, pod.Name, c.Image, r.why)
 			case err != nil:
-				return false, nil // the tag tells no version
+				return false, nil // the tag has no version
 			case major < r.since:
 				return true, fmt.Errorf("pod %s/%s runs %s: %s", pod.Namespace, pod.Name, c.Image, r.why)
 			}

@@ -26,23 +26,23 @@ func TestStrict(t *testing.T) {
 	} {
 		header := http.Header{}
 		header.Set("Strict-Transport-Security", value)
-		says(t, value, strict("vault-0", header), want)
+		expectError(t, value, strict("vault-0", header), want)
 	}
 	vault, _ := fakeVault(t, publicHost)
-	var got answer
-	_, err := greet(t.Context(), vault, unverified(publicHost), func(conn *tls.Conn) error {
+	var got response
+	_, err := handshake(t.Context(), vault, unverified(publicHost), func(conn *tls.Conn) error {
 		var err error
-		got, err = ask(conn, "GET / HTTP/1.0\r\nHost: vault\r\n\r\n")
+		got, err = roundTrip(conn, "GET / HTTP/1.0\r\nHost: vault\r\n\r\n")
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	says(t, "a server that sends it", strict("vault-0", got.header), "")
+	expectError(t, "a server that sends it", strict("vault-0", got.header), "")
 }
 
-// Nobody can bring the router of a platform into sight: that is no gap, unless it ends TLS or holds a key.
-func TestControllersOutOfSight(t *testing.T) {
+// A platform's router cannot be inspected. That is acceptable unless it terminates TLS or holds a key.
+func TestControllersThatCannotBeInspected(t *testing.T) {
 	r := &conformance.Case{Log: timeline.New(io.Discard)}
 	for name, c := range map[string]struct {
 		edit   func(*ingress.Door)
@@ -53,10 +53,10 @@ func TestControllersOutOfSight(t *testing.T) {
 		"of the platform, with a key":  {func(d *ingress.Door) { d.Secrets = []string{"web/edge"} }, false},
 		"of a kind whose pods we know": {func(d *ingress.Door) { d.Foreign = false }, false},
 		"named by the target file":     {func(d *ingress.Door) { *d = ingress.Told(publicHost, "192.0.2.9") }, true},
-		"in sight, and by a name of its owner's": {func(d *ingress.Door) {
+		"pods found, unknown image": {func(d *ingress.Door) {
 			d.Pods = []corev1.Pod{{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: "registry.example.org/edge@sha256:0123"}}}}}
 		}, true},
-		"in sight, and by a known name": {func(d *ingress.Door) {
+		"pods found, known image": {func(d *ingress.Door) {
 			d.Pods = []corev1.Pod{{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: "traefik:3.6"}}}}}
 		}, true},
 	} {
@@ -65,10 +65,10 @@ func TestControllersOutOfSight(t *testing.T) {
 		c.edit(&d)
 		err := controllerOf(r, d)
 		if (err == nil) != c.judged {
-			t.Errorf("%s: %v, want that it is no matter: %t", name, err, c.judged)
+			t.Errorf("%s: %v, want a pass: %t", name, err, c.judged)
 		}
 		if err != nil && (conformance.Broken(err) || !strings.Contains(err.Error(), "grant the kubeconfig user permission to list pods")) {
-			t.Errorf("%s: %v, want no judgement, and what helps", name, err)
+			t.Errorf("%s: %v, want an inconclusive result that names the fix", name, err)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func TestMaintained(t *testing.T) {
 		"traefik:v3.6.12":                                {true, ""},
 		"docker.io/library/traefik:3.6":                  {true, ""},
 		"traefik:v2.11.0":                                {true, "no longer receive security fixes"},
-		"rancher/mirrored-library-traefik:3.7.4":         {true, ""}, // of k3s
+		"rancher/mirrored-library-traefik:3.7.4":         {true, ""}, // k3s
 		"rancher/mirrored-library-traefik:2.11.0":        {true, "no longer receive security fixes"},
 		"traefik:v1.7":                                   {true, "no longer receive security fixes"},
 		"traefik@sha256:0123":                            {false, ""},
@@ -92,7 +92,7 @@ func TestMaintained(t *testing.T) {
 		"example.org/own/proxy:v1":                                     {false, ""},
 	} {
 		known, err := maintained(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: image}}}})
-		says(t, image, err, c.want)
+		expectError(t, image, err, c.want)
 		if known != c.known {
 			t.Errorf("%s: known %t, want %t", image, known, c.known)
 		}
