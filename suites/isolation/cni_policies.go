@@ -12,8 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// foreignPolicies are the network policies of others than Kubernetes, by where the API server has them.
-// They may let Vault pods through for a label that a probe pod lacks.
+// foreignPolicies lists the API paths of network policy types other than Kubernetes' NetworkPolicy. Such a policy may
+// allow Vault pods based on a label that a probe pod lacks.
 var foreignPolicies = []struct{ group, path string }{
 	{"cilium.io", "v2/namespaces/NAMESPACE/ciliumnetworkpolicies"},
 	{"cilium.io", "v2/ciliumclusterwidenetworkpolicies"},
@@ -22,8 +22,8 @@ var foreignPolicies = []struct{ group, path string }{
 	{"policy.networking.k8s.io", "v1alpha1/adminnetworkpolicies"},
 }
 
-// unlessOthersOpen drops what the NetworkPolicies cut off if the cluster has other policies, which may open
-// it.
+// unlessOthersOpen downgrades the finding that NetworkPolicies block required traffic to a note if the cluster has
+// other types of policy, which may allow that traffic.
 func unlessOthersOpen(ctx context.Context, r *conformance.Case, cut error) (still, err error) {
 	if cut == nil {
 		return nil, nil
@@ -36,7 +36,7 @@ func unlessOthersOpen(ctx context.Context, r *conformance.Case, cut error) (stil
 	return nil, nil
 }
 
-// foreignPolicy returns a kind of such policies that exists in the cluster, or "" if there is none.
+// foreignPolicy returns one of the foreignPolicies kinds that has objects in the cluster, or "" if there is none.
 func foreignPolicy(ctx context.Context, client kubernetes.Interface, namespace string) (string, error) {
 	groups, err := client.Discovery().ServerGroups()
 	if err != nil {

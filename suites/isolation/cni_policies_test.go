@@ -14,7 +14,7 @@ func TestForeignPolicy(t *testing.T) {
 	const cilium = "/apis/cilium.io/v2/namespaces/vault/ciliumnetworkpolicies"
 	for name, c := range map[string]struct {
 		group  string
-		status int // of the list in Vault's namespace
+		status int // for the list in Vault's namespace
 		items  string
 		want   string
 	}{

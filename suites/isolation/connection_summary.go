@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// mostNamed is how many pods or probe pods a message names.
+// mostNamed limits the number of pods or probe pods that a message lists.
 const mostNamed = 5
 
-// summary says of many connections who made them to what: the ports of the Vault pods together,
-// and probe pods who got to the same in one clause.
+// summary describes many connections concisely. It groups the ports of the Vault pods, and uses one clause for probe
+// pods that reached the same destinations.
 func summary(all []found) string {
 	var probePods, clauses []string
 	byProbePod := map[string][]found{}
@@ -22,7 +22,7 @@ func summary(all []found) string {
 		}
 		byProbePod[f.probePod] = append(byProbePod[f.probePod], f)
 	}
-	from := map[string][]string{} // probe pods, by what they got to
+	from := map[string][]string{} // probe pods, by the destinations that they reached
 	for _, probePod := range probePods {
 		to := places(byProbePod[probePod])
 		if from[to] == nil {
@@ -36,7 +36,7 @@ func summary(all []found) string {
 	return strings.Join(clauses, "; ")
 }
 
-// places names what one probe pod got to.
+// places describes the destinations that one probe pod reached.
 func places(endpoints []found) string {
 	pods := map[string][]string{} // by port
 	var others []string
@@ -67,7 +67,7 @@ func places(endpoints []found) string {
 	return enumerate(append(words, others...))
 }
 
-// enumerate joins words as people do, and counts those that are too many.
+// enumerate joins words as an English list, and replaces those beyond mostNamed with a count.
 func enumerate(words []string) string {
 	if len(words) > mostNamed {
 		words = append(slices.Clone(words[:mostNamed-1]), fmt.Sprintf("%d more", len(words)-mostNamed+1))

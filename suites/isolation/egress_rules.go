@@ -15,22 +15,21 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// egress is what the NetworkPolicies over a pod, read as they are written, say of where it may
-// connect to beyond the cluster.
+// egress describes the external destinations that a pod's NetworkPolicies allow, based on their specs.
 type egress struct {
-	// limited is false if no policy selects the pod for egress: then it may connect to anywhere.
+	// limited is false if no egress policy selects the pod, so that all egress is allowed.
 	limited bool
 	rules   []egressRule
-	// spared are ports by which Vault has to connect to addresses that nobody can list.
+	// spared are ports on which Vault must reach addresses that cannot be enumerated.
 	spared []protocolPort
 }
 
-// egressRule is one rule of one policy. Whatever one rule allows is allowed.
+// egressRule is one rule of one policy. Rules are additive.
 type egressRule struct {
 	policy   string
 	anywhere bool
 	blocks   []block
-	ports    []networkingv1.NetworkPolicyPort // none: all
+	ports    []networkingv1.NetworkPolicyPort // empty means all ports
 }
 
 // block is an ipBlock.
@@ -39,7 +38,6 @@ type block struct {
 	except []netip.Prefix
 }
 
-// protocolPort is one port of one protocol.
 type protocolPort struct {
 	protocol corev1.Protocol
 	port     int32
@@ -47,7 +45,7 @@ type protocolPort struct {
 
 func (p protocolPort) String() string { return fmt.Sprintf("%s port %d", p.protocol, p.port) }
 
-// egressOf reads the policies over a pod with these labels.
+// egressOf parses the egress policies that select a pod with these labels.
 func (s surroundings) egressOf(pod labels.Set) (egress, error) {
 	var e egress
 	policies, err := s.over(pod)
@@ -55,7 +53,7 @@ func (s surroundings) egressOf(pod labels.Set) (egress, error) {
 		return e, err
 	}
 	for _, p := range policies {
-		if !about(p, networkingv1.PolicyTypeEgress) {
+		if !restricts(p, networkingv1.PolicyTypeEgress) {
 			continue
 		}
 		e.limited = true
@@ -66,7 +64,7 @@ func (s surroundings) egressOf(pod labels.Set) (egress, error) {
 			}
 			for _, to := range rule.To {
 				if to.IPBlock == nil {
-					continue // pods, which are within the cluster
+					continue // selects pods inside the cluster
 				}
 				b, err := readBlock(to.IPBlock)
 				if err != nil {
@@ -100,7 +98,7 @@ func (b block) contains(a netip.Addr) bool {
 	return b.cidr.Contains(a) && !slices.ContainsFunc(b.except, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// allows names the policies that let a connection pass to an address that is no pod's.
+// allows returns the names of the policies that allow a connection to an address outside the pod network.
 func (e egress) allows(to netip.Addr, by protocolPort) (policies []string) {
 	for _, r := range e.rules {
 		if (r.anywhere || slices.ContainsFunc(r.blocks, func(b block) bool { return b.contains(to) })) && r.passes(by) {
@@ -110,8 +108,8 @@ func (e egress) allows(to netip.Addr, by protocolPort) (policies []string) {
 	return policies
 }
 
-// passes reports whether a rule is about a port. A port with a name is one that the receiving pod
-// declares, and beyond the cluster there is none.
+// passes reports whether a rule covers a port. Named ports refer to the destination pod's spec, so they never match
+// outside the cluster.
 func (r egressRule) passes(by protocolPort) bool {
 	return len(r.ports) == 0 || slices.ContainsFunc(r.ports, func(p networkingv1.NetworkPolicyPort) bool {
 		first, last, ok := span(p)
@@ -126,7 +124,7 @@ func protocolOf(p networkingv1.NetworkPolicyPort) corev1.Protocol {
 	return *p.Protocol
 }
 
-// span is the run of ports that an entry of a policy names; ok is false for a port with a name.
+// span returns the port range of a policy entry. ok is false for a named port.
 func span(p networkingv1.NetworkPolicyPort) (first, last int32, ok bool) {
 	switch {
 	case p.Port == nil:
@@ -140,7 +138,7 @@ func span(p networkingv1.NetworkPolicyPort) (first, last int32, ok bool) {
 	}
 }
 
-// ports are those worth looking at: HTTPS, HTTP, and the ends of every run of ports that a rule names.
+// ports returns the ports to evaluate: HTTPS, HTTP, and the boundaries of every port range in the rules.
 func (e egress) ports() []protocolPort {
 	all := []protocolPort{{corev1.ProtocolTCP, httpsPort}, {corev1.ProtocolTCP, httpPort}}
 	for _, r := range e.rules {
@@ -156,20 +154,19 @@ func (e egress) ports() []protocolPort {
 			}
 		}
 	}
-	// DNS and time may be asked for anywhere.
+	// DNS and NTP may be allowed to any address.
 	return slices.DeleteFunc(all, func(p protocolPort) bool {
 		return p.port == dnsPort || p == protocolPort{corev1.ProtocolUDP, ntpPort} || slices.Contains(e.spared, p)
 	})
 }
 
-// publicShare is the part of the public internet, one of so many, that policies have to leave
-// open to be called open to anywhere: no cloud or company has that many addresses, while a block
-// of all with exceptions, or all in two halves, leaves more.
+// publicShare sets the threshold for unrestricted egress: policies must allow at least 1/publicShare of the public
+// internet. No cloud provider or company has that many addresses, but 0.0.0.0/0 with exceptions, or split into two
+// halves, covers more.
 const publicShare = 8
 
-// public are addresses all over the public internet, those of IPv4 and of IPv6: one in every /8
-// of the one, and in every /11 of the other's 2000::/3. All are beyond what is set aside for
-// private networks and documentation.
+// public samples the public internet: one IPv4 address in every /8, and one IPv6 address in every /11 of 2000::/3.
+// None is in a range reserved for private networks or documentation.
 var public = func() [2][]netip.Addr {
 	var all [2][]netip.Addr
 	for first := range 224 {
@@ -184,7 +181,7 @@ var public = func() [2][]netip.Addr {
 	return all
 }()
 
-// toInternet says how a pod may connect to anywhere in the internet; empty if it may not.
+// toInternet describes why a pod can connect to any internet address, or returns "" if it cannot.
 func (e egress) toInternet() string {
 	if !e.limited {
 		return "no NetworkPolicy restricts egress from the Vault pods"
@@ -208,8 +205,8 @@ func (e egress) toInternet() string {
 	return ""
 }
 
-// contradicted returns an endpoint that must be shut and is, though the control came through it and
-// the policies as written leave it open: then something else guards the pods too.
+// contradicted returns an endpoint that was blocked although the policies allow it and the control pod reached it.
+// That shows that something other than NetworkPolicies restricts egress.
 func (e egress) contradicted(all []found) (found, bool) {
 	for _, f := range all {
 		if f.want == shut && !f.Open && provedBy(all, f) && e.leavesOpen(f.address) {
@@ -219,8 +216,8 @@ func (e egress) contradicted(all []found) (found, bool) {
 	return found{}, false
 }
 
-// leavesOpen reports whether a TCP connection to HOST:PORT may pass. A host with a name counts as
-// one of the internet.
+// leavesOpen reports whether the policies allow a TCP connection to HOST:PORT. A hostname is treated as an internet
+// address.
 func (e egress) leavesOpen(address string) bool {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -237,7 +234,7 @@ func (e egress) leavesOpen(address string) bool {
 	return !e.limited || len(e.allows(to, protocolPort{corev1.ProtocolTCP, int32(number)})) > 0
 }
 
-// provedBy reports whether another probe pod came through an endpoint that this one found shut.
+// provedBy reports whether another probe pod connected to the same address.
 func provedBy(all []found, f found) bool {
 	return slices.ContainsFunc(all, func(other found) bool {
 		return other.address == f.address && other.probePod != f.probePod && other.Open

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// lets is a policy over the Vault pods with these rules for egress.
+// lets returns an egress policy for the Vault pods with the given rules.
 func lets(name string, rules ...networkingv1.NetworkPolicyEgressRule) networkingv1.NetworkPolicy {
 	p := guards(name, labels.Set{"component": "server"})
 	p.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeEgress}
@@ -24,7 +24,7 @@ func toBlock(cidr string, except ...string) networkingv1.NetworkPolicyEgressRule
 	return networkingv1.NetworkPolicyEgressRule{To: []networkingv1.NetworkPolicyPeer{{IPBlock: &networkingv1.IPBlock{CIDR: cidr, Except: except}}}}
 }
 
-// by limits a rule to ports: numbers or names of TCP, or whole protocols.
+// by restricts a rule to the given ports.
 func by(rule networkingv1.NetworkPolicyEgressRule, ports ...networkingv1.NetworkPolicyPort) networkingv1.NetworkPolicyEgressRule {
 	rule.Ports = ports
 	return rule
@@ -66,7 +66,7 @@ func TestPoliciesAsWritten(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		policies []networkingv1.NetworkPolicy
-		want     string // in what is said; empty: there is no way out
+		want     string // a substring of the description; empty if internet egress is blocked
 	}{
 		"no policy":                      {nil, unlimited},
 		"over other pods":                {[]networkingv1.NetworkPolicy{elsewhere}, unlimited},
@@ -102,12 +102,12 @@ func TestPoliciesAsWritten(t *testing.T) {
 		if (way == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", name, way, c.want)
 		} else if way != "" {
-			says(t, name, errorOf(way), c.want)
+			expectError(t, name, errorOf(way), c.want)
 		}
 	}
 	for name, rule := range map[string]networkingv1.NetworkPolicyEgressRule{"a block": toBlock("10.0.0.0"), "an exception": toBlock("10.0.0.0/8", "x")} {
 		_, err := surroundings{policies: []networkingv1.NetworkPolicy{lets("broken", rule)}}.egressOf(vaultLabels)
-		says(t, name, err, "NetworkPolicy broken")
+		expectError(t, name, err, "NetworkPolicy broken")
 	}
 }
 
@@ -115,8 +115,8 @@ type errorOf string
 
 func (e errorOf) Error() string { return string(e) }
 
-// Where no place beyond the cluster can be tried, or a private one was, the policies tell.
-func TestJudgeEgress(t *testing.T) {
+// The policies decide the result if no external host can be tested, or if the tested host has a private address.
+func TestEvaluateEgress(t *testing.T) {
 	const place, pod = "172.18.0.9:443", "10.0.0.7:8080"
 	visit := func(address string, insider, control bool) []found {
 		in, out := seen("a place", shut, insider), seen("a place", try, control)
@@ -128,11 +128,11 @@ func TestJudgeEgress(t *testing.T) {
 	open := written(t, lets("p", toBlock("0.0.0.0/0")))
 	private := written(t, lets("p", toBlock("0.0.0.0/0", "10.0.0.0/8", "172.16.0.0/12")))
 	for name, c := range map[string]struct {
-		written egress
-		all     []found
-		broken  bool
-		says    []string // of the error
-		note    bool
+		written     egress
+		all         []found
+		broken      bool
+		expectError []string // of the error
+		note        bool
 	}{
 		"shut, and written so":                      {closed, tried, false, nil, false},
 		"not tried, and written shut":               {closed, untried, false, nil, true},
@@ -146,8 +146,8 @@ func TestJudgeEgress(t *testing.T) {
 		"not tried, and another place is shut":      {none, untried, false, []string{"something other than NetworkPolicies", pod, "outside in the --target file"}, false},
 		"tried in private, and another one is shut": {written(t, lets("p", toBlock("0.0.0.0/0", "172.16.0.0/12"))), append(visit(pod, false, true), tried...), false, []string{"something other", pod}, false},
 	} {
-		note, err := judgeEgress(&conformance.Case{}, c.written, c.all, place)
-		says(t, name, err, c.says...)
+		note, err := evaluateEgress(&conformance.Case{}, c.written, c.all, place)
+		expectError(t, name, err, c.expectError...)
 		if conformance.Broken(err) != c.broken || (note != "") != c.note {
 			t.Errorf("%s: failed %t, want %t; note %q", name, conformance.Broken(err), c.broken, note)
 		}

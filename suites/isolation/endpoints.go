@@ -10,44 +10,44 @@ import (
 	"strings"
 )
 
-// What is expected of an endpoint; the words are those of "prober matrix".
+// The expected states of an endpoint. The values are arguments of "prober matrix".
 const (
 	open = "open"
 	shut = "shut"
-	try  = "try" // nothing is expected: it is only tried
+	try  = "try" // no expectation; the result is only recorded
 )
 
 // endpoint is one address that a probe pod tries to connect to.
 type endpoint struct {
-	to      string // what is there, for messages
-	pod     string // the Vault pod that it is a port of, if it is one
+	to      string // a description, for messages
+	pod     string // the Vault pod that owns the port, if any
 	address string // HOST:PORT
 	want    string
-	// optional is an endpoint that should be open and yet may be shut: a control if it opens.
+	// optional marks an endpoint that is allowed to be blocked, but serves as a control if it is open.
 	optional bool
-	// once is an endpoint that must be shut and is tried a single time, after the others that must
-	// be: those are tried until they are shut, so that the policies are in force by then.
+	// once marks an endpoint that must be blocked and is tried only once. It is tried after the other such endpoints,
+	// which are retried until they are blocked, so the policies are in effect by then.
 	once bool
-	// decoy is a port on which nobody listens.
+	// decoy marks a port with no listener.
 	decoy bool
-	// without is what becomes of a Vault pod that needs the endpoint and finds it shut; behind are
-	// the addresses that a Service of the cluster stands for there.
+	// without is the consequence for a Vault pod if this required endpoint is blocked. behind lists the backend
+	// addresses if the endpoint is a Service.
 	without string
 	behind  []string
 }
 
-// decoyPort is that of the discard protocol, which nobody serves.
+// decoyPort is the port of the discard protocol, which is unused in practice.
 const decoyPort = 9
 
-// decoyAt is an endpoint that leads nowhere: whoever gets through has a proxy that accepts whatever is
-// dialled, as those of service meshes do.
+// decoyAt returns an endpoint with no listener. A pod that connects to it is behind a proxy that accepts every
+// connection, as service mesh proxies do.
 func decoyAt(host string) endpoint {
 	d := endpointAt("a port with no listener", host, decoyPort, try)
 	d.decoy = true
 	return d
 }
 
-// asked is what the prober is told to expect of an endpoint.
+// asked returns the expectation that is passed to the prober.
 func (d endpoint) asked() string {
 	if d.once {
 		return try
@@ -59,43 +59,41 @@ func endpointAt(to, host string, port int32, want string) endpoint {
 	return endpoint{to: to, address: net.JoinHostPort(host, strconv.Itoa(int(port))), want: want}
 }
 
-// found is an endpoint as a probe pod found it.
+// found is a probe pod's result for an endpoint.
 type found struct {
 	endpoint
-	probePod string // who tried it, for messages
+	probePod string // describes the probe pod, for messages
 	on       string // IP of the probe pod's node
 	report
 }
 
-// report is what the prober says of one endpoint, as JSON.
+// report is the prober's JSON output for one endpoint.
 type report struct {
 	Address string `json:"address"`
 	Want    string `json:"want"`
 	Open    bool   `json:"open"`
-	// Silent means that the connections opened and nobody answered on them. Older probers do not
-	// say it.
+	// Silent means that connections were accepted but got no response. Older probers do not set it.
 	Silent   bool   `json:"silent"`
 	Error    string `json:"error"`
 	Attempts int    `json:"attempts"`
 	Millis   int64  `json:"ms"`
 }
 
-// parseReports reads the log of a prober that tried endpoints. Its line of JSON is the last
-// that has endpoints.
+// parseReports returns the results from the last JSON line in a prober's log that has any.
 func parseReports(log string) ([]report, error) {
-	var said struct {
+	var observed struct {
 		Doors []report `json:"doors"`
 	}
 	lines := strings.Split(strings.TrimSpace(log), "\n")
 	for _, line := range slices.Backward(lines) {
-		if json.Unmarshal([]byte(line), &said) == nil && len(said.Doors) > 0 {
-			return said.Doors, nil
+		if json.Unmarshal([]byte(line), &observed) == nil && len(observed.Doors) > 0 {
+			return observed.Doors, nil
 		}
 	}
 	return nil, fmt.Errorf("the prober reported no results; its log is %.300q", log)
 }
 
-// match joins what was asked of a probe pod with what it found. Every endpoint must be there.
+// match joins a probe pod's endpoints with its reports. Every endpoint must have a report.
 func match(endpoints []endpoint, reports []report) ([]found, error) {
 	all := make([]found, 0, len(endpoints))
 	for _, d := range endpoints {
@@ -108,7 +106,7 @@ func match(endpoints []endpoint, reports []report) ([]found, error) {
 	return all, nil
 }
 
-// proxied are the probe pods who got through a decoy. What they open shows something only if it answers.
+// proxied returns the probe pods that connected to a decoy. Their connections count only if there was a response.
 func proxied(all []found) map[string]bool {
 	probePods := map[string]bool{}
 	for _, f := range all {
@@ -119,8 +117,8 @@ func proxied(all []found) map[string]bool {
 	return probePods
 }
 
-// intrusions are the endpoints that must be shut and are not. Doubtful are those of which that is not
-// sure: a Vault always answers, so a connection to it that stays silent ends at a proxy in its pod.
+// intrusions returns the endpoints that must be blocked but accepted a connection. Those in doubtful may have been
+// accepted only by a proxy: Vault always responds, so a silent connection to its pod ended at a proxy.
 func intrusions(all []found) (open, doubtful []found) {
 	behindProxy := proxied(all)
 	for _, f := range all {
@@ -135,9 +133,9 @@ func intrusions(all []found) (open, doubtful []found) {
 	return open, doubtful
 }
 
-// trespass judges the endpoints that must be shut: no probe pod may have opened one. policies
-// says what should have kept them shut.
-func trespass(all []found, policies string) error {
+// noneReachable verifies that no probe pod connected to an endpoint that must be blocked. policies describes the
+// policies that should have blocked it.
+func noneReachable(all []found, policies string) error {
 	open, _ := intrusions(all)
 	if len(open) == 0 {
 		return nil
@@ -147,7 +145,7 @@ func trespass(all []found, policies string) error {
 		plural(len(open), "connection succeeded", "connections succeeded"), summary(open), first.address, attempts(first.Attempts), first.Millis, policies)
 }
 
-// unanswered is an error if it cannot be told whether some of the endpoints are shut.
+// unanswered returns an error if it cannot be determined whether some endpoints are blocked.
 func unanswered(all []found) error {
 	_, doubtful := intrusions(all)
 	if len(doubtful) == 0 {
@@ -171,9 +169,9 @@ func plural(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// alive makes sure that shut endpoints show something: the same probe pods come through where
-// they may. An error means that nothing can be told.
-func alive(all []found) error {
+// controlsReachable verifies that each probe pod reached its control endpoints. Otherwise, its blocked connections
+// prove nothing and the check is inconclusive.
+func controlsReachable(all []found) error {
 	var dead []found
 	behindProxy := proxied(all)
 	controls := map[string]int{} // by probe pod
@@ -203,7 +201,7 @@ func alive(all []found) error {
 	return nil
 }
 
-// count returns how many endpoints were found as wanted, for the report.
+// count returns the number of endpoints with the given expectation that met it.
 func count(all []found, want string) (n int) {
 	for _, f := range all {
 		if f.want == want && f.Open == (want == open) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// says fails the test unless err has all the words, or is nil if there are none.
-func says(t *testing.T, name string, err error, words ...string) {
+// expectError fails the test unless err contains all the words. With no words, it expects no error.
+func expectError(t *testing.T, name string, err error, words ...string) {
 	t.Helper()
 	if (err == nil) != (len(words) == 0) {
 		t.Errorf("%s: %v, want an error with %q", name, err, words)
@@ -14,7 +14,7 @@ func says(t *testing.T, name string, err error, words ...string) {
 	}
 	for _, w := range words {
 		if !strings.Contains(err.Error(), w) {
-			t.Errorf("%s: %v, want it to say %q", name, err, w)
+			t.Errorf("%s: %v, want it to contain %q", name, err, w)
 		}
 	}
 }
@@ -27,24 +27,24 @@ func seen(to, want string, isOpen bool) found {
 	return f
 }
 
-func TestTrespass(t *testing.T) {
-	says(t, "all shut", trespass([]found{seen("vault-0", shut, false), seen("a pod", open, true), seen("the internet", try, true)}, "policies"))
-	says(t, "one is open", trespass([]found{seen("vault-0", shut, false), seen("vault-1", shut, true)}, "the NetworkPolicies are none"),
+func TestNoneReachable(t *testing.T) {
+	expectError(t, "all shut", noneReachable([]found{seen("vault-0", shut, false), seen("a pod", open, true), seen("the internet", try, true)}, "policies"))
+	expectError(t, "one is open", noneReachable([]found{seen("vault-0", shut, false), seen("vault-1", shut, true)}, "the NetworkPolicies are none"),
 		"1 connection succeeded that must be blocked: from a stranger to vault-1 (10.0.0.9:8200)", "3 attempts in 500 ms", "the NetworkPolicies are none")
 	once := seen("outside", shut, true)
 	once.Attempts = 1
-	says(t, "one that is tried once", trespass([]found{once}, ""), "10.0.0.9:8200 accepted the connection on the first attempt in 500 ms")
-	says(t, "all are open", trespass([]found{seen("vault-0", shut, true), seen("vault-1", shut, true)}, ""), "2 connections", "vault-0", "vault-1")
+	expectError(t, "one that is tried once", noneReachable([]found{once}, ""), "10.0.0.9:8200 accepted the connection on the first attempt in 500 ms")
+	expectError(t, "all are open", noneReachable([]found{seen("vault-0", shut, true), seen("vault-1", shut, true)}, ""), "2 connections", "vault-0", "vault-1")
 }
 
-// at is a port of a Vault pod as a probe pod found it.
+// at returns a probe pod's result for a port of a Vault pod.
 func at(pod, port, probePod string, isOpen bool) found {
 	f := seen("port "+port+" of pod "+pod, shut, isOpen)
 	f.pod, f.address, f.probePod = pod, "10.0.0."+pod[len(pod)-1:]+":"+port, probePod
 	return f
 }
 
-// Where no policy holds there are dozens of open endpoints, which nobody reads one by one.
+// Without policies, dozens of endpoints are open, which is too many to list individually.
 func TestManyEndpointsAreSummarized(t *testing.T) {
 	var all []found
 	for _, probePod := range []string{"a stranger", "a neighbour"} {
@@ -57,51 +57,51 @@ func TestManyEndpointsAreSummarized(t *testing.T) {
 	if got := summary(all); got != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}
-	says(t, "a finding", trespass(all, "there is no policy"), "13 connections succeeded that must be blocked: "+want)
-	if err := trespass(all, "there is no policy"); len(err.Error()) > 400 {
-		t.Errorf("%d characters for 13 doors: %v", len(err.Error()), err)
+	expectError(t, "a finding", noneReachable(all, "there is no policy"), "13 connections succeeded that must be blocked: "+want)
+	if err := noneReachable(all, "there is no policy"); len(err.Error()) > 400 {
+		t.Errorf("%d characters for 13 endpoints: %v", len(err.Error()), err)
 	}
 	if got := enumerate([]string{"a", "b", "c", "d", "e", "f", "g"}); got != "a, b, c, d and 3 more" {
 		t.Errorf("many words are %q", got)
 	}
 }
 
-// The proxy of a service mesh accepts connections that lead nowhere.
+// A service mesh proxy accepts connections even if it does not forward them.
 func TestProxyIsNotAnOpenEndpoint(t *testing.T) {
 	silent := at("vault-0", "8200", "a stranger", true)
 	silent.Silent = true
-	says(t, "a proxy in Vault's pod", trespass([]found{silent}, ""))
-	says(t, "a proxy in Vault's pod", unanswered([]found{silent}), "1 connection was accepted without a response: from a stranger to port 8200 of vault-0", "service mesh")
-	says(t, "Vault itself", trespass([]found{at("vault-0", "8200", "a stranger", true)}, ""), "port 8200 of vault-0")
+	expectError(t, "a proxy in Vault's pod", noneReachable([]found{silent}, ""))
+	expectError(t, "a proxy in Vault's pod", unanswered([]found{silent}), "1 connection was accepted without a response: from a stranger to port 8200 of vault-0", "service mesh")
+	expectError(t, "Vault itself", noneReachable([]found{at("vault-0", "8200", "a stranger", true)}, ""), "port 8200 of vault-0")
 
 	outside, decoy := seen("a place outside", shut, true), seen("a port on which nobody listens", try, true)
 	outside.Silent, decoy.decoy = true, true
-	says(t, "a place that says nothing", trespass([]found{outside}, ""), "a place outside")
-	says(t, "a guest behind a proxy", trespass([]found{outside, decoy}, ""))
-	says(t, "a guest behind a proxy", unanswered([]found{outside, decoy}), "a place outside")
+	expectError(t, "a silent external host", noneReachable([]found{outside}, ""), "a place outside")
+	expectError(t, "a probe pod behind a proxy", noneReachable([]found{outside, decoy}, ""))
+	expectError(t, "a probe pod behind a proxy", unanswered([]found{outside, decoy}), "a place outside")
 	control := seen("a pod", open, true)
 	control.Silent = true
-	says(t, "a control that a proxy answers for", alive([]found{control, decoy}), "a pod")
+	expectError(t, "a control that a proxy answers for", controlsReachable([]found{control, decoy}), "a pod")
 	decoy.Open = false
-	says(t, "a control that says nothing", alive([]found{control, decoy}))
-	says(t, "nothing in doubt", unanswered([]found{outside, decoy, at("vault-0", "8200", "a stranger", false)}))
+	expectError(t, "a silent control", controlsReachable([]found{control, decoy}))
+	expectError(t, "nothing in doubt", unanswered([]found{outside, decoy, at("vault-0", "8200", "a stranger", false)}))
 }
 
-func TestAlive(t *testing.T) {
-	says(t, "controls come through", alive([]found{seen("vault-0", shut, false), seen("a pod", open, true)}))
-	says(t, "a dead network", alive([]found{seen("vault-0", shut, false), seen("a pod", open, false)}), "from a stranger to a pod", "i/o timeout")
+func TestControlsReachable(t *testing.T) {
+	expectError(t, "controls come through", controlsReachable([]found{seen("vault-0", shut, false), seen("a pod", open, true)}))
+	expectError(t, "a dead network", controlsReachable([]found{seen("vault-0", shut, false), seen("a pod", open, false)}), "from a stranger to a pod", "i/o timeout")
 	other := seen("vault-0", shut, false)
 	other.probePod = "a neighbour"
-	says(t, "no control of one guest", alive([]found{other, seen("vault-0", shut, false), seen("a pod", open, true)}), "a neighbour could not connect to anything")
+	expectError(t, "no control of one guest", controlsReachable([]found{other, seen("vault-0", shut, false), seen("a pod", open, true)}), "a neighbour could not connect to anything")
 	optional := func(isOpen bool) found {
 		f := seen("DNS", open, isOpen)
 		f.optional = true
 		return f
 	}
-	says(t, "one of two comes through", alive([]found{seen("vault-0", shut, false), optional(false), optional(true)}))
-	says(t, "none of two comes through", alive([]found{seen("vault-0", shut, false), optional(false), optional(false)}), "no test pod could connect to anything")
-	says(t, "no control", alive([]found{seen("vault-0", shut, false), seen("the internet", try, true)}), "no test pod could connect to anything")
-	says(t, "nothing", alive(nil), "no test pod")
+	expectError(t, "one of two comes through", controlsReachable([]found{seen("vault-0", shut, false), optional(false), optional(true)}))
+	expectError(t, "none of two comes through", controlsReachable([]found{seen("vault-0", shut, false), optional(false), optional(false)}), "no test pod could connect to anything")
+	expectError(t, "no control", controlsReachable([]found{seen("vault-0", shut, false), seen("the internet", try, true)}), "no test pod could connect to anything")
+	expectError(t, "nothing", controlsReachable(nil), "no test pod")
 }
 
 func TestCount(t *testing.T) {
@@ -122,7 +122,7 @@ func TestParseReports(t *testing.T) {
 	}
 	for name, broken := range map[string]string{"empty": "", "no doors": `{"doors":[]}`, "an older prober": "usage: prober COMMAND", "cut short": log[:100]} {
 		_, err := parseReports(broken)
-		says(t, name, err, "the prober reported no results")
+		expectError(t, name, err, "the prober reported no results")
 	}
 }
 
@@ -134,7 +134,7 @@ func TestMatch(t *testing.T) {
 		t.Errorf("matched %+v (%v)", all, err)
 	}
 	_, err = match(endpoints, reports[:1])
-	says(t, "one is missing", err, "reported no result for vault-0")
+	expectError(t, "one is missing", err, "reported no result for vault-0")
 	once := endpoints[1]
 	once.once = true
 	if all, err := match([]endpoint{once}, []report{{Address: once.address, Want: try, Open: true}}); err != nil || all[0].want != shut || !all[0].Open {
@@ -142,5 +142,5 @@ func TestMatch(t *testing.T) {
 	}
 	reports[1].Want = open
 	_, err = match(endpoints, reports)
-	says(t, "another question", err, "reported no result for vault-0")
+	expectError(t, "another question", err, "reported no result for vault-0")
 }

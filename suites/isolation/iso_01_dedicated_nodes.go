@@ -71,20 +71,19 @@ var _ = conformance.It(iso01, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		r.Cover(coverage)
 	}
-	return noForeigners(vault, all, pool)
+	return noOtherWorkloads(vault, all, pool)
 })
 
-// poolNodes are the nodes that the pod template demands by label, and that keep
-// others off by a NoSchedule taint.
+// poolNodes returns the nodes that the pod template selects by label. Each must have a NoSchedule taint.
 func poolNodes(nodes []corev1.Node, spec corev1.PodSpec) (map[string]bool, error) {
-	demanded := demandedLabels(spec)
-	if len(demanded) == 0 {
+	wantedLabels := requiredLabels(spec)
+	if len(wantedLabels) == 0 {
 		return nil, errors.New("the Vault pods require no node label (nodeSelector or required node affinity), want them pinned to a dedicated node pool " +
 			"(server.nodeSelector and server.tolerations in HashiCorp's chart; GKE Autopilot creates such nodes automatically)")
 	}
 	pool := map[string]bool{}
 	for _, n := range nodes {
-		if !hasLabels(n.Labels, demanded) {
+		if !hasLabels(n.Labels, wantedLabels) {
 			continue
 		}
 		if !tainted(n) {
@@ -93,34 +92,34 @@ func poolNodes(nodes []corev1.Node, spec corev1.PodSpec) (map[string]bool, error
 		pool[n.Name] = true
 	}
 	if len(pool) == 0 {
-		return nil, fmt.Errorf("no node has the labels that the Vault pods require: %s", describeLabels(demanded))
+		return nil, fmt.Errorf("no node has the labels that the Vault pods require: %s", describeLabels(wantedLabels))
 	}
 	return pool, nil
 }
 
-// demandedLabels are labels of which a node must have one of the values given.
-func demandedLabels(spec corev1.PodSpec) map[string][]string {
-	demanded := map[string][]string{}
+// requiredLabels returns the node labels that the pod requires, with the allowed values of each.
+func requiredLabels(spec corev1.PodSpec) map[string][]string {
+	wantedLabels := map[string][]string{}
 	for key, value := range spec.NodeSelector {
-		demanded[key] = []string{value}
+		wantedLabels[key] = []string{value}
 	}
 	if spec.Affinity == nil || spec.Affinity.NodeAffinity == nil {
-		return demanded
+		return wantedLabels
 	}
 	required := spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	if required == nil || len(required.NodeSelectorTerms) != 1 {
-		return demanded // alternatives bind to no single pool
+		return wantedLabels // alternative terms do not identify a single pool
 	}
 	for _, e := range required.NodeSelectorTerms[0].MatchExpressions {
 		if e.Operator == corev1.NodeSelectorOpIn {
-			demanded[e.Key] = e.Values
+			wantedLabels[e.Key] = e.Values
 		}
 	}
-	return demanded
+	return wantedLabels
 }
 
-func hasLabels(labels map[string]string, demanded map[string][]string) bool {
-	for key, values := range demanded {
+func hasLabels(labels map[string]string, wantedLabels map[string][]string) bool {
+	for key, values := range wantedLabels {
 		if !slices.Contains(values, labels[key]) {
 			return false
 		}
@@ -128,16 +127,16 @@ func hasLabels(labels map[string]string, demanded map[string][]string) bool {
 	return true
 }
 
-func describeLabels(demanded map[string][]string) string {
+func describeLabels(wantedLabels map[string][]string) string {
 	var words []string
-	for key, values := range demanded {
+	for key, values := range wantedLabels {
 		words = append(words, key+"="+strings.Join(values, "|"))
 	}
 	slices.Sort(words)
 	return strings.Join(words, ", ")
 }
 
-// tainted ignores what Kubernetes itself puts on nodes that are out of order.
+// tainted reports whether a taint keeps other pods off the node. It ignores Kubernetes' node condition taints.
 func tainted(n corev1.Node) bool {
 	return slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool {
 		return (t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute) &&
@@ -156,7 +155,7 @@ func taints(n corev1.Node) string {
 	return strings.Join(words, ", ")
 }
 
-// onlyOnPool judges where the Vault pods are.
+// onlyOnPool verifies that every Vault pod runs on a node of the pool.
 func onlyOnPool(vault []corev1.Pod, pool map[string]bool) error {
 	if len(vault) == 0 {
 		return errors.New("there is no Vault pod")
@@ -172,10 +171,9 @@ func onlyOnPool(vault []corev1.Pod, pool map[string]bool) error {
 	return nil
 }
 
-// noForeigners judges what else is on the pool. Pods of DaemonSets and static
-// pods belong to each node; pods that have ended take nothing; a pool for Vaults is dedicated all
-// the same if there are several of them, or a restore drill of one, which has the same data.
-func noForeigners(vault, all []corev1.Pod, pool map[string]bool) error {
+// noOtherWorkloads verifies that no unrelated pod runs on the pool. It allows DaemonSet pods, static pods, terminated
+// pods, other Vault servers, and their restore drills, which hold the same data.
+func noOtherWorkloads(vault, all []corev1.Pod, pool map[string]bool) error {
 	homes := map[string]bool{} // namespaces that have a Vault on the pool
 	ours := map[string]bool{}
 	for _, p := range vault {
@@ -203,17 +201,16 @@ func noForeigners(vault, all []corev1.Pod, pool map[string]bool) error {
 	return fmt.Errorf("%s on the pool's nodes: %s; want only Vault and DaemonSet pods there", plural(len(foreign), "unrelated pod is", "unrelated pods are"), enumerate(foreign))
 }
 
-// servers are the containers of Vault and OpenBao in the common charts, and in bank-vaults.
+// servers are the container names of Vault and OpenBao in the common charts and in bank-vaults.
 var servers = []string{"vault", "openbao"}
 
-// isServer reports whether a pod is one of some Vault's servers.
+// isServer reports whether a pod is a server of any Vault.
 func isServer(p corev1.Pod) bool {
 	return slices.ContainsFunc(p.OwnerReferences, func(o metav1.OwnerReference) bool { return o.Kind == "StatefulSet" }) &&
 		slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return slices.Contains(servers, c.Name) })
 }
 
-// ownNodes names the platform that gives each of the Vault pods a node of its own, with a kernel that
-// it shares with nobody; empty if one of them has no such node.
+// ownNodes returns the name of the platform if every Vault pod has its own node and kernel, or else "".
 func ownNodes(vault []corev1.Pod, nodes []corev1.Node) string {
 	platform := ""
 	for _, p := range vault {
@@ -236,13 +233,13 @@ func ofNode(p corev1.Pod) bool {
 			return true
 		}
 	}
-	return p.Labels[target.RunLabel] != "" // a probe pod of this run, gone after it
+	return p.Labels[target.RunLabel] != "" // a temporary pod of this run
 }
 
 var endsInVolumeName = regexp.MustCompile(`-pvc-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// volumeHelper reports whether a pod is one that a provisioner of local volumes, such as that of kind and k3s, runs on a
-// node for a few seconds to create or delete a volume.
+// volumeHelper reports whether a pod is a short-lived helper that a local volume provisioner, such as the one in kind
+// and k3s, runs to create or delete a volume.
 func volumeHelper(p corev1.Pod) bool {
 	return len(p.OwnerReferences) == 0 && p.Spec.RestartPolicy == corev1.RestartPolicyNever && endsInVolumeName.MatchString(p.Name)
 }

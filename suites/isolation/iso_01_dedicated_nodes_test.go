@@ -70,33 +70,33 @@ func TestOnlyOnPool(t *testing.T) {
 	}
 }
 
-func TestNoForeigners(t *testing.T) {
+func TestNoOtherWorkloads(t *testing.T) {
 	pool := map[string]bool{"a": true}
 	vault := []corev1.Pod{pod("vault", "vault-0", "a", "StatefulSet")}
 	fine := []corev1.Pod{vault[0], pod("kube-system", "proxy", "a", "DaemonSet"), pod("kube-system", "etcd", "a", "Node"), pod("web", "web", "b", "")}
-	if err := noForeigners(vault, fine, pool); err != nil {
+	if err := noOtherWorkloads(vault, fine, pool); err != nil {
 		t.Error(err)
 	}
-	err := noForeigners(vault, append(fine, pod("web", "miner", "a", "ReplicaSet")), pool)
+	err := noOtherWorkloads(vault, append(fine, pod("web", "miner", "a", "ReplicaSet")), pool)
 	if err == nil || !strings.Contains(err.Error(), "web/miner on a") {
 		t.Errorf("a foreign pod: %v", err)
 	}
 	for _, namespace := range []string{"vault", "web"} {
 		drill := pod(namespace, "drill", "a", "Job")
 		drill.Labels = map[string]string{"component": "restore-drill"}
-		if err := noForeigners(vault, []corev1.Pod{vault[0], drill}, pool); (err == nil) != (namespace == "vault") {
+		if err := noOtherWorkloads(vault, []corev1.Pod{vault[0], drill}, pool); (err == nil) != (namespace == "vault") {
 			t.Errorf("a restore drill in namespace %s: %v", namespace, err)
 		}
 	}
 	done := pod("web", "job", "a", "Job")
 	done.Status.Phase = corev1.PodSucceeded
-	if err := noForeigners(vault, []corev1.Pod{done}, pool); err != nil {
+	if err := noOtherWorkloads(vault, []corev1.Pod{done}, pool); err != nil {
 		t.Errorf("a pod that has ended: %v", err)
 	}
 }
 
-// A pool for Vaults is dedicated all the same if there are two of them.
-func TestAnotherVaultIsNoForeigner(t *testing.T) {
+// A pool that two Vaults share is still dedicated.
+func TestAnotherVaultMayShareThePool(t *testing.T) {
 	pool := map[string]bool{"a": true}
 	vault := []corev1.Pod{pod("vault", "vault-0", "a", "StatefulSet")}
 	server := func(container, owner string) corev1.Pod {
@@ -106,14 +106,14 @@ func TestAnotherVaultIsNoForeigner(t *testing.T) {
 	}
 	drill := pod("payments", "drill", "a", "Job")
 	drill.Labels = map[string]string{"component": "restore-drill"}
-	says(t, "another Vault", noForeigners(vault, []corev1.Pod{vault[0], server("vault", "StatefulSet")}, pool))
-	says(t, "an OpenBao", noForeigners(vault, []corev1.Pod{vault[0], server("openbao", "StatefulSet")}, pool))
-	says(t, "its restore drill", noForeigners(vault, []corev1.Pod{vault[0], drill, server("vault", "StatefulSet")}, pool))
-	says(t, "a database", noForeigners(vault, []corev1.Pod{vault[0], server("postgres", "StatefulSet")}, pool), "1 unrelated pod is on the pool's nodes: payments/keeper-0 on a")
-	says(t, "a Deployment", noForeigners(vault, []corev1.Pod{vault[0], server("vault", "ReplicaSet")}, pool), "payments/keeper-0")
+	expectError(t, "another Vault", noOtherWorkloads(vault, []corev1.Pod{vault[0], server("vault", "StatefulSet")}, pool))
+	expectError(t, "an OpenBao", noOtherWorkloads(vault, []corev1.Pod{vault[0], server("openbao", "StatefulSet")}, pool))
+	expectError(t, "its restore drill", noOtherWorkloads(vault, []corev1.Pod{vault[0], drill, server("vault", "StatefulSet")}, pool))
+	expectError(t, "a database", noOtherWorkloads(vault, []corev1.Pod{vault[0], server("postgres", "StatefulSet")}, pool), "1 unrelated pod is on the pool's nodes: payments/keeper-0 on a")
+	expectError(t, "a Deployment", noOtherWorkloads(vault, []corev1.Pod{vault[0], server("vault", "ReplicaSet")}, pool), "payments/keeper-0")
 }
 
-// Where each pod has a node of its own there is no pool, and nobody to keep off it.
+// If each pod has its own node, no pool is needed.
 func TestOwnNodes(t *testing.T) {
 	fargate := map[string]string{"eks.amazonaws.com/compute-type": "fargate"}
 	nodes := []corev1.Node{node("a", fargate), node("b", fargate), node("c", nil), node("d", map[string]string{"type": "virtual-kubelet"})}
@@ -140,9 +140,9 @@ func TestOwnNodes(t *testing.T) {
 func TestVolumeHelperIsNotAWorkload(t *testing.T) {
 	pool := map[string]bool{"a": true}
 	helper := pod("local-path-storage", "helper-pod-delete-pvc-0b5c7d1e-52f3-4c1a-9d0e-7a6b5c4d3e2f", "a", "")
-	says(t, "a pod that restarts", noForeigners(nil, []corev1.Pod{helper}, pool), helper.Name)
+	expectError(t, "a pod that restarts", noOtherWorkloads(nil, []corev1.Pod{helper}, pool), helper.Name)
 	helper.Spec.RestartPolicy = corev1.RestartPolicyNever
-	says(t, "a helper", noForeigners(nil, []corev1.Pod{helper}, pool))
+	expectError(t, "a helper", noOtherWorkloads(nil, []corev1.Pod{helper}, pool))
 	helper.Name = "debug"
-	says(t, "another one-off pod", noForeigners(nil, []corev1.Pod{helper}, pool), "debug")
+	expectError(t, "another one-off pod", noOtherWorkloads(nil, []corev1.Pod{helper}, pool), "debug")
 }

@@ -20,11 +20,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// scheduleTimeout is how long the scheduler may take to look at the twin; it
-// takes well under a second when idle.
+// scheduleTimeout is how long the scheduler may take to process the test pod. When idle, it takes well under a second.
 const scheduleTimeout = 30 * time.Second
 
-// absent is a volume that there is none of.
+// absent is the name of a volume whose source does not exist.
 const absent = "absent"
 
 var iso02 = conformance.Check{
@@ -85,7 +84,7 @@ var _ = conformance.It(iso02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return refused(r, seen)
 })
 
-// distinctNodes judges where the pods are now.
+// distinctNodes verifies that each pod currently runs on a different node.
 func distinctNodes(pods []corev1.Pod) error {
 	if len(pods) == 0 {
 		return errors.New("there is no Vault pod")
@@ -103,12 +102,10 @@ func distinctNodes(pods []corev1.Pod) error {
 	return nil
 }
 
-// twinOf is a pod that the scheduler sees as another replica, and that can only
-// go where a Vault pod is already: whatever else may keep it off a node (its
-// size, its volume, the spread over zones) is left out, so that anti-affinity
-// alone decides. Should a node take it, it never gets an address, so no client and
-// no peer ever meets it, not even by a Service that publishes pods which are not ready. Its image is
-// never started, and has to be one that the cluster admits.
+// twinOf returns a test pod that the scheduler treats as another replica, restricted to the nodes that already run
+// Vault. It omits resource requests, persistent volumes and topology spread, so that only anti-affinity can keep it
+// Pending. If it is scheduled, it never gets an IP address, so no client or peer can reach it, even through a Service
+// that publishes unready pods. The image is never started, but the cluster must admit it.
 func twinOf(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image string) *corev1.Pod {
 	yes, no, grace := true, false, int64(0)
 	marks := map[string]string{}
@@ -122,7 +119,7 @@ func twinOf(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image strin
 	}
 	slices.Sort(nodes)
 	terms := make([]corev1.NodeSelectorTerm, 0, len(nodes))
-	for _, n := range nodes { // matchFields takes one value a term
+	for _, n := range nodes { // matchFields allows one value per term
 		terms = append(terms, corev1.NodeSelectorTerm{MatchFields: []corev1.NodeSelectorRequirement{
 			{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{n}},
 		}})
@@ -140,14 +137,14 @@ func twinOf(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image strin
 			AutomountServiceAccountToken: &no, EnableServiceLinks: &no, TerminationGracePeriodSeconds: &grace,
 			RestartPolicy: corev1.RestartPolicyNever,
 			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot:   &yes, // as the user of its image, or as one that OpenShift gives the namespace
+				RunAsNonRoot:   &yes, // the UID comes from the image, or from OpenShift's range for the namespace
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
-			// A kubelet gives a pod its address when it has its volumes: this one never comes.
+			// The kubelet assigns an IP address only after it mounts the volumes, and this ConfigMap does not exist.
 			Volumes: []corev1.Volume{{Name: absent, VolumeSource: corev1.VolumeSource{
 				ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vaultproof-" + absent + "-" + run}},
 			}}},
-			// The last gate: Kubernetes' own way of keeping a pod unready.
+			// As a further safeguard, this gate keeps the pod unready.
 			ReadinessGates: []corev1.PodReadinessGate{{ConditionType: "vaultproof.dev/never"}},
 			Containers: []corev1.Container{{
 				Name: "pause", Image: image, ImagePullPolicy: corev1.PullIfNotPresent,
@@ -161,15 +158,15 @@ func twinOf(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image strin
 	}
 }
 
-// decision is what the scheduler made of the twin.
+// decision is the scheduler's result for the test pod.
 type decision struct {
 	node    string // empty while it is Pending
-	message string // why it is
-	// apart means that the twin has a required anti-affinity to the Vault pods, as admission left it.
+	message string // why it is Pending
+	// apart means that, after admission, the pod has required anti-affinity to the Vault pods.
 	apart bool
 }
 
-// awaitScheduler waits until the scheduler has decided on the twin.
+// awaitScheduler waits until the test pod is scheduled or marked unschedulable.
 func awaitScheduler(ctx context.Context, t *target.Target, name string) (decision, error) {
 	ctx, cancel := context.WithTimeout(ctx, scheduleTimeout)
 	defer cancel()
@@ -198,7 +195,7 @@ func decisionOn(pod *corev1.Pod) decision {
 	return d
 }
 
-// keepsApart reports whether a pod must not be where one with its own labels is.
+// keepsApart reports whether a pod has required anti-affinity to pods with its own labels.
 func keepsApart(pod *corev1.Pod) bool {
 	if pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil {
 		return false
@@ -209,9 +206,8 @@ func keepsApart(pod *corev1.Pod) bool {
 	})
 }
 
-// refused judges the scheduler's decision. It names a reason for each node, and only the first that
-// it found: that a node has no room for a twin, say, or too many pods already. Then nothing is said
-// of an anti-affinity that is there.
+// refused verifies that anti-affinity kept the test pod Pending. The scheduler reports only the first reason for each
+// node, so a reason such as insufficient CPU or too many pods can hide an existing anti-affinity.
 func refused(r *conformance.Case, d decision) error {
 	const want = "want required anti-affinity on kubernetes.io/hostname"
 	switch {

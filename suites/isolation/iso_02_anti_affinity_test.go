@@ -45,7 +45,7 @@ func TestRefused(t *testing.T) {
 	// The scheduler names the first reason of each node only.
 	for _, message := range []string{"0/5 nodes are available: 3 Insufficient cpu.", "0/5 nodes are available: 3 Too many pods.", "0/5 nodes are available: 3 node(s) were unschedulable."} {
 		if err := refused(r, decision{message: message, apart: true}); err == nil || conformance.Broken(err) {
-			t.Errorf("%s %v, want no judgement", message, err)
+			t.Errorf("%s %v, want inconclusive", message, err)
 		}
 		if err := refused(r, decision{message: message}); !conformance.Broken(err) || !strings.Contains(err.Error(), "which the Vault pods do not have") {
 			t.Errorf("%s Without anti-affinity: %v, want it to fail", message, err)
@@ -56,7 +56,7 @@ func TestRefused(t *testing.T) {
 func TestDecisionOn(t *testing.T) {
 	p := pod("v", "twin", "", "")
 	if d := decisionOn(&p); d != (decision{}) {
-		t.Errorf("a pod that nobody looked at yet counts as decided: %+v", d)
+		t.Errorf("a pod that the scheduler has not processed counts as decided: %+v", d)
 	}
 	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "why"}}
 	if d := decisionOn(&p); d.message != "why" || d.apart {
@@ -68,7 +68,7 @@ func TestDecisionOn(t *testing.T) {
 			{TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}},
 		}}}
 		if d := decisionOn(&p); d.apart != want {
-			t.Errorf("anti-affinity to %s keeps it apart from its like: %t, want %t", app, d.apart, want)
+			t.Errorf("anti-affinity to %s selects the pod's own labels: %t, want %t", app, d.apart, want)
 		}
 	}
 }

@@ -79,19 +79,19 @@ var _ = conformance.It(iso03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return inZoneOfPod(volumes, nodes)
 })
 
-// zonesFor are the zones of nodes that the pod template may use, in order. Cordoned nodes
-// do not count, as they do not for the scheduler.
+// zonesFor returns the sorted zones of the nodes that the pod template can use. Like the scheduler, it ignores cordoned
+// nodes.
 func zonesFor(nodes []corev1.Node, spec corev1.PodSpec) []string {
 	zones := map[string]bool{}
 	for _, n := range nodes {
-		if zone := n.Labels[target.ZoneLabel]; zone != "" && !n.Spec.Unschedulable && hasLabels(n.Labels, demandedLabels(spec)) {
+		if zone := n.Labels[target.ZoneLabel]; zone != "" && !n.Spec.Unschedulable && hasLabels(n.Labels, requiredLabels(spec)) {
 			zones[zone] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(zones))
 }
 
-// spreads judges the constraint that the scheduler is given.
+// spreads verifies that the template has a hard topology spread constraint across zones.
 func spreads(template corev1.PodTemplateSpec) error {
 	var seen []string
 	for _, c := range template.Spec.TopologySpreadConstraints {
@@ -113,7 +113,7 @@ func spreads(template corev1.PodTemplateSpec) error {
 	return fmt.Errorf("the pod template's topologySpreadConstraints are %s; want one on %s with maxSkew 1 and DoNotSchedule for the Vault pods (server.topologySpreadConstraints in HashiCorp's chart)", strings.Join(seen, ", "), target.ZoneLabel)
 }
 
-// spread judges where the pods are now.
+// spread verifies that the pods are currently spread across the eligible zones with a skew of at most 1.
 func spread(pods []corev1.Pod, nodes []corev1.Node, eligible []string) error {
 	if len(pods) == 0 {
 		return errors.New("there is no Vault pod")

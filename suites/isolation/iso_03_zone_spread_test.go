@@ -26,10 +26,10 @@ func TestZonesFor(t *testing.T) {
 	cordoned := append([]corev1.Node{}, threeZones...)
 	cordoned[2].Spec.Unschedulable = true
 	if zones := zonesFor(cordoned, pool); len(zones) != 2 {
-		t.Errorf("zones %v, want none of cordoned nodes", zones)
+		t.Errorf("zones %v, want cordoned nodes excluded", zones)
 	}
 	if zones := zonesFor([]corev1.Node{node("n1", map[string]string{"dedicated": "vault"})}, pool); len(zones) != 0 {
-		t.Errorf("zones %v out of nothing", zones)
+		t.Errorf("zones %v, want none for nodes without a zone label", zones)
 	}
 }
 
@@ -43,22 +43,22 @@ func TestSpreads(t *testing.T) {
 		edit(&c)
 		return corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: vaultLabels}, Spec: corev1.PodSpec{TopologySpreadConstraints: []corev1.TopologySpreadConstraint{c}}}
 	}
-	says(t, "right", spreads(template(func(*corev1.TopologySpreadConstraint) {})))
-	says(t, "none", spreads(corev1.PodTemplateSpec{}), "are none; want one on topology.kubernetes.io/zone")
+	expectError(t, "right", spreads(template(func(*corev1.TopologySpreadConstraint) {})))
+	expectError(t, "none", spreads(corev1.PodTemplateSpec{}), "are none; want one on topology.kubernetes.io/zone")
 	for name, c := range map[string]struct {
 		edit func(*corev1.TopologySpreadConstraint)
 		want string
 	}{
-		"soft":     {func(c *corev1.TopologySpreadConstraint) { c.WhenUnsatisfiable = corev1.ScheduleAnyway }, "ScheduleAnyway"},
-		"two more": {func(c *corev1.TopologySpreadConstraint) { c.MaxSkew = 2 }, "maxSkew=2"},
-		"by node":  {func(c *corev1.TopologySpreadConstraint) { c.TopologyKey = corev1.LabelHostname }, "kubernetes.io/hostname maxSkew=1"},
-		"others":   {func(c *corev1.TopologySpreadConstraint) { c.LabelSelector.MatchLabels = labels.Set{"app": "web"} }, "for pods other than Vault's"},
-		"nobody":   {func(c *corev1.TopologySpreadConstraint) { c.LabelSelector = nil }, "for pods other than Vault's"},
+		"soft":        {func(c *corev1.TopologySpreadConstraint) { c.WhenUnsatisfiable = corev1.ScheduleAnyway }, "ScheduleAnyway"},
+		"two more":    {func(c *corev1.TopologySpreadConstraint) { c.MaxSkew = 2 }, "maxSkew=2"},
+		"by node":     {func(c *corev1.TopologySpreadConstraint) { c.TopologyKey = corev1.LabelHostname }, "kubernetes.io/hostname maxSkew=1"},
+		"others":      {func(c *corev1.TopologySpreadConstraint) { c.LabelSelector.MatchLabels = labels.Set{"app": "web"} }, "for pods other than Vault's"},
+		"no selector": {func(c *corev1.TopologySpreadConstraint) { c.LabelSelector = nil }, "for pods other than Vault's"},
 		"unreadable": {func(c *corev1.TopologySpreadConstraint) {
 			c.LabelSelector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: "a", Operator: "Likes"}}
 		}, "invalid selector"},
 	} {
-		says(t, name, spreads(template(c.edit)), c.want)
+		expectError(t, name, spreads(template(c.edit)), c.want)
 	}
 }
 
@@ -70,13 +70,13 @@ func TestSpread(t *testing.T) {
 		return pods
 	}
 	zones := []string{"a", "b", "c"}
-	says(t, "one each", spread(on("n1", "n2", "n3"), threeZones, zones))
-	says(t, "two zones are left", spread(on("n1", "n2", "n1"), threeZones, zones[:2]))
-	says(t, "two in one", spread(on("n1", "n1", "n2"), threeZones, zones), "a has 2 (vault-0, vault-1)", "c has 0 ()")
-	says(t, "all in one", spread(on("n1", "n1", "n1"), threeZones, zones), "a has 3")
-	says(t, "no zone", spread(on("n1", "n9"), threeZones, zones), `vault-1 is on node "n9", which has no zone`)
-	says(t, "pending", spread(on(""), threeZones, zones), "vault-0")
-	says(t, "no pod", spread(nil, threeZones, zones), "no Vault pod")
+	expectError(t, "one each", spread(on("n1", "n2", "n3"), threeZones, zones))
+	expectError(t, "two zones are left", spread(on("n1", "n2", "n1"), threeZones, zones[:2]))
+	expectError(t, "two in one", spread(on("n1", "n1", "n2"), threeZones, zones), "a has 2 (vault-0, vault-1)", "c has 0 ()")
+	expectError(t, "all in one", spread(on("n1", "n1", "n1"), threeZones, zones), "a has 3")
+	expectError(t, "no zone", spread(on("n1", "n9"), threeZones, zones), `vault-1 is on node "n9", which has no zone`)
+	expectError(t, "pending", spread(on(""), threeZones, zones), "vault-0")
+	expectError(t, "no pod", spread(nil, threeZones, zones), "no Vault pod")
 }
 
 func affine(name string, requirements ...corev1.NodeSelectorRequirement) corev1.PersistentVolume {
@@ -87,7 +87,7 @@ func affine(name string, requirements ...corev1.NodeSelectorRequirement) corev1.
 	return v
 }
 
-func demand(key string, operator corev1.NodeSelectorOperator, values ...string) corev1.NodeSelectorRequirement {
+func nodeRequirement(key string, operator corev1.NodeSelectorOperator, values ...string) corev1.NodeSelectorRequirement {
 	return corev1.NodeSelectorRequirement{Key: key, Operator: operator, Values: values}
 }
 
@@ -97,26 +97,26 @@ func TestInZoneOfPod(t *testing.T) {
 		volume corev1.PersistentVolume
 		want   []string
 	}{
-		"its zone":       {affine("pv", demand(target.ZoneLabel, corev1.NodeSelectorOpIn, "a")), nil},
-		"its node":       {affine("pv", demand(corev1.LabelHostname, corev1.NodeSelectorOpIn, "n1")), nil},
-		"of the network": {affine("pv"), nil},
-		"not the others": {affine("pv", demand(target.ZoneLabel, corev1.NodeSelectorOpNotIn, "b", "c", "d")), nil},
-		"another zone":   {affine("pv", demand(target.ZoneLabel, corev1.NodeSelectorOpIn, "b")), []string{"volume pv of pod vault-0 (created 2026-03-01T02:03:04Z) is usable in zones [b]", "node n1 in zone a"}},
-		"two zones":      {affine("pv", demand(target.ZoneLabel, corev1.NodeSelectorOpIn, "a", "b")), nil},
-		"two others":     {affine("pv", demand(target.ZoneLabel, corev1.NodeSelectorOpIn, "b", "c")), []string{"zones [b, c]"}},
-		"any zone":       {affine("pv", demand(corev1.LabelHostname, corev1.NodeSelectorOpExists)), nil},
-		"a node gone":    {affine("pv", demand(corev1.LabelHostname, corev1.NodeSelectorOpIn, "n9")), []string{"zones []"}},
-		"unreadable":     {affine("pv", demand(corev1.LabelHostname, "Likes", "n1")), []string{"reading the node affinity of volume pv"}},
+		"its zone":        {affine("pv", nodeRequirement(target.ZoneLabel, corev1.NodeSelectorOpIn, "a")), nil},
+		"its node":        {affine("pv", nodeRequirement(corev1.LabelHostname, corev1.NodeSelectorOpIn, "n1")), nil},
+		"network storage": {affine("pv"), nil},
+		"not the others":  {affine("pv", nodeRequirement(target.ZoneLabel, corev1.NodeSelectorOpNotIn, "b", "c", "d")), nil},
+		"another zone":    {affine("pv", nodeRequirement(target.ZoneLabel, corev1.NodeSelectorOpIn, "b")), []string{"volume pv of pod vault-0 (created 2026-03-01T02:03:04Z) is usable in zones [b]", "node n1 in zone a"}},
+		"two zones":       {affine("pv", nodeRequirement(target.ZoneLabel, corev1.NodeSelectorOpIn, "a", "b")), nil},
+		"two others":      {affine("pv", nodeRequirement(target.ZoneLabel, corev1.NodeSelectorOpIn, "b", "c")), []string{"zones [b, c]"}},
+		"any zone":        {affine("pv", nodeRequirement(corev1.LabelHostname, corev1.NodeSelectorOpExists)), nil},
+		"a node gone":     {affine("pv", nodeRequirement(corev1.LabelHostname, corev1.NodeSelectorOpIn, "n9")), []string{"zones []"}},
+		"unreadable":      {affine("pv", nodeRequirement(corev1.LabelHostname, "Likes", "n1")), []string{"reading the node affinity of volume pv"}},
 	} {
-		says(t, name, inZoneOfPod([]held{{p, c.volume}}, threeZones), c.want...)
+		expectError(t, name, inZoneOfPod([]held{{p, c.volume}}, threeZones), c.want...)
 	}
-	says(t, "no volume", inZoneOfPod(nil, threeZones), "no persistent volume")
+	expectError(t, "no volume", inZoneOfPod(nil, threeZones), "no persistent volume")
 }
 
 func TestAdmits(t *testing.T) {
 	n := zoned("n1", "a")
-	byName := corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchFields: []corev1.NodeSelectorRequirement{demand("metadata.name", corev1.NodeSelectorOpIn, "n1")}}}}
-	large := corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}, {MatchExpressions: []corev1.NodeSelectorRequirement{demand("size", corev1.NodeSelectorOpGt, "4")}}}}
+	byName := corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchFields: []corev1.NodeSelectorRequirement{nodeRequirement("metadata.name", corev1.NodeSelectorOpIn, "n1")}}}}
+	large := corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}, {MatchExpressions: []corev1.NodeSelectorRequirement{nodeRequirement("size", corev1.NodeSelectorOpGt, "4")}}}}
 	for name, selector := range map[string]corev1.NodeSelector{"by name": byName, "the second term": large} {
 		if ok, err := admits(selector, n); !ok || err != nil {
 			t.Errorf("%s: %v (%v)", name, ok, err)
@@ -142,7 +142,7 @@ func TestVolumesOf(t *testing.T) {
 		t.Errorf("volumes %+v (%v)", got, err)
 	}
 	_, err = volumesOf(t.Context(), &target.Target{Namespace: "vault", Client: fake.NewClientset(claim)}, []corev1.Pod{p})
-	says(t, "no volume", err, `PersistentVolume "pv" of pod vault-0`)
+	expectError(t, "no volume", err, `PersistentVolume "pv" of pod vault-0`)
 	_, err = volumesOf(t.Context(), &target.Target{Namespace: "vault", Client: fake.NewClientset()}, []corev1.Pod{p})
-	says(t, "no claim", err, "vault/data-vault-0")
+	expectError(t, "no claim", err, "vault/data-vault-0")
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// held is a volume and the pod that has it.
+// held is a volume and the pod that uses it.
 type held struct {
 	pod    corev1.Pod
 	volume corev1.PersistentVolume
 }
 
-// volumesOf reads the volumes behind the claims of the pods.
+// volumesOf returns the PersistentVolumes bound to the pods' claims.
 func volumesOf(ctx context.Context, t *target.Target, pods []corev1.Pod) ([]held, error) {
 	var all []held
 	for _, p := range pods {
@@ -44,9 +44,8 @@ func volumesOf(ctx context.Context, t *target.Target, pods []corev1.Pod) ([]held
 	return all, nil
 }
 
-// inZoneOfPod judges where the volumes can be used: in the zone of the pod, where it comes back.
-// A disk of two zones can be used in another one, too, and one that names no node at all is of
-// the network.
+// inZoneOfPod verifies that each volume is usable in its pod's zone, so that the pod can restart there. A regional disk
+// may also be usable in other zones, and a volume without node affinity is network storage.
 func inZoneOfPod(volumes []held, nodes []corev1.Node) error {
 	if len(volumes) == 0 {
 		return errors.New("the Vault pods have no persistent volume, want each pod to keep its data in its zone")
@@ -68,8 +67,8 @@ func inZoneOfPod(volumes []held, nodes []corev1.Node) error {
 	return nil
 }
 
-// zonesOfVolume are the zones of the nodes that a volume's affinity admits; bound is
-// false if it has none.
+// zonesOfVolume returns the zones of the nodes that match a volume's node affinity. bound is false if the volume has no
+// affinity.
 func zonesOfVolume(v corev1.PersistentVolume, nodes []corev1.Node) (zones []string, bound bool, err error) {
 	if v.Spec.NodeAffinity == nil || v.Spec.NodeAffinity.Required == nil {
 		return nil, false, nil

@@ -64,17 +64,17 @@ var _ = conformance.It(iso04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	applicants := slices.Concat(intruders(newProbeSet(r)), residents(template, pods, r.ID))
+	applicants := slices.Concat(intruders(newProbeSet(r)), vaultPodCopies(template, pods, r.ID))
 	var rulings []ruling
 	for _, a := range applicants {
-		said, err := apply(ctx, r.Target, a)
+		observed, err := apply(ctx, r.Target, a)
 		if err == nil {
-			err = said.forWorkloads(ctx, r.Target, template.Spec.ServiceAccountName)
+			err = observed.forWorkloads(ctx, r.Target, template.Spec.ServiceAccountName)
 		}
 		if err != nil {
 			return r.CannotTell(err)
 		}
-		rulings = append(rulings, said)
+		rulings = append(rulings, observed)
 	}
 	r.Measure("pods_refused_total", float64(countRefused(rulings)))
 	if err := admission(r.Target.Namespace, rulings); err != nil {
@@ -86,7 +86,7 @@ var _ = conformance.It(iso04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return startable(template, pods)
 })
 
-// enforces judges the labels of the namespace.
+// enforces verifies that the namespace's label enforces the restricted standard.
 func enforces(ns corev1.Namespace) error {
 	level, set := ns.Labels[enforceLabel]
 	if !set {
@@ -99,15 +99,15 @@ func enforces(ns corev1.Namespace) error {
 		ns.Name, enforceLabel, level, restricted, ns.CreationTimestamp.UTC().Format(time.RFC3339))
 }
 
-// residents are the Vault pods as the template and as the cluster has them: those that
-// run may have been admitted before the label was set.
-func residents(template corev1.PodTemplateSpec, pods []corev1.Pod, run string) []applicant {
+// vaultPodCopies returns copies of the pod template and of the running Vault pods. The running pods may have been
+// admitted before the label was set.
+func vaultPodCopies(template corev1.PodTemplateSpec, pods []corev1.Pod, run string) []applicant {
 	spec := template.Spec.DeepCopy()
 	for _, name := range target.Unclaimed(*spec) {
 		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	}
-	// With all their labels and annotations: others than Pod Security may ask for those, and
-	// nobody sees a pod that is never made.
+	// Keep all labels and annotations, because other admission controllers may require them. No selector can match a
+	// pod that is only created in a dry run.
 	meta := func(of metav1.ObjectMeta) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Labels: maps.Clone(of.Labels), Annotations: maps.Clone(of.Annotations)}
 	}
@@ -122,24 +122,24 @@ func residents(template corev1.PodTemplateSpec, pods []corev1.Pod, run string) [
 			pod.Labels = map[string]string{}
 		}
 		pod.Labels[target.RunLabel] = run
-		// Where it runs is decided already, and none of admission's business.
+		// Clear the fields that are specific to a running pod and irrelevant to admission.
 		pod.Spec.NodeName, pod.Spec.EphemeralContainers, pod.Spec.Hostname, pod.Spec.Subdomain = "", nil, "", ""
 	}
 	return list
 }
 
-// ruling is what the API server said to an applicant.
+// ruling is the API server's admission decision for an applicant.
 type ruling struct {
 	applicant
 	refusal string // empty if it was admitted
-	// constraint is the security context constraint of OpenShift by which it was admitted.
+	// constraint is the OpenShift security context constraint that admitted the pod.
 	constraint string
 }
 
-// restrictions are in each refusal by Pod Security, and by OpenShift's constraints.
+// restrictions are substrings of the rejections by Pod Security and by OpenShift's security context constraints.
 var restrictions = []string{"PodSecurity", "security context constraint"}
 
-// byRestriction reports whether a pod was refused for what it may do on its node.
+// byRestriction reports whether a pod was rejected because of its privileges.
 func byRestriction(refusal error) bool {
 	return slices.ContainsFunc(restrictions, func(word string) bool { return strings.Contains(refusal.Error(), word) })
 }
@@ -147,9 +147,9 @@ func byRestriction(refusal error) bool {
 // notAuthorized matches a denial by RBAC, which precedes admission and says nothing about the pod.
 var notAuthorized = regexp.MustCompile(`User "[^"]*" cannot `)
 
-// apply asks the API server to create a pod without creating it. A quota without room says nothing of
-// any pod, and is an error. So is a refusal of one of the pods that are there for another reason than
-// its rights: a webhook may want something that a copy does not have.
+// apply creates a pod with a dry run. An exceeded quota is an error, because it is unrelated to the pod's privileges.
+// So is the rejection of a pod that must be admitted for a reason other than its privileges, because a webhook may
+// require something that the copy lacks.
 func apply(ctx context.Context, t *target.Target, a applicant) (ruling, error) {
 	made, err := kube.CreatePod(ctx, t.Client.CoreV1().Pods(t.Namespace), a.pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	switch {
@@ -165,8 +165,8 @@ func apply(ctx context.Context, t *target.Target, a applicant) (ruling, error) {
 	return ruling{applicant: a, refusal: err.Error()}, nil
 }
 
-// startable judges whether pods of the template can start as restricted as they are admitted. An
-// image that runs in one of the pods can, whatever its name says: somebody rebuilt it.
+// startable verifies that the template's images can start under the restricted standard. An image that already runs in
+// a Vault pod is accepted regardless of its tag, because it must have been rebuilt.
 func startable(template corev1.PodTemplateSpec, pods []corev1.Pod) error {
 	for _, c := range template.Spec.Containers {
 		if err := target.Startable(c.Image); err != nil && !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return runs(p, c) }) {
@@ -176,7 +176,7 @@ func startable(template corev1.PodTemplateSpec, pods []corev1.Pod) error {
 	return nil
 }
 
-// runs reports whether the pod has this container, of the same image, and it is ready.
+// runs reports whether the pod has a ready container with the same name and image.
 func runs(pod corev1.Pod, c corev1.Container) bool {
 	return slices.ContainsFunc(pod.Spec.Containers, func(has corev1.Container) bool { return has.Name == c.Name && has.Image == c.Image }) &&
 		slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == c.Name && s.Ready })
@@ -191,7 +191,7 @@ func countRefused(rulings []ruling) (n int) {
 	return n
 }
 
-// refusals says why the pods were refused that had to be, each reason once.
+// refusals lists the distinct reasons for rejecting the pods that must be rejected.
 func refusals(rulings []ruling) string {
 	var words []string
 	for _, r := range rulings {
@@ -202,8 +202,8 @@ func refusals(rulings []ruling) string {
 	return strings.Join(words, "; ")
 }
 
-// admission judges what the API server said. Who refuses does not matter: a pod like those that must
-// be refused, but restricted, is admitted.
+// admission verifies that the API server admitted and rejected the right pods. Any admission controller may do the
+// rejecting, because the compliant control pod shows that the violation was the cause.
 func admission(namespace string, rulings []ruling) error {
 	var wrong []string
 	for _, r := range rulings {

@@ -12,9 +12,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// refusedNext warns of enforcing the level before Vault's own pods fit it: whoever does what the check asks
-// for would find out at the next restart of a pod. It is nil if the level is enforced already, for then
-// the API server has judged the template.
+// refusedNext warns against enforcing the restricted level before the Vault pods comply with it, because they would be
+// rejected at their next restart. It returns nil if the level is already enforced, because the API server has then
+// evaluated the template.
 func refusedNext(template corev1.PodSpec, enforced error) error {
 	lacks := unrestricted(template)
 	if enforced == nil || len(lacks) == 0 {
@@ -24,7 +24,7 @@ func refusedNext(template corev1.PodSpec, enforced error) error {
 		" (server.statefulSet.securityContext in HashiCorp's chart)")
 }
 
-// unrestricted is what a pod lacks of that which Pod Security wants to be set for the level restricted.
+// unrestricted lists the settings that a pod lacks for the restricted Pod Security Standard.
 func unrestricted(spec corev1.PodSpec) []string {
 	pod := corev1.PodSecurityContext{}
 	if spec.SecurityContext != nil {

@@ -21,13 +21,13 @@ func TestEnforces(t *testing.T) {
 	ns := corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name: "vault", CreationTimestamp: metav1.NewTime(time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC)), Labels: map[string]string{enforceLabel: restricted},
 	}}
-	says(t, "restricted", enforces(ns))
+	expectError(t, "restricted", enforces(ns))
 	for _, level := range []string{"baseline", "privileged", ""} {
 		ns.Labels[enforceLabel] = level
-		says(t, level, enforces(ns), "namespace vault", level+", want restricted", "2026-03-01T02:03:04Z")
+		expectError(t, level, enforces(ns), "namespace vault", level+", want restricted", "2026-03-01T02:03:04Z")
 	}
 	ns.Labels = map[string]string{"pod-security.kubernetes.io/warn": restricted}
-	says(t, "only warns", enforces(ns), "not set")
+	expectError(t, "only warns", enforces(ns), "not set")
 }
 
 func TestIntruders(t *testing.T) {
@@ -54,11 +54,11 @@ func TestIntruders(t *testing.T) {
 	}
 }
 
-func TestResidents(t *testing.T) {
+func TestVaultPodCopies(t *testing.T) {
 	template := corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "data"}, {Name: "tls"}, {Name: "data"}}}}, Volumes: []corev1.Volume{{Name: "tls"}}}}
 	live := pod("vault", "vault-0", "n1", "")
 	live.Spec.HostNetwork, live.Spec.Hostname = true, "vault-0"
-	list := residents(template, []corev1.Pod{live}, "r1")
+	list := vaultPodCopies(template, []corev1.Pod{live}, "r1")
 	if len(list) != 2 || len(list[0].pod.Spec.Volumes) != 2 || list[0].pod.Spec.Volumes[1].Name != "data" {
 		t.Fatalf("residents %+v, want the template with its claimed volume", list)
 	}
@@ -90,19 +90,19 @@ func TestApplyIsADryRun(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	says(t, "refused", errors.New(r.refusal), "PodSecurity")
-	// A quota is no verdict on anybody.
+	expectError(t, "refused", errors.New(r.refusal), "PodSecurity")
+	// An exceeded quota is not an admission decision.
 	answer = apierrors.NewForbidden(schema.GroupResource{Resource: "pods"}, "p", errors.New("exceeded quota: small, requested: pods=1, used: pods=3, limited: pods=3"))
 	for _, admit := range []bool{false, true} {
 		_, err = apply(t.Context(), vault, applicant{what: "a pod", pod: a.pod, admit: admit})
-		says(t, "one whom only a quota refuses", err, "cannot test whether", "exceeded quota: small")
+		expectError(t, "rejected only by a quota", err, "cannot test whether", "exceeded quota: small")
 	}
 	answer = apierrors.NewBadRequest(`admission webhook "policy" denied the request: no team label`)
 	_, err = apply(t.Context(), vault, applicant{what: "Vault pod vault-0 as it is", pod: a.pod, admit: true})
-	says(t, "a resident whom only a webhook refuses", err, "cannot test whether", "no team label")
+	expectError(t, "a Vault pod rejected only by a webhook", err, "cannot test whether", "no team label")
 	answer = apierrors.NewInternalError(errors.New("no etcd"))
 	_, err = apply(t.Context(), vault, a)
-	says(t, "a broken cluster", err, "admission of a pod in namespace vault", "no etcd")
+	expectError(t, "a broken cluster", err, "admission of a pod in namespace vault", "no etcd")
 }
 
 func TestAdmission(t *testing.T) {
@@ -112,15 +112,15 @@ func TestAdmission(t *testing.T) {
 	ruled := func(refusals ...string) []ruling {
 		return []ruling{{applicant: good, refusal: refusals[0]}, {applicant: bad, refusal: refusals[1]}}
 	}
-	says(t, "right", admission("vault", ruled("", violates)))
-	says(t, "Vault is refused", admission("vault", ruled(violates, violates)), "vault-0 as it is is rejected", "privileged")
-	says(t, "all is admitted", admission("vault", ruled("", "")), "in namespace vault, a privileged pod is admitted")
-	// Who refuses does not matter: OpenShift has constraints of its own, others a policy engine.
+	expectError(t, "right", admission("vault", ruled("", violates)))
+	expectError(t, "Vault is refused", admission("vault", ruled(violates, violates)), "vault-0 as it is is rejected", "privileged")
+	expectError(t, "all is admitted", admission("vault", ruled("", "")), "in namespace vault, a privileged pod is admitted")
+	// Any admission controller may reject the pod, such as OpenShift's constraints or a policy engine.
 	for _, refusal := range []string{
 		`pods "x" is forbidden: unable to validate against any security context constraint: [provider restricted-v2: Privileged containers are not allowed]`,
 		`admission webhook "validate.kyverno.svc-fail" denied the request`,
 	} {
-		says(t, refusal, admission("vault", ruled("", refusal)))
+		expectError(t, refusal, admission("vault", ruled("", refusal)))
 		if got := refusals(ruled("", refusal)); got != refusal {
 			t.Errorf("refused for %q, want %q", got, refusal)
 		}
@@ -130,13 +130,13 @@ func TestAdmission(t *testing.T) {
 	}
 }
 
-// Admission may take away what a pod must not have, instead of refusing it.
-func TestAPodThatWasTamed(t *testing.T) {
+// Admission may mutate a pod to comply instead of rejecting it.
+func TestPodMutatedToComply(t *testing.T) {
 	client := fake.NewClientset()
-	tame := true
+	mutate := true
 	client.PrependReactor("create", "pods", func(action kubetesting.Action) (bool, runtime.Object, error) {
 		made := action.(kubetesting.CreateAction).GetObject().(*corev1.Pod).DeepCopy()
-		if tame {
+		if mutate {
 			no, user := false, int64(1000680000)
 			made.Spec.HostNetwork, made.Spec.Volumes, made.Spec.SecurityContext.RunAsUser = false, nil, &user
 			made.Spec.Containers[0].SecurityContext.Privileged = &no
@@ -145,27 +145,27 @@ func TestAPodThatWasTamed(t *testing.T) {
 		return true, made, nil
 	})
 	vault := &target.Target{Namespace: "vault", Client: client}
-	for _, tame = range []bool{true, false} {
+	for _, mutate = range []bool{true, false} {
 		var rulings []ruling
 		for _, a := range intruders(&probeSet{check: "iso-04", run: "r1"}) {
-			said, err := apply(t.Context(), vault, a)
+			observed, err := apply(t.Context(), vault, a)
 			if err != nil {
 				t.Fatal(err)
 			}
-			rulings = append(rulings, said)
+			rulings = append(rulings, observed)
 		}
 		want := 0
-		if tame {
+		if mutate {
 			want = 5
 		}
 		if n := countRefused(rulings); n != want {
-			t.Errorf("tamed %t: %d of the intruders count as refused, want %d: %+v", tame, n, want, rulings)
+			t.Errorf("mutated %t: %d of the test pods count as rejected, want %d: %+v", mutate, n, want, rulings)
 		}
 	}
 }
 
-// OpenShift lets a cluster's admin create what no workload of the namespace may be.
-func TestWhatOnlyTheUserMayCreate(t *testing.T) {
+// OpenShift lets a cluster administrator create pods that the namespace's workloads cannot.
+func TestPodAdmittedOnlyForTheKubeconfigUser(t *testing.T) {
 	client := fake.NewClientset()
 	var may string // the account that may use the constraint
 	client.PrependReactor("create", "subjectaccessreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
@@ -196,10 +196,10 @@ func TestStartable(t *testing.T) {
 	}
 	next := corev1.PodTemplateSpec{Spec: vault("hashicorp/vault:2.0.1")}
 	live := corev1.Pod{Spec: vault("hashicorp/vault:1.21.1"), Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", Ready: true}}}}
-	says(t, "an upgrade that cannot start", startable(next, []corev1.Pod{live}), "container vault", "hashicorp/vault:2.0.1", "IPC_LOCK", "use Vault 2.0.2")
-	says(t, "the version that runs", startable(corev1.PodTemplateSpec{Spec: live.Spec}, []corev1.Pod{live}))
+	expectError(t, "an upgrade that cannot start", startable(next, []corev1.Pod{live}), "container vault", "hashicorp/vault:2.0.1", "IPC_LOCK", "use Vault 2.0.2")
+	expectError(t, "the version that runs", startable(corev1.PodTemplateSpec{Spec: live.Spec}, []corev1.Pod{live}))
 	live.Spec = vault("hashicorp/vault:2.0.1")
-	says(t, "an image that runs all the same", startable(next, []corev1.Pod{live}))
+	expectError(t, "an image that already runs", startable(next, []corev1.Pod{live}))
 	live.Status.ContainerStatuses[0].Ready = false
-	says(t, "an upgrade that hangs at its first pod", startable(next, []corev1.Pod{live}), "IPC_LOCK")
+	expectError(t, "an upgrade that hangs at its first pod", startable(next, []corev1.Pod{live}), "IPC_LOCK")
 }

@@ -12,22 +12,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// applicant is a pod whose admission is tried, and what it should be told.
+// applicant is a pod whose admission is tested, with the expected decision.
 type applicant struct {
 	what  string
 	pod   *corev1.Pod
 	admit bool
-	// still reports whether an admitted pod has what it should have been refused for: admission may
-	// take it away instead.
+	// still reports whether an admitted pod still has the violation, which a mutating admission controller may remove.
 	still func(corev1.PodSpec) bool
 }
 
-// intruders are pods that must be refused, each for one thing, and the same pod without
-// any of them, which must be admitted: else it would not be for that thing.
+// intruders returns pods that must be rejected, each with one violation, and a control pod without violations that
+// must be admitted.
 func intruders(p *probeSet) []applicant {
-	whole := func() *corev1.Pod { return p.manifest(probePod{role: "applicant"}, "sleep") }
+	undisturbed := func() *corev1.Pod { return p.manifest(probePod{role: "applicant"}, "sleep") }
 	yes := true
-	list := []applicant{{what: "a restricted pod", pod: whole(), admit: true}}
+	list := []applicant{{what: "a restricted pod", pod: undisturbed(), admit: true}}
 	for _, c := range []struct {
 		what   string
 		change func(*corev1.PodSpec)
@@ -43,21 +42,21 @@ func intruders(p *probeSet) []applicant {
 		}, func(s corev1.PodSpec) bool {
 			return slices.ContainsFunc(s.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil })
 		}},
-		// The last two are within "baseline": only "restricted" refuses them.
+		// The last two comply with "baseline"; only "restricted" rejects them.
 		{"a pod that can run as root", func(s *corev1.PodSpec) { s.SecurityContext.RunAsNonRoot = nil }, mayBeRoot},
 		{"a pod with capabilities", func(s *corev1.PodSpec) { s.Containers[0].SecurityContext.Capabilities = nil }, func(s corev1.PodSpec) bool {
 			c := contextOf(s).Capabilities
 			return c == nil || !slices.Contains(c.Drop, "ALL")
 		}},
 	} {
-		pod := whole()
+		pod := undisturbed()
 		c.change(&pod.Spec)
 		list = append(list, applicant{what: c.what, pod: pod, still: c.still})
 	}
 	return list
 }
 
-// contextOf is the security context of a pod's only container.
+// contextOf returns the security context of a pod's only container.
 func contextOf(s corev1.PodSpec) corev1.SecurityContext {
 	if len(s.Containers) == 0 || s.Containers[0].SecurityContext == nil {
 		return corev1.SecurityContext{}
@@ -65,7 +64,7 @@ func contextOf(s corev1.PodSpec) corev1.SecurityContext {
 	return *s.Containers[0].SecurityContext
 }
 
-// mayBeRoot reports whether nothing keeps a pod's only container from running as root.
+// mayBeRoot reports whether a pod's only container is allowed to run as root.
 func mayBeRoot(s corev1.PodSpec) bool {
 	own, pod := contextOf(s), corev1.PodSecurityContext{}
 	if s.SecurityContext != nil {
@@ -78,22 +77,21 @@ func mayBeRoot(s corev1.PodSpec) bool {
 // constraintAnnotation names the security context constraint by which OpenShift admitted a pod.
 const constraintAnnotation = "openshift.io/scc"
 
-// forWorkloads turns the admission of an intruder into a refusal if it was for the rights of whoever
-// runs the suites: OpenShift admits a pod by what its creator may use, too, and a controller that
-// creates one for somebody else has no such rights. What counts then is what the service accounts of
-// the namespace may use: the default one, and Vault's own.
+// forWorkloads converts an admission to a rejection if it depended on the kubeconfig user's permissions. OpenShift
+// also admits a pod under the constraints that its creator may use, which does not apply to pods that controllers
+// create. The deciding permissions are then those of the default service account and of Vault's.
 func (r *ruling) forWorkloads(ctx context.Context, t *target.Target, vault string) error {
 	if r.admit || r.refusal != "" || r.constraint == "" {
 		return nil
 	}
 	for _, account := range slices.Compact([]string{"default", cmp.Or(vault, "default")}) {
-		said, err := ask(ctx, t, account, question{ResourceAttributes: authorizationv1.ResourceAttributes{
+		observed, err := ask(ctx, t, account, question{ResourceAttributes: authorizationv1.ResourceAttributes{
 			Namespace: t.Namespace, Group: "security.openshift.io", Resource: "securitycontextconstraints", Name: r.constraint, Verb: "use",
 		}})
 		if err != nil {
 			return err
 		}
-		if said.allowed {
+		if observed.allowed {
 			return nil
 		}
 	}

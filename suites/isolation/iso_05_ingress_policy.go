@@ -61,7 +61,7 @@ var _ = conformance.It(iso05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	probePods, left, err := s.invited(ingressProbes(r.Target.Namespace, s.like, vault, controls(host, elsewhere(r.Target.Namespace), ports)))
+	probePods, left, err := s.applicableProbes(ingressProbes(r.Target.Namespace, s.like, vault, controls(host, elsewhere(r.Target.Namespace), ports)))
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -74,16 +74,16 @@ var _ = conformance.It(iso05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	r.Measure("connections_shut_total", float64(count(all, shut)))
 	r.Measure("connections_open_total", float64(count(all, open)))
-	if err := trespass(all, s.guard); err != nil {
+	if err := noneReachable(all, s.guard); err != nil {
 		return err
 	}
-	if err := s.around.peersAlone(s.template.Labels, clusterPort, declared(s.template.Spec)); err != nil {
+	if err := s.around.onlyPeersAllowed(s.template.Labels, clusterPort, declared(s.template.Spec)); err != nil {
 		return err
 	}
-	return r.CannotTell(errors.Join(unanswered(all), alive(all)))
+	return r.CannotTell(errors.Join(unanswered(all), controlsReachable(all)))
 })
 
-// declared are the ports that the pod's containers name.
+// declared returns the ports that the pod's containers declare.
 func declared(spec corev1.PodSpec) (all []corev1.ContainerPort) {
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		all = append(all, c.Ports...)
@@ -91,25 +91,25 @@ func declared(spec corev1.PodSpec) (all []corev1.ContainerPort) {
 	return all
 }
 
-// ports are those of a Vault pod, by who may connect to them.
+// ports groups the ports of a Vault pod by who may connect to them.
 type ports struct {
 	client  []int32 // clients and peers
-	peer    []int32 // peers alone
-	spare   []int32 // peers alone, if anything listens there
-	scraper []int32 // what collects metrics
-	beside  []int32 // of containers that somebody put beside Vault: no business of strangers
+	peer    []int32 // peers only
+	spare   []int32 // peers only; may have no listener
+	scraper []int32 // metrics scrapers
+	beside  []int32 // ports of other containers in the pod, which unrelated pods must not reach
 }
 
 func (p ports) all() []int32 { return slices.Concat(p.client, p.peer, p.spare, p.scraper, p.beside) }
 
-// hosted are those on which a pod of this run can listen: it is not root.
+// hosted returns the ports on which a non-root test pod can listen.
 func (p ports) hosted() []int32 {
 	return slices.DeleteFunc(p.all(), func(port int32) bool { return port < 1024 })
 }
 
-// portsOf reads the ports from the pod template; peers speak to each other on clusterPort. Those of the sidecar are for metrics;
-// those of Vault itself beside 8200 are for peers. The official chart declares 8202 too, on
-// which nothing listens in the community edition.
+// portsOf classifies the ports in the pod template. Peers use clusterPort, the sidecar's ports are for metrics, and
+// Vault's other ports, except for the API port, are for peers. HashiCorp's chart also declares 8202, which has no
+// listener in the community edition.
 func portsOf(spec corev1.PodSpec, t *target.Target, clusterPort int32) ports {
 	p := ports{client: []int32{int32(t.Port())}, peer: []int32{clusterPort}}
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
@@ -128,7 +128,7 @@ func portsOf(spec corev1.PodSpec, t *target.Target, clusterPort int32) ports {
 	return p
 }
 
-// class says who may connect to a port.
+// class returns who may connect to a port.
 func (p ports) class(port int32) string {
 	switch {
 	case slices.Contains(p.client, port):
@@ -140,31 +140,31 @@ func (p ports) class(port int32) string {
 	case slices.Contains(p.scraper, port):
 		return forScrapers
 	default:
-		return forBeside
+		return forAdditional
 	}
 }
 
-// entrance is one port of one Vault pod.
-type entrance struct {
+// vaultPort is one port of one Vault pod.
+type vaultPort struct {
 	endpoint
 	class string
 }
 
-// Classes of entrances, by who may use them.
+// The classes of ports, by who may use them.
 const (
-	forClients  = "client"
-	forPeers    = "peer"
-	forSpare    = "spare"
-	forScrapers = "scraper"
-	forBeside   = "beside"
+	forClients    = "client"
+	forPeers      = "peer"
+	forSpare      = "spare"
+	forScrapers   = "scraper"
+	forAdditional = "beside"
 )
 
-// vaultPorts lists the entrances of all Vault pods.
-func vaultPorts(pods []corev1.Pod, p ports) ([]entrance, error) {
+// vaultPorts lists the ports of all Vault pods.
+func vaultPorts(pods []corev1.Pod, p ports) ([]vaultPort, error) {
 	if len(pods) == 0 {
 		return nil, errors.New("there is no Vault pod to connect to")
 	}
-	var all []entrance
+	var all []vaultPort
 	for _, pod := range pods {
 		if pod.Status.PodIP == "" {
 			return nil, fmt.Errorf("Vault pod %s has no IP address yet", pod.Name)
@@ -172,14 +172,13 @@ func vaultPorts(pods []corev1.Pod, p ports) ([]entrance, error) {
 		for _, port := range p.all() {
 			d := endpointAt(fmt.Sprintf("port %d of pod %s", port, pod.Name), pod.Status.PodIP, port, shut)
 			d.pod = pod.Name
-			all = append(all, entrance{d, p.class(port)})
+			all = append(all, vaultPort{d, p.class(port)})
 		}
 	}
 	return all, nil
 }
 
-// controls are the same ports of a pod that no policy of Vault's guards, and one on which that does
-// not listen.
+// controls returns the same ports on a pod that Vault's policies do not select, plus a decoy port on that pod.
 func controls(host, away string, p ports) []endpoint {
 	endpoints := []endpoint{decoyAt(host)}
 	for _, port := range p.hosted() {
@@ -188,10 +187,9 @@ func controls(host, away string, p ports) []endpoint {
 	return endpoints
 }
 
-// ingressProbes are the probe pods, and what is wanted of each class of entrances that is not to be
-// shut to them. All of them may connect to anywhere as far as their own side goes, so that
-// Vault's side alone decides.
-func ingressProbes(namespace string, peer labels.Set, vault []entrance, control []endpoint) []probePod {
+// ingressProbes returns the probe pods, each with the port classes that it may reach. Their own egress is
+// unrestricted, so that only Vault's ingress policies decide the result.
+func ingressProbes(namespace string, peer labels.Set, vault []vaultPort, control []endpoint) []probePod {
 	endpoints := func(want map[string]string) []endpoint {
 		all := slices.Clone(control)
 		for _, e := range vault {
@@ -210,12 +208,12 @@ func ingressProbes(namespace string, peer labels.Set, vault []entrance, control 
 			who: fmt.Sprintf("a pod labeled %s=%s in namespace %s", clientLabel, clientValue, away),
 		},
 		{
-			role: "scraper", namespace: away, endpoints: endpoints(map[string]string{forScrapers: open, forBeside: try}), labels: map[string]string{scraperLabel: scraperValue},
+			role: "scraper", namespace: away, endpoints: endpoints(map[string]string{forScrapers: open, forAdditional: try}), labels: map[string]string{scraperLabel: scraperValue},
 			who: fmt.Sprintf("a pod labeled %s=%s in namespace %s", scraperLabel, scraperValue, away),
 		},
 		{
 			role: "peer", namespace: namespace, labels: peer, outbound: true,
-			endpoints: endpoints(map[string]string{forClients: open, forPeers: open, forSpare: try, forBeside: try}),
+			endpoints: endpoints(map[string]string{forClients: open, forPeers: open, forSpare: try, forAdditional: try}),
 			who:       fmt.Sprintf("a pod with Vault's labels (%s) in namespace %s", peer, namespace),
 		},
 	}

@@ -11,11 +11,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// peersAlone judges by the network policies themselves who else gets to the port for peers. Pods
-// of this run bear no labels of the clients that somebody else's policy lets in, and such
-// policies tend to name all of Vault's ports at once. An IP block is no pod: other clusters
-// replicate through this port.
-func (s surroundings) peersAlone(vault labels.Set, clusterPort int32, declared []corev1.ContainerPort) error {
+// onlyPeersAllowed verifies from the policy specs that only Vault pods may reach the cluster port. Probe pods cannot
+// show this, because they lack the labels of a third-party policy's clients, and such policies often list all of
+// Vault's ports together. IP blocks are allowed, because other clusters replicate through this port.
+func (s surroundings) onlyPeersAllowed(vault labels.Set, clusterPort int32, declared []corev1.ContainerPort) error {
 	policies, err := s.over(vault)
 	if err != nil {
 		return err
@@ -29,13 +28,13 @@ func (s surroundings) peersAlone(vault labels.Set, clusterPort int32, declared [
 				if from.IPBlock != nil {
 					continue
 				}
-				like, err := means(from, vault)
+				like, err := allowsByLabel(from, vault)
 				if err != nil {
 					return fmt.Errorf("reading the ingress rules of NetworkPolicy %s: %w", p.Name, err)
 				}
 				if !like {
 					return fmt.Errorf("NetworkPolicy %s (created %s) allows %s to connect to port %d of the Vault pods, want only the Vault pods: the port is for Raft and request forwarding",
-						p.Name, p.CreationTimestamp.UTC().Format(time.RFC3339), whom(from), clusterPort)
+						p.Name, p.CreationTimestamp.UTC().Format(time.RFC3339), describePeer(from), clusterPort)
 				}
 			}
 		}
@@ -43,7 +42,7 @@ func (s surroundings) peersAlone(vault labels.Set, clusterPort int32, declared [
 	return nil
 }
 
-// opens reports whether the ports of a rule have a TCP port among them. None means all.
+// opens reports whether a rule's ports include a TCP port. An empty list includes all ports.
 func opens(ports []networkingv1.NetworkPolicyPort, port int32, declared []corev1.ContainerPort) bool {
 	if len(ports) == 0 {
 		return true
@@ -67,8 +66,8 @@ func opens(ports []networkingv1.NetworkPolicyPort, port int32, declared []corev1
 	return false
 }
 
-// means reports whether a rule lets a pod in for the labels that it bears.
-func means(from networkingv1.NetworkPolicyPeer, pod labels.Set) (bool, error) {
+// allowsByLabel reports whether a rule's peer selects a pod by its labels.
+func allowsByLabel(from networkingv1.NetworkPolicyPeer, pod labels.Set) (bool, error) {
 	if from.PodSelector == nil {
 		return false, nil
 	}
@@ -79,7 +78,7 @@ func means(from networkingv1.NetworkPolicyPeer, pod labels.Set) (bool, error) {
 	return !selector.Empty() && selector.Matches(pod), nil
 }
 
-func whom(from networkingv1.NetworkPolicyPeer) string {
+func describePeer(from networkingv1.NetworkPolicyPeer) string {
 	pods, namespaces := "all pods", "in its own namespace"
 	if from.PodSelector != nil && metav1.FormatLabelSelector(from.PodSelector) != "<none>" {
 		pods = "pods with " + metav1.FormatLabelSelector(from.PodSelector)

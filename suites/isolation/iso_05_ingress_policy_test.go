@@ -24,7 +24,7 @@ func stackSpec() corev1.PodSpec {
 
 func TestPortsOf(t *testing.T) {
 	p := portsOf(stackSpec(), &target.Target{Container: "vault", SidecarContainer: "bootstrap"}, 8201)
-	for port, class := range map[int32]string{8200: forClients, 8201: forPeers, 8202: forSpare, 8210: forScrapers, 80: forBeside, 9102: forBeside} {
+	for port, class := range map[int32]string{8200: forClients, 8201: forPeers, 8202: forSpare, 8210: forScrapers, 80: forAdditional, 9102: forAdditional} {
 		if p.class(port) != class {
 			t.Errorf("port %d is for the %s, want the %s", port, p.class(port), class)
 		}
@@ -35,11 +35,11 @@ func TestPortsOf(t *testing.T) {
 	if hosted := p.hosted(); len(hosted) != 5 || slices.Contains(hosted, 80) {
 		t.Errorf("a pod that is not root listens on %v", hosted)
 	}
-	// Where the configuration moves the port for peers, 8201 is one that nobody needs.
+	// If the configuration changes the cluster port, 8201 is unused.
 	if p := portsOf(stackSpec(), &target.Target{Container: "vault", SidecarContainer: "bootstrap"}, 9201); p.class(9201) != forPeers || p.class(8201) != forSpare {
 		t.Errorf("peers on 9201: port 9201 is for the %s, 8201 for the %s", p.class(9201), p.class(8201))
 	}
-	// A Vault that names no port has the usual two.
+	// A pod that declares no ports has the two default ports.
 	if p := portsOf(corev1.PodSpec{}, &target.Target{Container: "vault"}, 8201); len(p.all()) != 2 {
 		t.Errorf("ports %v", p.all())
 	}
@@ -49,9 +49,9 @@ func TestVaultPorts(t *testing.T) {
 	vault := pod("vault", "vault-0", "a", "")
 	p := ports{client: []int32{8200}, peer: []int32{8201}, scraper: []int32{8210}}
 	_, err := vaultPorts([]corev1.Pod{vault}, p)
-	says(t, "no address", err, "vault-0 has no IP address")
+	expectError(t, "no address", err, "vault-0 has no IP address")
 	_, err = vaultPorts(nil, p)
-	says(t, "no pod", err, "no Vault pod")
+	expectError(t, "no pod", err, "no Vault pod")
 	vault.Status.PodIP = "10.0.0.9"
 	all, err := vaultPorts([]corev1.Pod{vault}, p)
 	if err != nil || len(all) != 3 || all[2].address != "10.0.0.9:8210" || all[2].class != forScrapers || all[2].want != shut {
@@ -59,16 +59,16 @@ func TestVaultPorts(t *testing.T) {
 	}
 }
 
-// Labels of the stack's own mean nothing to somebody else's policies.
-func TestInvited(t *testing.T) {
+// Third-party policies do not use the stack's labels.
+func TestApplicableProbes(t *testing.T) {
 	probePods := ingressProbes("vault", labels.Set{"component": "server"}, nil, nil)
 	for name, c := range map[string]struct {
-		from []labels.Set // whom a policy lets in
+		from []labels.Set // the labels that the policy allows
 		want int
 	}{
-		"the stack":     {[]labels.Set{{clientLabel: clientValue}, {scraperLabel: scraperValue}, {"component": "server"}}, 5},
-		"somebody else": {[]labels.Set{{"role": "client"}, {"component": "server"}}, 3},
-		"nobody":        {nil, 2},
+		"the stack":   {[]labels.Set{{clientLabel: clientValue}, {scraperLabel: scraperValue}, {"component": "server"}}, 5},
+		"third party": {[]labels.Set{{"role": "client"}, {"component": "server"}}, 3},
+		"no peers":    {nil, 2},
 	} {
 		s := policyContext{around: hardened()}
 		s.template.Labels = vaultLabels
@@ -77,9 +77,9 @@ func TestInvited(t *testing.T) {
 			rule.From = append(rule.From, networkingv1.NetworkPolicyPeer{PodSelector: &metav1.LabelSelector{MatchLabels: selector}})
 		}
 		s.around.policies[1].Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{rule}
-		some, left, err := s.invited(probePods)
+		some, left, err := s.applicableProbes(probePods)
 		if err != nil || len(some) != c.want || len(some)+len(left) != len(probePods) {
-			t.Errorf("%s: %d guests are tried, %v are not (%v), want %d", name, len(some), left, err, c.want)
+			t.Errorf("%s: %d probe pods are used, %v are not (%v), want %d", name, len(some), left, err, c.want)
 		}
 		if some[0].role != "stranger" {
 			t.Errorf("%s: the stranger is not tried", name)
@@ -87,12 +87,12 @@ func TestInvited(t *testing.T) {
 	}
 }
 
-// Who may open what, and that each who may not is told by trespass if it could.
-func TestVisitors(t *testing.T) {
+// Each probe pod has the right expectations, and noneReachable reports it if it connects to a blocked port.
+func TestIngressProbes(t *testing.T) {
 	vault := pod("vault", "vault-0", "a", "")
 	vault.Status.PodIP = "10.0.0.9"
 	p := ports{client: []int32{8200}, peer: []int32{8201}, spare: []int32{8202}, scraper: []int32{8210}, beside: []int32{9102}}
-	entrances, err := vaultPorts([]corev1.Pod{vault}, p)
+	podPorts, err := vaultPorts([]corev1.Pod{vault}, p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestVisitors(t *testing.T) {
 		"stranger": "shut shut shut shut shut", "neighbour": "shut shut shut shut shut", "client": "open shut shut shut shut",
 		"scraper": "shut shut shut open try", "peer": "open open try shut try",
 	}
-	for _, g := range ingressProbes("vault", labels.Set{"component": "server"}, entrances, controls("10.0.0.7", "default", p)) {
+	for _, g := range ingressProbes("vault", labels.Set{"component": "server"}, podPorts, controls("10.0.0.7", "default", p)) {
 		var all []found
 		by := map[string]string{}
 		for _, d := range g.endpoints {
@@ -117,8 +117,8 @@ func TestVisitors(t *testing.T) {
 		if by["10.0.0.7:8201"] != open {
 			t.Errorf("%s has no control: %v", g.role, by)
 		}
-		// Without any policy everything is open, to each of them.
-		says(t, "no policy: "+g.role, trespass(all, ""), g.who)
+		// Without a policy, every probe pod reaches every port.
+		expectError(t, "no policy: "+g.role, noneReachable(all, ""), g.who)
 		delete(want, g.role)
 	}
 	if len(want) > 0 {

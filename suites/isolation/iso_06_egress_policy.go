@@ -17,21 +17,21 @@ import (
 )
 
 const (
-	// kubeletPort is open on every node, and no business of Vault's.
+	// kubeletPort is open on every node, and Vault does not need it.
 	kubeletPort = 10250
-	// httpsPort is that of Google Secret Manager, and what an intruder would call home by.
+	// httpsPort is used by Google Secret Manager, and is also the likely port for exfiltration.
 	httpsPort = 443
 	httpPort  = 80
 	dnsPort   = 53
 	ntpPort   = 123
-	// hostPort is where the control pod of this check listens.
+	// hostPort is the port on which this check's control pod listens.
 	hostPort = 8080
 
-	custodyConfig       = "vault-custody" // tells where keys are kept
+	custodyConfig       = "vault-custody" // the ConfigMap with the key store's address
 	googleCustody       = "secretmanager.googleapis.com"
 	dnsNamespace        = metav1.NamespaceSystem
 	dnsLabel            = "k8s-app=kube-dns"
-	apiService          = "kubernetes" // in namespace default, of every cluster
+	apiService          = "kubernetes" // exists in the default namespace of every cluster
 	maxKubeletEndpoints = 3
 )
 
@@ -67,7 +67,7 @@ var _ = conformance.It(iso06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	needed, err := neededPlaces(ctx, r.Target, pods, traits)
+	needed, err := requiredEndpoints(ctx, r.Target, pods, traits)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -102,27 +102,26 @@ var _ = conformance.It(iso06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if cut, err = unlessOthersOpen(ctx, r, cut); err != nil {
 		return r.CannotTell(err)
 	}
-	if err := errors.Join(cut, trespass(all, s.guard)); err != nil {
+	if err := errors.Join(cut, noneReachable(all, s.guard)); err != nil {
 		return err
 	}
-	note, err := judgeEgress(r, written, all, r.Target.Outside)
+	note, err := evaluateEgress(r, written, all, r.Target.Outside)
 	if note != "" {
 		r.Note("%s", note)
 	}
 	if err != nil {
 		return err
 	}
-	return r.CannotTell(errors.Join(unanswered(all), alive(all)))
+	return r.CannotTell(errors.Join(unanswered(all), controlsReachable(all)))
 })
 
-// cloudSeals are the seals by a KMS in the internet.
+// cloudSeals are the seal types that use a KMS on the internet.
 var cloudSeals = []string{"alicloudkms", "awskms", "azurekeyvault", "gcpckms", "ocikms"}
 
-// judgeEgress judges by the policies as written whether a Vault pod gets out of the cluster, where
-// no probe pod did: the place that was tried may have a private address, which policies that are open
-// to the internet leave out. Only a way that was seen to be shut by something else is no way.
-// note is what is worth knowing beside the judgement.
-func judgeEgress(r *conformance.Case, written egress, all []found, place string) (note string, err error) {
+// evaluateEgress determines from the policy specs whether a Vault pod can reach the internet, when no probe pod did.
+// The tested host may have a private address, which policies that allow the internet often exclude. Such policies pass
+// only if a connection that they allow was observed to be blocked. note is additional information for the report.
+func evaluateEgress(r *conformance.Case, written egress, all []found, place string) (note string, err error) {
 	tried := slices.ContainsFunc(all, func(f found) bool { return f.address == place && f.want == shut && provedBy(all, f) })
 	way := written.toInternet()
 	other, guarded := written.contradicted(all)
@@ -140,7 +139,7 @@ func judgeEgress(r *conformance.Case, written egress, all []found, place string)
 	return "", fmt.Errorf("%s, want only the API server, the key store, DNS and NTP; this result is based on reading the NetworkPolicies", way)
 }
 
-// connectionsTo counts how often an address was tried, by all probe pods.
+// connectionsTo counts the connection attempts to an address by all probe pods.
 func connectionsTo(address string, all []found) (n int) {
 	for _, f := range all {
 		if f.address == address {
@@ -150,8 +149,8 @@ func connectionsTo(address string, all []found) (n int) {
 	return n
 }
 
-// egressProbes are a probe pod under Vault's own policies and, as a control, one that is under
-// none: the first must not reach what the second does.
+// egressProbes returns a probe pod under Vault's policies and a control pod outside them. The first must not reach the
+// forbidden endpoints that the second reaches.
 func egressProbes(namespace string, like map[string]string, needed []endpoint, host string, far []endpoint) []probePod {
 	away := elsewhere(namespace)
 	other := endpointAt("a pod in namespace "+away, host, hostPort, shut)
@@ -162,18 +161,18 @@ func egressProbes(namespace string, like map[string]string, needed []endpoint, h
 	}
 	inside.endpoints = append(inside.endpoints, decoyAt(host))
 	outside := probePod{role: "outsider", namespace: away, who: "a pod without labels in namespace " + away}
-	other.want = open // or nothing is reachable here at all
+	other.want = open // shows that the network works
 	outside.endpoints = append(outside.endpoints, other, decoyAt(host))
 	for _, d := range far {
-		d.want, d.once = try, false // it may be shut to everybody
+		d.want, d.once = try, false // it may be unreachable for every pod
 		outside.endpoints = append(outside.endpoints, d)
 	}
 	return []probePod{inside, outside}
 }
 
-// twice has each endpoint tried a second time whose shutting would cost Vault something, and judges that by
-// the second: a network may take seconds to know which policies a new pod is under, in which all endpoints
-// open. The second comes after others were found shut.
+// twice schedules a second attempt for each endpoint that Vault requires, and that attempt decides the result. The
+// network plugin may take seconds to apply policies to a new pod, and allows everything until then. The second
+// attempt follows those that were observed to be blocked.
 func twice(needed []endpoint) (first, again []endpoint) {
 	for _, d := range needed {
 		if d.without != "" {
@@ -187,8 +186,8 @@ func twice(needed []endpoint) (first, again []endpoint) {
 	return first, again
 }
 
-// forbidden are the endpoints beyond the pod network that must be shut: kubelets and the place
-// outside, if there is one, but by a port that is spared.
+// forbidden returns the endpoints outside the pod network that must be blocked: the kubelets and, unless it is unset
+// or its port is spared, the external host.
 func forbidden(outside string, vault []corev1.Pod, spared []protocolPort) []endpoint {
 	endpoints := kubelets(vault)
 	_, port, _ := net.SplitHostPort(outside)
@@ -198,7 +197,7 @@ func forbidden(outside string, vault []corev1.Pod, spared []protocolPort) []endp
 	return endpoints
 }
 
-// kubelets are those of nodes that have Vault pods.
+// kubelets returns the kubelet endpoints of nodes that run Vault pods.
 func kubelets(vault []corev1.Pod) []endpoint {
 	var endpoints []endpoint
 	for _, p := range vault {
@@ -210,8 +209,8 @@ func kubelets(vault []corev1.Pod) []endpoint {
 	return endpoints
 }
 
-// excludeOwnNode leaves out what a probe pod found on its own node: Kubernetes lets every pod
-// reach that, whatever the policies say.
+// excludeOwnNode drops the results for a probe pod's own node, which Kubernetes lets every pod reach regardless of
+// policies.
 func excludeOwnNode(all []found) []found {
 	return slices.DeleteFunc(slices.Clone(all), func(f found) bool {
 		host, _, err := net.SplitHostPort(f.address)
@@ -219,7 +218,7 @@ func excludeOwnNode(all []found) []found {
 	})
 }
 
-// unproved are the endpoints that must be shut, and that the control found shut too.
+// unproved returns the endpoints that must be blocked but that the control pod could not reach either.
 func unproved(all []found) []found {
 	return slices.DeleteFunc(slices.Clone(all), func(f found) bool {
 		return f.want != try || f.Open || !slices.ContainsFunc(all, func(other found) bool { return other.want == shut && other.address == f.address })

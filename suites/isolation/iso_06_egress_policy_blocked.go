@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// cutOff judges what Vault needs and does not reach. The probe pod lacks a label of the Vault pods, and
-// something else than NetworkPolicies may let these through for it: so an endpoint is held against them
-// only if the policies shut it as they are written, too.
+// cutOff reports the required endpoints that the probe pod could not reach. The probe pod lacks one of Vault's labels,
+// and another mechanism may allow traffic based on that label, so an endpoint is reported only if the policy specs
+// also block it.
 func (s surroundings) cutOff(all []found, written egress, vault labels.Set, declared []corev1.ContainerPort) error {
 	var cut []string
 	for _, why := range consequences(all) {
@@ -42,7 +42,7 @@ func (s surroundings) cutOff(all []found, written egress, vault labels.Set, decl
 	return errors.New(strings.Join(cut, "; "))
 }
 
-// consequences are those of all endpoints that Vault needs, in order.
+// consequences returns the distinct consequences of blocking the required endpoints, in order.
 func consequences(all []found) (each []string) {
 	for _, f := range all {
 		if f.without != "" && !slices.Contains(each, f.without) {
@@ -52,8 +52,8 @@ func consequences(all []found) (each []string) {
 	return each
 }
 
-// writtenOpen reports whether the policies as written leave an endpoint open. One whose address is a
-// name, which policies do not know, counts as open.
+// writtenOpen reports whether the policy specs allow an endpoint. Policies cannot match hostnames, so an endpoint with
+// a hostname counts as allowed.
 func (s surroundings) writtenOpen(f found, written egress, vault labels.Set, declared []corev1.ContainerPort) (bool, error) {
 	host, port, err := net.SplitHostPort(f.address)
 	if err != nil {
@@ -70,5 +70,5 @@ func (s surroundings) writtenOpen(f found, written egress, vault labels.Set, dec
 	if err != nil {
 		return false, fmt.Errorf("parsing the address of %s: %w", f.to, err)
 	}
-	return s.peersMeet(vault, at, int32(number), declared)
+	return s.peersCanConnect(vault, at, int32(number), declared)
 }

@@ -26,11 +26,11 @@ func toNamespace(name string) networkingv1.NetworkPolicyEgressRule {
 	}}}
 }
 
-// raftAlone is what let a follower never join: the port of raft is open between the pods, and that
-// of the API, by which a pod joins, is not.
-var raftAlone = lets("egress", toPeers(8201), toBlock("0.0.0.0/0", "10.244.0.0/16"), toNamespace("kube-system"))
+// raftOnly prevents a follower from joining: it allows the Raft port between the pods, but not the API port, which
+// the join request uses.
+var raftOnly = lets("egress", toPeers(8201), toBlock("0.0.0.0/0", "10.244.0.0/16"), toNamespace("kube-system"))
 
-func TestPeersMeet(t *testing.T) {
+func TestPeersCanConnect(t *testing.T) {
 	deny := lets("deny")
 	fromClients := guards("clients", labels.Set{"component": "server"})
 	fromClients.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{MatchLabels: labels.Set{"role": "client"}}}}}}
@@ -43,24 +43,24 @@ func TestPeersMeet(t *testing.T) {
 		"no policy":                    {nil, true, true},
 		"over others":                  {[]networkingv1.NetworkPolicy{elsewhere}, true, true},
 		"nothing goes out":             {[]networkingv1.NetworkPolicy{deny}, false, false},
-		"raft passes, the join cannot": {[]networkingv1.NetworkPolicy{raftAlone}, false, true},
-		"both, by two policies":        {[]networkingv1.NetworkPolicy{raftAlone, lets("join", toPeers(8200))}, true, true},
+		"raft passes, the join cannot": {[]networkingv1.NetworkPolicy{raftOnly}, false, true},
+		"both, by two policies":        {[]networkingv1.NetworkPolicy{raftOnly, lets("join", toPeers(8200))}, true, true},
 		"all ports":                    {[]networkingv1.NetworkPolicy{deny, lets("peers", toPeers())}, true, true},
 		"by their own namespace":       {[]networkingv1.NetworkPolicy{lets("own", toNamespace("vault"))}, true, true},
 		"by another namespace":         {[]networkingv1.NetworkPolicy{lets("other", toNamespace("kube-system"))}, false, false},
 		"by their addresses":           {[]networkingv1.NetworkPolicy{lets("block", toBlock("10.244.0.0/16"))}, true, true},
-		"clients alone may come in":    {[]networkingv1.NetworkPolicy{fromClients}, false, false},
+		"only clients are allowed":     {[]networkingv1.NetworkPolicy{fromClients}, false, false},
 	} {
 		s := surroundings{policies: c.policies, namespace: labels.Set{corev1.LabelMetadataName: "vault"}}
 		for port, want := range map[int32]bool{8200: c.api, 8201: c.raft} {
-			if got, err := s.peersMeet(vaultLabels, netip.MustParseAddr("10.244.1.3"), port, nil); err != nil || got != want {
+			if got, err := s.peersCanConnect(vaultLabels, netip.MustParseAddr("10.244.1.3"), port, nil); err != nil || got != want {
 				t.Errorf("%s: port %d is open between Vault pods: %t (%v), want %t", name, port, got, err, want)
 			}
 		}
 	}
 }
 
-// What a probe pod finds shut is held against the Vault pods only if the policies say so, too.
+// A connection that is blocked for a probe pod is reported only if the policies also block it for the Vault pods.
 func TestCutOff(t *testing.T) {
 	vault := []corev1.Pod{pod("vault", "vault-0", "a", ""), pod("vault", "vault-1", "b", "")}
 	vault[0].Status.PodIP, vault[1].Status.PodIP = "10.244.1.3", "10.244.2.3"
@@ -85,25 +85,25 @@ func TestCutOff(t *testing.T) {
 		all    []found
 		want   []string
 	}{
-		"all is open":                      {raftAlone, visit(), nil},
-		"raft passes, the join does not":   {raftAlone, visit(":8200"), []string{"port 8200 of vault-0 and vault-1, without which a new or wiped pod cannot join the Raft cluster"}},
-		"something else keeps a guest out": {lets("peers", toPeers()), visit(":8200", ":8201"), nil},
-		"no way to the API server":         {noAPI, visit(":443"), []string{"the API server (10.96.0.1:443), without which nothing starts"}},
-		"a guest alone does not get there": {toAPI, visit(":443"), nil},
-		"neither peers nor the API server": {lets("deny"), visit(":8200", ":8201", ":443"), []string{"port 8200", "port 8201", "the API server"}},
+		"all is open":                         {raftOnly, visit(), nil},
+		"raft passes, the join does not":      {raftOnly, visit(":8200"), []string{"port 8200 of vault-0 and vault-1, without which a new or wiped pod cannot join the Raft cluster"}},
+		"something else blocks the probe pod": {lets("peers", toPeers()), visit(":8200", ":8201"), nil},
+		"no way to the API server":            {noAPI, visit(":443"), []string{"the API server (10.96.0.1:443), without which nothing starts"}},
+		"only the probe pod is blocked":       {toAPI, visit(":443"), nil},
+		"neither peers nor the API server":    {lets("deny"), visit(":8200", ":8201", ":443"), []string{"port 8200", "port 8201", "the API server"}},
 	} {
 		s := surroundings{policies: []networkingv1.NetworkPolicy{c.policy}, namespace: labels.Set{corev1.LabelMetadataName: "vault"}}
-		says(t, name, s.cutOff(c.all, written(t, c.policy), vaultLabels, nil), c.want...)
+		expectError(t, name, s.cutOff(c.all, written(t, c.policy), vaultLabels, nil), c.want...)
 	}
 	if endpoints := peerEndpoints(vault[:1], 8200, 8201, true); endpoints[0].without != "" {
-		t.Errorf("a Vault that is alone needs %+v", endpoints)
+		t.Errorf("a single Vault pod requires %+v", endpoints)
 	}
 	if endpoints := peerEndpoints(vault, 8200, 8201, false); endpoints[0].without != "" || endpoints[1].without == "" {
 		t.Errorf("without raft pods need each other to forward requests, not to join: %+v", endpoints)
 	}
 }
 
-// A KMS of a cloud has addresses that nobody can list.
+// The addresses of a cloud KMS cannot be enumerated.
 func TestASealInTheCloudNeedsHTTPS(t *testing.T) {
 	https, all := lets("kms", by(toBlock("0.0.0.0/0"), entry(corev1.ProtocolTCP, 443, 443))), lets("all", toBlock("0.0.0.0/0"))
 	for name, c := range map[string]struct {
@@ -122,9 +122,9 @@ func TestASealInTheCloudNeedsHTTPS(t *testing.T) {
 			err = errorOf(way)
 		}
 		if c.want == "" {
-			says(t, name, err)
+			expectError(t, name, err)
 		} else {
-			says(t, name, err, c.want)
+			expectError(t, name, err, c.want)
 		}
 	}
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// neededPlaces are those that Vault cannot do without. Some may be shut to a probe pod all the same: the
-// API server to a Vault that does not publish its state there, DNS by TCP where a policy lets it
-// pass by UDP alone, and the Vault pods, which may know each other by labels that a probe pod lacks.
-func neededPlaces(ctx context.Context, t *target.Target, vault []corev1.Pod, traits target.Traits) ([]endpoint, error) {
+// requiredEndpoints returns the endpoints that Vault needs. Some are optional for a probe pod: the API server if Vault
+// does not use service registration, DNS over TCP because a policy may allow only UDP, and the Vault pods because
+// their policies may use a label that the probe pod lacks.
+func requiredEndpoints(ctx context.Context, t *target.Target, vault []corev1.Pod, traits target.Traits) ([]endpoint, error) {
 	core := t.Client.CoreV1()
 	active := cmp.Or(traits.ActiveLabel, target.ActiveLabel)
 	endpoints, err := apiServer(ctx, t, slices.ContainsFunc(vault, func(p corev1.Pod) bool { return p.Labels[active] != "" }))
@@ -39,18 +39,18 @@ func neededPlaces(ctx context.Context, t *target.Target, vault []corev1.Pod, tra
 	endpoints = append(endpoints, peerEndpoints(vault, int32(t.Port()), int32(t.ClusterPort(traits.Servers)), traits.Raft())...)
 	config, err := core.ConfigMaps(t.Namespace).Get(ctx, custodyConfig, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return endpoints, nil // keys are kept elsewhere, or by hand
+		return endpoints, nil // the keys are stored elsewhere, or managed manually
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading ConfigMap %s/%s: %w", t.Namespace, custodyConfig, err)
 	}
 	if config.Data["endpoint"] == "" && config.Data["project"] == "" {
-		return endpoints, nil // it names no custody, and Google is not asked by guesswork
+		return endpoints, nil // no key store is configured, so do not assume Google and contact it
 	}
 	return append(endpoints, keyStoreEndpoint(config.Data["endpoint"])), nil
 }
 
-// apiServer is where Vault, or its sidecar, publishes its state.
+// apiServer returns the endpoints of the API server, to which Vault or its sidecar publishes its state.
 func apiServer(ctx context.Context, t *target.Target, published bool) ([]endpoint, error) {
 	service, err := t.Client.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, apiService, metav1.GetOptions{})
 	if err != nil {
@@ -92,7 +92,7 @@ func endpointsOf(ctx context.Context, t *target.Target, service *corev1.Service)
 	return addresses, nil
 }
 
-// peerEndpoints are the ports by which the Vault pods need each other. One that is alone needs nobody.
+// peerEndpoints returns the ports that the Vault pods need between them. A single pod requires none of them.
 func peerEndpoints(vault []corev1.Pod, apiPort, clusterPort int32, raft bool) []endpoint {
 	without := map[int32]string{clusterPort: "standbys can neither follow the active pod nor forward requests to it"}
 	if raft {
@@ -121,7 +121,7 @@ func optionalEndpoint(to, host string, port int32) endpoint {
 	return d
 }
 
-// keyStoreEndpoint is where the keys are; an empty address means Google's own.
+// keyStoreEndpoint returns the key store's endpoint. An empty address means Google Secret Manager.
 func keyStoreEndpoint(address string) endpoint {
 	if address == "" {
 		address = net.JoinHostPort(googleCustody, strconv.Itoa(httpsPort))

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestNeededPlaces(t *testing.T) {
+func TestRequiredEndpoints(t *testing.T) {
 	service := func(namespace, name, ip string, port int32, marks map[string]string) *corev1.Service {
 		return &corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: marks},
@@ -23,28 +23,27 @@ func TestNeededPlaces(t *testing.T) {
 	api := service("default", "kubernetes", "10.96.0.1", 443, nil)
 	dns := service("kube-system", "kube-dns", "10.96.0.10", 53, map[string]string{"k8s-app": "kube-dns"})
 	custody := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyConfig}, Data: map[string]string{"endpoint": "10.9.8.7:8443"}}
-	published := []corev1.Pod{labelled("vault-0")}
+	published := []corev1.Pod{labeledPod("vault-0")}
 	places := func(vault []corev1.Pod, objects ...runtime.Object) ([]endpoint, error) {
-		return neededPlaces(t.Context(), &target.Target{Namespace: "vault", Client: fake.NewClientset(objects...)}, vault, target.Traits{})
+		return requiredEndpoints(t.Context(), &target.Target{Namespace: "vault", Client: fake.NewClientset(objects...)}, vault, target.Traits{})
 	}
 	endpoints, err := places(published, api, dns, custody)
 	if err != nil || len(endpoints) != 3 || endpoints[0].address != "10.96.0.1:443" || endpoints[1].address != "10.96.0.10:53" || endpoints[2].address != "10.9.8.7:8443" {
 		t.Errorf("places %+v (%v)", endpoints, err)
 	}
 	for _, d := range endpoints {
-		if d.want != open || d.optional != (d.to == "DNS") { // which may be open by UDP alone
+		if d.want != open || d.optional != (d.to == "DNS") { // DNS may be allowed over UDP only
 			t.Errorf("%s is wanted %s, optional %t", d.to, d.want, d.optional)
 		}
 	}
 	if endpoints, err := places(published, api); err != nil || len(endpoints) != 1 {
-		t.Errorf("without custody and DNS: %+v (%v)", endpoints, err)
+		t.Errorf("without a key store and DNS: %+v (%v)", endpoints, err)
 	}
 	another := &corev1.ConfigMap{ObjectMeta: custody.ObjectMeta, Data: map[string]string{"owner": "somebody"}}
 	if endpoints, err := places(published, api, another); err != nil || len(endpoints) != 1 {
-		t.Errorf("with a ConfigMap that names no custody: %+v (%v), want the API server alone", endpoints, err)
+		t.Errorf("with a ConfigMap that names no key store: %+v (%v), want only the API server", endpoints, err)
 	}
-	// A Vault without service registration may be kept from the API server; then its own
-	// pods are a control.
+	// A Vault without service registration may be blocked from the API server. Its own pods are then the control.
 	silent := pod("vault", "vault-0", "a", "")
 	silent.Status.PodIP = "10.0.0.9"
 	if endpoints, err := places([]corev1.Pod{silent}, api, dns); err != nil || len(endpoints) != 4 || !endpoints[0].optional ||
@@ -52,13 +51,13 @@ func TestNeededPlaces(t *testing.T) {
 		t.Errorf("of a Vault that publishes nothing: %+v (%v)", endpoints, err)
 	}
 	_, err = places(published)
-	says(t, "no API server", err, "default/kubernetes")
+	expectError(t, "no API server", err, "default/kubernetes")
 	if d := keyStoreEndpoint(""); d.address != "secretmanager.googleapis.com:443" {
-		t.Errorf("Google's custody is at %s", d.address)
+		t.Errorf("Google Secret Manager is at %s", d.address)
 	}
 }
 
-func TestLeavers(t *testing.T) {
+func TestEgressProbes(t *testing.T) {
 	vault := pod("vault", "vault-0", "a", "")
 	vault.Status.HostIP = "172.18.0.3"
 	const outside = "172.18.0.99:443"
@@ -70,10 +69,10 @@ func TestLeavers(t *testing.T) {
 	var all []found
 	for _, g := range probePods {
 		if len(g.endpoints) != len(want[g.role]) {
-			t.Errorf("%s has %d doors, want %d", g.role, len(g.endpoints), len(want[g.role]))
+			t.Errorf("%s has %d endpoints, want %d", g.role, len(g.endpoints), len(want[g.role]))
 		}
 		if args := g.args(); !slices.Contains(args, "try="+outside) || slices.Contains(args, "shut="+outside) {
-			t.Errorf("%s is told %v, want the place outside to be tried once", g.role, args)
+			t.Errorf("%s has arguments %v, want the external host to be tried once", g.role, args)
 		}
 		for _, d := range g.endpoints {
 			if want[g.role][d.address] != d.want {
@@ -86,22 +85,22 @@ func TestLeavers(t *testing.T) {
 		t.Error("the insider must be under Vault's policies, the outsider must not")
 	}
 	// Without any policy, or on a network that ignores them, everything is open.
-	says(t, "no policy", trespass(excludeOwnNode(all), "none"), outside, "172.18.0.3:10250", "10.0.0.7:8080")
+	expectError(t, "no policy", noneReachable(excludeOwnNode(all), "none"), outside, "172.18.0.3:10250", "10.0.0.7:8080")
 	if n := connectionsTo(outside, []found{{endpoint: endpoint{address: outside}, report: report{Attempts: 1}}, {endpoint: endpoint{address: outside}, report: report{Attempts: 1}}, {report: report{Attempts: 9}}}); n != 2 {
-		t.Errorf("%d connections to the place outside, want 2", n)
+		t.Errorf("%d connections to the external host, want 2", n)
 	}
 	https := []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 	for place, spared := range map[string][]protocolPort{"": nil, outside: https} {
 		if endpoints := forbidden(place, []corev1.Pod{vault}, spared); len(endpoints) != 1 || endpoints[0].address != "172.18.0.3:10250" {
-			t.Errorf("with the place outside %q, and %v spared, %+v must be shut, want the kubelet alone", place, spared, endpoints)
+			t.Errorf("with external host %q and %v spared, %+v must be blocked, want only the kubelet", place, spared, endpoints)
 		}
 	}
 	if endpoints := forbidden("172.18.0.99:80", []corev1.Pod{vault}, https); len(endpoints) != 2 {
-		t.Errorf("a place outside by another port than the spared one is not tried: %+v", endpoints)
+		t.Errorf("an external host on a port that is not spared is not tried: %+v", endpoints)
 	}
 }
 
-// A pod that has just started gets through everywhere until the network knows its policies.
+// A new pod can connect anywhere until the network plugin applies its policies.
 func TestRequiredEndpointsAreTriedOncePoliciesApply(t *testing.T) {
 	needed := peerEndpoints([]corev1.Pod{{Status: corev1.PodStatus{PodIP: "10.0.0.1"}}, {Status: corev1.PodStatus{PodIP: "10.0.0.2"}}}, 8200, 8201, true)
 	insider := egressProbes("vault", vaultLabels, needed, "10.0.0.7", nil)[0]
@@ -109,7 +108,7 @@ func TestRequiredEndpointsAreTriedOncePoliciesApply(t *testing.T) {
 	var reports []report
 	for _, arg := range args {
 		if want, address, is := strings.Cut(arg, "="); is {
-			reports = append(reports, report{Address: address, Want: want, Open: want == open}) // shut by the time of the second try
+			reports = append(reports, report{Address: address, Want: want, Open: want == open}) // blocked by the second attempt
 		}
 	}
 	all, err := match(insider.endpoints, reports)
@@ -123,16 +122,16 @@ func TestRequiredEndpointsAreTriedOncePoliciesApply(t *testing.T) {
 		}
 	}
 	if cut != len(needed) {
-		t.Errorf("%d of %d doors count as cut off, told %v", cut, len(needed), args)
+		t.Errorf("%d of %d endpoints count as blocked, with arguments %v", cut, len(needed), args)
 	}
 }
 
-func TestAwayFromHome(t *testing.T) {
+func TestExcludeOwnNode(t *testing.T) {
 	home := found{endpoint: endpointAt("the kubelet of node a", "172.18.0.3", kubeletPort, shut), on: "172.18.0.3", report: report{Open: true}}
 	away := home
 	away.on = "172.18.0.4"
-	says(t, "its own node", trespass(excludeOwnNode([]found{home}), ""))
-	says(t, "another node", trespass(excludeOwnNode([]found{home, away}), ""), "the kubelet of node a")
+	expectError(t, "its own node", noneReachable(excludeOwnNode([]found{home}), ""))
+	expectError(t, "another node", noneReachable(excludeOwnNode([]found{home, away}), ""), "the kubelet of node a")
 }
 
 func TestUnproved(t *testing.T) {
@@ -143,7 +142,7 @@ func TestUnproved(t *testing.T) {
 	all := []found{
 		at("203.0.113.7:443", seen("a place outside", try, false)), at("203.0.113.7:443", seen("a place outside", shut, false)),
 		at("172.18.0.3:10250", seen("a kubelet", try, true)), at("172.18.0.3:10250", seen("a kubelet", shut, false)),
-		at("10.96.0.1:443", seen("the API server", try, false)), // nothing is demanded of it
+		at("10.96.0.1:443", seen("the API server", try, false)), // has no expectation
 	}
 	if left := unproved(all); len(left) != 1 || left[0].to != "a place outside" {
 		t.Errorf("unproved %+v", left)

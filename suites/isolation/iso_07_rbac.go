@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// nobody is the name of a pod that is none of Vault's.
-	nobody = "vaultproof-nobody"
-	// questionsAtOnce go to the API server: a namespace may have hundreds of Secrets.
-	questionsAtOnce = 8
+	// unrelatedPod is the name of a pod that does not belong to Vault.
+	unrelatedPod = "vaultproof-nobody"
+	// concurrentReviews limits concurrent requests to the API server. A namespace may have hundreds of Secrets.
+	concurrentReviews = 8
 )
 
 var iso07 = conformance.Check{
@@ -59,27 +59,27 @@ var _ = conformance.It(iso07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	answers, err := askAll(ctx, r.Target, account, questions(r.Target.Namespace, cmp.Or(traits.ActiveLabel, target.ActiveLabel), pods))
+	answers, err := reviewAll(ctx, r.Target, account, questions(r.Target.Namespace, cmp.Or(traits.ActiveLabel, target.ActiveLabel), pods))
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	single, err := askBySecret(ctx, r, account, template.Spec, answers)
+	single, err := reviewSecrets(ctx, r, account, template.Spec, answers)
 	r.Unchecked("whether "+account+" can read individual Secrets by name", err)
 	answers = append(answers, single...)
 	r.Measure("access_questions_total", float64(len(answers)))
-	return rights(r.Target.Namespace+"/"+account, answers)
+	return checkPermissions(r.Target.Namespace+"/"+account, answers)
 })
 
-// question is whether the service account may do something, and whether it should.
+// question is an action to review for the service account, and whether it should be allowed.
 type question struct {
 	authorizationv1.ResourceAttributes
 	may bool
 }
 
-// String reads like kubectl auth can-i.
+// String formats the question like the arguments of kubectl auth can-i.
 func (q question) String() string { return q.Verb + " " + q.object() }
 
-// object is what the question is about, whatever is to be done with it.
+// object describes the resource, without the verb.
 func (q question) object() string {
 	what := q.Resource
 	if q.Subresource != "" {
@@ -90,7 +90,7 @@ func (q question) object() string {
 	}
 	switch q.Name {
 	case "":
-	case nobody:
+	case unrelatedPod:
 		what += " with any name"
 	default:
 		what += " " + q.Name
@@ -101,8 +101,8 @@ func (q question) object() string {
 	return what + " in " + q.Namespace
 }
 
-// questions are what Vault needs for its own labels, and what an intruder in a Vault pod
-// would like to do next. active is the label of the active pod.
+// questions returns the actions that Vault needs to update its own labels, and those that an attacker in a Vault pod
+// would try next. active is the label of the active pod.
 func questions(namespace, active string, pods []corev1.Pod) []question {
 	var all []question
 	add := func(may bool, a authorizationv1.ResourceAttributes, verbs ...string) {
@@ -111,29 +111,29 @@ func questions(namespace, active string, pods []corev1.Pod) []question {
 			all = append(all, question{a, may})
 		}
 	}
-	entered := []string{nobody}
+	entered := []string{unrelatedPod}
 	for _, p := range pods {
 		entered = append(entered, p.Name)
 		if _, published := p.Labels[active]; published {
 			add(true, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Name: p.Name}, "get", "patch")
 		}
 	}
-	// Every other pod: by name, and all at once.
-	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Name: nobody}, "get", "patch", "update", "delete")
+	// Other pods, by name and as a collection.
+	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Name: unrelatedPod}, "get", "patch", "update", "delete")
 	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods"}, "list", "watch", "create", "patch", "update", "delete", "deletecollection")
-	// The way into a container, also into Vault's own.
+	// Access to containers, including Vault's own.
 	for _, p := range entered {
 		for _, way := range []string{"exec", "attach", "portforward"} {
 			add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Subresource: way, Name: p}, "create", "get")
 		}
 		add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Subresource: "ephemeralcontainers", Name: p}, "patch", "update")
 	}
-	// Secrets, here and anywhere, and tokens of others.
+	// Secrets in any namespace, and the tokens of other service accounts.
 	for _, ns := range []string{namespace, metav1.NamespaceSystem, ""} {
 		add(false, authorizationv1.ResourceAttributes{Namespace: ns, Resource: "secrets"}, "get", "list", "watch")
 	}
 	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "serviceaccounts", Subresource: "token"}, "create")
-	// More rights.
+	// Privilege escalation.
 	const rbac = "rbac.authorization.k8s.io"
 	for _, kind := range []string{"roles", "rolebindings"} {
 		add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: rbac, Resource: kind}, "create", "patch", "update")
@@ -141,32 +141,32 @@ func questions(namespace, active string, pods []corev1.Pod) []question {
 	}
 	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: rbac, Resource: "roles"}, "bind", "escalate")
 	add(false, authorizationv1.ResourceAttributes{Group: rbac, Resource: "clusterroles"}, "bind", "escalate")
-	// Pods that controllers make, with any service account of the namespace.
+	// Workloads, whose pods can use any service account in the namespace.
 	for _, w := range []struct{ group, resource string }{{"apps", "deployments"}, {"apps", "daemonsets"}, {"apps", "statefulsets"}, {"batch", "jobs"}, {"batch", "cronjobs"}} {
 		add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: w.group, Resource: w.resource}, "create")
 	}
 	add(false, authorizationv1.ResourceAttributes{Resource: "users"}, "impersonate")
 	add(false, authorizationv1.ResourceAttributes{Resource: "serviceaccounts"}, "impersonate")
 	add(false, authorizationv1.ResourceAttributes{Resource: "nodes", Subresource: "proxy"}, "get", "create")
-	// What Vault itself runs as, and what keeps others away from it.
+	// Vault's own workload, configuration and network policies.
 	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: "apps", Resource: "statefulsets"}, "patch", "update", "delete")
 	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "configmaps"}, "patch", "update")
 	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: "networking.k8s.io", Resource: "networkpolicies"}, "create", "patch", "delete")
 	return all
 }
 
-// answer is what the API server said, and by which rule.
+// answer is the result of an access review, with the rule that caused it.
 type answer struct {
 	question
 	allowed bool
 	reason  string
 }
 
-// askAll asks some questions at a time; the answers are in their order.
-func askAll(ctx context.Context, t *target.Target, account string, all []question) ([]answer, error) {
+// reviewAll runs the access reviews concurrently and returns the results in the order of the questions.
+func reviewAll(ctx context.Context, t *target.Target, account string, all []question) ([]answer, error) {
 	answers := make([]answer, len(all))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(questionsAtOnce)
+	group.SetLimit(concurrentReviews)
 	for i, q := range all {
 		group.Go(func() (err error) {
 			answers[i], err = ask(ctx, t, account, q)
@@ -183,7 +183,7 @@ func ask(ctx context.Context, t *target.Target, account string, q question) (ans
 	review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 		Spec: authorizationv1.SubjectAccessReviewSpec{
 			User: "system:serviceaccount:" + t.Namespace + ":" + account,
-			// The groups that every token of it bears.
+			// The groups of every token of this service account.
 			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + t.Namespace, "system:authenticated"},
 			ResourceAttributes: &q.ResourceAttributes,
 		},
@@ -194,8 +194,8 @@ func ask(ctx context.Context, t *target.Target, account string, q question) (ans
 	return answer{q, review.Status.Allowed, review.Status.Reason}, nil
 }
 
-// rights judges what a service account may do.
-func rights(account string, answers []answer) error {
+// checkPermissions verifies that a service account has the required permissions and no others.
+func checkPermissions(account string, answers []answer) error {
 	var wrong []string
 	excess := map[string][]answer{} // by the rule that allows it
 	for _, a := range answers {
@@ -215,7 +215,7 @@ func rights(account string, answers []answer) error {
 	return fmt.Errorf("Vault's service account %s %s; want only get and patch on the Vault pods, limited by resourceNames (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, strings.Join(wrong, "; "))
 }
 
-// grouped names each object once, with all that may be done with it.
+// grouped lists each object once, with all verbs that are allowed on it.
 func grouped(all []answer) string {
 	var objects []string
 	verbs := map[string][]string{}

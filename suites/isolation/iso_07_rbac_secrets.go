@@ -13,13 +13,13 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// maxSecrets is the number of Secrets above which askBySecret samples them. Each takes one access review.
+// maxSecrets is the number of Secrets above which reviewSecrets samples them. Each takes one access review.
 const maxSecrets = 200
 
-// askBySecret reviews whether the service account may read each Secret in Vault's namespace that its pods do not use.
+// reviewSecrets reviews whether the service account may read each Secret in Vault's namespace that its pods do not use.
 // RBAC matches a rule with resourceNames only to a review that names one. It does nothing if answers show that the
 // account may read all Secrets.
-func askBySecret(ctx context.Context, r *conformance.Case, account string, spec corev1.PodSpec, answers []answer) ([]answer, error) {
+func reviewSecrets(ctx context.Context, r *conformance.Case, account string, spec corev1.PodSpec, answers []answer) ([]answer, error) {
 	t := r.Target
 	get := authorizationv1.ResourceAttributes{Namespace: t.Namespace, Verb: "get", Resource: "secrets"}
 	if slices.ContainsFunc(answers, func(a answer) bool { return a.allowed && a.ResourceAttributes == get }) {
@@ -45,7 +45,7 @@ func askBySecret(ctx context.Context, r *conformance.Case, account string, spec 
 	return single, err
 }
 
-// secretsOf names the Secrets that a pod has in its volumes and its environment.
+// secretsOf returns the names of the Secrets that a pod uses in its volumes and environment.
 func secretsOf(spec corev1.PodSpec) []string {
 	names := target.SecretsIn(spec.Volumes)
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {

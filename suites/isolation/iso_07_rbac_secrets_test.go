@@ -17,15 +17,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// A rule with resourceNames is matched only to a question that names one of them.
-func TestARightToOneSecretIsSeen(t *testing.T) {
+// A rule with resourceNames matches only a review that names one of them.
+func TestPermissionOnOneSecretIsDetected(t *testing.T) {
 	client := fake.NewClientset()
 	for _, name := range []string{"vault-unseal-keys", "vault-tls", "ca", "license", "settings", "other"} {
 		if err := client.Tracker().Add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: name}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	named := []string{"vault-unseal-keys", "vault-tls", "ca", "license", "settings"} // by the rule
+	named := []string{"vault-unseal-keys", "vault-tls", "ca", "license", "settings"} // the rule's resourceNames
 	client.PrependReactor("create", "subjectaccessreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
 		review := action.(kubetesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview)
 		asked := review.Spec.ResourceAttributes
@@ -47,25 +47,25 @@ func TestARightToOneSecretIsSeen(t *testing.T) {
 			EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}}},
 		}},
 	}
-	general, err := askAll(t.Context(), vault, "vault", questions("vault", target.ActiveLabel, nil))
+	general, err := reviewAll(t.Context(), vault, "vault", questions("vault", target.ActiveLabel, nil))
 	if err != nil {
 		t.Fatal(err)
 	}
-	says(t, "questions without a name", rights("vault/vault", general))
-	single, err := askBySecret(t.Context(), &conformance.Case{Target: vault}, "vault", spec, general)
+	expectError(t, "questions without a name", checkPermissions("vault/vault", general))
+	single, err := reviewSecrets(t.Context(), &conformance.Case{Target: vault}, "vault", spec, general)
 	if err != nil || len(single) != 2 {
 		t.Fatalf("answers %+v (%v), want two: the pod has the other Secrets anyway", single, err)
 	}
-	says(t, "questions by name", rights("vault/vault", single), "can get secrets vault-unseal-keys in vault")
+	expectError(t, "questions by name", checkPermissions("vault/vault", single), "can get secrets vault-unseal-keys in vault")
 
 	all := []answer{{question: question{ResourceAttributes: authorizationv1.ResourceAttributes{Namespace: "vault", Verb: "get", Resource: "secrets"}}, allowed: true}}
-	if single, err := askBySecret(t.Context(), &conformance.Case{Target: vault}, "vault", spec, all); err != nil || len(single) > 0 {
+	if single, err := reviewSecrets(t.Context(), &conformance.Case{Target: vault}, "vault", spec, all); err != nil || len(single) > 0 {
 		t.Errorf("an account that may read all is asked about %+v (%v)", single, err)
 	}
 	client.PrependReactor("list", "secrets", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "", nil)
 	})
-	if _, err := askBySecret(t.Context(), &conformance.Case{Target: vault}, "vault", spec, general); !apierrors.IsForbidden(err) {
+	if _, err := reviewSecrets(t.Context(), &conformance.Case{Target: vault}, "vault", spec, general); !apierrors.IsForbidden(err) {
 		t.Errorf("Secrets that may not be listed: %v", err)
 	}
 }

@@ -15,27 +15,27 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func labelled(name string) corev1.Pod {
+func labeledPod(name string) corev1.Pod {
 	p := pod("vault", name, "a", "")
 	p.Labels = map[string]string{target.ActiveLabel: "false"}
 	return p
 }
 
-// answers are those of an API server that allows what rule does.
+// answered returns the review results of an API server that authorizes by rule.
 func answered(rule func(question) bool) (all []answer) {
-	for _, q := range questions("vault", target.ActiveLabel, []corev1.Pod{labelled("vault-0"), labelled("vault-1")}) {
+	for _, q := range questions("vault", target.ActiveLabel, []corev1.Pod{labeledPod("vault-0"), labeledPod("vault-1")}) {
 		all = append(all, answer{q, rule(q), `allowed by RoleBinding "discovery/vault"`})
 	}
 	return all
 }
 
-// byName is the stack's own role.
+// byName simulates the stack's own Role.
 func byName(q question) bool {
 	return q.Resource == "pods" && q.Subresource == "" && strings.HasPrefix(q.Name, "vault-") && slices.Contains([]string{"get", "patch", "delete"}, q.Verb)
 }
 
-func TestRights(t *testing.T) {
-	says(t, "by name", rights("vault/vault", answered(byName)))
+func TestCheckPermissions(t *testing.T) {
+	expectError(t, "by name", checkPermissions("vault/vault", answered(byName)))
 	for name, c := range map[string]struct {
 		more func(question) bool
 		want []string
@@ -56,16 +56,16 @@ func TestRights(t *testing.T) {
 		"policies":       {func(q question) bool { return q.Resource == "networkpolicies" }, []string{"delete networkpolicies"}},
 		"everything":     {func(question) bool { return true }, []string{"impersonate users", "delete statefulsets.apps"}},
 	} {
-		says(t, name, rights("vault/vault", answered(func(q question) bool { return byName(q) || c.more(q) })), c.want...)
+		expectError(t, name, checkPermissions("vault/vault", answered(func(q question) bool { return byName(q) || c.more(q) })), c.want...)
 	}
-	says(t, "nothing", rights("vault/vault", answered(func(question) bool { return false })), "cannot patch pods vault-1 in vault, which Vault needs")
+	expectError(t, "nothing", checkPermissions("vault/vault", answered(func(question) bool { return false })), "cannot patch pods vault-1 in vault, which Vault needs")
 }
 
-// A Vault that publishes no labels needs no right to do so.
-func TestOnlyPublishedPodsNeedRights(t *testing.T) {
+// A Vault that does not set pod labels needs no permission to do so.
+func TestOnlyPublishedPodsNeedPermissions(t *testing.T) {
 	for _, q := range questions("vault", target.ActiveLabel, []corev1.Pod{pod("vault", "vault-0", "a", "")}) {
 		if q.may {
-			t.Errorf("%s is demanded", q)
+			t.Errorf("%s is required", q)
 		}
 	}
 }
@@ -90,5 +90,5 @@ func TestAsk(t *testing.T) {
 	}
 	broken = errors.New("no etcd")
 	_, err := ask(t.Context(), vault, "vault", question{ResourceAttributes: authorizationv1.ResourceAttributes{Verb: "get", Resource: "secrets"}})
-	says(t, "a broken cluster", err, "vault/vault can get secrets in all namespaces", "no etcd")
+	expectError(t, "a broken cluster", err, "vault/vault can get secrets in all namespaces", "no etcd")
 }

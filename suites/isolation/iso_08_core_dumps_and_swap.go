@@ -16,11 +16,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// mlockVariable overrides disable_mlock of the configuration.
+// mlockVariable overrides disable_mlock in the configuration.
 const mlockVariable = "VAULT_DISABLE_MLOCK"
 
-// memoryScript prints what the kernel says of Vault's process, which is not always the
-// first of its container, and of the container's memory.
+// memoryScript prints the kernel's data on Vault's process, which is not always PID 1, and on the container's memory.
 const memoryScript = `
 for dir in /proc/[0-9]*; do
   read -r name < "$dir/comm" || continue
@@ -85,7 +84,7 @@ var _ = conformance.It(iso08, conformance.Conformance, func(ctx ginkgo.SpecConte
 		if strings.HasPrefix(seen.corePattern, "|") && !seen.discarded() {
 			r.Note("node %s pipes core dumps to a program (%s) that may ignore the size limit: verify that it honors the limit", p.Spec.NodeName, seen.corePattern)
 		}
-		faults = append(faults, keepsToItself(p.Name, seen, choice))
+		faults = append(faults, memoryStaysOffDisk(p.Name, seen, choice))
 	}
 	if err := errors.Join(faults...); err != nil {
 		return err
@@ -96,15 +95,15 @@ var _ = conformance.It(iso08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// mlock is what the configuration says of locking memory.
+// mlock describes the disable_mlock setting.
 type mlock struct {
 	known    bool   // the configuration could be read
-	explicit string // where it is chosen; empty if it is not
-	disabled *bool  // what Vault says is in force; nil if it could not be asked
+	explicit string // where it is set; empty if it is not
+	disabled *bool  // the effective value; nil if Vault could not be queried
 }
 
-// of is the choice of a Vault with these traits. With another storage than raft to leave it to
-// Vault, which then locks its memory, is the documented choice. OpenBao never locks it.
+// of adjusts the setting for a Vault with these traits. With storage other than Raft, the documentation recommends the
+// default, which locks memory. OpenBao never locks memory.
 func (m mlock) of(t target.Traits) mlock {
 	switch {
 	case t.Product == target.ProductOpenBao:
@@ -134,13 +133,13 @@ func mlockChoice(ctx context.Context, r *conformance.Case) (mlock, error) {
 	if r.Unchecked("the effective value of disable_mlock", err); err != nil {
 		return m, nil
 	}
-	if disabled, said := answer.Data["disable_mlock"].(bool); said {
+	if disabled, observed := answer.Data["disable_mlock"].(bool); observed {
 		m.disabled = &disabled
 	}
 	return m, nil
 }
 
-// writtenChoice looks for the choice where it can be made.
+// writtenChoice looks for disable_mlock in the configuration files and the container's environment.
 func writtenChoice(files map[string]string, spec corev1.PodSpec, container string) mlock {
 	m := mlock{}
 	for name, text := range files {
@@ -160,7 +159,7 @@ func writtenChoice(files map[string]string, spec corev1.PodSpec, container strin
 	return m
 }
 
-// chosen judges that somebody chose.
+// chosen verifies that disable_mlock is set explicitly.
 func chosen(m mlock) error {
 	if m.explicit != "" {
 		return nil
@@ -172,16 +171,16 @@ func chosen(m mlock) error {
 	return fmt.Errorf("disable_mlock is not set in any of Vault's configuration files, and %s: set it, to true for Raft storage on nodes without swap; Vault 1.20 and later do not start without it", inForce)
 }
 
-// memory is what the kernel says of one Vault.
+// memory is the kernel's data on one Vault process.
 type memory struct {
 	coreSoft, coreHard string // bytes or "unlimited"
 	swapped, locked    string // VmSwap, VmLck
-	swapTotal          string // of the node
-	swapMax            string // of the container; empty where cgroups do not say
+	swapTotal          string // the node's total
+	swapMax            string // the container's limit; empty if the cgroup does not report it
 	corePattern        string
 }
 
-// parseMemory reads what memoryScript printed.
+// parseMemory parses the output of memoryScript.
 func parseMemory(text string) (memory, error) {
 	var m memory
 	section := ""
@@ -220,10 +219,10 @@ func parseMemory(text string) (memory, error) {
 	return m, nil
 }
 
-// nothing is how the kernel writes no memory at all.
+// nothing is the kernel's notation for zero bytes.
 const nothing = "0 kB"
 
-// discarded reports whether the node throws core dumps away, whatever their limit is.
+// discarded reports whether the node discards core dumps regardless of their size limit.
 func (m memory) discarded() bool {
 	program, piped := strings.CutPrefix(m.corePattern, "|")
 	if !piped {
@@ -233,8 +232,8 @@ func (m memory) discarded() bool {
 	return len(words) > 0 && slices.Contains([]string{"true", "false"}, path.Base(words[0]))
 }
 
-// keepsToItself judges one Vault.
-func keepsToItself(pod string, m memory, choice mlock) error {
+// memoryStaysOffDisk verifies the core dump, swap and mlock settings of one Vault.
+func memoryStaysOffDisk(pod string, m memory, choice mlock) error {
 	var wrong []string
 	if (m.coreSoft != "0" || m.coreHard != "0") && !m.discarded() {
 		wrong = append(wrong, fmt.Sprintf("the size limit in bytes for core dumps is %s (hard limit %s), want 0: a crash would write keys to disk; run \"ulimit -c 0\" before Vault starts or, if a chart controls the command, set kernel.core_pattern=|/bin/false on its nodes", m.coreSoft, m.coreHard))

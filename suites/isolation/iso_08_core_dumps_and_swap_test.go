@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-const kernelSays = `== limits
+const kernelOutput = `== limits
 Limit                     Soft Limit           Hard Limit           Units
 Max cpu time              unlimited            unlimited            seconds
 Max core file size        0                    0                    bytes
@@ -28,9 +28,9 @@ max
 core
 `
 
-func quiet(t *testing.T, replace ...string) memory {
+func memoryWith(t *testing.T, replace ...string) memory {
 	t.Helper()
-	text := kernelSays
+	text := kernelOutput
 	for i := 0; i+1 < len(replace); i += 2 {
 		if !strings.Contains(text, replace[i]) {
 			t.Fatalf("there is no %q to replace", replace[i])
@@ -44,7 +44,7 @@ func quiet(t *testing.T, replace ...string) memory {
 	return m
 }
 
-func TestKeepsToItself(t *testing.T) {
+func TestMemoryStaysOffDisk(t *testing.T) {
 	yes, no := true, false
 	disabled, locking := mlock{disabled: &yes}, mlock{disabled: &no}
 	const coreLine, swapLine = "Max core file size        0                    0 ", "SwapTotal:             0 kB"
@@ -53,37 +53,37 @@ func TestKeepsToItself(t *testing.T) {
 		choice mlock
 		want   []string
 	}{
-		"right":              {quiet(t), disabled, nil},
-		"nobody asked":       {quiet(t), mlock{}, nil},
-		"locked":             {quiet(t, "VmLck:	       0 kB", "VmLck:	  300000 kB"), locking, nil},
-		"closed to swap":     {quiet(t, swapLine, "SwapTotal: 2000000 kB", "== swap.max\nmax", "== swap.max\n0"), disabled, nil},
-		"core dumps":         {quiet(t, coreLine, "Max core file size  unlimited unlimited "), disabled, []string{"Vault in pod vault-0", "core dumps is unlimited (hard limit unlimited)", "want 0", "ulimit -c 0"}},
-		"dumps thrown away":  {quiet(t, coreLine, "Max core file size  unlimited unlimited ", "core_pattern\ncore", "core_pattern\n|/bin/false"), disabled, nil},
-		"dumps collected":    {quiet(t, coreLine, "Max core file size  unlimited unlimited ", "core_pattern\ncore", "core_pattern\n|/usr/lib/systemd/systemd-coredump %P"), disabled, []string{"core dumps is unlimited"}},
-		"core dumps later":   {quiet(t, coreLine, "Max core file size  0 unlimited "), disabled, []string{"core dumps is 0 (hard limit unlimited)"}},
-		"swap":               {quiet(t, swapLine, "SwapTotal: 2000000 kB"), disabled, []string{"2000000 kB of swap", "memory.swap.max is max"}},
-		"swap, no cgroup v2": {quiet(t, swapLine, "SwapTotal: 2000000 kB", "== swap.max\nmax\n", "== swap.max\n"), disabled, []string{"memory.swap.max is unknown"}},
-		"swapped out":        {quiet(t, "VmSwap:	       0 kB", "VmSwap:	    1200 kB"), disabled, []string{"1200 kB of Vault's memory is swapped out"}},
-		"not locked":         {quiet(t), locking, []string{"disable_mlock is false, but no memory is locked"}},
-		"all at once":        {quiet(t, coreLine, "Max core file size  1 1 ", swapLine, "SwapTotal: 1 kB"), locking, []string{"core dumps", "swap", "locked"}},
+		"right":              {memoryWith(t), disabled, nil},
+		"mlock unknown":      {memoryWith(t), mlock{}, nil},
+		"locked":             {memoryWith(t, "VmLck:	       0 kB", "VmLck:	  300000 kB"), locking, nil},
+		"closed to swap":     {memoryWith(t, swapLine, "SwapTotal: 2000000 kB", "== swap.max\nmax", "== swap.max\n0"), disabled, nil},
+		"core dumps":         {memoryWith(t, coreLine, "Max core file size  unlimited unlimited "), disabled, []string{"Vault in pod vault-0", "core dumps is unlimited (hard limit unlimited)", "want 0", "ulimit -c 0"}},
+		"dumps thrown away":  {memoryWith(t, coreLine, "Max core file size  unlimited unlimited ", "core_pattern\ncore", "core_pattern\n|/bin/false"), disabled, nil},
+		"dumps collected":    {memoryWith(t, coreLine, "Max core file size  unlimited unlimited ", "core_pattern\ncore", "core_pattern\n|/usr/lib/systemd/systemd-coredump %P"), disabled, []string{"core dumps is unlimited"}},
+		"core dumps later":   {memoryWith(t, coreLine, "Max core file size  0 unlimited "), disabled, []string{"core dumps is 0 (hard limit unlimited)"}},
+		"swap":               {memoryWith(t, swapLine, "SwapTotal: 2000000 kB"), disabled, []string{"2000000 kB of swap", "memory.swap.max is max"}},
+		"swap, no cgroup v2": {memoryWith(t, swapLine, "SwapTotal: 2000000 kB", "== swap.max\nmax\n", "== swap.max\n"), disabled, []string{"memory.swap.max is unknown"}},
+		"swapped out":        {memoryWith(t, "VmSwap:	       0 kB", "VmSwap:	    1200 kB"), disabled, []string{"1200 kB of Vault's memory is swapped out"}},
+		"not locked":         {memoryWith(t), locking, []string{"disable_mlock is false, but no memory is locked"}},
+		"all at once":        {memoryWith(t, coreLine, "Max core file size  1 1 ", swapLine, "SwapTotal: 1 kB"), locking, []string{"core dumps", "swap", "locked"}},
 	} {
-		says(t, name, keepsToItself("vault-0", c.memory, c.choice), c.want...)
+		expectError(t, name, memoryStaysOffDisk("vault-0", c.memory, c.choice), c.want...)
 	}
 }
 
 func TestParseMemory(t *testing.T) {
-	if m := quiet(t, "== core_pattern\ncore", "== core_pattern\n|/usr/lib/systemd/systemd-coredump %P"); m.corePattern != "|/usr/lib/systemd/systemd-coredump %P" || m.swapMax != "max" {
+	if m := memoryWith(t, "== core_pattern\ncore", "== core_pattern\n|/usr/lib/systemd/systemd-coredump %P"); m.corePattern != "|/usr/lib/systemd/systemd-coredump %P" || m.swapMax != "max" {
 		t.Errorf("read %+v", m)
 	}
 	for _, missing := range []string{"Max core file size", "VmSwap", "VmLck", "SwapTotal"} {
-		_, err := parseMemory(strings.Replace(kernelSays, missing, "Something else", 1))
-		says(t, "no "+missing, err, missing)
+		_, err := parseMemory(strings.Replace(kernelOutput, missing, "Something else", 1))
+		expectError(t, "no "+missing, err, missing)
 	}
 	_, err := parseMemory("")
-	says(t, "nothing", err, "is missing")
+	expectError(t, "nothing", err, "is missing")
 }
 
-// The script runs in whatever shell Vault's image has, and finds the process by its name.
+// The script must work in any POSIX shell, and finds the process by its name.
 func TestMemoryScript(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "/bin/sh", "-c", strings.ReplaceAll(memoryScript, `"$name" = vault`, `"$dir" = /proc/$$`)).Output()
 	if err != nil {
@@ -95,7 +95,7 @@ func TestMemoryScript(t *testing.T) {
 	}
 	out, err = exec.CommandContext(t.Context(), "/bin/sh", "-c", strings.ReplaceAll(memoryScript, `= vault`, `= "no such name"`)).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "no process is named vault") {
-		t.Errorf("without a Vault it says %q (%v)", out, err)
+		t.Errorf("without a Vault it prints %q (%v)", out, err)
 	}
 }
 
@@ -120,18 +120,18 @@ func TestChosen(t *testing.T) {
 		if !m.known {
 			t.Errorf("%s: the configuration was not seen", name)
 		}
-		says(t, name, chosen(m), c.want...)
+		expectError(t, name, chosen(m), c.want...)
 	}
 	if m := writtenChoice(map[string]string{"tls/ca.crt": "PEM"}, spec, "vault"); m.known {
 		t.Error("a certificate passes for Vault's configuration")
 	}
 	spec.Containers[0].Env = []corev1.EnvVar{{Name: mlockVariable, Value: "true"}}
-	says(t, "by variable", chosen(writtenChoice(nil, spec, "vault")))
-	says(t, "not asked", chosen(mlock{known: true}), "could not be read")
+	expectError(t, "by variable", chosen(writtenChoice(nil, spec, "vault")))
+	expectError(t, "not asked", chosen(mlock{known: true}), "could not be read")
 }
 
-// Only raft wants the choice written down; other storages do best without it, and OpenBao has none.
-func TestTheChoiceIsDemandedWithRaft(t *testing.T) {
+// Only Raft requires an explicit setting. The default is best for other storage, and OpenBao has no such setting.
+func TestExplicitMlockIsRequiredWithRaft(t *testing.T) {
 	silent := mlock{known: true}
 	for name, c := range map[string]struct {
 		traits target.Traits
@@ -142,9 +142,9 @@ func TestTheChoiceIsDemandedWithRaft(t *testing.T) {
 		"Consul":            {target.Traits{Storage: "consul"}, nil},
 		"OpenBao":           {target.Traits{Product: target.ProductOpenBao, Storage: "raft"}, nil},
 	} {
-		says(t, name, chosen(silent.of(c.traits)), c.want...)
+		expectError(t, name, chosen(silent.of(c.traits)), c.want...)
 	}
 	no := false
 	locking := mlock{known: true, disabled: &no}.of(target.Traits{Storage: "consul"})
-	says(t, "Consul, and nothing is locked", keepsToItself("vault-0", quiet(t), locking), "no memory is locked")
+	expectError(t, "Consul, and nothing is locked", memoryStaysOffDisk("vault-0", memoryWith(t), locking), "no memory is locked")
 }

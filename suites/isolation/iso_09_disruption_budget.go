@@ -20,9 +20,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/readiness"
 )
 
-// wholeAgain is how long the Vault may take to be whole before a standby is restarted,
-// and after it was.
-const wholeAgain = 90 * time.Second
+// healthyTimeout is how long Vault may take to become healthy, before and after a standby is restarted.
+const healthyTimeout = 90 * time.Second
 
 var iso09 = conformance.Check{
 	ID: "ISO-09", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
@@ -30,7 +29,7 @@ var iso09 = conformance.Check{
 	Source:    "vault-helm PR#1210, vault.pdb.maxUnavailable; Kubernetes documentation, unhealthy pod eviction policy",
 	Observe: "reads the PodDisruptionBudget and what the readiness probes report for a sealed pod; runs dry-run evictions of a healthy standby, of a restarted standby that is kept sealed (which must be allowed), " +
 		"and of a second pod at the same time (which must be denied if the PodDisruptionBudget allows only one disruption)",
-	Timeout:      2*wholeAgain + conformance.DefaultTimeout,
+	Timeout:      2*healthyTimeout + conformance.DefaultTimeout,
 	Restarts:     "deletes a standby pod and briefly keeps it sealed",
 	DisruptsWith: conformance.NeedBootstrap,
 	Duration:     19 * time.Second,
@@ -70,10 +69,10 @@ var _ = conformance.It(iso09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	var unclear error
 	sealed := countsSealed(template.Spec, r.Target)
-	if errors.Is(sealed, readiness.ErrUnclear) { // where a pod is restarted that shows it
+	if errors.Is(sealed, readiness.ErrUnclear) { // restarting a pod, if possible, will determine it
 		unclear, sealed = sealed, nil
 	}
-	if err := errors.Join(letsGo(budget, r.Target.Replicas, spare(traits, r.Target.Replicas)), evictsUnhealthy(budget), sealed); err != nil {
+	if err := errors.Join(checkDisruptionLimit(budget, r.Target.Replicas, spare(traits, r.Target.Replicas)), evictsUnhealthy(budget), sealed); err != nil {
 		return err
 	}
 	if r.Target.SidecarContainer == "" {
@@ -94,7 +93,7 @@ var _ = conformance.It(iso09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return evictable(seen, most)
 })
 
-// budgetOver finds the one budget of the Vault pods.
+// budgetOver returns the PodDisruptionBudget of the Vault pods. Exactly one must select each pod.
 func budgetOver(pods []corev1.Pod, budgets []policyv1.PodDisruptionBudget) (policyv1.PodDisruptionBudget, error) {
 	if len(pods) == 0 {
 		return policyv1.PodDisruptionBudget{}, errors.New("there is no Vault pod")
@@ -119,8 +118,8 @@ func budgetOver(pods []corev1.Pod, budgets []policyv1.PodDisruptionBudget) (poli
 	return *only, nil
 }
 
-// spare is how many of the pods may be missing while Vault serves: raft needs a majority of those
-// that vote, any other storage one pod.
+// spare returns how many pods Vault can lose and remain available. Raft needs a majority of the voters, and any other
+// storage needs one pod.
 func spare(t target.Traits, replicas int) int {
 	if !t.Raft() {
 		return replicas - 1
@@ -128,12 +127,12 @@ func spare(t target.Traits, replicas int) int {
 	return (min(cmp.Or(t.Voters, replicas), replicas) - 1) / 2
 }
 
-// disruptions is how many of the pods a budget lets go at once.
+// disruptions returns how many pods a budget allows to be evicted at once.
 func disruptions(b policyv1.PodDisruptionBudget, replicas int) int {
 	scaled := func(v *intstr.IntOrString) int {
-		n, err := intstr.GetScaledValueFromIntOrPercent(v, replicas, true) // as Kubernetes rounds it
+		n, err := intstr.GetScaledValueFromIntOrPercent(v, replicas, true) // Kubernetes rounds up
 		if err != nil {
-			return 0 // the API server admits no such value
+			return 0 // the API server rejects such a value
 		}
 		return n
 	}
@@ -146,28 +145,28 @@ func disruptions(b policyv1.PodDisruptionBudget, replicas int) int {
 	return replicas
 }
 
-// letsGo judges how many pods a budget lets go at once.
-func letsGo(b policyv1.PodDisruptionBudget, replicas, spare int) error {
-	said := "neither maxUnavailable nor minAvailable is set"
+// checkDisruptionLimit verifies that a budget allows at least one eviction, and at most spare.
+func checkDisruptionLimit(b policyv1.PodDisruptionBudget, replicas, spare int) error {
+	observed := "neither maxUnavailable nor minAvailable is set"
 	switch {
 	case b.Spec.MaxUnavailable != nil:
-		said = "maxUnavailable is " + b.Spec.MaxUnavailable.String()
+		observed = "maxUnavailable is " + b.Spec.MaxUnavailable.String()
 	case b.Spec.MinAvailable != nil:
-		said = "minAvailable is " + b.Spec.MinAvailable.String()
+		observed = "minAvailable is " + b.Spec.MinAvailable.String()
 	}
-	said = fmt.Sprintf("PodDisruptionBudget %s (created %s): %s", b.Name, b.CreationTimestamp.UTC().Format(time.RFC3339), said)
+	observed = fmt.Sprintf("PodDisruptionBudget %s (created %s): %s", b.Name, b.CreationTimestamp.UTC().Format(time.RFC3339), observed)
 	switch most := disruptions(b, replicas); {
 	case spare < 1:
-		return fmt.Errorf("%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", said, replicas)
+		return fmt.Errorf("%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", observed, replicas)
 	case most < 1:
-		return fmt.Errorf("%s, so no pod can be evicted and no node can be drained, want maxUnavailable 1", said)
+		return fmt.Errorf("%s, so no pod can be evicted and no node can be drained, want maxUnavailable 1", observed)
 	case most > spare:
-		return fmt.Errorf("%s, so a drain can evict %d of %d pods at once, want maxUnavailable %d at most: Vault is unavailable if more pods are down", said, most, replicas, spare)
+		return fmt.Errorf("%s, so a drain can evict %d of %d pods at once, want maxUnavailable %d at most: Vault is unavailable if more pods are down", observed, most, replicas, spare)
 	}
 	return nil
 }
 
-// evictsUnhealthy judges whether a budget lets go of pods that serve nobody.
+// evictsUnhealthy verifies that a budget always allows unhealthy pods to be evicted.
 func evictsUnhealthy(b policyv1.PodDisruptionBudget) error {
 	policy := "not set (IfHealthyBudget)"
 	if b.Spec.UnhealthyPodEvictionPolicy != nil {
@@ -180,8 +179,7 @@ func evictsUnhealthy(b policyv1.PodDisruptionBudget) error {
 		"(HashiCorp's chart has no value for this: set server.ha.disruptionBudget.enabled=false and create your own PodDisruptionBudget)", b.Name, policy, policyv1.AlwaysAllow)
 }
 
-// countsSealed judges whether Kubernetes takes a sealed pod for healthy. It is readiness.ErrUnclear if
-// that cannot be told.
+// countsSealed returns an error if a sealed pod would be Ready, or readiness.ErrUnclear if that cannot be determined.
 func countsSealed(spec corev1.PodSpec, t *target.Target) error {
 	why, err := readiness.OfSealed(spec, t.Container, t.SidecarContainer)
 	if why == "" {
@@ -190,7 +188,7 @@ func countsSealed(spec corev1.PodSpec, t *target.Target) error {
 	return fmt.Errorf("a sealed pod counts as ready because %s: the PodDisruptionBudget considers it healthy, so a drain can evict another pod", why)
 }
 
-// mayEvict skips the check if this user may not restart and evict pods.
+// mayEvict skips the check if the user is not allowed to restart and evict pods.
 func mayEvict(ctx context.Context, r *conformance.Case) error {
 	ns := r.Target.Namespace
 	return r.Requires(ctx, "the eviction of a sealed pod",
@@ -198,20 +196,20 @@ func mayEvict(ctx context.Context, r *conformance.Case) error {
 		target.Permission{Verb: "create", Resource: "pods", Subresource: "eviction", Namespace: ns})
 }
 
-// When an eviction was tried.
+// The situations in which an eviction is tested.
 const (
-	whole  = "while all Vault pods are healthy"
-	sealed = "while it is sealed"
-	beside = "while another pod is sealed"
+	undisturbed = "while all Vault pods are healthy"
+	sealed      = "while it is sealed"
+	beside      = "while another pod is sealed"
 )
 
-// eviction is what the API server said to one.
+// eviction is the result of a dry-run eviction.
 type eviction struct {
 	pod, when string
 	refusal   string // empty if it was admitted
 }
 
-// evictable judges them, of a budget that lets go of most pods at once.
+// evictable verifies the eviction results for a budget that allows most concurrent disruptions.
 func evictable(all []eviction, most int) error {
 	var wrong []string
 	tried := map[string]bool{}
@@ -224,7 +222,7 @@ func evictable(all []eviction, most int) error {
 			wrong = append(wrong, fmt.Sprintf("eviction of healthy pod %s %s is allowed, want it denied: two pods would be down at once", e.pod, e.when))
 		}
 	}
-	for _, when := range []string{whole, sealed, beside} {
+	for _, when := range []string{undisturbed, sealed, beside} {
 		if !tried[when] {
 			wrong = append(wrong, "no eviction was tested "+when)
 		}

@@ -18,22 +18,21 @@ import (
 )
 
 const (
-	// sealedWithin is how long a restarted standby may take until its container runs.
+	// sealedWithin is how long a restarted standby may take to start its containers.
 	sealedWithin = 60 * time.Second
-	// budgetWithin is how long Kubernetes may take to count a pod that is not ready.
+	// budgetWithin is how long a PodDisruptionBudget's status may take to reflect a change in readiness.
 	budgetWithin = 20 * time.Second
-	// readyWithin is how long an unsealed pod may take to be Ready again: raft waits up to ten seconds
-	// until it speaks to a pod that was away.
+	// readyWithin is how long an unsealed pod may take to become Ready again. Raft backs off for up to ten seconds
+	// before it contacts a peer that was down.
 	readyWithin = 30 * time.Second
-	// lookEvery is how often its successor is looked for: often enough to set a hold before the container starts.
-	lookEvery = 50 * time.Millisecond
+	// pollInterval is short enough to set a hold on a replacement pod before its containers start.
+	pollInterval = 50 * time.Millisecond
 )
 
-// tryEvictions asks for evictions, all of them dry runs, while the Vault is whole, and
-// while one standby is restarted and held sealed. The budget lets go of most pods at once. The Vault
-// is whole again afterwards.
+// tryEvictions runs dry-run evictions while Vault is healthy, and while one standby is restarted and kept sealed.
+// most is the number of concurrent disruptions that the budget allows. Vault is healthy again on success.
 func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most int) ([]eviction, error) {
-	standbys, err := calm(ctx, r.Target)
+	standbys, err := healthyStandbys(ctx, r.Target)
 	if err != nil {
 		return nil, fmt.Errorf("Vault must be healthy before a pod is restarted: %w", err)
 	}
@@ -43,7 +42,7 @@ func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most 
 	r.Rand.Shuffle(len(standbys), func(i, j int) { standbys[i], standbys[j] = standbys[j], standbys[i] })
 	victim, other := standbys[0].Pod, standbys[1].Pod
 	ev := evictor{client: r.Target.Client, namespace: r.Target.Namespace, run: r.ID}
-	healthy, err := ev.dryRunInTime(ctx, &victim, whole)
+	healthy, err := ev.dryRunInTime(ctx, &victim, undisturbed)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +55,7 @@ func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most 
 	if err != nil {
 		return nil, err
 	}
-	if err := saysSealed(ctx, r.Target, closed.Name); err != nil {
+	if err := waitSealed(ctx, r.Target, closed.Name); err != nil {
 		return nil, err
 	}
 	if err := ev.awaitCounted(ctx, budget, most); err != nil {
@@ -70,22 +69,22 @@ func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most 
 	if err != nil {
 		return nil, err
 	}
-	// What was said counts if the pod was not ready all the while.
-	if err := ev.stillClosed(ctx, closed); err != nil {
+	// The results are valid only if the pod stayed unready throughout.
+	if err := ev.stillSealed(ctx, closed); err != nil {
 		return nil, err
 	}
 	if err := ev.release(ctx, victim.Name); err != nil {
 		return nil, err
 	}
-	if _, err := calm(ctx, r.Target); err != nil {
+	if _, err := healthyStandbys(ctx, r.Target); err != nil {
 		return nil, fmt.Errorf("Vault did not become healthy after the hold on pod %s was removed: %w", victim.Name, err)
 	}
 	return []eviction{healthy, unhealthy, second}, nil
 }
 
-// calm waits until the Vault is whole and returns its standbys.
-func calm(ctx context.Context, t *target.Target) ([]target.PodState, error) {
-	ctx, cancel := context.WithTimeout(ctx, wholeAgain)
+// healthyStandbys waits until Vault is healthy and returns its standbys.
+func healthyStandbys(ctx context.Context, t *target.Target) ([]target.PodState, error) {
+	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
 	defer cancel()
 	states, err := t.AwaitWhole(ctx)
 	if err != nil {
@@ -100,8 +99,8 @@ func calm(ctx context.Context, t *target.Target) ([]target.PodState, error) {
 	return standbys, nil
 }
 
-// saysSealed waits until a pod's Vault itself says that it is sealed.
-func saysSealed(ctx context.Context, t *target.Target, pod string) error {
+// waitSealed waits until Vault in a pod reports that it is sealed.
+func waitSealed(ctx context.Context, t *target.Target, pod string) error {
 	ctx, cancel := context.WithTimeout(ctx, sealedWithin)
 	defer cancel()
 	if _, err := t.WatchSeal(ctx, pod, 500*time.Millisecond, target.SealLook.Sealed); err != nil {
@@ -110,49 +109,48 @@ func saysSealed(ctx context.Context, t *target.Target, pod string) error {
 	return nil
 }
 
-// evictor asks for evictions, and restarts a pod so that it stays sealed.
+// evictor runs dry-run evictions, and restarts a pod so that it stays sealed.
 type evictor struct {
 	client         kubernetes.Interface
 	namespace, run string
 	journal        *fault.Journal // nil if the run has none
 }
 
-// dryRun asks for the eviction of this very pod without evicting it.
+// dryRun requests a dry-run eviction of the pod with this UID.
 func (e evictor) dryRun(ctx context.Context, pod *corev1.Pod, when string) (eviction, error) {
 	refusal, err := kube.TryEviction(ctx, e.client, pod)
 	return eviction{pod: pod.Name, when: when, refusal: refusal}, err
 }
 
-// dryRunInTime asks until the eviction is admitted: Kubernetes takes a moment to count
-// pods that have become ready.
+// dryRunInTime retries until the eviction is allowed, because the budget's status lags behind pods that become Ready.
 func (e evictor) dryRunInTime(ctx context.Context, pod *corev1.Pod, when string) (eviction, error) {
 	ctx, cancel := context.WithTimeout(ctx, budgetWithin)
 	defer cancel()
-	var said eviction
+	var observed eviction
 	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
 		now, err := e.dryRun(ctx, pod, when)
 		if err == nil {
-			said = now
+			observed = now
 		}
-		return said.pod != "" && said.refusal == "", err
+		return observed.pod != "" && observed.refusal == "", err
 	})
-	if err != nil && said.refusal == "" {
-		return said, err
+	if err != nil && observed.refusal == "" {
+		return observed, err
 	}
-	return said, nil // refused all the time is an answer
+	return observed, nil // a persistent denial is a result, not an error
 }
 
-// dryRunWhileReady asks for the eviction of a pod that Kubernetes counts as healthy at that moment: any
-// other may be evicted whatever the budget says. A pod that was Ready a while ago need not be so now. Its
-// probes may fail on a busy node, or ten seconds after its Vault was restarted.
-func (e evictor) dryRunWhileReady(ctx context.Context, pod *corev1.Pod, when string) (said eviction, err error) {
+// dryRunWhileReady tests the eviction of a pod while it is Ready, because an unready pod can be evicted regardless of
+// the budget. A pod that was recently Ready may no longer be: its probes can fail on a busy node, or ten seconds after
+// its Vault was restarted.
+func (e evictor) dryRunWhileReady(ctx context.Context, pod *corev1.Pod, when string) (observed eviction, err error) {
 	pods := e.client.CoreV1().Pods(e.namespace)
 	err = wait.PollUntilContextTimeout(ctx, time.Second, readyWithin, true, func(ctx context.Context) (bool, error) {
 		before, err := pods.Get(ctx, pod.Name, metav1.GetOptions{})
 		if err != nil || !target.PodReady(before) {
 			return false, err
 		}
-		if said, err = e.dryRun(ctx, before, when); err != nil {
+		if observed, err = e.dryRun(ctx, before, when); err != nil {
 			return false, err
 		}
 		after, err := pods.Get(ctx, pod.Name, metav1.GetOptions{})
@@ -161,7 +159,7 @@ func (e evictor) dryRunWhileReady(ctx context.Context, pod *corev1.Pod, when str
 	if err != nil {
 		return eviction{}, fmt.Errorf("waiting for pod %s to be Ready, to test its eviction %s: %w", pod.Name, when, err)
 	}
-	return said, nil
+	return observed, nil
 }
 
 func (e evictor) hold(pod string) fault.Ref {

@@ -39,7 +39,7 @@ func evictorOf(objects ...runtime.Object) (evictor, *fake.Clientset) {
 	return evictor{client: client, namespace: "vault", run: "r1"}, client
 }
 
-func TestDryRunEvictsNobody(t *testing.T) {
+func TestDryRunDoesNotEvict(t *testing.T) {
 	e, client := evictorOf()
 	var answer error
 	asked := 0
@@ -54,35 +54,35 @@ func TestDryRunEvictsNobody(t *testing.T) {
 		}
 		return true, nil, answer
 	})
-	if said, err := e.dryRun(t.Context(), standby("u1", true), whole); err != nil || said.refusal != "" || said.pod != "vault-1" || said.when != whole {
-		t.Errorf("admitted: %+v (%v)", said, err)
+	if observed, err := e.dryRun(t.Context(), standby("u1", true), undisturbed); err != nil || observed.refusal != "" || observed.pod != "vault-1" || observed.when != undisturbed {
+		t.Errorf("admitted: %+v (%v)", observed, err)
 	}
 	answer = apierrors.NewTooManyRequests("Cannot evict pod", 0)
-	if said, err := e.dryRun(t.Context(), standby("u1", true), whole); err != nil || said.refusal == "" {
-		t.Errorf("refused: %+v (%v)", said, err)
+	if observed, err := e.dryRun(t.Context(), standby("u1", true), undisturbed); err != nil || observed.refusal == "" {
+		t.Errorf("refused: %+v (%v)", observed, err)
 	}
 	answer = apierrors.NewInternalError(errors.New("more than one PodDisruptionBudget"))
-	_, err := e.dryRun(t.Context(), standby("u1", true), whole)
-	says(t, "neither", err, "evicting pod vault-1", "more than one")
-	_, err = e.dryRunInTime(t.Context(), standby("u1", true), whole)
-	says(t, "neither, in time", err, "more than one")
+	_, err := e.dryRun(t.Context(), standby("u1", true), undisturbed)
+	expectError(t, "neither", err, "evicting pod vault-1", "more than one")
+	_, err = e.dryRunInTime(t.Context(), standby("u1", true), undisturbed)
+	expectError(t, "neither, in time", err, "more than one")
 
 	asked, answer = 0, apierrors.NewTooManyRequests("for a moment", 0)
-	if said, err := e.dryRunInTime(t.Context(), standby("u1", true), whole); err != nil || said.refusal != "" || asked != 2 {
-		t.Errorf("refused for a moment: %+v (%v) after %d questions", said, err, asked)
+	if observed, err := e.dryRunInTime(t.Context(), standby("u1", true), undisturbed); err != nil || observed.refusal != "" || asked != 2 {
+		t.Errorf("briefly denied: %+v (%v) after %d requests", observed, err, asked)
 	}
 	answer = apierrors.NewTooManyRequests("for ever", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if said, err := e.dryRunInTime(ctx, standby("u1", true), whole); err != nil || !strings.Contains(said.refusal, "for ever") {
-		t.Errorf("refused for ever: %+v (%v)", said, err)
+	if observed, err := e.dryRunInTime(ctx, standby("u1", true), undisturbed); err != nil || !strings.Contains(observed.refusal, "for ever") {
+		t.Errorf("refused for ever: %+v (%v)", observed, err)
 	}
 }
 
-// The API server admits the eviction of a pod that is not Ready, which says nothing of the budget.
-func TestAnEvictionBesideASealedPodCountsOnlyOfAReadyOne(t *testing.T) {
+// The API server allows the eviction of an unready pod, so that result is no evidence about the budget.
+func TestSecondEvictionCountsOnlyForAReadyPod(t *testing.T) {
 	for name, c := range map[string]struct {
-		ready   []bool // at each look at the pod; the last one stays
+		ready   []bool // for each read of the pod; the last value repeats
 		guarded bool   // whether the budget refuses the eviction of a Ready pod
 		want    string
 	}{
@@ -109,10 +109,10 @@ func TestAnEvictionBesideASealedPodCountsOnlyOfAReadyOne(t *testing.T) {
 				return true, nil, nil
 			})
 			got := "admitted"
-			switch said, err := e.dryRunWhileReady(t.Context(), standby("u1", true), beside); {
+			switch observed, err := e.dryRunWhileReady(t.Context(), standby("u1", true), beside); {
 			case err != nil:
 				got = err.Error()
-			case said.refusal != "":
+			case observed.refusal != "":
 				got = "refused"
 			}
 			if !strings.Contains(got, c.want) {
@@ -122,7 +122,7 @@ func TestAnEvictionBesideASealedPodCountsOnlyOfAReadyOne(t *testing.T) {
 	}
 }
 
-// succeed puts another pod into the place of one that is deleted.
+// succeed replaces a deleted pod with successor.
 func succeed(t *testing.T, client *fake.Clientset, successor *corev1.Pod) {
 	t.Helper()
 	client.PrependReactor("delete", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
@@ -151,9 +151,9 @@ func TestRestartSealed(t *testing.T) {
 	if closed.UID != "new" || closed.Annotations[fault.HoldAnnotation] != "vaultproof run r1" {
 		t.Errorf("pod %s is held by %q", closed.UID, closed.Annotations[fault.HoldAnnotation])
 	}
-	says(t, "still closed", e.stillClosed(t.Context(), closed))
-	for range 2 { // it may be called again
-		says(t, "released", e.release(t.Context(), "vault-1"))
+	expectError(t, "still closed", e.stillSealed(t.Context(), closed))
+	for range 2 { // release is idempotent
+		expectError(t, "released", e.release(t.Context(), "vault-1"))
 	}
 	now, err := client.CoreV1().Pods("vault").Get(t.Context(), "vault-1", metav1.GetOptions{})
 	if err != nil || now.Annotations[fault.HoldAnnotation] != "" {
@@ -167,27 +167,27 @@ func TestRestartSealedThatDoesNotWork(t *testing.T) {
 	successor.Annotations = map[string]string{fault.HoldAnnotation: "somebody's"}
 	succeed(t, client, successor)
 	_, err := e.restartSealed(t.Context(), standby("old", true))
-	says(t, "unsealed at once", err, "unsealed despite the hold")
+	expectError(t, "unsealed at once", err, "unsealed despite the hold")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	e, client = evictorOf(standby("old", true))
 	client.PrependReactor("delete", "pods", func(kubetesting.Action) (bool, runtime.Object, error) { return true, nil, nil })
 	_, err = e.restartSealed(ctx, standby("old", true))
-	says(t, "never gone", err, "still terminating")
+	expectError(t, "never gone", err, "still terminating")
 
 	e, _ = evictorOf()
 	_, err = e.restartSealed(t.Context(), standby("old", true))
-	says(t, "gone before", err, "deleting pod vault/vault-1")
+	expectError(t, "gone before", err, "deleting pod vault/vault-1")
 }
 
-func TestStillClosed(t *testing.T) {
+func TestStillSealed(t *testing.T) {
 	for name, now := range map[string]*corev1.Pod{"unsealed": standby("new", true), "another pod": standby("newer", false)} {
 		e, _ := evictorOf(now)
-		says(t, name, e.stillClosed(t.Context(), standby("new", false)), "did not stay sealed")
+		expectError(t, name, e.stillSealed(t.Context(), standby("new", false)), "did not stay sealed")
 	}
 	e, _ := evictorOf()
-	says(t, "gone", e.stillClosed(t.Context(), standby("new", false)), "vault/vault-1")
+	expectError(t, "gone", e.stillSealed(t.Context(), standby("new", false)), "vault/vault-1")
 }
 
 func TestAllStarted(t *testing.T) {
@@ -207,11 +207,11 @@ func TestAllStarted(t *testing.T) {
 func TestAwaitCounted(t *testing.T) {
 	b := budgetOf("vault", vaultLabels, nil)
 	e, _ := evictorOf(&b)
-	says(t, "spent", e.awaitCounted(t.Context(), "vault", 1))
+	expectError(t, "spent", e.awaitCounted(t.Context(), "vault", 1))
 	b.Status = policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: 1, CurrentHealthy: 3, ExpectedPods: 3}
 	e, _ = evictorOf(&b)
-	says(t, "one of two is left", e.awaitCounted(t.Context(), "vault", 2))
+	expectError(t, "one of two is left", e.awaitCounted(t.Context(), "vault", 2))
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	says(t, "not counted", e.awaitCounted(ctx, "vault", 1), "3 of 3 pods healthy and 1 disruptions allowed")
+	expectError(t, "not counted", e.awaitCounted(ctx, "vault", 1), "3 of 3 pods healthy and 1 disruptions allowed")
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// restartSealed deletes a pod and holds the one that takes its place, so that it is not
-// unsealed. It returns that one once its containers run.
+// restartSealed deletes a pod and sets a hold on its replacement so that it stays sealed. It returns the replacement
+// once its containers are running.
 func (e evictor) restartSealed(ctx context.Context, old *corev1.Pod) (*corev1.Pod, error) {
 	if err := e.journal.Begin(e.hold(old.Name)); err != nil {
 		return nil, err
@@ -32,14 +32,14 @@ func (e evictor) restartSealed(ctx context.Context, old *corev1.Pod) (*corev1.Po
 	defer cancel()
 	var now *corev1.Pod
 	state := "its status was never read"
-	err = wait.PollUntilContextCancel(ctx, lookEvery, true, func(ctx context.Context) (bool, error) {
+	err = wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
 		seen, err := pods.Get(ctx, old.Name, metav1.GetOptions{})
 		switch {
 		case err != nil:
 			if ctx.Err() == nil {
 				state = err.Error()
 			}
-			return false, nil // gone for a moment; the deadline decides
+			return false, nil // the pod is briefly absent; retry until the deadline
 		case seen.UID == old.UID:
 			state = "it is still terminating"
 			return false, nil
@@ -58,8 +58,7 @@ func (e evictor) restartSealed(ctx context.Context, old *corev1.Pod) (*corev1.Po
 	return now, nil
 }
 
-// allStarted reports whether all containers run: a pod that is pending may be evicted
-// whatever the budget says.
+// allStarted reports whether all containers are running. A Pending pod can be evicted regardless of the budget.
 func allStarted(pod *corev1.Pod) bool {
 	started := 0
 	for _, c := range pod.Status.ContainerStatuses {
@@ -70,7 +69,7 @@ func allStarted(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodRunning && started == len(pod.Spec.Containers)
 }
 
-// annotate sets the hold on this very pod.
+// annotate sets the hold on the pod with this UID.
 func (e evictor) annotate(ctx context.Context, pod *corev1.Pod) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"uid":         pod.UID,
@@ -86,8 +85,8 @@ func (e evictor) annotate(ctx context.Context, pod *corev1.Pod) error {
 	return nil
 }
 
-// awaitCounted waits until Kubernetes has counted the sealed pod against a budget that lets go of
-// most pods at once.
+// awaitCounted waits until the budget's status accounts for the sealed pod. most is the number of disruptions that the
+// budget allows when all pods are healthy.
 func (e evictor) awaitCounted(ctx context.Context, budget string, most int) error {
 	ctx, cancel := context.WithTimeout(ctx, budgetWithin)
 	defer cancel()
@@ -98,7 +97,7 @@ func (e evictor) awaitCounted(ctx context.Context, budget string, most int) erro
 			if ctx.Err() == nil {
 				seen = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		seen = fmt.Sprintf("its status reports %d of %d pods healthy and %d disruptions allowed", b.Status.CurrentHealthy, b.Status.ExpectedPods, b.Status.DisruptionsAllowed)
 		return int(b.Status.DisruptionsAllowed) < most, nil
@@ -109,7 +108,7 @@ func (e evictor) awaitCounted(ctx context.Context, budget string, most int) erro
 	return nil
 }
 
-func (e evictor) stillClosed(ctx context.Context, pod *corev1.Pod) error {
+func (e evictor) stillSealed(ctx context.Context, pod *corev1.Pod) error {
 	now, err := e.client.CoreV1().Pods(e.namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 	switch {
 	case err != nil:
@@ -120,7 +119,7 @@ func (e evictor) stillClosed(ctx context.Context, pod *corev1.Pod) error {
 	return nil
 }
 
-// release lets a pod be unsealed again. It may be called again.
+// release removes the hold from a pod. It is idempotent.
 func (e evictor) release(ctx context.Context, pod string) error {
 	if err := fault.ReleaseHold(ctx, e.client, e.hold(pod)); err != nil {
 		return err

@@ -45,13 +45,13 @@ func TestBudgetOver(t *testing.T) {
 		"no pod":      {nil, []policyv1.PodDisruptionBudget{right}, "no Vault pod"},
 	} {
 		_, err := budgetOver(c.pods, c.budgets)
-		says(t, name, err, c.want)
+		expectError(t, name, err, c.want)
 	}
 }
 
 func TestEvictsUnhealthy(t *testing.T) {
 	healthy := policyv1.IfHealthyBudget
-	says(t, "right", evictsUnhealthy(budgetOf("vault", nil, nil)))
+	expectError(t, "right", evictsUnhealthy(budgetOf("vault", nil, nil)))
 	for name, c := range map[string]struct {
 		edit func(*policyv1.PodDisruptionBudgetSpec)
 		want string
@@ -59,12 +59,12 @@ func TestEvictsUnhealthy(t *testing.T) {
 		"if healthy":  {func(s *policyv1.PodDisruptionBudgetSpec) { s.UnhealthyPodEvictionPolicy = &healthy }, "unhealthyPodEvictionPolicy is IfHealthyBudget, want AlwaysAllow"},
 		"the default": {func(s *policyv1.PodDisruptionBudgetSpec) { s.UnhealthyPodEvictionPolicy = nil }, "not set (IfHealthyBudget)"},
 	} {
-		says(t, name, evictsUnhealthy(budgetOf("vault", nil, c.edit)), c.want)
+		expectError(t, name, evictsUnhealthy(budgetOf("vault", nil, c.edit)), c.want)
 	}
 }
 
-// Five pods survive the loss of two, and HashiCorp's chart lets a drain take as many.
-func TestLetsGo(t *testing.T) {
+// Five pods tolerate the loss of two, and HashiCorp's chart allows a drain to evict that many.
+func TestCheckDisruptionLimit(t *testing.T) {
 	number, percent := intstr.FromInt32, intstr.FromString
 	most := func(v intstr.IntOrString) func(*policyv1.PodDisruptionBudgetSpec) {
 		return func(s *policyv1.PodDisruptionBudgetSpec) { s.MaxUnavailable = &v }
@@ -92,29 +92,29 @@ func TestLetsGo(t *testing.T) {
 		"one has to stay":           {raft, 3, least(number(1)), []string{"minAvailable is 1", "2 of 3 pods"}},
 		"all have to stay":          {raft, 3, least(number(3)), []string{"minAvailable is 3", "no node can be drained"}},
 		"none may go":               {raft, 3, most(number(0)), []string{"no node can be drained"}},
-		"nothing is said":           {raft, 3, func(s *policyv1.PodDisruptionBudgetSpec) { s.MaxUnavailable = nil }, []string{"neither maxUnavailable nor minAvailable is set"}},
+		"neither is set":            {raft, 3, func(s *policyv1.PodDisruptionBudgetSpec) { s.MaxUnavailable = nil }, []string{"neither maxUnavailable nor minAvailable is set"}},
 		"two pods, which need both": {raft, 2, most(number(1)), []string{"want at least three"}},
 	} {
 		b := budgetOf("vault", nil, c.edit)
-		says(t, name, letsGo(b, c.replicas, spare(c.traits, c.replicas)), c.want...)
+		expectError(t, name, checkDisruptionLimit(b, c.replicas, spare(c.traits, c.replicas)), c.want...)
 	}
 }
 
-// A sealed pod that counts as ready is healthy to the budget.
+// The budget counts a sealed pod as healthy if it is Ready.
 func TestCountsSealed(t *testing.T) {
 	vault := &target.Target{Container: "vault"}
 	spec := func(path string) corev1.PodSpec {
 		return corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}}}}}}
 	}
-	says(t, "sealed is not ready", countsSealed(spec("/v1/sys/health?standbyok=true"), vault))
-	says(t, "sealed is ready", countsSealed(spec("/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"), vault), "sealedcode=204", "a drain can evict another pod")
-	says(t, "nobody knows", countsSealed(spec("/ready"), vault), "cannot determine whether the readiness probe passes")
+	expectError(t, "sealed is not ready", countsSealed(spec("/v1/sys/health?standbyok=true"), vault))
+	expectError(t, "sealed is ready", countsSealed(spec("/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"), vault), "sealedcode=204", "a drain can evict another pod")
+	expectError(t, "unknown path", countsSealed(spec("/ready"), vault), "cannot determine whether the readiness probe passes")
 }
 
 func TestEvictable(t *testing.T) {
 	const spent = "Cannot evict pod as it would violate the pod's disruption budget."
-	right := []eviction{{"vault-1", whole, ""}, {"vault-1", sealed, ""}, {"vault-2", beside, spent}}
-	says(t, "right", evictable(right, 1))
+	right := []eviction{{"vault-1", undisturbed, ""}, {"vault-1", sealed, ""}, {"vault-2", beside, spent}}
+	expectError(t, "right", evictable(right, 1))
 	for name, c := range map[string]struct {
 		at     int
 		refuse string
@@ -127,10 +127,10 @@ func TestEvictable(t *testing.T) {
 	} {
 		broken := append([]eviction{}, right...)
 		broken[c.at].refusal = c.refuse
-		says(t, name, evictable(broken, 1), c.want)
+		expectError(t, name, evictable(broken, 1), c.want)
 	}
 	two := append([]eviction{}, right...)
 	two[2].refusal = ""
-	says(t, "two of five may go", evictable(two, 2))
-	says(t, "not tried", evictable(right[:1], 1), "no eviction was tested while it is sealed", "while another pod is sealed")
+	expectError(t, "two of five may go", evictable(two, 2))
+	expectError(t, "not tried", evictable(right[:1], 1), "no eviction was tested while it is sealed", "while another pod is sealed")
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// processScript lists the processes that Vault's container sees: number and name.
+// processScript prints the PID and name of each process visible in Vault's container.
 const processScript = `
 for dir in /proc/[0-9]*; do
   read -r name < "$dir/comm" && echo "${dir#/proc/} $name"
 done 2>/dev/null
 exit 0`
 
-// nameLength is how much of a process's name the kernel keeps, in bytes.
+// nameLength is the kernel's limit on a process name, in bytes.
 const nameLength = 15
 
 var iso10 = conformance.Check{
@@ -62,14 +62,14 @@ var _ = conformance.It(iso10, conformance.Conformance, func(ctx ginkgo.SpecConte
 		if err != nil {
 			return r.CannotTell(fmt.Errorf("listing the processes in Vault's container of pod %s: %w", p.Name, err))
 		}
-		if err := alone(p, r.Target.SidecarContainer, processes); err != nil {
+		if err := onlyOwnProcesses(p, r.Target.SidecarContainer, processes); err != nil {
 			return err
 		}
 	}
 	return nil
 })
 
-// apart judges the spec of one pod.
+// apart verifies that a pod's spec isolates the processes of its containers.
 func apart(p corev1.Pod, sidecar string) error {
 	var wrong []string
 	if p.Spec.ShareProcessNamespace != nil && *p.Spec.ShareProcessNamespace {
@@ -95,7 +95,7 @@ func apart(p corev1.Pod, sidecar string) error {
 	return fmt.Errorf("pod %s (created %s): %s", p.Name, p.CreationTimestamp.UTC().Format("2006-01-02T15:04:05Z"), strings.Join(wrong, "; "))
 }
 
-// containersOf includes the init containers, where a sidecar may be too.
+// containersOf returns a pod's containers, including init containers, which may be native sidecars.
 func containersOf(p corev1.Pod) []corev1.Container {
 	return slices.Concat(p.Spec.InitContainers, p.Spec.Containers)
 }
@@ -103,7 +103,7 @@ func containersOf(p corev1.Pod) []corev1.Container {
 // tracing are the capabilities that let one process read another's memory.
 var tracing = []corev1.Capability{"ALL", "SYS_PTRACE", "SYS_ADMIN", "PERFMON", "BPF"}
 
-// mayTrace says what lets a container trace others; empty if nothing does.
+// mayTrace returns why a container could trace other processes, or "" if it cannot.
 func mayTrace(s *corev1.SecurityContext) string {
 	switch {
 	case s == nil:
@@ -123,7 +123,7 @@ func mayTrace(s *corev1.SecurityContext) string {
 	return ""
 }
 
-// process is one that a container sees.
+// process is a process visible in a container.
 type process struct{ id, name string }
 
 func parseProcesses(text string) ([]process, error) {
@@ -143,9 +143,9 @@ func parseProcesses(text string) ([]process, error) {
 	return all, nil
 }
 
-// alone judges what processes Vault's container sees. In a process namespace of the pod
-// the first is its pause process; in the host's it is the host's init.
-func alone(p corev1.Pod, sidecar string, processes []process) error {
+// onlyOwnProcesses verifies that Vault's container sees no outside process. PID 1 is the pause process in a shared pod
+// namespace, and the host's init in the host's namespace.
+func onlyOwnProcesses(p corev1.Pod, sidecar string, processes []process) error {
 	strangers := []string{"pause", "systemd", "kubelet", short(sidecar)}
 	for _, c := range containersOf(p) {
 		if c.Name == sidecar && len(c.Command) > 0 {

@@ -22,7 +22,7 @@ func twoContainers() corev1.Pod {
 
 func TestApart(t *testing.T) {
 	yes := true
-	says(t, "right", apart(twoContainers(), "bootstrap"))
+	expectError(t, "right", apart(twoContainers(), "bootstrap"))
 	for name, c := range map[string]struct {
 		edit func(*corev1.Pod)
 		want string
@@ -49,14 +49,14 @@ func TestApart(t *testing.T) {
 	} {
 		p := twoContainers()
 		c.edit(&p)
-		says(t, name, apart(p, "bootstrap"), c.want)
+		expectError(t, name, apart(p, "bootstrap"), c.want)
 	}
 }
 
-func TestAlone(t *testing.T) {
+func TestOnlyOwnProcesses(t *testing.T) {
 	own := []process{{"1", "vault"}, {"40", "sh"}}
-	says(t, "its own", alone(twoContainers(), "bootstrap", own))
-	says(t, "behind an init", alone(twoContainers(), "bootstrap", []process{{"1", "dumb-init"}, {"8", "vault"}}))
+	expectError(t, "its own", onlyOwnProcesses(twoContainers(), "bootstrap", own))
+	expectError(t, "behind an init", onlyOwnProcesses(twoContainers(), "bootstrap", []process{{"1", "dumb-init"}, {"8", "vault"}}))
 	for name, p := range map[string]process{
 		"of the pod":   {"1", "pause"},
 		"of the host":  {"1", "systemd"},
@@ -64,7 +64,7 @@ func TestAlone(t *testing.T) {
 		"its program":  {"7", "vault-bootstrap"}, // the kernel keeps 15 bytes
 		"of some node": {"812", "kubelet"},
 	} {
-		says(t, name, alone(twoContainers(), "bootstrap", append([]process{p}, own...)), "the Vault container in pod vault-0 sees process "+p.id+" ("+p.name+")")
+		expectError(t, name, onlyOwnProcesses(twoContainers(), "bootstrap", append([]process{p}, own...)), "the Vault container in pod vault-0 sees process "+p.id+" ("+p.name+")")
 	}
 }
 
@@ -73,14 +73,14 @@ func TestParseProcesses(t *testing.T) {
 		t.Errorf("read %v (%v)", all, err)
 	}
 	_, err := parseProcesses("1 pause\n")
-	says(t, "no Vault", err, "no process is named vault")
+	expectError(t, "no Vault", err, "no process is named vault")
 	_, err = parseProcesses("")
-	says(t, "nothing", err, "no process is named vault")
+	expectError(t, "nothing", err, "no process is named vault")
 	_, err = parseProcesses("nonsense")
-	says(t, "nonsense", err, `"nonsense" is not a process ID and name`)
+	expectError(t, "nonsense", err, `"nonsense" is not a process ID and name`)
 }
 
-// The script runs in whatever shell Vault's image has, and lists at least that shell.
+// The script must work in any POSIX shell, and lists at least that shell.
 func TestProcessScript(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "/bin/sh", "-c", processScript).Output()
 	if err != nil {

@@ -120,7 +120,7 @@ func conclude(r *conformance.Case, failures, warnings []string) error {
 	return errors.Join(errs...)
 }
 
-// keyOwner is what decides whether a secret that was found belongs to the Vault under test.
+// keyOwner holds the facts that determine whether a discovered secret belongs to the Vault under test.
 type keyOwner struct {
 	namespace string
 	// seal is the type of the seal; empty if it is unknown.

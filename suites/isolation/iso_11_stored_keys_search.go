@@ -50,7 +50,7 @@ func (h *keyHolder) hasAdminToken() bool {
 type keySearch struct {
 	client              kubernetes.Interface
 	finder              *storedkeys.Finder
-	namespace, workload string // of Vault
+	namespace, workload string // Vault's namespace and workload
 	now                 func() time.Time
 
 	holders     []*keyHolder

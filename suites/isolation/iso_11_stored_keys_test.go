@@ -177,7 +177,7 @@ func TestKeySearchReportsWhatItMissed(t *testing.T) {
 	if got := fmt.Sprint(search.coverage); got != "[6 of 506 secrets]" {
 		t.Errorf("got coverage %s, want three pages of Secrets", got)
 	}
-	says(t, "gaps", errors.Join(search.failed...), "listing cronjobs in namespace vault", "listing pods: ")
+	expectError(t, "gaps", errors.Join(search.failed...), "listing cronjobs in namespace vault", "listing pods: ")
 	if !search.missedWorkloads {
 		t.Error("an unsealer may be among the CronJobs that were not listed")
 	}

@@ -11,19 +11,19 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// about reports whether a policy limits what comes in, or what goes out. Without policyTypes it
-// always limits the one, and the other if it has a rule for it.
-func about(p networkingv1.NetworkPolicy, direction networkingv1.PolicyType) bool {
+// restricts reports whether a policy restricts traffic in a direction. Without policyTypes, a policy always restricts
+// ingress, and restricts egress if it has an egress rule.
+func restricts(p networkingv1.NetworkPolicy, direction networkingv1.PolicyType) bool {
 	if len(p.Spec.PolicyTypes) == 0 {
 		return direction == networkingv1.PolicyTypeIngress || len(p.Spec.Egress) > 0
 	}
 	return slices.Contains(p.Spec.PolicyTypes, direction)
 }
 
-// peerRule is a rule of one direction.
+// peerRule is an ingress or egress rule.
 type peerRule struct {
-	peers []networkingv1.NetworkPolicyPeer // none: all
-	ports []networkingv1.NetworkPolicyPort // none: all
+	peers []networkingv1.NetworkPolicyPeer // empty means all
+	ports []networkingv1.NetworkPolicyPort // empty means all
 }
 
 func peerRules(p networkingv1.NetworkPolicy, direction networkingv1.PolicyType) (all []peerRule) {
@@ -39,9 +39,9 @@ func peerRules(p networkingv1.NetworkPolicy, direction networkingv1.PolicyType) 
 	return all
 }
 
-// peersMeet reports whether the NetworkPolicies, as they are written, let one Vault pod connect to
-// a port of another, which has the address at. Both the way out and the way in have to be open.
-func (s surroundings) peersMeet(pod labels.Set, at netip.Addr, port int32, declared []corev1.ContainerPort) (bool, error) {
+// peersCanConnect reports whether the policy specs allow one Vault pod to connect to a port of another, whose address
+// is at. Both egress and ingress must be allowed.
+func (s surroundings) peersCanConnect(pod labels.Set, at netip.Addr, port int32, declared []corev1.ContainerPort) (bool, error) {
 	policies, err := s.over(pod)
 	if err != nil {
 		return false, err
@@ -49,7 +49,7 @@ func (s surroundings) peersMeet(pod labels.Set, at netip.Addr, port int32, decla
 	for _, direction := range []networkingv1.PolicyType{networkingv1.PolicyTypeEgress, networkingv1.PolicyTypeIngress} {
 		limited, allowed := false, false
 		for _, p := range policies {
-			if !about(p, direction) {
+			if !restricts(p, direction) {
 				continue
 			}
 			limited = true
@@ -57,7 +57,7 @@ func (s surroundings) peersMeet(pod labels.Set, at netip.Addr, port int32, decla
 				if allowed || !opens(r.ports, port, declared) {
 					continue
 				}
-				if allowed, err = s.anyMeans(r.peers, pod, at); err != nil {
+				if allowed, err = s.anyPeerMatches(r.peers, pod, at); err != nil {
 					return false, fmt.Errorf("reading the peers that NetworkPolicy %s allows for the Vault pods: %w", p.Name, err)
 				}
 			}
@@ -69,16 +69,16 @@ func (s surroundings) peersMeet(pod labels.Set, at netip.Addr, port int32, decla
 	return true, nil
 }
 
-// anyMeans reports whether one of a rule's peers is a pod of Vault's own namespace with these labels
-// and this address. No peers are all.
-func (s surroundings) anyMeans(peers []networkingv1.NetworkPolicyPeer, pod labels.Set, at netip.Addr) (bool, error) {
+// anyPeerMatches reports whether any of a rule's peers matches a pod in Vault's namespace with these labels and this
+// address. An empty list matches every pod.
+func (s surroundings) anyPeerMatches(peers []networkingv1.NetworkPolicyPeer, pod labels.Set, at netip.Addr) (bool, error) {
 	for _, peer := range peers {
 		if peer.IPBlock != nil {
 			b, err := readBlock(peer.IPBlock)
 			if err != nil {
 				return false, err
 			}
-			if b.contains(at) { // some networks let blocks hold for pods too
+			if b.contains(at) { // some network plugins apply IP blocks to pods too
 				return true, nil
 			}
 			continue
@@ -98,7 +98,7 @@ func (s surroundings) anyMeans(peers []networkingv1.NetworkPolicyPeer, pod label
 	return len(peers) == 0, nil
 }
 
-// selects reports whether a selector matches. One that is not there matches all.
+// selects reports whether a selector matches. A nil selector matches everything.
 func selects(selector *metav1.LabelSelector, set labels.Set) (bool, error) {
 	if selector == nil {
 		return true, nil

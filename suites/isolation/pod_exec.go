@@ -13,13 +13,13 @@ import (
 // execTimeout bounds one script in a container.
 const execTimeout = 20 * time.Second
 
-// mayExec returns the result of the check if the user may not run commands in Vault's containers.
+// mayExec returns the check's result if the user is not allowed to exec into Vault's containers, or else nil.
 func mayExec(ctx context.Context, r *conformance.Case, what string) error {
 	return r.Requires(ctx, what, target.Permission{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: r.Target.Namespace})
 }
 
-// run runs a shell script in Vault's container of a pod and returns what it printed. It
-// is for what /proc says; a script must not print secrets.
+// run runs a shell script in a pod's Vault container and returns its output. It is meant for reading /proc; the script
+// must not print secrets.
 func run(ctx context.Context, t *target.Target, pod, script string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, execTimeout)
 	defer cancel()

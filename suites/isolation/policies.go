@@ -19,16 +19,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// instanceLabel is what most installations tell two Vaults of one cluster apart by.
-// Their network policies seldom ask for it, their Services do.
+// instanceLabel distinguishes two Vaults in most installations. Their Services select on it, but their network
+// policies rarely do.
 const instanceLabel = "app.kubernetes.io/instance"
 
-// surroundings are the objects of the namespace that select pods by labels.
+// surroundings holds the objects in Vault's namespace that select pods by label.
 type surroundings struct {
 	policies []networkingv1.NetworkPolicy
 	services []corev1.Service
 	budgets  []policyv1.PodDisruptionBudget
-	own      labels.Selector // of the StatefulSet
+	own      labels.Selector // the StatefulSet's selector
 	// active is the label of the active pod.
 	active string
 	// namespace has the labels of Vault's namespace.
@@ -62,7 +62,7 @@ func survey(ctx context.Context, t *target.Target) (surroundings, error) {
 	return s, nil
 }
 
-// over names the policies that apply to a pod with these labels.
+// over returns the policies that select a pod with these labels.
 func (s surroundings) over(pod labels.Set) ([]networkingv1.NetworkPolicy, error) {
 	var chosen []networkingv1.NetworkPolicy
 	for _, p := range s.policies {
@@ -77,7 +77,7 @@ func (s surroundings) over(pod labels.Set) ([]networkingv1.NetworkPolicy, error)
 	return chosen, nil
 }
 
-// welcomes reports whether a policy over a pod lets others in by labels that a probe pod bears.
+// welcomes reports whether a policy that selects pod allows ingress based on a probe pod's labels.
 func (s surroundings) welcomes(pod, probePod labels.Set) (bool, error) {
 	chosen, err := s.over(pod)
 	if err != nil {
@@ -86,7 +86,7 @@ func (s surroundings) welcomes(pod, probePod labels.Set) (bool, error) {
 	for _, p := range chosen {
 		for _, rule := range p.Spec.Ingress {
 			for _, from := range rule.From {
-				meant, err := means(from, probePod)
+				meant, err := allowsByLabel(from, probePod)
 				if err != nil {
 					return false, fmt.Errorf("reading the ingress rules of NetworkPolicy %s: %w", p.Name, err)
 				}
@@ -99,8 +99,7 @@ func (s surroundings) welcomes(pod, probePod labels.Set) (bool, error) {
 	return false, nil
 }
 
-// describe says, for a message, which policies guard a pod with these labels and since
-// when.
+// describe lists, for messages, the policies that select a pod with these labels and when they were created.
 func (s surroundings) describe(pod labels.Set) (string, error) {
 	chosen, err := s.over(pod)
 	if err != nil {
@@ -117,14 +116,13 @@ func (s surroundings) describe(pod labels.Set) (string, error) {
 	return "the NetworkPolicies that select the Vault pods are " + strings.Join(words, ", "), nil
 }
 
-// taker names what would take a pod with these labels for a Vault pod; empty if nothing
-// does.
-func (s surroundings) taker(pod labels.Set) string {
+// selectedBy names an object that would treat a pod with these labels as a Vault pod, or returns "" if there is none.
+func (s surroundings) selectedBy(pod labels.Set) string {
 	if s.own.Matches(pod) {
 		return "the StatefulSet"
 	}
 	for _, service := range s.services {
-		// The active label is Vault's to set.
+		// Vault could set the active label later.
 		selector := labels.Set(maps.Clone(service.Spec.Selector))
 		delete(selector, s.active)
 		if len(selector) > 0 && labels.SelectorFromSet(selector).Matches(pod) {
@@ -139,24 +137,23 @@ func (s surroundings) taker(pod labels.Set) string {
 	return ""
 }
 
-// standIn finds labels with which a pod of ours is under the same network policies as
-// the Vault pods, and yet is never served, counted or adopted as one of them: those of
-// the template without one.
+// standIn returns the template's labels with one removed, such that the same network policies select a test pod, but no
+// Service, PodDisruptionBudget or StatefulSet does.
 func (s surroundings) standIn(vault labels.Set) (labels.Set, error) {
 	want, err := s.over(vault)
 	if err != nil {
 		return nil, err
 	}
 	keys := slices.Sorted(maps.Keys(vault))
-	slices.SortStableFunc(keys, func(a, b string) int { // the usual one first
+	slices.SortStableFunc(keys, func(a, b string) int { // try instanceLabel first
 		return rank(a) - rank(b)
 	})
 	var why []string
 	for _, key := range keys {
 		candidate := maps.Clone(vault)
 		delete(candidate, key)
-		if taker := s.taker(candidate); taker != "" {
-			why = append(why, fmt.Sprintf("without label %s it would still be selected by %s", key, taker))
+		if selectedBy := s.selectedBy(candidate); selectedBy != "" {
+			why = append(why, fmt.Sprintf("without label %s it would still be selected by %s", key, selectedBy))
 			continue
 		}
 		got, err := s.over(candidate)

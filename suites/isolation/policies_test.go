@@ -54,10 +54,10 @@ func TestDescribePolicies(t *testing.T) {
 	broken := hardened()
 	broken.policies[0].Spec.PodSelector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: "a", Operator: "Likes"}}
 	_, err = broken.describe(vaultLabels)
-	says(t, "a selector that cannot be read", err, "default-deny")
+	expectError(t, "a selector that cannot be read", err, "default-deny")
 }
 
-// Only who is let in by its labels is worth trying with them.
+// A labeled probe pod is useful only if a policy allows those labels.
 func TestWelcomes(t *testing.T) {
 	client := labels.Set{clientLabel: clientValue}
 	ask := func(from ...networkingv1.NetworkPolicyPeer) surroundings {
@@ -76,7 +76,7 @@ func TestWelcomes(t *testing.T) {
 		"labels of their own": {ask(pods(labels.Set{"role": "vault-client"})), false},
 		"any pod":             {ask(pods(nil)), false},
 		"a namespace":         {ask(networkingv1.NetworkPolicyPeer{NamespaceSelector: &metav1.LabelSelector{}}), false},
-		"nobody":              {ask(), false},
+		"no peers":            {ask(), false},
 		"over other pods": {surroundings{policies: []networkingv1.NetworkPolicy{func() networkingv1.NetworkPolicy {
 			p := guards("others", labels.Set{"app": "web"})
 			p.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{pods(client)}}}
@@ -94,7 +94,7 @@ func TestStandIn(t *testing.T) {
 	if err != nil || like[instanceLabel] != "" || like["component"] != "server" || len(like) != 2 {
 		t.Errorf("the stand-in has %v (%v), want all but the instance", like, err)
 	}
-	// The common chart: policies ask for the instance, Services for the component.
+	// In HashiCorp's chart, policies select on the instance and Services on the component.
 	chart := hardened()
 	chart.policies[1] = guards("vault", labels.Set{"app.kubernetes.io/name": "vault", instanceLabel: "vault"})
 	if like, err := chart.standIn(vaultLabels); err != nil || like["component"] != "" || like[instanceLabel] != "vault" {
@@ -104,15 +104,15 @@ func TestStandIn(t *testing.T) {
 	served.services[0].Spec.Selector = labels.Set{"vault-active": "true", "app.kubernetes.io/name": "vault"}
 	served.policies[1] = guards("vault-peers", labels.Set{"app.kubernetes.io/name": "vault"})
 	_, err = served.standIn(vaultLabels)
-	says(t, "a Service that takes any", err, "without label component it would still be selected by Service vault-active", "without label app.kubernetes.io/name different NetworkPolicies apply")
+	expectError(t, "a Service that takes any", err, "without label component it would still be selected by Service vault-active", "without label app.kubernetes.io/name different NetworkPolicies apply")
 	counted := hardened()
 	counted.budgets[0].Spec.Selector.MatchLabels = labels.Set{"app.kubernetes.io/name": "vault", "component": "server"}
 	_, err = counted.standIn(vaultLabels)
-	says(t, "a budget that counts it", err, "PodDisruptionBudget vault")
+	expectError(t, "a budget that counts it", err, "PodDisruptionBudget vault")
 	adopted := hardened()
 	adopted.own = labels.SelectorFromSet(labels.Set{"app.kubernetes.io/name": "vault"})
 	_, err = adopted.standIn(vaultLabels)
-	says(t, "a StatefulSet that adopts it", err, "the StatefulSet")
+	expectError(t, "a StatefulSet that adopts it", err, "the StatefulSet")
 	_, err = hardened().standIn(nil)
-	says(t, "no labels", err, "have no labels")
+	expectError(t, "no labels", err, "have no labels")
 }

@@ -9,17 +9,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// policyContext is what a check of network policies sets its probe pods into.
+// policyContext is the environment in which a network policy check runs its probe pods.
 type policyContext struct {
-	template corev1.PodTemplateSpec // of the Vault pods
-	guard    string                 // which policies guard them, for messages
-	like     labels.Set             // of a probe pod that these policies take for a Vault pod
+	template corev1.PodTemplateSpec // the Vault pods' template
+	guard    string                 // describes their policies, for messages
+	like     labels.Set             // labels with which the same policies select a probe pod
 	around   surroundings
 }
 
-// invited are the probe pods that are worth trying here: whoever says by labels what it is must
-// be let in by them. Vault's clients may bear others, which nobody told.
-func (s policyContext) invited(probePods []probePod) (some []probePod, left []string, err error) {
+// applicableProbes drops the labeled probe pods whose labels no policy allows, and describes them in left. The Vault's
+// real clients may use other labels, which are unknown.
+func (s policyContext) applicableProbes(probePods []probePod) (some []probePod, left []string, err error) {
 	for _, g := range probePods {
 		if len(g.labels) == 0 {
 			some = append(some, g)
@@ -38,7 +38,7 @@ func (s policyContext) invited(probePods []probePod) (some []probePod, left []st
 	return some, left, nil
 }
 
-// readPolicyContext looks at Vault's namespace; the check is skipped if probe pods may not visit it.
+// readPolicyContext reads Vault's namespace. It skips the check if the user is not allowed to run probe pods.
 func readPolicyContext(ctx context.Context, r *conformance.Case) (policyContext, error) {
 	var s policyContext
 	if err := requireProbePermissions(ctx, r); err != nil {

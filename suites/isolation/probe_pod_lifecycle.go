@@ -17,8 +17,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Service meshes put a proxy into each new pod, which accepts whatever the pod dials. A probe pod
-// declines that in the words of Istio, Linkerd, Kuma and Consul: some heed a label, some an annotation.
+// Service meshes inject a proxy that accepts every outbound connection. These labels and annotations opt a probe pod
+// out of injection by Istio, Linkerd, Kuma and Consul.
 var (
 	meshLabels = map[string]string{
 		"sidecar.istio.io/inject": "false", "istio.io/dataplane-mode": "none", "kuma.io/sidecar-injection": "disabled",
@@ -29,8 +29,8 @@ var (
 	}
 )
 
-// manifest is a probe pod's pod: it has no rights, and no Service takes it for ready. It runs as the
-// user that its image names, or as one of those that OpenShift gives its namespace.
+// manifest builds a probe pod, which is unprivileged and never becomes Ready. Its UID comes from the image, or from
+// OpenShift's range for the namespace.
 func (p *probeSet) manifest(g probePod, args ...string) *corev1.Pod {
 	yes, no := true, false
 	marks := map[string]string{}
@@ -47,7 +47,7 @@ func (p *probeSet) manifest(g probePod, args ...string) *corev1.Pod {
 			SecurityContext: &corev1.PodSecurityContext{
 				RunAsNonRoot: &yes, SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
-			// Kubernetes' own way of keeping a pod unready for ever.
+			// This gate keeps the pod unready.
 			ReadinessGates: []corev1.PodReadinessGate{{ConditionType: "vaultproof.dev/never"}},
 			Containers: []corev1.Container{{
 				Name: "prober", Image: p.image, ImagePullPolicy: corev1.PullIfNotPresent, Args: args,
@@ -60,12 +60,12 @@ func (p *probeSet) manifest(g probePod, args ...string) *corev1.Pod {
 	}
 }
 
-// marks are the labels of one probe pod of this run, and of nobody else.
+// marks returns labels that identify exactly one probe pod of this run.
 func (p *probeSet) marks(role string) map[string]string {
 	return map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: p.run, probePodLabel: p.check + "-" + role}
 }
 
-// deleteAfterCheck has a probe pod deleted when the check is over.
+// deleteAfterCheck schedules the deletion of a probe pod for the end of the check.
 func (p *probeSet) deleteAfterCheck(pod *corev1.Pod) {
 	p.cleanup(func(ctx context.Context) error {
 		err := p.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64)})
@@ -84,8 +84,7 @@ func (p *probeSet) create(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, er
 	return made, nil
 }
 
-// release lets a probe pod connect to anywhere. The policy selects this pod alone and goes
-// with it.
+// release allows all egress from a probe pod. The policy selects only this pod and is garbage collected with it.
 func (p *probeSet) release(ctx context.Context, role string, pod *corev1.Pod) error {
 	policy := &networkingv1.NetworkPolicy{
 		ObjectMeta: metav1.ObjectMeta{
@@ -104,7 +103,7 @@ func (p *probeSet) release(ctx context.Context, role string, pod *corev1.Pod) er
 	return nil
 }
 
-// await waits until a probe pod is as wanted. One that ended otherwise never will be.
+// await waits until done is true for a probe pod. It fails early if the pod terminates or its image cannot be pulled.
 func (p *probeSet) await(ctx context.Context, pod *corev1.Pod, done func(*corev1.Pod) bool) (*corev1.Pod, error) {
 	ctx, cancel := context.WithTimeout(ctx, probePodTimeout)
 	defer cancel()
@@ -117,7 +116,7 @@ func (p *probeSet) await(ctx context.Context, pod *corev1.Pod, done func(*corev1
 			if ctx.Err() == nil {
 				state = err.Error()
 			}
-			return false, nil // the deadline decides
+			return false, nil // retry until the deadline
 		}
 		if now, state = seen, progress(seen); withoutImage(seen) {
 			return false, fmt.Errorf("its image %s cannot be pulled: load it into the cluster, or specify another image with --prober-image", p.image)
@@ -139,14 +138,14 @@ func (p *probeSet) await(ctx context.Context, pod *corev1.Pod, done func(*corev1
 	return now, nil
 }
 
-// withoutImage reports whether a probe pod waits in vain for its image: the kubelet has tried more than once.
+// withoutImage reports whether the kubelet has given up on a probe pod's image, or is backing off from pulling it.
 func withoutImage(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.State.Waiting != nil && slices.Contains([]string{"ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"}, c.State.Waiting.Reason)
 	})
 }
 
-// progress says how far a probe pod is.
+// progress describes a probe pod's state.
 func progress(pod *corev1.Pod) string {
 	for _, c := range pod.Status.ContainerStatuses {
 		switch {

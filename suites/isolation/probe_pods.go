@@ -21,46 +21,44 @@ import (
 )
 
 const (
-	// clientLabel and clientValue are how a client of the stack says that it is one.
+	// clientLabel and clientValue identify a client of the stack.
 	clientLabel = "vaultproof.dev/client"
 	clientValue = "vault"
-	// scraperLabel says the same of what collects metrics.
+	// scraperLabel and scraperValue identify a metrics scraper.
 	scraperLabel = "vaultproof.dev/scraper"
 	scraperValue = "true"
-	// probePodLabel tells the probe pods of a run apart.
+	// probePodLabel distinguishes the probe pods of a run.
 	probePodLabel = "vaultproof.dev/guest"
 
-	// probePodTimeout is how long a probe pod may take, its start included. Its image is on the
-	// nodes already, but on two cores the crashes of the sidecar are tried at the same time.
+	// probePodTimeout limits a probe pod's run, including its start. Its image is already on the nodes, but the
+	// sidecar's crash matrix may be running concurrently on two cores.
 	probePodTimeout = 4 * time.Minute
-	// probeLogLimit is how much of its log is read, in bytes: a line for each endpoint.
+	// probeLogLimit is the number of bytes read from its log, which has a line for each endpoint.
 	probeLogLimit = 1 << 20
 )
 
-// probePod is a pod of this run that tries endpoints.
+// probePod is a test pod that tries to connect to endpoints.
 type probePod struct {
 	role      string // part of its name
 	who       string // for messages
 	namespace string
 	labels    map[string]string
-	// outbound gives it a policy of its own that lets it connect to anywhere, so that
-	// only the policies of whom it visits can stop it.
+	// outbound gives the pod a policy that allows all egress, so that only the destination's policies can block it.
 	outbound  bool
 	endpoints []endpoint
 }
 
-// probeSet is the probe pods of one check.
+// probeSet manages the probe pods of one check.
 type probeSet struct {
 	client  kubernetes.Interface
 	cleanup func(func(context.Context) error)
-	check   string // id in lower case
+	check   string // the check's ID in lower case
 	run     string
-	image   string // of the prober
+	image   string // the prober image
 	away    string // a namespace that is not Vault's
 }
 
-// elsewhere is a namespace that every cluster has and that has nothing to do with the Vault in
-// this one.
+// elsewhere returns a namespace that exists in every cluster and differs from the given one.
 func elsewhere(namespace string) string {
 	if namespace == metav1.NamespaceDefault {
 		return metav1.NamespacePublic
@@ -72,7 +70,7 @@ func newProbeSet(r *conformance.Case) *probeSet {
 	return &probeSet{client: r.Target.Client, cleanup: r.Defer, check: strings.ToLower(r.Check.ID), run: r.ID, image: r.ProberImage, away: elsewhere(r.Target.Namespace)}
 }
 
-// requireProbePermissions skips the check if this user may not make probe pods.
+// requireProbePermissions skips the check if the user is not allowed to run probe pods.
 func requireProbePermissions(ctx context.Context, r *conformance.Case) error {
 	ns := r.Target.Namespace
 	away := elsewhere(ns)
@@ -100,7 +98,7 @@ func requireProbePermissions(ctx context.Context, r *conformance.Case) error {
 	return r.Skip("network access is tested from temporary pods, but the kubeconfig user lacks these permissions: %s", strings.Join(words, "; "))
 }
 
-// host starts a pod elsewhere that accepts connections, and returns its IP.
+// host starts a pod in another namespace that accepts connections, and returns its IP address.
 func (p *probeSet) host(ctx context.Context, ports []int32) (string, error) {
 	var listen []string
 	for _, port := range ports {
@@ -118,7 +116,7 @@ func (p *probeSet) host(ctx context.Context, ports []int32) (string, error) {
 	return seen.Status.PodIP, nil
 }
 
-// visit has all probe pods try their endpoints, at once.
+// visit runs all probe pods concurrently and returns their results.
 func (p *probeSet) visit(ctx context.Context, probePods []probePod) ([]found, error) {
 	each := make([][]found, len(probePods))
 	group, ctx := errgroup.WithContext(ctx)
@@ -172,7 +170,7 @@ func keepIntrusions(first, repeated []found) []found {
 	return repeated
 }
 
-// args tell the prober what to try.
+// args returns the prober's command line.
 func (g probePod) args() []string {
 	args := []string{"matrix"}
 	for _, d := range g.endpoints {
@@ -209,15 +207,15 @@ func (p *probeSet) one(ctx context.Context, g probePod, pod *corev1.Pod) ([]foun
 	return all, nil
 }
 
-// logLag is how much later than the end of a pod its log may be there: the kubelet tells
-// of the one when the other is still on its way to the node's disk.
+// logLag is how long a terminated pod's log may take to be complete. The kubelet can report the termination before the
+// log is written to the node's disk.
 var logLag = 10 * time.Second
 
-// reports reads what a probe pod that has ended found.
+// reports reads the results from a terminated probe pod's log.
 func (p *probeSet) reports(ctx context.Context, pod *corev1.Pod) (reports []report, err error) {
-	patient, cancel := context.WithTimeout(ctx, logLag)
+	logCtx, cancel := context.WithTimeout(ctx, logLag)
 	defer cancel()
-	_ = wait.PollUntilContextCancel(patient, 250*time.Millisecond, true, func(context.Context) (bool, error) {
+	_ = wait.PollUntilContextCancel(logCtx, 250*time.Millisecond, true, func(context.Context) (bool, error) {
 		var log string
 		if log, err = kube.ReadLog(ctx, p.client, pod.Namespace, pod.Name, &corev1.PodLogOptions{}, probeLogLimit); err == nil {
 			reports, err = parseReports(log)

@@ -20,8 +20,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// visited is a party in a cluster whose pods are at once as become says.
-func visited(t *testing.T, become func(*corev1.Pod)) (*probeSet, *fake.Clientset) {
+// fakeProbeSet returns a probeSet with a fake cluster that applies become to each pod as it is created.
+func fakeProbeSet(t *testing.T, become func(*corev1.Pod)) (*probeSet, *fake.Clientset) {
 	t.Helper()
 	client := fake.NewClientset()
 	client.PrependReactor("create", "pods", func(action kubetesting.Action) (bool, runtime.Object, error) {
@@ -38,7 +38,7 @@ func visited(t *testing.T, become func(*corev1.Pod)) (*probeSet, *fake.Clientset
 		}
 		left, err := client.CoreV1().Pods("").List(context.Background(), metav1.ListOptions{})
 		if err != nil || len(left.Items) > 0 {
-			t.Errorf("%d guests are left behind (%v)", len(left.Items), err)
+			t.Errorf("%d probe pods are left behind (%v)", len(left.Items), err)
 		}
 	})
 	return &probeSet{client: client, check: "iso-05", run: "r1", cleanup: func(f func(context.Context) error) {
@@ -49,53 +49,53 @@ func visited(t *testing.T, become func(*corev1.Pod)) (*probeSet, *fake.Clientset
 }
 
 func TestProbePodIsUnprivilegedAndNeverServed(t *testing.T) {
-	p, _ := visited(t, func(*corev1.Pod) {})
+	p, _ := fakeProbeSet(t, func(*corev1.Pod) {})
 	pod := p.manifest(probePod{role: "peer", namespace: "vault", labels: map[string]string{"component": "server"}, endpoints: []endpoint{endpointAt("x", "10.0.0.9", 8200, shut)}},
 		probePod{endpoints: []endpoint{endpointAt("x", "10.0.0.9", 8200, shut)}}.args()...)
 	spec := pod.Spec
 	if len(spec.ReadinessGates) != 1 || *spec.AutomountServiceAccountToken || pod.Labels[target.RunLabel] != "r1" || pod.Labels["component"] != "server" {
-		t.Errorf("guest %+v", pod)
+		t.Errorf("probe pod %+v", pod)
 	}
 	if !slices.Equal(spec.Containers[0].Args, []string{"matrix", "shut=10.0.0.9:8200"}) || len(pod.Name) > 63 {
-		t.Errorf("guest %s is told %v", pod.Name, spec.Containers[0].Args)
+		t.Errorf("probe pod %s has arguments %v", pod.Name, spec.Containers[0].Args)
 	}
 	if mayTrace(spec.Containers[0].SecurityContext) != "" || !*spec.SecurityContext.RunAsNonRoot {
-		t.Errorf("guest %+v is not restricted", spec)
+		t.Errorf("probe pod %+v is not restricted", spec)
 	}
 }
 
 func TestHost(t *testing.T) {
-	p, _ := visited(t, func(pod *corev1.Pod) {
+	p, _ := fakeProbeSet(t, func(pod *corev1.Pod) {
 		pod.Status.Phase, pod.Status.PodIP = corev1.PodRunning, "10.0.0.7"
 	})
 	if ip, err := p.host(t.Context(), []int32{8200, 8201}); err != nil || ip != "10.0.0.7" {
 		t.Errorf("host at %q (%v)", ip, err)
 	}
-	failed, _ := visited(t, func(pod *corev1.Pod) {
+	failed, _ := fakeProbeSet(t, func(pod *corev1.Pod) {
 		pod.Status.Phase = corev1.PodFailed
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 2}}}}
 	})
 	_, err := failed.host(t.Context(), []int32{8200})
-	says(t, "a host that ended", err, "vaultproof-iso-05-host-r1", "exited with code 2")
-	bare, _ := visited(t, func(pod *corev1.Pod) {
+	expectError(t, "a host that ended", err, "vaultproof-iso-05-host-r1", "exited with code 2")
+	bare, _ := fakeProbeSet(t, func(pod *corev1.Pod) {
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff", Message: "Back-off"}}}}
 	})
 	_, err = bare.host(t.Context(), []int32{8200})
-	says(t, "a host without its image", err, "-prober-image", "Back-off")
+	expectError(t, "a host without its image", err, "-prober-image", "Back-off")
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	stuck, _ := visited(t, func(pod *corev1.Pod) {
+	stuck, _ := fakeProbeSet(t, func(pod *corev1.Pod) {
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/4 nodes are available"}}
 	})
 	_, err = stuck.host(ctx, []int32{8200})
-	says(t, "a host without a node", err, "0/4 nodes are available")
+	expectError(t, "a host without a node", err, "0/4 nodes are available")
 }
 
 func TestVisit(t *testing.T) {
 	defer func(lag time.Duration) { logLag = lag }(logLag)
 	logLag = 100 * time.Millisecond
 	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, shut)}
-	p, client := visited(t, func(pod *corev1.Pod) { pod.Status.Phase, pod.Status.HostIP = corev1.PodSucceeded, "172.18.0.3" })
+	p, client := fakeProbeSet(t, func(pod *corev1.Pod) { pod.Status.Phase, pod.Status.HostIP = corev1.PodSucceeded, "172.18.0.3" })
 	probePods := []probePod{
 		{role: "stranger", who: "a stranger", namespace: elsewhere("vault"), endpoints: endpoints},
 		{role: "neighbour", who: "a neighbour", namespace: "vault", endpoints: endpoints, outbound: true},
@@ -103,7 +103,7 @@ func TestVisit(t *testing.T) {
 	// The fake cluster's logs are always "fake logs".
 	for _, g := range probePods {
 		_, err := p.visit(t.Context(), []probePod{g})
-		says(t, "a prober that says nothing", err, "reported no results", "fake logs")
+		expectError(t, "a prober without results", err, "reported no results", "fake logs")
 	}
 	policies, err := client.NetworkingV1().NetworkPolicies("vault").List(t.Context(), metav1.ListOptions{})
 	if err != nil || len(policies.Items) != 1 {
@@ -111,27 +111,27 @@ func TestVisit(t *testing.T) {
 	}
 	for _, policy := range policies.Items {
 		if policy.Spec.PodSelector.MatchLabels[probePodLabel] != "iso-05-neighbour" || len(policy.OwnerReferences) != 1 || policy.Spec.Ingress != nil {
-			t.Errorf("policy %+v, want one that lets this guest out, and goes with it", policy)
+			t.Errorf("policy %+v, want an egress policy for this probe pod that the pod owns", policy)
 		}
 	}
-	refused, client := visited(t, func(*corev1.Pod) {})
+	refused, client := fakeProbeSet(t, func(*corev1.Pod) {})
 	client.PrependReactor("create", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, nil, errors.New("exceeded quota")
 	})
 	_, err = refused.visit(t.Context(), probePods[:1])
-	says(t, "a refused guest", err, "creating the test pod default/vaultproof-iso-05-stranger-r1", "exceeded quota")
+	expectError(t, "a rejected probe pod", err, "creating the test pod default/vaultproof-iso-05-stranger-r1", "exceeded quota")
 }
 
-// The prober's words and ours are the same.
+// The fields of report match the prober's output.
 func TestReportsReadWhatTheProberPrints(t *testing.T) {
 	line := `{"doors":[{"address":"a:1","want":"open","open":true,"attempts":1,"ms":3}]}`
 	decoder := json.NewDecoder(strings.NewReader(line))
 	decoder.DisallowUnknownFields()
-	var said struct {
+	var observed struct {
 		Doors []report `json:"doors"`
 	}
-	if err := decoder.Decode(&said); err != nil || !said.Doors[0].Open || said.Doors[0].Want != open {
-		t.Errorf("read %+v (%v)", said, err)
+	if err := decoder.Decode(&observed); err != nil || !observed.Doors[0].Open || observed.Doors[0].Want != open {
+		t.Errorf("read %+v (%v)", observed, err)
 	}
 }
 
@@ -142,17 +142,17 @@ func TestAProbeWhoseControlTimedOutIsRepeatedOnce(t *testing.T) {
 			`{"address":"10.0.0.7:8200","want":"open","open":%t,"error":"i/o timeout"}]}`, vault, control)
 	}
 	for name, c := range map[string]struct {
-		logs             []string
-		alive, intrusion bool
+		logs                         []string
+		controlsReachable, intrusion bool
 	}{
-		"the control works":             {logs: []string{log(false, true)}, alive: true},
-		"the control works on a repeat": {logs: []string{log(false, false), log(false, true)}, alive: true},
+		"the control works":             {logs: []string{log(false, true)}, controlsReachable: true},
+		"the control works on a repeat": {logs: []string{log(false, false), log(false, true)}, controlsReachable: true},
 		"the control never works":       {logs: []string{log(false, false), log(false, false)}},
-		"an intrusion is kept":          {logs: []string{log(true, false), log(false, true)}, alive: true, intrusion: true},
+		"an intrusion is kept":          {logs: []string{log(true, false), log(false, true)}, controlsReachable: true, intrusion: true},
 		"the repeat is refused":         {logs: []string{log(true, false)}, intrusion: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, client := visited(t, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded })
+			p, client := fakeProbeSet(t, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded })
 			reads := 0
 			client.PrependReactor("create", "pods", func(kubetesting.Action) (bool, runtime.Object, error) {
 				return reads == len(c.logs) && c.intrusion, nil, errors.New("exceeded quota")
@@ -168,10 +168,10 @@ func TestAProbeWhoseControlTimedOutIsRepeatedOnce(t *testing.T) {
 			if err != nil || reads != len(c.logs) {
 				t.Fatalf("%d pods ran (%v), want %d", reads, err, len(c.logs))
 			}
-			if got := alive(all); (got == nil) != c.alive {
+			if got := controlsReachable(all); (got == nil) != c.controlsReachable {
 				t.Errorf("the control gives %v", got)
 			}
-			if got := trespass(all, ""); (got != nil) != c.intrusion {
+			if got := noneReachable(all, ""); (got != nil) != c.intrusion {
 				t.Errorf("the finding is %v", got)
 			}
 		})

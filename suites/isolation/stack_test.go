@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// What is fair to other people's Vaults must not find fault with the stack's own manifests.
+// The checks that apply to third-party Vaults must pass on the stack's own manifests.
 func TestTheStackPasses(t *testing.T) {
 	s := surroundings{active: target.ActiveLabel}
 	var template corev1.PodTemplateSpec
@@ -26,7 +26,7 @@ func TestTheStackPasses(t *testing.T) {
 			s.own = labels.SelectorFromSet(object.Spec.Selector.MatchLabels)
 		case *corev1.Namespace:
 			s.namespace = object.Labels
-			says(t, "Pod Security", enforces(*object))
+			expectError(t, "Pod Security", enforces(*object))
 		case *corev1.Service:
 			s.services = append(s.services, *object)
 		case *networkingv1.NetworkPolicy:
@@ -39,14 +39,14 @@ func TestTheStackPasses(t *testing.T) {
 		t.Fatalf("the stack has %d budgets and %d policies", len(s.budgets), len(s.policies))
 	}
 	vault := &target.Target{Container: "vault", SidecarContainer: "bootstrap"}
-	says(t, "how many pods may go", letsGo(s.budgets[0], 3, spare(target.Traits{}, 3)))
-	says(t, "which pods may go", evictsUnhealthy(s.budgets[0]))
-	says(t, "sealed pods", countsSealed(template.Spec, vault))
+	expectError(t, "how many pods may go", checkDisruptionLimit(s.budgets[0], 3, spare(target.Traits{}, 3)))
+	expectError(t, "which pods may go", evictsUnhealthy(s.budgets[0]))
+	expectError(t, "sealed pods", countsSealed(template.Spec, vault))
 	if twin := twinOf(template, []corev1.Pod{pod("vault", "vault-0", "a", "")}, "r1", "prober"); !keepsApart(twin) {
-		t.Error("a twin may be beside a Vault pod")
+		t.Error("the test pod may share a node with a Vault pod")
 	}
 	for _, port := range []int32{8200, 8201} {
-		if meet, err := s.peersMeet(template.Labels, netip.MustParseAddr("10.244.1.3"), port, declared(template.Spec)); err != nil || !meet {
+		if meet, err := s.peersCanConnect(template.Labels, netip.MustParseAddr("10.244.1.3"), port, declared(template.Spec)); err != nil || !meet {
 			t.Errorf("the policies keep peers from port %d (%v)", port, err)
 		}
 	}
@@ -54,7 +54,7 @@ func TestTheStackPasses(t *testing.T) {
 	if way := written.toInternet(); err != nil || way != "" {
 		t.Errorf("%s (%v)", way, err)
 	}
-	says(t, "the port for peers", s.peersAlone(template.Labels, 8201, declared(template.Spec)))
+	expectError(t, "the port for peers", s.onlyPeersAllowed(template.Labels, 8201, declared(template.Spec)))
 	if _, err := s.standIn(template.Labels); err != nil {
 		t.Error(err)
 	}

@@ -59,14 +59,14 @@ func ofTemplate(evaluate func(corev1.PodTemplateSpec) error) func(context.Contex
 }
 
 func selectsPool(template corev1.PodTemplateSpec) error {
-	demanded := demandedLabels(template.Spec)
-	if len(demanded) == 0 {
+	wantedLabels := requiredLabels(template.Spec)
+	if len(wantedLabels) == 0 {
 		_, err := poolNodes(nil, template.Spec)
 		return err
 	}
 	if !slices.ContainsFunc(template.Spec.Tolerations, func(t corev1.Toleration) bool { return !strings.HasPrefix(t.Key, "node.kubernetes.io/") }) {
 		return fmt.Errorf("the Vault pods require nodes with %s but tolerate no taint, so they cannot run on nodes that keep other pods off; "+
-			"want a toleration for the NoSchedule taint of a dedicated node pool (server.tolerations in HashiCorp's chart)", describeLabels(demanded))
+			"want a toleration for the NoSchedule taint of a dedicated node pool (server.tolerations in HashiCorp's chart)", describeLabels(wantedLabels))
 	}
 	return nil
 }
@@ -142,15 +142,15 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 	spec := pods[0].Spec
 	account := cmp.Or(spec.ServiceAccountName, "default")
 	all := slices.DeleteFunc(questions(r.Target.Namespace, target.ActiveLabel, pods), func(q question) bool { return q.may })
-	answers, err := askAll(ctx, r.Target, account, all)
+	answers, err := reviewAll(ctx, r.Target, account, all)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	single, err := askBySecret(ctx, r, account, spec, answers)
+	single, err := reviewSecrets(ctx, r, account, spec, answers)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	return rights(r.Target.Namespace+"/"+account, append(answers, single...))
+	return checkPermissions(r.Target.Namespace+"/"+account, append(answers, single...))
 }
 
 func staticMlock(ctx context.Context, r *conformance.Case) error {

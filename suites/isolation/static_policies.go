@@ -51,7 +51,7 @@ func staticIngress(r *conformance.Case, s surroundings, template corev1.PodTempl
 	if err != nil {
 		return err
 	}
-	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !about(p, networkingv1.PolicyTypeIngress) })
+	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !restricts(p, networkingv1.PolicyTypeIngress) })
 	apiPort, clusterPort := int32(r.Target.Port()), int32(r.Target.ClusterPort(nil))
 	if len(policies) == 0 {
 		return fmt.Errorf("no NetworkPolicy in the manifests restricts ingress to the Vault pods, so every pod can reach ports %d and %d", apiPort, clusterPort)
@@ -59,7 +59,7 @@ func staticIngress(r *conformance.Case, s surroundings, template corev1.PodTempl
 	for _, p := range policies {
 		for _, rule := range peerRules(p, networkingv1.PolicyTypeIngress) {
 			// The check on a cluster connects from a pod without labels.
-			unlabeled, err := s.anyMeans(rule.peers, labels.Set{}, netip.Addr{})
+			unlabeled, err := s.anyPeerMatches(rule.peers, labels.Set{}, netip.Addr{})
 			if err != nil {
 				return fmt.Errorf("NetworkPolicy %s has an invalid ingress rule: %w", p.Name, err)
 			}
@@ -70,7 +70,7 @@ func staticIngress(r *conformance.Case, s surroundings, template corev1.PodTempl
 			}
 		}
 	}
-	return s.peersAlone(template.Labels, clusterPort, declared(template.Spec))
+	return s.onlyPeersAllowed(template.Labels, clusterPort, declared(template.Spec))
 }
 
 func staticEgress(r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
@@ -81,7 +81,7 @@ func staticEgress(r *conformance.Case, s surroundings, template corev1.PodTempla
 	if r.Traits.Seal == "" || slices.Contains(cloudSeals, r.Traits.Seal) {
 		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 	}
-	if _, err := judgeEgress(r, written, nil, ""); err != nil || r.Target.Replicas < 2 {
+	if _, err := evaluateEgress(r, written, nil, ""); err != nil || r.Target.Replicas < 2 {
 		return err
 	}
 	// The namespace may get more labels, and any ipBlock may be the pod network, so neither proves a blocked peer.
@@ -96,7 +96,7 @@ func staticEgress(r *conformance.Case, s surroundings, template corev1.PodTempla
 		}
 	}
 	port := int32(r.Target.ClusterPort(nil))
-	meet, err := s.peersMeet(template.Labels, netip.Addr{}, port, declared(template.Spec))
+	meet, err := s.peersCanConnect(template.Labels, netip.Addr{}, port, declared(template.Spec))
 	if err == nil && !meet {
 		return fmt.Errorf("the NetworkPolicies block the Vault pods from reaching port %d of each other, without which standbys can neither follow the active pod nor forward requests to it", port)
 	}
