@@ -28,19 +28,19 @@ KEEP      ?= no
 NAME      ?=
 PREFIX    ?= $(HOME)/.local
 
-# Where Go's own archive is unpacked to. Many a PATH lacks it, that of sudo for example.
+# The default location of the official Go archive. It is often missing from PATH, for example under sudo.
 export PATH := $(PATH):/usr/local/go/bin
-# Go's cache has a library once for all that is compiled with the same settings: these are also
-# those of the images (fixtures/images/compile.go).
+# Use the same settings as the image builds (fixtures/images/compile.go), so that they share
+# compiled libraries in the build cache.
 export CGO_ENABLED := 0
 export GOFLAGS     := -mod=readonly -trimpath -buildvcs=false -pgo=off -gcflags=all=-dwarf=false
-# What vet finds is found by lint. Before a test it would look at every library.
+# The lint target runs vet. Under `go test`, vet would analyze every dependency.
 GOFLAGS += -vet=off
-# The compiler collects garbage more seldom, which saves it a tenth of its time.
+# Less frequent garbage collection reduces compile time by a tenth.
 COMPILE := GOGC=400 go
 
-# The race detector wants every library compiled once more. Nobody waits for their speed there, so
-# that they are not inlined, which saves the compiler a quarter of its time.
+# The race detector requires recompiling every dependency. Their speed does not matter in tests, so
+# inlining is disabled for them, which reduces compile time by a quarter.
 MODULE := github.com/vaultproof/vaultproof
 RACE := -race -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false -gcflags=$(MODULE)/...=-dwarf=false
 # `go test` that also records the results, so that one summary covers several runs.
@@ -65,7 +65,7 @@ RACED = $$(go list $(WAITING) ./... | grep -vF $(patsubst .%,-e %,$(UNRACED:/...
 # CPU time as a compiler. Empty without Docker. The program is not rebuilt for this.
 PAUSED = $$([[ -x $(TOOL) && -n $$(docker ps --quiet --filter label=io.x-k8s.kind.cluster=$(CLUSTER) --filter status=running 2>/dev/null) ]] && echo $(VP) pause-during)
 
-# Where govulncheck has its database.
+# The URL of govulncheck's database.
 VULNERABILITIES := $(or $(GOVULNDB),https://vuln.go.dev)
 
 # The stack's Vault on the kind cluster. Empty keeps a running version, and gives a new stack the default.
@@ -79,7 +79,7 @@ RELEASE_SYSTEMS ?= linux darwin
 
 BIN  := bin
 TOOL := $(BIN)/vaultproof
-# Not written out in a recipe, where `make -n` would run it.
+# An alias, because `make -n` runs any recipe line that refers to MAKE directly.
 AGAIN = $(MAKE) --no-print-directory
 VP   := $(TOOL) --cluster $(CLUSTER) --images $(IMAGES) --artifacts $(ARTIFACTS)
 # Selects the Vault by target file or by namespace.
@@ -127,7 +127,7 @@ checks: suites ## List the checks
 recover: tool ## Undo the faults that an interrupted run left behind
 	$(VP) recover
 
-# Deprecated: `make certify` does this itself, before it makes anything.
+# Deprecated: `make certify` validates its flags before it creates anything.
 .PHONY: asked
 asked: tool
 	@said=$$($(VP) certify --list --profile $(PROFILE) --seed $(SEED) --trials $(TRIALS) $(ARGS) 2>&1) || { echo "$$said" >&2; exit 2; }
@@ -180,7 +180,7 @@ gke: tool ## Create a GKE cluster with the hardened stack in an empty project (P
 gke-down: tool ## Delete that cluster, including Vault's keys and snapshots (DELETE=the project ID)
 	@deploy/terraform/gke/example/cluster down
 
-# Only what is given with the command counts. Some shells have a HOST of their own.
+# Accept these only from the command line, not from the environment. Some shells set HOST.
 gke gke-down: export PROJECT :=
 gke gke-down: export REGION :=
 gke gke-down: export HOST :=
@@ -228,7 +228,7 @@ smoke: up ## Test the fixtures end to end on the kind cluster
 
 .PHONY: lint
 lint: go ## Run gofmt, vet and staticcheck
-	@# Git is not asked for the files: it knows none in a source archive, nor for root in a user's checkout.
+	@# Do not list the files with Git, which fails in a source archive and for root in a user's checkout.
 	@unformatted=$$(gofmt -l $(filter-out bin/ dist/ artifacts/,$(wildcard */))); \
 	if [[ -n "$$unformatted" ]]; then echo "gofmt: run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	@mkdir -p $(BIN)
@@ -240,8 +240,8 @@ lint: go ## Run gofmt, vet and staticcheck
 
 .PHONY: vulnerabilities
 vulnerabilities: go ## Check the code for calls of functions with known vulnerabilities
-	@# govulncheck needs its database: where that cannot be reached the check has not been made, and
-	@# says so. Any other failure is a failure. To ask first saves compiling it for nothing.
+	@# If the database is unreachable, report that the check did not run. Any other error fails the
+	@# target. Testing the connection first avoids compiling govulncheck unnecessarily.
 	@if command -v curl >/dev/null && [[ "$(VULNERABILITIES)" == http* ]] && ! curl -fsS -m 10 -o /dev/null "$(VULNERABILITIES)/index/db.json" 2>/dev/null; then \
 	  echo "vulnerability check: NOT RUN, because its database is unreachable from this machine" >&2; \
 	elif out=$$(go tool govulncheck ./... 2>&1); then echo "$$out"; \
@@ -263,8 +263,8 @@ lab: go ## Crash the sidecar next to real Vaults, without a cluster (QUESTION=ma
 	$(COMPILE) build -tags failpoints -o $(BIN)/bootstrap-failpoints ./bootstrap
 	$(BIN)/lab --vault "$$(command -v $(VAULT))" --bootstrap $(BIN)/bootstrap-failpoints $(QUESTION)
 
-# The version is the one that the images have, so that a commit always makes the same bytes,
-# given the same Go.
+# The release uses the version of the images, so that a commit builds reproducibly with a given
+# Go version.
 .PHONY: release
 release: go ## Build archives and checksums for Linux and macOS on amd64 and arm64 in dist/
 	@rm -rf dist && mkdir -p dist $(BIN)
@@ -326,8 +326,8 @@ $(BIN)/modules $(BIN)/modules-tool: go.mod go.sum | machine
 	  sleep $$pause; \
 	done; grep -v '^go: downloading' <<<"$$said" >&2; exit 1
 
-# What targets take of this machine beside Go. Whatever they are made from inherits it, so that
-# the first thing that is done for any of them checks it all.
+# What each target requires on this machine in addition to Go. Prerequisites inherit NEEDS, so the
+# first step of any target checks all of its requirements.
 certify up images cluster smoke tenants tenant-up plain-test gateway-test foreign-test upgrade-check-test upgrade-test deploy-test own-cluster-test sabotage takeover-test install-test shapes-test oracle-test audit-test manifests-test e2e: NEEDS += cluster
 test: NEEDS += tests-without-race
 unit: NEEDS += tests
