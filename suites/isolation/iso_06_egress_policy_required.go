@@ -72,7 +72,7 @@ func apiServer(ctx context.Context, t *target.Target, published bool) ([]endpoin
 	return endpoints, nil
 }
 
-// endpointsOf returns the addresses behind a Service, which are what NetworkPolicies match.
+// endpointsOf returns the backend addresses of a Service. NetworkPolicies match these, not the cluster IP.
 func endpointsOf(ctx context.Context, t *target.Target, service *corev1.Service) (addresses []string, err error) {
 	list, err := t.Client.DiscoveryV1().EndpointSlices(service.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + service.Name})
 	if err != nil {
