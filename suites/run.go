@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/switches"
 )
 
-// refused tells Main that a requested run could not start.
-var refused bool
+// startFailed is true if a requested run could not start.
+var startFailed bool
 
 // Main runs the tests and returns the exit code of the verdict, so that the compiled test binary can
 // gate a release. ("go test" itself turns every nonzero code into 1.) Call it from TestMain:
@@ -23,8 +23,8 @@ var refused bool
 //	func TestMain(m *testing.M) { os.Exit(suites.Main(m)) }
 func Main(m *testing.M) int {
 	code := conformance.Main(m)
-	if refused && code != 0 {
-		// A mistake in a flag says nothing about Vault.
+	if startFailed && code != 0 {
+		// An invalid flag is not a verdict about Vault.
 		return report.ExitCode(report.Infrastructure)
 	}
 	return code
@@ -43,7 +43,7 @@ func Run(t *testing.T) {
 	if errors.Is(err, conformance.ErrNotAsked) {
 		t.Skip(err)
 	}
-	refused = true
+	startFailed = true
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,14 +51,14 @@ func Run(t *testing.T) {
 		if err := Connect(t.Context(), &opts); err != nil {
 			t.Fatal(err)
 		}
-		if warning := shortOfTime(t.Deadline()); warning != "" {
+		if warning := deadlineWarning(t.Deadline()); warning != "" {
 			slog.Warn(warning)
 		}
-		if warning := notChosen(flag.CommandLine, opts); warning != "" {
+		if warning := defaultProfileWarning(flag.CommandLine, opts); warning != "" {
 			slog.Warn(warning)
 		}
 	}
-	refused = false
+	startFailed = false
 	conformance.Run(t, opts)
 }
 
@@ -67,8 +67,8 @@ func Run(t *testing.T) {
 // Run calls Connect. Call it yourself if you create the options and call conformance.Run.
 func Connect(ctx context.Context, o *conformance.Options) error { return switches.Connect(ctx, o) }
 
-// notChosen warns about the effect of the default profile on a Vault that has clients.
-func notChosen(set *flag.FlagSet, opts conformance.Options) string {
+// defaultProfileWarning warns about the effect of the default profile on a Vault that has clients.
+func defaultProfileWarning(set *flag.FlagSet, opts conformance.Options) string {
 	chosen := opts.Power != nil || opts.DryRun || len(opts.RunChecks) > 0 // the kind cluster has no real clients
 	set.Visit(func(f *flag.Flag) { chosen = chosen || f.Name == "profile" })
 	if chosen {
@@ -77,8 +77,8 @@ func notChosen(set *flag.FlagSet, opts conformance.Options) string {
 	return "--profile is not set, so this run injects every fault, and all clients of this Vault will see outages: to avoid that, press Ctrl-C now and use --profile smoke"
 }
 
-// shortOfTime warns about a deadline, which a run that injects faults is likely to miss.
-func shortOfTime(deadline time.Time, limited bool) string {
+// deadlineWarning warns about a deadline, which a run that injects faults is likely to miss.
+func deadlineWarning(deadline time.Time, limited bool) string {
 	if !limited {
 		return ""
 	}

@@ -63,17 +63,17 @@ func TestARunWithoutAProfileIsWarned(t *testing.T) {
 		if err := set.Parse(c.args); err != nil {
 			t.Fatal(err)
 		}
-		if got := notChosen(set, c.opts); strings.Contains(got, "-profile smoke") != c.warns {
+		if got := defaultProfileWarning(set, c.opts); strings.Contains(got, "-profile smoke") != c.warns {
 			t.Errorf("%s: it says %q", name, got)
 		}
 	}
 }
 
 func TestARunWithADeadlineIsWarned(t *testing.T) {
-	if got := shortOfTime(time.Time{}, false); got != "" {
+	if got := deadlineWarning(time.Time{}, false); got != "" {
 		t.Errorf("with -timeout 0 it says %q", got)
 	}
-	if got := shortOfTime(time.Now().Add(10*time.Minute), true); !strings.Contains(got, "10m0s") || !strings.Contains(got, "-timeout 0") {
+	if got := deadlineWarning(time.Now().Add(10*time.Minute), true); !strings.Contains(got, "10m0s") || !strings.Contains(got, "-timeout 0") {
 		t.Errorf("with the timeout of go test it says %q", got)
 	}
 }

@@ -39,7 +39,7 @@ type Call struct {
 
 	// stderr is escaped like Out. rawOut is Out without escaping, for output that has its own.
 	stderr, rawOut io.Writer
-	// shared are the flags that several commands use. runFlags has those that options is read from.
+	// shared holds the flags that several commands use. runFlags holds the flags from which options is read.
 	shared   *pflag.FlagSet
 	runFlags *flag.FlagSet
 	options  conformance.Options
@@ -54,7 +54,7 @@ type Call struct {
 	args []string
 }
 
-// newCall defines the flags that several commands use: those of a run, which package conformance defines, and these.
+// newCall defines the shared flags, including the run flags of package conformance.
 func newCall(stdout, stderr io.Writer) *Call {
 	c := &Call{
 		Out: escaped(stdout), stderr: escaped(stderr), rawOut: stdout, Engine: images.HashiCorp, imageMode: images.Auto, output: formatText,

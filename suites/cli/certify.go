@@ -138,7 +138,7 @@ func runSuites(ctx context.Context, opts conformance.Options) error {
 	return nil
 }
 
-// needs is what the selected checks require in addition to the kind cluster.
+// needs lists the requirements of the selected checks in addition to the kind cluster.
 type needs struct {
 	tenants bool // the tenant cluster
 	proofs  bool // crash test results for the sidecar's build
@@ -193,7 +193,7 @@ type unusedTenants struct{ *tenant.Cluster }
 
 func (u unusedTenants) Wake(ctx context.Context) error { return u.Resume(ctx) }
 
-// pauseTenantsDuringFaults keeps a tenant cluster that an earlier run left from taking processor time from the faults.
+// pauseTenantsDuringFaults keeps a tenant cluster left by an earlier run from using CPU while faults are measured.
 func (c *Call) pauseTenantsDuringFaults(ctx context.Context, opts *conformance.Options) error {
 	awake, err := c.Env.Tenants().Awake(ctx)
 	if awake {

@@ -22,7 +22,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// described is what describe found.
+// described is the result of describe.
 type described struct {
 	kubernetes    string
 	found, unseen map[string]string

@@ -58,7 +58,7 @@ func withoutSecrets(err error, args []string) error {
 }
 
 // argumentWord matches the parts of an argument that may be a key, as in --flag=KEY or KEY,KEY. It includes a prefix
-// such as sha256:, which shows that the rest is no key.
+// such as sha256:, which shows that the rest is not a key.
 var argumentWord = regexp.MustCompile(`[\w+/][\w+/.:-]*=?`)
 
 // isPath reports whether a word names a file in an existing directory. The base64 alphabet includes the slash.

@@ -55,7 +55,7 @@ func (c *Call) leakscan(ctx context.Context, disks bool) error {
 	if tableErr := printScan(c.Out, report); tableErr != nil {
 		return coded{tableErr, exitInconclusive}
 	}
-	return judgeScan(report, err, disks)
+	return evaluateScan(report, err, disks)
 }
 
 // scanOptions selects the locations to search.
@@ -101,7 +101,7 @@ func (c *Call) scanOptions(ctx context.Context, disks bool) (places.Options, err
 	return opts, nil
 }
 
-// accessLog is the key store's log of requests.
+// accessLog returns the key store's access log as a source to scan.
 func accessLog(custody secretmanager.AdminClient) places.Source {
 	return places.Source{Name: "Secret Manager's access log", Each: func(ctx context.Context, visit places.Visit) error {
 		text, err := custody.AccessLogText(ctx, time.Time{})
@@ -112,7 +112,7 @@ func accessLog(custody secretmanager.AdminClient) places.Source {
 	}}
 }
 
-// printScan prints what was searched and what was found: never a secret.
+// printScan prints the searched locations and the findings. It never prints a secret.
 func printScan(out io.Writer, report leak.Report) error {
 	findings := map[string]int{}
 	table := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
@@ -135,7 +135,7 @@ func printScan(out io.Writer, report leak.Report) error {
 	}
 	for _, f := range report.Findings {
 		if n := findings[f.String()]; n > 0 {
-			delete(findings, f.String()) // a line once
+			delete(findings, f.String()) // prints each finding once
 			word := "FOUND"
 			if f.Needle == "" {
 				word = "NOT READ"
@@ -150,9 +150,9 @@ func printScan(out io.Writer, report leak.Report) error {
 	return err
 }
 
-// judgeScan turns a search into an exit code. A leak takes precedence over any other failure. disks means that the
+// evaluateScan turns a search into an exit code. A leak takes precedence over any other failure. disks means that the
 // nodes' disks had to be searched.
-func judgeScan(report leak.Report, failed error, disks bool) error {
+func evaluateScan(report leak.Report, failed error, disks bool) error {
 	leaks, unread := 0, 0
 	for _, f := range report.Findings {
 		if f.Needle == "" {

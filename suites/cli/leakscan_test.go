@@ -35,7 +35,7 @@ func TestWhatAScanCameTo(t *testing.T) {
 		"disks left out":       {leak.Report{Places: []leak.Place{searched, noDisks}}, nil, false, 0, ""},
 		"nothing":              {leak.Report{}, nil, true, 2, "no data to search"},
 	} {
-		err := judgeScan(c.report, c.err, c.disks)
+		err := evaluateScan(c.report, c.err, c.disks)
 		if ExitCode(err) != c.code || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: exit code %d, %v; want %d with %q", name, ExitCode(err), err, c.code, c.want)
 		}

@@ -25,8 +25,7 @@ const (
 	formatGitHub   format = "github"
 )
 
-// lintMemory is the size of the heap, in bytes, at which garbage is collected at the latest. Otherwise the heap would
-// grow to twice the size of the parsed input.
+// lintMemory is the soft memory limit in bytes. Without it, the heap would grow to twice the size of the parsed input.
 const lintMemory = 700 << 20
 
 // lintCall is the state of lint.

@@ -16,7 +16,7 @@ import (
 )
 
 // The limits of --timeout: two copies take a few minutes, and their certificates are valid for a day.
-const shortestRehearsal, longestRehearsal = 3 * time.Minute, 12 * time.Hour
+const minRehearsalTimeout, maxRehearsalTimeout = 3 * time.Minute, 12 * time.Hour
 
 const fromSnapshotFlag = "from-snapshot"
 
@@ -61,8 +61,8 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 			}
 			opts.SealAddresses = append(opts.SealAddresses, ip)
 		}
-		if opts.Timeout < shortestRehearsal || opts.Timeout > longestRehearsal {
-			return fmt.Errorf("invalid --timeout %s: must be from %s to %s", opts.Timeout, shortestRehearsal, longestRehearsal)
+		if opts.Timeout < minRehearsalTimeout || opts.Timeout > maxRehearsalTimeout {
+			return fmt.Errorf("invalid --timeout %s: must be from %s to %s", opts.Timeout, minRehearsalTimeout, maxRehearsalTimeout)
 		}
 		if !cmd.Flags().Changed(fromSnapshotFlag) {
 			return nil

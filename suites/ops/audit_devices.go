@@ -14,14 +14,13 @@ import (
 
 // device is one audit device.
 type device struct {
-	path    string // of its mount, without the last slash
+	path    string // mount path without the trailing slash
 	kind    string
 	options map[string]string
 	audit   *api.Audit
 }
 
-// stdout is where a file device may write to instead of a file; what it writes is in
-// the container's log.
+// stdout reports whether the device is a file device that writes to the container's log.
 func (d device) stdout() bool {
 	return d.kind == "file" && strings.EqualFold(d.options["file_path"], "stdout")
 }
@@ -34,14 +33,13 @@ func (d device) file() string {
 	return d.options["file_path"]
 }
 
-// partial reports whether a device keeps some requests alone: those that match its filter, or those
-// that no other device keeps (Vault Enterprise).
+// partial reports whether the device logs only some requests, as a filtered or fallback device does (Vault Enterprise).
 func (d device) partial() bool {
 	fallback, err := strconv.ParseBool(cmp.Or(d.options["fallback"], "false"))
 	return d.options["filter"] != "" || fallback || err != nil
 }
 
-// sink is where its records go.
+// sink returns the destination of the device's records.
 func (d device) sink() string {
 	if d.kind == "file" {
 		return "file " + d.options["file_path"]
@@ -65,9 +63,8 @@ func devices(ctx context.Context, root *api.Client) ([]device, error) {
 	return found, nil
 }
 
-// redundant judges that losing one device leaves another: two sinks that keep
-// every request.
-func redundant(list []device) error {
+// checkRedundancy requires two distinct destinations that log every request, so that one can fail.
+func checkRedundancy(list []device) error {
 	sinks := map[string]bool{}
 	var words []string
 	for _, d := range list {
@@ -87,12 +84,12 @@ func redundant(list []device) error {
 		len(list), len(sinks), strings.Join(words, ", "))
 }
 
-// whole are the devices that keep every request.
+// whole returns the devices that log every request.
 func whole(list []device) []device {
 	return slices.DeleteFunc(slices.Clone(list), device.partial)
 }
 
-// enable makes a device again, as it was.
+// enable re-enables the device with its original options.
 func (d device) enable(ctx context.Context, root *api.Client) error {
 	err := root.Sys().EnableAuditWithOptionsWithContext(ctx, d.path, &api.EnableAuditOptions{
 		Type: d.kind, Description: d.audit.Description, Options: d.options, Local: d.audit.Local,

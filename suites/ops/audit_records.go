@@ -17,29 +17,28 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// journal reads what a device of one pod has recorded.
-type journal struct {
+// auditReader reads the audit records of one pod.
+type auditReader struct {
 	target *target.Target
 	pod    string
-	since  time.Time // what is older is not wanted; zero means all there is
+	since  time.Time // older records may be omitted; zero reads all records
 }
 
-// errOutOfReach means that records go where the runner cannot read them.
-var errOutOfReach = errors.New("vaultproof cannot read this device's records")
+// errUnreadableDevice means that the runner cannot read the device's destination.
+var errUnreadableDevice = errors.New("vaultproof cannot read this device's records")
 
-// tailBytes is how much of a file is read if only its latest records are wanted.
+// tailBytes is how much of a file is read when only the latest records are needed.
 const tailBytes = 4 << 20
 
-// mostBytes is how much is read of the files of a device on one pod. Who keeps the records of months there
-// has more than can be read in the time of a check.
-const mostBytes = 512 << 20
+// maxAuditBytes limits the bytes read per device and pod. Months of records cannot be read within the check's timeout.
+const maxAuditBytes = 512 << 20
 
-// goesOn comes before the name of the first file that was left out for mostBytes.
-const goesOn = "vaultproof read no further: "
+// truncationMarker precedes the name of the first file that was omitted because of maxAuditBytes.
+const truncationMarker = "vaultproof read no further: "
 
 const (
-	// latestScript prints the ends, of $4 bytes, of the file $1 and of what was rotated away
-	// last: that may have been just now. $2 and $3 are as in wholeScript.
+	// latestScript prints the last $4 bytes of the file $1 and of its newest rotated copy, because the file may have
+	// just been rotated. $2 and $3 are as in allRecordsScript.
 	latestScript = `size=$4
 latest() {
   last=
@@ -49,13 +48,12 @@ latest() {
   [ -z "$last" ] || tail -c "$size" -- "$last"
 }
 latest "$1"[._-]* && latest ${3:+"$2"[._-]*"$3"*} && latest "$1"`
-	// wholeScript prints the file $1 and what was rotated away beside it, up to $4 bytes in all, the
-	// newest first: a rotation in between has a file read twice, and none left out. With a number or
-	// a date at its end such a file is audit.log.1 or audit.log-20261221; a date may also stand
-	// between $2, the name without its extension, and the extension $3. Where it ends too early, it
-	// says after $5 which file it would have gone on with. A pod that was never active has no file.
-	// One that is there and cannot be read is an error.
-	wholeScript = `file=$1 room=$4 word=$5
+	// allRecordsScript prints the file $1 and its rotated copies, up to $4 bytes in total. It reads the newest first,
+	// so a concurrent rotation causes a file to be read twice rather than skipped. A rotated copy has a numeric or date
+	// suffix (audit.log.1, audit.log-20261221), or a date between the base name $2 and the extension $3. At the size
+	// limit, the script prints $5 and the name of the next file. A missing file is not an error, because a pod that
+	// was never active has none. An unreadable file is an error.
+	allRecordsScript = `file=$1 room=$4 word=$5
 for f in "$1"[._-]* ${3:+"$2"[._-]*"$3"*}; do [ ! -e "$f" ] || set -- "$@" "$f"; done
 shift 5
 end() { printf '\n%s%s\n' "$word" "$1"; exit 0; }
@@ -76,36 +74,35 @@ printf '%s\n' "$rotated" | while IFS= read -r f; do
 done`
 )
 
-// scriptArgs are a file, its name without its extension, and that.
+// scriptArgs returns the file's path, the path without its extension, and the extension.
 func scriptArgs(file string) []string {
 	extension := path.Ext(file)
 	return []string{file, strings.TrimSuffix(file, extension), extension}
 }
 
-// read streams the records of a device into w: a file with what was rotated away
-// beside it, or the log of Vault's container, that of its last life included.
-func (j journal) read(ctx context.Context, d device, w io.Writer) error {
+// read streams a device's records to w, from its file and rotated copies or from the current and previous logs of
+// the Vault container.
+func (j auditReader) read(ctx context.Context, d device, w io.Writer) error {
 	switch {
 	case d.stdout() && !j.since.IsZero():
 		return j.containerLog(ctx, w, false)
 	case d.stdout():
 		err := j.containerLog(ctx, w, true)
-		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsBadRequest(err) { // these say that it had no earlier life
+		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsBadRequest(err) { // these mean that there is no previous container
 			return err
 		}
 		return j.containerLog(ctx, w, false)
 	case d.file() != "" && !j.since.IsZero():
 		return command{script: latestScript, args: append(scriptArgs(d.file()), strconv.Itoa(tailBytes)), stdout: w}.run(ctx, j.target, j.pod)
 	case d.file() != "":
-		return command{script: wholeScript, args: append(scriptArgs(d.file()), strconv.Itoa(mostBytes), goesOn), stdout: w}.run(ctx, j.target, j.pod)
+		return command{script: allRecordsScript, args: append(scriptArgs(d.file()), strconv.Itoa(maxAuditBytes), truncationMarker), stdout: w}.run(ctx, j.target, j.pod)
 	}
-	return errOutOfReach
+	return errUnreadableDevice
 }
 
-// begins is when the first line of what the kubelet gives of the container's log was written.
-// It turns the log over every 10 MB, which a busy Vault that records requests there has in half
-// a minute, and gives the newest file alone.
-func (j journal) begins(ctx context.Context) (time.Time, error) {
+// begins returns the timestamp of the first available line of the container's log. The kubelet serves only the newest
+// file and rotates it every 10 MB, which takes half a minute on a busy Vault that audits to stdout.
+func (j auditReader) begins(ctx context.Context) (time.Time, error) {
 	some := int64(len(time.RFC3339Nano))
 	raw, err := j.target.Client.CoreV1().Pods(j.target.Namespace).
 		GetLogs(j.pod, &corev1.PodLogOptions{Container: j.target.Container, Timestamps: true, LimitBytes: &some}).DoRaw(ctx)
@@ -120,9 +117,8 @@ func (j journal) begins(ctx context.Context) (time.Time, error) {
 	return at, nil
 }
 
-// containerLog streams the log of Vault's container into w. The kubelet gives its
-// newest file alone.
-func (j journal) containerLog(ctx context.Context, w io.Writer, previous bool) error {
+// containerLog streams the Vault container's log to w. The kubelet serves only the newest log file.
+func (j auditReader) containerLog(ctx context.Context, w io.Writer, previous bool) error {
 	options := &corev1.PodLogOptions{Container: j.target.Container, Previous: previous}
 	if !j.since.IsZero() {
 		since := metav1.NewTime(j.since)

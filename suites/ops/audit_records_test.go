@@ -47,37 +47,37 @@ func TestJournalScripts(t *testing.T) {
 			t.Errorf("%s: %q, error %v, want %q", when, out, err, text)
 		}
 	}
-	all := []string{"1000", goesOn}
-	want("a pod that was never active", wholeScript, "", all...)
+	all := []string{"1000", truncationMarker}
+	want("a pod that was never active", allRecordsScript, "", all...)
 	want("a pod that was never active, at its end", latestScript, "", "4")
 	write("audit.log", "new\n", 0)
-	want("before any rotation", wholeScript, "new\n", all...)
+	want("before any rotation", allRecordsScript, "new\n", all...)
 	want("before any rotation, at its end", latestScript, "w\n", "2")
 	write("audit.log.1", "older\n", time.Hour)
 	write("audit.log.2", "oldest\n", 2*time.Hour)
 	write("other.log", "none of it\n", 0)
 	write("audited.log", "nor of this\n", 0)
-	want("the newest first", wholeScript, "new\nolder\noldest\n", all...)
+	want("the newest first", allRecordsScript, "new\nolder\noldest\n", all...)
 	want("what was rotated away just now, too", latestScript, "er\new\n", "3")
 
 	// logrotate puts a date at the end, or before the extension.
 	write("audit.log-20261221", "dated\n", time.Minute)
-	want("with a date", wholeScript, "new\ndated\nolder\noldest\n", all...)
+	want("with a date", allRecordsScript, "new\ndated\nolder\noldest\n", all...)
 	want("with a date, what was rotated away just now", latestScript, "ed\new\n", "3")
 	write("audit.2026-12-20.log", "before\n", 2*time.Minute)
 	write("audit-20261219.log.gz", "packed\n", 3*time.Minute)
-	want("with a date within", wholeScript, "new\ndated\nbefore\npacked\nolder\noldest\n", all...)
+	want("with a date within", allRecordsScript, "new\ndated\nbefore\npacked\nolder\noldest\n", all...)
 	want("with a date within, what was rotated away just now", latestScript, "ed\nre\new\n", "3")
 
 	// Who keeps the records of months is told which were left out.
-	want("up to the first that is too much", wholeScript, "new\ndated\nbefore\n\n"+goesOn+dir+"/audit-20261219.log.gz\n", "86", goesOn)
-	want("the end of one that is too much itself", wholeScript, "w\n\n"+goesOn+file+"\n", "2", goesOn)
+	want("up to the first that is too much", allRecordsScript, "new\ndated\nbefore\n\n"+truncationMarker+dir+"/audit-20261219.log.gz\n", "86", truncationMarker)
+	want("the end of one that is too much itself", allRecordsScript, "w\n\n"+truncationMarker+file+"\n", "2", truncationMarker)
 
 	// What is there and cannot be read is no silence.
 	if err := os.Mkdir(filepath.Join(dir, "audit.log.3"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := shell(t, wholeScript, append(scriptArgs(file), all...)...); err == nil || !strings.Contains(out, "audit.log.3") {
+	if out, err := shell(t, allRecordsScript, append(scriptArgs(file), all...)...); err == nil || !strings.Contains(out, "audit.log.3") {
 		t.Errorf("a file that cannot be read: %q, error %v", out, err)
 	}
 }
@@ -89,14 +89,14 @@ func TestJournalOfAFileWithoutExtension(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if out, err := shell(t, wholeScript, append(scriptArgs(filepath.Join(dir, "audit")), "1000", goesOn)...); err != nil || out != "audit\naudit-20261221\n" {
+	if out, err := shell(t, allRecordsScript, append(scriptArgs(filepath.Join(dir, "audit")), "1000", truncationMarker)...); err != nil || out != "audit\naudit-20261221\n" {
 		t.Errorf("%q, error %v, want both files once", out, err)
 	}
 }
 
 // The kubelet gives the newest file of a log alone, so its first line tells what is missing.
 func TestJournalBegins(t *testing.T) {
-	for says, want := range map[string]string{
+	for matcher, want := range map[string]string{
 		`2026-12-20T18:38:06.179281021Z {"ti`: "2026-12-20T18:38:06.179281021Z",
 		`2026-12-20T18:38:06.179281021+01:00`: "2026-12-20T17:38:06.179281021Z",
 		`{"time":"2026-12-20T18:38:06"}`:      "",
@@ -106,15 +106,15 @@ func TestJournalBegins(t *testing.T) {
 			if q := r.URL.Query(); r.URL.Path != "/api/v1/namespaces/vault/pods/vault-1/log" || q.Get("timestamps") != "true" || q.Get("limitBytes") != "35" || q.Has("sinceTime") {
 				t.Errorf("asked for %s", r.URL)
 			}
-			_, _ = w.Write([]byte(says))
+			_, _ = w.Write([]byte(matcher))
 		}))
 		client, err := kubernetes.NewForConfig(&rest.Config{Host: server.URL})
 		if err != nil {
 			t.Fatal(err)
 		}
-		at, err := journal{target: &target.Target{Client: client, Namespace: "vault", Container: "vault"}, pod: "vault-1"}.begins(t.Context())
+		at, err := auditReader{target: &target.Target{Client: client, Namespace: "vault", Container: "vault"}, pod: "vault-1"}.begins(t.Context())
 		if got := at.UTC().Format(time.RFC3339Nano); (err == nil) != (want != "") || err == nil && got != want {
-			t.Errorf("a log that begins with %q begins at %s (%v), want %q", says, got, err, want)
+			t.Errorf("a log that begins with %q begins at %s (%v), want %q", matcher, got, err, want)
 		}
 		server.Close()
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// chainOf are the certificates that a pod shows at the port of its API, its own first.
+// chainOf returns the certificate chain that a pod presents on its API port, leaf first.
 func chainOf(ctx context.Context, t *target.Target, pod string) ([]*x509.Certificate, error) {
 	client, done, err := t.Pod(ctx, pod)
 	if err != nil {

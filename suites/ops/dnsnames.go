@@ -15,8 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// dnsNames are what the DNS of a cluster knows of one namespace, read from the objects that it is
-// made of.
+// dnsNames models the cluster DNS records of one namespace, based on its pods, Services and EndpointSlices.
 type dnsNames struct {
 	namespace string
 	pods      []corev1.Pod
@@ -52,12 +51,11 @@ func (n dnsNames) isPod(name string) bool {
 	return slices.ContainsFunc(n.pods, func(p corev1.Pod) bool { return p.Name == name })
 }
 
-// errElsewhere means that an address is none of this namespace: who answers there is not to be seen.
-var errElsewhere = errors.New("the host is outside Vault's namespace")
+// errExternalHost means that an address is outside the namespace, so it cannot be resolved.
+var errExternalHost = errors.New("the host is outside Vault's namespace")
 
-// leads judges whether an address, HOST:PORT, leads to the pod of that id; any pod will do for an
-// id that is no pod's name.
-func (n dnsNames) leads(id, address string) error {
+// checkResolves verifies that a HOST:PORT address resolves to the pod named id, or to any pod if id is not a pod name.
+func (n dnsNames) checkResolves(id, address string) error {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return fmt.Errorf("address %q is not in HOST:PORT format", address)
@@ -75,7 +73,7 @@ func (n dnsNames) leads(id, address string) error {
 		}
 	}
 	if !isPod {
-		return fmt.Errorf("address %s: %w", address, errElsewhere)
+		return fmt.Errorf("address %s: %w", address, errExternalHost)
 	}
 	return fmt.Errorf("address %s resolves to %s, which is not the IP address of the pod with that name", address, strings.Join(ips, ", "))
 }
@@ -98,7 +96,7 @@ func (n dnsNames) lookUp(host string) ([]string, error) {
 	case len(labels) == 1, here(labels[1:]), len(labels) > 2 && here(labels[2:]):
 		return nil, fmt.Errorf("the name does not resolve: no matching Service exists in namespace %s", n.namespace)
 	default:
-		return nil, errElsewhere
+		return nil, errExternalHost
 	}
 	if len(ips) == 0 {
 		return nil, errors.New("the name does not resolve: the Service has no matching endpoint")
@@ -106,7 +104,7 @@ func (n dnsNames) lookUp(host string) ([]string, error) {
 	return ips, nil
 }
 
-// addresses are those of endpoints with a host name, or of all if it is empty.
+// addresses returns the IPs of the endpoints with the given hostname, or of all endpoints if hostname is empty.
 func addresses(endpoints []discoveryv1.Endpoint, hostname string) (ips []string) {
 	for _, e := range endpoints {
 		if hostname == "" || e.Hostname != nil && *e.Hostname == hostname {

@@ -1,6 +1,6 @@
-// Package ops checks what those who run Vault depend on: logs, audit, alerts.
+// Package ops checks what Vault operators depend on, such as logs, audit devices and alerts.
 // Not intended for use outside vaultproof.
 package ops
 
-// area of all checks in this package.
+// area is the area of all checks in this package.
 const area = "ops"

@@ -3,19 +3,16 @@ package ops
 import "bytes"
 
 const (
-	// longestLine is how much of a line is kept, in bytes. Vault's records and logs
-	// are far shorter; what has no line ends at all must not fill the memory.
-	longestLine = 1 << 20
-	// overlap is how much of a line that is too long two of its pieces share, so
-	// that a word at the seam is in one of them.
+	// maxLineBytes bounds memory use for input without newlines. Vault's audit records and log lines are far shorter.
+	maxLineBytes = 1 << 20
+	// overlap is the number of bytes that consecutive chunks of a long line share, so that no match is split.
 	overlap = 4 << 10
 )
 
-// lineWriter hands what is written to it on line by line, and a line that is too
-// long in pieces. look must not keep the bytes.
+// lineWriter passes each line to look, and splits long lines into chunks. look must not retain the slice.
 type lineWriter struct {
 	look func(line []byte)
-	rest []byte // the beginning of a line
+	rest []byte // incomplete line
 }
 
 // Write implements io.Writer.
@@ -34,7 +31,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 			w.rest, p = w.rest[:0], tail
 			continue
 		}
-		if len(w.rest) > longestLine {
+		if len(w.rest) > maxLineBytes {
 			w.look(w.rest)
 			w.rest = w.rest[:copy(w.rest, w.rest[len(w.rest)-overlap:])]
 		}
@@ -42,7 +39,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 	}
 }
 
-// end takes what is left for the last line.
+// end flushes the last line.
 func (w *lineWriter) end() {
 	if len(w.rest) > 0 {
 		w.look(w.rest)
@@ -50,17 +47,17 @@ func (w *lineWriter) end() {
 	}
 }
 
-// mostMentions is how many lines mentions keeps.
-const mostMentions = 64
+// maxMatchingLines limits the number of lines that lineMatcher keeps.
+const maxMatchingLines = 64
 
-// mentions keeps the first lines written to it that contain a word.
-type mentions struct {
+// lineMatcher collects the first lines that contain a word.
+type lineMatcher struct {
 	word  string
 	lines []string
 }
 
-func (m *mentions) look(line []byte) {
-	if len(m.lines) < mostMentions && bytes.Contains(line, []byte(m.word)) {
+func (m *lineMatcher) look(line []byte) {
+	if len(m.lines) < maxMatchingLines && bytes.Contains(line, []byte(m.word)) {
 		m.lines = append(m.lines, string(line))
 	}
 }

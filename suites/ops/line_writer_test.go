@@ -26,28 +26,28 @@ func TestLinesAcrossWrites(t *testing.T) {
 // TestALineWithoutEnd: nothing is missed in it, and it is never held as a whole.
 func TestALineWithoutEnd(t *testing.T) {
 	longest := 0
-	m := &mentions{word: "needle"}
+	m := &lineMatcher{word: "needle"}
 	w := &lineWriter{look: func(line []byte) {
 		longest = max(longest, len(line))
 		m.look(line)
 	}}
 	// The seam of the first two pieces is in the middle of the word.
-	_, _ = w.Write(bytes.Repeat([]byte("x"), longestLine-2))
+	_, _ = w.Write(bytes.Repeat([]byte("x"), maxLineBytes-2))
 	_, _ = io.WriteString(w, "needle")
 	for range 64 {
-		_, _ = w.Write(bytes.Repeat([]byte("x"), longestLine/4))
+		_, _ = w.Write(bytes.Repeat([]byte("x"), maxLineBytes/4))
 	}
 	w.end()
-	if len(m.lines) == 0 || longest > 2*longestLine || cap(w.rest) > 4*longestLine {
+	if len(m.lines) == 0 || longest > 2*maxLineBytes || cap(w.rest) > 4*maxLineBytes {
 		t.Errorf("%d pieces mention the word, the longest piece has %d bytes, %d are held", len(m.lines), longest, cap(w.rest))
 	}
 }
 
 func TestMentionsAreFew(t *testing.T) {
-	m := &mentions{word: "needle"}
+	m := &lineMatcher{word: "needle"}
 	w := &lineWriter{look: m.look}
-	_, _ = io.WriteString(w, strings.Repeat("needle\nhay\n", 10*mostMentions))
-	if len(m.lines) != mostMentions || m.lines[0] != "needle" {
-		t.Errorf("%d lines are kept, want %d", len(m.lines), mostMentions)
+	_, _ = io.WriteString(w, strings.Repeat("needle\nhay\n", 10*maxMatchingLines))
+	if len(m.lines) != maxMatchingLines || m.lines[0] != "needle" {
+		t.Errorf("%d lines are kept, want %d", len(m.lines), maxMatchingLines)
 	}
 }

@@ -23,21 +23,19 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// scanned is one log and what was found in it.
+// scanned is the result of scanning one log.
 type scanned struct {
-	name  string // pod/container, with "previous" for that of its last life
+	name  string // pod/container, followed by "(previous)" for the previous container
 	bytes int64
 	found []leak.Finding
-	// unread are parts that could not be looked into: no secret, and no proof that there is none.
+	// unread lists the parts that could not be scanned and may therefore contain secrets.
 	unread []leak.Finding
-	// tokens is how many lines hold something of a Vault token's form, and debug
-	// how many the sidecar wrote below the level info.
+	// tokens counts the lines that appear to contain a Vault token, and debug the sidecar's lines below level info.
 	tokens, debug int
 }
 
-// scanLogs streams the present and previous log of every container of every
-// Vault pod through the scanner. A previous one may be gone: the kubelet removes it with
-// its container, as it does when a node was off.
+// scanLogs scans the current and previous logs of every container of every Vault pod. A previous log may be missing
+// because the kubelet removes it with its container, for example after a node shutdown.
 func scanLogs(ctx context.Context, t *target.Target, pods []corev1.Pod, scanner *leak.Scanner) ([]scanned, error) {
 	var logs []scanned
 	for _, pod := range pods {
@@ -119,8 +117,7 @@ func scanOtherPods(ctx context.Context, t *target.Target, random *rand.Rand, sca
 	return logs, coverage, errors.Join(failed...)
 }
 
-// wantedLogs names the logs without which nothing is shown: those of Vault and
-// of its sidecar in every pod.
+// wantedLogs returns the names of the logs that a pass requires: Vault's and the sidecar's in every pod.
 func wantedLogs(t *target.Target, pods []corev1.Pod) []string {
 	var names []string
 	for _, pod := range pods {
@@ -145,8 +142,7 @@ func scanLog(ctx context.Context, t *target.Target, scanner *leak.Scanner, pod, 
 	return scan(scanner, name, stream)
 }
 
-// scan streams bytes through the scanner, and their lines past whoever looks at them,
-// without holding more than a line.
+// scan passes a stream to the scanner, and each line to the callbacks in also. It buffers at most one line.
 func scan(scanner *leak.Scanner, name string, stream io.Reader, also ...func(line []byte)) (scanned, error) {
 	s := scanned{name: name}
 	lines := &lineWriter{look: func(line []byte) {
@@ -170,8 +166,8 @@ func scan(scanner *leak.Scanner, name string, stream io.Reader, also ...func(lin
 	return s, nil
 }
 
-// searched fails if a part could not be looked into.
-func searched(all []scanned) error {
+// checkFullyScanned returns an error if any content could not be scanned.
+func checkFullyScanned(all []scanned) error {
 	var parts []string
 	for _, s := range all {
 		for _, f := range s.unread {
@@ -193,7 +189,7 @@ func (n *byteCount) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// tokenForm is how Vault's service, batch and recovery tokens begin and go on.
+// tokenForm matches Vault's service, batch and recovery tokens.
 var tokenForm = regexp.MustCompile(`\bhv[sbr]\.[A-Za-z0-9_-]{16,}`)
 
 func (s *scanned) look(line []byte) {

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// nextRestart is what the checks of the next restart evaluate.
+// nextRestart is the input of the checks that evaluate the next restart.
 type nextRestart struct {
 	*nextstart.Start
 	live    *nextstart.Running

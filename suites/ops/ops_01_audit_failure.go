@@ -42,15 +42,15 @@ vault audit enable -path=stdout file file_path=stdout
 }
 
 const (
-	// brokenFor is after how many seconds a broken file heals by itself, should the
-	// run die: longer than it is ever kept broken.
-	brokenFor = 60
-	// lossHeld is how long one device is lost: several scrapes of the metrics.
-	lossHeld = 4 * alert.Every
+	// autoRestoreSeconds is when the audit file is restored automatically if the run is killed. It is longer than the
+	// check needs the fault to last.
+	autoRestoreSeconds = 60
+	// failureDuration is how long one device fails. It spans several metrics scrapes.
+	failureDuration = 4 * alert.Every
 	// recordedWithin is how long a record may take to be readable.
 	recordedWithin = 10 * time.Second
-	// mendTimeout bounds putting everything back.
-	mendTimeout = 30 * time.Second
+	// restoreTimeout limits the time to restore the audit devices.
+	restoreTimeout = 30 * time.Second
 )
 
 var _ = conformance.It(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -80,23 +80,23 @@ var _ = conformance.It(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if !watched {
 		return r.Skip("Vault handled the audit device failures correctly, but alerting cannot be verified: %s", noMetrics(r))
 	}
-	if err := r.Traffic.Flow(ctx, 2*alert.Every); err != nil { // the counters after the loss are scraped
+	if err := r.Traffic.Flow(ctx, 2*alert.Every); err != nil { // lets the recorder scrape the counters after the failure
 		return r.CannotTell(err)
 	}
 	return l.paged(ctx, rules)
 })
 
-// loss takes the audit devices of the active pod away, first one, then all.
+// loss makes the active pod's audit devices fail: first one, then all.
 type loss struct {
 	r    *conformance.Case
 	pod  string
 	root *api.Client
 
 	all    []device
-	lost   device   // the one whose file is broken
-	others []device // all but that one
+	lost   device   // the device whose file is unwritable
+	others []device // the remaining devices
 
-	from, blocked, until time.Time // one was lost, all were, none is
+	from, blocked, until time.Time // when one device failed, when all failed, and when they were restored
 }
 
 func (l *loss) run(ctx context.Context, root *api.Client) (err error) {
@@ -109,7 +109,7 @@ func (l *loss) run(ctx context.Context, root *api.Client) (err error) {
 		return l.r.CannotTell(err)
 	}
 	l.r.Measure("audit_devices_total", float64(len(l.all)))
-	if err := redundant(l.all); err != nil {
+	if err := checkRedundancy(l.all); err != nil {
 		return err
 	}
 	if err := l.recorded(ctx, l.all); err != nil {
@@ -123,25 +123,25 @@ func (l *loss) run(ctx context.Context, root *api.Client) (err error) {
 	return l.lose(ctx)
 }
 
-// lose breaks the file, and puts everything back however it ends.
+// lose makes the audit file unwritable, evaluates the effects, and always restores the devices.
 func (l *loss) lose(ctx context.Context) (err error) {
-	for _, d := range l.others { // which are disabled later, and must not stay so
+	for _, d := range l.others { // these are disabled later, so the token must be able to re-enable them
 		if err := target.Grants(ctx, l.root, "sys/audit/"+d.path, "update", "delete", "sudo"); err != nil {
 			return l.r.CannotTell(err)
 		}
 	}
 	l.from = time.Now()
 	l.note("injecting")
-	broken, err := breakFile(ctx, l.r.Target, l.pod, l.lost.file(), brokenFor)
+	broken, err := breakFile(ctx, l.r.Target, l.pod, l.lost.file(), autoRestoreSeconds)
 	if err != nil {
 		return l.r.CannotTell(err)
 	}
 	l.note("injected")
 	defer func() {
-		mend, cancel := context.WithTimeout(context.WithoutCancel(ctx), mendTimeout)
+		restore, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 		defer cancel()
-		if mendErr := l.mend(mend, broken); mendErr != nil {
-			err = trial.Weigh([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", mendErr)})
+		if restoreErr := l.restore(restore, broken); restoreErr != nil {
+			err = trial.Weigh([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", restoreErr)})
 		}
 	}()
 	witness, err := l.witness(ctx)
@@ -152,8 +152,8 @@ func (l *loss) lose(ctx context.Context) (err error) {
 		return err
 	}
 	err = l.allLost(ctx)
-	if mendErr := l.mend(ctx, broken); mendErr != nil {
-		return trial.Weigh([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", mendErr)})
+	if restoreErr := l.restore(ctx, broken); restoreErr != nil {
+		return trial.Weigh([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", restoreErr)})
 	}
 	l.report(ctx, witness)
 	if err != nil {
@@ -166,13 +166,13 @@ func (l *loss) note(state string) {
 	l.r.Log.Append(timeline.Event{Kind: timeline.Fault, Subject: ops01.ID + "#1", Value: state, Detail: "audit-loss of " + l.pod})
 }
 
-// oneLost judges that nobody notices.
+// oneLost verifies that clients are not affected while one device fails.
 func (l *loss) oneLost(ctx context.Context) error {
 	since := time.Now()
 	if err := l.recorded(ctx, l.others); err != nil {
 		return fmt.Errorf("while audit device %s of pod %s was failing: %w", l.lost, l.pod, err)
 	}
-	if err := l.r.Traffic.Flow(ctx, lossHeld); err != nil {
+	if err := l.r.Traffic.Flow(ctx, failureDuration); err != nil {
 		return l.r.CannotTell(err)
 	}
 	if err := l.r.Traffic.Caught(ctx); err != nil {
@@ -181,8 +181,8 @@ func (l *loss) oneLost(ctx context.Context) error {
 	return l.served(l.r.Traffic.Ops(), since)
 }
 
-// allLost disables the other devices and judges that nothing is served unrecorded.
-// The answer to the last disabling is refused already: it cannot be recorded.
+// allLost disables the other devices and verifies that Vault refuses requests. The request that disables the last
+// device already returns an error, because its response cannot be logged.
 func (l *loss) allLost(ctx context.Context) error {
 	l.blocked = time.Now()
 	for _, d := range l.others {
@@ -193,8 +193,8 @@ func (l *loss) allLost(ctx context.Context) error {
 	return refusedUnrecorded(err, l.pod)
 }
 
-// mend heals the file and enables what was disabled. It can be repeated.
-func (l *loss) mend(ctx context.Context, broken *brokenFile) error {
+// restore restores the file and re-enables the disabled devices. It is idempotent.
+func (l *loss) restore(ctx context.Context, broken *brokenFile) error {
 	if err := broken.heal(ctx); err != nil {
 		return err
 	}
@@ -219,9 +219,9 @@ func (l *loss) mend(ctx context.Context, broken *brokenFile) error {
 	})
 }
 
-// report puts the fault into the report, with what clients suffered when all was lost.
+// report adds the fault to the report, with the client outage while all devices failed.
 func (l *loss) report(ctx context.Context, witness fault.Witness) {
-	_ = l.r.Traffic.Caught(ctx) // what came late is missing in the outage alone
+	_ = l.r.Traffic.Caught(ctx) // late results only affect the measured outage
 	outage := probe.Outage(l.r.Log.Events(), l.blocked, time.Now())
 	l.r.Measure("blocked_outage_ms", math.Round(outage.MS()))
 	l.r.Fault(report.Fault{

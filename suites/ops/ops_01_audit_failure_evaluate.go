@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// served judges the load since an instant.
+// served verifies that no test request has failed since the given time.
 func (l *loss) served(ops []history.Op, since time.Time) error {
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return time.Unix(0, op.Call).Before(since) })
 	if len(ops) == 0 {
@@ -26,7 +26,7 @@ func (l *loss) served(ops []history.Op, since time.Time) error {
 	return nil
 }
 
-// refusedUnrecorded judges the answer to a request that nobody could record.
+// refusedUnrecorded verifies that Vault refused a request that no audit device could log.
 func refusedUnrecorded(err error, pod string) error {
 	var answer *api.ResponseError
 	switch {
@@ -38,7 +38,7 @@ func refusedUnrecorded(err error, pod string) error {
 	return fmt.Errorf("pod %s responded to a request that no audit device could log with %w; expected status 500", pod, err)
 }
 
-// paged judges that both losses raised their alert on the metrics of the time.
+// paged verifies that both failures fire their alerts on the recorded metrics.
 func (l *loss) paged(ctx context.Context, rules alert.Rules) error {
 	recording, err := alert.Load(recordingOf(l.r), l.r.Target.Namespace)
 	if err != nil {
@@ -53,8 +53,7 @@ func (l *loss) paged(ctx context.Context, rules alert.Rules) error {
 		pagedSince(fired, "VaultAuditBlocked", l.pod, l.blocked, recording.Refused[l.pod]))
 }
 
-// pagedSince judges that an alert of the pod was firing at some time after an
-// instant. refused is why Vault's metrics could not be read, if that was so.
+// pagedSince verifies that the pod's alert was firing at some time after since. refused is the last scrape error, if any.
 func pagedSince(fired []alert.Firing, name, pod string, since time.Time, refused string) error {
 	for _, f := range fired {
 		if f.Alert == name && f.Labels["pod"] == pod && (f.Until.IsZero() || f.Until.After(since)) {

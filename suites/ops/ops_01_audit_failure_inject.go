@@ -12,11 +12,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// breakScript puts a folder where the file of an audit device is, and has Vault open
-// its files anew (SIGHUP), which then fails: the same as a file that cannot be written.
-// Vault is process 1 where a shell became it, and a child of one in the official chart,
-// whose probe runs other processes named vault. It heals when its input ends or brings a line, or after $2
-// seconds: should the run die, so does the fault. The records of the file are kept.
+// breakScript replaces an audit file with a directory and sends SIGHUP. Vault then fails to reopen the file, which is
+// equivalent to an unwritable file. Vault is PID 1 if a shell exec'd it, but a child process in the official chart,
+// whose probe runs other processes named vault. The script restores the file, with its records, when it reads a line
+// or EOF or after $2 seconds, so the fault does not outlive a killed run.
 const breakScript = `
 reopen() {
   for process in /proc/[0-9]*; do
@@ -37,21 +36,21 @@ read -r -t "$2" _
 heal "$1" || exit 6
 echo healed`
 
-// brokenFile is an audit file that is being kept from Vault.
+// brokenFile is an audit file that Vault temporarily cannot write to.
 type brokenFile struct {
-	end    *io.PipeWriter // closing it heals
-	words  chan string    // what the script says; closed when it is over
-	failed error          // how it ended, once words is closed
+	end    *io.PipeWriter // closing it restores the file
+	words  chan string    // the script's output lines; closed when it exits
+	failed error          // the script's error, set before words is closed
 	healed bool
 }
 
-// breakFile breaks a file for at most that many seconds.
+// breakFile makes a file unwritable for at most the given number of seconds.
 func breakFile(ctx context.Context, t *target.Target, pod, file string, seconds int) (*brokenFile, error) {
 	in, end := io.Pipe()
 	b := &brokenFile{end: end}
-	b.follow(func(said io.Writer) error {
+	b.follow(func(output io.Writer) error {
 		defer in.Close()
-		return command{script: breakScript, args: []string{file, strconv.Itoa(seconds)}, stdin: in, stdout: said}.run(context.WithoutCancel(ctx), t, pod)
+		return command{script: breakScript, args: []string{file, strconv.Itoa(seconds)}, stdin: in, stdout: output}.run(context.WithoutCancel(ctx), t, pod)
 	})
 	if err := b.await(ctx, "broken"); err != nil {
 		end.Close()
@@ -60,14 +59,14 @@ func breakFile(ctx context.Context, t *target.Target, pod, file string, seconds 
 	return b, nil
 }
 
-// follow runs the script aside and passes its words on.
-func (b *brokenFile) follow(script func(said io.Writer) error) {
-	b.words = make(chan string, 4) // it says two
-	out, said := io.Pipe()
+// follow runs the script in the background and sends its output lines to b.words.
+func (b *brokenFile) follow(script func(output io.Writer) error) {
+	b.words = make(chan string, 4) // the script prints two lines
+	out, output := io.Pipe()
 	ended := make(chan error, 1)
 	go func() {
-		err := script(said)
-		said.Close()
+		err := script(output)
+		output.Close()
 		ended <- err
 	}()
 	go func() {
@@ -79,12 +78,12 @@ func (b *brokenFile) follow(script func(said io.Writer) error) {
 	}()
 }
 
-// await waits until the script says so.
+// await waits until the script prints word.
 func (b *brokenFile) await(ctx context.Context, word string) error {
 	for {
 		select {
-		case said, going := <-b.words:
-			if said == word {
+		case output, going := <-b.words:
+			if output == word {
 				return nil
 			}
 			if !going {
@@ -96,7 +95,7 @@ func (b *brokenFile) await(ctx context.Context, word string) error {
 	}
 }
 
-// heal gives Vault its file back, and waits until that is done. It can be repeated.
+// heal restores the file and waits for the script to confirm it. It is idempotent.
 func (b *brokenFile) heal(ctx context.Context) error {
 	if b.healed {
 		return nil

@@ -15,8 +15,8 @@ func TestASlowReadIsNotAMissingRecord(t *testing.T) {
 	}{
 		"slow read":                 {2 * recordedWithin, 0, nil},
 		"slow read, started early":  {2 * recordedWithin, time.Second, nil},
-		"missing record":            {time.Millisecond, 2 * recordedWithin, errNotYet},
-		"missing record, slow read": {2 * recordedWithin, time.Hour, errNotYet},
+		"missing record":            {time.Millisecond, 2 * recordedWithin, errTimedOut},
+		"missing record, slow read": {2 * recordedWithin, time.Hour, errTimedOut},
 		"read hangs":                {time.Hour, 0, context.DeadlineExceeded},
 	} {
 		synctest.Test(t, func(t *testing.T) {

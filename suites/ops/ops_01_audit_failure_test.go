@@ -42,7 +42,7 @@ func TestRedundant(t *testing.T) {
 		"one keeps nothing":   {[]device{audit, fileDevice("null", "discard")}, "2 audit devices with 1 distinct destinations"},
 		"one keeps a part":    {[]device{audit, {path: "kv", kind: "file", options: map[string]string{"file_path": "/kv.log", "filter": "mount_type == kv"}}}, "which logs only some requests"},
 	} {
-		err := redundant(c.devices)
+		err := checkRedundancy(c.devices)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -128,12 +128,12 @@ func processes(t *testing.T) string {
 }
 
 // script runs the break script on this machine, with processes of our own making.
-func script(t *testing.T, file string, seconds int, in io.Reader, said io.Writer) error {
+func script(t *testing.T, file string, seconds int, in io.Reader, output io.Writer) error {
 	t.Helper()
 	text := strings.ReplaceAll(breakScript, "/proc/", processes(t)+"/")
 	run := exec.CommandContext(t.Context(), "bash", "-c", text, "sh", file, strconv.Itoa(seconds))
 	var complaints bytes.Buffer
-	run.Stdin, run.Stdout, run.Stderr = in, said, &complaints
+	run.Stdin, run.Stdout, run.Stderr = in, output, &complaints
 	if err := run.Run(); err != nil {
 		return fmt.Errorf("%w (%s)", err, complaints.String())
 	}
@@ -165,7 +165,7 @@ func TestBreakScript(t *testing.T) {
 	start := func(seconds int) (*brokenFile, func()) {
 		in, end := io.Pipe()
 		b := &brokenFile{end: end}
-		b.follow(func(said io.Writer) error { return script(t, file, seconds, in, said) })
+		b.follow(func(output io.Writer) error { return script(t, file, seconds, in, output) })
 		if err := b.await(t.Context(), "broken"); err != nil {
 			t.Fatal(err)
 		}
@@ -201,7 +201,7 @@ func TestBreakScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	b = &brokenFile{}
-	b.follow(func(said io.Writer) error { return script(t, file, 1, strings.NewReader(""), said) })
+	b.follow(func(output io.Writer) error { return script(t, file, 1, strings.NewReader(""), output) })
 	if err := b.await(t.Context(), "broken"); err == nil || !strings.Contains(err.Error(), "left over from an earlier run") {
 		t.Errorf("beside what an earlier run left: %v", err)
 	}

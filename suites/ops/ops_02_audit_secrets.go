@@ -41,7 +41,7 @@ var _ = conformance.It(ops02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	err = r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
-		return clearText{r: r, root: root, needles: needles}.judge(ctx)
+		return clearText{r: r, root: root, needles: needles}.verify(ctx)
 	})
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Inconclusive("cannot read sys/audit: %w", err)
@@ -53,10 +53,10 @@ var _ = conformance.It(ops02, conformance.Conformance, func(ctx ginkgo.SpecConte
 type clearText struct {
 	r       *conformance.Case
 	root    *api.Client
-	needles []leak.Needle // what custody holds
+	needles []leak.Needle // the secrets in the key store
 }
 
-func (c clearText) judge(ctx context.Context) error {
+func (c clearText) verify(ctx context.Context) error {
 	list, err := devices(ctx, c.root)
 	if err != nil {
 		return c.r.CannotTell(err)
@@ -68,7 +68,7 @@ func (c clearText) judge(ctx context.Context) error {
 	if err != nil {
 		return c.r.CannotTell(err)
 	}
-	if err := settings.judge(); err != nil {
+	if err := settings.verify(); err != nil {
 		return err
 	}
 	mark, err := c.plant(ctx)
@@ -76,8 +76,8 @@ func (c clearText) judge(ctx context.Context) error {
 		return c.r.CannotTell(err)
 	}
 	found, err := c.search(ctx, list, mark)
-	if err == nil && errors.Is(found.judge(mark), errGap) {
-		found, err = c.search(ctx, list, mark) // a container's log is written a moment later
+	if err == nil && errors.Is(found.verify(mark), errGap) {
+		found, err = c.search(ctx, list, mark) // container logs are written with a short delay
 	}
 	if err != nil {
 		return c.r.CannotTell(err)
@@ -92,14 +92,14 @@ func (c clearText) judge(ctx context.Context) error {
 	for _, cut := range found.cut {
 		c.r.Note("%s", cut)
 	}
-	err = found.judge(mark)
+	err = found.verify(mark)
 	if errors.Is(err, errUnread) {
 		return c.r.CannotTell(err)
 	}
 	return err
 }
 
-// hashed judges the options of the devices.
+// hashed requires at least one audit device, and log_raw disabled on all of them.
 func hashed(list []device) error {
 	if len(list) == 0 {
 		return errors.New("no audit device is enabled (sys/audit is empty), so no requests are logged; enable two devices")

@@ -33,11 +33,11 @@ func TestAuditWithARealVault(t *testing.T) {
 	enable("one", map[string]string{})
 	enable("two", map[string]string{})
 	c := clearText{root: root}
-	judge := func() (settings, records error) {
+	verify := func() (settings, records error) {
 		t.Helper()
 		list, err := devices(t.Context(), root)
 		must(err)
-		must(redundant(list))
+		must(checkRedundancy(list))
 		s, err := readClearSettings(t.Context(), root)
 		must(err)
 		m, err := c.plant(t.Context())
@@ -55,17 +55,17 @@ func TestAuditWithARealVault(t *testing.T) {
 			rec.device, rec.pod = d.path, "vault-0"
 			all = append(all, rec)
 		}
-		if settings = s.judge(); settings == nil {
+		if settings = s.verify(); settings == nil {
 			settings = hashed(list)
 		}
-		return settings, unreadable(all, m)
+		return settings, checkRecords(all, m)
 	}
-	if settings, records := judge(); settings != nil || records != nil {
+	if settings, records := verify(); settings != nil || records != nil {
 		t.Errorf("a clean Vault: %v; %v", settings, records)
 	}
 
 	must(root.Sys().Mount("kv", &api.MountInput{Type: "kv", Config: api.MountConfigInput{AuditNonHMACRequestKeys: []string{"value"}}}))
-	settings, records := judge()
+	settings, records := verify()
 	if settings == nil || records != nil || !strings.Contains(settings.Error(), `mount kv/ lists "value" in its audit_non_hmac keys`) {
 		t.Errorf("a key in the clear: %v; %v", settings, records)
 	}
@@ -73,14 +73,14 @@ func TestAuditWithARealVault(t *testing.T) {
 
 	_, err := root.Logical().Write("sys/config/auditing/request-headers/X-Vault-Token", map[string]any{"hmac": false})
 	must(err)
-	if settings, _ := judge(); settings == nil || !strings.Contains(strings.ToLower(settings.Error()), "logs header x-vault-token in plaintext") {
+	if settings, _ := verify(); settings == nil || !strings.Contains(strings.ToLower(settings.Error()), "logs header x-vault-token in plaintext") {
 		t.Errorf("a header in the clear: %v", settings)
 	}
 	_, err = root.Logical().Delete("sys/config/auditing/request-headers/X-Vault-Token")
 	must(err)
 
 	enable("raw", map[string]string{"log_raw": "true"})
-	settings, records = judge()
+	settings, records = verify()
 	if settings == nil || !strings.Contains(settings.Error(), "audit device raw") {
 		t.Errorf("log_raw: %v", settings)
 	}

@@ -15,17 +15,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 )
 
-// mark is a request of our own in the audit log.
+// mark is the canary request that the check looks for in the audit log.
 type mark struct {
-	name   string // in the path, which is recorded as it is
-	secret []byte // its value, which must not be
-	// hmac of the value by device, as Vault itself computes it.
+	name   string // part of the path, which is logged unhashed
+	secret []byte // must not be logged in plaintext
+	// hmac maps each device to the HMAC that Vault computes for the secret.
 	hmac map[string]string
-	// partial are the devices that may lack it.
+	// partial marks the devices that may omit the request.
 	partial map[string]bool
 }
 
-// plant writes a secret that nobody else knows where only our own token sees it.
+// plant writes a random secret to the token's cubbyhole.
 func (c clearText) plant(ctx context.Context) (mark, error) {
 	m := mark{name: canaryName(), secret: []byte(rand.Text()), hmac: map[string]string{}, partial: map[string]bool{}}
 	path := "cubbyhole/" + m.name
@@ -45,16 +45,15 @@ func (c clearText) plant(ctx context.Context) (mark, error) {
 	return m, nil
 }
 
-// recordsOf is what was found in the records of one device on one pod.
+// recordsOf is the scan result for one device on one pod.
 type recordsOf struct {
 	scanned
 	device, pod string
-	marked      []string // lines that name the mark
-	// begins reports whether a container's log has its beginning, and first is the
-	// time of its first record.
+	marked      []string // lines that mention the canary
+	// begins is true if the container's log includes Vault's startup. first is the time of its first record.
 	begins bool
 	first  string
-	// older names the first file that was not read any more, if there were too many.
+	// older is the first file that was omitted because of the size limit, if any.
 	older string
 }
 
@@ -62,23 +61,22 @@ func (r recordsOf) place() string {
 	return fmt.Sprintf("the records of audit device %s on pod %s", r.device, r.pod)
 }
 
-// search is all that was found, and what was not seen.
+// search holds the scan results and the gaps in their coverage.
 type search struct {
 	records []recordsOf
-	// unread are devices whose records cannot be read, with the reason; cut are logs
-	// of which only the end is there.
+	// unread lists the unreadable devices, with the reason. cut lists the logs whose oldest records were not scanned.
 	unread, cut []string
 }
 
-// Why a search shows nothing, though it found nothing.
+// Reasons why a scan without findings does not prove that there are no secrets.
 var (
 	errUnread = errors.New("some audit records could not be read")
 	errGap    = errors.New("the audit log has a gap, or the scanned data is not the audit log")
 )
 
-// judge judges what was found.
-func (s search) judge(m mark) error {
-	if err := unreadable(s.records, m); err != nil {
+// verify returns an error if the records contain a secret or were not fully scanned.
+func (s search) verify(m mark) error {
+	if err := checkRecords(s.records, m); err != nil {
 		return err
 	}
 	unread := slices.Clone(s.unread)
@@ -96,8 +94,7 @@ func (s search) judge(m mark) error {
 	return nil
 }
 
-// search streams the records of every device of every pod through a scanner that
-// knows custody's secrets, the canary and our own token.
+// search scans the records of every device on every pod for the key store's secrets, the canary and the check's token.
 func (c clearText) search(ctx context.Context, list []device, m mark) (search, error) {
 	var s search
 	scanner, err := leak.New(append(slices.Clone(c.needles),
@@ -114,13 +111,13 @@ func (c clearText) search(ctx context.Context, list []device, m mark) (search, e
 	}
 	for _, d := range list {
 		for _, pod := range pods {
-			j := journal{target: c.r.Target, pod: pod.Name}
-			records, err := toTheEnd(ctx, func() (recordsOf, error) {
+			j := auditReader{target: c.r.Target, pod: pod.Name}
+			records, err := readWithRetry(ctx, func() (recordsOf, error) {
 				return scanRecords(scanner, m.name, func(w io.Writer) error { return j.read(ctx, d, w) })
 			})
-			if errors.Is(err, errOutOfReach) {
-				s.unread = append(s.unread, fmt.Sprintf("audit device %s: %v", d, errOutOfReach))
-				break // on every pod
+			if errors.Is(err, errUnreadableDevice) {
+				s.unread = append(s.unread, fmt.Sprintf("audit device %s: %v", d, errUnreadableDevice))
+				break // the device is unreadable on every pod
 			}
 			if err != nil {
 				return s, fmt.Errorf("scanning the records of audit device %s on pod %s: %w", d, pod.Name, err)
@@ -131,7 +128,7 @@ func (c clearText) search(ctx context.Context, list []device, m mark) (search, e
 					c.r.Target.Container, pod.Name, records.first, d))
 			}
 			if records.older != "" {
-				s.cut = append(s.cut, fmt.Sprintf("%s were scanned only in part (the most recent %d MB); older records are in %s", records.place(), mostBytes>>20, records.older))
+				s.cut = append(s.cut, fmt.Sprintf("%s were scanned only in part (the most recent %d MB); older records are in %s", records.place(), maxAuditBytes>>20, records.older))
 			}
 			s.records = append(s.records, records)
 		}
@@ -139,26 +136,26 @@ func (c clearText) search(ctx context.Context, list []device, m mark) (search, e
 	return s, nil
 }
 
-// banner begins what Vault prints when it starts, whatever its log's form is.
+// banner starts Vault's startup output in every log format.
 const banner = "==> Vault server configuration"
 
-// recordTime is the time of a record, or of a line of Vault's log.
+// recordTime matches the timestamp of an audit record or a Vault log line.
 var recordTime = regexp.MustCompile(`"(?:@timestamp|time)":"([^"]+)"`)
 
-// toTheEnd has records read anew, from their beginning, if the connection broke on which
-// they came: there may be hundreds of megabytes, and that says nothing about any of them.
-func toTheEnd(ctx context.Context, read func() (recordsOf, error)) (recordsOf, error) {
+// readWithRetry repeats read once if the connection failed. The records can be hundreds of megabytes, so an
+// interrupted transfer is not unusual.
+func readWithRetry(ctx context.Context, read func() (recordsOf, error)) (recordsOf, error) {
 	records, err := read()
 	var ended exec.CodeExitError
-	if err == nil || errors.Is(err, errOutOfReach) || errors.As(err, &ended) || ctx.Err() != nil {
+	if err == nil || errors.Is(err, errUnreadableDevice) || errors.As(err, &ended) || ctx.Err() != nil {
 		return records, err
 	}
 	return read()
 }
 
-// scanRecords scans what read writes, without holding it.
+// scanRecords scans the output of read without buffering it.
 func scanRecords(scanner *leak.Scanner, name string, read func(io.Writer) error) (recordsOf, error) {
-	records, marked, started, left := recordsOf{}, mentions{word: name}, mentions{word: banner}, mentions{word: goesOn}
+	records, marked, started, left := recordsOf{}, lineMatcher{word: name}, lineMatcher{word: banner}, lineMatcher{word: truncationMarker}
 	out, in := io.Pipe()
 	go func() { in.CloseWithError(read(in)) }()
 	var err error
@@ -169,20 +166,19 @@ func scanRecords(scanner *leak.Scanner, name string, read func(io.Writer) error)
 			}
 		}
 	})
-	out.Close() // ends read, should the scan have failed
+	out.Close() // stops read if the scan failed
 	records.marked, records.begins = marked.lines, len(started.lines) > 0
 	if len(left.lines) > 0 {
-		_, records.older, _ = strings.Cut(left.lines[0], goesOn)
+		_, records.older, _ = strings.Cut(left.lines[0], truncationMarker)
 	}
 	return records, err
 }
 
-// unreadable judges the records: no secret, and the canary where it belongs, with
-// the hash that Vault itself gives for it. A device that keeps some requests alone may
-// lack it, as long as another one has it.
-func unreadable(all []recordsOf, m mark) error {
+// checkRecords verifies that the records contain no secret, and that each device logged the canary with the HMAC
+// that Vault computes for it. A filtered device may omit the canary if another device logged it.
+func checkRecords(all []recordsOf, m mark) error {
 	var words []string
-	seen := map[string]bool{} // devices in which the canary is
+	seen := map[string]bool{} // devices that logged the canary
 	for _, rec := range all {
 		place := rec.place()
 		for _, f := range rec.found {

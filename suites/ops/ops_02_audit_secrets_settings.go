@@ -10,11 +10,11 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// clearSettings are what Vault is told to record as it is.
+// clearSettings are the settings that make Vault log values in plaintext.
 type clearSettings struct {
-	// headers of requests, by name: true if they are hashed.
+	// headers maps each audited request header to whether it is hashed.
 	headers map[string]bool
-	// keys of requests and responses, by mount.
+	// keys maps each mount to its unhashed request and response keys.
 	keys map[string][]string
 }
 
@@ -48,13 +48,13 @@ func readClearSettings(ctx context.Context, root *api.Client) (clearSettings, er
 	return s, nil
 }
 
-// What carries secrets, in small letters.
+// Headers and keys that carry secrets, in lowercase.
 var (
 	secretHeaders = []string{"authorization", "cookie", "proxy-authorization", "x-vault-token", "x-vault-wrap-token"}
 	secretKeys    = []string{"client_token", "data", "jwt", "key", "password", "private_key", "secret", "secret_id", "token", "value"}
 )
 
-func (s clearSettings) judge() error {
+func (s clearSettings) verify() error {
 	for _, name := range slices.Sorted(maps.Keys(s.headers)) {
 		if !s.headers[name] && slices.Contains(secretHeaders, strings.ToLower(name)) {
 			return fmt.Errorf("sys/config/auditing/request-headers logs header %s in plaintext, and that header carries tokens; set hmac=true or remove the header", name)

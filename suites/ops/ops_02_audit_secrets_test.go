@@ -50,7 +50,7 @@ func TestClearSettings(t *testing.T) {
 		"a login's JWT":   {clearSettings{keys: map[string][]string{"auth/kubernetes/": {"role", "jwt"}}}, `mount auth/kubernetes/ lists "jwt" in its audit_non_hmac keys`},
 		"a mount's data":  {clearSettings{keys: map[string][]string{"secret/": {"Data"}}}, `mount secret/ lists "Data"`},
 	} {
-		err := c.settings.judge()
+		err := c.settings.verify()
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -78,7 +78,7 @@ func TestUnreadable(t *testing.T) {
 		"another device's hash":  {[]recordsOf{with("file-audit", "vault-0", `"hmac-sha256:bbbb"`)}, "device file-audit"},
 		"only empty files exist": {[]recordsOf{empty}, "the audit log has a gap"},
 	} {
-		err := unreadable(c.records, m)
+		err := checkRecords(c.records, m)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -97,7 +97,7 @@ func TestADeviceMayKeepSomeRequestsAlone(t *testing.T) {
 		"none has it":                  {[]recordsOf{{device: "some"}}, "audit device some did not log the canary"},
 		"the one that has to lacks it": {[]recordsOf{{device: "all"}, {device: "some", marked: []string{"x hmac-sha256:bbbb"}}}, "audit device all did not log the canary"},
 	} {
-		err := unreadable(c.records, m)
+		err := checkRecords(c.records, m)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -130,7 +130,7 @@ func TestWhatWasNotReadIsToldOf(t *testing.T) {
 		"a gap":                      {search{records: []recordsOf{{device: "file-audit", pod: "vault-0"}}}, errGap, "audit device file-audit"},
 		"a token beside all that":    {search{records: []recordsOf{good, dirty}, unread: []string{"audit device socket"}}, nil, "looks like a Vault token in 1 lines"},
 	} {
-		err := c.found.judge(m)
+		err := c.found.verify(m)
 		if (c.text == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.text) ||
 			errors.Is(err, errUnread) != (c.want == errUnread) || errors.Is(err, errGap) != (c.want == errGap) {
 			t.Errorf("%s: error %v, want %v with %q", name, err, c.want, c.text)
@@ -155,7 +155,7 @@ func TestScanRecords(t *testing.T) {
 	if records.begins || records.first != "" || records.older != "" {
 		t.Errorf("records without a beginning: %+v", records)
 	}
-	log := banner + ":\n" + `{"@timestamp":"2026-01-02T12:00:00Z"}` + "\n" + `{"time":"2026-01-02T12:00:01Z"}` + "\n" + goesOn + "/audit.log.7\n"
+	log := banner + ":\n" + `{"@timestamp":"2026-01-02T12:00:00Z"}` + "\n" + `{"time":"2026-01-02T12:00:01Z"}` + "\n" + truncationMarker + "/audit.log.7\n"
 	records, err = scanRecords(scanner, "x", func(w io.Writer) error {
 		_, err := io.WriteString(w, log)
 		return err
@@ -163,7 +163,7 @@ func TestScanRecords(t *testing.T) {
 	if err != nil || !records.begins || records.first != "2026-01-02T12:00:00Z" || records.older != "/audit.log.7" {
 		t.Errorf("a container's log from its beginning: %+v, error %v", records, err)
 	}
-	if records, err = scanRecords(scanner, "x", func(io.Writer) error { return errOutOfReach }); !errors.Is(err, errOutOfReach) {
+	if records, err = scanRecords(scanner, "x", func(io.Writer) error { return errUnreadableDevice }); !errors.Is(err, errUnreadableDevice) {
 		t.Errorf("what cannot be read: %+v, error %v", records, err)
 	}
 }
@@ -175,11 +175,11 @@ func TestABrokenConnectionIsNoRecord(t *testing.T) {
 	}{
 		"the connection broke": {fmt.Errorf("running a command: %w", io.ErrUnexpectedEOF), 2},
 		"cat could not read":   {fmt.Errorf("running a command: %w", exec.CodeExitError{Err: errors.New("denied"), Code: 1}), 1},
-		"out of reach":         {errOutOfReach, 1},
+		"out of reach":         {errUnreadableDevice, 1},
 		"all is well":          {nil, 1},
 	} {
 		reads := 0
-		_, err := toTheEnd(t.Context(), func() (recordsOf, error) {
+		_, err := readWithRetry(t.Context(), func() (recordsOf, error) {
 			if reads++; reads == 1 {
 				return recordsOf{}, c.first
 			}

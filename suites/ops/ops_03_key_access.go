@@ -33,9 +33,9 @@ var ops03 = conformance.Check{
 const (
 	// reach is how far back the check looks.
 	reach = time.Hour
-	// skew is what the clocks of custody and of the nodes may differ by.
+	// skew is the tolerated clock skew between the key store and the nodes.
 	skew = 5 * time.Second
-	// access is the call that reads a secret.
+	// access is the API method that reads a secret.
 	access = "AccessSecretVersion"
 )
 
@@ -46,39 +46,39 @@ var _ = conformance.It(ops03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if r.Target.SidecarContainer == "" {
 		return r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
 	}
-	asked := time.Now()
+	requestedAt := time.Now()
 	share, err := r.Target.Secret(ctx, target.ShareSecret+"0")
 	if err != nil {
 		return r.CannotTell(err)
 	}
 	clear(share)
-	j, err := readJoin(ctx, r.Target, asked)
+	j, err := readJoin(ctx, r.Target, requestedAt)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	calls, err := r.CustodySwitch.Calls(ctx, asked.Add(-reach))
+	calls, err := r.CustodySwitch.Calls(ctx, requestedAt.Add(-reach))
 	if err != nil {
 		return r.CannotTell(fmt.Errorf("reading the key store's access log: %w", err))
 	}
 	j.calls = calls
-	seen, err := j.judge()
+	seen, err := j.verify()
 	r.Measure("share_reads_total", float64(seen.reads))
 	r.Measure("share_reads_joined_total", float64(seen.joined))
 	r.Measure("share_reads_refused_total", float64(seen.refused))
 	return err
 })
 
-// join is what is compared: custody's log and the sidecars'.
+// join correlates the key store's access log with the sidecar logs.
 type join struct {
-	prefix        string // of this Vault's secrets
+	prefix        string // name prefix of this Vault's secrets
 	vault, runner string // principals, namespace/account
-	asked         time.Time
+	requestedAt   time.Time
 	calls         []fault.CustodyCall
-	pods          []closedTimes
-	drills        []span // in which a snapshot was restored for a test
+	pods          []sealedPeriods
+	drills        []span // periods in which a restore drill ran
 }
 
-func readJoin(ctx context.Context, t *target.Target, asked time.Time) (*join, error) {
+func readJoin(ctx context.Context, t *target.Target, requestedAt time.Time) (*join, error) {
 	template, err := t.Template(ctx)
 	if err != nil {
 		return nil, err
@@ -88,12 +88,12 @@ func readJoin(ctx context.Context, t *target.Target, asked time.Time) (*join, er
 		return nil, err
 	}
 	j := &join{
-		prefix: t.CustodyPrefix, asked: asked,
+		prefix: t.CustodyPrefix, requestedAt: requestedAt,
 		vault:  t.Namespace + "/" + cmp.Or(template.Spec.ServiceAccountName, "default"),
 		runner: target.SystemNamespace + "/" + target.RunnerAccount,
 	}
 	for _, pod := range pods {
-		closed, err := closedTimesOf(ctx, t, &pod)
+		closed, err := readSealedPeriods(ctx, t, &pod)
 		if err != nil {
 			return nil, err
 		}
@@ -103,13 +103,12 @@ func readJoin(ctx context.Context, t *target.Target, asked time.Time) (*join, er
 	return j, err
 }
 
-// known is when the logs of all pods have begun. An earlier unseal may have
-// been one of a pod that is gone, with its log.
+// known returns the time from which the logs of all pods are available. An earlier unseal may belong to a deleted pod.
 func (j *join) known() time.Time {
 	var latest time.Time
 	for _, p := range j.pods {
 		if p.from.IsZero() {
-			return j.asked // a log that says nothing
+			return j.requestedAt // the log is empty
 		}
 		if p.from.After(latest) {
 			latest = p.from
@@ -118,13 +117,12 @@ func (j *join) known() time.Time {
 	return latest
 }
 
-// joined counts what a join saw: reads of shares that succeeded, those of them
-// that belong to an unseal, and those that custody refused.
+// joined counts the successful reads of unseal keys, those that match an unseal, and the denied reads.
 type joined struct{ reads, joined, refused int }
 
-// judge compares the logs. The runner's own read has to be there, or the
-// silence of custody's log means nothing.
-func (j *join) judge() (joined, error) {
+// verify correlates the logs. The runner's own read is the positive control: without it, an empty access log
+// proves nothing.
+func (j *join) verify() (joined, error) {
 	var seen joined
 	var control bool
 	known := j.known()
@@ -133,13 +131,13 @@ func (j *join) judge() (joined, error) {
 			continue
 		}
 		if call.Code != "OK" {
-			seen.refused++ // not read
+			seen.refused++
 			continue
 		}
 		seen.reads++
 		switch who := principal(call.Principal); {
 		case who == j.runner:
-			control = control || !call.At.Before(j.asked.Add(-skew))
+			control = control || !call.At.Before(j.requestedAt.Add(-skew))
 		case who != j.vault:
 			return seen, fmt.Errorf("the key store's access log shows a read of %s by %q at %s; only Vault's service account %s and the runner %s should read unseal keys", call.Secret, call.Principal, stamp(call.At), j.vault, j.runner)
 		case j.unsealing(call.At):
@@ -149,22 +147,22 @@ func (j *join) judge() (joined, error) {
 		}
 	}
 	if !control {
-		return seen, fmt.Errorf("the runner read %s-%s0 at %s, but the read is missing from the key store's access log (%d entries); enable DATA_READ audit logging for Secret Manager", j.prefix, target.ShareSecret, stamp(j.asked), len(j.calls))
+		return seen, fmt.Errorf("the runner read %s-%s0 at %s, but the read is missing from the key store's access log (%d entries); enable DATA_READ audit logging for Secret Manager", j.prefix, target.ShareSecret, stamp(j.requestedAt), len(j.calls))
 	}
 	return seen, nil
 }
 
-// unsealing reports whether a pod's Vault was closed then, or one that was restored for a test.
+// unsealing reports whether a pod was sealed or a restore drill was running at the given time.
 func (j *join) unsealing(at time.Time) bool {
 	if slices.ContainsFunc(j.drills, func(s span) bool { return s.holds(at) }) {
 		return true
 	}
-	return slices.ContainsFunc(j.pods, func(p closedTimes) bool {
+	return slices.ContainsFunc(j.pods, func(p sealedPeriods) bool {
 		return slices.ContainsFunc(p.spans, func(s span) bool { return s.holds(at) })
 	})
 }
 
-// principal is a caller as namespace/account, in whichever form it is told.
+// principal normalizes a caller to namespace/account.
 func principal(s string) string {
 	if rest, ok := strings.CutPrefix(s, "system:serviceaccount:"); ok {
 		return strings.Replace(rest, ":", "/", 1)

@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// drillTimes is when snapshots were restored for a test, by the pods that did it. CronJob
-// vault-restore-drill keeps them for longer than the check looks back.
+// drillTimes returns the periods in which restore drill pods ran. CronJob vault-restore-drill keeps its pods for
+// longer than the check looks back.
 func drillTimes(ctx context.Context, t *target.Target) ([]span, error) {
 	pods, err := t.Client.CoreV1().Pods(t.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "component=" + target.DrillComponent})
 	if err != nil {
@@ -24,7 +24,7 @@ func drillTimes(ctx context.Context, t *target.Target) ([]span, error) {
 	return spans, nil
 }
 
-// drillTime goes from the making of a pod to the end of its last container.
+// drillTime returns the period from the pod's creation to the exit of its last container.
 func drillTime(pod *corev1.Pod) span {
 	s := span{from: pod.CreationTimestamp.Time}
 	for _, c := range pod.Status.ContainerStatuses {

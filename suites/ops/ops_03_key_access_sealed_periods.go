@@ -17,23 +17,23 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// closedTimes is when one pod's Vault was closed, by its sidecar's log.
-type closedTimes struct {
+// sealedPeriods lists when one pod was sealed, according to its sidecar's log.
+type sealedPeriods struct {
 	pod   string
-	from  time.Time // the first line: nothing is known of before
+	from  time.Time // time of the first log line; nothing is known before it
 	spans []span
 }
 
-// span is a time in which a Vault was closed. A zero end means that it still is.
+// span is a period of time. A zero end means that it is ongoing.
 type span struct{ from, to time.Time }
 
 func (s span) holds(t time.Time) bool {
 	return !t.Before(s.from.Add(-skew)) && (s.to.IsZero() || !t.After(s.to.Add(skew)))
 }
 
-// closedTimesOf reads the log of a pod's sidecar, and that of its last life.
-func closedTimesOf(ctx context.Context, t *target.Target, pod *corev1.Pod) (closedTimes, error) {
-	closed := closedTimes{pod: pod.Name}
+// readSealedPeriods reads the previous and current logs of a pod's sidecar.
+func readSealedPeriods(ctx context.Context, t *target.Target, pod *corev1.Pod) (sealedPeriods, error) {
+	closed := sealedPeriods{pod: pod.Name}
 	restarted := slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
 		return c.Name == t.SidecarContainer && c.RestartCount > 0
 	})
@@ -43,7 +43,7 @@ func closedTimesOf(ctx context.Context, t *target.Target, pod *corev1.Pod) (clos
 		}
 		stream, err := t.Log(ctx, pod.Name, t.SidecarContainer, previous)
 		if previous && (apierrors.IsNotFound(err) || apierrors.IsBadRequest(err)) {
-			continue // removed from the node; from tells what is missing
+			continue // removed from the node; closed.from reflects the gap
 		}
 		if err != nil {
 			return closed, err
@@ -57,9 +57,9 @@ func closedTimesOf(ctx context.Context, t *target.Target, pod *corev1.Pod) (clos
 	return closed, nil
 }
 
-// read takes the lines of one log: the kubelet's time and the sidecar's JSON.
-func (c *closedTimes) read(r io.Reader) error {
-	for line, err := range bounded.Lines(r, longestLine) {
+// read parses one log, whose lines have a kubelet timestamp followed by the sidecar's JSON.
+func (c *sealedPeriods) read(r io.Reader) error {
+	for line, err := range bounded.Lines(r, maxLineBytes) {
 		if err != nil {
 			return err
 		}
@@ -75,31 +75,30 @@ func (c *closedTimes) read(r io.Reader) error {
 	return nil
 }
 
-// shareless are the states in which a sidecar has no use for shares: its Vault is
-// open, or is to stay closed. In every other one it may need them, and so it may
-// while it starts.
-var shareless = []string{"unsealed", "provisioned", "serving", "held"}
+// keylessStates are the states in which the sidecar needs no unseal keys, because Vault is unsealed or held sealed.
+// It may need them in every other state and during startup.
+var keylessStates = []string{"unsealed", "provisioned", "serving", "held"}
 
-func (c *closedTimes) line(at time.Time, message string) {
+func (c *sealedPeriods) line(at time.Time, message string) {
 	if c.from.IsZero() {
 		c.from = at
 	}
 	state, transition := strings.CutPrefix(message, "state ")
 	switch {
-	case message == "vault unsealed", transition && slices.Contains(shareless, state):
+	case message == "vault unsealed", transition && slices.Contains(keylessStates, state):
 		c.end(at)
 	case transition, message == "bootstrap sidecar started":
 		c.begin(at)
 	}
 }
 
-func (c *closedTimes) begin(at time.Time) {
+func (c *sealedPeriods) begin(at time.Time) {
 	if n := len(c.spans); n == 0 || !c.spans[n-1].to.IsZero() {
 		c.spans = append(c.spans, span{from: at})
 	}
 }
 
-func (c *closedTimes) end(at time.Time) {
+func (c *sealedPeriods) end(at time.Time) {
 	if n := len(c.spans); n > 0 && c.spans[n-1].to.IsZero() {
 		c.spans[n-1].to = at
 	}

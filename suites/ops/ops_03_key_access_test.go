@@ -25,9 +25,9 @@ func restartLog(minute int) string {
 	return b.String()
 }
 
-func readTimes(t *testing.T, pod, log string) closedTimes {
+func readTimes(t *testing.T, pod, log string) sealedPeriods {
 	t.Helper()
-	c := closedTimes{pod: pod}
+	c := sealedPeriods{pod: pod}
 	if err := c.read(strings.NewReader(log)); err != nil {
 		t.Fatal(err)
 	}
@@ -56,15 +56,15 @@ func TestClosedTimesAreReadFromALog(t *testing.T) {
 }
 
 func TestJoin(t *testing.T) {
-	asked := noon.Add(50 * time.Minute)
+	requestedAt := noon.Add(50 * time.Minute)
 	read := func(at time.Time, secret, who, code string) fault.CustodyCall {
 		return fault.CustodyCall{At: at, Method: access, Secret: secret, Principal: who, Code: code}
 	}
 	const share, sa, runner = "vault-unseal-share-1", "vault/vault", "vaultproof-system/vaultproof-runner"
-	own := read(asked.Add(time.Millisecond), "vault-unseal-share-0", runner, "OK")
+	own := read(requestedAt.Add(time.Millisecond), "vault-unseal-share-0", runner, "OK")
 	// vault-1 started at 12:10, vault-0 at 12:00: what came before 12:10 may be
 	// a pod's that is gone.
-	pods := []closedTimes{readTimes(t, "vault-0", restartLog(0)), readTimes(t, "vault-1", restartLog(10))}
+	pods := []sealedPeriods{readTimes(t, "vault-0", restartLog(0)), readTimes(t, "vault-1", restartLog(10))}
 	at := func(minute, second int) time.Time {
 		return noon.Add(time.Duration(minute)*time.Minute + time.Duration(second)*time.Second)
 	}
@@ -89,24 +89,24 @@ func TestJoin(t *testing.T) {
 		"the runner's read is missing":  {[]fault.CustodyCall{read(at(10, 20), share, sa, "OK")}, "the runner read vault-unseal-share-0 at 2026-01-02T12:50:00Z, but the read is missing from the key store's access log (1 entries)"},
 		"an old read of the runner's":   {[]fault.CustodyCall{read(at(20, 0), share, runner, "OK")}, "the read is missing"},
 		"nothing is logged":             {nil, "missing from the key store's access log (0 entries)"},
-		"the runner's read was refused": {[]fault.CustodyCall{read(asked, share, runner, "Unavailable")}, "the read is missing"},
+		"the runner's read was refused": {[]fault.CustodyCall{read(requestedAt, share, runner, "Unavailable")}, "the read is missing"},
 	} {
-		j := &join{prefix: "vault", vault: sa, runner: runner, asked: asked, calls: c.calls, pods: pods, drills: drills}
-		_, err := j.judge()
+		j := &join{prefix: "vault", vault: sa, runner: runner, requestedAt: requestedAt, calls: c.calls, pods: pods, drills: drills}
+		_, err := j.verify()
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
 	}
-	j := &join{prefix: "vault", vault: sa, runner: runner, asked: asked, pods: pods,
+	j := &join{prefix: "vault", vault: sa, runner: runner, requestedAt: requestedAt, pods: pods,
 		calls: []fault.CustodyCall{read(at(10, 20), share, sa, "OK"), read(at(12, 0), share, sa, "Unavailable"), own}}
-	if seen, err := j.judge(); err != nil || seen != (joined{reads: 2, joined: 1, refused: 1}) {
+	if seen, err := j.verify(); err != nil || seen != (joined{reads: 2, joined: 1, refused: 1}) {
 		t.Errorf("counted %+v, error %v", seen, err)
 	}
 }
 
 func TestAVaultThatIsStillClosedExplainsReads(t *testing.T) {
 	c := readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"state blocked"}`)
-	j := &join{pods: []closedTimes{c}}
+	j := &join{pods: []sealedPeriods{c}}
 	if !j.unsealing(noon.Add(time.Hour)) || j.unsealing(noon.Add(-time.Minute)) {
 		t.Error("a blocked sidecar reads shares from then on, and not before")
 	}

@@ -41,12 +41,12 @@ var ops04 = conformance.Check{
 }
 
 const (
-	// alertLatency is how long an alert may take beyond its rule's waiting time:
-	// two scrapes, an evaluation, and what the clocks of probe and recorder differ.
+	// alertLatency is the delay allowed in addition to a rule's "for" duration: two scrapes, one evaluation, and the
+	// clock skew between the probe and the recorder.
 	alertLatency = 4 * alert.Every
-	// calmBefore is recorded before an own fault, so that it shows as a change.
-	calmBefore = 3 * alert.Every
-	// recent is how old the last scrape of a recording that goes on may be.
+	// baselineDuration is how long metrics are recorded before the check injects a fault, so that it shows as a change.
+	baselineDuration = 3 * alert.Every
+	// recent is the maximum age of the last scrape of an active recording.
 	recent = 3 * alert.Every
 )
 
@@ -67,7 +67,7 @@ var _ = conformance.It(ops04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	defer stop(ctx)
 	conditions := observed(r.Log.Events())
-	if !slices.ContainsFunc(conditions, func(c condition) bool { return c.demands(rules) }) {
+	if !slices.ContainsFunc(conditions, func(c condition) bool { return c.requiresAlert(rules) }) {
 		own, err := sealForAlerts(ctx, r, rules)
 		if err != nil {
 			return err
@@ -86,8 +86,8 @@ var _ = conformance.It(ops04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	r.Measure("alerts_fired_total", float64(len(fired)))
 	r.Note("alerts that fired in this run: %s", strings.Join(namesOf(fired), ", "))
 	return errors.Join(
-		sighted(recording, rules),
-		rang(conditions, rules, fired),
+		checkMetricsExist(recording, rules),
+		checkAlertsFired(conditions, rules, fired),
 		noFalseAlarm(conditions, watched(r.Log.Events()), fired),
 		noStandingAlarm(fired))
 })
@@ -101,15 +101,14 @@ func proveRules(ctx context.Context, rules alert.Rules) error {
 	return alert.Prove(ctx, rules, cases)
 }
 
-// noMetrics is why no rule can be judged on a target.
+// noMetrics explains why the alert rules cannot be evaluated on the target.
 func noMetrics(r *conformance.Case) string {
 	return fmt.Sprintf("the pods of StatefulSet %s have no sidecar that exports the metrics used by the alert rules", r.Target.StatefulSet)
 }
 
 func recordingOf(r *conformance.Case) string { return filepath.Join(r.Dir, alert.File) }
 
-// keepRecording makes sure that metrics are being recorded: by the run, or else by
-// this check. The function returned ends what was begun here.
+// keepRecording starts a metrics recorder unless the run already has one. stop ends only a recorder started here.
 func keepRecording(ctx context.Context, r *conformance.Case, rules alert.Rules) (stop func(context.Context), err error) {
 	if going, err := alert.Load(recordingOf(r), r.Target.Namespace); err == nil && time.Since(going.To) < recent {
 		return func(context.Context) {}, nil
@@ -127,7 +126,7 @@ func keepRecording(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 		return recorder.Stop(ctx)
 	}
 	r.Defer(end)
-	if err := r.Traffic.Flow(ctx, calmBefore); err != nil {
+	if err := r.Traffic.Flow(ctx, baselineDuration); err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context) {
@@ -137,7 +136,7 @@ func keepRecording(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 	}, nil
 }
 
-// sealForAlerts seals the active pod under a hold for long enough.
+// sealForAlerts holds the active pod sealed long enough for an alert to fire.
 func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) (condition, error) {
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
 		return condition{}, r.Inconclusive("cannot seal a pod because Vault is not healthy: %w", err)
@@ -147,7 +146,7 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 		return condition{}, r.CannotTell(err)
 	}
 	pod := active.Pod.Name
-	blow, err := trial.Strike(ctx, r, 1, &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error {
+	injection, err := trial.Strike(ctx, r, 1, &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error {
 		return r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error { return root.Sys().SealWithContext(ctx) })
 	}})
 	if errors.Is(err, target.ErrNoPrivilege) {
@@ -156,8 +155,8 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 	if err != nil {
 		return condition{}, err
 	}
-	defer blow.Report(ctx)
-	if err := blow.Witness(ctx); err != nil {
+	defer injection.Report(ctx)
+	if err := injection.Witness(ctx); err != nil {
 		return condition{}, err
 	}
 	own := condition{what: "pod " + pod + " was held sealed", alerts: sealAlerts, pod: pod, span: span{from: time.Now()}}
@@ -166,7 +165,7 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 		return own, r.CannotTell(err)
 	}
 	own.to = time.Now()
-	if err := blow.Undo(ctx); err != nil {
+	if err := injection.Undo(ctx); err != nil {
 		return own, err
 	}
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
@@ -175,8 +174,8 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 	return own, nil
 }
 
-// sighted judges that every rule looks at metrics which exist.
-func sighted(recording *alert.Recording, rules alert.Rules) error {
+// checkMetricsExist verifies that every rule uses metrics that were exported.
+func checkMetricsExist(recording *alert.Recording, rules alert.Rules) error {
 	blind := recording.Blind(rules)
 	if len(blind) == 0 {
 		return nil
@@ -193,8 +192,7 @@ func sighted(recording *alert.Recording, rules alert.Rules) error {
 		trial.Clock(recording.From), trial.Clock(recording.To), strings.Join(words, ", "), why)
 }
 
-// standing are alerts that no fault of a run raises: if one fires the target
-// really is about to run out of something.
+// standing lists the alerts that no injected fault triggers, so they indicate a real problem with the target.
 var standing = []string{"VaultCertificateExpiring", "VaultTokenExpiring", "VaultDiskFilling"}
 
 func noStandingAlarm(fired []alert.Firing) error {

@@ -12,30 +12,28 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// condition is something that the run's probe saw by itself, without metrics, and
-// that alerts are for.
+// condition is an alertable state that the run's probe observed independently of the metrics.
 type condition struct {
 	what string
 	span
-	// alerts of which one has to fire, if it lasts; of this pod, if one is named.
+	// alerts lists the alerts of which one must fire if the condition lasts, for pod if that is set.
 	alerts []string
 	pod    string
-	// doubt marks a time in which it may have been so: it excuses an alert and
-	// demands none.
+	// doubt means that the condition may have held. It permits an alert but does not require one.
 	doubt bool
 }
 
-// What alerts are for what.
+// The alerts for each kind of condition.
 var (
 	sealAlerts     = []string{"VaultSealed", "VaultHeld"}
 	noActiveAlerts = []string{"VaultNoActive"}
 	twoActive      = []string{"VaultTwoActive"}
 )
 
-// observed finds the conditions in a timeline, as long as the probe was at work.
+// observed returns the conditions in the part of the timeline during which the probe ran.
 func observed(events []timeline.Event) []condition {
 	events = probed(events)
-	matters := []matter{{
+	conditionRules := []conditionRule{{
 		what: "no pod was active", alerts: noActiveAlerts, kind: timeline.Leader,
 		certain:  func(s map[string]string) bool { return count(s, "active") == 0 && count(s, "unreachable") == 0 },
 		possible: func(s map[string]string) bool { return count(s, "active") == 0 },
@@ -45,30 +43,30 @@ func observed(events []timeline.Event) []condition {
 		possible: func(s map[string]string) bool { return count(s, "active")+count(s, "unreachable") > 1 },
 	}}
 	for _, pod := range subjects(events, timeline.Seal) {
-		matters = append(matters, matter{
+		conditionRules = append(conditionRules, conditionRule{
 			what: "pod " + pod + " was sealed", alerts: sealAlerts, pod: pod, kind: timeline.Seal,
 			certain:  func(s map[string]string) bool { return s[pod] == "sealed" },
 			possible: func(s map[string]string) bool { return s[pod] != "" && s[pod] != "unsealed" },
 		})
 	}
 	var found []condition
-	for _, m := range matters {
+	for _, m := range conditionRules {
 		found = append(found, m.seen(events)...)
 	}
 	return found
 }
 
-// matter is what may be the matter, by the states of all subjects of a kind.
-type matter struct {
+// conditionRule detects a condition from the states of all subjects of one event kind.
+type conditionRule struct {
 	what, pod string
 	alerts    []string
 	kind      timeline.Kind
-	// certain reports whether it is so, possible whether it may be.
+	// certain reports whether the condition holds, and possible whether it may hold.
 	certain, possible func(map[string]string) bool
 }
 
-// seen are the times in which it was so, and those in which it may have been.
-func (m matter) seen(events []timeline.Event) []condition {
+// seen returns the periods in which the condition held or may have held.
+func (m conditionRule) seen(events []timeline.Event) []condition {
 	var found []condition
 	add := func(holds func(map[string]string) bool, doubt bool) {
 		for _, s := range spans(events, m.kind, holds) {
@@ -80,8 +78,7 @@ func (m matter) seen(events []timeline.Event) []condition {
 	return found
 }
 
-// probed are the events up to the last operation of the load: the probe ends with
-// it, while other events go on.
+// probed returns the events up to the last test request. The probe stops with the load, but other events continue.
 func probed(events []timeline.Event) []timeline.Event {
 	for i, e := range slices.Backward(events) {
 		if e.Kind == timeline.Operation {
@@ -91,7 +88,7 @@ func probed(events []timeline.Event) []timeline.Event {
 	return nil
 }
 
-// watched is the time in which the probe saw every pod.
+// watched returns the period in which the probe observed every pod.
 func watched(events []timeline.Event) span {
 	events = probed(events)
 	var s span
@@ -107,8 +104,8 @@ func watched(events []timeline.Event) span {
 	return s
 }
 
-// spans are the times in which the states of all subjects of a kind fit. A state
-// holds until the next event; what holds at the end lasts until the last event.
+// spans returns the periods in which holds is true for the states of all subjects of a kind. A state lasts until the
+// subject's next event, and an open period ends at the last event.
 func spans(events []timeline.Event, kind timeline.Kind, holds func(map[string]string) bool) []span {
 	states := map[string]string{}
 	var found []span
@@ -154,7 +151,7 @@ func count(states map[string]string, value string) int {
 	return n
 }
 
-// waits is the longest waiting time of its alerts' rules.
+// waits returns the longest "for" duration of the condition's alert rules.
 func (c condition) waits(rules alert.Rules) time.Duration {
 	var longest time.Duration
 	for _, name := range c.alerts {
@@ -165,8 +162,8 @@ func (c condition) waits(rules alert.Rules) time.Duration {
 	return longest
 }
 
-// demands reports whether it lasted so long that an alert must have fired.
-func (c condition) demands(rules alert.Rules) bool {
+// requiresAlert reports whether the condition lasted long enough that an alert must have fired.
+func (c condition) requiresAlert(rules alert.Rules) bool {
 	return !c.doubt && c.to.Sub(c.from) > c.waits(rules)+alertLatency
 }
 
@@ -176,29 +173,29 @@ func (c condition) covers(f alert.Firing) bool {
 		!f.Since.After(c.to.Add(alertLatency)) && (f.Until.IsZero() || !f.Until.Before(c.from))
 }
 
-// rang judges that what lasted raised an alert in time, and that something did.
-func rang(conditions []condition, rules alert.Rules, fired []alert.Firing) error {
+// checkAlertsFired verifies that every lasting condition fired an alert in time, and that there was at least one.
+func checkAlertsFired(conditions []condition, rules alert.Rules, fired []alert.Firing) error {
 	var errs []error
-	demanded := 0
+	alertsRequired := 0
 	for _, c := range conditions {
-		if !c.demands(rules) {
+		if !c.requiresAlert(rules) {
 			continue
 		}
-		demanded++
+		alertsRequired++
 		deadline := c.from.Add(c.waits(rules) + alertLatency)
 		if !slices.ContainsFunc(fired, func(f alert.Firing) bool { return c.covers(f) && !f.At.After(deadline) }) {
 			errs = append(errs, fmt.Errorf("%s from %s to %s, but by %s none of the alerts %s had fired on the recorded metrics; expected one within %s",
 				c.what, trial.Clock(c.from), trial.Clock(c.to), trial.Clock(deadline), strings.Join(c.alerts, ", "), deadline.Sub(c.from)))
 		}
 	}
-	if demanded == 0 {
+	if alertsRequired == 0 {
 		errs = append(errs, errors.New("no condition outlasted an alert's `for` duration, so alerting was not tested"))
 	}
 	return errors.Join(errs...)
 }
 
-// noFalseAlarm judges that alerts of what the probe sees too fired only when it
-// was so, or may have been. Of the time when it did not watch nothing is known.
+// noFalseAlarm verifies that seal and leader alerts fired only when the probe observed a certain or possible matching
+// condition. It ignores alerts outside the watched period.
 func noFalseAlarm(conditions []condition, watched span, fired []alert.Firing) error {
 	var errs []error
 	for _, f := range fired {

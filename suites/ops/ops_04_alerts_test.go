@@ -97,7 +97,7 @@ func TestRang(t *testing.T) {
 		"two leaders": {[]timeline.Event{state(0, timeline.Leader, "vault-0", "active"), state(0, timeline.Leader, "vault-1", "active"), state(99, timeline.Operation, "read", "")},
 			nil, "two pods were active from 12:00:00.000"},
 	} {
-		err := rang(observed(c.events), rules, c.fired)
+		err := checkAlertsFired(observed(c.events), rules, c.fired)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -149,7 +149,7 @@ func TestEveryRuleMustSeeItsMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = sighted(recording, stockRules(t))
+	err = checkMetricsExist(recording, stockRules(t))
 	for _, want := range []string{"VaultSilent (vaultproof_vault_up)", "VaultAuditBlocked (vault_audit_log_re", "cannot read Vault's metrics from pod vault-0: scraping: the answer is 403 Forbidden"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q in it", err, want)
@@ -162,7 +162,7 @@ func TestEveryRuleMustSeeItsMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := sighted(recording, seeing); err != nil {
+	if err := checkMetricsExist(recording, seeing); err != nil {
 		t.Error(err)
 	}
 }

@@ -28,8 +28,7 @@ var ops05 = conformance.Check{
 	},
 }
 
-// guarded are paths that say nothing without a token. Profile and trace are taken for
-// one second, should they be open.
+// guarded lists the paths that must require a token. Profile and trace are limited to one second in case they do not.
 var guarded = []string{
 	"sys/metrics", "sys/metrics?format=prometheus",
 	"sys/pprof/", "sys/pprof/allocs", "sys/pprof/block", "sys/pprof/cmdline", "sys/pprof/goroutine", "sys/pprof/heap", "sys/pprof/mutex",
@@ -38,7 +37,7 @@ var guarded = []string{
 	"sys/raw", "sys/raw/core/keyring", "sys/internal/inspect/router/root",
 }
 
-// control is a path that answers anybody.
+// control is a path that requires no token.
 const control = "sys/seal-status"
 
 var _ = conformance.It(ops05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -46,21 +45,21 @@ var _ = conformance.It(ops05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	a := newAsker(r.Target, pods)
+	a := newRequester(r.Target, pods)
 	defer a.close()
-	answers, err := a.askAll(ctx)
+	answers, err := a.requestAll(ctx)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	handed := 0
+	redirects := 0
 	for _, answer := range answers {
 		if len(answer.via) > 1 {
-			handed++
+			redirects++
 		}
 	}
 	r.Measure("questions_total", float64(len(answers)))
-	r.Measure("handed_on_total", float64(handed))
-	if err := shut(answers); errors.Is(err, errSilent) {
+	r.Measure("handed_on_total", float64(redirects))
+	if err := checkDenied(answers); errors.Is(err, errNoEvidence) {
 		return r.CannotTell(err)
 	} else if err != nil {
 		return err
@@ -70,18 +69,17 @@ var _ = conformance.It(ops05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return off(settings)
 })
 
-// podAnswer is the last answer to a question without a token.
+// podAnswer is the final response to an unauthenticated request.
 type podAnswer struct {
 	path string
-	// via are the pods that were asked, one handing on to the next.
+	// via lists the pods that received the request, in redirect order.
 	via  []string
-	code int // of the last one's answer
-	// lost is where the last one handed on to, if that is no pod of this Vault or
-	// the question went round in circles.
+	code int // status of the final response
+	// lost is the last redirect target if it is not a Vault pod or the redirects form a loop.
 	lost string
 }
 
-// who names the pods that were asked.
+// who describes the pods that received the request.
 func (a podAnswer) who() string {
 	if len(a.via) == 1 {
 		return "pod " + a.via[0]
@@ -89,17 +87,15 @@ func (a podAnswer) who() string {
 	return "pod " + a.via[len(a.via)-1] + " (redirected from " + strings.Join(a.via[:len(a.via)-1], ", ") + ")"
 }
 
-// errSilent means that a pod did not say enough to judge it.
-var errSilent = errors.New("cannot evaluate every pod")
+// errNoEvidence means that a pod's responses are not sufficient to evaluate it.
+var errNoEvidence = errors.New("cannot evaluate every pod")
 
-// shut judges the answers: whatever tells something first, and then whatever shows
-// nothing. A pod that is sealed refuses everything, and a standby hands on without
-// having looked at the token: neither of that is a refusal. Where it hands on to a Service
-// (bank-vaults; server.ha.apiAddr of the official chart) the active pod's own answer tells
-// what is to be had there.
-func shut(answers []podAnswer) error {
+// checkDenied reports exposed endpoints first, then inconclusive responses. A sealed pod rejects everything, and a
+// standby redirects without checking the token, so neither counts as a denial. If a standby redirects to a Service
+// (bank-vaults; server.ha.apiAddr of the official chart), the active pod's own response decides.
+func checkDenied(answers []podAnswer) error {
 	if len(answers) == 0 {
-		return fmt.Errorf("%w: no Vault pods found", errSilent)
+		return fmt.Errorf("%w: no Vault pods found", errNoEvidence)
 	}
 	for _, a := range answers {
 		if a.path != control && a.code >= 200 && a.code < 300 {
@@ -113,13 +109,13 @@ func shut(answers []podAnswer) error {
 	for _, a := range answers {
 		switch {
 		case a.path == control && a.code != http.StatusOK:
-			return fmt.Errorf("%w: %s responded to the control request %s with status %d, expected 200", errSilent, a.who(), a.path, a.code)
+			return fmt.Errorf("%w: %s responded to the control request %s with status %d, expected 200", errNoEvidence, a.who(), a.path, a.code)
 		case a.path == control, a.code == http.StatusForbidden, a.lost != "" && refused[a.path]:
-		case a.code == http.StatusBadRequest && refused[a.path]: // a standby of OpenBao that may not hand this on
+		case a.code == http.StatusBadRequest && refused[a.path]: // an OpenBao standby that cannot forward this request
 		case a.lost != "":
-			return fmt.Errorf("%w: %s redirects %s to %s (status %d), which is not another Vault pod, and no other pod denied the request; set VAULT_API_ADDR to each pod's own address", errSilent, a.who(), a.path, a.lost, a.code)
+			return fmt.Errorf("%w: %s redirects %s to %s (status %d), which is not another Vault pod, and no other pod denied the request; set VAULT_API_ADDR to each pod's own address", errNoEvidence, a.who(), a.path, a.lost, a.code)
 		default:
-			return fmt.Errorf("%w: %s responded to %s without a token with status %d, expected 403: the pod is sealed or unhealthy", errSilent, a.who(), a.path, a.code)
+			return fmt.Errorf("%w: %s responded to %s without a token with status %d, expected 403: the pod is sealed or unhealthy", errNoEvidence, a.who(), a.path, a.code)
 		}
 	}
 	return nil

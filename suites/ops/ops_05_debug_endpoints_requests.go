@@ -20,33 +20,31 @@ import (
 )
 
 const (
-	// askFor bounds one question; a profile of a second is the longest answer.
-	askFor = 10 * time.Second
-	// mostHops is how often a question may be handed on. Once is enough, unless
-	// another pod became active in between.
-	mostHops = 2
-	// bearFor is how long all questions together wait for pods that answer with an
-	// error: for a moment after an election they know no active pod. One that is
-	// sealed goes on saying so.
-	bearFor = 15 * time.Second
+	// requestTimeout limits one request. The slowest response is the one-second profile.
+	requestTimeout = 10 * time.Second
+	// maxRedirects allows a second redirect in case the active pod changes between requests.
+	maxRedirects = 2
+	// retryWindow is the total time for which 5xx responses are retried. Pods briefly know no active pod after an
+	// election, whereas a sealed pod keeps failing.
+	retryWindow = 15 * time.Second
 )
 
-// asker asks pods without a token, and goes where they hand on to.
-type asker struct {
+// requester sends unauthenticated requests to pods and follows their redirects.
+type requester struct {
 	pods  []corev1.Pod
 	reach func(ctx context.Context, pod string) (*api.Client, func(), error)
-	until time.Time // errors are asked again until then
+	until time.Time // deadline for retries
 
 	clients map[string]*api.Client
 	ends    []func()
 }
 
-func newAsker(t *target.Target, pods []corev1.Pod) *asker {
-	return &asker{pods: pods, reach: t.Pod, until: time.Now().Add(bearFor), clients: map[string]*api.Client{}}
+func newRequester(t *target.Target, pods []corev1.Pod) *requester {
+	return &requester{pods: pods, reach: t.Pod, until: time.Now().Add(retryWindow), clients: map[string]*api.Client{}}
 }
 
-// askAll asks every pod for everything that is guarded.
-func (a *asker) askAll(ctx context.Context) ([]podAnswer, error) {
+// requestAll requests every guarded path and the control path from every pod.
+func (a *requester) requestAll(ctx context.Context) ([]podAnswer, error) {
 	var answers []podAnswer
 	for _, pod := range a.pods {
 		for _, path := range append(slices.Clone(guarded), control) {
@@ -60,11 +58,10 @@ func (a *asker) askAll(ctx context.Context) ([]podAnswer, error) {
 	return answers, nil
 }
 
-// ask asks one pod, and the one that it hands on to. A standby answers a path that is
-// not forwarded with 307 and the address of the active pod, before it looks at any
-// token (http/handler.go, respondStandby). That tells no more than sys/leader tells
-// anybody, and shows nothing about the path either.
-func (a *asker) ask(ctx context.Context, pod, path string) (podAnswer, error) {
+// ask sends a request to one pod and follows its redirects. For a path that is not forwarded, a standby responds with
+// 307 and the active pod's address before it checks the token (http/handler.go, respondStandby). That reveals no more
+// than the public sys/leader, and does not show whether the path is protected.
+func (a *requester) ask(ctx context.Context, pod, path string) (podAnswer, error) {
 	answer := podAnswer{path: path}
 	for {
 		answer.via = append(answer.via, pod)
@@ -77,7 +74,7 @@ func (a *asker) ask(ctx context.Context, pod, path string) (podAnswer, error) {
 			return answer, nil
 		}
 		found := podAt(a.pods, next.Hostname())
-		if found == "" || found == pod || len(answer.via) > mostHops {
+		if found == "" || found == pod || len(answer.via) > maxRedirects {
 			answer.lost = next.Redacted()
 			return answer, nil
 		}
@@ -85,8 +82,8 @@ func (a *asker) ask(ctx context.Context, pod, path string) (podAnswer, error) {
 	}
 }
 
-// settled asks one pod until it answers with something else than an error.
-func (a *asker) settled(ctx context.Context, pod, path string) (code int, next *url.URL, err error) {
+// settled repeats a request until the status is below 500 or the retry deadline passes.
+func (a *requester) settled(ctx context.Context, pod, path string) (code int, next *url.URL, err error) {
 	_ = wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		code, next, err = a.once(ctx, pod, path)
 		return err != nil || code < http.StatusInternalServerError || time.Now().After(a.until), nil
@@ -94,13 +91,13 @@ func (a *asker) settled(ctx context.Context, pod, path string) (code int, next *
 	return code, next, err
 }
 
-// once asks one pod, reads no more than the status, and tells where the answer leads.
-func (a *asker) once(ctx context.Context, pod, path string) (code int, next *url.URL, err error) {
+// once sends one request and returns its status and redirect target.
+func (a *requester) once(ctx context.Context, pod, path string) (code int, next *url.URL, err error) {
 	client, err := a.client(ctx, pod)
 	if err != nil {
 		return 0, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askFor)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, client.Address()+"/v1/"+path, http.NoBody)
 	if err != nil {
@@ -122,7 +119,7 @@ func (a *asker) once(ctx context.Context, pod, path string) (code int, next *url
 	return response.StatusCode, nil, nil
 }
 
-func (a *asker) client(ctx context.Context, pod string) (*api.Client, error) {
+func (a *requester) client(ctx context.Context, pod string) (*api.Client, error) {
 	if client := a.clients[pod]; client != nil {
 		return client, nil
 	}
@@ -134,14 +131,13 @@ func (a *asker) client(ctx context.Context, pod string) (*api.Client, error) {
 	return client, nil
 }
 
-func (a *asker) close() {
+func (a *requester) close() {
 	for _, end := range a.ends {
 		end()
 	}
 }
 
-// podAt finds the pod that a host of Vault's address is: by the pod's address, or by
-// its name, which is how it is called behind a headless Service.
+// podAt returns the name of the pod that host refers to, by IP address or by its name in a headless Service.
 func podAt(pods []corev1.Pod, host string) string {
 	name, _, _ := strings.Cut(host, ".")
 	for _, pod := range pods {

@@ -38,8 +38,7 @@ func endpointSettings(ctx context.Context, t *target.Target) (map[string]bool, e
 	return settings, nil
 }
 
-// settingsIn finds the settings in the text of a file of Vault's, HCL or JSON. The
-// default of both is off.
+// settingsIn returns the offEndpoints settings in an HCL or JSON configuration file. Both default to false.
 func settingsIn(text string) map[string]bool {
 	found := map[string]bool{}
 	for _, setting := range offEndpoints {
@@ -51,7 +50,7 @@ func settingsIn(text string) map[string]bool {
 	return found
 }
 
-// off judges the settings.
+// off returns an error if any of the settings is enabled.
 func off(settings map[string]bool) error {
 	for _, place := range slices.Sorted(maps.Keys(settings)) {
 		if settings[place] {

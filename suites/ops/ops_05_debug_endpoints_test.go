@@ -24,7 +24,7 @@ func TestShut(t *testing.T) {
 	}
 	closed := []podAnswer{one("vault-0", "sys/metrics", 403), one("vault-0", "sys/pprof/", 403), one("vault-0", control, 200)}
 	with := func(more ...podAnswer) []podAnswer { return append(more, closed...) }
-	handed := func(code int) podAnswer {
+	redirects := func(code int) podAnswer {
 		return podAnswer{via: []string{"vault-1", "vault-0"}, path: "sys/metrics", code: code}
 	}
 	lost := func(path string) podAnswer {
@@ -39,9 +39,9 @@ func TestShut(t *testing.T) {
 		"open metrics":               {with(one("vault-1", "sys/metrics", 200)), false, "pod vault-1 serves sys/metrics without a token (status 200, expected 403)"},
 		"open pprof":                 {with(one("vault-1", "sys/pprof/", 200)), false, "serves sys/pprof/ without a token"},
 		"open on a sealed pod":       {with(one("vault-1", "sys/raw", 503), one("vault-1", "sys/metrics", 200)), false, "pod vault-1 serves sys/metrics"},
-		"handed on and refused":      {with(handed(403)), false, ""},
-		"handed on and open":         {with(handed(200)), false, "pod vault-0 (redirected from vault-1) serves sys/metrics without a token (status 200"},
-		"handed on, then sealed":     {with(handed(503)), true, "with status 503, expected 403"},
+		"handed on and refused":      {with(redirects(403)), false, ""},
+		"handed on and open":         {with(redirects(200)), false, "pod vault-0 (redirected from vault-1) serves sys/metrics without a token (status 200"},
+		"handed on, then sealed":     {with(redirects(503)), true, "with status 503, expected 403"},
 		"handed on to a Service":     {with(lost("sys/pprof/")), false, ""},
 		"handed on, and no refusal":  {with(lost("sys/raw")), true, "pod vault-1 redirects sys/raw to https://vault.vault:8200 (status 307), which is not another Vault pod, and no other pod denied the request"},
 		"handed on, and the control": {with(lost(control)), true, "control request sys/seal-status with status 307, expected 200"},
@@ -53,17 +53,17 @@ func TestShut(t *testing.T) {
 		"no control":                 {with(one("vault-1", control, 403)), true, "control request sys/seal-status with status 403, expected 200"},
 		"nobody to judge":            {nil, true, "no Vault pods found"},
 	} {
-		err := shut(c.answers)
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errSilent) != c.silent {
+		err := checkDenied(c.answers)
+		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errNoEvidence) != c.silent {
 			t.Errorf("%s: error %v, want %q, silent %t", name, err, c.want, c.silent)
 		}
 	}
 }
 
 // twoPods are an active pod, vault-0, and a standby that hands on as Vault does.
-func twoPods(t *testing.T, active, standby http.HandlerFunc) *asker {
+func twoPods(t *testing.T, active, standby http.HandlerFunc) *requester {
 	t.Helper()
-	a := &asker{clients: map[string]*api.Client{}, reach: func(_ context.Context, pod string) (*api.Client, func(), error) {
+	a := &requester{clients: map[string]*api.Client{}, reach: func(_ context.Context, pod string) (*api.Client, func(), error) {
 		server := httptest.NewServer(map[string]http.HandlerFunc{"vault-0": active, "vault-1": standby}[pod])
 		t.Cleanup(server.Close)
 		client, err := api.NewClient(&api.Config{Address: server.URL, HttpClient: &http.Client{Transport: target.OwnWord(server.Client().Transport)}})
@@ -123,12 +123,12 @@ func TestRedirectsAreFollowed(t *testing.T) {
 		"the active is sealed":    {status(http.StatusServiceUnavailable), handsOn(toActive), true, "with status 503, expected 403"},
 		"the standby is away, so": {refuses, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, true, "sending pod vault-1 a request for sys/metrics without a token"},
 	} {
-		answers, err := twoPods(t, c.active, c.standby).askAll(t.Context())
+		answers, err := twoPods(t, c.active, c.standby).requestAll(t.Context())
 		failedToAsk := err != nil
 		if err == nil {
-			err = shut(answers)
+			err = checkDenied(answers)
 		}
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || (failedToAsk || errors.Is(err, errSilent)) != c.silent {
+		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || (failedToAsk || errors.Is(err, errNoEvidence)) != c.silent {
 			t.Errorf("%s: error %v, want %q, silent %t", name, err, c.want, c.silent)
 		}
 	}
@@ -136,28 +136,28 @@ func TestRedirectsAreFollowed(t *testing.T) {
 
 // TestAPathIsHandedOnAsItIs: with its query, and once.
 func TestAPathIsHandedOnAsItIs(t *testing.T) {
-	var asked []string
+	var requestedAt []string
 	a := twoPods(t, func(w http.ResponseWriter, r *http.Request) {
-		asked = append(asked, r.URL.RequestURI())
+		requestedAt = append(requestedAt, r.URL.RequestURI())
 		if r.Header.Get("X-Vault-Token") != "" {
 			t.Error("a token was sent")
 		}
 		w.WriteHeader(http.StatusForbidden)
 	}, handsOn("https://vault-0:8200"))
 	for _, path := range guarded {
-		asked = nil
+		requestedAt = nil
 		answer, err := a.ask(t.Context(), "vault-1", path)
-		if err != nil || answer.code != http.StatusForbidden || len(answer.via) != 2 || len(asked) != 1 || asked[0] != "/v1/"+path {
-			t.Errorf("%s: answer %+v, error %v, the active pod was asked for %v", path, answer, err, asked)
+		if err != nil || answer.code != http.StatusForbidden || len(answer.via) != 2 || len(requestedAt) != 1 || requestedAt[0] != "/v1/"+path {
+			t.Errorf("%s: answer %+v, error %v, the active pod was asked for %v", path, answer, err, requestedAt)
 		}
 	}
 }
 
 // TestAMomentWithoutAnActivePodPasses: a pod that refuses after an error has refused.
 func TestAMomentWithoutAnActivePodPasses(t *testing.T) {
-	asked := 0
+	requestedAt := 0
 	a := twoPods(t, func(w http.ResponseWriter, _ *http.Request) {
-		if asked++; asked < 3 {
+		if requestedAt++; requestedAt < 3 {
 			w.WriteHeader(http.StatusInternalServerError)
 			return
 		}

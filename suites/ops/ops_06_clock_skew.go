@@ -30,15 +30,14 @@ var ops06 = conformance.Check{
 }
 
 const (
-	// maxSkew is how far clocks may be apart.
+	// maxSkew is the limit for the clock skew between pods.
 	maxSkew = time.Second
-	// clockLook is how long a pod's clock is looked at at least: a whole second changes
-	// in it. Slow answers are wide bounds; then it is looked at longer, for clockPatience
-	// at most, until it is known within clockClose.
-	clockLook     = 1200 * time.Millisecond
-	clockPatience = 10 * time.Second
-	clockClose    = 300 * time.Millisecond
-	// clockPause is between two questions.
+	// minClockSampling ensures that the pod's clock passes a second boundary. Slow responses give wide bounds, so
+	// sampling continues for up to maxClockSampling until the bounds are narrower than clockPrecision.
+	minClockSampling = 1200 * time.Millisecond
+	maxClockSampling = 10 * time.Second
+	clockPrecision   = 300 * time.Millisecond
+	// clockPause is the interval between requests.
 	clockPause = 20 * time.Millisecond
 )
 
@@ -52,7 +51,7 @@ var _ = conformance.It(ops06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	base := time.Now()
 	var all sync.WaitGroup
 	for i, pod := range pods {
-		all.Go(func() { clocks[i], errs[i] = lookAtClock(ctx, r.Target, pod.Name, base) })
+		all.Go(func() { clocks[i], errs[i] = sampleClock(ctx, r.Target, pod.Name, base) })
 	}
 	all.Wait()
 	if err := errors.Join(errs...); err != nil {
@@ -61,31 +60,28 @@ var _ = conformance.It(ops06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	worst := widest(clocks)
 	r.Measure("clock_skew_at_most_ms", math.Ceil(float64(worst.most)/float64(time.Millisecond)))
 	r.Measure("clock_skew_at_least_ms", math.Floor(float64(worst.least)/float64(time.Millisecond)))
-	err = together(clocks)
+	err = checkClockSkew(clocks)
 	if errors.Is(err, errBounds) {
 		return r.CannotTell(err)
 	}
 	return err
 })
 
-// clock is what is known of a pod's clock: it is ahead of ours by from to to, where
-// behind is negative.
+// clock bounds the offset of a pod's clock from the local clock. A negative offset means that the pod is behind.
 type clock struct {
 	pod      string
 	from, to time.Duration
 	looks    int
 }
 
-// look is one answer: the pod's clock showed the second at some instant between
-// asked and answered, on our clock.
+// look is one sample: the pod's clock showed second at some local time between the request and the response.
 type look struct {
-	asked, answered time.Time
-	second          int64
+	requestedAt, answered time.Time
+	second                int64
 }
 
-// lookAtClock asks a pod for its time, until the second has changed and what is known of
-// its clock is close enough to compare it with another.
-func lookAtClock(ctx context.Context, t *target.Target, pod string, base time.Time) (clock, error) {
+// sampleClock polls a pod's time until the second has changed and the bounds are narrow enough for a comparison.
+func sampleClock(ctx context.Context, t *target.Target, pod string, base time.Time) (clock, error) {
 	client, done, err := t.Pod(ctx, pod)
 	if err != nil {
 		return clock{}, err
@@ -95,13 +91,13 @@ func lookAtClock(ctx context.Context, t *target.Target, pod string, base time.Ti
 	tick, began := time.NewTicker(clockPause), time.Now()
 	defer tick.Stop()
 	for {
-		l, err := askTime(ctx, client)
+		l, err := readTime(ctx, client)
 		if err != nil {
 			return clock{}, fmt.Errorf("reading the time from pod %s: %w", pod, err)
 		}
 		looks = append(looks, l)
 		c, took := bound(pod, base, looks), time.Since(began)
-		if took >= clockPatience || took >= clockLook && c.to-c.from < clockClose {
+		if took >= maxClockSampling || took >= minClockSampling && c.to-c.from < clockPrecision {
 			return c, nil
 		}
 		select {
@@ -112,8 +108,8 @@ func lookAtClock(ctx context.Context, t *target.Target, pod string, base time.Ti
 	}
 }
 
-func askTime(ctx context.Context, client *api.Client) (look, error) {
-	l := look{asked: time.Now()}
+func readTime(ctx context.Context, client *api.Client) (look, error) {
+	l := look{requestedAt: time.Now()}
 	health, err := client.Sys().HealthWithContext(ctx)
 	l.answered = time.Now()
 	if err != nil {
@@ -125,28 +121,26 @@ func askTime(ctx context.Context, client *api.Client) (look, error) {
 	return l, nil
 }
 
-// bound puts looks together. The pod's clock was in [second, second+1) at an instant
-// not before asked and not after answered. Our own clock is taken from base on by
-// its monotonic reading, so that setting it does no harm.
+// bound combines the samples. The pod's clock was in [second, second+1) at some time between each request and its
+// response. Local time is measured monotonically from base, so adjusting the local clock has no effect.
 func bound(pod string, base time.Time, looks []look) clock {
 	c := clock{pod: pod, from: math.MinInt64, to: math.MaxInt64, looks: len(looks)}
 	zero := base.Round(0)
 	for _, l := range looks {
 		shown := time.Unix(l.second, 0).Sub(zero) // since base, on the pod's clock
 		c.from = max(c.from, shown-l.answered.Sub(base))
-		c.to = min(c.to, shown+time.Second-l.asked.Sub(base))
+		c.to = min(c.to, shown+time.Second-l.requestedAt.Sub(base))
 	}
 	return c
 }
 
-// apart is how far two clocks differ: at least, and at most.
+// apart bounds the skew between two clocks.
 type apart struct {
 	a, b        string
 	least, most time.Duration
 }
 
-// widest is the pair that may differ most; of those that surely differ, the one
-// that does so most.
+// widest returns the pair with the largest certain skew. The largest possible skew breaks ties.
 func widest(clocks []clock) apart {
 	var worst apart
 	for i, a := range clocks {
@@ -161,11 +155,11 @@ func widest(clocks []clock) apart {
 	return worst
 }
 
-// errBounds means that the bounds are too wide to judge by.
+// errBounds means that the bounds are too wide for a result.
 var errBounds = errors.New("cannot measure clock skew precisely enough")
 
-// together judges the clocks.
-func together(clocks []clock) error {
+// checkClockSkew verifies that no clock jumped and that the skew is below maxSkew.
+func checkClockSkew(clocks []clock) error {
 	if len(clocks) < 2 {
 		return fmt.Errorf("%w: found %d Vault pods, need at least two to compare", errBounds, len(clocks))
 	}
@@ -174,7 +168,7 @@ func together(clocks []clock) error {
 			return fmt.Errorf("%w: pod %s was not queried", errBounds, c.pod)
 		}
 		if c.from > c.to {
-			return fmt.Errorf("the clock of pod %s jumped by at least %s within %s; it must advance steadily (production-hardening)", c.pod, (c.from - c.to).Round(time.Millisecond), clockPatience)
+			return fmt.Errorf("the clock of pod %s jumped by at least %s within %s; it must advance steadily (production-hardening)", c.pod, (c.from - c.to).Round(time.Millisecond), maxClockSampling)
 		}
 	}
 	worst := widest(clocks)

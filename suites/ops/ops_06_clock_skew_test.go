@@ -11,9 +11,9 @@ import (
 // of which takes trip there and back.
 func looksAt(base time.Time, ahead, trip time.Duration) []look {
 	var looks []look
-	for at := time.Duration(0); at < clockLook; at += clockPause + trip {
-		asked := base.Add(at)
-		looks = append(looks, look{asked: asked, answered: asked.Add(trip), second: asked.Add(trip / 2).Add(ahead).Unix()})
+	for at := time.Duration(0); at < minClockSampling; at += clockPause + trip {
+		requestedAt := base.Add(at)
+		looks = append(looks, look{requestedAt: requestedAt, answered: requestedAt.Add(trip), second: requestedAt.Add(trip / 2).Add(ahead).Unix()})
 	}
 	return looks
 }
@@ -42,7 +42,7 @@ func TestClocks(t *testing.T) {
 		"one pod":              {[]clock{at("a", 0, ms)}, true, "found 1 Vault pods"},
 		"never asked":          {[]clock{at("a", 0, ms), bound("b", base, nil)}, true, "pod b was not queried"},
 	} {
-		err := together(c.clocks)
+		err := checkClockSkew(c.clocks)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errBounds) != c.unsure {
 			t.Errorf("%s: error %v, want %q, unsure %t", name, err, c.want, c.unsure)
 		}

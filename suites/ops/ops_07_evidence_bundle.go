@@ -33,12 +33,12 @@ var ops07 = conformance.Check{
 	},
 }
 
-// What a run leaves.
+// Names in the run directory.
 const (
 	bundleDir  = "bundle"
 	eventsFile = "events.txt"
 	raftFile   = "raft-configuration.yaml"
-	// missing ends the name of a file that says why a part could not be collected.
+	// missing is the suffix of a file that explains why a part could not be collected.
 	missing = ".missing.txt"
 )
 
@@ -71,10 +71,10 @@ var _ = conformance.It(ops07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := errors.Join(redacted(files), complete(dir, pods, r.Target.Container, r.Traits.Raft(), faults)); err != nil {
 		return err
 	}
-	return r.CannotTell(searched(files))
+	return r.CannotTell(checkFullyScanned(files))
 })
 
-// complete judges that everything is there; raft's state only where raft keeps the data.
+// complete verifies that the bundle has all its parts. The Raft configuration is required only with Raft storage.
 func complete(dir fs.FS, pods []corev1.Pod, container string, raft bool, faults []report.Fault) error {
 	var lacking []string
 	wanted := []string{eventsFile}
@@ -101,7 +101,7 @@ func complete(dir fs.FS, pods []corev1.Pod, container string, raft bool, faults 
 	if len(pods) == 0 {
 		lacking = append(lacking, "data for any Vault pod")
 	}
-	steps, err := untold(dir, faults)
+	steps, err := missingSteps(dir, faults)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func complete(dir fs.FS, pods []corev1.Pod, container string, raft bool, faults 
 	return nil
 }
 
-// why is the reason that the bundle gives for a part that is not there.
+// why returns the reason that the bundle records for a missing part.
 func why(dir fs.FS, name string) string {
 	part := strings.TrimSuffix(name, path.Ext(name))
 	text, err := fs.ReadFile(dir, path.Join(bundleDir, part+missing))
@@ -121,8 +121,8 @@ func why(dir fs.FS, name string) string {
 	return " (" + strings.TrimSpace(string(text)) + ")"
 }
 
-// untold names the steps of faults that the timeline does not have.
-func untold(dir fs.FS, faults []report.Fault) ([]string, error) {
+// missingSteps returns the fault steps that are missing from the timeline.
+func missingSteps(dir fs.FS, faults []report.Fault) ([]string, error) {
 	file, err := dir.Open(conformance.TimelineFile)
 	if err != nil {
 		return []string{conformance.TimelineFile}, nil
@@ -132,12 +132,12 @@ func untold(dir fs.FS, faults []report.Fault) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", conformance.TimelineFile, err)
 	}
-	told := map[string][]string{} // steps by fault
+	loggedSteps := map[string][]string{} // steps by fault
 	kinds := map[timeline.Kind]bool{}
 	for _, e := range events {
 		kinds[e.Kind] = true
 		if e.Kind == timeline.Fault {
-			told[e.Subject] = append(told[e.Subject], e.Value)
+			loggedSteps[e.Subject] = append(loggedSteps[e.Subject], e.Value)
 		}
 	}
 	var lacking []string
@@ -149,14 +149,14 @@ func untold(dir fs.FS, faults []report.Fault) ([]string, error) {
 	}
 	for _, f := range faults {
 		steps := []string{"injecting"}
-		if f.Witness != "" { // else it may not have been injected in whole
+		if f.Witness != "" { // otherwise the injection may not have completed
 			steps = append(steps, "injected", "witnessed")
 		}
 		if !f.RecoveredAt.IsZero() {
 			steps = append(steps, "recovered")
 		}
 		for _, step := range steps {
-			if !slices.Contains(told[f.ID], step) {
+			if !slices.Contains(loggedSteps[f.ID], step) {
 				lacking = append(lacking, fmt.Sprintf("step %q of fault %s (%s of %s) in %s", step, f.ID, f.Kind, f.Target, conformance.TimelineFile))
 			}
 		}
@@ -189,7 +189,7 @@ func scanFiles(dir fs.FS, scanner *leak.Scanner) ([]scanned, error) {
 	return files, nil
 }
 
-// redacted judges what was found in the files.
+// redacted returns an error if the files contain secrets.
 func redacted(files []scanned) error {
 	var words []string
 	for _, f := range files {

@@ -60,17 +60,17 @@ var _ = conformance.It(ops08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("secrets_searched_total", float64(scanner.Needles()))
 	err = clean(logs, wantedLogs(r.Target, pods))
 	if err == nil || errors.Is(err, errNoLog) {
-		return r.CannotTell(errors.Join(err, searched(logs)))
+		return r.CannotTell(errors.Join(err, checkFullyScanned(logs)))
 	}
 	return err
 })
 
-// errNoLog means that a log is missing without which nothing is shown. A container that
-// has said nothing for a while, and whose log was rotated, has an empty one.
+// errNoLog means that a required log is missing or empty. A container's log is empty if it has logged nothing since
+// the last rotation.
 var errNoLog = errors.New("cannot check the logs for secrets")
 
-// clean judges the logs. One that is wanted and absent or empty proves nothing,
-// and neither do no logs at all.
+// clean verifies that the logs contain no secrets or debug lines. It returns errNoLog if a required log is missing
+// or empty, or if there are no pods.
 func clean(logs []scanned, wanted []string) error {
 	size := map[string]int64{}
 	var words []string

@@ -70,14 +70,13 @@ func configuredLevels(spec corev1.PodSpec, variables map[string]string, files ma
 	}
 	for name, text := range files {
 		for _, level := range vaulthcl.Settings(text, "log_level") {
-			levels[target.SourceOf(name)] = level // Vault takes the last one
+			levels[target.SourceOf(name)] = level // the last setting wins
 		}
 	}
 	return levels
 }
 
-// notVerbose judges log levels by where they are set. The default of both is
-// info.
+// notVerbose returns an error if any level is below info, which is the default of Vault and the sidecar.
 func notVerbose(levels map[string]string) error {
 	for _, place := range slices.Sorted(maps.Keys(levels)) {
 		if verbose(levels[place]) {
@@ -87,11 +86,10 @@ func notVerbose(levels map[string]string) error {
 	return nil
 }
 
-// verbose reports whether a level is below info, by its name in Vault or in slog,
-// where INFO-1 is one too.
+// verbose reports whether a Vault or slog level, such as INFO-1, is below info.
 func verbose(level string) bool {
 	switch strings.ToLower(level) {
-	case "debug", "trace", "1", "2": // the numbers of go-hclog
+	case "debug", "trace", "1", "2": // go-hclog's numeric levels
 		return true
 	}
 	var named slog.Level

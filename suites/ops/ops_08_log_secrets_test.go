@@ -141,10 +141,10 @@ func TestAPartThatIsNotSearchedIsNoSecret(t *testing.T) {
 	if err := errors.Join(clean([]scanned{log}, []string{log.name}), redacted([]scanned{log})); err != nil {
 		t.Errorf("it was taken for a secret: %v", err)
 	}
-	if err := searched([]scanned{log}); err == nil || !strings.Contains(err.Error(), "not searched at byte 0 in vault-0/vault") {
+	if err := checkFullyScanned([]scanned{log}); err == nil || !strings.Contains(err.Error(), "not searched at byte 0 in vault-0/vault") {
 		t.Errorf("what was not searched is not told: %v", err)
 	}
-	if err := searched([]scanned{{name: "vault-0/vault", found: []leak.Finding{{Needle: "canary"}}}}); err != nil {
+	if err := checkFullyScanned([]scanned{{name: "vault-0/vault", found: []leak.Finding{{Needle: "canary"}}}}); err != nil {
 		t.Errorf("all was searched: %v", err)
 	}
 }

@@ -51,7 +51,7 @@ var _ = conformance.It(ops09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// oneRevision judges whether every pod is as the StatefulSet says now.
+// oneRevision verifies that every pod is at the StatefulSet's latest revision.
 func oneRevision(set *appsv1.StatefulSet, states []target.PodState) error {
 	latest := set.Status.UpdateRevision
 	var old []string
@@ -81,7 +81,7 @@ func verb(n int) string {
 	return "are"
 }
 
-// oneVersion judges the versions that the pods that answer tell.
+// oneVersion verifies that all responding pods report the same version.
 func oneVersion(states []target.PodState) error {
 	pods := map[string][]string{}
 	var versions []string

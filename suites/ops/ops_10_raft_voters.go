@@ -32,8 +32,8 @@ vault operator raft remove-peer NODE
 	},
 }
 
-// mostVoters is how many diagnose takes for useful: each write waits for a majority.
-const mostVoters = 7
+// maxVoters is the limit that vault operator diagnose applies, because each write waits for a majority.
+const maxVoters = 7
 
 var _ = conformance.It(ops10, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
@@ -47,13 +47,13 @@ var _ = conformance.It(ops10, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var healthy map[string]bool
 	var unread error
 	servers, err := standby.AwaitVotes(ctx, r, func(now []target.RaftServer) error {
-		// An answer that fails to come after others says nothing new.
-		if said, err := healthOfServers(ctx, r); err == nil {
-			healthy, unread = said, nil
+		// A failed request does not invalidate an earlier response.
+		if output, err := healthOfServers(ctx, r); err == nil {
+			healthy, unread = output, nil
 		} else if healthy == nil {
 			unread = err
 		}
-		return soundQuorum(now, names, healthy)
+		return checkQuorum(now, names, healthy)
 	})
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Inconclusive("cannot read the Raft configuration: %w", err)
@@ -69,7 +69,7 @@ var _ = conformance.It(ops10, conformance.Conformance, func(ctx ginkgo.SpecConte
 
 var errNoAutopilot = errors.New("autopilot returned no state")
 
-// healthOfServers is what autopilot says of each raft server by its id.
+// healthOfServers returns autopilot's health of each Raft server, by ID.
 func healthOfServers(ctx context.Context, r *conformance.Case) (map[string]bool, error) {
 	healthy := map[string]bool{}
 	err := walk.Read(ctx, r, func(c *api.Client) error {
@@ -88,12 +88,12 @@ func healthOfServers(ctx context.Context, r *conformance.Case) (map[string]bool,
 	return healthy, err
 }
 
-// soundQuorum judges raft's configuration. A server that is no pod of this StatefulSet is alive if
-// autopilot calls it healthy.
-func soundQuorum(servers []target.RaftServer, pods []string, healthy map[string]bool) error {
+// checkQuorum evaluates the Raft configuration. A server that is not a pod of this StatefulSet counts as alive if
+// autopilot reports it as healthy.
+func checkQuorum(servers []target.RaftServer, pods []string, healthy map[string]bool) error {
 	byName := slices.ContainsFunc(servers, func(s target.RaftServer) bool { return slices.Contains(pods, s.ID) })
 	voters := 0
-	var dead, sick []string
+	var dead, unhealthy []string
 	for _, s := range servers {
 		if s.Voter {
 			voters++
@@ -101,7 +101,7 @@ func soundQuorum(servers []target.RaftServer, pods []string, healthy map[string]
 		well, known := healthy[s.ID]
 		switch isPod := slices.Contains(pods, s.ID); {
 		case isPod && known && !well:
-			sick = append(sick, s.ID)
+			unhealthy = append(unhealthy, s.ID)
 		case !isPod && known && !well, !isPod && !known && byName:
 			dead = append(dead, s.ID)
 		}
@@ -112,12 +112,12 @@ func soundQuorum(servers []target.RaftServer, pods []string, healthy map[string]
 			len(servers), voters, len(pods), strings.Join(dead, ", "), verb(len(dead)), dead[0])
 	case len(servers) > len(pods) && len(healthy) == 0:
 		return fmt.Errorf("the Raft cluster has %d servers for %d pods: find the dead servers with `vault operator raft list-peers` and remove them with `vault operator raft remove-peer`", len(servers), len(pods))
-	case len(sick) > 0:
-		return fmt.Errorf("autopilot reports Raft server %s as unhealthy: check its log and the active pod's log to find out why it is lagging", strings.Join(sick, ", "))
+	case len(unhealthy) > 0:
+		return fmt.Errorf("autopilot reports Raft server %s as unhealthy: check its log and the active pod's log to find out why it is lagging", strings.Join(unhealthy, ", "))
 	case voters > 1 && voters%2 == 0:
 		return fmt.Errorf("the Raft cluster has %d voters, expected an odd number: a cluster of %d tolerates no more failures than a cluster of %d; run %d or %d pods", voters, voters, voters-1, voters-1, voters+1)
-	case voters > mostVoters:
-		return fmt.Errorf("the Raft cluster has %d voters, expected at most %d: every write waits for %d of them", voters, mostVoters, voters/2+1)
+	case voters > maxVoters:
+		return fmt.Errorf("the Raft cluster has %d voters, expected at most %d: every write waits for %d of them", voters, maxVoters, voters/2+1)
 	}
 	return nil
 }

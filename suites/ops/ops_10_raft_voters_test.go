@@ -40,7 +40,7 @@ func TestSoundQuorum(t *testing.T) {
 		"four":                         {raftOf(4), append([]string{"vault-3"}, three...), nil, "run 3 or 5 pods"},
 		"nine":                         {raftOf(9), []string{"vault-0", "vault-1", "vault-2", "vault-3", "vault-4", "vault-5", "vault-6", "vault-7", "vault-8"}, nil, "9 voters, expected at most 7"},
 	} {
-		err := soundQuorum(c.servers, c.pods, c.healthy)
+		err := checkQuorum(c.servers, c.pods, c.healthy)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -52,10 +52,10 @@ var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var wrong []error
 	for _, p := range peers {
 		if named && !names.isPod(p.id) {
-			continue // it is dead, or elsewhere: OPS-10 tells
+			continue // dead or external; OPS-10 evaluates it
 		}
-		err := names.leads(p.id, p.address)
-		if errors.Is(err, errElsewhere) {
+		err := names.checkResolves(p.id, p.address)
+		if errors.Is(err, errExternalHost) {
 			r.Note("Raft server %s: %v", p.id, err)
 			continue
 		}
@@ -66,7 +66,7 @@ var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := errors.Join(wrong...); err != nil {
 		return err
 	}
-	given, err := givenToClients(ctx, r)
+	given, err := advertisedAPIAddresses(ctx, r)
 	if err != nil {
 		return r.CannotTell(err)
 	}
@@ -92,10 +92,10 @@ var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// place is where a pod says that it is. The id is its name, or raft's for it.
+// place is an advertised address. id is the pod's name or its Raft node ID.
 type place struct{ id, address string }
 
-// peersOf are raft's servers.
+// peersOf returns the addresses of the Raft servers.
 func peersOf(ctx context.Context, t *target.Target) ([]place, error) {
 	secret, err := t.ReadPrivileged(ctx, "sys/storage/raft/configuration")
 	if err != nil {
@@ -113,9 +113,9 @@ func peersOf(ctx context.Context, t *target.Target) ([]place, error) {
 	return peers, nil
 }
 
-// givenToClients are the addresses to which Vault's pods send clients: of all if that may be read,
-// else of the active one.
-func givenToClients(ctx context.Context, r *conformance.Case) ([]place, error) {
+// advertisedAPIAddresses returns the addresses to which the pods redirect clients. If sys/ha-status is unavailable,
+// it returns only the active pod's address.
+func advertisedAPIAddresses(ctx context.Context, r *conformance.Case) ([]place, error) {
 	var given []place
 	err := walk.Read(ctx, r, func(c *api.Client) error {
 		status, err := c.Sys().HAStatusWithContext(ctx)
@@ -132,7 +132,7 @@ func givenToClients(ctx context.Context, r *conformance.Case) ([]place, error) {
 		if err != nil {
 			return nil, err
 		}
-		// A node that is called after its host, or no pod of this StatefulSet, has no certificate to look at.
+		// The certificate cannot be fetched from a node that is named after its host or is outside this StatefulSet.
 		return slices.DeleteFunc(given, func(p place) bool { return podAt(pods, p.id) == "" }), nil
 	}
 	if hasStatus(err, http.StatusNotFound) { // before Vault 1.10
@@ -156,12 +156,12 @@ func givenToClients(ctx context.Context, r *conformance.Case) ([]place, error) {
 	return []place{{active.Pod.Name, leader.LeaderAddress}}, nil
 }
 
-// errAddress means that clients are sent to an IP that no certificate is for. That is so with the
-// common chart, where standbys pass requests on and hardly send anybody away.
+// errAddress means that clients are redirected to an IP address that the certificate does not cover. This is the
+// default in the official chart, where standbys forward requests and rarely redirect.
 var errAddress = errors.New("the certificate does not cover the advertised IP address")
 
-// certified judges an address that clients are sent to. Where a door ends TLS, they see the certificate of
-// the door, which TLS-01 judges.
+// certified verifies that the certificate covers an advertised address. If an ingress terminates TLS, clients see its
+// certificate instead, which TLS-01 evaluates.
 func certified(p place, leaf *x509.Certificate, doors []ingress.Door) error {
 	u, err := url.Parse(p.address)
 	if err != nil || u.Hostname() == "" {

@@ -65,15 +65,15 @@ func TestAddressesOfPeers(t *testing.T) {
 		"vault-0.example.org:8201":             "outside Vault's namespace",
 		"vault-0.vault-internal.other.svc.cluster.local:1": "outside Vault's namespace",
 	} {
-		err := names.leads("vault-0", address)
+		err := names.checkResolves("vault-0", address)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", address, err, want)
 		}
 	}
-	if err := names.leads("8f1c", "10.0.0.2:8201"); err != nil {
+	if err := names.checkResolves("8f1c", "10.0.0.2:8201"); err != nil {
 		t.Errorf("a server that is not called after its pod: %v", err)
 	}
-	if err := names.leads("8f1c", "192.0.2.1:8201"); !errors.Is(err, errElsewhere) {
+	if err := names.checkResolves("8f1c", "192.0.2.1:8201"); !errors.Is(err, errExternalHost) {
 		t.Errorf("a server in another cluster: %v", err)
 	}
 }

@@ -34,9 +34,9 @@ var ops12 = conformance.Check{
 	},
 }
 
-// silence is for how long a Vault may say nothing without being ended: it does so while it changes
-// its role with many leases, or waits for its disk.
-const silence = 10 * time.Second
+// minProbeTolerance is how long probes must tolerate an unresponsive Vault. Vault stalls during a leadership change
+// with many leases, and on a slow disk.
+const minProbeTolerance = 10 * time.Second
 
 var _ = conformance.It(ops12, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
@@ -45,17 +45,17 @@ var _ = conformance.It(ops12, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	for _, c := range template.Spec.Containers {
 		if c.Name == r.Target.Container {
-			return errors.Join(lethal("liveness", c.LivenessProbe, r.Traits), lethal("startup", c.StartupProbe, r.Traits))
+			return errors.Join(checkProbe("liveness", c.LivenessProbe, r.Traits), checkProbe("startup", c.StartupProbe, r.Traits))
 		}
 	}
 	return r.Inconclusive("StatefulSet %s no longer has a container named %s", r.Target.StatefulSet, r.Target.Container)
 })
 
-// harmless is a path that any Vault answers with a success, whatever state it is in.
-const harmless = "/v1/sys/health?standbyok=true&perfstandbyok=true&drsecondarycode=200&sealedcode=200&uninitcode=200&removedcode=200&haunhealthycode=200"
+// safeProbePath succeeds in every state of Vault.
+const safeProbePath = "/v1/sys/health?standbyok=true&perfstandbyok=true&drsecondarycode=200&sealedcode=200&uninitcode=200&removedcode=200&haunhealthycode=200"
 
-// lethal judges a probe of a Vault with these traits whose failure ends the container; nil is none.
-func lethal(kind string, probe *corev1.Probe, traits target.Traits) error {
+// checkProbe evaluates a liveness or startup probe, which may be nil, for a Vault with the given traits.
+func checkProbe(kind string, probe *corev1.Probe, traits target.Traits) error {
 	if probe == nil {
 		return nil
 	}
@@ -68,30 +68,30 @@ func lethal(kind string, probe *corev1.Probe, traits target.Traits) error {
 	}
 	if len(ends) > 0 {
 		return fmt.Errorf("the %s probe fails when Vault is %s, so the kubelet kills the container before it can be unsealed or diagnosed; probe %s instead",
-			kind, strings.Join(ends, ", "), harmless)
+			kind, strings.Join(ends, ", "), safeProbePath)
 	}
 	tolerance := time.Duration(cmp.Or(probe.PeriodSeconds, 10)*cmp.Or(probe.FailureThreshold, 3)) * time.Second
-	if tolerance < silence {
-		return fmt.Errorf("the %s probe kills a Vault that is unresponsive for %s (periodSeconds × failureThreshold); allow at least %s, because a slow disk or a leadership change can take that long", kind, tolerance, silence)
+	if tolerance < minProbeTolerance {
+		return fmt.Errorf("the %s probe kills a Vault that is unresponsive for %s (periodSeconds × failureThreshold); allow at least %s, because a slow disk or a leadership change can take that long", kind, tolerance, minProbeTolerance)
 	}
 	return nil
 }
 
-// healthStates are those in which sys/health answers with an error by default.
+// healthStates lists the states in which sys/health returns an error status by default.
 var healthStates = []struct {
-	is string // of a Vault
-	// parameter of the question sets the code, and taken, if there is one, makes it a success.
+	is string // description of the state
+	// The query parameter named parameter overrides code. The one named taken, if any, turns it into a success.
 	code             int
 	parameter, taken string
-	// known reports whether a Vault with these traits can be in that state and says so.
+	// known reports whether a Vault with these traits can report this state.
 	known func(target.Traits) bool
 }{
 	{"sealed", 503, "sealedcode", "", func(target.Traits) bool { return true }},
 	{"uninitialized", 501, "uninitcode", "", func(target.Traits) bool { return true }},
 	{"a standby", 429, "standbycode", "standbyok", hasStandbys},
 	{"a performance standby", 473, "performancestandbycode", "perfstandbyok", func(t target.Traits) bool { return isEnterprise(t) && hasStandbys(t) }},
-	{"a standby while no pod is active", 474, "haunhealthycode", "", func(t target.Traits) bool { return tellsConnection(t) && hasStandbys(t) }},
-	{"removed from the Raft cluster", 530, "removedcode", "", func(t target.Traits) bool { return tellsConnection(t) && hasStandbys(t) && t.Raft() }},
+	{"a standby while no pod is active", 474, "haunhealthycode", "", func(t target.Traits) bool { return reportsConnection(t) && hasStandbys(t) }},
+	{"removed from the Raft cluster", 530, "removedcode", "", func(t target.Traits) bool { return reportsConnection(t) && hasStandbys(t) && t.Raft() }},
 	{"a disaster recovery secondary", 472, "drsecondarycode", "", isEnterprise},
 }
 
@@ -99,16 +99,16 @@ func hasStandbys(t target.Traits) bool { return !t.Standalone }
 
 func isEnterprise(t target.Traits) bool { return target.IsEnterprise(t.Version) }
 
-// connectionTold is the first version of Vault whose standbys tell whether they reach the active pod, and
+// connectionStatusSince is the first Vault version whose standbys report whether they can reach the active pod and
 // whether they were removed.
-var connectionTold = version.MustParseGeneric("1.19")
+var connectionStatusSince = version.MustParseGeneric("1.19")
 
-func tellsConnection(t target.Traits) bool {
+func reportsConnection(t target.Traits) bool {
 	have, err := version.ParseGeneric(t.Version)
-	return t.Product != target.ProductOpenBao && (err != nil || have.AtLeast(connectionTold))
+	return t.Product != target.ProductOpenBao && (err != nil || have.AtLeast(connectionStatusSince))
 }
 
-// failsFor names the states of a Vault with these traits in which a path of it answers with an error.
+// failsFor returns the states in which path returns an error status on a Vault with these traits.
 func failsFor(path string, traits target.Traits) (states []string) {
 	u, err := url.Parse(path)
 	if err != nil {
@@ -120,7 +120,7 @@ func failsFor(path string, traits target.Traits) (states []string) {
 		for _, s := range healthStates {
 			taken := s.taken != "" && query.Has(s.taken) && query.Get(s.taken) != "false"
 			code, err := strconv.Atoi(cmp.Or(query.Get(s.parameter), strconv.Itoa(s.code)))
-			passes := err != nil || code >= 200 && code < 400 // as the kubelet sees it
+			passes := err != nil || code >= 200 && code < 400 // the kubelet's definition of success
 			if s.known(traits) && !taken && !passes {
 				states = append(states, fmt.Sprintf("%s (%d)", s.is, s.code))
 			}
@@ -131,8 +131,8 @@ func failsFor(path string, traits target.Traits) (states []string) {
 	return states
 }
 
-// plainStatus reports whether a command is no more than `vault status`, which ends with 2 if Vault is
-// sealed. What a script makes of that is its own business.
+// plainStatus reports whether a command only runs `vault status`, which exits with 2 if Vault is sealed. Scripts that
+// handle the exit code are not evaluated.
 func plainStatus(command []string) bool {
 	text := strings.Join(command, " ")
 	return (strings.Contains(text, "vault status") || strings.Contains(text, "bao status")) &&

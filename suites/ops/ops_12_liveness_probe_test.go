@@ -25,7 +25,7 @@ func TestLethalProbes(t *testing.T) {
 		want  string // "" means harmless for Vault 1.18
 	}{
 		"bank-vaults":                {asking("/v1/sys/init"), ""},
-		"all states are good":        {asking(harmless), ""},
+		"all states are good":        {asking(safeProbePath), ""},
 		"all that were once":         {asking("/v1/sys/health?standbyok=true&sealedcode=200&uninitcode=200"), ""},
 		"by codes":                   {asking("/v1/sys/health?standbycode=200&sealedcode=204&uninitcode=204"), ""},
 		"a port":                     {corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}}, ""},
@@ -35,12 +35,12 @@ func TestLethalProbes(t *testing.T) {
 		"vault status":               {running("/bin/sh", "-ec", "vault status -tls-skip-verify"), "exit code 2"},
 		"four seconds":               {hasty, "unresponsive for 4s"},
 	} {
-		err := lethal("liveness", &c.probe, target.Traits{Product: target.ProductVault, Version: "1.18.4"})
+		err := checkProbe("liveness", &c.probe, target.Traits{Product: target.ProductVault, Version: "1.18.4"})
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := lethal("liveness", nil, target.Traits{}); err != nil {
+	if err := checkProbe("liveness", nil, target.Traits{}); err != nil {
 		t.Errorf("no probe: %v", err)
 	}
 }
@@ -62,7 +62,7 @@ func TestStatesThatAProbeMustBear(t *testing.T) {
 		"OpenBao":                           {once, target.Traits{Product: target.ProductOpenBao, Version: "2.4.1", Storage: "raft"}, ""},
 		"Enterprise":                        {once, target.Traits{Version: "1.18.4+ent", Storage: "raft"}, "473 472"},
 		"Enterprise, with the one question": {once + "&perfstandbyok=true", target.Traits{Version: "1.18.4+ent", Storage: "raft"}, "472"},
-		"Enterprise, with all":              {harmless, target.Traits{Version: "1.21.1+ent.hsm", Storage: "raft"}, ""},
+		"Enterprise, with all":              {safeProbePath, target.Traits{Version: "1.21.1+ent.hsm", Storage: "raft"}, ""},
 	} {
 		var codes []string
 		for _, state := range failsFor(c.path, c.traits) {
@@ -75,7 +75,7 @@ func TestStatesThatAProbeMustBear(t *testing.T) {
 }
 
 func TestTheRemediationRecommendsTheHarmlessPath(t *testing.T) {
-	if example := ops12.Remediation.Example; !strings.Contains(example, `path: "`+harmless+`"`) {
-		t.Errorf("the remediation of OPS-12 does not contain the path %s:\n%s", harmless, example)
+	if example := ops12.Remediation.Example; !strings.Contains(example, `path: "`+safeProbePath+`"`) {
+		t.Errorf("the remediation of OPS-12 does not contain the path %s:\n%s", safeProbePath, example)
 	}
 }

@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// mostLeases is from how many leases on Vault itself warns (maxLeaseThreshold in vault/expiration.go).
-	mostLeases = 256_000
-	// mostLongTokens is how many tokens may live for longer than a week. People and long-lived
-	// services are hundreds; more is a client that logs in again and again.
-	mostLongTokens = 10_000
-	// countedWithin is how long a new active Vault may take to tell: it collects metrics for 10 s.
+	// maxLeases is the count at which Vault itself warns (maxLeaseThreshold in vault/expiration.go).
+	maxLeases = 256_000
+	// maxLongTokens limits the tokens with a TTL above a week. People and long-lived services account for hundreds;
+	// more indicates a client that logs in repeatedly.
+	maxLongTokens = 10_000
+	// countedWithin is how long a new active pod may take to report the count. It collects metrics every 10 s.
 	countedWithin = 20 * time.Second
-	// largestMetrics is how much of sys/metrics is read, in bytes.
-	largestMetrics = 16 << 20
+	// maxMetricsBytes limits the size of the sys/metrics response.
+	maxMetricsBytes = 16 << 20
 )
 
 var ops13 = conformance.Check{
@@ -47,7 +47,7 @@ var _ = conformance.It(ops13, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var leases float64
 	var logins []logins
 	err := walk.Read(ctx, r, func(c *api.Client) (err error) {
-		if leases, err = countLeases(ctx, c); err != nil || leases <= mostLongTokens || leases > mostLeases {
+		if leases, err = countLeases(ctx, c); err != nil || leases <= maxLongTokens || leases > maxLeases {
 			return err
 		}
 		logins, err = tokensByLogin(ctx, c, r.Rand, r.Cover)
@@ -56,15 +56,14 @@ var _ = conformance.It(ops13, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	if leases > mostLongTokens {
+	if leases > maxLongTokens {
 		walk.RootNamespaceOnly(ctx, r, "the TTLs of tokens")
 	}
 	r.Measure("leases_total", leases)
-	return noPile(leases, logins)
+	return checkLeaseCount(leases, logins)
 })
 
-// countLeases asks the active Vault how many leases it has, tokens among them. One that became active
-// a moment ago has not counted them yet.
+// countLeases returns the number of leases, including tokens. It waits for a newly active pod to count them.
 func countLeases(ctx context.Context, c *api.Client) (leases float64, err error) {
 	missing := errors.New("timed out reading sys/metrics")
 	waiting, cancel := context.WithTimeout(ctx, countedWithin)
@@ -83,7 +82,7 @@ func countLeases(ctx context.Context, c *api.Client) (leases float64, err error)
 	return leases, err
 }
 
-// gauge is one as sys/metrics tells it.
+// gauge is a gauge in the sys/metrics response.
 type gauge struct {
 	Name  string
 	Value float64
@@ -97,14 +96,14 @@ func readGauges(ctx context.Context, c *api.Client) (gauges, error) {
 		return nil, fmt.Errorf("reading sys/metrics: %w", err)
 	}
 	defer answer.Body.Close()
-	var said struct{ Gauges gauges }
-	if err := json.NewDecoder(io.LimitReader(answer.Body, largestMetrics)).Decode(&said); err != nil {
+	var output struct{ Gauges gauges }
+	if err := json.NewDecoder(io.LimitReader(answer.Body, maxMetricsBytes)).Decode(&output); err != nil {
 		return nil, fmt.Errorf("reading sys/metrics: %w", err)
 	}
-	return said.Gauges, nil
+	return output.Gauges, nil
 }
 
-// leases reads their number. There may be the name of the pod in that of the gauge.
+// leases returns the lease count. The gauge's name may include the pod's name.
 func (all gauges) leases() (float64, error) {
 	for _, g := range all {
 		if strings.HasSuffix(g.Name, ".expire.num_leases") {
@@ -114,17 +113,17 @@ func (all gauges) leases() (float64, error) {
 	return 0, errors.New("sys/metrics does not report the number of leases")
 }
 
-// noPile judges what a new active Vault has to go through.
-func noPile(leases float64, all []logins) error {
+// checkLeaseCount evaluates the number of leases that a new active pod must load.
+func checkLeaseCount(leases float64, all []logins) error {
 	for _, l := range all {
-		if long := l.long(); long > mostLongTokens {
+		if long := l.long(); long > maxLongTokens {
 			return fmt.Errorf("about %d tokens created at %s have a TTL of more than a week (up to %.0f days), expected at most %d: they accumulate until a failover takes minutes; "+
-				"find the client that logs in there repeatedly, make it reuse its token, and set its role's token_ttl to about an hour", long, l.at, l.longest.Hours()/24, mostLongTokens)
+				"find the client that logs in there repeatedly, make it reuse its token, and set its role's token_ttl to about an hour", long, l.at, l.longest.Hours()/24, maxLongTokens)
 		}
 	}
-	if leases > mostLeases {
+	if leases > maxLeases {
 		return fmt.Errorf("Vault has %.0f leases, expected at most %d: a new active pod loads all of them before it serves requests; "+
-			"find the client that logs in repeatedly (auth/*/login in the audit log), make it reuse its token, and set its role's token_ttl to about an hour", leases, mostLeases)
+			"find the client that logs in repeatedly (auth/*/login in the audit log), make it reuse its token, and set its role's token_ttl to about an hour", leases, maxLeases)
 	}
 	return nil
 }

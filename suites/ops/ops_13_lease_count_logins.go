@@ -45,7 +45,7 @@ func tokensByLogin(ctx context.Context, c *api.Client, random *rand.Rand, cover 
 	cover(coverage)
 	var all []logins
 	for _, path := range paths {
-		if len(path.IDs) <= mostLongTokens {
+		if len(path.IDs) <= maxLongTokens {
 			continue
 		}
 		leases, coverage, err := walk.LookupLeases(ctx, c, random, "leases of "+path.Path, path.IDs, sampled)

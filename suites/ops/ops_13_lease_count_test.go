@@ -26,7 +26,7 @@ func TestLeasesThatPileUp(t *testing.T) {
 		"leases without measure": {300_000, nil, "300000 leases"},
 		"all ended meanwhile":    {20_000, []logins{{at: "auth/token/create", tokens: 20_000}}, ""},
 	} {
-		if err := noPile(c.leases, c.logins); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if err := checkLeaseCount(c.leases, c.logins); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -45,7 +45,7 @@ func TestLeasesAreCounted(t *testing.T) {
 // A controller logged in at each reconcile, and each token lived for 32 days.
 func TestTokensByLogin(t *testing.T) {
 	var keys strings.Builder
-	for n := range mostLongTokens + 1 {
+	for n := range maxLongTokens + 1 {
 		fmt.Fprintf(&keys, `"h%d",`, n)
 	}
 	lists := map[string]string{
@@ -68,7 +68,7 @@ func TestTokensByLogin(t *testing.T) {
 	if want := "40 of 10001 leases of auth/kubernetes/login"; !slices.Contains(covered, want) {
 		t.Errorf("coverage %q, want %q", covered, want)
 	}
-	if err != nil || len(all) != 1 || all[0].at != "auth/kubernetes/login" || all[0].long() != mostLongTokens+1 || all[0].longest != 768*time.Hour {
+	if err != nil || len(all) != 1 || all[0].at != "auth/kubernetes/login" || all[0].long() != maxLongTokens+1 || all[0].longest != 768*time.Hour {
 		t.Errorf("%+v (%v), want all of auth/kubernetes/login to live for 32 days", all, err)
 	}
 }

@@ -19,11 +19,10 @@ import (
 )
 
 const (
-	// longestLogin is how long the token of a program may live: it logs in again whenever it starts,
-	// and many do so more often.
-	longestLogin = 7 * 24 * time.Hour
-	// vaultsDefault is how long a token lives where nobody says so, and how long it may.
-	vaultsDefault = 768 * time.Hour
+	// maxMachineTokenTTL limits the TTL of an application's token. Applications log in at every start, or more often.
+	maxMachineTokenTTL = 7 * 24 * time.Hour
+	// vaultDefaultTTL is Vault's built-in default and maximum TTL.
+	vaultDefaultTTL = 768 * time.Hour
 )
 
 var ops14 = conformance.Check{
@@ -41,11 +40,11 @@ var ops14 = conformance.Check{
 
 var _ = conformance.It(ops14, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	walk.RootNamespaceOnly(ctx, r, "auth roles")
-	usual, most := vaultsDefault, vaultsDefault
+	usual, most := vaultDefaultTTL, vaultDefaultTTL
 	settings, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
 	if r.Unchecked("Vault's default TTLs", err); err == nil {
-		usual = orElse(lasts(settings.Data["default_lease_ttl"]), usual)
-		most = orElse(lasts(settings.Data["max_lease_ttl"]), most)
+		usual = orElse(parseSeconds(settings.Data["default_lease_ttl"]), usual)
+		most = orElse(parseSeconds(settings.Data["max_lease_ttl"]), most)
 	}
 	var roles []role
 	err = walk.Read(ctx, r, func(c *api.Client) (err error) {
@@ -59,22 +58,22 @@ var _ = conformance.It(ops14, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return shortLogins(roles)
 })
 
-// role is one by which programs log in.
+// role is a machine auth role.
 type role struct {
 	path string
-	life time.Duration // of its tokens, unless they are renewed
+	life time.Duration // token TTL without renewal
 }
 
-// forPrograms are the auth methods by which programs log in, and that have their roles in one place.
-var forPrograms = []string{"kubernetes", "approle", "jwt", "azure"}
+// machineAuthMethods lists the machine auth methods that keep their roles under role/.
+var machineAuthMethods = []string{"kubernetes", "approle", "jwt", "azure"}
 
-// rolesOf reads the roles of the auth methods for programs. usual and most are Vault's default and maximum TTL.
+// rolesOf reads the roles of the machine auth methods. usual and most are Vault's default and maximum TTL.
 func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(report.Coverage), usual, most time.Duration) ([]role, error) {
 	mounts, err := c.Sys().ListAuthWithContext(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading sys/auth: %w", err)
 	}
-	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(mounts)), func(mount string) bool { return !slices.Contains(forPrograms, mounts[mount].Type) })
+	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(mounts)), func(mount string) bool { return !slices.Contains(machineAuthMethods, mounts[mount].Type) })
 	type key struct{ mount, path string }
 	lists, coverage, err := walk.Sample(ctx, random, "auth mounts", paths, walk.MaxMounts, func(ctx context.Context, mount string) (keys []key, err error) {
 		names, err := walk.Keys(ctx, c, "auth/"+mount+"role")
@@ -92,7 +91,7 @@ func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(r
 		if err != nil {
 			return role{}, fmt.Errorf("reading %s: %w", k.path, err)
 		}
-		if one == nil || one.Data["role_type"] == "oidc" { // for people with a browser
+		if one == nil || one.Data["role_type"] == "oidc" { // OIDC roles are for human users
 			return role{}, nil
 		}
 		config := mounts[k.mount].Config
@@ -104,20 +103,20 @@ func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(r
 	return slices.DeleteFunc(roles, func(r role) bool { return r.path == "" }), err
 }
 
-// lifeOf is how long a token of a role lives that nobody renews. Batch tokens leave nothing in Vault.
+// lifeOf returns the TTL of a role's tokens without renewal. It is 0 for batch tokens, which Vault does not store.
 func lifeOf(fields map[string]any, usual time.Duration) time.Duration {
 	if fields["token_type"] == "batch" {
 		return 0
 	}
-	life := orElse(lasts(fields["token_period"]), orElse(lasts(fields["token_ttl"]), usual))
-	if most := lasts(fields["token_max_ttl"]); most > 0 {
+	life := orElse(parseSeconds(fields["token_period"]), orElse(parseSeconds(fields["token_ttl"]), usual))
+	if most := parseSeconds(fields["token_max_ttl"]); most > 0 {
 		life = min(life, most)
 	}
 	return life
 }
 
-// lasts reads a number of seconds.
-func lasts(field any) time.Duration {
+// parseSeconds converts a JSON number of seconds to a duration.
+func parseSeconds(field any) time.Duration {
 	number, _ := field.(json.Number)
 	seconds, _ := number.Int64()
 	return time.Duration(seconds) * time.Second
@@ -130,11 +129,11 @@ func orElse(d, otherwise time.Duration) time.Duration {
 	return d
 }
 
-// shortLogins judges the roles.
+// shortLogins returns an error if any role's TTL exceeds maxMachineTokenTTL.
 func shortLogins(roles []role) error {
 	var long []string
 	for _, one := range roles {
-		if one.life > longestLogin {
+		if one.life > maxMachineTokenTTL {
 			long = append(long, fmt.Sprintf("%s (%.0f days)", one.path, one.life.Hours()/24))
 		}
 	}

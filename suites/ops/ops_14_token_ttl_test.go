@@ -55,24 +55,24 @@ func TestRolesWhoseTokensLiveForWeeks(t *testing.T) {
 			t.Errorf("read only %s", c)
 		}
 	}
-	roles, err := rolesOf(t.Context(), client, random, cover, vaultsDefault, vaultsDefault)
+	roles, err := rolesOf(t.Context(), client, random, cover, vaultDefaultTTL, vaultDefaultTTL)
 	if err != nil || len(roles) != 5 {
 		t.Fatalf("roles %+v (%v), want five", roles, err)
 	}
 	if err := shortLogins(roles); err == nil || !strings.Contains(err.Error(), "1 of 5") || !strings.Contains(err.Error(), "auth/kubernetes/role/eso (32 days)") {
 		t.Errorf("%v, want the one role without token_ttl", err)
 	}
-	if roles, err = rolesOf(t.Context(), client, random, cover, time.Hour, vaultsDefault); err != nil || shortLogins(roles) != nil {
+	if roles, err = rolesOf(t.Context(), client, random, cover, time.Hour, vaultDefaultTTL); err != nil || shortLogins(roles) != nil {
 		t.Errorf("with a short default of Vault: %v (%v)", shortLogins(roles), err)
 	}
-	if roles, err = rolesOf(t.Context(), client, random, cover, vaultsDefault, time.Hour); err != nil || shortLogins(roles) != nil {
+	if roles, err = rolesOf(t.Context(), client, random, cover, vaultDefaultTTL, time.Hour); err != nil || shortLogins(roles) != nil {
 		t.Errorf("with a short limit of Vault: %v (%v)", shortLogins(roles), err)
 	}
 }
 
 func TestLifeOfATokenByItsRole(t *testing.T) {
 	for text, want := range map[string]time.Duration{
-		`{}`:                vaultsDefault,
+		`{}`:                vaultDefaultTTL,
 		`{"token_ttl": 60}`: time.Minute,
 		`{"token_ttl": 7200, "token_max_ttl": 60}`: time.Minute,
 		`{"token_max_ttl": 3600}`:                  time.Hour,
@@ -85,7 +85,7 @@ func TestLifeOfATokenByItsRole(t *testing.T) {
 		if err := decoder.Decode(&fields); err != nil {
 			t.Fatal(err)
 		}
-		if got := lifeOf(fields, vaultsDefault); got != want {
+		if got := lifeOf(fields, vaultDefaultTTL); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}

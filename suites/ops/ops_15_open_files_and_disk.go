@@ -21,18 +21,17 @@ import (
 )
 
 const (
-	// fewestFiles is what `vault operator diagnose` warns of: each client takes a file.
-	fewestFiles = 1024
-	// fullest is from which part on it calls a disk full, and scarce how little may be free of one
-	// that has many times as much.
-	fullest = 0.95
-	scarce  = 1 << 30
+	// minOpenFiles is the limit at which `vault operator diagnose` warns. Each client uses a file descriptor.
+	minOpenFiles = 1024
+	// maxDiskUsage is the usage above which diagnose considers a disk full. minFreeBytes applies to large disks.
+	maxDiskUsage = 0.95
+	minFreeBytes = 1 << 30
 )
 
-// roomScript prints the limits and usage of Vault's process, which is not always the first of its container. Its
+// usageScript prints the limits and usage of Vault's process, which is not always the first of its container. Its
 // arguments are folders, then "--", then audit files. For each folder it prints the usage of its disk in KiB and inodes.
 // For each audit file it prints the KiB without and with rotated copies, and the time of the first record.
-const roomScript = `
+const usageScript = `
 for dir in /proc/[0-9]*; do
   read -r name < "$dir/comm" || continue
   if [ "$name" = vault ] || [ "$name" = bao ]; then
@@ -94,19 +93,19 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var wrong []error
 	for _, p := range pods {
 		var out bytes.Buffer
-		err := command{script: roomScript, args: slices.Concat(folders, []string{"--"}, files), stdout: &out}.run(ctx, r.Target, p.Name)
+		err := command{script: usageScript, args: slices.Concat(folders, []string{"--"}, files), stdout: &out}.run(ctx, r.Target, p.Name)
 		if err != nil && strings.Contains(err.Error(), "executable file not found") {
 			return r.Skip("cannot check the open file limit and disk space: the Vault container has no shell")
 		}
-		var seen room
+		var seen resourceUsage
 		if err == nil {
-			seen, err = parseRoom(out.String())
+			seen, err = parseUsage(out.String())
 		}
 		if err != nil {
 			unseen = append(unseen, fmt.Errorf("checking the open file limit and disk space in pod %s: %w", p.Name, err))
 			continue
 		}
-		wrong, unseen = append(wrong, r.Proven(enoughRoom(p.Name, seen))), append(unseen, seen.whole(p.Name))
+		wrong, unseen = append(wrong, r.Proven(checkUsage(p.Name, seen))), append(unseen, seen.whole(p.Name))
 		forecast.Add(seen.forecast(&p, r.Target.Container, claimSizes(ctx, r.Target, &p), time.Now()))
 	}
 	if err := errors.Join(append(wrong, forecast.Record(r))...); err != nil {
@@ -154,7 +153,7 @@ func auditFiles(ctx context.Context, t *target.Target) ([]string, error) {
 	return slices.Compact(files), nil
 }
 
-// dataFolder is that of Vault's data, if its pods have one.
+// dataFolder returns Vault's data directory, if its pods have one.
 func dataFolder(traits target.Traits, files map[string]string, spec corev1.PodSpec, container string) ([]string, error) {
 	if !traits.DataInFolder() {
 		return nil, nil
@@ -165,14 +164,14 @@ func dataFolder(traits target.Traits, files map[string]string, spec corev1.PodSp
 	return nil, target.ErrDataUnseen
 }
 
-// room is what one Vault has left.
-type room struct {
-	files int64 // that it may open; -1 means any number
+// resourceUsage holds the limits and usage of one Vault process.
+type resourceUsage struct {
+	files int64 // open file limit; -1 means unlimited
 	// open is the number of files that it has open, and memory its anonymous memory in bytes; 0 if unknown.
 	open, memory int64
 	disks        []disk
 	logs         []auditLog
-	// silent are folders of which df told nothing.
+	// silent lists the directories for which df printed nothing.
 	silent []string
 }
 
@@ -194,16 +193,16 @@ type auditLog struct {
 	since time.Time
 }
 
-// parseRoom reads what roomScript printed.
-func parseRoom(text string) (room, error) {
-	seen, current := room{}, ""
+// parseUsage parses the output of usageScript.
+func parseUsage(text string) (resourceUsage, error) {
+	seen, current := resourceUsage{}, ""
 	number := func(field string) int64 { n, _ := strconv.ParseInt(field, 10, 64); return n }
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
 		switch folder, begins := strings.CutPrefix(line, "== "); {
 		case begins:
 			current = strings.TrimSpace(folder)
-			seen.silent = append(seen.silent, current) // until df answers
+			seen.silent = append(seen.silent, current) // removed when df reports it
 		case strings.HasPrefix(line, "open ") && len(fields) == 2:
 			seen.open = number(fields[1])
 		case strings.HasPrefix(line, "RssAnon:") && len(fields) == 3:
@@ -239,8 +238,8 @@ func parseRoom(text string) (room, error) {
 	return seen, nil
 }
 
-// whole makes sure that all folders were looked at.
-func (r room) whole(pod string) error {
+// whole returns an error if df did not report every directory.
+func (r resourceUsage) whole(pod string) error {
 	if len(r.silent) == 0 {
 		return nil
 	}
@@ -249,14 +248,14 @@ func (r room) whole(pod string) error {
 
 // full applies the thresholds of vault operator diagnose.
 func (d disk) full() bool {
-	return 1-float64(d.free)/float64(max(d.size, 1)) > fullest || d.free < scarce && d.size > 10*scarce
+	return 1-float64(d.free)/float64(max(d.size, 1)) > maxDiskUsage || d.free < minFreeBytes && d.size > 10*minFreeBytes
 }
 
-// enoughRoom judges one Vault.
-func enoughRoom(pod string, seen room) error {
+// checkUsage evaluates the open file limit and disk space of one pod.
+func checkUsage(pod string, seen resourceUsage) error {
 	var wrong []string
-	if seen.files >= 0 && seen.files <= fewestFiles {
-		wrong = append(wrong, fmt.Sprintf("has an open file limit of %d, expected more than %d: each client connection uses a file descriptor; raise the container runtime's limit (LimitNOFILE)", seen.files, fewestFiles))
+	if seen.files >= 0 && seen.files <= minOpenFiles {
+		wrong = append(wrong, fmt.Sprintf("has an open file limit of %d, expected more than %d: each client connection uses a file descriptor; raise the container runtime's limit (LimitNOFILE)", seen.files, minOpenFiles))
 	}
 	for _, d := range seen.disks {
 		if d.full() {

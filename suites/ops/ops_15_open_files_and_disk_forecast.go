@@ -41,7 +41,7 @@ func claimSizes(ctx context.Context, t *target.Target, pod *corev1.Pod) map[stri
 }
 
 // forecast returns the capacities of one pod, with a warning for each that runs out soon.
-func (r room) forecast(pod *corev1.Pod, container string, claims map[string]int64, now time.Time) (result assess.Result) {
+func (r resourceUsage) forecast(pod *corev1.Pod, container string, claims map[string]int64, now time.Time) (result assess.Result) {
 	mounts := map[string]string{} // by folder
 	for _, d := range r.disks {
 		mounts[d.folder] = d.at
@@ -69,7 +69,7 @@ func (r room) forecast(pod *corev1.Pod, container string, claims map[string]int6
 	return result
 }
 
-// forecast evaluates one file system. volume is nil if it is none of the pod's volumes.
+// forecast evaluates one file system. volume is nil if the file system is not a pod volume.
 func (d disk) forecast(name string, volume *corev1.Volume, claims map[string]int64, logs []auditLog, now time.Time) (result assess.Result) {
 	reported, threshold, note := d.full(), nearlyFull, ""
 	if d.shared(volume, claims) {
@@ -106,7 +106,7 @@ func (d disk) forecast(name string, volume *corev1.Volume, claims map[string]int
 		fix = "rotate " + logs[0].path + ", or " + fix
 	}
 	switch {
-	case reported: // as the failure of the check
+	case reported: // already reported as a failure
 	case *row.Used >= threshold:
 		result.Warn("%s is %.0f%% full (%s), and Vault stops when it is full: %s", name, 100**row.Used, row.Detail, fix)
 	case !row.At.IsZero() && row.At.Sub(now) < growthNotice:

@@ -43,7 +43,7 @@ func TestCapacityForecast(t *testing.T) {
 		"memory":              {"RssAnon:\t 98304 kB", "", "96 MiB of a limit of 100Mi"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			seen, err := parseRoom("Max open files 65536 65536 files\n" + c.text)
+			seen, err := parseUsage("Max open files 65536 65536 files\n" + c.text)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -61,11 +61,11 @@ func TestRoomScriptReadsAnAuditFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"auth":{"token_issue_time":"2020-01-01T00:00:00Z"},"time":"2026-05-22T12:00:00.5Z","type":"request"}`+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), "sh", "-c", roomScript, "sh", dir, "--", file, file+".missing").Output()
+	out, err := exec.CommandContext(t.Context(), "sh", "-c", usageScript, "sh", dir, "--", file, file+".missing").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen, err := parseRoom("Max open files 65536 65536 files\n" + string(out))
+	seen, err := parseUsage("Max open files 65536 65536 files\n" + string(out))
 	if err != nil || len(seen.disks) != 1 || len(seen.logs) != 1 || seen.logs[0].path != file || seen.logs[0].since.Day() != 22 {
 		t.Errorf("got %+v (%v) from:\n%s", seen, err, out)
 	}

@@ -28,9 +28,9 @@ func TestRoom(t *testing.T) {
 		"another container":      {half, "no process named vault found"},
 		"what is no number":      {of("65536", "overlay - - - -% /"), "cannot parse the df output"},
 	} {
-		seen, err := parseRoom(c.text)
+		seen, err := parseUsage(c.text)
 		if err == nil {
-			err = errors.Join(enoughRoom("vault-0", seen), seen.whole("vault-0"))
+			err = errors.Join(checkUsage("vault-0", seen), seen.whole("vault-0"))
 		}
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)

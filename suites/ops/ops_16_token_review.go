@@ -75,8 +75,8 @@ var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return nil
 })
 
-// reviewedElsewhere says why the reviews of a mount are not made as Vault's own service account, or
-// not in this cluster; empty if they are.
+// reviewedElsewhere explains why a mount does not review tokens with Vault's own service account in this cluster.
+// It returns "" if the mount does.
 func reviewedElsewhere(m clients.Mount, ownToken bool) string {
 	switch {
 	case m.Location != clients.Internal:
@@ -95,7 +95,7 @@ func reviewedElsewhere(m clients.Mount, ownToken bool) string {
 // ownTokenPath is where the kubelet puts the token of a pod's service account.
 const ownTokenPath = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-// hasOwnToken reports whether a container of a pod that runs has the token of its service account.
+// hasOwnToken reports whether a container of a running pod mounts its service account token.
 func hasOwnToken(spec corev1.PodSpec, container string) bool {
 	for _, c := range spec.Containers {
 		for _, m := range c.VolumeMounts {
@@ -110,7 +110,7 @@ func hasOwnToken(spec corev1.PodSpec, container string) bool {
 	return false
 }
 
-// mayReview asks whether a service account of Vault's namespace may have tokens reviewed.
+// mayReview reports whether a service account in Vault's namespace can create TokenReviews.
 func mayReview(ctx context.Context, t *target.Target, account string) (bool, error) {
 	review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 		Spec: authorizationv1.SubjectAccessReviewSpec{

@@ -39,9 +39,9 @@ func TestTheRightToReviewIsGone(t *testing.T) {
 	client := fake.NewClientset()
 	client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		review := action.(clienttesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview)
-		asked := review.Spec.ResourceAttributes
+		requestedAt := review.Spec.ResourceAttributes
 		review.Status.Allowed = review.Spec.User == "system:serviceaccount:vault:old" &&
-			asked.Verb == "create" && asked.Group == "authentication.k8s.io" && asked.Resource == "tokenreviews"
+			requestedAt.Verb == "create" && requestedAt.Group == "authentication.k8s.io" && requestedAt.Resource == "tokenreviews"
 		return true, review, nil
 	})
 	for account, want := range map[string]bool{"old": true, "new": false} {

@@ -27,7 +27,7 @@ var ops17 = conformance.Check{
 	},
 }
 
-// addressVariables are read at the start; those of OpenBao come first there.
+// addressVariables are read at startup. OpenBao prefers the BAO_ variables.
 var addressVariables = []string{"VAULT_API_ADDR", "VAULT_CLUSTER_ADDR", "BAO_API_ADDR", "BAO_CLUSTER_ADDR"}
 
 var _ = conformance.It(ops17, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
@@ -53,11 +53,11 @@ var _ = conformance.It(ops17, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return errors.Join(wrong...)
 })
 
-// reference is how a value names a variable that was set before it; two dollars are one.
+// reference matches a $(NAME) reference to an earlier variable, and the escape $$.
 var reference = regexp.MustCompile(`\$\$|\$\(([-._a-zA-Z][-._a-zA-Z0-9]*)\)`)
 
-// variables are those of a container with their values in one pod, as the kubelet fills them in.
-// What comes from a Secret or a ConfigMap is left out, and so is what refers to that.
+// variables expands a container's environment for one pod as the kubelet does. It omits values that come from a
+// Secret or a ConfigMap, and values that refer to them.
 func variables(spec corev1.PodSpec, container string, pod *corev1.Pod) map[string]string {
 	known, hidden := map[string]string{}, map[string]bool{}
 	for _, c := range spec.Containers {
@@ -91,7 +91,7 @@ func variables(spec corev1.PodSpec, container string, pod *corev1.Pod) map[strin
 	return known
 }
 
-// fieldOf is the value of a field of a pod; false if it is none that is known here.
+// fieldOf returns the value of a downward API field, or false if the field is unsupported or unset.
 func fieldOf(pod *corev1.Pod, field *corev1.ObjectFieldSelector) (string, bool) {
 	if field == nil {
 		return "", false
@@ -112,7 +112,7 @@ func fieldOf(pod *corev1.Pod, field *corev1.ObjectFieldSelector) (string, bool) 
 	}
 }
 
-// isAddress judges a URL by which Vault is to be found. Its error goes on behind the value.
+// isAddress validates an advertised URL. The error is a clause that follows the value in the message.
 func isAddress(value string) error {
 	if value == "" || strings.Contains(value, "{{") || strings.Contains(value, "${") {
 		return nil // not set, or filled in by Vault or an entry point
@@ -137,7 +137,7 @@ func isAddress(value string) error {
 	return nil
 }
 
-// hostOf is what stands between the scheme and the path of a URL that may be none.
+// hostOf returns the text between the scheme and the path of a possibly invalid URL.
 func hostOf(value string) string {
 	_, rest, found := strings.Cut(value, "://")
 	if !found {

@@ -61,7 +61,7 @@ func mayLoad(config nextstart.Config, name string) bool {
 		slices.ContainsFunc(config.Files, func(f nextstart.File) bool { return f.Source.Name+"/"+f.Key == name })
 }
 
-// startsWith reports whether a start of Vault reads a file of target.ConfigFiles. ConfigMaps have others, too.
+// startsWith reports whether Vault loads a file of target.ConfigFiles at startup. ConfigMaps may contain other files.
 func startsWith(name, text string) bool {
 	return !strings.HasPrefix(target.SourceOf(name), "ConfigMap ") || nextstart.IsServers(name, text)
 }
@@ -94,7 +94,7 @@ func checkSyntax(r *conformance.Case, start *nextstart.Start, files map[string]s
 	return err
 }
 
-// readable judges files by name. What would only be refused by a newer Vault comes last.
+// readable checks the syntax of the files. Errors that only a newer Vault rejects have the lowest priority.
 func readable(files map[string]string, strict bool) error {
 	var repeated error
 	for _, name := range slices.Sorted(maps.Keys(files)) {

@@ -31,7 +31,7 @@ var ops19 = conformance.Check{
 }
 
 var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if err := allGiven(ctx, r); err != nil {
+	if err := checkRequiredObjects(ctx, r); err != nil {
 		return err
 	}
 	pod, seal, err := anySeal(ctx, r.Target)
@@ -39,15 +39,15 @@ var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.CannotTell(err)
 	}
 	if r.Target.Custody != nil {
-		readable, unread, err := sharesOf(ctx, r.Target)
+		readable, unread, err := countUnsealKeys(ctx, r.Target)
 		if err != nil {
 			return r.CannotTell(err)
 		}
 		r.Measure("shares_readable_total", float64(readable))
-		return fits(seal, readable, unread)
+		return checkUnsealKeys(seal, readable, unread)
 	}
 	if seal.RecoverySeal {
-		return keyAnswers(ctx, r, pod)
+		return checkSealBackend(ctx, r, pod)
 	}
 	_, err = r.Target.Unsealer(ctx)
 	if errors.Is(err, target.ErrNoUnsealer) {
@@ -56,7 +56,7 @@ var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	return onlyARestartShows(r, runRestarts(r), "this run cannot access the unseal keys: "+r.Target.CustodyReason)
+	return deferToRestart(r, runRestarts(r), "this run cannot access the unseal keys: "+r.Target.CustodyReason)
 })
 
 // withoutUnsealer is the verdict on a Vault with a Shamir seal for which the run relies on no unsealer.
@@ -76,12 +76,11 @@ func withoutUnsealer(r *conformance.Case, why error) error {
 // runRestarts reports whether the run restarts a standby, or the only pod.
 func runRestarts(r *conformance.Case) bool { return r.Runs(restarts) || r.Runs("RES-14") }
 
-// restarts is the check that shows whether a pod is opened again.
+// restarts is the ID of the check that verifies that a restarted pod is unsealed.
 const restarts = "REH-01"
 
-// onlyARestartShows is the verdict if there is nothing to look at: that is left to a restart, if the run
-// makes one.
-func onlyARestartShows(r *conformance.Case, restarted bool, why string) error {
+// deferToRestart returns the result when only a restart can provide evidence. restarted is true if the run has one.
+func deferToRestart(r *conformance.Case, restarted bool, why string) error {
 	if !restarted {
 		return r.NotApplicable("%s. Only a restart can confirm that a pod is unsealed again, and this run restarts no pods; if Vault has a standby, use --run-checks %s", why, restarts)
 	}
@@ -89,7 +88,7 @@ func onlyARestartShows(r *conformance.Case, restarted bool, why string) error {
 	return nil
 }
 
-// anySeal is what a pod that answers says of its seal.
+// anySeal returns the seal status of the first pod that responds.
 func anySeal(ctx context.Context, t *target.Target) (pod string, seal *api.SealStatusResponse, err error) {
 	pods, err := t.Pods(ctx)
 	if err != nil {
@@ -117,8 +116,8 @@ func sealOf(ctx context.Context, t *target.Target, pod string) (*api.SealStatusR
 	return seal, nil
 }
 
-// sharesOf counts the shares that custody gives out now, and says why the first of the others is not.
-func sharesOf(ctx context.Context, t *target.Target) (readable int, unread error, err error) {
+// countUnsealKeys counts the readable unseal keys in the key store. unread is the error for the first unreadable one.
+func countUnsealKeys(ctx context.Context, t *target.Target) (readable int, unread error, err error) {
 	names, err := t.CustodySecrets(ctx)
 	if err != nil {
 		return 0, nil, err
@@ -141,8 +140,8 @@ func sharesOf(ctx context.Context, t *target.Target) (readable int, unread error
 	return readable, unread, nil
 }
 
-// fits judges the shares in custody by the Vault that they are for.
-func fits(seal *api.SealStatusResponse, readable int, unread error) error {
+// checkUnsealKeys compares the number of readable unseal keys with Vault's seal status.
+func checkUnsealKeys(seal *api.SealStatusResponse, readable int, unread error) error {
 	switch {
 	case !seal.Initialized && readable > 0:
 		return fmt.Errorf("Vault is uninitialized, but the key store holds %d unseal keys from a previous installation: the volumes are new and the keys are old; restore a snapshot, or clear the key store if the old data is not needed", readable)
@@ -155,8 +154,8 @@ func fits(seal *api.SealStatusResponse, readable int, unread error) error {
 	}
 }
 
-// keyAnswers judges whether Vault reaches the key of its seal, which it tries by itself now and then.
-func keyAnswers(ctx context.Context, r *conformance.Case, pod string) error {
+// checkSealBackend evaluates the result of Vault's periodic health check of its auto-unseal key.
+func checkSealBackend(ctx context.Context, r *conformance.Case, pod string) error {
 	client, done, err := r.Target.Pod(ctx, pod)
 	if err != nil {
 		return r.CannotTell(err)
@@ -167,9 +166,9 @@ func keyAnswers(ctx context.Context, r *conformance.Case, pod string) error {
 		return r.CannotTell(err)
 	}
 	if state == nil {
-		return onlyARestartShows(r, runRestarts(r), "this Vault version does not report whether it can reach its auto-unseal key")
+		return deferToRestart(r, runRestarts(r), "this Vault version does not report whether it can reach its auto-unseal key")
 	}
-	return state.judge()
+	return state.verify()
 }
 
 // reportsSealHealth reports whether Vault has sys/seal-backend-status. Others deny an unknown path without a token.
@@ -178,7 +177,7 @@ func reportsSealHealth(t target.Traits) bool {
 	return t.Product != target.ProductOpenBao && (err != nil || have.AtLeast(version.MajorMinor(1, 16)))
 }
 
-// backends is the answer of sys/seal-backend-status.
+// backends is the response of sys/seal-backend-status.
 type backends struct {
 	Healthy        bool
 	UnhealthySince string `json:"unhealthy_since"`
@@ -206,7 +205,7 @@ func readBackends(ctx context.Context, c *api.Client) (*backends, error) {
 	return &state, nil
 }
 
-func (b *backends) judge() error {
+func (b *backends) verify() error {
 	for _, one := range b.Backends {
 		if !one.Healthy {
 			return fmt.Errorf("Vault has been unable to reach the auto-unseal key of seal %q since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", one.Name, one.UnhealthySince)

@@ -9,10 +9,9 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
-// allGiven judges whether all Secrets and ConfigMaps are there that a new pod of Vault waits for, and
-// those of whoever unseals it from beside.
-// Nothing of what is in them is asked for.
-func allGiven(ctx context.Context, r *conformance.Case) error {
+// checkRequiredObjects verifies that the Secrets and ConfigMaps required by new Vault pods and unsealer pods exist.
+// It does not read their contents.
+func checkRequiredObjects(ctx context.Context, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
 	if err != nil {
 		return r.CannotTell(err)
@@ -26,5 +25,5 @@ func allGiven(ctx context.Context, r *conformance.Case) error {
 	if len(lost) > 0 {
 		return fmt.Errorf("%s %s missing and required for Vault pods to start: running pods are not affected, but the next pod that restarts will stay down; restore the missing data now", strings.Join(lost, ", "), verb(len(lost)))
 	}
-	return unsealerGiven(ctx, r, look)
+	return checkUnsealerObjects(ctx, r, look)
 }

@@ -26,7 +26,7 @@ func TestSharesFitTheVault(t *testing.T) {
 		"versions disabled":                {open, 2, custody.ErrNotFound, "only 2 unseal keys can be read from the key store, but the unseal threshold is 3"},
 		"the Secret with the keys is gone": {open, 0, nil, "holds 0 unseal keys, but the unseal threshold is 3"},
 	} {
-		err := fits(c.seal, c.readable, c.unread)
+		err := checkUnsealKeys(c.seal, c.readable, c.unread)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -46,7 +46,7 @@ func TestASealWhoseKeyIsOutOfReach(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, state, err)
 			continue
 		}
-		if err := state.judge(); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if err := state.verify(); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -58,10 +58,10 @@ func TestASealWhoseKeyIsOutOfReach(t *testing.T) {
 // A smoke test restarts nothing, and must not vouch for what only a restart shows.
 func TestWhatOnlyARestartShows(t *testing.T) {
 	r := &conformance.Case{Log: timeline.New(nil)}
-	if err := onlyARestartShows(r, true, "this version does not tell"); err != nil {
+	if err := deferToRestart(r, true, "this version does not tell"); err != nil {
 		t.Errorf("with a restart: %v", err)
 	}
-	err := onlyARestartShows(r, false, "this version does not tell")
+	err := deferToRestart(r, false, "this version does not tell")
 	if err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "this version does not tell") || !strings.Contains(err.Error(), "-run-checks REH-01") {
 		t.Errorf("without one: %v, want it left open, and how to find out", err)
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
-// unsealerGiven judges whether the pods beside Vault that unseal it have all that they need at their
-// next start: the keys are in a Secret of theirs, and one that runs does not miss it.
-func unsealerGiven(ctx context.Context, r *conformance.Case, look nextstart.Lookup) error {
+// checkUnsealerObjects verifies that unsealer pods have the objects that they need at their next start. A running
+// unsealer does not notice that the Secret with its keys was deleted.
+func checkUnsealerObjects(ctx context.Context, r *conformance.Case, look nextstart.Lookup) error {
 	list, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return r.CannotTell(fmt.Errorf("listing the pods of namespace %s: %w", r.Target.Namespace, err))
@@ -32,8 +32,8 @@ func unsealerGiven(ctx context.Context, r *conformance.Case, look nextstart.Look
 	return nil
 }
 
-// unsealerLacks is the first unsealer among the pods of Vault's namespace that lacks something, and
-// what. One that has ended may be of a version that nobody starts any more.
+// unsealerLacks returns the first unsealer pod that requires missing objects, and those objects. It ignores
+// terminated pods, whose spec may be obsolete.
 func unsealerLacks(pods []corev1.Pod, vault labels.Selector, look nextstart.Lookup) (name string, lost []string, err error) {
 	for _, p := range pods {
 		ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
@@ -48,8 +48,7 @@ func unsealerLacks(pods []corev1.Pod, vault labels.Selector, look nextstart.Look
 	return "", nil, err
 }
 
-// unseals reports whether a pod is there to unseal Vault, by what it is called, what it runs, or what
-// it is given.
+// unseals reports whether a pod appears to be an unsealer, based on its names, images, commands and references.
 func unseals(p corev1.Pod) bool {
 	words := []string{p.Name}
 	for _, c := range p.Spec.Containers {

@@ -23,10 +23,10 @@ var ops21 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops21, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error { return dataStays(ctx, r) })
+var _ = conformance.It(ops21, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error { return checkPersistence(ctx, r) })
 
-// dataStays judges whether the data outlives the pods.
-func dataStays(ctx context.Context, r *conformance.Case) error {
+// checkPersistence verifies that Vault's data outlives the pods.
+func checkPersistence(ctx context.Context, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
 		return r.CannotTell(err)

@@ -40,7 +40,7 @@ func TestDataThatEndsWithItsPod(t *testing.T) {
 			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vault-config"}, Data: map[string]string{"vault.hcl": c.config}},
 			&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Spec: spec},
 		)
-		err := dataStays(t.Context(), &conformance.Case{Target: &target.Target{Client: client, StatefulSet: "vault", Container: "vault", Selector: labels.Everything()}})
+		err := checkPersistence(t.Context(), &conformance.Case{Target: &target.Target{Client: client, StatefulSet: "vault", Container: "vault", Selector: labels.Everything()}})
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -52,9 +52,9 @@ func TestDataThatEndsWithItsPod(t *testing.T) {
 
 // PostgreSQL and Consul keep the data elsewhere.
 func TestWhoIsAskedForVolumes(t *testing.T) {
-	for storage, asked := range map[string]bool{"raft": true, "file": true, "inmem": true, "": true, "postgresql": false, "consul": false} {
-		if why := ops21.Lacks(target.Traits{Storage: storage}); (why == "") != asked {
-			t.Errorf("storage %q: OPS-21 is not applicable because of %q, want it asked: %t", storage, why, asked)
+	for storage, requestedAt := range map[string]bool{"raft": true, "file": true, "inmem": true, "": true, "postgresql": false, "consul": false} {
+		if why := ops21.Lacks(target.Traits{Storage: storage}); (why == "") != requestedAt {
+			t.Errorf("storage %q: OPS-21 is not applicable because of %q, want it asked: %t", storage, why, requestedAt)
 		}
 	}
 }

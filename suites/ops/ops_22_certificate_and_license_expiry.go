@@ -24,11 +24,10 @@ import (
 )
 
 const (
-	// renewBy is when a certificate should have been renewed at the latest: a week before its end, or
-	// in the last tenth of its life if that is shorter.
+	// renewBy is the remaining validity at which renewal is overdue, unless a tenth of the lifetime is shorter.
 	renewBy = 7 * 24 * time.Hour
-	// licenceBy is how long before its end diagnose warns of a licence.
-	licenceBy = 30 * 24 * time.Hour
+	// licenseRenewBy is how long before expiry vault operator diagnose warns about a license.
+	licenseRenewBy = 30 * 24 * time.Hour
 	// licenseNotice leaves time to buy a new license.
 	licenseNotice = 90 * assess.Day
 )
@@ -55,7 +54,7 @@ var _ = conformance.It(ops22, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var unseen []error
 	for _, p := range pods {
 		if r.Target.Plaintext {
-			break // TLS-05 tells
+			break // TLS-05 reports this
 		}
 		chain, err := chainOf(ctx, r.Target, p.Name)
 		if rejected := (*tls.CertificateVerificationError)(nil); errors.As(err, &rejected) {
@@ -65,14 +64,14 @@ var _ = conformance.It(ops22, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	now := time.Now()
 	result := servedCertificates(chains, expiry.ParseCertificates(r.Target.CA), manualCertificates(ctx, r.Target, pods[0].Spec), now)
-	ends, licenseErr := licenceEnds(ctx, r)
+	ends, licenseErr := licenseExpiry(ctx, r)
 	result.Add(license(ends, now))
 	result.Unchecked("the certificates of the pods", errors.Join(unseen...))
 	result.Unchecked("the license", licenseErr)
 	return result.Record(r)
 })
 
-// servedChain is what one pod presents, with its own certificate first.
+// servedChain is the chain that one pod presents, leaf first.
 type servedChain struct {
 	pod   string
 	chain []*x509.Certificate
@@ -144,7 +143,7 @@ func license(ends, now time.Time) (result assess.Result) {
 	return result
 }
 
-// renewed judges a certificate. Its error goes on behind who shows it.
+// renewed returns an error if a certificate is overdue for renewal. The error follows "pod X presents" in the message.
 func renewed(c *x509.Certificate, now time.Time) error {
 	due := min(renewBy, c.NotAfter.Sub(c.NotBefore)/10)
 	if left := c.NotAfter.Sub(now); left < due {
@@ -154,8 +153,8 @@ func renewed(c *x509.Certificate, now time.Time) error {
 	return nil
 }
 
-// licenceEnds is when the licence of Vault Enterprise does; zero if there is none.
-func licenceEnds(ctx context.Context, r *conformance.Case) (ends time.Time, err error) {
+// licenseExpiry returns when the Vault Enterprise license expires, or zero if there is none.
+func licenseExpiry(ctx context.Context, r *conformance.Case) (ends time.Time, err error) {
 	active, err := r.Target.Active(ctx)
 	if err != nil {
 		return ends, err
@@ -177,13 +176,13 @@ func licenceEnds(ctx context.Context, r *conformance.Case) (ends time.Time, err 
 		if err != nil {
 			return fmt.Errorf("reading sys/license/status: %w", err)
 		}
-		ends, err = endOfLicence(status)
+		ends, err = parseLicenseExpiry(status)
 		return err
 	})
 	return ends, err
 }
 
-func endOfLicence(status *api.Secret) (time.Time, error) {
+func parseLicenseExpiry(status *api.Secret) (time.Time, error) {
 	if status == nil {
 		return time.Time{}, errors.New("sys/license/status is empty")
 	}
@@ -196,9 +195,9 @@ func endOfLicence(status *api.Secret) (time.Time, error) {
 	return ends, nil
 }
 
-// licensed judges the end of a licence; zero is none.
+// licensed returns an error if the license expires soon. A zero expiry means that there is no license.
 func licensed(ends, now time.Time) error {
-	if ends.IsZero() || ends.Sub(now) >= licenceBy {
+	if ends.IsZero() || ends.Sub(now) >= licenseRenewBy {
 		return nil
 	}
 	return fmt.Errorf("the Vault license expires on %s, after which a pod that restarts fails to start; renew it", ends.UTC().Format(time.DateOnly))

@@ -16,8 +16,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// mostBoundRoles is lower than walk.MaxRoles, because a role without a ServiceAccount is only advice.
-const mostBoundRoles = 200
+// maxBoundRoles is lower than walk.MaxRoles, because a role without a ServiceAccount is only advice.
+const maxBoundRoles = 200
 
 // boundRole is a role of a Kubernetes auth mount, with the ServiceAccounts that may use it.
 type boundRole struct {
@@ -45,7 +45,7 @@ func checkAuthRoles(ctx context.Context, r *conformance.Case, mounts []clients.M
 				}
 			}
 		}
-		sample, coverage, err := walk.Sample(ctx, r.Rand, "Kubernetes auth roles", paths, mostBoundRoles, func(ctx context.Context, path string) (boundRole, error) {
+		sample, coverage, err := walk.Sample(ctx, r.Rand, "Kubernetes auth roles", paths, maxBoundRoles, func(ctx context.Context, path string) (boundRole, error) {
 			return readBoundRole(ctx, c, path)
 		})
 		r.Cover(coverage)

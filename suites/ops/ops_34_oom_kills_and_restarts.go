@@ -75,7 +75,7 @@ func containerExits(pod *corev1.Pod, status corev1.ContainerStatus, now time.Tim
 	if quantity := memoryLimit(pod, status.Name); quantity != nil {
 		limit = "its memory limit is " + quantity.String()
 	}
-	// A liveness probe, a node restart and the faults of this or an earlier run all end a sound Vault in these ways.
+	// Liveness probes, node restarts and injected faults all stop a healthy Vault with these exit codes.
 	stopped := slices.Contains([]int32{0, exitKilled, exitTerminated, exitUnknown}, exit.ExitCode)
 	down := status.State.Running == nil && !completed
 	atStartup := ended.Sub(exit.StartedAt.Time) < time.Minute

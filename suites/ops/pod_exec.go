@@ -8,16 +8,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// command is something to run in Vault's container of a pod, as the user that Vault
-// runs as.
+// command is a script to run in a pod's Vault container, as Vault's user.
 type command struct {
-	script string // of sh
+	script string // run with sh -c
 	args   []string
 	stdin  io.Reader
 	stdout io.Writer
 }
 
-// run runs it to its end.
+// run executes the command and waits for it to exit.
 func (c command) run(ctx context.Context, t *target.Target, pod string) error {
 	return kube.Command{
 		Namespace: t.Namespace, Pod: pod, Container: t.Container,

@@ -72,7 +72,7 @@ func staticVoters(ctx context.Context, r *conformance.Case) error {
 	for _, p := range pods {
 		servers, names = append(servers, target.RaftServer{ID: p.Name, Voter: true}), append(names, p.Name)
 	}
-	if err = soundQuorum(servers, names, nil); err != nil && isEnterprise(r.Traits) {
+	if err = checkQuorum(servers, names, nil); err != nil && isEnterprise(r.Traits) {
 		r.Warn("%v, unless some pods join as non-voters", err)
 		return nil
 	}
@@ -110,7 +110,7 @@ func staticClusterAddresses(ctx context.Context, r *conformance.Case) error {
 			if err != nil || address.Port() == "" || strings.ContainsAny(address.Host, "${") || r.Traits.Storage != "raft" {
 				continue // OPS-17 evaluates the syntax, and only Raft stores the address
 			}
-			if err := names.leads(p.Name, address.Host); err != nil && !errors.Is(err, errElsewhere) {
+			if err := names.checkResolves(p.Name, address.Host); err != nil && !errors.Is(err, errExternalHost) {
 				return fmt.Errorf("%s of pod %s: %w", name, p.Name, err)
 			}
 		}
