@@ -36,7 +36,7 @@ type Source struct {
 // Search is the result of looking for backups in one or more places.
 type Search struct {
 	Sources []Source
-	// Unrecognized describes what looks like a backup of this Vault, but is not known to be one.
+	// Unrecognized describes the workloads that look like a backup of this Vault, but are not known to be one.
 	Unrecognized []string
 	// Result has the places that could not be read, and the coverage.
 	assess.Result

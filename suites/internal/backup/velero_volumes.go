@@ -15,7 +15,7 @@ var (
 	dataUploads      = schema.GroupVersionResource{Group: velero.Group, Version: "v2alpha1", Resource: "datauploads"}
 )
 
-// copyState is what a Velero Backup did with the volumes that hold Vault's data.
+// copyState describes whether a Velero Backup copied the volumes that hold Vault's data.
 type copyState int
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 )
 
-// Ownership says whether a client uses the Vault under test.
+// Ownership indicates whether a client uses the Vault under test.
 type Ownership int
 
 const (
@@ -67,7 +67,7 @@ func (v *Vault) services() []string {
 	return append([]string{v.ActiveService, v.HeadlessService}, v.ClientServices...)
 }
 
-// AddressError returns the failed requests because of which a client of this Vault may be Unclear.
+// AddressError returns the failed requests that may have left a client of this Vault Unclear.
 func (v *Vault) AddressError(ctx context.Context) error {
 	v.addresses.once.Do(func() { v.findAddresses(ctx) })
 	return v.addresses.err

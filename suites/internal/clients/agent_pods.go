@@ -104,7 +104,7 @@ func isAgent(container string) bool {
 	return strings.HasPrefix(container, "vault-agent") || strings.HasPrefix(container, "openbao-agent")
 }
 
-// hasAgent looks at the containers. The annotation agent-inject-status is no evidence: copied into a pod template, it
+// hasAgent inspects the containers. The annotation agent-inject-status is not evidence: copied into a pod template, it
 // makes the injector skip the pod.
 func hasAgent(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool { return isAgent(c.Name) })

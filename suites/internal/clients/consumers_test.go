@@ -106,7 +106,7 @@ func TestOnlyAPeriodicSecretCanBeOverdue(t *testing.T) {
 }
 
 // The user's ExternalSecret stays Ready in all cases: only a new sync shows the difference.
-func TestAStaleReadyConditionIsNoEvidence(t *testing.T) {
+func TestStaleReadyConditionIsNotEvidence(t *testing.T) {
 	const syncs, fails, stopped, forbidden = "True", "False", "", "forbidden"
 	for name, c := range map[string]struct{ interval, before, after, failure, warning string }{
 		"operator works":        {"1h", syncs, syncs, "", ""},

@@ -74,7 +74,7 @@ func (c *secretCopy) create(ctx context.Context, v *Vault, faults *fault.Env) er
 	}
 	_, err := c.client(v).Create(ctx, c.object(faults.RunID), metav1.CreateOptions{})
 	switch {
-	case apierrors.IsAlreadyExists(err): // its status is that of an earlier test
+	case apierrors.IsAlreadyExists(err): // its status is from an earlier test
 		return c.delete(ctx, v)
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
 		return fmt.Errorf("%w: %w", errCannotCopy, err)

@@ -30,7 +30,7 @@ type Injector struct {
 	Ownership Ownership
 	// FailsOpen is true if pods are created without an agent while the injector is down.
 	FailsOpen bool
-	// Err has the failed requests because of which the state or the ownership may be unknown.
+	// Err holds the failed requests that may have left the state or the ownership unknown.
 	Err error
 
 	namespaces, pods *metav1.LabelSelector

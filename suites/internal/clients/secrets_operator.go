@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// operatorObject has the fields that are used of all kinds of the Vault Secrets Operator.
+// operatorObject has the fields that this package reads from any Vault Secrets Operator object.
 type operatorObject struct {
 	Kind     string   `json:"kind"`
 	Metadata metadata `json:"metadata"`

@@ -54,11 +54,11 @@ func Of(t *target.Target) (*Vault, error) {
 	}}, nil
 }
 
-// State is what a test of a client showed.
+// State is the result of a client test.
 type State int
 
 const (
-	// Unknown means that the test could not be performed, which is no evidence against the client.
+	// Unknown means that the test could not be performed, which is not evidence against the client.
 	Unknown State = iota
 	// Pending means that the client has not finished what the test waits for.
 	Pending
@@ -80,8 +80,8 @@ type Status struct {
 // String returns the client with its detail.
 func (s Status) String() string { return s.Client + ": " + s.Detail }
 
-// vaultStatus classifies the result of a request to Vault. A lost connection, a rate limit and an election are no
-// evidence against a client. A timeout is only if it persists while Vault and the API server respond.
+// vaultStatus classifies the result of a request to Vault. A lost connection, a rate limit and an election are not
+// evidence against a client. A timeout counts only if it persists while Vault and the API server respond.
 func vaultStatus(client string, err error) Status {
 	var response *api.ResponseError
 	if err == nil {
@@ -116,13 +116,13 @@ func (v *Vault) accountToken(ctx context.Context, namespace, account, audience s
 // oneLine makes the text of another program safe for a report.
 func oneLine(text string) string { return bounded.Sentence(errors.New(bounded.Redact(text))) }
 
-// mostListed limits the entries of a list in a message.
-const mostListed = 8
+// maxListed limits the entries of a list in a message.
+const maxListed = 8
 
 // List joins the first entries, and counts the rest.
 func List(entries []string, separator string) string {
-	if len(entries) <= mostListed {
+	if len(entries) <= maxListed {
 		return strings.Join(entries, separator)
 	}
-	return fmt.Sprintf("%s%sand %d more", strings.Join(entries[:mostListed], separator), separator, len(entries)-mostListed)
+	return fmt.Sprintf("%s%sand %d more", strings.Join(entries[:maxListed], separator), separator, len(entries)-maxListed)
 }

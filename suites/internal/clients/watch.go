@@ -16,10 +16,10 @@ const (
 	baselineTimeout = 20 * time.Second
 	// baselineAge is how long a result serves as the state before the next disruption.
 	baselineAge = 30 * time.Second
-	// firstPause doubles after each round of tests, up to longestPause.
-	firstPause, longestPause = 250 * time.Millisecond, 2 * time.Second
-	// fewestRounds gives an operator time for one sync even if the budget is very short.
-	fewestRounds = 4
+	// firstPause doubles after each round of tests, up to maxPause.
+	firstPause, maxPause = 250 * time.Millisecond, 2 * time.Second
+	// minRounds gives an operator time for one sync even if the budget is very short.
+	minRounds = 4
 )
 
 // errUnverified means that clients neither recovered nor were shown to be broken.
@@ -94,7 +94,7 @@ func (w *Watch) baseline(ctx context.Context, g *group, deadline time.Time) {
 	g.working = map[string]bool{}
 	statuses, err := g.test(ctx)
 	pending := func(s Status) bool { return s.State == Pending }
-	for pause := firstPause; slices.ContainsFunc(statuses, pending) && time.Now().Before(deadline) && sleep(ctx, pause); pause = min(2*pause, longestPause) {
+	for pause := firstPause; slices.ContainsFunc(statuses, pending) && time.Now().Before(deadline) && sleep(ctx, pause); pause = min(2*pause, maxPause) {
 		statuses, err = g.test(ctx)
 	}
 	// A pending client does not count: testing it again would cost the timeout every time.
@@ -174,7 +174,7 @@ func (w *Watch) After(ctx context.Context, podsReplaced bool) error {
 // the API server was unreachable, because no client is to blame for those.
 func (w *Watch) await(ctx context.Context, open map[*group]map[string]Status) (counted time.Duration) {
 	deadline := time.Now().Add(2*w.budget + baselineTimeout)
-	for pause, round := firstPause, 1; ; pause, round = min(2*pause, longestPause), round+1 {
+	for pause, round := firstPause, 1; ; pause, round = min(2*pause, maxPause), round+1 {
 		started := time.Now()
 		for _, g := range w.groups {
 			if last, isOpen := open[g]; isOpen {
@@ -183,7 +183,7 @@ func (w *Watch) await(ctx context.Context, open map[*group]map[string]Status) (c
 				}
 			}
 		}
-		if len(open) == 0 || counted >= w.budget && round >= fewestRounds || time.Now().After(deadline) {
+		if len(open) == 0 || counted >= w.budget && round >= minRounds || time.Now().After(deadline) {
 			return counted
 		}
 		if !sleep(ctx, pause) {

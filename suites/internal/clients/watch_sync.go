@@ -10,8 +10,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
-// mostCopies limits the stores that are tested with a copy of an ExternalSecret.
-const mostCopies = 25
+// maxCopies limits the stores that are tested with a copy of an ExternalSecret.
+const maxCopies = 25
 
 // syncSource tests the secrets that operators sync. Every secret must be Ready. That condition may predate the
 // disruption, so each store must also show a new sync: of a temporary copy, or else by a secret's own refresh.
@@ -33,7 +33,7 @@ type syncEvidence struct {
 	copy *secretCopy
 	// refreshed is the secret's refresh time at the first test after the disruption.
 	refreshed time.Time
-	// result is that of the current test, once it is final.
+	// result is the final result of the current test.
 	result Status
 }
 
@@ -85,7 +85,7 @@ func (s *syncSource) edited(secret Secret) bool {
 // testStore returns the state of the search for a new sync, and false if the store has nothing to search with.
 func (s *syncSource) testStore(ctx context.Context, store Store) (Status, bool) {
 	if s.evidence[store.Client] == nil && !s.disrupted {
-		s.evidence[store.Client] = s.choose(store, s.copies < mostCopies)
+		s.evidence[store.Client] = s.choose(store, s.copies < maxCopies)
 	}
 	e := s.evidence[store.Client]
 	if e == nil || e.secret.Client == "" {

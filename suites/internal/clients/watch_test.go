@@ -12,7 +12,7 @@ import (
 
 func TestWatch(t *testing.T) {
 	const budget = 30 * time.Second
-	const testFails = Working + Pending + Broken + Unknown // none of them
+	const testFails = Working + Pending + Broken + Unknown // not a valid state
 	always := func(state State) func(time.Duration) State { return func(time.Duration) State { return state } }
 	changes := func(from State, at time.Duration, to State) func(time.Duration) State {
 		return func(since time.Duration) State {
@@ -34,10 +34,10 @@ func TestWatch(t *testing.T) {
 	}{
 		"works at once":           {before: Working, after: always(Working)},
 		"recovers":                {before: Working, after: changes(Broken, 20*time.Second, Working), atMost: 22 * time.Second},
-		"stays broken":            {before: Working, after: always(Broken), failure: "did not recover within 30s: app: why", atMost: budget + longestPause},
-		"never finishes":          {before: Working, after: always(Pending), failure: "app: why", atMost: budget + longestPause},
+		"stays broken":            {before: Working, after: always(Broken), failure: "did not recover within 30s: app: why", atMost: budget + maxPause},
+		"never finishes":          {before: Working, after: always(Pending), failure: "app: why", atMost: budget + maxPause},
 		"cached token review":     {before: Working, after: changes(Working, 10*time.Second, Broken), storedReviewer: true, failure: "app: why", atMost: time.Minute},
-		"sound stored reviewer":   {before: Working, after: always(Working), storedReviewer: true, atMost: reviewCache},
+		"valid stored reviewer":   {before: Working, after: always(Working), storedReviewer: true, atMost: reviewCache},
 		"broken before":           {before: Broken, after: always(Broken), storedReviewer: true, warning: "could not be shown to work before: app: why"},
 		"cannot be tested":        {before: Working, after: always(Unknown), failure: "cannot determine", atMost: time.Minute},
 		"API server is down":      {before: Working, after: always(Broken), apiDown: true, failure: "cannot determine", atMost: 2 * time.Minute},
@@ -99,7 +99,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotVerifiedIsAWarning(t *testing.T) {
+func TestUnverifiedLoginsCauseAWarning(t *testing.T) {
 	w := &Watch{warned: map[string]bool{}}
 	w.addLogins([]Mount{
 		{Path: "stored/", Location: Internal, ReviewerKnown: true, Reviewer: true}, {Path: "tenant/", ReviewerKnown: true, Reviewer: true},

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-// Reader evaluates what can be read from one Vault at one time.
+// Reader evaluates one Vault at one point in time.
 type Reader struct {
 	Client *api.Client
 	// Rand selects the sample of a large collection.

@@ -30,7 +30,7 @@ const (
 )
 
 // Tokens evaluates the tokens that were created for a consumer, which cannot log in again when its token expires.
-// maxTTL is that of the token auth method, or 0 if it is unknown. status is empty if Vault has no vaultproof sidecar.
+// maxTTL is the token auth method's max TTL, or 0 if it is unknown. status is empty if Vault has no vaultproof sidecar.
 func Tokens(tokens []walk.Token, status sidecar.Status, maxTTL time.Duration, now time.Time) (result assess.Result) {
 	type kind struct {
 		name, policies string

@@ -35,7 +35,7 @@ func TestRunDoesNotChangeTheManifests(t *testing.T) {
 
 func TestSecondSealFails(t *testing.T) {
 	text := edited(t, seal, seal+"\n    seal \"gcpckms\" {}")
-	for _, opts := range []Options{{}, {Base: parse(t, sound)}} {
+	for _, opts := range []Options{{}, {Base: parse(t, validManifests)}} {
 		result := run(t, text, opts)
 		if wantFinding(t, text, result, "OPS-18", "seal"); result.Verdict != Failed {
 			t.Errorf("verdict %s", result.Verdict)

@@ -17,12 +17,12 @@ import (
 )
 
 //go:embed testdata/vault.yaml
-var sound string
+var validManifests string
 
-// edited returns the sound manifests with pairs of old and new text replaced. An empty old text appends a document.
+// edited returns the valid manifests with pairs of old and new text replaced. An empty old text appends a document.
 func edited(t testing.TB, edits ...string) string {
 	t.Helper()
-	text := sound
+	text := validManifests
 	for pair := range slices.Chunk(edits, 2) {
 		switch {
 		case pair[0] == "":
@@ -172,8 +172,8 @@ func TestDefects(t *testing.T) {
 	}
 }
 
-func TestSoundManifests(t *testing.T) {
-	result := run(t, sound, Options{})
+func TestValidManifests(t *testing.T) {
+	result := run(t, validManifests, Options{})
 	if result.Verdict != Passed || len(result.Findings) > 0 {
 		t.Errorf("verdict %s:%s", result.Verdict, describe(result.Findings))
 	}
@@ -211,7 +211,7 @@ func TestHardenedStack(t *testing.T) {
 	}
 }
 
-func TestWhatManifestsDoNotShowIsNoFailure(t *testing.T) {
+func TestUnknownSettingsDoNotFail(t *testing.T) {
 	noSeal := []string{seal, "", ", {port: 443}", ""}
 	for name, c := range map[string]struct {
 		edits  []string
@@ -329,7 +329,7 @@ func TestUpgrade(t *testing.T) {
 		})
 	}
 	for to, want := range map[string]string{"1.21.4": "older than this Vault", "latest": "not a Vault version", "a b": "invalid --to"} {
-		if _, err := Run(t.Context(), parse(t, sound), Options{To: to}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Run(t.Context(), parse(t, validManifests), Options{To: to}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("--to %s: got %v, want %q", to, err, want)
 		}
 	}
@@ -340,9 +340,9 @@ func BenchmarkLint(b *testing.B) {
 	other := strings.NewReplacer("kind: StatefulSet", "kind: Deployment", "hashicorp/vault", "example/web", "- name: vault", "- name: web", "[vault, server,", "[web,")
 	for _, objects := range []int{0, 5000} {
 		var text strings.Builder
-		text.WriteString(sound)
-		for i := range objects / (strings.Count(sound, "\n---\n") + 1) {
-			text.WriteString("---\n" + strings.ReplaceAll(other.Replace(sound), "vault", fmt.Sprint("app", i)))
+		text.WriteString(validManifests)
+		for i := range objects / (strings.Count(validManifests, "\n---\n") + 1) {
+			text.WriteString("---\n" + strings.ReplaceAll(other.Replace(validManifests), "vault", fmt.Sprint("app", i)))
 		}
 		b.Run(fmt.Sprint(objects, " other objects"), func(b *testing.B) {
 			b.SetBytes(int64(text.Len()))

@@ -54,7 +54,7 @@ type Finding struct {
 	Check    string   `json:"check"`
 	Severity Severity `json:"severity"`
 	Location
-	// Problem is the headline of the check's remediation, and Message what the check observed.
+	// Problem is the headline of the check's remediation, and Message the check's observation.
 	Problem string `json:"problem,omitempty"`
 	Message string `json:"message"`
 	Fix     string `json:"fix,omitempty"`
@@ -69,7 +69,7 @@ type Check struct {
 	Level     string `json:"level"`
 	Assertion string `json:"assertion"`
 	Status    Status `json:"status"`
-	// Reason is what was not checked, or why. It is empty for a check that always requires a cluster.
+	// Reason describes what was not checked, or why. It is empty for a check that always requires a cluster.
 	Reason    string `json:"reason,omitempty"`
 	BlockedBy string `json:"blockedBy,omitempty"`
 }
@@ -106,7 +106,7 @@ type Result struct {
 	judged *report.Report
 }
 
-// Report returns the checks that failed or passed in full, as a judged report.
+// Report returns the checks that failed or passed in full, as a report with a verdict.
 func (r *Result) Report() *report.Report { return r.judged }
 
 // Count returns the number of findings with a severity.

@@ -73,7 +73,7 @@ type (
 // sarifEscapes keeps text from the manifests from becoming an embedded link or a placeholder.
 var sarifEscapes = strings.NewReplacer("[", `\[`, "]", `\]`, "{", "{{", "}", "}}")
 
-// WriteSARIF writes the result as SARIF 2.1.0. version is that of vaultproof.
+// WriteSARIF writes the result as SARIF 2.1.0. version is vaultproof's version.
 func (r *Result) WriteSARIF(w io.Writer, version string) error {
 	run := sarifRun{Results: []sarifResult{}, Invocations: []sarifInvocation{{Successful: true}}}
 	driver := &run.Tool.Driver

@@ -239,8 +239,8 @@ func TestCheck(t *testing.T) {
 			s.edit("/vault/data", "/data/")
 		}, []string{unknownKey}},
 		"an emptyDir with peers":    {func(s *scenario) { s.useEmptyDir() }, nil},
-		"an emptyDir alone":         {func(s *scenario) { s.useEmptyDir(); s.current.alone = true }, []string{"on an emptyDir, and vault-0 is the only pod"}},
-		"a PVC alone":               {func(s *scenario) { s.current.alone = true }, nil},
+		"an emptyDir alone":         {func(s *scenario) { s.useEmptyDir(); s.current.onlyCopy = true }, []string{"on an emptyDir, and vault-0 is the only pod"}},
+		"a PVC alone":               {func(s *scenario) { s.current.onlyCopy = true }, nil},
 		"a path with a placeholder": {func(s *scenario) { s.edit("/vault/data", "/vault/data/HOSTNAME") }, []string{"gap storage"}},
 		"another table": {func(s *scenario) {
 			s.current.status.StorageType, s.files["/tmp/copy.hcl"] = "postgresql", "storage \"postgresql\" {}\n"+transitSeal

@@ -35,7 +35,7 @@ type Config struct {
 
 // IsConfig reports whether a file looks like the configuration of a Vault server, whatever its name.
 func (f File) IsConfig() bool {
-	if ofVault.Match(f.Data) {
+	if serverSettings.Match(f.Data) {
 		return !strings.HasPrefix(string(f.Data), "#!")
 	}
 	all := Config{Files: []File{f}}.stanzas() // such as JSON on one line

@@ -13,7 +13,7 @@ import (
 )
 
 // CheckFiles verifies that a restarted pod would get its objects, files and volumes, and that its certificate would be
-// accepted by those who accept the current one.
+// accepted by the clients and peers that accept the current one.
 func (s *Start) CheckFiles(ctx context.Context, c Cluster, live *Running, plugins Catalog, now time.Time) Report {
 	var r Report
 	next := s.Config().stanzas()

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// mostDifferences limits the settings that one warning lists.
-const mostDifferences = 10
+// maxDifferences limits the settings that one warning lists.
+const maxDifferences = 10
 
 // checkDrift warns about the changes that take effect at the next start and are not known to break it.
 func (s *Start) checkDrift(r *Report, config Config, next stanzas, live *Running) {
@@ -90,7 +90,7 @@ func differences(before, next block) []string {
 	for _, name := range sortedNames(names) {
 		switch {
 		case before[name] == next[name], !literal(next[name]):
-		case len(found) == mostDifferences:
+		case len(found) == maxDifferences:
 			return append(found, "and more")
 		case harmlessValue.MatchString(name) && !credentialName.MatchString(name):
 			found = append(found, fmt.Sprintf("%s from %s to %s", name, shown(before[name]), shown(next[name])))

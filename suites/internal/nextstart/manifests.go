@@ -134,7 +134,7 @@ func (s *Start) CompareManifests(ctx context.Context, previous *Start, pods []co
 	var r Report
 	was, next := previous.Declared(target.VaultPort), s.Config().stanzas()
 	current := running{
-		pod: pods[0], vault: previous.Vault(), alone: len(pods) == 1, config: previous.Config().stanzas(),
+		pod: pods[0], vault: previous.Vault(), onlyCopy: len(pods) == 1, config: previous.Config().stanzas(),
 		status: api.SealStatusResponse{StorageType: was.Storage, Type: was.Seal, RecoverySeal: target.Traits{Seal: was.Seal}.AutoUnseal()},
 		shell:  func(context.Context, string, ...string) (string, error) { return "", target.ErrNotRunning },
 	}

@@ -44,7 +44,7 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 		t.Errorf("lost %v (%v), want one missing and one forbidden Secret", lost, err)
 	}
 	if _, err := Missing(needed, func(Object) error { return errors.New("timeout") }); err == nil {
-		t.Error("an API server that does not answer is no error")
+		t.Error("an API server timeout returned no error")
 	}
 }
 

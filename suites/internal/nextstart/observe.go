@@ -17,12 +17,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Running is what the pods run with. Its zero value is a Vault that does not run, such as one that exists only as
+// Running is the state of the running pods. Its zero value is a Vault that does not run, such as one that exists only as
 // manifests. It holds credentials, so it must not be logged or stored.
 type Running struct {
 	pods   []running
 	traits target.Traits
-	// clientCA and serverName are what this run verifies the pods' certificates with.
+	// clientCA and serverName are used to verify the pods' certificates.
 	clientCA   []byte
 	serverName string
 	// listeners are from sys/config/state/sanitized, if the active pod has no copy of its configuration.
@@ -48,7 +48,7 @@ func (s *Start) Observe(ctx context.Context, t *target.Target, traits target.Tra
 	wait.Wait()
 	responding := live.responding()
 	for _, pod := range responding {
-		pod.alone = len(responding) == 1
+		pod.onlyCopy = len(responding) == 1
 	}
 	if current := live.current(); current.active && len(current.config.listeners) == 0 {
 		err := read(func(c *api.Client) error {
@@ -92,8 +92,8 @@ func (s *Start) observePod(ctx context.Context, t *target.Target, state target.P
 	return r
 }
 
-// servedChain does not verify the certificates, because an expired or replaced one is what the checks look for. It sends
-// no request.
+// servedChain does not verify the certificates, because the checks look for expired or replaced ones. It sends no
+// HTTP request.
 func servedChain(ctx context.Context, t *target.Target, pod string) ([]*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, execTimeout)
 	defer cancel()

@@ -16,10 +16,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// mostPlugins limits the external plugins that are read and hashed.
-const mostPlugins = 30
+// maxPlugins limits the external plugins that are read and hashed.
+const maxPlugins = 30
 
-var errTooManyPlugins = fmt.Errorf("only %d external plugins were checked", mostPlugins)
+var errTooManyPlugins = fmt.Errorf("only %d external plugins were checked", maxPlugins)
 
 // Catalog has the external plugins that run as binaries in Vault's container.
 type Catalog struct {
@@ -77,7 +77,7 @@ func readPlugins(ctx context.Context, client *api.Client) ([]plugin, error) {
 	}
 	var all []plugin
 	for _, d := range external {
-		if len(all) == mostPlugins {
+		if len(all) == maxPlugins {
 			return all, fmt.Errorf("%w, of %d", errTooManyPlugins, len(external))
 		}
 		kind, err := api.ParsePluginType(d.Type)

@@ -83,7 +83,7 @@ func (r *Report) skip(topic Topic, what string, why error) {
 }
 
 // Check verifies, without starting anything, that the required objects exist, that the TLS files are usable, and that
-// the storage and the seal are those of the running Vault. [CheckSyntax] covers the syntax of the configuration.
+// the storage and the seal match the running Vault. [CheckSyntax] covers the syntax of the configuration.
 func (s *Start) Check(ctx context.Context, t *target.Target) Report {
 	return s.check(ctx, readRunning(ctx, t), time.Now())
 }

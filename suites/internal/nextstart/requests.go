@@ -50,7 +50,7 @@ func execFailed(r *running, err error) error {
 	return requestError{text, err}
 }
 
-// podFailed explains why a pod cannot be queried. It is no failed request if Kubernetes reports that Vault does not run.
+// podFailed explains why a pod cannot be queried. If Kubernetes reports that Vault is not running, no request failed.
 func podFailed(r *running, err error) error {
 	stopped := r.pod.Status.Phase == corev1.PodPending || slices.ContainsFunc(r.pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.Name == r.vault.Name && (c.State.Waiting != nil || c.State.Terminated != nil)

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestFailedRequestsAreNoLimitsOfTheCheck(t *testing.T) {
+func TestFailedRequestsDifferFromCheckLimits(t *testing.T) {
 	timeout := context.DeadlineExceeded
 	waiting := running{pod: corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodPending}}}
 	for name, c := range map[string]struct {

@@ -20,14 +20,14 @@ const execTimeout = 10 * time.Second
 
 var errNotRunning = errors.New("no initialized Vault pod responds")
 
-// running is what an initialized pod runs with.
+// running is the state of an initialized pod.
 type running struct {
 	err    error // set if no pod could be queried
 	pod    corev1.Pod
 	vault  corev1.Container
 	status api.SealStatusResponse
-	// alone means that no other pod has a copy of the data.
-	alone bool
+	// onlyCopy means that no other pod has a copy of the data.
+	onlyCopy bool
 	// config has the files that the pod loaded and that cannot have changed since.
 	config stanzas
 	// mounted are the --config paths that config lacks, because the kubelet updates their files.
@@ -61,7 +61,7 @@ func readRunning(ctx context.Context, t *target.Target) running {
 	}
 	pod := states[max(0, slices.IndexFunc(states, func(s target.PodState) bool { return s.IsSelf }))].Pod
 	r := readPod(ctx, t, pod)
-	r.alone = len(states) == 1
+	r.onlyCopy = len(states) == 1
 	if _, known := ofKind(r.config.storage, raft); !known && r.status.StorageType == raft {
 		if state, err := t.ReadPrivilegedOn(ctx, pod.Name, "sys/config/state/sanitized"); err == nil {
 			r.raftPath, _ = parseSanitized(state.Data)

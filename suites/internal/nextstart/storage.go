@@ -145,7 +145,7 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage stanza, cu
 		where = "variable " + override.Name
 	}
 	next := locate(s.Spec, s.Vault(), pod.Name, at)
-	if current.alone && (next.volume == emptyDir || next.volume == containerFiles) {
+	if current.onlyCopy && (next.volume == emptyDir || next.volume == containerFiles) {
 		r.fail(Storage, where, "the storage path is %s on %s, and %s is the only pod, so a recreated pod would start without Vault's data", at, next.volume, pod.Name)
 		return
 	}

@@ -14,13 +14,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// ofVault matches what a configuration of a Vault server has and other files do not: policies and
-// templates of agents are in ConfigMaps too.
-var ofVault = regexp.MustCompile(`(?m)^[ \t{]*"?(listener|storage|ha_storage|seal|service_registration|api_addr|cluster_addr|disable_mlock)"?[ \t]*["{=:]`)
+// serverSettings matches settings that only a Vault server configuration has. ConfigMaps also hold policies and agent
+// templates.
+var serverSettings = regexp.MustCompile(`(?m)^[ \t{]*"?(listener|storage|ha_storage|seal|service_registration|api_addr|cluster_addr|disable_mlock)"?[ \t]*["{=:]`)
 
 // IsServers reports whether a file of a ConfigMap, by its name and text, configures a Vault server.
 func IsServers(name, text string) bool {
-	return (strings.HasSuffix(name, ".hcl") || strings.HasSuffix(name, ".json")) && ofVault.MatchString(text)
+	return (strings.HasSuffix(name, ".hcl") || strings.HasSuffix(name, ".json")) && serverSettings.MatchString(text)
 }
 
 // ErrRepeated means that a setting occurs twice in the same block. [Start.RejectsDuplicates] reports whether Vault

@@ -37,7 +37,7 @@ func TestCheckSyntax(t *testing.T) {
 }
 
 // The chart wrote disable_mlock, and the user's values had it too (hashicorp/vault#31634).
-func TestASettingThatIsThereTwice(t *testing.T) {
+func TestDuplicateSetting(t *testing.T) {
 	err := CheckSyntax(strings.Replace(asHCL, "disable_mlock = true\n", "disable_mlock = true\ndisable_mlock = true\n", 1))
 	if !errors.Is(err, ErrRepeated) || !strings.Contains(err.Error(), "disable_mlock") || !strings.Contains(err.Error(), "3:1") {
 		t.Errorf("error %v, want one that names the setting and its line", err)

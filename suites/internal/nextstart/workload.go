@@ -17,8 +17,8 @@ import (
 
 const statefulSet = "StatefulSet"
 
-// mostPods limits the pods that are evaluated, because spec.replicas may be any number.
-const mostPods = 100
+// maxPods limits the pods that are evaluated, because spec.replicas may be any number.
+const maxPods = 100
 
 // workload is the StatefulSet or Deployment that recreates the pods.
 type workload struct {
@@ -35,7 +35,7 @@ type workload struct {
 }
 
 func readWorkload(ctx context.Context, t *target.Target) (workload, error) {
-	w := workload{kind: statefulSet, replicas: min(t.Replicas, mostPods)}
+	w := workload{kind: statefulSet, replicas: min(t.Replicas, maxPods)}
 	if t.StatefulSet == "" {
 		deployment, err := t.Client.AppsV1().Deployments(t.Namespace).Get(ctx, t.Deployment, metav1.GetOptions{})
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// command runs one by its words.
+// command simulates one command and returns its exit code and output.
 func (r *dryRun) command(words []string) (exit int, out *string) {
 	args := words[1:]
 	switch name := path.Base(words[0]); name {
@@ -33,17 +33,17 @@ func (r *dryRun) command(words []string) (exit int, out *string) {
 		r.strict = r.strict || len(args) > 0 && strings.HasPrefix(args[0], "-") && strings.Contains(args[0], "e")
 		return 0, new("")
 	case "exit":
-		r.over = true
+		r.exited = true
 		if len(args) == 0 {
 			return r.last, nil
 		}
 		n, err := strconv.Atoi(args[0])
-		r.lost = r.lost || err != nil
+		r.unsupported = r.unsupported || err != nil
 		return n, nil
 	case "exec", "command":
 		if len(args) > 0 {
 			exit, out = r.command(args)
-			r.over = r.over || name == "exec"
+			r.exited = r.exited || name == "exec"
 			return exit, out
 		}
 	case "timeout":
@@ -55,7 +55,7 @@ func (r *dryRun) command(words []string) (exit int, out *string) {
 	return r.guess(), nil
 }
 
-// statusOf is what vault status prints of a sealed Vault, as far as probes look for it.
+// statusOf returns the parts of a sealed Vault's `vault status` output that probes look for.
 func statusOf(args []string) string {
 	for _, a := range args {
 		if strings.Contains(a, "format") && strings.HasSuffix(a, "json") || a == "json" {
@@ -65,7 +65,7 @@ func statusOf(args []string) string {
 	return "Initialized             true\nSealed                  true\n"
 }
 
-// fetch asks Vault by HTTP. curl takes an error for a success unless it is told otherwise.
+// fetch simulates curl or wget. Without --fail, curl exits with 0 on an HTTP error.
 func (r *dryRun) fetch(name string, args []string) (exit int, out *string) {
 	strict := name == "wget"
 	for _, a := range args {
@@ -73,11 +73,11 @@ func (r *dryRun) fetch(name string, args []string) (exit int, out *string) {
 		strict = strict || strings.HasPrefix(a, "--fail") || short && strings.Contains(a, "f")
 	}
 	for _, a := range args {
-		_, asked, found := strings.Cut(a, "/v1/")
+		_, requested, found := strings.Cut(a, "/v1/")
 		if !found {
 			continue
 		}
-		why, known := answered("/v1/" + asked)
+		why, known := succeedsWhileSealed("/v1/" + requested)
 		if !known {
 			break
 		}
@@ -89,7 +89,7 @@ func (r *dryRun) fetch(name string, args []string) (exit int, out *string) {
 	return r.guess(), nil
 }
 
-// test compares two words.
+// test simulates the test builtin for a comparison of two operands.
 func (r *dryRun) test(args []string) int {
 	if len(args) > 0 && args[len(args)-1] == "]" {
 		args = args[:len(args)-1]
@@ -115,7 +115,7 @@ func (r *dryRun) test(args []string) int {
 	}
 }
 
-// grep looks for a pattern in what the command before it printed.
+// grep simulates grep on the output of the previous command.
 func (r *dryRun) grep(args []string) (exit int, out *string) {
 	ignore, invert := "", false
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {

@@ -19,31 +19,31 @@ func run(command ...string) *corev1.Probe {
 func TestOfSealed(t *testing.T) {
 	connect := &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}}
 	for name, c := range map[string]struct {
-		vault, unsealer, beside *corev1.Probe
-		want                    string // in what is said; empty: it is not ready; ?: that cannot be told
+		vault, unsealer, other *corev1.Probe
+		want                   string // substring of the reason; "" if not ready, "?" if unclear
 	}{
-		"sys/health":                        {vault: get("/v1/sys/health?standbyok=true&perfstandbyok=true&haunhealthycode=200")},
-		"sys/health without a question":     {vault: get("/v1/sys/health")},
-		"the official chart":                {vault: run("/bin/sh", "-ec", "vault status -tls-skip-verify")},
-		"a code that is a failure":          {vault: get("/v1/sys/health?sealedcode=503&uninitcode=501")},
-		"OpenBao's chart":                   {vault: run("/bin/sh", "-ec", "bao status -tls-skip-verify")},
-		"something that nobody knows":       {vault: run("/probe.sh"), want: "?"},
-		"a path that nobody knows":          {vault: get("/healthz"), want: "?"},
-		"the same beside a sidecar":         {vault: run("/probe.sh"), unsealer: get("/readyz")},
-		"a command that takes sealed":       {vault: run("sh", "-c", "vault status || [ $? = 2 ]"), want: "succeeds even when Vault is sealed"},
-		"people are to unseal":              {vault: get("/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"), want: "sealedcode=204"},
-		"people are to initialise":          {vault: get("/v1/sys/health?uninitcode=200"), want: "uninitcode=200"},
-		"the same by a command":             {vault: run("sh", "-c", "curl -f 'https://127.0.0.1:8200/v1/sys/health?sealedcode=200'"), want: "sealedcode=200"},
-		"the port alone":                    {vault: connect, want: "only opens a TCP connection"},
-		"what is always there":              {vault: get("/v1/sys/seal-status"), want: "/v1/sys/seal-status"},
-		"no probe":                          {want: "no readiness probe"},
-		"a sidecar that knows":              {unsealer: get("/readyz")},
-		"a container that asks Vault":       {vault: connect, beside: run("vault", "status")},
-		"a container that asks it in vain":  {vault: connect, beside: get("/v1/sys/health?sealedcode=200"), want: "only opens a TCP connection"},
-		"a container with its own business": {vault: connect, beside: get("/metrics"), want: "only opens a TCP connection"},
+		"sys/health":                          {vault: get("/v1/sys/health?standbyok=true&perfstandbyok=true&haunhealthycode=200")},
+		"sys/health without a query":          {vault: get("/v1/sys/health")},
+		"the official chart":                  {vault: run("/bin/sh", "-ec", "vault status -tls-skip-verify")},
+		"a code that is a failure":            {vault: get("/v1/sys/health?sealedcode=503&uninitcode=501")},
+		"OpenBao's chart":                     {vault: run("/bin/sh", "-ec", "bao status -tls-skip-verify")},
+		"an unknown command":                  {vault: run("/probe.sh"), want: "?"},
+		"an unknown path":                     {vault: get("/healthz"), want: "?"},
+		"an unknown command with a sidecar":   {vault: run("/probe.sh"), unsealer: get("/readyz")},
+		"a command that accepts sealed":       {vault: run("sh", "-c", "vault status || [ $? = 2 ]"), want: "succeeds even when Vault is sealed"},
+		"manual unseal":                       {vault: get("/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"), want: "sealedcode=204"},
+		"manual initialization":               {vault: get("/v1/sys/health?uninitcode=200"), want: "uninitcode=200"},
+		"the same by a command":               {vault: run("sh", "-c", "curl -f 'https://127.0.0.1:8200/v1/sys/health?sealedcode=200'"), want: "sealedcode=200"},
+		"TCP only":                            {vault: connect, want: "only opens a TCP connection"},
+		"a path that always succeeds":         {vault: get("/v1/sys/seal-status"), want: "/v1/sys/seal-status"},
+		"no probe":                            {want: "no readiness probe"},
+		"a sidecar's probe":                   {unsealer: get("/readyz")},
+		"a container that queries Vault":      {vault: connect, other: run("vault", "status")},
+		"a container that accepts sealed":     {vault: connect, other: get("/v1/sys/health?sealedcode=200"), want: "only opens a TCP connection"},
+		"a container with an unrelated probe": {vault: connect, other: get("/metrics"), want: "only opens a TCP connection"},
 	} {
 		spec := corev1.PodSpec{Containers: []corev1.Container{
-			{Name: "exporter", ReadinessProbe: c.beside}, {Name: "vault", ReadinessProbe: c.vault}, {Name: "bootstrap", ReadinessProbe: c.unsealer},
+			{Name: "exporter", ReadinessProbe: c.other}, {Name: "vault", ReadinessProbe: c.vault}, {Name: "bootstrap", ReadinessProbe: c.unsealer},
 		}}
 		got, err := OfSealed(spec, "vault", "bootstrap")
 		if errors.Is(err, ErrUnclear) {
@@ -55,7 +55,7 @@ func TestOfSealed(t *testing.T) {
 	}
 }
 
-func TestEndings(t *testing.T) {
+func TestPossibleOutcomes(t *testing.T) {
 	const ready, not, unclear = "succeeds", "fails", "either"
 	for script, want := range map[string]string{
 		"vault status -tls-skip-verify":                                    not,
@@ -93,20 +93,20 @@ func TestEndings(t *testing.T) {
 		"vault status (":                           unclear,
 	} {
 		got := unclear
-		switch succeeds, fails := endings([]string{"/bin/sh", "-c", script}); {
+		switch succeeds, fails := possibleOutcomes([]string{"/bin/sh", "-c", script}); {
 		case !fails:
 			got = ready
 		case !succeeds:
 			got = not
 		}
 		if got != want {
-			t.Errorf("%s: it %s where Vault is sealed, want that it %s", script, got, want)
+			t.Errorf("%s: got %s while Vault is sealed, want %s", script, got, want)
 		}
 	}
-	if succeeds, _ := endings([]string{"sh", "-ec", "vault status; true"}); succeeds {
-		t.Error("a strict shell goes on after a failure")
+	if succeeds, _ := possibleOutcomes([]string{"sh", "-ec", "vault status; true"}); succeeds {
+		t.Error("a strict shell continues after a failure")
 	}
-	if succeeds, _ := endings([]string{"bash", "-eo", "pipefail", "-c", "vault status | grep -q Initialized"}); succeeds {
+	if succeeds, _ := possibleOutcomes([]string{"bash", "-eo", "pipefail", "-c", "vault status | grep -q Initialized"}); succeeds {
 		t.Error("a pipe succeeds although its first command fails, and pipefail is set")
 	}
 }
@@ -115,8 +115,8 @@ func FuzzEndings(f *testing.F) {
 	f.Add("vault status || [ $? = 2 ]")
 	f.Add("a | b && { c; (d); } || if e; then exit x; fi")
 	f.Fuzz(func(t *testing.T, script string) {
-		if succeeds, fails := endings([]string{"sh", "-c", script}); !succeeds && !fails {
-			t.Errorf("%q has no end", script)
+		if succeeds, fails := possibleOutcomes([]string{"sh", "-c", script}); !succeeds && !fails {
+			t.Errorf("%q neither succeeds nor fails", script)
 		}
 	})
 }

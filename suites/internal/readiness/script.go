@@ -11,20 +11,19 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/shell"
 )
 
-// mostGuesses is how many commands of a script may end in a way that nobody knows: it is followed once for
-// every combination.
-const mostGuesses = 6
+// maxGuesses limits the commands with an unknown exit code, because the script is simulated once per combination.
+const maxGuesses = 6
 
-// endings reports whether a command may succeed where Vault is sealed, and whether it may fail.
-func endings(command []string) (succeeds, fails bool) {
+// possibleOutcomes reports whether a command may succeed, and whether it may fail, while Vault is sealed.
+func possibleOutcomes(command []string) (succeeds, fails bool) {
 	file, strict := shell.Read(command)
 	if file == nil {
 		return true, true
 	}
-	for guesses := range 1 << mostGuesses {
+	for guesses := range 1 << maxGuesses {
 		r := dryRun{strict: strict, guesses: guesses, pipefail: slices.ContainsFunc(command, func(word string) bool { return strings.Contains(word, "pipefail") })}
 		r.list(file.Stmts, false)
-		if r.lost || r.guessed > mostGuesses {
+		if r.unsupported || r.guessed > maxGuesses {
 			return true, true
 		}
 		succeeds, fails = succeeds || r.last == 0, fails || r.last != 0
@@ -32,18 +31,18 @@ func endings(command []string) (succeeds, fails bool) {
 	return succeeds, fails
 }
 
-// dryRun follows a script where Vault is sealed.
+// dryRun simulates a script against a sealed Vault.
 type dryRun struct {
-	strict   bool    // a command that fails ends it
-	pipefail bool    // a pipe fails if any of its commands does
-	last     int     // exit code of the last command
-	out      *string // what that printed; nil if nobody knows
-	in       *string // what the next one reads
-	over     bool    // it has ended
-	lost     bool    // it does what is not understood here
-	guesses  int     // one bit for each command that ends in a way nobody knows
-	guessed  int
-	variable bool // a word had a variable in it
+	strict      bool    // a failed command exits the script (sh -e)
+	pipefail    bool    // a pipe fails if any of its commands does
+	last        int     // exit code of the last command
+	out         *string // output of the last command; nil if unknown
+	in          *string // input of the next command
+	exited      bool    // the script has exited
+	unsupported bool    // the script uses an unsupported construct
+	guesses     int     // one bit for each command with an unknown exit code
+	guessed     int
+	variable    bool // an argument contained a variable
 }
 
 func (r *dryRun) guess() int {
@@ -53,10 +52,10 @@ func (r *dryRun) guess() int {
 	return bit
 }
 
-// list runs statements. tested means that the script goes on if they fail.
+// list runs statements. tested means that a failure does not exit the script.
 func (r *dryRun) list(all []*syntax.Stmt, tested bool) {
 	for _, s := range all {
-		if r.over || r.lost {
+		if r.exited || r.unsupported {
 			return
 		}
 		r.statement(s, tested)
@@ -73,7 +72,7 @@ func (r *dryRun) statement(s *syntax.Stmt, tested bool) {
 		r.out = nil
 	case *syntax.Subshell:
 		r.list(c.Stmts, tested)
-		r.over, r.out = false, nil
+		r.exited, r.out = false, nil
 	case *syntax.IfClause:
 		r.either(c, tested)
 		r.out = nil
@@ -81,17 +80,17 @@ func (r *dryRun) statement(s *syntax.Stmt, tested bool) {
 		if c.Op != syntax.AndStmt && c.Op != syntax.OrStmt { // a pipe
 			r.statement(c.X, true)
 			left := r.last
-			r.over = false // each side is a shell of its own
+			r.exited = false // each side runs in a subshell
 			r.in = r.out
 			r.statement(c.Y, true)
-			r.in, r.over = nil, false
+			r.in, r.exited = nil, false
 			if r.pipefail && r.last == 0 {
 				r.last = left
 			}
 			break
 		}
 		r.statement(c.X, true)
-		if r.over || (r.last == 0) != (c.Op == syntax.AndStmt) {
+		if r.exited || (r.last == 0) != (c.Op == syntax.AndStmt) {
 			tested = true // only the last command of the chain ends a strict script
 			break
 		}
@@ -101,9 +100,9 @@ func (r *dryRun) statement(s *syntax.Stmt, tested bool) {
 	case *syntax.DeclClause: // export
 		r.last, r.out = 0, nil
 	default:
-		r.lost = true
+		r.unsupported = true
 	}
-	if r.over {
+	if r.exited {
 		return
 	}
 	if s.Negated {
@@ -112,15 +111,15 @@ func (r *dryRun) statement(s *syntax.Stmt, tested bool) {
 	if s.Background {
 		r.last = 0
 	}
-	r.over = r.strict && !tested && r.last != 0
+	r.exited = r.strict && !tested && r.last != 0
 }
 
-// either runs one branch.
+// either runs the matching branch of an if statement.
 func (r *dryRun) either(c *syntax.IfClause, tested bool) {
 	r.list(c.Cond, true)
 	switch {
-	case r.over || r.lost:
-	case len(c.Cond) == 0 || r.last == 0: // the former is an else
+	case r.exited || r.unsupported:
+	case len(c.Cond) == 0 || r.last == 0: // an else branch has no condition
 		r.last = 0
 		r.list(c.Then, tested)
 	case c.Else != nil:
@@ -130,7 +129,7 @@ func (r *dryRun) either(c *syntax.IfClause, tested bool) {
 	}
 }
 
-// code is the exit code of a command that succeeds if something is so.
+// code returns exit code 0 for true and 1 for false.
 func code(so bool) int {
 	if so {
 		return 0
@@ -158,7 +157,7 @@ func (r *dryRun) call(c *syntax.CallExpr) (exit int, out *string) {
 	}
 	words, err := expand.Fields(config, c.Args...)
 	switch {
-	case err != nil: // a command makes them
+	case err != nil: // command substitution
 		return r.guess(), nil
 	case len(words) == 0:
 		return 0, nil

@@ -1,4 +1,4 @@
-// Package shell reads what a container runs as a shell would.
+// Package shell parses a container's command as a shell would.
 package shell
 
 import (
@@ -11,8 +11,8 @@ import (
 
 var shells = []string{"ash", "bash", "dash", "ksh", "sh"}
 
-// Read parses a command: the text that a shell is given by -c, or the words themselves. strict means that
-// a command which fails ends it (sh -e). The file is nil if it cannot be read, as a script in a file.
+// Read parses the script that a command passes to a shell with -c, or else the command itself. strict is true for
+// sh -e. file is nil if the script cannot be parsed or is in a separate file.
 func Read(command []string) (file *syntax.File, strict bool) {
 	if len(command) > 1 && path.Base(command[0]) == "busybox" {
 		command = command[1:]
@@ -20,7 +20,7 @@ func Read(command []string) (file *syntax.File, strict bool) {
 	var text string
 	if len(command) > 0 && slices.Contains(shells, path.Base(command[0])) {
 		var given bool
-		if text, strict, given = givenToShell(command[1:]); !given {
+		if text, strict, given = parseShellArgs(command[1:]); !given {
 			return nil, false
 		}
 	} else {
@@ -41,8 +41,8 @@ func Read(command []string) (file *syntax.File, strict bool) {
 	return file, strict
 }
 
-// givenToShell finds the text after -c, and whether -e is among the options.
-func givenToShell(args []string) (text string, strict, given bool) {
+// parseShellArgs returns the script after -c, and whether -e is set.
+func parseShellArgs(args []string) (text string, strict, given bool) {
 	for i := 0; i < len(args); i++ {
 		options, isOption := strings.CutPrefix(args[i], "-")
 		if !isOption {

@@ -1,5 +1,5 @@
-// Package standby restarts standbys as gently as a rolling update does, and tells whether they came
-// back: unsealed, in raft's cluster and connected to the active pod.
+// Package standby restarts standbys gracefully, as a rolling update does, and verifies that they recover: unsealed,
+// in the Raft cluster and connected to the active pod.
 package standby
 
 import (
@@ -12,18 +12,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// healthTimeout bounds one question to one pod.
+// healthTimeout limits the queries to one pod.
 const healthTimeout = 5 * time.Second
 
-// Connected is nil if no standby says that it lost the active pod, or was removed from the cluster.
-// Vault tells that from 1.19 on; an older one, and OpenBao, only whether a standby knows of an active pod.
-// The states are those of a Vault that is whole.
+// Connected returns an error if a standby reports that it lost the active pod or was removed from the cluster. Vault
+// reports that from 1.19 on. Older versions and OpenBao report only whether a standby knows an active pod.
+// states must come from a healthy Vault.
 func Connected(ctx context.Context, t *target.Target, states []target.PodState) error {
 	for _, s := range states {
 		if s.IsSelf || !s.Unsealed() {
 			continue
 		}
-		health, leader, err := ask(ctx, t, s.Pod.Name)
+		health, leader, err := readStatus(ctx, t, s.Pod.Name)
 		if err != nil {
 			return err
 		}
@@ -34,8 +34,8 @@ func Connected(ctx context.Context, t *target.Target, states []target.PodState) 
 	return nil
 }
 
-// ask asks a standby for its health, and for the active pod that it knows.
-func ask(ctx context.Context, t *target.Target, pod string) (*api.HealthResponse, *api.LeaderResponse, error) {
+// readStatus reads sys/health and sys/leader from a standby.
+func readStatus(ctx context.Context, t *target.Target, pod string) (*api.HealthResponse, *api.LeaderResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	client, done, err := t.Pod(ctx, pod)
@@ -54,12 +54,12 @@ func ask(ctx context.Context, t *target.Target, pod string) (*api.HealthResponse
 	return health, leader, nil
 }
 
-// Lost is the error of a standby that says itself that it is of no use.
+// Lost is the error for a standby that reports that it is disconnected or removed.
 type Lost struct{ Pod, Why string }
 
 func (e *Lost) Error() string { return "standby " + e.Pod + " " + e.Why }
 
-// connected judges what a standby says of itself.
+// connected evaluates the status that a standby reports.
 func connected(pod string, health *api.HealthResponse, leader *api.LeaderResponse) error {
 	switch {
 	case health.RemovedFromCluster != nil && *health.RemovedFromCluster:

@@ -16,14 +16,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// leftAfter is after how long nobody is expected to unseal a Vault any more that ended alone.
-const leftAfter = 2 * time.Minute
+// unsealTimeout is how long to wait for Vault to be unsealed after only its container restarted.
+const unsealTimeout = 2 * time.Minute
 
-// ErrLeft means that a Vault runs and waits for its keys in vain.
+// ErrLeft means that Vault is running but was not unsealed in time.
 var ErrLeft = errors.New("Vault was not unsealed")
 
-// RestartVault has the Vault of a standby end while its pod stays, as a crash does, and waits until all is
-// well again, as Restart does. It is ErrLeft if Vault came back and nobody unsealed it.
+// RestartVault terminates a standby's Vault process without deleting the pod, as a crash would, and waits for recovery
+// like Restart. It returns ErrLeft if Vault restarted but was not unsealed.
 func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) error {
 	defer trial.Disturb(r, "Vault in standby "+pod.Name+" is terminated")()
 	ended, err := (&fault.ProcessEnd{Env: r.Faults, Pod: pod.Name}).Inject(ctx)
@@ -38,19 +38,19 @@ func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) erro
 		return err
 	}
 	r.Defer(func(ctx context.Context) error { return replaceSealed(ctx, r.Target, pod) })
-	k := keys{Wait: Wait{Pod: pod.Name}, restarts: map[string]int32{}}
+	k := sealTimer{Wait: Wait{Pod: pod.Name}, restarts: map[string]int32{}}
 	for _, c := range pod.Status.ContainerStatuses {
 		k.restarts[c.Name] = c.RestartCount
 	}
-	if err := back(ctx, r.Target, &k, BackWithin, leftAfter); err != nil {
+	if err := back(ctx, r.Target, &k, BackWithin, unsealTimeout); err != nil {
 		return fmt.Errorf("after the Vault container restarted in the same pod, %w", err)
 	}
-	waited(ctx, r, k.Wait)
+	recordWait(ctx, r, k.Wait)
 	return nil
 }
 
-// replaceSealed deletes a pod that is sealed still, as whoever ends the program before the check is over would
-// leave it: some unseal new pods alone.
+// replaceSealed deletes the pod if it is still sealed, for example after an interrupted run. Some unsealers handle
+// only new pods.
 func replaceSealed(ctx context.Context, t *target.Target, pod corev1.Pod) error {
 	states, err := t.State(ctx)
 	if err != nil {

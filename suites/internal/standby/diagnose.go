@@ -17,42 +17,41 @@ import (
 )
 
 const (
-	// crashes is after how many ends of a container there is no hope that the next start goes well.
-	crashes = 3
-	// explainTimeout bounds the look for a reason.
+	// crashLoopRestarts is the number of restarts after which a container is not expected to recover.
+	crashLoopRestarts = 3
+	// explainTimeout limits the diagnosis of a pod.
 	explainTimeout = 10 * time.Second
-	// lastLines and longestLog are how much of a log is read: a panic prints hundreds of lines.
-	lastLines  = 400
-	longestLog = 256 << 10
-	// longestQuote is how much of a line of a log is quoted.
-	longestQuote = 300
+	// lastLines and maxLogBytes limit how much of a log is read. A panic prints hundreds of lines.
+	lastLines   = 400
+	maxLogBytes = 256 << 10
+	// maxQuoteLength limits the characters quoted from a log line.
+	maxQuoteLength = 300
 )
 
-// crashLoops reports whether a container of a pod ends again and again, not counting its restarts from before.
+// crashLoops reports whether a container of the pod is in a crash loop, ignoring the restarts counted in before.
 func crashLoops(pod *corev1.Pod, before map[string]int32) bool {
 	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-		return c.RestartCount-before[c.Name] >= crashes && c.State.Running == nil
+		return c.RestartCount-before[c.Name] >= crashLoopRestarts && c.State.Running == nil
 	})
 }
 
-// shortLife is how long a container runs at most that ends by itself when it starts.
-const shortLife = time.Minute
+// startupCrashWindow is the longest run time that counts as a crash at startup.
+const startupCrashWindow = time.Minute
 
-// neverStarts reports whether a pod that is there for longer crashes when it starts. Its restarts alone do
-// not tell: faults of earlier runs count as well, and one may have ended it a moment ago.
+// neverStarts reports whether an existing pod crashes at startup. The restart count is not enough evidence: it
+// includes the faults of earlier runs, and one of them may have just killed the container.
 func neverStarts(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		last := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-		return c.RestartCount >= crashes && c.State.Running == nil && last != nil && last.FinishedAt.Sub(last.StartedAt.Time) < shortLife
+		return c.RestartCount >= crashLoopRestarts && c.State.Running == nil && last != nil && last.FinishedAt.Sub(last.StartedAt.Time) < startupCrashWindow
 	})
 }
 
-// Crashing is the error of a Vault pod that ends again and again, with what its log says of it; nil if
-// there is none.
+// Crashing returns an error with the relevant log line if a Vault pod is in a crash loop.
 func Crashing(ctx context.Context, t *target.Target) error {
 	pods, err := t.Pods(ctx)
 	if err != nil {
-		return nil // whoever needs them will find out
+		return nil // callers that need the pods report this error
 	}
 	for i := range pods {
 		if neverStarts(&pods[i]) {
@@ -62,7 +61,7 @@ func Crashing(ctx context.Context, t *target.Target) error {
 	return nil
 }
 
-// trouble says what keeps a pod from running, as Kubernetes tells it; empty if nothing does.
+// trouble returns the reason in a pod's status why it is not running, or "" if there is none.
 func trouble(pod *corev1.Pod) string {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
@@ -85,11 +84,10 @@ func trouble(pod *corev1.Pod) string {
 	return ""
 }
 
-// cures are what mends a Vault that does not start, by words of its log. The first one counts of
-// which a line has all words.
-var cures = []struct {
-	words []string
-	cure  string
+// remediations maps startup errors in Vault's log to their fixes. The first entry whose words are all in a line wins.
+var remediations = []struct {
+	words       []string
+	remediation string
 }{
 	{[]string{"was already set"}, "remove the duplicate setting from Vault's configuration"},
 	{[]string{"error loading configuration"}, "fix Vault's configuration; the running pods loaded it before it was changed"},
@@ -107,14 +105,14 @@ const (
 	damaged = "the pod's data is corrupt; delete its PVC and the pod so that it replicates the data from the other servers"
 )
 
-// telling finds the line of a log that says why a program ended, and what mends that if it is known.
-func telling(log string) (line, cure string) {
+// diagnoseLog returns the log line that explains why Vault exited, and the remediation if one is known.
+func diagnoseLog(log string) (line, remediation string) {
 	for text := range strings.Lines(log) {
 		text = strings.TrimSpace(text)
 		lower := strings.ToLower(text)
-		for _, c := range cures {
+		for _, c := range remediations {
 			if hasAll(lower, c.words) {
-				return quote(text), c.cure
+				return quote(text), c.remediation
 			}
 		}
 		if line == "" && (strings.HasPrefix(lower, "panic:") || strings.HasPrefix(lower, "fatal error:") || strings.HasPrefix(lower, "error ")) {
@@ -137,16 +135,16 @@ func hasAll(text string, words []string) bool {
 	return true
 }
 
-// quote is a line, cut if it is long.
+// quote redacts a log line and truncates it.
 func quote(line string) string {
 	line = vaulthcl.RedactLog(line)
-	if runes := []rune(line); len(runes) > longestQuote {
-		return string(runes[:longestQuote]) + "…"
+	if runes := []rune(line); len(runes) > maxQuoteLength {
+		return string(runes[:maxQuoteLength]) + "…"
 	}
 	return line
 }
 
-// explain tells why a pod does not come back, as far as that can be seen.
+// explain returns the available evidence of why a pod does not recover.
 func explain(ctx context.Context, t *target.Target, name string) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), explainTimeout)
 	defer cancel()
@@ -157,18 +155,18 @@ func explain(ctx context.Context, t *target.Target, name string) string {
 	why := trouble(pod)
 	if why == "" && stillSealed(ctx, t, name) {
 		who, _ := t.Unsealer(ctx)
-		return unopened(who)
+		return sealedReason(who)
 	}
-	// The container that waits for its next start has the log of its last life.
+	// While a container waits to restart, the kubelet serves the log of its previous instance.
 	lines := int64(lastLines)
-	log, err := kube.ReadLog(ctx, t.Client, t.Namespace, name, &corev1.PodLogOptions{Container: t.Container, TailLines: &lines}, longestLog)
+	log, err := kube.ReadLog(ctx, t.Client, t.Namespace, name, &corev1.PodLogOptions{Container: t.Container, TailLines: &lines}, maxLogBytes)
 	if err != nil {
 		return why
 	}
 	return reason(why, log)
 }
 
-// stillSealed reports whether the Vault of a pod answers, and waits for its keys.
+// stillSealed reports whether a pod's Vault responds and is initialized but sealed.
 func stillSealed(ctx context.Context, t *target.Target, name string) bool {
 	client, done, err := t.Pod(ctx, name)
 	if err != nil {
@@ -179,19 +177,19 @@ func stillSealed(ctx context.Context, t *target.Target, name string) bool {
 	return err == nil && seal.Initialized && seal.Sealed
 }
 
-// unopened is the reason of a pod that waits for its keys. who unseals Vault; empty if that is not known.
-func unopened(who string) string {
+// sealedReason describes a pod that stays sealed. who names the unsealer, and is empty if that is unknown.
+func sealedReason(who string) string {
 	return fmt.Sprintf("Vault is running but sealed, and %s did not unseal it: check that the unseal keys still exist and belong to this Vault", cmp.Or(who, "the unsealer"))
 }
 
-// reason puts together what Kubernetes and the log of Vault say.
+// reason combines the pod's status with the diagnosis of Vault's log.
 func reason(why, log string) string {
-	line, cure := telling(log)
+	line, remediation := diagnoseLog(log)
 	if line != "" {
 		why = strings.TrimPrefix(fmt.Sprintf("%s; Vault logged %q", why, line), "; ")
 	}
-	if cure != "" {
-		why += ": " + cure
+	if remediation != "" {
+		why += ": " + remediation
 	}
 	return why
 }

@@ -9,33 +9,33 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// What people saw when a pod did not come back, and what mended it.
-func TestTheLogTellsWhy(t *testing.T) {
-	for name, c := range map[string]struct{ log, quoted, cure string }{
+// The logs are from reported startup failures.
+func TestDiagnoseLog(t *testing.T) {
+	for name, c := range map[string]struct{ log, quoted, remediation string }{
 		"a bad page of vault.db": {
 			"==> Vault server configuration:\npanic: page 10 already freed\n\ngoroutine 1 [running]:\nmain.main()\n\t/main.go:7\n",
 			"panic: page 10 already freed", "delete its PVC and the pod",
 		},
-		"the token of a transit seal has ended": {
+		"the token of a transit seal has expired": {
 			"Error parsing Seal configuration: Error making API request.\n\nURL: PUT http://vault/v1/transit/encrypt/unseal\nCode: 403. Errors:\n\n* permission denied\n",
 			"Error parsing Seal configuration", "renew the seal's credentials",
 		},
-		"a setting that is there twice": {
+		"a duplicate setting": {
 			"error loading configuration from /vault/config/vault.hcl: The argument \"disable_mlock\" at 3:1 was already set. Each argument can only be defined once\n",
 			"disable_mlock", "remove the duplicate setting",
 		},
-		"something else": {"starting\npanic: runtime error: index out of range\ngoroutine 1\n", "index out of range", ""},
-		"no word of it":  {"starting\nlistening\n", "listening", ""},
+		"something else":      {"starting\npanic: runtime error: index out of range\ngoroutine 1\n", "index out of range", ""},
+		"no error in the log": {"starting\nlistening\n", "listening", ""},
 	} {
-		quoted, cure := telling(c.log)
-		if !strings.Contains(quoted, c.quoted) || !strings.Contains(cure, c.cure) || (cure == "") != (c.cure == "") {
-			t.Errorf("%s: %q and %q, want %q and %q", name, quoted, cure, c.quoted, c.cure)
+		quoted, remediation := diagnoseLog(c.log)
+		if !strings.Contains(quoted, c.quoted) || !strings.Contains(remediation, c.remediation) || (remediation == "") != (c.remediation == "") {
+			t.Errorf("%s: %q and %q, want %q and %q", name, quoted, remediation, c.quoted, c.remediation)
 		}
 	}
-	if quoted, _ := telling("error " + strings.Repeat("é", 1000)); len([]rune(quoted)) != longestQuote+1 {
+	if quoted, _ := diagnoseLog("error " + strings.Repeat("é", 1000)); len([]rune(quoted)) != maxQuoteLength+1 {
 		t.Errorf("%d characters of a long line are quoted", len([]rune(quoted)))
 	}
-	if got := unopened("bank-vaults"); !strings.Contains(got, "bank-vaults did not unseal it") {
+	if got := sealedReason("bank-vaults"); !strings.Contains(got, "bank-vaults did not unseal it") {
 		t.Errorf("a pod that is left sealed: %q", got)
 	}
 	if got := reason("its container vault ended 4 times", ""); got != "its container vault ended 4 times" {
@@ -47,21 +47,21 @@ func podWith(states ...corev1.ContainerStatus) *corev1.Pod {
 	return &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: states}}
 }
 
-func TestWhatKeepsAPod(t *testing.T) {
+func TestPodStatusDiagnosis(t *testing.T) {
 	running := corev1.ContainerStatus{Name: "bootstrap", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}
 	waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 	crashed := corev1.ContainerStatus{Name: "vault", RestartCount: 3, State: waiting}
 	crashed.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 2}
 	mount := corev1.ContainerStatus{Name: "vault", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}}}
-	homeless := podWith()
-	homeless.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes are available"}}
+	unschedulable := podWith()
+	unschedulable.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes are available"}}
 	for want, c := range map[string]struct {
 		pod   *corev1.Pod
 		loops bool
 	}{
 		"container vault exited 3 times, most recently with exit code 2": {podWith(running, crashed), true},
 		"container vault is waiting: ContainerCreating":                  {podWith(running, mount), false},
-		"the pod cannot be scheduled: 0/3 nodes are available":           {homeless, false},
+		"the pod cannot be scheduled: 0/3 nodes are available":           {unschedulable, false},
 		"": {podWith(running), false},
 	} {
 		if got := trouble(c.pod); !strings.Contains(got, want) || (got == "") != (want == "") {
@@ -73,29 +73,29 @@ func TestWhatKeepsAPod(t *testing.T) {
 	}
 }
 
-// A pod that runs for weeks has the restarts of all faults that it survived.
-func TestAPodThatWasKilledIsNoneThatNeverStarts(t *testing.T) {
+// A long-running pod accumulates the restarts from all earlier faults.
+func TestKilledPodIsNotAStartupCrash(t *testing.T) {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	lived := func(d time.Duration) *corev1.ContainerStateTerminated {
 		return &corev1.ContainerStateTerminated{StartedAt: metav1.NewTime(at), FinishedAt: metav1.NewTime(at.Add(d))}
 	}
 	waits := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 	for name, c := range map[string]struct {
-		restarts int32
-		state    corev1.ContainerState
-		last     *corev1.ContainerStateTerminated
-		hopeless bool
+		restarts         int32
+		state            corev1.ContainerState
+		last             *corev1.ContainerStateTerminated
+		crashesAtStartup bool
 	}{
-		"ends at each start":         {4, waits, lived(2 * time.Second), true},
-		"killed a moment ago":        {9, corev1.ContainerState{Terminated: lived(time.Hour)}, lived(2 * time.Second), false},
-		"killed, and waits":          {9, waits, lived(time.Hour), false},
-		"runs again":                 {4, corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}, lived(2 * time.Second), false},
-		"ended once when it started": {1, waits, lived(2 * time.Second), false},
+		"exits at each start":    {4, waits, lived(2 * time.Second), true},
+		"killed a moment ago":    {9, corev1.ContainerState{Terminated: lived(time.Hour)}, lived(2 * time.Second), false},
+		"killed, and waits":      {9, waits, lived(time.Hour), false},
+		"runs again":             {4, corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}, lived(2 * time.Second), false},
+		"exited once at startup": {1, waits, lived(2 * time.Second), false},
 	} {
 		status := corev1.ContainerStatus{Name: "vault", RestartCount: c.restarts, State: c.state}
 		status.LastTerminationState.Terminated = c.last
-		if got := neverStarts(podWith(status)); got != c.hopeless {
-			t.Errorf("%s: %t, want %t", name, got, c.hopeless)
+		if got := neverStarts(podWith(status)); got != c.crashesAtStartup {
+			t.Errorf("%s: %t, want %t", name, got, c.crashesAtStartup)
 		}
 	}
 }

@@ -17,30 +17,29 @@ import (
 )
 
 const (
-	// BackWithin is how long a restarted standby may take: the disk of a cloud moves to another node
-	// in minutes, and a large store is read from its beginning. No outage is measured by it.
+	// BackWithin is how long a restarted standby may take to recover. Moving a cloud disk to another node takes
+	// minutes, and a large data store is read in full. It is not an outage budget.
 	BackWithin = 5 * time.Minute
-	// lookEvery is how often is looked: each look asks every pod.
-	lookEvery = 500 * time.Millisecond
+	// pollInterval is the time between polls, each of which queries every pod.
+	pollInterval = 500 * time.Millisecond
 )
 
-// Restart deletes a standby with its grace period, and waits until Vault is whole again and the
-// standby connected to the active pod.
+// Restart deletes a standby gracefully, and waits until Vault is healthy and the standby is connected to the active pod.
 func Restart(ctx context.Context, r *conformance.Case, pod corev1.Pod) error {
 	defer trial.Disturb(r, "standby "+pod.Name+" is restarted")()
 	if err := Replace(ctx, r, pod.Name, nil); err != nil {
 		return err
 	}
-	k := keys{Wait: Wait{Pod: pod.Name}}
+	k := sealTimer{Wait: Wait{Pod: pod.Name}}
 	if err := back(ctx, r.Target, &k, BackWithin, BackWithin); err != nil {
 		return fmt.Errorf("after a graceful restart, %w; the next restart of this pod or its node would have caused an outage, so no other pod is restarted", err)
 	}
-	waited(ctx, r, k.Wait)
+	recordWait(ctx, r, k.Wait)
 	return nil
 }
 
-// Replace deletes a pod with its grace period, and waits until it is gone. Unless it is nil, meanwhile
-// is called as soon as the pod begins to end.
+// Replace deletes a pod gracefully and waits until it is gone. If meanwhile is not nil, it is called as soon as the
+// pod starts terminating.
 func Replace(ctx context.Context, r *conformance.Case, pod string, meanwhile func() error) error {
 	deleted, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
 	if err == nil && meanwhile != nil {
@@ -53,16 +52,16 @@ func Replace(ctx context.Context, r *conformance.Case, pod string, meanwhile fun
 	return err
 }
 
-// Back waits until Vault is whole and every standby connected to the active pod. Its error says why
-// the restarted pod is not.
+// Back waits until Vault is healthy and every standby is connected to the active pod. Its error explains why the
+// restarted pod has not recovered.
 func Back(ctx context.Context, t *target.Target, pod string, within time.Duration) error {
-	return back(ctx, t, &keys{Wait: Wait{Pod: pod}}, within, within)
+	return back(ctx, t, &sealTimer{Wait: Wait{Pod: pod}}, within, within)
 }
 
-// back is Back, and measures how long the pod waits for its keys. It is ErrLeft once that is more than left.
-func back(ctx context.Context, t *target.Target, k *keys, within, left time.Duration) error {
+// back implements Back, and measures how long the pod stays sealed. It returns ErrLeft once that exceeds left.
+func back(ctx context.Context, t *target.Target, k *sealTimer, within, left time.Duration) error {
 	began := time.Now()
-	err := await(ctx, within, lookEvery, func(ctx context.Context) error {
+	err := await(ctx, within, pollInterval, func(ctx context.Context) error {
 		states, err := t.State(ctx)
 		if err != nil {
 			return err
@@ -83,33 +82,33 @@ func back(ctx context.Context, t *target.Target, k *keys, within, left time.Dura
 	if err == nil {
 		return nil
 	}
-	return notBack(k.Pod, time.Since(began), err, explain(ctx, t, k.Pod))
+	return notRecoveredError(k.Pod, time.Since(began), err, explain(ctx, t, k.Pod))
 }
 
-// notBack is the error of a standby that lacks something, for a reason if there is one to be seen.
-func notBack(pod string, after time.Duration, missing error, why string) error {
+// notRecoveredError describes a standby that has not recovered, with the diagnosis if there is one.
+func notRecoveredError(pod string, after time.Duration, missing error, why string) error {
 	if why != "" {
 		why = " (" + why + ")"
 	}
 	return fmt.Errorf("standby %s has not recovered after %s: %w%s", pod, after.Round(time.Second), missing, why)
 }
 
-// errHopeless ends the waiting for a pod.
-var errHopeless = errors.New("the pod fails to start")
+// errCrashLoop ends the wait for a pod.
+var errCrashLoop = errors.New("the pod fails to start")
 
-// ended is errHopeless if a container of the pod does so.
-func ended(ctx context.Context, t *target.Target, k *keys) error {
+// ended returns errCrashLoop if a container of the pod is in a crash loop.
+func ended(ctx context.Context, t *target.Target, k *sealTimer) error {
 	pod, err := t.Client.CoreV1().Pods(t.Namespace).Get(ctx, k.Pod, metav1.GetOptions{})
 	if err != nil {
-		return nil // it may come yet
+		return nil // the pod may not exist yet
 	}
 	if crashLoops(pod, k.restarts) {
-		return errHopeless
+		return errCrashLoop
 	}
 	return nil
 }
 
-// await looks until all is well or hopeless, and returns what was missing when its time was over.
+// await polls until look succeeds or fails permanently. On timeout, it returns the last error of look.
 func await(ctx context.Context, within, every time.Duration, look func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -117,9 +116,9 @@ func await(ctx context.Context, within, every time.Duration, look func(context.C
 	err := wait.PollUntilContextCancel(ctx, every, true, func(ctx context.Context) (bool, error) {
 		err := look(ctx)
 		if err != nil && ctx.Err() == nil {
-			missing = err // an error of the ended context itself would hide the reason
+			missing = err // a context error would hide the reason
 		}
-		if errors.Is(err, errHopeless) || errors.Is(err, ErrLeft) {
+		if errors.Is(err, errCrashLoop) || errors.Is(err, ErrLeft) {
 			return false, err
 		}
 		return err == nil, nil

@@ -13,33 +13,33 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// Restarted is the restart of a standby, with who was active before and after it, and how many
-// versions each secret had in custody.
+// Restarted records the restart of a standby, with the active pod and the number of versions of each key store secret
+// before and after it.
 type Restarted struct {
 	Pod        string
 	Took       time.Duration
 	Led, Leads string
-	// LedSince and LeadsSince are since when these pods were active; zero if they do not tell.
+	// LedSince and LeadsSince are when these pods became active; zero if they do not report it.
 	LedSince, LeadsSince time.Time
 	Before, After        map[string]int
-	// Uncounted is why that is not known; nil if it is.
+	// Uncounted is the error if the versions could not be counted.
 	Uncounted error
 }
 
-// restarts are those of a run.
+// restarts records the standby restarts of a run.
 type restarts struct {
 	mu    sync.Mutex
 	done  []Restarted
 	waits []Wait
 }
 
-// restartsOf are those that the checks of this run made so far.
+// restartsOf returns the record that the checks of a run share.
 func restartsOf(ctx context.Context, r *conformance.Case) (*restarts, error) {
 	return conformance.Share(ctx, r, "restarts of standbys", func(context.Context) (*restarts, error) { return &restarts{}, nil })
 }
 
-// RestartCounted is Restart with a look into custody before and after it. Other checks of the run
-// can judge it too, by Any and All.
+// RestartCounted is like Restart, and counts the key store's secret versions before and after the restart. Other
+// checks get the result from Any and All.
 func RestartCounted(ctx context.Context, r *conformance.Case, pod corev1.Pod) (Restarted, error) {
 	all, err := restartsOf(ctx, r)
 	if err != nil {
@@ -70,12 +70,12 @@ func RestartCounted(ctx context.Context, r *conformance.Case, pod corev1.Pod) (R
 	return one, nil
 }
 
-// Elected reports whether there was an election meanwhile, whoever won it.
+// Elected reports whether there was an election during the restart, even if the same pod won it.
 func (o Restarted) Elected() bool {
 	return o.Led != o.Leads || !o.LedSince.IsZero() && !o.LeadsSince.IsZero() && !o.LedSince.Equal(o.LeadsSince)
 }
 
-// active names the pod that is active now, and since when it is.
+// active returns the name of the active pod and when it became active.
 func active(ctx context.Context, r *conformance.Case) (string, time.Time, error) {
 	now, err := r.Target.Active(ctx)
 	if err != nil {
@@ -93,7 +93,7 @@ func active(ctx context.Context, r *conformance.Case) (string, time.Time, error)
 	return now.Pod.Name, leader.ActiveTime, nil
 }
 
-// Any is the first restart that this run has made of a standby; false if it has made none.
+// Any returns the run's first standby restart, or false if there was none.
 func Any(ctx context.Context, r *conformance.Case) (Restarted, bool) {
 	if all := All(ctx, r); len(all) > 0 {
 		return all[0], true
@@ -101,7 +101,7 @@ func Any(ctx context.Context, r *conformance.Case) (Restarted, bool) {
 	return Restarted{}, false
 }
 
-// All are the restarts of standbys that this run has made.
+// All returns the run's standby restarts.
 func All(ctx context.Context, r *conformance.Case) []Restarted {
 	all, err := restartsOf(ctx, r)
 	if err != nil {

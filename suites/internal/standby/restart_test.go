@@ -23,26 +23,26 @@ func TestAwait(t *testing.T) {
 			}
 		}
 		if err := await(t.Context(), time.Minute, time.Second, after(3, nil)); err != nil || looks != 4 {
-			t.Errorf("%v after %d looks, want nil after 4", err, looks)
+			t.Errorf("%v after %d polls, want nil after 4", err, looks)
 		}
 		began := time.Now()
 		if err := await(t.Context(), time.Minute, time.Second, after(1000, nil)); !errors.Is(err, missing) || time.Since(began) != time.Minute {
-			t.Errorf("%v after %s, want what was missing after a minute", err, time.Since(began))
+			t.Errorf("%v after %s, want the last error after a minute", err, time.Since(began))
 		}
 		began = time.Now()
-		err := await(t.Context(), time.Hour, time.Second, after(5, errHopeless))
-		if !errors.Is(err, errHopeless) || time.Since(began) > 10*time.Second {
-			t.Errorf("%v after %s, want no waiting for a container that ends again and again", err, time.Since(began))
+		err := await(t.Context(), time.Hour, time.Second, after(5, errCrashLoop))
+		if !errors.Is(err, errCrashLoop) || time.Since(began) > 10*time.Second {
+			t.Errorf("%v after %s, want no waiting for a container in a crash loop", err, time.Since(began))
 		}
 	})
 }
 
-func TestNotBack(t *testing.T) {
-	err := notBack("vault-2", 5*time.Minute, errors.New("pod vault-2 is sealed"), "its container vault waits")
+func TestNotRecoveredError(t *testing.T) {
+	err := notRecoveredError("vault-2", 5*time.Minute, errors.New("pod vault-2 is sealed"), "its container vault waits")
 	if want := "standby vault-2 has not recovered after 5m0s: pod vault-2 is sealed (its container vault waits)"; err.Error() != want {
 		t.Errorf("%q, want %q", err, want)
 	}
-	if err := notBack("vault-2", time.Second, errHopeless, ""); strings.Contains(err.Error(), "(") {
+	if err := notRecoveredError("vault-2", time.Second, errCrashLoop, ""); strings.Contains(err.Error(), "(") {
 		t.Errorf("without a reason: %q", err)
 	}
 }

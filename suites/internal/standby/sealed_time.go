@@ -9,22 +9,22 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Wait is how long a restarted standby answered that it is sealed.
+// Wait is how long a restarted standby reported that it was sealed.
 type Wait struct {
 	Pod string
 	For time.Duration
 }
 
-// keys measures a Wait.
-type keys struct {
+// sealTimer measures a Wait.
+type sealTimer struct {
 	Wait
 	since time.Time // zero while the pod is not known to be sealed
-	// restarts are those of the pod's containers from before, if it is the same pod.
+	// restarts holds the earlier restart counts of the containers, if the pod was not replaced.
 	restarts map[string]int32
 }
 
-// look takes in how the pods are. One that does not answer is as it was.
-func (k *keys) look(at time.Time, states []target.PodState) {
+// look updates the timer from the pod states. A pod that does not respond keeps its previous state.
+func (k *sealTimer) look(at time.Time, states []target.PodState) {
 	for _, s := range states {
 		if s.Pod.Name != k.Pod || s.Err != nil || !s.Initialized {
 			continue
@@ -41,7 +41,7 @@ func (k *keys) look(at time.Time, states []target.PodState) {
 	}
 }
 
-// Waits are those of all standbys that this run has restarted.
+// Waits returns the Wait of every standby that the run has restarted.
 func Waits(ctx context.Context, r *conformance.Case) []Wait {
 	all, err := restartsOf(ctx, r)
 	if err != nil {
@@ -52,8 +52,8 @@ func Waits(ctx context.Context, r *conformance.Case) []Wait {
 	return slices.Clone(all.waits)
 }
 
-// waited notes a Wait for Waits.
-func waited(ctx context.Context, r *conformance.Case, one Wait) {
+// recordWait records a Wait for Waits.
+func recordWait(ctx context.Context, r *conformance.Case, one Wait) {
 	all, err := restartsOf(ctx, r)
 	if err != nil {
 		return

@@ -11,25 +11,25 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestHowLongAPodWaitsForItsKeys(t *testing.T) {
+func TestSealTimer(t *testing.T) {
 	state := func(initialized, sealed bool, err error) target.PodState {
 		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-2"}}
 		return target.PodState{Pod: pod, Initialized: initialized, Sealed: sealed, Err: err}
 	}
 	silent, empty, sealed, open := state(false, false, errors.New("refused")), state(false, true, nil), state(true, true, nil), state(true, false, nil)
 	for name, c := range map[string]struct {
-		states []target.PodState // one a second
+		states []target.PodState // one per second
 		want   time.Duration
 	}{
-		"opened by itself":            {[]target.PodState{silent, silent, open, open}, 0},
-		"opened after 3 s":            {[]target.PodState{silent, sealed, sealed, sealed, open, open}, 3 * time.Second},
-		"silent when it was opened":   {[]target.PodState{sealed, sealed, silent, open}, 3 * time.Second},
+		"auto-unsealed":               {[]target.PodState{silent, silent, open, open}, 0},
+		"unsealed after 3 s":          {[]target.PodState{silent, sealed, sealed, sealed, open, open}, 3 * time.Second},
+		"unreachable while unsealing": {[]target.PodState{sealed, sealed, silent, open}, 3 * time.Second},
 		"still sealed":                {[]target.PodState{sealed, sealed, sealed}, 2 * time.Second},
 		"sealed twice":                {[]target.PodState{sealed, sealed, sealed, open, sealed, open}, 3 * time.Second},
-		"it has to get its data yet":  {[]target.PodState{empty, empty, empty, sealed, open}, time.Second},
-		"another one is sealed still": {nil, 0},
+		"not yet initialized":         {[]target.PodState{empty, empty, empty, sealed, open}, time.Second},
+		"only another pod is sealed":  {nil, 0},
 	} {
-		k := keys{Wait: Wait{Pod: "vault-2"}}
+		k := sealTimer{Wait: Wait{Pod: "vault-2"}}
 		at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 		other := sealed
 		other.Pod.Name = "vault-1"

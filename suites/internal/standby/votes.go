@@ -11,19 +11,19 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// promotion is how long raft's autopilot may take to let a server vote that is new or back: it has to
-// be stable for 10 s first, and is looked at every 10 s.
+// promotion is how long autopilot may take to promote a new or returning server to voter. The server must be stable
+// for 10 s, and autopilot checks it every 10 s.
 const promotion = 30 * time.Second
 
-// stabilization is how long that takes at most without delays. A later error does not erase a finding that outlasted it.
+// stabilization is the longest promotion without delays. A later error does not erase a finding that outlasted it.
 const stabilization = 20 * time.Second
 
-// AwaitVotes reads raft's configuration until judge finds nothing wrong with it, for promotion at most.
-func AwaitVotes(ctx context.Context, r *conformance.Case, judge func([]target.RaftServer) error) ([]target.RaftServer, error) {
-	return awaitVotes(ctx, r, r.Target.RaftServers, judge)
+// AwaitVotes polls the Raft configuration until evaluate accepts it or the promotion time has passed.
+func AwaitVotes(ctx context.Context, r *conformance.Case, evaluate func([]target.RaftServer) error) ([]target.RaftServer, error) {
+	return awaitVotes(ctx, r, r.Target.RaftServers, evaluate)
 }
 
-func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Context) ([]target.RaftServer, error), judge func([]target.RaftServer) error) ([]target.RaftServer, error) {
+func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Context) ([]target.RaftServer, error), evaluate func([]target.RaftServer) error) ([]target.RaftServer, error) {
 	limited, cancel := context.WithTimeout(ctx, promotion)
 	defer cancel()
 	var servers []target.RaftServer
@@ -41,7 +41,7 @@ func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Cont
 			}
 			return false, nil
 		}
-		servers, wrong, confirmed = now, judge(now), time.Since(started) >= stabilization
+		servers, wrong, confirmed = now, evaluate(now), time.Since(started) >= stabilization
 		return wrong == nil, nil
 	})
 	return servers, wrong

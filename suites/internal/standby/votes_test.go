@@ -11,8 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// A Vault that was deployed just now has one voter until autopilot finds the others stable.
-func TestServersThatWillVoteAreWaitedFor(t *testing.T) {
+// A new Vault has one voter until autopilot considers the other servers stable.
+func TestAwaitVotesWaitsForPromotion(t *testing.T) {
 	lone := errors.New("raft counts 1 voter")
 	for name, c := range map[string]struct {
 		after time.Duration

@@ -30,7 +30,7 @@ func (f *Finder) withoutChartFiles(hits []Hit, release field) []Hit {
 		Manifest json.RawMessage `json:"manifest"`
 		Hooks    json.RawMessage `json:"hooks"`
 	}
-	if err := json.NewDecoder(io.LimitReader(unpacked, largestExpansion)).Decode(&parts); err != nil {
+	if err := json.NewDecoder(io.LimitReader(unpacked, maxExpansion)).Decode(&parts); err != nil {
 		return hits
 	}
 	release.value = slices.Concat(parts.Config, parts.Manifest, parts.Hooks)

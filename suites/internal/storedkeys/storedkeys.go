@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// largestExpansion limits what one field may decompress to, in bytes. An object has at most 1.5 MiB.
-	largestExpansion = 32 << 20
-	// shortestValue is shorter than any key or token in any encoding.
-	shortestValue = 16
+	// maxExpansion limits what one field may decompress to, in bytes. An object has at most 1.5 MiB.
+	maxExpansion = 32 << 20
+	// minValueLength is shorter than any key or token in any encoding.
+	minValueLength = 16
 )
 
 // Hit is a secret in a field of an object, or a field that could not be searched completely.
@@ -79,7 +79,7 @@ type Finder struct {
 
 // NewFinder returns a finder for the values of the needles, and for all shapes.
 func NewFinder(needles ...leak.Needle) (*Finder, error) {
-	scanner, err := leak.NewLimited(leak.Limits{Expanded: largestExpansion, Depth: leak.DefaultLimits.Depth}, needles...)
+	scanner, err := leak.NewLimited(leak.Limits{Expanded: maxExpansion, Depth: leak.DefaultLimits.Depth}, needles...)
 	if err != nil {
 		return nil, fmt.Errorf("creating the secret scanner: %w", err)
 	}
@@ -112,7 +112,7 @@ func (f *Finder) Find(object runtime.Object) []Hit {
 }
 
 func (f *Finder) search(owner string, field field) []Hit {
-	if len(field.value) < shortestValue {
+	if len(field.value) < minValueLength {
 		return nil
 	}
 	findings, shapes := f.scanner.Recognize(owner, field.name, field.value)

@@ -74,7 +74,7 @@ func TestFind(t *testing.T) {
 			release(`{"manifest":"data:\n  a: ` + encode([]byte(key)) + `\n"}`), "[an unseal key of this Vault in key release]", "data release",
 		},
 		"an example in a chart's README": {release(`{"chart":{"files":[{"data":"` + encode([]byte("Unseal Key 1: "+other+"\n")) + `"}]},"manifest":""}`), "[]", ""},
-		"too much compressed data":       {release(strings.Repeat(" ", largestExpansion+1)), "[data that was not searched in key release]", "data release"},
+		"too much compressed data":       {release(strings.Repeat(" ", maxExpansion+1)), "[data that was not searched in key release]", "data release"},
 	} {
 		hits := finder.Find(c.object)
 		if got := fmt.Sprint(hits); got != c.want {

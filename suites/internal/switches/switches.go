@@ -84,8 +84,8 @@ func checkTenants(t conformance.Tenants) error {
 	return nil
 }
 
-// custodyAdmin finds the admin interface of the custody server: the one at url,
-// else the one beside the kind cluster; nil if there is none.
+// custodyAdmin returns the key store's admin client for url, or else for the kind cluster's key store. It returns nil
+// if there is neither.
 func custodyAdmin(ctx context.Context, url, kindCluster string) (*secretmanager.AdminClient, error) {
 	if url != "" {
 		token := os.Getenv(adminTokenEnv)

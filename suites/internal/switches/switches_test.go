@@ -11,9 +11,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// owning makes a cache in which vaultproof made a kind cluster called vp, and a
-// path without docker.
-func owning(t *testing.T) {
+// fakeKindCluster sets up a cache that records a kind cluster named vp, and a PATH without docker.
+func fakeKindCluster(t *testing.T) {
 	t.Helper()
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("PATH", t.TempDir())
@@ -29,16 +28,16 @@ func owning(t *testing.T) {
 	}
 }
 
-func TestAForeignClusterHasNoSwitches(t *testing.T) {
-	owning(t)
+func TestUserClusterHasNoSwitches(t *testing.T) {
+	fakeKindCluster(t)
 	o := conformance.Options{ClusterName: "production"}
 	if err := Connect(t.Context(), &o); err != nil || o.Power != nil || o.CustodySwitch != nil {
 		t.Errorf("power %v, custody %v (%v); want none", o.Power, o.CustodySwitch, err)
 	}
 }
 
-func TestAClusterOfOursHasThem(t *testing.T) {
-	owning(t)
+func TestKindClusterHasSwitches(t *testing.T) {
+	fakeKindCluster(t)
 	t.Setenv(adminTokenEnv, "s3cret")
 	o := conformance.Options{ClusterName: "vp", CustodyAdmin: "http://127.0.0.1:1"}
 	if err := Connect(t.Context(), &o); err != nil || o.Power == nil {
@@ -50,9 +49,9 @@ func TestAClusterOfOursHasThem(t *testing.T) {
 	}
 }
 
-// Pods are kept from the listener beside the kind cluster, whichever Vault there is looked at.
-func TestThePlaceOutsideOfAClusterOfOurs(t *testing.T) {
-	owning(t)
+// The external listener of the kind cluster is used for every Vault in that cluster.
+func TestKindClusterOutsideAddress(t *testing.T) {
+	fakeKindCluster(t)
 	o := conformance.Options{ClusterName: "vp", Namespace: "vault-plain"}
 	if err := Connect(t.Context(), &o); err != nil || o.Outside != "" {
 		t.Errorf("without docker it is %q (%v), want none and no error", o.Outside, err)
@@ -78,21 +77,21 @@ echo '[{"State":{"Running":true},"NetworkSettings":{"Networks":{"kind":{"IPAddre
 	}
 }
 
-func TestAnotherVaultOfTheClusterLeavesCustodyAlone(t *testing.T) {
-	owning(t) // and no docker to find the server with
+func TestOtherVaultOnKindHasNoKeyStoreSwitch(t *testing.T) {
+	fakeKindCluster(t) // docker is not available to find the server
 	o := conformance.Options{ClusterName: "vp", Namespace: "vault-plain"}
 	if err := Connect(t.Context(), &o); err != nil || o.Power == nil || o.CustodySwitch != nil {
-		t.Errorf("power %v, custody %v (%v); want the nodes alone", o.Power, o.CustodySwitch, err)
+		t.Errorf("power %v, custody %v (%v); want only power", o.Power, o.CustodySwitch, err)
 	}
 }
 
-func TestWhatWasAskedForMustBeThere(t *testing.T) {
-	owning(t)
+func TestRequestedSwitchMustExist(t *testing.T) {
+	fakeKindCluster(t)
 	t.Setenv(adminTokenEnv, "")
 	for want, o := range map[string]conformance.Options{
 		"did not create a kind cluster named other": {KindCluster: "other"},
 		"$" + adminTokenEnv:                         {CustodyAdmin: "http://127.0.0.1:1"},
-		"finding the Secret Manager server":         {KindCluster: "vp"}, // there is no docker to ask
+		"finding the Secret Manager server":         {KindCluster: "vp"}, // docker is not available
 	} {
 		err := Connect(t.Context(), &o)
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -101,29 +100,29 @@ func TestWhatWasAskedForMustBeThere(t *testing.T) {
 	}
 }
 
-func TestWhatWasToldOfTenantsMustBeThere(t *testing.T) {
+func TestTenantOptionsAreValidated(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)
 	file, missing := filepath.Join(dir, "file"), filepath.Join(dir, "missing")
 	if err := os.WriteFile(file, []byte("#!/bin/sh\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for want, told := range map[string]conformance.Tenants{
+	for want, tenants := range map[string]conformance.Tenants{
 		"check --tenant-kubeconfig":   {Kubeconfig: missing},
 		"-terraform-mirror":           {Kubeconfig: file, Terraform: file, Mirror: file},
 		"cannot run":                  {Kubeconfig: file, Terraform: missing},
 		"require --tenant-kubeconfig": {Terraform: file},
 	} {
-		if err := checkTenants(told); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%+v: %v, want %q", told, err, want)
+		if err := checkTenants(tenants); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v, want %q", tenants, err, want)
 		}
 	}
-	for name, told := range map[string]conformance.Tenants{
-		"no tenants":                 {},
-		"no Terraform, looked later": {Kubeconfig: file},
-		"all":                        {Kubeconfig: file, Terraform: file, Mirror: dir},
+	for name, tenants := range map[string]conformance.Tenants{
+		"no tenants":                   {},
+		"Terraform is looked up later": {Kubeconfig: file},
+		"all":                          {Kubeconfig: file, Terraform: file, Mirror: dir},
 	} {
-		if err := checkTenants(told); err != nil {
+		if err := checkTenants(tenants); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -107,7 +107,7 @@ func createReader(ctx context.Context, c *api.Client) (string, error) {
 	return auth.ClientToken, nil
 }
 
-// removeReader revokes the token and removes its role and policy. It leaves a supplied token alone.
+// removeReader revokes the token and removes its role and policy. It does not revoke a supplied token.
 func removeReader(ctx context.Context, c *api.Client, token string) error {
 	if token == "" || token == c.Token() {
 		return nil

@@ -29,7 +29,7 @@ func TestReaderWithARealVault(t *testing.T) {
 	must(err)
 
 	provisioner := v.Client(made.Auth.ClientToken)
-	must(root.Sys().PutPolicy(readerName, readerRules)) // which a run of an earlier release left
+	must(root.Sys().PutPolicy(readerName, readerRules)) // left by a run of an earlier release
 	token, err := createReader(t.Context(), provisioner)
 	must(err)
 	if policy, err := root.Sys().GetPolicy(readerName); err != nil || policy != "" {
@@ -59,13 +59,13 @@ func TestReaderWithARealVault(t *testing.T) {
 	}
 	must(removeReader(t.Context(), provisioner, token))
 	if v.Alive(token) {
-		t.Error("the token still lives")
+		t.Error("the token is still valid")
 	}
 	if policy, err := root.Sys().GetPolicy(own); err != nil || policy != "" {
 		t.Errorf("the policy is still there: %q (%v)", policy, err)
 	}
-	must(removeReader(t.Context(), provisioner, made.Auth.ClientToken)) // one that was given stays
+	must(removeReader(t.Context(), provisioner, made.Auth.ClientToken)) // a supplied token is not revoked
 	if !v.Alive(made.Auth.ClientToken) {
-		t.Error("the token that was given was revoked")
+		t.Error("the supplied token was revoked")
 	}
 }

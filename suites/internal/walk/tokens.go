@@ -41,7 +41,7 @@ func (t Token) Root() bool { return slices.Contains(t.Policies, "root") }
 type TokenSample struct {
 	// Tokens are the sampled tokens that were still valid at their lookup.
 	Tokens []Token
-	// Accessors are those of all tokens, sampled or not.
+	// Accessors lists the accessors of all tokens, sampled or not.
 	Accessors []string
 	// Own is the token that listed the others. Its accessor is empty if it is a batch token.
 	Own      Token
