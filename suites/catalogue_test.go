@@ -16,7 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// catalogueFile is for people who want to know what is checked without running it.
+// catalogueFile documents every check.
 const catalogueFile = "CHECKS.md"
 
 var updateDocs = flag.Bool("update-docs", false, "write "+catalogueFile+" instead of comparing it")
@@ -43,8 +43,7 @@ func TestCatalogueIsUpToDate(t *testing.T) {
 	}
 }
 
-// kinds tells by id whether a check only looks or injects faults. That is a label of its
-// spec.
+// kinds maps each check ID to the Conformance or Chaos label of its spec.
 func kinds(checks []conformance.Check) map[string]string {
 	known := map[string]string{}
 	for _, spec := range ginkgo.PreviewSpecs("catalogue").SpecReports {
@@ -62,8 +61,7 @@ func kinds(checks []conformance.Check) map[string]string {
 	return known
 }
 
-// catalogue renders checks as Markdown, by area and id. The same checks always make the
-// same text.
+// catalogue renders checks as Markdown, sorted by area and ID. The output is deterministic.
 func catalogue(checks []conformance.Check, kinds map[string]string) (string, error) {
 	areas := map[string][]conformance.Check{}
 	for _, c := range checks {
@@ -131,7 +129,7 @@ func entry(c conformance.Check, kind string) string {
 	return out.String()
 }
 
-// setups are the kinds of Vaults that people have, by the traits that checks need.
+// setups lists common Vault deployments, with the traits that checks depend on.
 var setups = []struct {
 	name   string
 	traits target.Traits
@@ -149,7 +147,7 @@ var setups = []struct {
 	{"OpenBao's chart, raft", target.Traits{Product: target.ProductOpenBao, Storage: "raft", Replicas: 3, Zones: 3, ActiveRoute: true, Entrance: true}},
 }
 
-// applicability is a table of the checks that are not asked of every Vault; empty if there are none.
+// applicability returns a table of the checks that do not apply to every Vault, or "" if there are none.
 func applicability(checks []conformance.Check) string {
 	var rows strings.Builder
 	for _, c := range slices.SortedFunc(slices.Values(checks), func(a, b conformance.Check) int { return cmp.Compare(a.ID, b.ID) }) {
@@ -183,7 +181,7 @@ func applicability(checks []conformance.Check) string {
 		head + "\n" + line + "\n" + rows.String()
 }
 
-// literal has Markdown show a text as it is.
+// literal escapes text for Markdown.
 func literal(text string) string {
 	return strings.NewReplacer("\\", "\\\\", "*", "\\*", "_", "\\_", "<", "&lt;", "[", "\\[").Replace(text)
 }
@@ -202,7 +200,7 @@ func firstDifference(have, want string) (line int, differs bool) {
 	return len(a) + 1, true
 }
 
-func TestCatalogueSaysAllThatACheckSays(t *testing.T) {
+func TestCatalogueIncludesEveryField(t *testing.T) {
 	checks := []conformance.Check{
 		{ID: "OPS-02", Area: "ops", Level: conformance.Should, Assertion: "b *is* <so>", Source: "two", Observe: "log_raw", Since: "2.0",
 			Remediation: conformance.Remediation{Risk: conformance.RiskData, Problem: "Raw logs", Impact: "Secrets leak.", Fix: "Unset log_raw.", Example: "log_raw = false\n"}},
@@ -222,13 +220,13 @@ func TestCatalogueSaysAllThatACheckSays(t *testing.T) {
 	} {
 		i := strings.Index(got[at:], want)
 		if i < 0 {
-			t.Fatalf("%q is not there, or not in its place, in:\n%s", want, got)
+			t.Fatalf("%q is missing or out of order in:\n%s", want, got)
 		}
 		at += i
 	}
 	slices.Reverse(checks)
 	if again, _ := catalogue(checks, kinds); again != got {
-		t.Error("the order of registration shows in the text")
+		t.Error("the text depends on the registration order")
 	}
 	if _, err := catalogue(checks, nil); err == nil {
 		t.Error("a check without a spec passes")
@@ -243,14 +241,14 @@ func TestApplicabilityTable(t *testing.T) {
 		t.Errorf("the table is\n%s", got)
 	}
 	if strings.Contains(got, "ACT-01") || strings.Count(lines[len(lines)-1], "n/a") != 2 {
-		t.Errorf("want RES-07 for Consul and standalone alone to be out, and nothing on ACT-01:\n%s", got)
+		t.Errorf("want RES-07 to be n/a only for Consul and standalone, and no row for ACT-01:\n%s", got)
 	}
 	if got := applicability(checks[2:]); got != "" {
 		t.Errorf("without needs there is a table:\n%s", got)
 	}
 }
 
-func TestDriftIsSeen(t *testing.T) {
+func TestFirstDifference(t *testing.T) {
 	for name, c := range map[string]struct {
 		have, want string
 		line       int

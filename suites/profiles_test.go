@@ -50,23 +50,23 @@ func TestReleasedProfiles(t *testing.T) {
 }
 
 // A cluster without Chaos Mesh gets a subset of the checks, and no others.
-func TestUnprivilegedIsAPartOfAny(t *testing.T) {
-	demands := func(profile string) []string {
+func TestUnprivilegedIsASubsetOfAny(t *testing.T) {
+	requiredChecks := func(profile string) []string {
 		ids, err := conformance.Options{Profile: profile}.Selected()
 		if err != nil {
 			t.Fatal(err)
 		}
 		return ids
 	}
-	all := demands("any")
-	for _, id := range demands("unprivileged") {
+	all := requiredChecks("any")
+	for _, id := range requiredChecks("unprivileged") {
 		if !slices.Contains(all, id) {
-			t.Errorf("profile unprivileged demands %s, and any does not", id)
+			t.Errorf("profile unprivileged requires %s, and any does not", id)
 		}
 	}
-	for _, id := range []string{"BOOT-01", "BOOT-08", "BOOT-09"} { // Vault itself answers for them
+	for _, id := range []string{"BOOT-01", "BOOT-08", "BOOT-09"} { // these query only Vault itself
 		if !slices.Contains(all, id) {
-			t.Errorf("profile any does not demand %s", id)
+			t.Errorf("profile any does not require %s", id)
 		}
 	}
 }

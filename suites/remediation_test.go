@@ -7,16 +7,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// longestProblem keeps the headline of a finding on one line of a terminal, after its check ID.
-const longestProblem = 80
+// maxProblemLength keeps the headline of a finding on one line of a terminal, after its check ID.
+const maxProblemLength = 80
 
 func TestEveryCheckHasARemediation(t *testing.T) {
 	for _, c := range conformance.Checks() {
 		switch r := c.Remediation; {
 		case r.Risk == 0 || r.Problem == "" || r.Impact == "" || r.Fix == "":
 			t.Errorf("%s: set Risk, Problem, Impact and Fix in the check's Remediation", c.ID)
-		case len(r.Problem) > longestProblem || strings.HasSuffix(r.Problem, "."):
-			t.Errorf("%s: Problem must be a headline of at most %d characters without a period: %q", c.ID, longestProblem, r.Problem)
+		case len(r.Problem) > maxProblemLength || strings.HasSuffix(r.Problem, "."):
+			t.Errorf("%s: Problem must be a headline of at most %d characters without a period: %q", c.ID, maxProblemLength, r.Problem)
 		case !strings.HasSuffix(r.Impact, ".") || !strings.HasSuffix(r.Fix, "."):
 			t.Errorf("%s: Impact and Fix must be sentences that end with a period", c.ID)
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// TestMain makes the verdict the exit code of the compiled suite. In a run against a Vault only that
-// counts, so the other tests of this package are left out: they need a checkout.
+// TestMain exits with the code of the verdict. A run against a Vault skips the other tests of this package, which
+// need a checkout and must not affect the exit code.
 func TestMain(m *testing.M) {
 	conformance.RegisterFlags(flag.CommandLine)
 	flag.Parse()
@@ -32,8 +32,8 @@ func TestMain(m *testing.M) {
 //	go test ./suites -v -timeout 0 -args -kubeconfig K -profile certify
 func TestVault(t *testing.T) { Run(t) }
 
-// TestARunIsTheVerdictAlone starts the compiled suites as a gate does: without a checkout or a shell.
-func TestARunIsTheVerdictAlone(t *testing.T) {
+// TestCompiledSuiteRunsOnlyTestVault starts the test binary as a release gate does: without a checkout or a shell.
+func TestCompiledSuiteRunsOnlyTestVault(t *testing.T) {
 	suites, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -43,20 +43,20 @@ func TestARunIsTheVerdictAlone(t *testing.T) {
 	run.Env = []string{"HOME=" + run.Dir}
 	out, err := run.CombinedOutput()
 	if err != nil || strings.Count(string(out), "=== RUN ") != 1 || !strings.Contains(string(out), "=== RUN   TestVault") {
-		t.Errorf("want TestVault alone to run and to pass (%v):\n%s", err, out)
+		t.Errorf("want only TestVault to run and to pass (%v):\n%s", err, out)
 	}
 }
 
-func TestARunWithoutAProfileIsWarned(t *testing.T) {
+func TestDefaultProfileWarning(t *testing.T) {
 	for name, c := range map[string]struct {
 		args  []string
 		opts  conformance.Options
 		warns bool
 	}{
-		"a Vault of others": {nil, conformance.Options{}, true},
-		"a profile":         {[]string{"-profile", "certify"}, conformance.Options{}, false},
-		"some checks":       {nil, conformance.Options{RunChecks: []string{"RES-01"}}, false},
-		"the kind cluster":  {nil, conformance.Options{Power: &cluster.Power{}}, false},
+		"a user's Vault":   {nil, conformance.Options{}, true},
+		"a profile":        {[]string{"-profile", "certify"}, conformance.Options{}, false},
+		"some checks":      {nil, conformance.Options{RunChecks: []string{"RES-01"}}, false},
+		"the kind cluster": {nil, conformance.Options{Power: &cluster.Power{}}, false},
 	} {
 		set := flag.NewFlagSet("", flag.ContinueOnError)
 		set.String("profile", "certify", "")
@@ -64,16 +64,16 @@ func TestARunWithoutAProfileIsWarned(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := defaultProfileWarning(set, c.opts); strings.Contains(got, "-profile smoke") != c.warns {
-			t.Errorf("%s: it says %q", name, got)
+			t.Errorf("%s: got %q", name, got)
 		}
 	}
 }
 
-func TestARunWithADeadlineIsWarned(t *testing.T) {
+func TestDeadlineWarning(t *testing.T) {
 	if got := deadlineWarning(time.Time{}, false); got != "" {
-		t.Errorf("with -timeout 0 it says %q", got)
+		t.Errorf("with -timeout 0 got %q", got)
 	}
 	if got := deadlineWarning(time.Now().Add(10*time.Minute), true); !strings.Contains(got, "10m0s") || !strings.Contains(got, "-timeout 0") {
-		t.Errorf("with the timeout of go test it says %q", got)
+		t.Errorf("with the timeout of go test got %q", got)
 	}
 }

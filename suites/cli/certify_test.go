@@ -55,7 +55,7 @@ func TestPlan(t *testing.T) {
 }
 
 // Nothing may be created for a run with a mistake in its flags.
-func TestMistakesAreReportedFirst(t *testing.T) {
+func TestInvalidFlagsAreReportedFirst(t *testing.T) {
 	isolate(t)
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	if err := os.WriteFile(kubeconfig, nil, 0o600); err != nil {
@@ -102,8 +102,8 @@ func TestList(t *testing.T) {
 	}
 }
 
-// The suites run here as in the program: outside of a test, to the report.
-func TestAClusterThatRefusesIsNoVerdictOnVault(t *testing.T) {
+// This runs the suites as the program does, outside a Go test and through to the report.
+func TestForbiddenClusterIsAnInfrastructureFailure(t *testing.T) {
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	defer api.Close()
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
@@ -120,7 +120,7 @@ func TestAClusterThatRefusesIsNoVerdictOnVault(t *testing.T) {
 		t.Errorf("standard output is not the report (%v):\n%s", err, out)
 	}
 	if ExitCode(err) != report.ExitCode(report.Infrastructure) {
-		t.Errorf("it ended with %v", err)
+		t.Errorf("got %v", err)
 	}
 	if r, err := report.Load(filepath.Join(artifacts, "latest")); err != nil || r.Verdict != report.Infrastructure || r.Profile != "smoke" {
 		t.Errorf("the report is %+v (%v)", r, err)

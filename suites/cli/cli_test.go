@@ -22,39 +22,39 @@ func TestBadArgumentsAreOneClearSentence(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no command":         {nil, "a command is required"},
-		"unknown command":    {[]string{"explode", "-h"}, `unknown command "explode"`},
-		"a typo":             {[]string{"certfy"}, "did you mean certify?"},
-		"a typo in a flag":   {[]string{"describe", "-namespce=a"}, "did you mean --namespace?"},
-		"a missing value":    {[]string{"describe", "--context"}, "--context requires a value"},
-		"a bare profile":     {[]string{"certify", "smoke"}, "did you mean --profile smoke?"},
-		"an unknown topic":   {[]string{"help", "descibe"}, "did you mean describe?"},
-		"an unknown shell":   {[]string{"completion", "csh"}, `unknown command "csh"`},
-		"an unknown format":  {[]string{"version", "-o", "yaml"}, "must be text or json"},
-		"two commands":       {[]string{"up", "clean"}, `unexpected argument "clean"`},
-		"unknown mode":       {[]string{"-images", "conjure", "up"}, "use auto, pull or build"},
-		"flags after it":     {[]string{"up", "-images", "conjure"}, "use auto, pull or build"},
-		"no cluster":         {[]string{"kubeconfig"}, "run `vaultproof up`"},
-		"no tenants":         {[]string{"tenant-kubeconfig"}, "tenan"},
-		"tenants first":      {[]string{"tenant-up"}, " up`"},
-		"no program":         {[]string{"pause-during"}, "requires a program"},
-		"no cluster named":   {[]string{"deploy", "-host", "vault.example.com", "-custody-project", "p"}, "requires --context NAME or --kubeconfig FILE"},
-		"no such kubeconfig": {[]string{"deploy", "-kubeconfig", "absent", "-host", "vault.example.com", "-custody-project", "p"}, "absent"},
-		"not confirmed":      {[]string{"remove", "-kubeconfig", "f", "-data"}, "add --confirm vault"},
-		"confirmed another":  {[]string{"remove", "-kubeconfig", "f", "-namespace", "a", "-data", "-confirm", "b"}, "add --confirm a"},
-		"keys alone":         {[]string{"remove", "-kubeconfig", "f", "-keys", "-confirm", "vault"}, "add --data"},
-		"no flag":            {[]string{"deploy", "stack.yaml"}, `unexpected argument "stack.yaml"`},
-		"another cluster":    {[]string{"up", "-kubeconfig", "f"}, "up does not use --kubeconfig"},
-		"another Vault":      {[]string{"-namespace", "a", "clean"}, "clean does not use --namespace"},
-		"a file for others":  {[]string{"deploy", "-kubeconfig", "f", "-target", "t"}, "omit the flag (it applies to certify, describe, leakscan, lint, upgrade check,"},
-		"in any order":       {[]string{"-context", "a", "upgrade", "check", "-to", "2.0.4", "-kubeconfig", "absent"}, "kubeconfig absent cannot be used"},
-		"unknown engine":     {[]string{"-engine", "hand", "terraform"}, "use terraform or tofu"},
+		"no command":            {nil, "a command is required"},
+		"unknown command":       {[]string{"explode", "-h"}, `unknown command "explode"`},
+		"a typo":                {[]string{"certfy"}, "did you mean certify?"},
+		"a typo in a flag":      {[]string{"describe", "-namespce=a"}, "did you mean --namespace?"},
+		"a missing value":       {[]string{"describe", "--context"}, "--context requires a value"},
+		"a bare profile":        {[]string{"certify", "smoke"}, "did you mean --profile smoke?"},
+		"an unknown topic":      {[]string{"help", "descibe"}, "did you mean describe?"},
+		"an unknown shell":      {[]string{"completion", "csh"}, `unknown command "csh"`},
+		"an unknown format":     {[]string{"version", "-o", "yaml"}, "must be text or json"},
+		"two commands":          {[]string{"up", "clean"}, `unexpected argument "clean"`},
+		"unknown mode":          {[]string{"-images", "conjure", "up"}, "use auto, pull or build"},
+		"flags after it":        {[]string{"up", "-images", "conjure"}, "use auto, pull or build"},
+		"no cluster":            {[]string{"kubeconfig"}, "run `vaultproof up`"},
+		"no tenants":            {[]string{"tenant-kubeconfig"}, "tenan"},
+		"tenants first":         {[]string{"tenant-up"}, " up`"},
+		"no program":            {[]string{"pause-during"}, "requires a program"},
+		"no cluster named":      {[]string{"deploy", "-host", "vault.example.com", "-custody-project", "p"}, "requires --context NAME or --kubeconfig FILE"},
+		"no such kubeconfig":    {[]string{"deploy", "-kubeconfig", "absent", "-host", "vault.example.com", "-custody-project", "p"}, "absent"},
+		"not confirmed":         {[]string{"remove", "-kubeconfig", "f", "-data"}, "add --confirm vault"},
+		"confirmed another":     {[]string{"remove", "-kubeconfig", "f", "-namespace", "a", "-data", "-confirm", "b"}, "add --confirm a"},
+		"keys without data":     {[]string{"remove", "-kubeconfig", "f", "-keys", "-confirm", "vault"}, "add --data"},
+		"no flag":               {[]string{"deploy", "stack.yaml"}, `unexpected argument "stack.yaml"`},
+		"another cluster":       {[]string{"up", "-kubeconfig", "f"}, "up does not use --kubeconfig"},
+		"another Vault":         {[]string{"-namespace", "a", "clean"}, "clean does not use --namespace"},
+		"an unused target file": {[]string{"deploy", "-kubeconfig", "f", "-target", "t"}, "omit the flag (it applies to certify, describe, leakscan, lint, upgrade check,"},
+		"in any order":          {[]string{"-context", "a", "upgrade", "check", "-to", "2.0.4", "-kubeconfig", "absent"}, "kubeconfig absent cannot be used"},
+		"unknown engine":        {[]string{"-engine", "hand", "terraform"}, "use terraform or tofu"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out, log bytes.Buffer
 			err := Run(t.Context(), c.args, &out, &log)
 			if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") {
-				t.Errorf("got %v, want one sentence that holds %q", err, c.want)
+				t.Errorf("got %v, want one sentence that contains %q", err, c.want)
 			}
 			if out.Len() > 0 {
 				t.Errorf("printed %q on standard output", out.String())
@@ -70,18 +70,18 @@ func TestIgnoredFlagsCauseAWarning(t *testing.T) {
 		"upgrade check -to 2.0.4 -changes f":                    "",
 		"-junit f kubeconfig":                                   "-junit is ignored",
 		"-namespace a kubeconfig":                               "-namespace is ignored",
-		"-kubeconfig= -disks=true kubeconfig":                   "", // what the command does anyway
-		"-cluster a -images pull -artifacts b kubeconfig":       "", // as make calls all commands
+		"-kubeconfig= -disks=true kubeconfig":                   "", // default values
+		"-cluster a -images pull -artifacts b kubeconfig":       "", // the Makefile passes these to every command
 		"kubeconfig -registry registry.example.com/vault -v":    "",
 		"-cluster a verify absent -key absent -disks=false":     "-disks is ignored",
 		"-cluster a verify absent -key absent -profile certify": "",
 	} {
 		var log bytes.Buffer
 		if err := Run(t.Context(), strings.Fields(args), io.Discard, &log); err == nil {
-			t.Errorf("%s: there is nothing to work on, and it ended well", args)
+			t.Errorf("%s: succeeded without a cluster or an input file", args)
 		}
-		if told := strings.Contains(log.String(), "is ignored"); told != (want != "") || !strings.Contains(log.String(), want) {
-			t.Errorf("%s: it said %q, want %q", args, log.String(), want)
+		if warned := strings.Contains(log.String(), "is ignored"); warned != (want != "") || !strings.Contains(log.String(), want) {
+			t.Errorf("%s: logged %q, want %q", args, log.String(), want)
 		}
 	}
 }
@@ -98,12 +98,12 @@ func TestBrokenStdoutIsNotReported(t *testing.T) {
 		"the network": {&net.OpError{Op: "write", Net: "tcp", Err: os.NewSyscallError("write", syscall.EPIPE)}, false},
 	} {
 		if got := brokenStdout(c.err); got != c.want {
-			t.Errorf("%s: %v is passed over: %v, want %v", name, c.err, got, c.want)
+			t.Errorf("%s: %v is ignored: %v, want %v", name, c.err, got, c.want)
 		}
 	}
 }
 
-func TestHelpIsAboutTheCommand(t *testing.T) {
+func TestHelpShowsOnlyTheCommandsFlags(t *testing.T) {
 	for command, flags := range map[string][2]string{
 		"deploy":   {"-custody-project -host -namespace -custody-endpoint -dry-run -registry", "-junit -write -confirm -disks"},
 		"remove":   {"-confirm -namespace -kubeconfig", "-host -junit"},
@@ -124,7 +124,7 @@ func TestHelpIsAboutTheCommand(t *testing.T) {
 	}
 }
 
-func TestACommandOfTheProgramHasItsOwnFlags(t *testing.T) {
+func TestAddedCommandHasItsOwnFlags(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	seen := ""
 	certify := Command{

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// mockContext is mockCluster for --context alone. Its kubeconfig is the second file in $KUBECONFIG. dockerCalls is
+// mockContext is mockCluster for --context without --kubeconfig. Its kubeconfig is second in $KUBECONFIG. dockerCalls is
 // created if the command calls Docker.
 func mockContext(t *testing.T) (requests *atomic.Int32, dockerCalls string) {
 	t.Helper()

@@ -40,7 +40,7 @@ func TestDescription(t *testing.T) {
 	if err := d.print(&out); err != nil {
 		t.Fatal(err)
 	}
-	// How wide a column is depends on all that is in it.
+	// Column widths depend on the content, so whitespace is normalized.
 	text := strings.Join(strings.Fields(out.String()), " ")
 	for _, want := range []string{
 		"Vault 1.21.1 namespace vault", "storage consul sys/seal-status of vault-0", "raft servers vault-0, vault-1 at vault-1:8201 (non-voter)", "seal unknown no pod answers",
@@ -62,11 +62,11 @@ func TestDescription(t *testing.T) {
 		t.Errorf("text from the cluster is not escaped (%v):\n%s", err, out.String())
 	}
 	if strings.Contains(text, "sidecar") {
-		t.Error("what was not found has a line")
+		t.Error("an empty value was printed")
 	}
 }
 
-func TestWhatIsNotApplicable(t *testing.T) {
+func TestInapplicableChecks(t *testing.T) {
 	raft := conformance.NeedRaft
 	got := inapplicable([]conformance.Check{{ID: "ACT-01"}, {ID: "RES-05", Needs: raft}, {ID: "RES-07", Needs: raft}}, target.Traits{Storage: "consul"})
 	if len(got) != 1 {
@@ -90,7 +90,7 @@ func TestWriteTarget(t *testing.T) {
 		t.Errorf("it is read as %+v (%v)", got, err)
 	}
 	if text, _ := os.ReadFile(path); strings.Contains(string(text), "tokenFile") || strings.Contains(string(text), "{}") {
-		t.Errorf("what is not known is written too:\n%s", text)
+		t.Errorf("unknown fields were written:\n%s", text)
 	}
 	if err := writeTarget(path, file); err == nil || !strings.Contains(err.Error(), "was not overwritten") {
 		t.Errorf("a file that exists: %v", err)

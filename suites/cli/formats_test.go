@@ -114,8 +114,8 @@ func requireFields[T any](t *testing.T, dir, name string, value T) {
 	}
 }
 
-// TestWhatTheReleaseLeftBehindIsUndone reads the journal of a run that was killed amid a fault.
-func TestWhatTheReleaseLeftBehindIsUndone(t *testing.T) {
+// TestReleasedJournalListsOpenFaults reads the journal of a run that was killed during a fault.
+func TestReleasedJournalListsOpenFaults(t *testing.T) {
 	open, broken, err := fault.Open(bytes.NewReader(readFile(t, releasedRun(t, "587d857"), fault.JournalFile)))
 	want := fault.Ref{Kind: "PodChaos", Namespace: "vault", Name: "vaultproof-res-01"}
 	if err != nil || len(broken) > 0 || len(open) != 1 || open[0].Ref != want || open[0].Run != "20261123-091240-7f3a" || open[0].Cluster == "" {
@@ -137,7 +137,7 @@ func values(t *testing.T, text []byte) []any {
 	t.Helper()
 	var all []any
 	for in := json.NewDecoder(bytes.NewReader(text)); ; {
-		in.UseNumber() // a float64 has no room for nanoseconds since 1970
+		in.UseNumber() // a float64 cannot hold Unix nanoseconds exactly
 		var value any
 		if err := in.Decode(&value); errors.Is(err, io.EOF) {
 			return all
@@ -148,7 +148,7 @@ func values(t *testing.T, text []byte) []any {
 	}
 }
 
-// holds reports whether all that is in before is in after too, which may have more fields.
+// holds reports whether after contains everything in before. It may have additional fields.
 func holds(after, before any) bool {
 	switch before := before.(type) {
 	case map[string]any:

@@ -80,7 +80,7 @@ func TestVaultVersionFlag(t *testing.T) {
 	}
 }
 
-func TestCleanWithAKubeconfigLeavesKindAlone(t *testing.T) {
+func TestCleanWithAKubeconfigKeepsKind(t *testing.T) {
 	kubeconfig, requests := mockCluster(t)
 	bin, artifacts := t.TempDir(), t.TempDir()
 	called, timeline := filepath.Join(bin, "called"), filepath.Join(artifacts, "run", "timeline.ndjson")

@@ -24,7 +24,7 @@ func TestImagesList(t *testing.T) {
 	}
 }
 
-func TestMistakesAboutImages(t *testing.T) {
+func TestInvalidImagesArguments(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, want := range map[string]string{
 		"images push":                             "requires exactly one registry",
@@ -44,8 +44,8 @@ func TestMistakesAboutImages(t *testing.T) {
 	}
 }
 
-// TestAFileOfSomethingElseIsNotOverwritten: nor is anything pushed then.
-func TestAFileOfSomethingElseIsNotOverwritten(t *testing.T) {
+// TestPushDoesNotOverwriteAnUnrelatedFile expects the command to fail before it pushes anything.
+func TestPushDoesNotOverwriteAnUnrelatedFile(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	path := filepath.Join(t.TempDir(), "yarn.lock")
 	if err := os.WriteFile(path, []byte("left: alone\n"), 0o600); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak/places"
 )
 
-func TestWhatAScanCameTo(t *testing.T) {
+func TestEvaluateScan(t *testing.T) {
 	searched := leak.Place{Name: "container logs", Bytes: 7, Control: true}
 	share := leak.Finding{Place: "the log of vault/vault-0/vault", Needle: "unseal-share-0", Encoding: "hex"}
 	unread := leak.Finding{Place: "x", Encoding: "gzip expands to more than 1 bytes"}
@@ -64,7 +64,7 @@ func TestScanIsPrinted(t *testing.T) {
 	}
 }
 
-func TestScanOfNothingIsBadInput(t *testing.T) {
+func TestInvalidLeakscanArguments(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for want, args := range map[string][]string{
 		"run `vaultproof up`":     {"leakscan"},
@@ -80,7 +80,7 @@ func TestScanOfNothingIsBadInput(t *testing.T) {
 	}
 }
 
-// Custody writes down what it is asked for: who asks for a token by its value has leaked it.
+// The key store logs the name in every request, so a request that uses a token as the name leaks it.
 func TestTheAccessLogIsSearched(t *testing.T) {
 	custody := secretmanagertest.Start(t)
 	const token = "hvs-CAESIGm0TqbZxNvKd2rH7wYfLs"
@@ -95,6 +95,6 @@ func TestTheAccessLogIsSearched(t *testing.T) {
 		return err
 	})
 	if err != nil || len(found) == 0 {
-		t.Errorf("found %v (%v), want the token in custody's access log", found, err)
+		t.Errorf("found %v (%v), want the token in the key store's access log", found, err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 )
 
 func TestLint(t *testing.T) {
-	const sound = "../internal/lint/testdata/vault.yaml"
-	text, err := os.ReadFile(sound)
+	const validYAML = "../internal/lint/testdata/vault.yaml"
+	text, err := os.ReadFile(validYAML)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,21 +24,21 @@ func TestLint(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{sound}, 0, "PASSED"},
+		{[]string{validYAML}, 0, "PASSED"},
 		{[]string{dir}, 1, "error OPS-10"},
 		{[]string{broken, "-o", "github"}, 1, "::error file="},
 		{[]string{broken, "-o", "markdown"}, 1, "| error | OPS-10 |"},
 		{[]string{broken, "-o", "sarif"}, 1, `"ruleId": "OPS-10"`},
 		{[]string{broken, "--write-accepted", accepted}, 1, "FAILED"},
-		{[]string{broken, "--accepted", accepted, "--base", sound, "-o", "json"}, 0, `"id": "immutable-fields"`},
-		{[]string{sound, "--to", "2.0.5"}, 0, "upgrade from 2.0.4 to 2.0.5"},
+		{[]string{broken, "--accepted", accepted, "--base", validYAML, "-o", "json"}, 0, `"id": "immutable-fields"`},
+		{[]string{validYAML, "--to", "2.0.5"}, 0, "upgrade from 2.0.4 to 2.0.5"},
 		{nil, 2, "requires a file"},
-		{[]string{sound, "-o", "xml"}, 2, "sarif"},
-		{[]string{sound, "--to="}, 2, "is empty"},
-		{[]string{sound, "-n", "other"}, 2, "select one of StatefulSet vault/vault"},
-		{[]string{sound, broken}, 2, "more than one Vault"},
+		{[]string{validYAML, "-o", "xml"}, 2, "sarif"},
+		{[]string{validYAML, "--to="}, 2, "is empty"},
+		{[]string{validYAML, "-n", "other"}, 2, "select one of StatefulSet vault/vault"},
+		{[]string{validYAML, broken}, 2, "more than one Vault"},
 		{[]string{"-", "--base", "-"}, 2, "standard input cannot be both"},
-		{[]string{sound, "--base", "absent.yaml"}, 2, "--base: absent.yaml does not exist"},
+		{[]string{validYAML, "--base", "absent.yaml"}, 2, "--base: absent.yaml does not exist"},
 	} {
 		var stdout, stderr strings.Builder
 		err := Run(t.Context(), append([]string{"lint"}, c.args...), &stdout, &stderr)

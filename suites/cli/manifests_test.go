@@ -96,7 +96,7 @@ func TestManifestsDryRunListsTheSubstitutions(t *testing.T) {
 	requireNoState(t)
 }
 
-func TestManifestsWithAnotherSealGetANoWithoutACluster(t *testing.T) {
+func TestSealChangeFailsWithoutACluster(t *testing.T) {
 	isolate(t)
 	dir := t.TempDir()
 	junit := filepath.Join(dir, "junit.xml")

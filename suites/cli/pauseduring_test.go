@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAProgramBesideTheClustersEndsAsItDoesAlone(t *testing.T) {
+func TestPauseDuringPreservesTheExitCode(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir()) // there is no cluster
 	for script, want := range map[string]int{"echo done -k": 0, "exit 7": 7, "kill $$": 1} {
 		var out bytes.Buffer

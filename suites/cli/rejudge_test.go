@@ -63,33 +63,33 @@ func TestRejudge(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const besides = "The run itself was"
+	const runVerdictNote = "The run itself was"
 	for name, c := range map[string]struct {
-		args          []string
-		code          int
-		printed, says string
+		args               []string
+		code               int
+		printed, wantError string
 	}{
 		"a good run":        {[]string{"rejudge", good}, 0, "verdict: certified\n", ""},
-		"a run that failed": {[]string{"rejudge", failed}, 0, besides + " not-certified: see " + filepath.Join(failed, report.HTMLFile), ""},
+		"a run that failed": {[]string{"rejudge", failed}, 0, runVerdictNote + " not-certified: see " + filepath.Join(failed, report.HTMLFile), ""},
 		"one that passed":   {[]string{"rejudge", passed}, 0, "verdict: certified\n", ""},
 		"a stale read":      {[]string{"rejudge", stale}, 1, "returned version 99, although vault-0 had completed a write with version 100", "is not-certified"},
 		"an early end":      {[]string{"rejudge", unfinished}, 2, "not verified: the final state of the keys was not read", "is inconclusive"},
 		"no run there":      {[]string{"rejudge", t.TempDir()}, 2, "", "does not contain history.ndjson"},
 		"no run given":      {[]string{"rejudge"}, 2, "", "vaultproof rejudge artifacts/latest"},
 		"two runs given":    {[]string{"rejudge", good, stale}, 2, "", "vaultproof rejudge artifacts/latest"},
-		"nobody else does":  {[]string{"up", good}, 2, "", "up accepts only flags"},
+		"another command":   {[]string{"up", good}, 2, "", "up accepts only flags"},
 	} {
 		var out, log bytes.Buffer
 		err := Run(t.Context(), c.args, &out, &log)
-		if ExitCode(err) != c.code || c.says != "" && !strings.Contains(err.Error(), c.says) || !strings.Contains(out.String(), c.printed) {
-			t.Errorf("%s: exit code %d, %v; want %d with %q and %q in:\n%s", name, ExitCode(err), err, c.code, c.says, c.printed, out.String())
+		if ExitCode(err) != c.code || c.wantError != "" && !strings.Contains(err.Error(), c.wantError) || !strings.Contains(out.String(), c.printed) {
+			t.Errorf("%s: exit code %d, %v; want %d with %q and %q in:\n%s", name, ExitCode(err), err, c.code, c.wantError, c.printed, out.String())
 		}
-		if strings.Contains(out.String(), besides) != strings.HasPrefix(c.printed, besides) {
-			t.Errorf("%s: it speaks of the run's own verdict:\n%s", name, out.String())
+		if strings.Contains(out.String(), runVerdictNote) != strings.HasPrefix(c.printed, runVerdictNote) {
+			t.Errorf("%s: wrong note about the run's own verdict:\n%s", name, out.String())
 		}
 	}
 	if _, err := os.Stat(filepath.Join(stale, history.PictureFile)); err != nil {
-		t.Errorf("what broke was not drawn: %v", err)
+		t.Errorf("the violation was not drawn: %v", err)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// emptyCluster answers as an API server that has no object at all.
+// emptyCluster responds as an API server without any objects.
 func emptyCluster(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	answers := map[string]string{
@@ -31,7 +31,7 @@ func emptyCluster(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","code":404}`)
 }
 
-func TestNoVaultIsRemovedWhereThereIsNone(t *testing.T) {
+func TestRemoveReportsAnEmptyNamespace(t *testing.T) {
 	api := httptest.NewServer(http.HandlerFunc(emptyCluster))
 	defer api.Close()
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
@@ -43,7 +43,7 @@ func TestNoVaultIsRemovedWhereThereIsNone(t *testing.T) {
 	if err := Run(t.Context(), []string{"remove", "-kubeconfig", kubeconfig, "-namespace", "vualt"}, &out, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	if said := out.String(); strings.Contains(said, "was removed") || !strings.Contains(said, "Namespace vualt contains nothing that vaultproof deployed") {
-		t.Errorf("it said %q", said)
+	if printedText := out.String(); strings.Contains(printedText, "was removed") || !strings.Contains(printedText, "Namespace vualt contains nothing that vaultproof deployed") {
+		t.Errorf("got %q", printedText)
 	}
 }

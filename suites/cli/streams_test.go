@@ -24,7 +24,7 @@ func printed(t *testing.T, args ...string) string {
 	return out + log + last.String()
 }
 
-func soundManifests(t *testing.T) string {
+func validManifests(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("../internal/lint/testdata/vault.yaml")
 	if err != nil {
@@ -40,14 +40,14 @@ var manifestCommands = []string{
 
 func TestInputCannotControlTheOutput(t *testing.T) {
 	isolate(t)
-	sound, quoted := soundManifests(t), `"`+hostile+`"`
-	workload := strings.Replace(sound, "  name: vault\n  namespace", "  name: "+quoted+"\n  namespace", 1)
+	validYAML, quoted := validManifests(t), `"`+hostile+`"`
+	workload := strings.Replace(validYAML, "  name: vault\n  namespace", "  name: "+quoted+"\n  namespace", 1)
 	for name, c := range map[string]struct{ file, text string }{
 		"workload name": {"a.yaml", workload},
 		"refusal":       {"a.yaml", strings.Replace(workload, "replicas: 3", "replicas: [3]", 1)},
-		"duplicate key": {"a.yaml", strings.Replace(sound, "metadata: {name: vault-config}", "metadata: {name: vault-config, labels: {"+quoted+": a, "+quoted+": b}}", 1)},
-		"kind":          {"a.yaml", sound + "---\n{apiVersion: v1, kind: " + quoted + ", metadata: {name: a}}"},
-		"file name":     {"\nFORGED\n::error::\x1b[2J\u202e##[error].yaml", strings.Replace(sound, "replicas: 3", "replicas: 4\n  replicas: 2", 1)},
+		"duplicate key": {"a.yaml", strings.Replace(validYAML, "metadata: {name: vault-config}", "metadata: {name: vault-config, labels: {"+quoted+": a, "+quoted+": b}}", 1)},
+		"kind":          {"a.yaml", validYAML + "---\n{apiVersion: v1, kind: " + quoted + ", metadata: {name: a}}"},
+		"file name":     {"\nFORGED\n::error::\x1b[2J\u202e##[error].yaml", strings.Replace(validYAML, "replicas: 3", "replicas: 4\n  replicas: 2", 1)},
 	} {
 		path := writeFile(t, t.TempDir(), c.file, c.text)
 		for _, command := range manifestCommands {
@@ -70,9 +70,9 @@ func TestAnErrorCannotControlTheOutput(t *testing.T) {
 func TestSyntaxErrorsPrintNoValue(t *testing.T) {
 	isolate(t)
 	const secret = "hunter2"
-	sound := soundManifests(t)
+	validYAML := validManifests(t)
 	for _, setting := range []string{"secret_key = " + secret, secret + " ", `secret_key = "` + secret} {
-		path := writeFile(t, t.TempDir(), "a.yaml", strings.Replace(sound, `seal "awskms" {}`, `seal "awskms" { `+setting+" }", 1))
+		path := writeFile(t, t.TempDir(), "a.yaml", strings.Replace(validYAML, `seal "awskms" {}`, `seal "awskms" { `+setting+" }", 1))
 		for _, command := range manifestCommands {
 			if got := printed(t, append(strings.Fields(command), path)...); strings.Contains(got, secret) || !strings.Contains(got, "valid HCL") {
 				t.Errorf("%s with %s:\n%s", command, setting, got)

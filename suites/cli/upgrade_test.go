@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestMistakesInAnUpgrade has no cluster at hand: each has to be told before one is asked.
-func TestMistakesInAnUpgrade(t *testing.T) {
+// TestInvalidUpgradeArguments has no cluster, so each error must be reported before a cluster is contacted.
+func TestInvalidUpgradeArguments(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	broken := filepath.Join(t.TempDir(), "kubeconfig")
 	if err := os.WriteFile(broken, []byte("clusters: 1\n"), 0o600); err != nil {
@@ -25,8 +25,8 @@ func TestMistakesInAnUpgrade(t *testing.T) {
 		"an unknown step":               {[]string{"chekc", "-to", "2.0.4"}, 2, "did you mean check?"},
 		"no version":                    {[]string{"check"}, 2, "vaultproof upgrade check --to 2.0.4"},
 		"an unknown flag":               {[]string{"check", "-too", "2.0.4"}, 2, "did you mean --to?"},
-		"a flag of another":             {[]string{"watch", "-to", "2.0.4", "-force"}, 2, `unknown flag --force for "vaultproof upgrade watch"`},
-		"a word too many":               {[]string{"check", "-to", "2.0.4", "now"}, 2, `unexpected argument "now"`},
+		"a flag of another step":        {[]string{"watch", "-to", "2.0.4", "-force"}, 2, `unknown flag --force for "vaultproof upgrade watch"`},
+		"an extra argument":             {[]string{"check", "-to", "2.0.4", "now"}, 2, `unexpected argument "now"`},
 		"a rehearsal without a version": {[]string{"rehearse"}, 2, "--to is required"},
 		"a drill with an empty version": {[]string{"rehearse", "--from-snapshot", broken, "--to", ""}, 2, "--to is required"},
 		"a seal secret without consent": {[]string{"rehearse", "--to", "2.0.4", "--seal-secret", "kms"}, 2, "require --allow-seal-access"},
@@ -34,17 +34,17 @@ func TestMistakesInAnUpgrade(t *testing.T) {
 		"an empty snapshot name":        {[]string{"rehearse", "--from-snapshot", ""}, 2, "--from-snapshot is empty"},
 		"no such snapshot":              {[]string{"rehearse", "--from-snapshot", "/nowhere"}, 2, "invalid --from-snapshot"},
 		"a drill without a cluster":     {[]string{"rehearse", "--from-snapshot", broken}, 2, "requires --context NAME"},
-		"no time":                       {[]string{"rehearse", "-to", "2.0.4", "-timeout", "7d"}, 2, "must be a positive duration"},
-		"no time to wait":               {[]string{"run", "-to", "2.0.4", "-patience", "-5m"}, 2, "must be a positive duration"},
+		"invalid timeout":               {[]string{"rehearse", "-to", "2.0.4", "-timeout", "7d"}, 2, "must be a positive duration"},
+		"negative timeout":              {[]string{"run", "-to", "2.0.4", "-patience", "-5m"}, 2, "must be a positive duration"},
 		"no cluster":                    {[]string{"check", "-to", "2.0.4"}, 2, "requires --context NAME or --kubeconfig FILE"},
 		"no such kubeconfig":            {[]string{"run", "-to", "2.0.4", "-kubeconfig", "/nowhere"}, 3, "/nowhere"},
 		"a broken kubeconfig":           {[]string{"rehearse", "-to", "2.0.4", "-kubeconfig", broken}, 3, broken},
-		"no folder of evidence":         {[]string{"watch", "-to", "2.0.4", "-kubeconfig", "/nowhere", "-evidence", "/nowhere/e"}, 2, "the directory for evidence file /nowhere/e does not exist"},
+		"no evidence directory":         {[]string{"watch", "-to", "2.0.4", "-kubeconfig", "/nowhere", "-evidence", "/nowhere/e"}, 2, "the directory for evidence file /nowhere/e does not exist"},
 	} {
-		var said bytes.Buffer
-		err := Run(t.Context(), append([]string{"upgrade"}, c.args...), io.Discard, &said)
-		if ExitCode(err) != c.code || err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") || said.Len() > 0 {
-			t.Errorf("%s: exit code %d (%v), want %d with one sentence that has %q; besides it said %q", name, ExitCode(err), err, c.code, c.want, &said)
+		var printedText bytes.Buffer
+		err := Run(t.Context(), append([]string{"upgrade"}, c.args...), io.Discard, &printedText)
+		if ExitCode(err) != c.code || err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") || printedText.Len() > 0 {
+			t.Errorf("%s: exit code %d (%v), want %d with one sentence that has %q; stderr: %q", name, ExitCode(err), err, c.code, c.want, &printedText)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func TestUpgradeDryRunKeepsEarlierResults(t *testing.T) {
 	}
 }
 
-// Who asks for help on a step is shown its flags, and not those of all commands.
+// The help of a step shows only that step's flags.
 func TestHelpOnAStep(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	for args, c := range map[string]struct{ has, lacks []string }{
@@ -84,18 +84,18 @@ func TestHelpOnAStep(t *testing.T) {
 		"verify -h":           {[]string{"verify FILE --key PUBLIC.pem", "-profile", "-max-age", "-from", "-to", "-digest"}, []string{"-disks", "-twin"}},
 		"-h":                  {[]string{"Test a Vault:", "certify", "Examples:"}, []string{"-disks"}},
 	} {
-		var said bytes.Buffer
-		if err := Run(t.Context(), strings.Fields(args), &said, io.Discard); err != nil {
+		var printedText bytes.Buffer
+		if err := Run(t.Context(), strings.Fields(args), &printedText, io.Discard); err != nil {
 			t.Errorf("%s: %v", args, err)
 		}
 		for _, want := range c.has {
-			if !strings.Contains(said.String(), want) {
-				t.Errorf("%s does not show %s:\n%s", args, want, &said)
+			if !strings.Contains(printedText.String(), want) {
+				t.Errorf("%s does not show %s:\n%s", args, want, &printedText)
 			}
 		}
 		for _, never := range c.lacks {
-			if strings.Contains(said.String(), " -"+never+" ") || strings.Contains(said.String(), " -"+never+"\n") {
-				t.Errorf("%s shows %s, which it does not take:\n%s", args, never, &said)
+			if strings.Contains(printedText.String(), " -"+never+" ") || strings.Contains(printedText.String(), " -"+never+"\n") {
+				t.Errorf("%s shows %s, which it does not take:\n%s", args, never, &printedText)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// keyPair writes the halves of a new key.
+// keyPair generates a key pair and returns the paths of its PEM files.
 func keyPair(t *testing.T) (private, public string) {
 	t.Helper()
 	open, secret, err := ed25519.GenerateKey(rand.Reader)
@@ -72,7 +72,7 @@ func TestVerify(t *testing.T) {
 		"of this image":      {[]string{good, "-key", public, "-digest", digest}, 0, ""},
 		"of another image":   {[]string{good, "-key", public, "-digest", "sha256:00"}, 1, "does not cover image sha256:00"},
 		"of no image":        {[]string{good, "-key", public, "-digest", ""}, 2, "-digest is empty"},
-		"all that is asked":  {[]string{good, "-key", public, "-profile", "upgrade check", "-from", "1.21.1", "-to", "2.0.4", "-max-age", "24h"}, 0, ""},
+		"all conditions met": {[]string{good, "-key", public, "-profile", "upgrade check", "-from", "1.21.1", "-to", "2.0.4", "-max-age", "24h"}, 0, ""},
 		"of another profile": {[]string{good, "-key", public, "-profile", "certify"}, 1, "is for profile upgrade check, but certify is required"},
 		"to another version": {[]string{"-to", "2.1.0", good, "-key", public}, 1, "for an upgrade to 2.0.4, not to 2.1.0"},
 		"too old":            {[]string{good, "-key", public, "-max-age", "1h"}, 1, "old, but the maximum age is 1h0m0s"},
@@ -92,13 +92,13 @@ func TestVerify(t *testing.T) {
 			t.Errorf("%s: exit code %d (%v), want %d with %q", name, ExitCode(err), err, c.code, c.want)
 		}
 		if c.code == 0 && !strings.Contains(out.String(), "upgrade check from 1.21.1 to 2.0.4") {
-			t.Errorf("%s: it does not say what was certified:\n%s", name, &out)
+			t.Errorf("%s: the output does not show what was certified:\n%s", name, &out)
 		}
 	}
 }
 
-// A check that ends without an answer must not leave CI with an earlier one.
-func TestCIIsToldOfNoAnswer(t *testing.T) {
+// A check without a result must overwrite an earlier JUnit file.
+func TestJUnitRecordsAMissingResult(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	junit := filepath.Join(t.TempDir(), "junit.xml")
 	if err := os.WriteFile(junit, []byte("all went well yesterday"), 0o600); err != nil {
@@ -110,11 +110,11 @@ func TestCIIsToldOfNoAnswer(t *testing.T) {
 		t.Fatal(readErr)
 	}
 	if ExitCode(err) != 3 || !strings.Contains(string(text), `errors="1"`) || !strings.Contains(string(text), "/nowhere") {
-		t.Errorf("%v, and CI is told:\n%s", err, text)
+		t.Errorf("%v, and the JUnit file has:\n%s", err, text)
 	}
 }
 
-// Mistakes show before a cluster is asked.
+// Invalid flags are reported before a cluster is contacted.
 func TestEvidenceFlags(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	private, public := keyPair(t)
@@ -122,9 +122,9 @@ func TestEvidenceFlags(t *testing.T) {
 		args []string
 		want string
 	}{
-		"a key alone":        {[]string{"-key", private}, "--key requires --evidence"},
-		"a public key":       {[]string{"-evidence", filepath.Join(t.TempDir(), "e"), "-key", public}, "it is a public key"},
-		"a file of the user": {[]string{"-evidence", private}, "is not an evidence file"},
+		"a key without evidence": {[]string{"-key", private}, "--key requires --evidence"},
+		"a public key":           {[]string{"-evidence", filepath.Join(t.TempDir(), "e"), "-key", public}, "it is a public key"},
+		"a file of the user":     {[]string{"-evidence", private}, "is not an evidence file"},
 	} {
 		args := append([]string{"upgrade", "check", "-to", "2.0.4", "-kubeconfig", "/nowhere"}, c.args...)
 		if err := Run(t.Context(), args, io.Discard, io.Discard); ExitCode(err) != 2 || !strings.Contains(err.Error(), c.want) {

@@ -21,13 +21,13 @@ import (
 func shell(t *testing.T, script string, args ...string) (string, error) {
 	t.Helper()
 	run := exec.CommandContext(t.Context(), "sh", append([]string{"-c", script, "sh"}, args...)...)
-	var complaints bytes.Buffer
-	run.Stderr = &complaints
+	var stderr bytes.Buffer
+	run.Stderr = &stderr
 	out, err := run.Output()
-	return string(out) + complaints.String(), err
+	return string(out) + stderr.String(), err
 }
 
-func TestJournalScripts(t *testing.T) {
+func TestAuditReaderScripts(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "audit.log")
 	began := time.Now()
@@ -58,22 +58,22 @@ func TestJournalScripts(t *testing.T) {
 	write("other.log", "none of it\n", 0)
 	write("audited.log", "nor of this\n", 0)
 	want("the newest first", allRecordsScript, "new\nolder\noldest\n", all...)
-	want("what was rotated away just now, too", latestScript, "er\new\n", "3")
+	want("the newest rotated copy too", latestScript, "er\new\n", "3")
 
 	// logrotate puts a date at the end, or before the extension.
 	write("audit.log-20261221", "dated\n", time.Minute)
 	want("with a date", allRecordsScript, "new\ndated\nolder\noldest\n", all...)
-	want("with a date, what was rotated away just now", latestScript, "ed\new\n", "3")
+	want("with a date, the newest rotated copy", latestScript, "ed\new\n", "3")
 	write("audit.2026-12-20.log", "before\n", 2*time.Minute)
 	write("audit-20261219.log.gz", "packed\n", 3*time.Minute)
 	want("with a date within", allRecordsScript, "new\ndated\nbefore\npacked\nolder\noldest\n", all...)
-	want("with a date within, what was rotated away just now", latestScript, "ed\nre\new\n", "3")
+	want("with a date within, the newest rotated copy", latestScript, "ed\nre\new\n", "3")
 
-	// Who keeps the records of months is told which were left out.
-	want("up to the first that is too much", allRecordsScript, "new\ndated\nbefore\n\n"+truncationMarker+dir+"/audit-20261219.log.gz\n", "86", truncationMarker)
-	want("the end of one that is too much itself", allRecordsScript, "w\n\n"+truncationMarker+file+"\n", "2", truncationMarker)
+	// At the size limit, the script names the first omitted file.
+	want("up to the size limit", allRecordsScript, "new\ndated\nbefore\n\n"+truncationMarker+dir+"/audit-20261219.log.gz\n", "86", truncationMarker)
+	want("the end of a file above the size limit", allRecordsScript, "w\n\n"+truncationMarker+file+"\n", "2", truncationMarker)
 
-	// What is there and cannot be read is no silence.
+	// An unreadable file is an error.
 	if err := os.Mkdir(filepath.Join(dir, "audit.log.3"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestJournalScripts(t *testing.T) {
 	}
 }
 
-func TestJournalOfAFileWithoutExtension(t *testing.T) {
+func TestAuditFileWithoutExtension(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"audit", "audit-20261221", "auditor"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(name+"\n"), 0o600); err != nil {
@@ -94,9 +94,9 @@ func TestJournalOfAFileWithoutExtension(t *testing.T) {
 	}
 }
 
-// The kubelet gives the newest file of a log alone, so its first line tells what is missing.
-func TestJournalBegins(t *testing.T) {
-	for matcher, want := range map[string]string{
+// The kubelet serves only the newest log file, so its first line shows which records are missing.
+func TestAuditLogStartTime(t *testing.T) {
+	for logLine, want := range map[string]string{
 		`2026-12-20T18:38:06.179281021Z {"ti`: "2026-12-20T18:38:06.179281021Z",
 		`2026-12-20T18:38:06.179281021+01:00`: "2026-12-20T17:38:06.179281021Z",
 		`{"time":"2026-12-20T18:38:06"}`:      "",
@@ -104,9 +104,9 @@ func TestJournalBegins(t *testing.T) {
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if q := r.URL.Query(); r.URL.Path != "/api/v1/namespaces/vault/pods/vault-1/log" || q.Get("timestamps") != "true" || q.Get("limitBytes") != "35" || q.Has("sinceTime") {
-				t.Errorf("asked for %s", r.URL)
+				t.Errorf("unexpected request %s", r.URL)
 			}
-			_, _ = w.Write([]byte(matcher))
+			_, _ = w.Write([]byte(logLine))
 		}))
 		client, err := kubernetes.NewForConfig(&rest.Config{Host: server.URL})
 		if err != nil {
@@ -114,7 +114,7 @@ func TestJournalBegins(t *testing.T) {
 		}
 		at, err := auditReader{target: &target.Target{Client: client, Namespace: "vault", Container: "vault"}, pod: "vault-1"}.begins(t.Context())
 		if got := at.UTC().Format(time.RFC3339Nano); (err == nil) != (want != "") || err == nil && got != want {
-			t.Errorf("a log that begins with %q begins at %s (%v), want %q", matcher, got, err, want)
+			t.Errorf("a log that begins with %q begins at %s (%v), want %q", logLine, got, err, want)
 		}
 		server.Close()
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// However records are cut on their way, their lines are the same.
+// The lines do not depend on how the input is split into writes.
 func FuzzRecords(f *testing.F) {
 	f.Add([]byte(`{"time":"2026-01-02T12:00:00Z","type":"request"}`+"\n"+`{"type":"response"}`), 7)
 	f.Add([]byte("\n\na\r\n"), 1)
@@ -29,7 +29,7 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// A time in which a Vault was closed ends before the next begins, as long as the log's times rise.
+// Every sealed period except the last has an end.
 func FuzzClosedTimes(f *testing.F) {
 	f.Add(restartLog(0) + restartLog(5))
 	f.Add("garbage\n2026-01-02T12:30:00Z not json\n" + `2026-01-02T12:40:00.5Z {"msg":"state keys-stored"}`)
@@ -41,7 +41,7 @@ func FuzzClosedTimes(f *testing.F) {
 		}
 		for i, s := range c.spans {
 			if s.to.IsZero() && i < len(c.spans)-1 {
-				t.Errorf("time %d of %d has no end", i+1, len(c.spans))
+				t.Errorf("period %d of %d has no end", i+1, len(c.spans))
 			}
 		}
 	})

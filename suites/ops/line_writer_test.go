@@ -17,21 +17,21 @@ func TestLinesAcrossWrites(t *testing.T) {
 		}
 	}
 	w.end()
-	w.end() // once is enough
+	w.end() // end is idempotent
 	if want := []string{"one needle here", "", "nothing", "needle again", "the last without an end"}; !slices.Equal(got, want) {
 		t.Errorf("lines %q, want %q", got, want)
 	}
 }
 
-// TestALineWithoutEnd: nothing is missed in it, and it is never held as a whole.
-func TestALineWithoutEnd(t *testing.T) {
+// TestVeryLongLine verifies that no match is missed and that the line is never buffered in full.
+func TestVeryLongLine(t *testing.T) {
 	longest := 0
 	m := &lineMatcher{word: "needle"}
 	w := &lineWriter{look: func(line []byte) {
 		longest = max(longest, len(line))
 		m.look(line)
 	}}
-	// The seam of the first two pieces is in the middle of the word.
+	// The boundary between the first two chunks splits the word.
 	_, _ = w.Write(bytes.Repeat([]byte("x"), maxLineBytes-2))
 	_, _ = io.WriteString(w, "needle")
 	for range 64 {
@@ -43,7 +43,7 @@ func TestALineWithoutEnd(t *testing.T) {
 	}
 }
 
-func TestMentionsAreFew(t *testing.T) {
+func TestLineMatcherLimit(t *testing.T) {
 	m := &lineMatcher{word: "needle"}
 	w := &lineWriter{look: m.look}
 	_, _ = io.WriteString(w, strings.Repeat("needle\nhay\n", 10*maxMatchingLines))

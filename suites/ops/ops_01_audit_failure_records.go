@@ -17,18 +17,18 @@ import (
 
 // witness waits until Vault logs that it cannot open the file.
 func (l *loss) witness(ctx context.Context) (fault.Witness, error) {
-	matcher := &lineMatcher{word: "unable to open file for sink"}
+	logLine := &lineMatcher{word: "unable to open file for sink"}
 	err := l.await(ctx, func(ctx context.Context) (bool, error) {
 		_ = l.request(ctx, "cubbyhole/vaultproof-audit-witness") // any audited request triggers the error
-		matcher.lines = nil
-		err := auditReader{target: l.r.Target, pod: l.pod, since: l.from}.containerLog(ctx, &lineWriter{look: matcher.look}, false)
-		return len(matcher.lines) > 0, err
+		logLine.lines = nil
+		err := auditReader{target: l.r.Target, pod: l.pod, since: l.from}.containerLog(ctx, &lineWriter{look: logLine.look}, false)
+		return len(logLine.lines) > 0, err
 	})
 	if err != nil {
 		return fault.Witness{}, l.r.CannotTell(fmt.Errorf("%w: Vault in pod %s did not log a failure to open %s: %w", fault.ErrNoWitness, l.pod, l.lost.file(), err))
 	}
 	l.note("witnessed")
-	return fault.Witness{Evidence: "Vault's log in pod " + l.pod + ": " + matcher.word + " " + l.lost.file(), At: time.Now()}, nil
+	return fault.Witness{Evidence: "Vault's log in pod " + l.pod + ": " + logLine.word + " " + l.lost.file(), At: time.Now()}, nil
 }
 
 // errLogRotated means that the log was rotated, so its earlier records are unavailable.
@@ -50,24 +50,24 @@ func (l *loss) recorded(ctx context.Context, list []device) error {
 
 func (l *loss) recordedOnce(ctx context.Context, list []device) error {
 	name := canaryName()
-	requestedAt := time.Now()
+	requested := time.Now()
 	if err := l.request(ctx, "cubbyhole/"+name); err != nil {
 		return fmt.Errorf("a request to pod %s failed although %d audit devices were working: %w", l.pod, len(list), err)
 	}
 	for _, d := range whole(list) {
 		err := l.await(ctx, func(ctx context.Context) (bool, error) {
 			found := &lineMatcher{word: name}
-			err := auditReader{target: l.r.Target, pod: l.pod, since: requestedAt.Add(-skew)}.read(ctx, d, &lineWriter{look: found.look})
+			err := auditReader{target: l.r.Target, pod: l.pod, since: requested.Add(-skew)}.read(ctx, d, &lineWriter{look: found.look})
 			return len(found.lines) > 0, err
 		})
 		switch {
 		case errors.Is(err, errUnreadableDevice):
 			l.r.Note("audit device %s was not checked: %v", d, err)
-		case errors.Is(err, errTimedOut) && d.stdout() && l.rotatedAfter(ctx, requestedAt):
+		case errors.Is(err, errTimedOut) && d.stdout() && l.rotatedAfter(ctx, requested):
 			return fmt.Errorf("looking for a request in the log of pod %s: %w", l.pod, errLogRotated)
 		case errors.Is(err, errTimedOut):
 			return fmt.Errorf("audit device %s of pod %s has no record of a request sent at %s, even %s later; every device must log every request (vault#31718: Vault silently keeps writing to a deleted file)",
-				d, l.pod, trial.Clock(requestedAt), recordedWithin)
+				d, l.pod, trial.Clock(requested), recordedWithin)
 		case err != nil:
 			return l.r.CannotTell(err)
 		}

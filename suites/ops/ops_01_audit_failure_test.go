@@ -28,7 +28,7 @@ func fileDevice(path, file string) device {
 	return device{path: path, kind: "file", options: map[string]string{"file_path": file}}
 }
 
-func TestRedundant(t *testing.T) {
+func TestCheckRedundancy(t *testing.T) {
 	audit, out := fileDevice("file-audit", "/vault/audit/audit.log"), fileDevice("file-stdout", "stdout")
 	for name, c := range map[string]struct {
 		devices []device
@@ -39,8 +39,8 @@ func TestRedundant(t *testing.T) {
 		"none":                {nil, "sys/audit lists 0 audit devices"},
 		"one":                 {[]device{audit}, "lists 1 audit devices with 1 distinct destinations that log every request (file-audit (file /vault/audit/audit.log)), expected at least 2"},
 		"the same file twice": {[]device{audit, fileDevice("again", "/vault/audit/audit.log")}, "2 audit devices with 1 distinct destinations"},
-		"one keeps nothing":   {[]device{audit, fileDevice("null", "discard")}, "2 audit devices with 1 distinct destinations"},
-		"one keeps a part":    {[]device{audit, {path: "kv", kind: "file", options: map[string]string{"file_path": "/kv.log", "filter": "mount_type == kv"}}}, "which logs only some requests"},
+		"one discards":        {[]device{audit, fileDevice("null", "discard")}, "2 audit devices with 1 distinct destinations"},
+		"one is filtered":     {[]device{audit, {path: "kv", kind: "file", options: map[string]string{"file_path": "/kv.log", "filter": "mount_type == kv"}}}, "which logs only some requests"},
 	} {
 		err := checkRedundancy(c.devices)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -49,7 +49,7 @@ func TestRedundant(t *testing.T) {
 	}
 }
 
-func TestServedWhileOneIsLost(t *testing.T) {
+func TestRequestsSucceedWhileOneDeviceFails(t *testing.T) {
 	op := func(at int, outcome history.Outcome) history.Op {
 		return history.Op{Kind: history.Write, Call: second(at).UnixNano(), Return: second(at).UnixNano(), Outcome: outcome, Error: "500 internal error"}
 	}
@@ -80,8 +80,8 @@ func TestRefusedUnrecorded(t *testing.T) {
 		want string
 	}{
 		"served":           {nil, "pod vault-0 served a request although no audit device could log it"},
-		"refused as such":  {&api.ResponseError{StatusCode: http.StatusForbidden}, "expected status 500"},
-		"out of reach":     {errors.New("connection refused"), "expected status 500"},
+		"forbidden":        {&api.ResponseError{StatusCode: http.StatusForbidden}, "expected status 500"},
+		"unreachable":      {errors.New("connection refused"), "expected status 500"},
 		"wrapped, a 500":   {fmt.Errorf("writing: %w", &api.ResponseError{StatusCode: http.StatusInternalServerError}), ""},
 		"a pod that seals": {&api.ResponseError{StatusCode: http.StatusServiceUnavailable}, ""},
 	} {
@@ -107,8 +107,8 @@ func TestPagedSince(t *testing.T) {
 	}
 }
 
-// processes makes a /proc of a container of the official chart, in which this process is
-// Vault's server. The others do not exist.
+// processes fakes the /proc of a container of the official chart, with the test process as the Vault server. The
+// other PIDs do not exist.
 func processes(t *testing.T) string {
 	t.Helper()
 	proc := t.TempDir()
@@ -127,15 +127,15 @@ func processes(t *testing.T) string {
 	return proc
 }
 
-// script runs the break script on this machine, with processes of our own making.
+// script runs breakScript locally with a fake /proc.
 func script(t *testing.T, file string, seconds int, in io.Reader, output io.Writer) error {
 	t.Helper()
 	text := strings.ReplaceAll(breakScript, "/proc/", processes(t)+"/")
 	run := exec.CommandContext(t.Context(), "bash", "-c", text, "sh", file, strconv.Itoa(seconds))
-	var complaints bytes.Buffer
-	run.Stdin, run.Stdout, run.Stderr = in, output, &complaints
+	var stderr bytes.Buffer
+	run.Stdin, run.Stdout, run.Stderr = in, output, &stderr
 	if err := run.Run(); err != nil {
-		return fmt.Errorf("%w (%s)", err, complaints.String())
+		return fmt.Errorf("%w (%s)", err, stderr.String())
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func TestBreakScript(t *testing.T) {
 		select {
 		case <-hangups:
 		case <-time.After(5 * time.Second):
-			t.Errorf("%s: no SIGHUP, so that Vault would not open its files anew", when)
+			t.Errorf("%s: no SIGHUP, so Vault would not reopen its files", when)
 		}
 	}
 	start := func(seconds int) (*brokenFile, func()) {
@@ -187,25 +187,25 @@ func TestBreakScript(t *testing.T) {
 	whole("after healing")
 	reopened("after healing")
 
-	// Nobody heals it: its time is over.
+	// The script restores the file when its timeout expires.
 	b, done = start(1)
 	if err := b.await(t.Context(), "healed"); err != nil {
 		t.Error(err)
 	}
 	done()
-	whole("after its time")
-	reopened("after its time")
+	whole("after the timeout")
+	reopened("after the timeout")
 
-	// What an earlier run left is not made worse.
+	// The script does not overwrite a file left by an earlier run.
 	if err := os.WriteFile(file+".vaultproof", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	b = &brokenFile{}
 	b.follow(func(output io.Writer) error { return script(t, file, 1, strings.NewReader(""), output) })
 	if err := b.await(t.Context(), "broken"); err == nil || !strings.Contains(err.Error(), "left over from an earlier run") {
-		t.Errorf("beside what an earlier run left: %v", err)
+		t.Errorf("with a leftover file: %v", err)
 	}
-	whole("beside what an earlier run left")
+	whole("with a leftover file")
 }
 
 func TestAwaitGivesUp(t *testing.T) {

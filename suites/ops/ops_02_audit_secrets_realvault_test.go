@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 )
 
-// TestAuditWithARealVault: what Vault records is clean and did not log the canary's hash;
-// with log_raw it did not log the canary itself, and headers and keys as configured.
+// TestAuditWithARealVault verifies that a default audit log has only the canary's hash, and that log_raw and unhashed
+// headers and keys are detected.
 func TestAuditWithARealVault(t *testing.T) {
 	v := vaulttest.Start(t)
 	root := v.Root()
@@ -89,8 +89,8 @@ func TestAuditWithARealVault(t *testing.T) {
 	}
 }
 
-// TestEnableAgain: a device that was disabled comes back as it was.
-func TestEnableAgain(t *testing.T) {
+// TestReenableDevice verifies that a disabled device is re-enabled with its original options.
+func TestReenableDevice(t *testing.T) {
 	root := vaulttest.Start(t).Root()
 	file := filepath.Join(t.TempDir(), "audit.log")
 	before := device{path: "file-audit", kind: "file", options: map[string]string{"file_path": file, "hmac_accessor": "false"}, audit: &api.Audit{Description: "kept by the bootstrap sidecar"}}

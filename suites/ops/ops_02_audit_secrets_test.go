@@ -57,7 +57,7 @@ func TestClearSettings(t *testing.T) {
 	}
 }
 
-func TestUnreadable(t *testing.T) {
+func TestCheckRecords(t *testing.T) {
 	m := mark{name: "vaultproof-audit-x", hmac: map[string]string{"file-audit": "hmac-sha256:aaaa", "file-stdout": "hmac-sha256:bbbb"}}
 	with := func(device, pod, line string) recordsOf {
 		return recordsOf{scanned: scanned{bytes: 9}, device: device, pod: pod, marked: []string{line}}
@@ -70,13 +70,13 @@ func TestUnreadable(t *testing.T) {
 		records []recordsOf
 		want    string
 	}{
-		"hashed in both":         {[]recordsOf{file, out, empty}, ""},
-		"a share on a standby":   {[]recordsOf{file, out, dirty}, "in the records of audit device file-audit on pod vault-1"},
-		"a token's form":         {[]recordsOf{file, out, {device: "file-stdout", pod: "vault-2", scanned: scanned{tokens: 3}}}, "looks like a Vault token in 3 lines of the records of audit device file-stdout on pod vault-2"},
-		"one device has it not":  {[]recordsOf{file, {device: "file-stdout", pod: "vault-0", scanned: scanned{bytes: 9}}}, "audit device file-stdout did not log the canary"},
-		"without its hash":       {[]recordsOf{with("file-audit", "vault-0", `{"path":"cubbyhole/vaultproof-audit-x"}`)}, "device file-audit did not log the canary request with its HMAC"},
-		"another device's hash":  {[]recordsOf{with("file-audit", "vault-0", `"hmac-sha256:bbbb"`)}, "device file-audit"},
-		"only empty files exist": {[]recordsOf{empty}, "the audit log has a gap"},
+		"hashed in both":             {[]recordsOf{file, out, empty}, ""},
+		"an unseal key on a standby": {[]recordsOf{file, out, dirty}, "in the records of audit device file-audit on pod vault-1"},
+		"a token's form":             {[]recordsOf{file, out, {device: "file-stdout", pod: "vault-2", scanned: scanned{tokens: 3}}}, "looks like a Vault token in 3 lines of the records of audit device file-stdout on pod vault-2"},
+		"missing from one device":    {[]recordsOf{file, {device: "file-stdout", pod: "vault-0", scanned: scanned{bytes: 9}}}, "audit device file-stdout did not log the canary"},
+		"without its hash":           {[]recordsOf{with("file-audit", "vault-0", `{"path":"cubbyhole/vaultproof-audit-x"}`)}, "device file-audit did not log the canary request with its HMAC"},
+		"another device's hash":      {[]recordsOf{with("file-audit", "vault-0", `"hmac-sha256:bbbb"`)}, "device file-audit"},
+		"only empty files exist":     {[]recordsOf{empty}, "the audit log has a gap"},
 	} {
 		err := checkRecords(c.records, m)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -85,17 +85,17 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
-// With a filter, or as a fallback, a device keeps some requests alone.
-func TestADeviceMayKeepSomeRequestsAlone(t *testing.T) {
+// A filtered or fallback device logs only some requests.
+func TestFilteredDeviceMayOmitTheCanary(t *testing.T) {
 	m := mark{name: "x", hmac: map[string]string{"all": "hmac-sha256:aaaa", "some": "hmac-sha256:bbbb"}, partial: map[string]bool{"some": true}}
 	marked := recordsOf{device: "all", pod: "vault-0", marked: []string{"x hmac-sha256:aaaa"}}
 	for name, c := range map[string]struct {
 		records []recordsOf
 		want    string
 	}{
-		"another one has the canary":   {[]recordsOf{marked, {device: "some"}}, ""},
-		"none has it":                  {[]recordsOf{{device: "some"}}, "audit device some did not log the canary"},
-		"the one that has to lacks it": {[]recordsOf{{device: "all"}, {device: "some", marked: []string{"x hmac-sha256:bbbb"}}}, "audit device all did not log the canary"},
+		"another one has the canary":     {[]recordsOf{marked, {device: "some"}}, ""},
+		"none has it":                    {[]recordsOf{{device: "some"}}, "audit device some did not log the canary"},
+		"the unfiltered device lacks it": {[]recordsOf{{device: "all"}, {device: "some", marked: []string{"x hmac-sha256:bbbb"}}}, "audit device all did not log the canary"},
 	} {
 		err := checkRecords(c.records, m)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -107,12 +107,12 @@ func TestADeviceMayKeepSomeRequestsAlone(t *testing.T) {
 		key, value, _ := strings.Cut(option, "=")
 		d.options[key] = value
 		if d.partial() != want || (len(whole([]device{d})) == 1) == want {
-			t.Errorf("with %s a device keeps some requests alone: %t, want %t", option, !want, want)
+			t.Errorf("with %s a device logs only some requests: %t, want %t", option, !want, want)
 		}
 	}
 }
 
-func TestWhatWasNotReadIsToldOf(t *testing.T) {
+func TestUnreadRecordsAreReported(t *testing.T) {
 	m := mark{name: "vaultproof-audit-x", hmac: map[string]string{"file-audit": "hmac-sha256:aaaa"}}
 	good := recordsOf{device: "file-audit", pod: "vault-0", marked: []string{"vaultproof-audit-x hmac-sha256:aaaa"}}
 	dirty := recordsOf{device: "file-audit", pod: "vault-1", scanned: scanned{tokens: 1}}
@@ -122,13 +122,13 @@ func TestWhatWasNotReadIsToldOf(t *testing.T) {
 		want  error
 		text  string
 	}{
-		"all was read":               {search{records: []recordsOf{good}}, nil, ""},
-		"one device is out of reach": {search{records: []recordsOf{good}, unread: []string{"audit device socket (socket 10.0.0.1:90): out of reach"}}, errUnread, "socket 10.0.0.1:90"},
-		"every one is":               {search{unread: []string{"audit device socket"}}, errUnread, "audit device socket"},
-		"a part is not to be opened": {search{records: []recordsOf{good, closed}}, errUnread, "zstd needs too much memory at byte 7 in the records of audit device file-audit on pod vault-1"},
-		"there is nothing":           {search{}, errUnread, "no Vault pod"},
-		"a gap":                      {search{records: []recordsOf{{device: "file-audit", pod: "vault-0"}}}, errGap, "audit device file-audit"},
-		"a token beside all that":    {search{records: []recordsOf{good, dirty}, unread: []string{"audit device socket"}}, nil, "looks like a Vault token in 1 lines"},
+		"all was read":                     {search{records: []recordsOf{good}}, nil, ""},
+		"one device is unreadable":         {search{records: []recordsOf{good}, unread: []string{"audit device socket (socket 10.0.0.1:90): out of reach"}}, errUnread, "socket 10.0.0.1:90"},
+		"all devices are unreadable":       {search{unread: []string{"audit device socket"}}, errUnread, "audit device socket"},
+		"a part cannot be decompressed":    {search{records: []recordsOf{good, closed}}, errUnread, "zstd needs too much memory at byte 7 in the records of audit device file-audit on pod vault-1"},
+		"no pods":                          {search{}, errUnread, "no Vault pod"},
+		"a gap":                            {search{records: []recordsOf{{device: "file-audit", pod: "vault-0"}}}, errGap, "audit device file-audit"},
+		"a token and an unreadable device": {search{records: []recordsOf{good, dirty}, unread: []string{"audit device socket"}}, nil, "looks like a Vault token in 1 lines"},
 	} {
 		err := c.found.verify(m)
 		if (c.text == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.text) ||
@@ -164,19 +164,19 @@ func TestScanRecords(t *testing.T) {
 		t.Errorf("a container's log from its beginning: %+v, error %v", records, err)
 	}
 	if records, err = scanRecords(scanner, "x", func(io.Writer) error { return errUnreadableDevice }); !errors.Is(err, errUnreadableDevice) {
-		t.Errorf("what cannot be read: %+v, error %v", records, err)
+		t.Errorf("an unreadable device: %+v, error %v", records, err)
 	}
 }
 
-func TestABrokenConnectionIsNoRecord(t *testing.T) {
+func TestReadWithRetry(t *testing.T) {
 	for name, c := range map[string]struct {
 		first error
 		reads int
 	}{
 		"the connection broke": {fmt.Errorf("running a command: %w", io.ErrUnexpectedEOF), 2},
 		"cat could not read":   {fmt.Errorf("running a command: %w", exec.CodeExitError{Err: errors.New("denied"), Code: 1}), 1},
-		"out of reach":         {errUnreadableDevice, 1},
-		"all is well":          {nil, 1},
+		"unreadable device":    {errUnreadableDevice, 1},
+		"success":              {nil, 1},
 	} {
 		reads := 0
 		_, err := readWithRetry(t.Context(), func() (recordsOf, error) {

@@ -46,17 +46,17 @@ var _ = conformance.It(ops03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if r.Target.SidecarContainer == "" {
 		return r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
 	}
-	requestedAt := time.Now()
+	requested := time.Now()
 	share, err := r.Target.Secret(ctx, target.ShareSecret+"0")
 	if err != nil {
 		return r.CannotTell(err)
 	}
 	clear(share)
-	j, err := readJoin(ctx, r.Target, requestedAt)
+	j, err := readJoin(ctx, r.Target, requested)
 	if err != nil {
 		return r.CannotTell(err)
 	}
-	calls, err := r.CustodySwitch.Calls(ctx, requestedAt.Add(-reach))
+	calls, err := r.CustodySwitch.Calls(ctx, requested.Add(-reach))
 	if err != nil {
 		return r.CannotTell(fmt.Errorf("reading the key store's access log: %w", err))
 	}
@@ -72,13 +72,13 @@ var _ = conformance.It(ops03, conformance.Conformance, func(ctx ginkgo.SpecConte
 type join struct {
 	prefix        string // name prefix of this Vault's secrets
 	vault, runner string // principals, namespace/account
-	requestedAt   time.Time
+	requested     time.Time
 	calls         []fault.CustodyCall
 	pods          []sealedPeriods
 	drills        []span // periods in which a restore drill ran
 }
 
-func readJoin(ctx context.Context, t *target.Target, requestedAt time.Time) (*join, error) {
+func readJoin(ctx context.Context, t *target.Target, requested time.Time) (*join, error) {
 	template, err := t.Template(ctx)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func readJoin(ctx context.Context, t *target.Target, requestedAt time.Time) (*jo
 		return nil, err
 	}
 	j := &join{
-		prefix: t.CustodyPrefix, requestedAt: requestedAt,
+		prefix: t.CustodyPrefix, requested: requested,
 		vault:  t.Namespace + "/" + cmp.Or(template.Spec.ServiceAccountName, "default"),
 		runner: target.SystemNamespace + "/" + target.RunnerAccount,
 	}
@@ -108,7 +108,7 @@ func (j *join) known() time.Time {
 	var latest time.Time
 	for _, p := range j.pods {
 		if p.from.IsZero() {
-			return j.requestedAt // the log is empty
+			return j.requested // the log is empty
 		}
 		if p.from.After(latest) {
 			latest = p.from
@@ -137,7 +137,7 @@ func (j *join) verify() (joined, error) {
 		seen.reads++
 		switch who := principal(call.Principal); {
 		case who == j.runner:
-			control = control || !call.At.Before(j.requestedAt.Add(-skew))
+			control = control || !call.At.Before(j.requested.Add(-skew))
 		case who != j.vault:
 			return seen, fmt.Errorf("the key store's access log shows a read of %s by %q at %s; only Vault's service account %s and the runner %s should read unseal keys", call.Secret, call.Principal, stamp(call.At), j.vault, j.runner)
 		case j.unsealing(call.At):
@@ -147,7 +147,7 @@ func (j *join) verify() (joined, error) {
 		}
 	}
 	if !control {
-		return seen, fmt.Errorf("the runner read %s-%s0 at %s, but the read is missing from the key store's access log (%d entries); enable DATA_READ audit logging for Secret Manager", j.prefix, target.ShareSecret, stamp(j.requestedAt), len(j.calls))
+		return seen, fmt.Errorf("the runner read %s-%s0 at %s, but the read is missing from the key store's access log (%d entries); enable DATA_READ audit logging for Secret Manager", j.prefix, target.ShareSecret, stamp(j.requested), len(j.calls))
 	}
 	return seen, nil
 }

@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-func TestTimesOfADrill(t *testing.T) {
+func TestDrillTime(t *testing.T) {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(noon)}}
 	if s := drillTime(pod); !s.from.Equal(noon) || !s.to.IsZero() {
 		t.Errorf("before it starts: %+v", s)

@@ -11,8 +11,7 @@ import (
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
-// restartLog is a sidecar's, whose Vault is unsealed 30 s after its start at
-// the given minute past noon.
+// restartLog returns the log of a sidecar that starts at the given minute past noon and unseals Vault 30 s later.
 func restartLog(minute int) string {
 	var b strings.Builder
 	at := noon.Add(time.Duration(minute) * time.Minute)
@@ -34,7 +33,7 @@ func readTimes(t *testing.T, pod, log string) sealedPeriods {
 	return c
 }
 
-func TestClosedTimesAreReadFromALog(t *testing.T) {
+func TestSealedPeriodsAreReadFromALog(t *testing.T) {
 	c := readTimes(t, "vault-0", restartLog(0)+"garbage\n2026-01-02T12:30:00Z not json\n"+
 		`2026-01-02T12:40:00.5Z {"msg":"state keys-stored"}`)
 	if !c.from.Equal(noon) || len(c.spans) != 2 || !c.spans[0].to.Equal(noon.Add(30*time.Second)) || !c.spans[1].to.IsZero() {
@@ -43,27 +42,26 @@ func TestClosedTimesAreReadFromALog(t *testing.T) {
 	if c := readTimes(t, "vault-0", "garbage\n"); !c.from.IsZero() || len(c.spans) != 0 {
 		t.Errorf("out of garbage: %+v", c)
 	}
-	// A Vault that is held closed needs no shares.
+	// A Vault that is held sealed needs no unseal keys.
 	c = readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"state keys-stored"}`+"\n"+`2026-01-02T12:00:01Z {"msg":"state held"}`)
 	if len(c.spans) != 1 || c.spans[0].to.IsZero() {
 		t.Errorf("while it is held: %+v", c)
 	}
-	// A sidecar that was restarted beside an open Vault.
+	// The sidecar restarted while Vault was unsealed.
 	c = readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"bootstrap sidecar started"}`+"\n"+`2026-01-02T12:00:01Z {"msg":"state unsealed"}`)
 	if len(c.spans) != 1 || c.spans[0].to.IsZero() {
-		t.Errorf("beside an open Vault: %+v", c)
+		t.Errorf("with an unsealed Vault: %+v", c)
 	}
 }
 
 func TestJoin(t *testing.T) {
-	requestedAt := noon.Add(50 * time.Minute)
+	requested := noon.Add(50 * time.Minute)
 	read := func(at time.Time, secret, who, code string) fault.CustodyCall {
 		return fault.CustodyCall{At: at, Method: access, Secret: secret, Principal: who, Code: code}
 	}
 	const share, sa, runner = "vault-unseal-share-1", "vault/vault", "vaultproof-system/vaultproof-runner"
-	own := read(requestedAt.Add(time.Millisecond), "vault-unseal-share-0", runner, "OK")
-	// vault-1 started at 12:10, vault-0 at 12:00: what came before 12:10 may be
-	// a pod's that is gone.
+	own := read(requested.Add(time.Millisecond), "vault-unseal-share-0", runner, "OK")
+	// vault-0 started at 12:00 and vault-1 at 12:10, so reads before 12:10 may belong to a deleted pod.
 	pods := []sealedPeriods{readTimes(t, "vault-0", restartLog(0)), readTimes(t, "vault-1", restartLog(10))}
 	at := func(minute, second int) time.Time {
 		return noon.Add(time.Duration(minute)*time.Minute + time.Duration(second)*time.Second)
@@ -81,33 +79,33 @@ func TestJoin(t *testing.T) {
 		"after a restore drill":         {[]fault.CustodyCall{read(at(42, 0), share, sa, "OK"), own}, "no restore drill was running"},
 		"refused":                       {[]fault.CustodyCall{read(at(30, 0), share, "default/default", "PermissionDenied"), own}, ""},
 		"of another secret":             {[]fault.CustodyCall{read(at(30, 0), "vault-provisioner-token", sa, "OK"), own}, ""},
-		"beside any unseal":             {[]fault.CustodyCall{read(at(30, 0), share, sa, "OK"), own}, "a read of vault-unseal-share-1 by vault/vault at 2026-01-02T12:30:00Z, when the sidecar logs show no sealed Vault pod"},
+		"without an unseal":             {[]fault.CustodyCall{read(at(30, 0), share, sa, "OK"), own}, "a read of vault-unseal-share-1 by vault/vault at 2026-01-02T12:30:00Z, when the sidecar logs show no sealed Vault pod"},
 		"soon after an unseal":          {[]fault.CustodyCall{read(at(10, 40), share, sa, "OK"), own}, "when the sidecar logs show no sealed Vault pod"},
-		"by a stranger":                 {[]fault.CustodyCall{read(at(10, 20), share, "default/default", "OK"), own}, `by "default/default" at`},
-		"by a stranger, long ago":       {[]fault.CustodyCall{read(at(1, 0), share, "vault/default", "OK"), own}, `by "vault/default" at`},
-		"by nobody":                     {[]fault.CustodyCall{read(at(10, 20), share, "", "OK"), own}, `by "" at`},
+		"by another account":            {[]fault.CustodyCall{read(at(10, 20), share, "default/default", "OK"), own}, `by "default/default" at`},
+		"by another account, long ago":  {[]fault.CustodyCall{read(at(1, 0), share, "vault/default", "OK"), own}, `by "vault/default" at`},
+		"without a principal":           {[]fault.CustodyCall{read(at(10, 20), share, "", "OK"), own}, `by "" at`},
 		"the runner's read is missing":  {[]fault.CustodyCall{read(at(10, 20), share, sa, "OK")}, "the runner read vault-unseal-share-0 at 2026-01-02T12:50:00Z, but the read is missing from the key store's access log (1 entries)"},
 		"an old read of the runner's":   {[]fault.CustodyCall{read(at(20, 0), share, runner, "OK")}, "the read is missing"},
 		"nothing is logged":             {nil, "missing from the key store's access log (0 entries)"},
-		"the runner's read was refused": {[]fault.CustodyCall{read(requestedAt, share, runner, "Unavailable")}, "the read is missing"},
+		"the runner's read was refused": {[]fault.CustodyCall{read(requested, share, runner, "Unavailable")}, "the read is missing"},
 	} {
-		j := &join{prefix: "vault", vault: sa, runner: runner, requestedAt: requestedAt, calls: c.calls, pods: pods, drills: drills}
+		j := &join{prefix: "vault", vault: sa, runner: runner, requested: requested, calls: c.calls, pods: pods, drills: drills}
 		_, err := j.verify()
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
 	}
-	j := &join{prefix: "vault", vault: sa, runner: runner, requestedAt: requestedAt, pods: pods,
+	j := &join{prefix: "vault", vault: sa, runner: runner, requested: requested, pods: pods,
 		calls: []fault.CustodyCall{read(at(10, 20), share, sa, "OK"), read(at(12, 0), share, sa, "Unavailable"), own}}
 	if seen, err := j.verify(); err != nil || seen != (joined{reads: 2, joined: 1, refused: 1}) {
 		t.Errorf("counted %+v, error %v", seen, err)
 	}
 }
 
-func TestAVaultThatIsStillClosedExplainsReads(t *testing.T) {
+func TestSealedVaultExplainsReads(t *testing.T) {
 	c := readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"state blocked"}`)
 	j := &join{pods: []sealedPeriods{c}}
 	if !j.unsealing(noon.Add(time.Hour)) || j.unsealing(noon.Add(-time.Minute)) {
-		t.Error("a blocked sidecar reads shares from then on, and not before")
+		t.Error("a blocked sidecar must explain only the reads after it was blocked")
 	}
 }

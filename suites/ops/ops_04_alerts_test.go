@@ -20,17 +20,16 @@ func stockRules(t *testing.T) alert.Rules {
 	return rules
 }
 
-// second is an instant so many seconds past noon.
+// second returns the time s seconds past noon.
 func second(s int) time.Time { return noon.Add(time.Duration(s) * time.Second) }
 
 func state(at int, kind timeline.Kind, pod, value string) timeline.Event {
 	return timeline.Event{At: second(at), Kind: kind, Subject: pod, Value: value}
 }
 
-// night is a run in which vault-1 was sealed for two minutes, nobody was active
-// for five seconds, and a pod was out of reach for a minute. The probe ended with
-// the load at 500 s.
-func night() []timeline.Event {
+// sampleRun returns a timeline in which vault-1 was sealed for two minutes, no pod was active for five seconds, and a
+// pod was unreachable for a minute. The probe ended with the load at 500 s.
+func sampleRun() []timeline.Event {
 	return []timeline.Event{
 		state(0, timeline.Seal, "vault-0", "unsealed"), state(0, timeline.Leader, "vault-0", "active"),
 		state(1, timeline.Seal, "vault-1", "unsealed"), state(1, timeline.Leader, "vault-1", "standby"),
@@ -44,7 +43,7 @@ func night() []timeline.Event {
 
 func TestObservedConditions(t *testing.T) {
 	var certain, doubtful []string
-	for _, c := range observed(night()) {
+	for _, c := range observed(sampleRun()) {
 		word := c.what + " " + c.from.Sub(noon).String() + "-" + c.to.Sub(noon).String()
 		if c.doubt {
 			doubtful = append(doubtful, word)
@@ -58,11 +57,11 @@ func TestObservedConditions(t *testing.T) {
 	if got := strings.Join(doubtful, "; "); !strings.Contains(got, "two pods were active 6m40s-7m40s") {
 		t.Errorf("doubtful: %s", got)
 	}
-	if w := watched(night()); w.from != second(1) || w.to != second(500) {
+	if w := watched(sampleRun()); w.from != second(1) || w.to != second(500) {
 		t.Errorf("watched %v", w)
 	}
 	if got := observed(nil); len(got) != 0 {
-		t.Errorf("out of nothing: %v", got)
+		t.Errorf("without events: %v", got)
 	}
 }
 
@@ -77,20 +76,20 @@ func firing(name, pod string, since, at, until int) alert.Firing {
 	return f
 }
 
-func TestRang(t *testing.T) {
+func TestCheckAlertsFired(t *testing.T) {
 	rules := stockRules(t)
 	for name, c := range map[string]struct {
 		events []timeline.Event
 		fired  []alert.Firing
 		want   string
 	}{
-		"in time":              {night(), []alert.Firing{firing("VaultSealed", "vault-1", 105, 135, 225)}, ""},
-		"a hold tells as well": {night(), []alert.Firing{firing("VaultHeld", "vault-1", 105, 135, 0)}, ""},
-		"silent":               {night(), nil, "pod vault-1 was sealed from 12:01:40.000 to 12:03:40.000, but by 12:03:00.000 none of the alerts VaultSealed, VaultHeld had fired"},
-		"of another pod":       {night(), []alert.Firing{firing("VaultSealed", "vault-0", 105, 135, 225)}, "pod vault-1 was sealed"},
-		"too late":             {night(), []alert.Firing{firing("VaultSealed", "vault-1", 170, 200, 225)}, "expected one within 1m20s"},
-		"long before":          {night(), []alert.Firing{firing("VaultSealed", "vault-1", 20, 50, 60)}, "pod vault-1 was sealed"},
-		"nothing happened":     {night()[:4], nil, "no condition outlasted"},
+		"in time":               {sampleRun(), []alert.Firing{firing("VaultSealed", "vault-1", 105, 135, 225)}, ""},
+		"VaultHeld also counts": {sampleRun(), []alert.Firing{firing("VaultHeld", "vault-1", 105, 135, 0)}, ""},
+		"silent":                {sampleRun(), nil, "pod vault-1 was sealed from 12:01:40.000 to 12:03:40.000, but by 12:03:00.000 none of the alerts VaultSealed, VaultHeld had fired"},
+		"of another pod":        {sampleRun(), []alert.Firing{firing("VaultSealed", "vault-0", 105, 135, 225)}, "pod vault-1 was sealed"},
+		"too late":              {sampleRun(), []alert.Firing{firing("VaultSealed", "vault-1", 170, 200, 225)}, "expected one within 1m20s"},
+		"long before":           {sampleRun(), []alert.Firing{firing("VaultSealed", "vault-1", 20, 50, 60)}, "pod vault-1 was sealed"},
+		"nothing happened":      {sampleRun()[:4], nil, "no condition outlasted"},
 		"for a moment only": {[]timeline.Event{state(0, timeline.Seal, "vault-0", "sealed"), state(20, timeline.Seal, "vault-0", "unsealed"), state(30, timeline.Operation, "read", "")},
 			nil, "no condition outlasted"},
 		"no leader": {[]timeline.Event{state(0, timeline.Leader, "vault-0", "standby"), state(99, timeline.Operation, "read", "")}, nil, "no pod was active from 12:00:00.000"},
@@ -111,15 +110,15 @@ func TestFalseAlarms(t *testing.T) {
 	}{
 		"it was sealed":                 {firing("VaultSealed", "vault-1", 105, 135, 225), ""},
 		"it was not":                    {firing("VaultSealed", "vault-0", 105, 135, 225), "alert VaultSealed fired at 12:02:15.000 for pod vault-0, but the probe observed no matching condition"},
-		"nobody was active for seconds": {firing("VaultNoActive", "", 302, 332, 340), ""},
-		"somebody was":                  {firing("VaultNoActive", "", 30, 60, 90), "VaultNoActive fired at 12:01:00.000 for vault"},
+		"no pod was active for seconds": {firing("VaultNoActive", "", 302, 332, 340), ""},
+		"a pod was active":              {firing("VaultNoActive", "", 30, 60, 90), "VaultNoActive fired at 12:01:00.000 for vault"},
 		"perhaps two":                   {firing("VaultTwoActive", "", 420, 450, 455), ""},
 		"never two":                     {firing("VaultTwoActive", "", 30, 60, 90), "VaultTwoActive"},
 		"before the probe":              {firing("VaultNoActive", "", -60, -30, -10), ""},
 		"after the probe":               {firing("VaultSealed", "vault-0", 600, 630, 0), ""},
 		"what the probe cannot see":     {firing("VaultSlowUnseal", "vault-0", 30, 60, 90), ""},
 	} {
-		err := noFalseAlarm(observed(night()), watched(night()), []alert.Firing{c.fired})
+		err := noFalseAlarm(observed(sampleRun()), watched(sampleRun()), []alert.Firing{c.fired})
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -167,7 +166,7 @@ func TestEveryRuleMustSeeItsMetrics(t *testing.T) {
 	}
 }
 
-func TestAlertNamesAreThoseOfRules(t *testing.T) {
+func TestAlertNamesMatchRules(t *testing.T) {
 	rules := stockRules(t)
 	for _, names := range [][]string{sealAlerts, noActiveAlerts, twoActive, standing} {
 		for _, name := range names {

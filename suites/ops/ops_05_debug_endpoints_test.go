@@ -18,7 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestShut(t *testing.T) {
+func TestCheckDenied(t *testing.T) {
 	one := func(pod, path string, code int) podAnswer {
 		return podAnswer{via: []string{pod}, path: path, code: code}
 	}
@@ -35,23 +35,23 @@ func TestShut(t *testing.T) {
 		silent  bool
 		want    string
 	}{
-		"shut":                       {closed, false, ""},
-		"open metrics":               {with(one("vault-1", "sys/metrics", 200)), false, "pod vault-1 serves sys/metrics without a token (status 200, expected 403)"},
-		"open pprof":                 {with(one("vault-1", "sys/pprof/", 200)), false, "serves sys/pprof/ without a token"},
-		"open on a sealed pod":       {with(one("vault-1", "sys/raw", 503), one("vault-1", "sys/metrics", 200)), false, "pod vault-1 serves sys/metrics"},
-		"handed on and refused":      {with(redirects(403)), false, ""},
-		"handed on and open":         {with(redirects(200)), false, "pod vault-0 (redirected from vault-1) serves sys/metrics without a token (status 200"},
-		"handed on, then sealed":     {with(redirects(503)), true, "with status 503, expected 403"},
-		"handed on to a Service":     {with(lost("sys/pprof/")), false, ""},
-		"handed on, and no refusal":  {with(lost("sys/raw")), true, "pod vault-1 redirects sys/raw to https://vault.vault:8200 (status 307), which is not another Vault pod, and no other pod denied the request"},
-		"handed on, and the control": {with(lost(control)), true, "control request sys/seal-status with status 307, expected 200"},
-		"handed on to nowhere":       {with(one("vault-1", "sys/pprof/", 307)), true, "with status 307, expected 403"},
-		"a standby of OpenBao":       {with(one("vault-1", "sys/metrics", 400)), false, ""},
-		"a bad question to all":      {[]podAnswer{one("vault-0", "sys/metrics", 400), one("vault-0", control, 200)}, true, "with status 400, expected 403"},
-		"not there":                  {with(one("vault-1", "sys/in-flight-req", 404)), true, "with status 404, expected 403"},
-		"sealed":                     {with(one("vault-1", "sys/metrics", 503)), true, "pod vault-1 responded to sys/metrics without a token with status 503"},
-		"no control":                 {with(one("vault-1", control, 403)), true, "control request sys/seal-status with status 403, expected 200"},
-		"nobody to judge":            {nil, true, "no Vault pods found"},
+		"denied":                      {closed, false, ""},
+		"open metrics":                {with(one("vault-1", "sys/metrics", 200)), false, "pod vault-1 serves sys/metrics without a token (status 200, expected 403)"},
+		"open pprof":                  {with(one("vault-1", "sys/pprof/", 200)), false, "serves sys/pprof/ without a token"},
+		"open on a sealed pod":        {with(one("vault-1", "sys/raw", 503), one("vault-1", "sys/metrics", 200)), false, "pod vault-1 serves sys/metrics"},
+		"redirected and refused":      {with(redirects(403)), false, ""},
+		"redirected and open":         {with(redirects(200)), false, "pod vault-0 (redirected from vault-1) serves sys/metrics without a token (status 200"},
+		"redirected, then sealed":     {with(redirects(503)), true, "with status 503, expected 403"},
+		"redirected to a Service":     {with(lost("sys/pprof/")), false, ""},
+		"redirected, and no refusal":  {with(lost("sys/raw")), true, "pod vault-1 redirects sys/raw to https://vault.vault:8200 (status 307), which is not another Vault pod, and no other pod denied the request"},
+		"redirected, and the control": {with(lost(control)), true, "control request sys/seal-status with status 307, expected 200"},
+		"redirected to nowhere":       {with(one("vault-1", "sys/pprof/", 307)), true, "with status 307, expected 403"},
+		"a standby of OpenBao":        {with(one("vault-1", "sys/metrics", 400)), false, ""},
+		"status 400 from all":         {[]podAnswer{one("vault-0", "sys/metrics", 400), one("vault-0", control, 200)}, true, "with status 400, expected 403"},
+		"not there":                   {with(one("vault-1", "sys/in-flight-req", 404)), true, "with status 404, expected 403"},
+		"sealed":                      {with(one("vault-1", "sys/metrics", 503)), true, "pod vault-1 responded to sys/metrics without a token with status 503"},
+		"no control":                  {with(one("vault-1", control, 403)), true, "control request sys/seal-status with status 403, expected 200"},
+		"no pods":                     {nil, true, "no Vault pods found"},
 	} {
 		err := checkDenied(c.answers)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errNoEvidence) != c.silent {
@@ -60,7 +60,7 @@ func TestShut(t *testing.T) {
 	}
 }
 
-// twoPods are an active pod, vault-0, and a standby that hands on as Vault does.
+// twoPods returns a requester for an active pod, vault-0, and a standby, vault-1.
 func twoPods(t *testing.T, active, standby http.HandlerFunc) *requester {
 	t.Helper()
 	a := &requester{clients: map[string]*api.Client{}, reach: func(_ context.Context, pod string) (*api.Client, func(), error) {
@@ -76,7 +76,7 @@ func twoPods(t *testing.T, active, standby http.HandlerFunc) *requester {
 	return a
 }
 
-// status answers with this code, but for the control.
+// status responds with code, except on the control path.
 func status(code int) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/"+control {
@@ -85,8 +85,8 @@ func status(code int) http.HandlerFunc {
 	}
 }
 
-// handsOn redirects to an address, with the path and query of the question.
-func handsOn(address string) http.HandlerFunc {
+// redirectsTo redirects to an address, keeping the request's path and query.
+func redirectsTo(address string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/"+control {
 			w.Header().Set("Location", address+r.URL.RequestURI())
@@ -110,18 +110,18 @@ func TestRedirectsAreFollowed(t *testing.T) {
 		silent          bool
 		want            string
 	}{
-		"both refuse":             {refuses, refuses, false, ""},
-		"a standby hands on":      {refuses, handsOn(toActive), false, ""},
-		"the active one is open":  {opens("sys/metrics?format=prometheus"), handsOn(toActive), false, "pod vault-0 serves sys/metrics?format=prometheus without a token (status 200"},
-		"the standby is open":     {refuses, opens("sys/pprof/heap"), false, "pod vault-1 serves sys/pprof/heap without a token (status 200"},
-		"raw storage is open":     {opens("sys/raw/core/keyring"), handsOn(toActive), false, "sys/raw/core/keyring without a token (status 200"},
-		"it hands on to itself":   {refuses, handsOn("https://vault-1.vault-internal:8200"), false, ""},
-		"they hand on for ever":   {handsOn("https://vault-1.vault-internal:8200"), handsOn(toActive), true, "redirects sys/metrics to"},
-		"it hands on to a name":   {refuses, handsOn("https://vault.example.com"), false, ""},
-		"both hand on to a name":  {handsOn("https://vault.example.com"), handsOn("https://vault.example.com"), true, "redirects sys/metrics to https://vault.example.com/v1/sys/metrics (status 307), which is not another Vault pod"},
-		"a name, and it is open":  {opens("sys/metrics"), handsOn("https://vault.example.com"), false, "pod vault-0 serves sys/metrics without a token (status 200"},
-		"the active is sealed":    {status(http.StatusServiceUnavailable), handsOn(toActive), true, "with status 503, expected 403"},
-		"the standby is away, so": {refuses, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, true, "sending pod vault-1 a request for sys/metrics without a token"},
+		"both refuse":                {refuses, refuses, false, ""},
+		"a standby redirects":        {refuses, redirectsTo(toActive), false, ""},
+		"the active one is open":     {opens("sys/metrics?format=prometheus"), redirectsTo(toActive), false, "pod vault-0 serves sys/metrics?format=prometheus without a token (status 200"},
+		"the standby is open":        {refuses, opens("sys/pprof/heap"), false, "pod vault-1 serves sys/pprof/heap without a token (status 200"},
+		"raw storage is open":        {opens("sys/raw/core/keyring"), redirectsTo(toActive), false, "sys/raw/core/keyring without a token (status 200"},
+		"it redirects to itself":     {refuses, redirectsTo("https://vault-1.vault-internal:8200"), false, ""},
+		"a redirect loop":            {redirectsTo("https://vault-1.vault-internal:8200"), redirectsTo(toActive), true, "redirects sys/metrics to"},
+		"it redirects to a name":     {refuses, redirectsTo("https://vault.example.com"), false, ""},
+		"both redirect to a name":    {redirectsTo("https://vault.example.com"), redirectsTo("https://vault.example.com"), true, "redirects sys/metrics to https://vault.example.com/v1/sys/metrics (status 307), which is not another Vault pod"},
+		"a name, and it is open":     {opens("sys/metrics"), redirectsTo("https://vault.example.com"), false, "pod vault-0 serves sys/metrics without a token (status 200"},
+		"the active is sealed":       {status(http.StatusServiceUnavailable), redirectsTo(toActive), true, "with status 503, expected 403"},
+		"the standby is unreachable": {refuses, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, true, "sending pod vault-1 a request for sys/metrics without a token"},
 	} {
 		answers, err := twoPods(t, c.active, c.standby).requestAll(t.Context())
 		failedToAsk := err != nil
@@ -134,30 +134,30 @@ func TestRedirectsAreFollowed(t *testing.T) {
 	}
 }
 
-// TestAPathIsHandedOnAsItIs: with its query, and once.
-func TestAPathIsHandedOnAsItIs(t *testing.T) {
-	var requestedAt []string
+// TestRedirectKeepsThePath verifies that the active pod gets one request with the original path and query.
+func TestRedirectKeepsThePath(t *testing.T) {
+	var requested []string
 	a := twoPods(t, func(w http.ResponseWriter, r *http.Request) {
-		requestedAt = append(requestedAt, r.URL.RequestURI())
+		requested = append(requested, r.URL.RequestURI())
 		if r.Header.Get("X-Vault-Token") != "" {
 			t.Error("a token was sent")
 		}
 		w.WriteHeader(http.StatusForbidden)
-	}, handsOn("https://vault-0:8200"))
+	}, redirectsTo("https://vault-0:8200"))
 	for _, path := range guarded {
-		requestedAt = nil
+		requested = nil
 		answer, err := a.ask(t.Context(), "vault-1", path)
-		if err != nil || answer.code != http.StatusForbidden || len(answer.via) != 2 || len(requestedAt) != 1 || requestedAt[0] != "/v1/"+path {
-			t.Errorf("%s: answer %+v, error %v, the active pod was asked for %v", path, answer, err, requestedAt)
+		if err != nil || answer.code != http.StatusForbidden || len(answer.via) != 2 || len(requested) != 1 || requested[0] != "/v1/"+path {
+			t.Errorf("%s: answer %+v, error %v, the active pod received %v", path, answer, err, requested)
 		}
 	}
 }
 
-// TestAMomentWithoutAnActivePodPasses: a pod that refuses after an error has refused.
-func TestAMomentWithoutAnActivePodPasses(t *testing.T) {
-	requestedAt := 0
+// TestTransientErrorsAreRetried verifies that a denial after transient errors counts.
+func TestTransientErrorsAreRetried(t *testing.T) {
+	requested := 0
 	a := twoPods(t, func(w http.ResponseWriter, _ *http.Request) {
-		if requestedAt++; requestedAt < 3 {
+		if requested++; requested < 3 {
 			w.WriteHeader(http.StatusInternalServerError)
 			return
 		}
@@ -184,7 +184,7 @@ func TestPodAt(t *testing.T) {
 	}
 }
 
-func TestOff(t *testing.T) {
+func TestDebugSettingsMustBeDisabled(t *testing.T) {
 	for name, c := range map[string]struct {
 		text string
 		want string
@@ -207,7 +207,7 @@ func TestOff(t *testing.T) {
 		}
 	}
 	if err := off(map[string]bool{"sys/config/state/sanitized: raw_storage_endpoint": true}); err == nil {
-		t.Error("what Vault itself says went unnoticed")
+		t.Error("the setting that Vault reports went unnoticed")
 	}
 }
 
@@ -221,7 +221,7 @@ func TestDeniedAndRedirectedRequestsShareAConnection(t *testing.T) {
 			_, _ = io.WriteString(w, `{"errors": ["permission denied"]}`)
 		}
 	}
-	a := twoPods(t, withBody(status(http.StatusForbidden)), withBody(handsOn("https://vault-0:8200")))
+	a := twoPods(t, withBody(status(http.StatusForbidden)), withBody(redirectsTo("https://vault-0:8200")))
 	for _, path := range guarded {
 		if _, err := a.ask(t.Context(), "vault-1", path); err != nil {
 			t.Fatal(err)

@@ -76,8 +76,8 @@ type clock struct {
 
 // look is one sample: the pod's clock showed second at some local time between the request and the response.
 type look struct {
-	requestedAt, answered time.Time
-	second                int64
+	requested, answered time.Time
+	second              int64
 }
 
 // sampleClock polls a pod's time until the second has changed and the bounds are narrow enough for a comparison.
@@ -109,7 +109,7 @@ func sampleClock(ctx context.Context, t *target.Target, pod string, base time.Ti
 }
 
 func readTime(ctx context.Context, client *api.Client) (look, error) {
-	l := look{requestedAt: time.Now()}
+	l := look{requested: time.Now()}
 	health, err := client.Sys().HealthWithContext(ctx)
 	l.answered = time.Now()
 	if err != nil {
@@ -129,7 +129,7 @@ func bound(pod string, base time.Time, looks []look) clock {
 	for _, l := range looks {
 		shown := time.Unix(l.second, 0).Sub(zero) // since base, on the pod's clock
 		c.from = max(c.from, shown-l.answered.Sub(base))
-		c.to = min(c.to, shown+time.Second-l.requestedAt.Sub(base))
+		c.to = min(c.to, shown+time.Second-l.requested.Sub(base))
 	}
 	return c
 }

@@ -7,13 +7,12 @@ import (
 	"time"
 )
 
-// looksAt simulates looks over a good second at a clock that is ahead of ours, each
-// of which takes trip there and back.
+// looksAt simulates sampling a clock with the given offset and round-trip time.
 func looksAt(base time.Time, ahead, trip time.Duration) []look {
 	var looks []look
 	for at := time.Duration(0); at < minClockSampling; at += clockPause + trip {
-		requestedAt := base.Add(at)
-		looks = append(looks, look{requestedAt: requestedAt, answered: requestedAt.Add(trip), second: requestedAt.Add(trip / 2).Add(ahead).Unix()})
+		requested := base.Add(at)
+		looks = append(looks, look{requested: requested, answered: requested.Add(trip), second: requested.Add(trip / 2).Add(ahead).Unix()})
 	}
 	return looks
 }
@@ -37,10 +36,10 @@ func TestClocks(t *testing.T) {
 		"behind":               {[]clock{at("a", 0, ms), at("b", -5*time.Second, ms)}, false, "the clocks of pods a and b differ by"},
 		"an hour":              {[]clock{at("a", time.Hour, 400*ms), at("b", 0, 400*ms)}, false, "differ by 59m59"},
 		"about a second":       {[]clock{at("a", 0, 20*ms), at("b", time.Second, 20*ms)}, true, "cannot measure clock skew precisely enough: pods a and b differ by"},
-		"answers that crawl":   {[]clock{at("a", 0, 1500*ms), at("b", 0, 1500*ms)}, true, "the responses were too slow"},
+		"slow responses":       {[]clock{at("a", 0, 1500*ms), at("b", 0, 1500*ms)}, true, "the responses were too slow"},
 		"a clock that was set": {[]clock{at("a", 0, ms), bound("b", base, stepped)}, false, "the clock of pod b jumped by at least"},
 		"one pod":              {[]clock{at("a", 0, ms)}, true, "found 1 Vault pods"},
-		"never asked":          {[]clock{at("a", 0, ms), bound("b", base, nil)}, true, "pod b was not queried"},
+		"never queried":        {[]clock{at("a", 0, ms), bound("b", base, nil)}, true, "pod b was not queried"},
 	} {
 		err := checkClockSkew(c.clocks)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errBounds) != c.unsure {
@@ -49,8 +48,8 @@ func TestClocks(t *testing.T) {
 	}
 }
 
-// TestBoundsAreTrue: whatever the clocks and the trips, the truth is within.
-func TestBoundsAreTrue(t *testing.T) {
+// TestBoundsContainTheOffset covers a range of offsets and round-trip times.
+func TestBoundsContainTheOffset(t *testing.T) {
 	base := time.Now()
 	for ahead := -3 * time.Second; ahead < 3*time.Second; ahead += 37 * time.Millisecond {
 		for _, trip := range []time.Duration{time.Millisecond, 30 * time.Millisecond, 500 * time.Millisecond} {

@@ -13,8 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// leftovers is the directory of a run with one fault on one pod.
-func leftovers() fstest.MapFS {
+// runDirectory returns the directory of a run with one fault on one pod.
+func runDirectory() fstest.MapFS {
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text)} }
 	return fstest.MapFS{
 		"timeline.ndjson": file(`{"at":"2026-01-02T11:59:58Z","kind":"op","subject":"read","value":"ok"}
@@ -39,14 +39,14 @@ var onePod = []corev1.Pod{{
 }}
 
 func TestComplete(t *testing.T) {
-	struck := report.Fault{ID: "RES-01#1", Kind: "pod-delete", Target: "vault-0", Witness: "gone", RecoveredAt: noon, Phases: report.Phases{Detected: new(float64)}}
+	injected := report.Fault{ID: "RES-01#1", Kind: "pod-delete", Target: "vault-0", Witness: "gone", RecoveredAt: noon, Phases: report.Phases{Detected: new(float64)}}
 	for name, c := range map[string]struct {
 		change func(fstest.MapFS)
 		pods   []corev1.Pod
 		faults []report.Fault
 		want   string
 	}{
-		"all there": {nil, onePod, []report.Fault{struck}, ""},
+		"all there": {nil, onePod, []report.Fault{injected}, ""},
 		"no fault":  {nil, onePod, nil, ""},
 		"no events": {func(d fstest.MapFS) { delete(d, "bundle/events.txt") }, onePod, nil, "failure: bundle/events.txt"},
 		"no log": {func(d fstest.MapFS) {
@@ -61,13 +61,13 @@ func TestComplete(t *testing.T) {
 		"another fault":     {nil, onePod, []report.Fault{{ID: "RES-02#1", Kind: "process-kill", Target: "vault-1"}}, `step "injecting" of fault RES-02#1 (process-kill of vault-1)`},
 		"a step is missing": {func(d fstest.MapFS) {
 			d["timeline.ndjson"].Data = []byte(strings.ReplaceAll(string(d["timeline.ndjson"].Data), "recovered", "forgotten"))
-		}, onePod, []report.Fault{struck}, `step "recovered" of fault RES-01#1`},
+		}, onePod, []report.Fault{injected}, `step "recovered" of fault RES-01#1`},
 		"no load": {func(d fstest.MapFS) {
 			d["timeline.ndjson"].Data = []byte(strings.ReplaceAll(string(d["timeline.ndjson"].Data), `"kind":"op"`, `"kind":"note"`))
-		}, onePod, []report.Fault{struck}, `failure: events of kind "op" in timeline.ndjson`},
+		}, onePod, []report.Fault{injected}, `failure: events of kind "op" in timeline.ndjson`},
 		"no pods": {nil, nil, nil, "failure: data for any Vault pod"},
 	} {
-		dir := leftovers()
+		dir := runDirectory()
 		if c.change != nil {
 			c.change(dir)
 		}
@@ -78,15 +78,15 @@ func TestComplete(t *testing.T) {
 	}
 }
 
-// A Vault on another storage has no raft whose state could be collected.
-func TestWithoutRaftThereIsNoState(t *testing.T) {
-	dir := leftovers()
+// A Vault on another storage has no Raft state to collect.
+func TestRaftStateIsRequiredOnlyWithRaft(t *testing.T) {
+	dir := runDirectory()
 	delete(dir, bundleDir+"/"+raftFile)
 	if err := complete(dir, onePod, "vault", false, nil); err != nil {
 		t.Error(err)
 	}
 	if err := complete(dir, onePod, "vault", true, nil); err == nil {
-		t.Error("raft's state is missing, and nobody says so")
+		t.Error("missing Raft state was not reported")
 	}
 }
 
@@ -97,11 +97,11 @@ func TestRedacted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct{ text, want string }{
-		"clean":            {"nothing", ""},
-		"a share, in hex":  {"x " + hex.EncodeToString(share), "unseal-share-0 (hex"},
-		"an unknown token": {"token hvs.CAESIHexampleexample", "text that looks like a Vault token in 1 lines of bundle/vault-0.vault.log"},
+		"clean":                 {"nothing", ""},
+		"an unseal key, in hex": {"x " + hex.EncodeToString(share), "unseal-share-0 (hex"},
+		"an unknown token":      {"token hvs.CAESIHexampleexample", "text that looks like a Vault token in 1 lines of bundle/vault-0.vault.log"},
 	} {
-		dir := leftovers()
+		dir := runDirectory()
 		dir["bundle/vault-0.vault.log"].Data = []byte(c.text)
 		files, err := scanFiles(dir, scanner)
 		if err != nil || len(files) != len(dir) {

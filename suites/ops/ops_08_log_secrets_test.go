@@ -62,7 +62,7 @@ func TestConfiguredLevels(t *testing.T) {
 		}
 	}
 	if len(levels) != 6 {
-		t.Errorf("levels %v, want 6: another container's is its own", levels)
+		t.Errorf("levels %v, want 6: other containers must be ignored", levels)
 	}
 	if err := notVerbose(map[string]string{"the command line of container bootstrap": "DEBUG-1"}); err == nil || !strings.Contains(err.Error(), "container bootstrap sets the log level to DEBUG-1, at which") {
 		t.Errorf("a verbose sidecar: %v", err)
@@ -84,7 +84,7 @@ func TestCleanFindsAPlantedSecret(t *testing.T) {
 	}
 }
 
-func TestCleanWantsLogs(t *testing.T) {
+func TestCleanRequiresLogs(t *testing.T) {
 	vault, sidecar := scanned{name: "vault-0/vault", bytes: 10}, scanned{name: "vault-0/bootstrap", bytes: 10}
 	wanted := wantedLogs(both, []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}})
 	for name, c := range map[string]struct {
@@ -104,7 +104,7 @@ func TestCleanWantsLogs(t *testing.T) {
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
-		// What is not there is no secret, and no proof that there is none.
+		// A missing log is inconclusive, not a leak.
 		if nothing := strings.Contains(c.want, "is empty") || strings.Contains(c.want, "no Vault pod"); nothing != errors.Is(err, errNoLog) {
 			t.Errorf("%s: error %v", name, err)
 		}
@@ -128,8 +128,8 @@ func TestLinesAreReadAcrossWrites(t *testing.T) {
 	}
 }
 
-// A compressed part that is not opened is no secret, and no proof that there is none.
-func TestAPartThatIsNotSearchedIsNoSecret(t *testing.T) {
+// A compressed part that cannot be scanned is inconclusive, not a leak.
+func TestUnscannedContentIsNotALeak(t *testing.T) {
 	scanner, err := leak.New(leak.Needle{Name: "canary", Value: []byte("0123456789abcdef0123456789abcdef!")})
 	if err != nil {
 		t.Fatal(err)
@@ -139,18 +139,18 @@ func TestAPartThatIsNotSearchedIsNoSecret(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := errors.Join(clean([]scanned{log}, []string{log.name}), redacted([]scanned{log})); err != nil {
-		t.Errorf("it was taken for a secret: %v", err)
+		t.Errorf("it was reported as a secret: %v", err)
 	}
 	if err := checkFullyScanned([]scanned{log}); err == nil || !strings.Contains(err.Error(), "not searched at byte 0 in vault-0/vault") {
-		t.Errorf("what was not searched is not told: %v", err)
+		t.Errorf("the unscanned part is not reported: %v", err)
 	}
 	if err := checkFullyScanned([]scanned{{name: "vault-0/vault", found: []leak.Finding{{Needle: "canary"}}}}); err != nil {
 		t.Errorf("all was searched: %v", err)
 	}
 }
 
-// Who unseals Vault from another pod may print its keys, at each start and unseen.
-func TestAPodBesideVaultMayPrintTheKeys(t *testing.T) {
+// An unsealer in another pod may log the unseal keys at every start.
+func TestOtherPodsAreScannedForKeys(t *testing.T) {
 	share := []byte("0123456789abcdef0123456789abcdef!")
 	scanner, err := leak.New(leak.Needle{Name: "unseal-share-0", Value: share})
 	if err != nil {
@@ -183,13 +183,13 @@ func TestAPodBesideVaultMayPrintTheKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	vault := &target.Target{Namespace: "vault", Client: client, Selector: labels.SelectorFromSet(labels.Set{"component": "server"})}
-	beside, coverage, err := scanOtherPods(t.Context(), vault, rand.New(rand.NewPCG(1, 1)), scanner)
+	otherLogs, coverage, err := scanOtherPods(t.Context(), vault, rand.New(rand.NewPCG(1, 1)), scanner)
 	left := coverage.Total - coverage.Checked
-	if err != nil || left != 0 || len(beside) != 2 {
-		t.Fatalf("searched %+v, left %d (%v), want the two that have a log and are neither Vault's nor of a run", beside, left, err)
+	if err != nil || left != 0 || len(otherLogs) != 2 {
+		t.Fatalf("searched %+v, left %d (%v), want the two that have a log and are neither Vault's nor of a run", otherLogs, left, err)
 	}
 	own := scanned{name: "vault-0/main", bytes: 9}
-	if err := clean(append(beside, own), []string{own.name}); err == nil || !strings.Contains(err.Error(), "in the log of unsealer/main") || strings.Contains(err.Error(), "web") {
-		t.Errorf("%v, want the unsealer's log alone: what else others log is their own business", err)
+	if err := clean(append(otherLogs, own), []string{own.name}); err == nil || !strings.Contains(err.Error(), "in the log of unsealer/main") || strings.Contains(err.Error(), "web") {
+		t.Errorf("%v, want only the unsealer's log: other pods are scanned only for the key store's secrets", err)
 	}
 }

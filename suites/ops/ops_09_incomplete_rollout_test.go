@@ -11,14 +11,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// stateOf is a pod that answers, of a revision and a version.
+// stateOf returns the state of a responding pod with a revision and a version.
 func stateOf(name, revision, version string) target.PodState {
 	labels := map[string]string{appsv1.ControllerRevisionHashLabelKey: revision}
 	return target.PodState{Pod: corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}, Version: version, Initialized: true}
 }
 
 // One pod was deleted after a change of an OnDelete StatefulSet, and the others stayed as they were.
-func TestARolloutThatStoppedHalfWay(t *testing.T) {
+func TestIncompleteRollout(t *testing.T) {
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "vault"}}
 	set.Status.UpdateRevision = "vault-b"
 	set.Spec.UpdateStrategy.Type = appsv1.OnDeleteStatefulSetStrategyType
@@ -35,7 +35,7 @@ func TestARolloutThatStoppedHalfWay(t *testing.T) {
 		t.Errorf("%v, want the partition named", err)
 	}
 	if err := oneRevision(set, states[2:]); err != nil {
-		t.Errorf("a rollout that is over: %v", err)
+		t.Errorf("a completed rollout: %v", err)
 	}
 }
 
@@ -45,8 +45,8 @@ func TestTwoVersionsOfVault(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "1.0.2 on vault-0; 1.2.2 on vault-1, vault-2") {
 		t.Errorf("%v, want both versions with their pods", err)
 	}
-	old.Err = errBounds // whatever it was that kept it from answering
+	old.Err = errBounds // any error
 	if err := oneVersion([]target.PodState{old, stateOf("vault-1", "a", "1.2.2")}); err != nil {
-		t.Errorf("a pod that does not answer: %v", err)
+		t.Errorf("a pod that does not respond: %v", err)
 	}
 }

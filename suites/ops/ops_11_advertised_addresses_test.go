@@ -44,7 +44,7 @@ func TestAddressesOfPeers(t *testing.T) {
 	vault := &target.Target{Namespace: "vault", Selector: labels.Everything(), Client: fake.NewClientset(
 		podAtIP("vault-0", "10.0.0.1"), podAtIP("vault-1", "10.0.0.2"),
 		service("vault-internal"), slice("vault-internal", [2]string{"vault-0", "10.0.0.1"}, [2]string{"vault-1", "10.0.0.2"}),
-		service("vault-0"), slice("vault-0", [2]string{"", "10.0.0.1"}), // one for each pod, as bank-vaults makes them
+		service("vault-0"), slice("vault-0", [2]string{"", "10.0.0.1"}), // one Service per pod, as in bank-vaults
 	)}
 	names, err := dnsOf(t.Context(), vault)
 	if err != nil {
@@ -71,7 +71,7 @@ func TestAddressesOfPeers(t *testing.T) {
 		}
 	}
 	if err := names.checkResolves("8f1c", "10.0.0.2:8201"); err != nil {
-		t.Errorf("a server that is not called after its pod: %v", err)
+		t.Errorf("a server that is not named after its pod: %v", err)
 	}
 	if err := names.checkResolves("8f1c", "192.0.2.1:8201"); !errors.Is(err, errExternalHost) {
 		t.Errorf("a server in another cluster: %v", err)

@@ -9,7 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func asking(path string) corev1.Probe {
+func httpProbe(path string) corev1.Probe {
 	return corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path}}}
 }
 
@@ -17,23 +17,23 @@ func running(command ...string) corev1.Probe {
 	return corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}}
 }
 
-func TestLethalProbes(t *testing.T) {
-	hasty := asking("/v1/sys/init")
-	hasty.PeriodSeconds, hasty.FailureThreshold = 2, 2
+func TestCheckProbe(t *testing.T) {
+	shortProbe := httpProbe("/v1/sys/init")
+	shortProbe.PeriodSeconds, shortProbe.FailureThreshold = 2, 2
 	for name, c := range map[string]struct {
 		probe corev1.Probe
-		want  string // "" means harmless for Vault 1.18
+		want  string // "" means safe for Vault 1.18
 	}{
-		"bank-vaults":                {asking("/v1/sys/init"), ""},
-		"all states are good":        {asking(safeProbePath), ""},
-		"all that were once":         {asking("/v1/sys/health?standbyok=true&sealedcode=200&uninitcode=200"), ""},
-		"by codes":                   {asking("/v1/sys/health?standbycode=200&sealedcode=204&uninitcode=204"), ""},
-		"a port":                     {corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}}, ""},
-		"a script that knows better": {running("/bin/sh", "-c", "vault status || [ $? = 2 ]"), ""},
-		"the common chart, if on":    {asking("/v1/sys/health?standbyok=true"), "sealed (503), uninitialized (501)"},
-		"health as it is":            {asking("/v1/sys/health"), "a standby (429)"},
-		"vault status":               {running("/bin/sh", "-ec", "vault status -tls-skip-verify"), "exit code 2"},
-		"four seconds":               {hasty, "unresponsive for 4s"},
+		"bank-vaults":                         {httpProbe("/v1/sys/init"), ""},
+		"all states are good":                 {httpProbe(safeProbePath), ""},
+		"all states before 1.19":              {httpProbe("/v1/sys/health?standbyok=true&sealedcode=200&uninitcode=200"), ""},
+		"by codes":                            {httpProbe("/v1/sys/health?standbycode=200&sealedcode=204&uninitcode=204"), ""},
+		"a port":                              {corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}}, ""},
+		"a script that handles the exit code": {running("/bin/sh", "-c", "vault status || [ $? = 2 ]"), ""},
+		"the common chart, if on":             {httpProbe("/v1/sys/health?standbyok=true"), "sealed (503), uninitialized (501)"},
+		"sys/health without parameters":       {httpProbe("/v1/sys/health"), "a standby (429)"},
+		"vault status":                        {running("/bin/sh", "-ec", "vault status -tls-skip-verify"), "exit code 2"},
+		"four seconds":                        {shortProbe, "unresponsive for 4s"},
 	} {
 		err := checkProbe("liveness", &c.probe, target.Traits{Product: target.ProductVault, Version: "1.18.4"})
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -45,24 +45,24 @@ func TestLethalProbes(t *testing.T) {
 	}
 }
 
-// Who can be in which state is up to the product, its version and its storage.
-func TestStatesThatAProbeMustBear(t *testing.T) {
+// The possible states depend on the product, its version and its storage.
+func TestStatesThatAProbeMustTolerate(t *testing.T) {
 	const once = "/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"
 	for name, c := range map[string]struct {
 		path   string
 		traits target.Traits
 		want   string // the codes, in the order of healthStates
 	}{
-		"Vault":                             {once, target.Traits{Version: "1.21.1", Storage: "raft"}, "474 530"},
-		"the stack":                         {"/v1/sys/health?standbyok=true&perfstandbyok=true&drsecondarycode=200&sealedcode=200&uninitcode=200&removedcode=200&haunhealthycode=200", target.Traits{Product: target.ProductVault, Version: "1.21.1", Storage: "raft"}, ""},
-		"Vault that hides its version":      {once, target.Traits{Storage: "raft"}, "474 530"},
-		"Vault before 1.19":                 {once, target.Traits{Version: "1.18.4", Storage: "raft"}, ""},
-		"Vault with PostgreSQL":             {once, target.Traits{Version: "1.21.1", Storage: "postgresql"}, "474"},
-		"standalone":                        {"/v1/sys/health?sealedcode=204&uninitcode=204", target.Traits{Version: "1.21.1", Storage: "file", Standalone: true}, ""},
-		"OpenBao":                           {once, target.Traits{Product: target.ProductOpenBao, Version: "2.4.1", Storage: "raft"}, ""},
-		"Enterprise":                        {once, target.Traits{Version: "1.18.4+ent", Storage: "raft"}, "473 472"},
-		"Enterprise, with the one question": {once + "&perfstandbyok=true", target.Traits{Version: "1.18.4+ent", Storage: "raft"}, "472"},
-		"Enterprise, with all":              {safeProbePath, target.Traits{Version: "1.21.1+ent.hsm", Storage: "raft"}, ""},
+		"Vault":                          {once, target.Traits{Version: "1.21.1", Storage: "raft"}, "474 530"},
+		"the stack":                      {"/v1/sys/health?standbyok=true&perfstandbyok=true&drsecondarycode=200&sealedcode=200&uninitcode=200&removedcode=200&haunhealthycode=200", target.Traits{Product: target.ProductVault, Version: "1.21.1", Storage: "raft"}, ""},
+		"Vault that hides its version":   {once, target.Traits{Storage: "raft"}, "474 530"},
+		"Vault before 1.19":              {once, target.Traits{Version: "1.18.4", Storage: "raft"}, ""},
+		"Vault with PostgreSQL":          {once, target.Traits{Version: "1.21.1", Storage: "postgresql"}, "474"},
+		"standalone":                     {"/v1/sys/health?sealedcode=204&uninitcode=204", target.Traits{Version: "1.21.1", Storage: "file", Standalone: true}, ""},
+		"OpenBao":                        {once, target.Traits{Product: target.ProductOpenBao, Version: "2.4.1", Storage: "raft"}, ""},
+		"Enterprise":                     {once, target.Traits{Version: "1.18.4+ent", Storage: "raft"}, "473 472"},
+		"Enterprise, with perfstandbyok": {once + "&perfstandbyok=true", target.Traits{Version: "1.18.4+ent", Storage: "raft"}, "472"},
+		"Enterprise, with all":           {safeProbePath, target.Traits{Version: "1.21.1+ent.hsm", Storage: "raft"}, ""},
 	} {
 		var codes []string
 		for _, state := range failsFor(c.path, c.traits) {
@@ -74,7 +74,7 @@ func TestStatesThatAProbeMustBear(t *testing.T) {
 	}
 }
 
-func TestTheRemediationRecommendsTheHarmlessPath(t *testing.T) {
+func TestRemediationRecommendsTheSafePath(t *testing.T) {
 	if example := ops12.Remediation.Example; !strings.Contains(example, `path: "`+safeProbePath+`"`) {
 		t.Errorf("the remediation of OPS-12 does not contain the path %s:\n%s", safeProbePath, example)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-func TestLeasesThatPileUp(t *testing.T) {
+func TestCheckLeaseCount(t *testing.T) {
 	of := func(at string, tokens, beyond int) []logins {
 		return []logins{{at: at, tokens: tokens, looked: 40, beyond: beyond, longest: 768 * time.Hour}}
 	}
@@ -21,10 +21,10 @@ func TestLeasesThatPileUp(t *testing.T) {
 		logins []logins
 		want   string
 	}{
-		"a busy Vault":           {90_000, of("auth/kubernetes/login", 80_000, 1), ""},
-		"tokens for a month":     {20_000, of("auth/kubernetes/login", 19_900, 40), "about 19900 tokens created at auth/kubernetes/login have a TTL of more than a week (up to 32 days)"},
-		"leases without measure": {300_000, nil, "300000 leases"},
-		"all ended meanwhile":    {20_000, []logins{{at: "auth/token/create", tokens: 20_000}}, ""},
+		"a busy Vault":                 {90_000, of("auth/kubernetes/login", 80_000, 1), ""},
+		"tokens for a month":           {20_000, of("auth/kubernetes/login", 19_900, 40), "about 19900 tokens created at auth/kubernetes/login have a TTL of more than a week (up to 32 days)"},
+		"too many leases":              {300_000, nil, "300000 leases"},
+		"all expired during the check": {20_000, []logins{{at: "auth/token/create", tokens: 20_000}}, ""},
 	} {
 		if err := checkLeaseCount(c.leases, c.logins); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
@@ -58,13 +58,13 @@ func TestTokensByLogin(t *testing.T) {
 	const leaseLookup = "sys/leases/lookup"
 	answers := map[string]string{leaseLookup: `{"data": {"issue_time": "2026-01-02T03:04:05.6Z", "expire_time": "2026-02-03T03:04:05.6Z", "last_renewal": null}}`}
 	for folder, list := range lists {
-		for _, path := range []string{folder, strings.TrimSuffix(folder, "/")} { // the client may cut it
+		for _, path := range []string{folder, strings.TrimSuffix(folder, "/")} { // the client may strip the trailing slash
 			answers[leaseLookup+"/auth/"+path] = `{"data": {"keys": [` + list + `]}}`
 		}
 	}
 	answers[leaseLookup+"/auth"] = answers[leaseLookup+"/auth/"]
 	var covered []string
-	all, err := tokensByLogin(t.Context(), answering(t, answers), rand.New(rand.NewPCG(1, 1)), func(c report.Coverage) { covered = append(covered, c.String()) })
+	all, err := tokensByLogin(t.Context(), fakeVault(t, answers), rand.New(rand.NewPCG(1, 1)), func(c report.Coverage) { covered = append(covered, c.String()) })
 	if want := "40 of 10001 leases of auth/kubernetes/login"; !slices.Contains(covered, want) {
 		t.Errorf("coverage %q, want %q", covered, want)
 	}
@@ -73,7 +73,7 @@ func TestTokensByLogin(t *testing.T) {
 	}
 }
 
-// A token that is renewed every hour ends an hour after its owner is gone, however old it is.
+// A token that is renewed hourly expires an hour after its client stops, regardless of its age.
 func TestLeaseLife(t *testing.T) {
 	now := time.Now()
 	old := walk.Lease{Issued: now.AddDate(0, -1, 0), Renewed: now, Expires: now.Add(time.Hour)}

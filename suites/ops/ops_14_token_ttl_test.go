@@ -15,8 +15,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// answering is a client of a Vault that has an answer for each path; the others are not there.
-func answering(t *testing.T, answers map[string]string) *api.Client {
+// fakeVault returns a client of a server that has the given response for each path, and 404 for the others.
+func fakeVault(t *testing.T, answers map[string]string) *api.Client {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, known := answers[strings.TrimPrefix(r.URL.Path, "/v1/")]
@@ -36,7 +36,7 @@ func answering(t *testing.T, answers map[string]string) *api.Client {
 
 // Roles of external-secrets had no token_ttl, and each login left a token for 32 days.
 func TestRolesWhoseTokensLiveForWeeks(t *testing.T) {
-	client := answering(t, map[string]string{
+	client := fakeVault(t, map[string]string{
 		"sys/auth": `{"data": {"kubernetes/": {"type": "kubernetes", "config": {"default_lease_ttl": 0}},
 			"short/": {"type": "kubernetes", "config": {"max_lease_ttl": 86400}}, "github/": {"type": "github", "config": {}}, "jwt/": {"type": "jwt", "config": {"default_lease_ttl": 3600}}}}`,
 		"auth/kubernetes/role":     `{"data": {"keys": ["app", "eso"]}}`,
@@ -70,7 +70,7 @@ func TestRolesWhoseTokensLiveForWeeks(t *testing.T) {
 	}
 }
 
-func TestLifeOfATokenByItsRole(t *testing.T) {
+func TestRoleTokenTTL(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		`{}`:                vaultDefaultTTL,
 		`{"token_ttl": 60}`: time.Minute,

@@ -187,7 +187,7 @@ type disk struct {
 // auditLog is the file of an audit device.
 type auditLog struct {
 	path string
-	// size is that of the file in bytes, and withRotated includes its rotated copies.
+	// size is the file's size in bytes, and withRotated includes its rotated copies.
 	size, withRotated int64
 	// since is the time of its first record; zero if unknown.
 	since time.Time

@@ -52,7 +52,7 @@ func TestCapacityForecast(t *testing.T) {
 	}
 }
 
-func TestRoomScriptReadsAnAuditFile(t *testing.T) {
+func TestUsageScriptReadsAnAuditFile(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the script runs in a Linux container")
 	}

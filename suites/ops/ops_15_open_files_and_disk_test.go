@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestRoom(t *testing.T) {
+func TestCheckUsage(t *testing.T) {
 	of := func(files, disk string) string {
 		return "Max open files            " + files + "            " + files + "            files\n== /vault/data\n" + disk + "\n"
 	}
@@ -26,7 +26,7 @@ func TestRoom(t *testing.T) {
 		"a full disk":            {of("65536", "/dev/sda1 1046528 1015132 31396 97% /vault/data"), "has 30 MiB free of 1022 MiB at /vault/data"},
 		"a full one of many GiB": {of("65536", "/dev/sda1 20971520 20000000 971520 95% /vault/data"), "948 MiB free of 20480 MiB"},
 		"another container":      {half, "no process named vault found"},
-		"what is no number":      {of("65536", "overlay - - - -% /"), "cannot parse the df output"},
+		"not a number":           {of("65536", "overlay - - - -% /"), "cannot parse the df output"},
 	} {
 		seen, err := parseUsage(c.text)
 		if err == nil {
@@ -38,7 +38,7 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-func TestTheDiskOfTheData(t *testing.T) {
+func TestDataFolder(t *testing.T) {
 	files := func(storage string) map[string]string {
 		return map[string]string{"vault-config/vault.hcl": "storage \"" + storage + "\" { path = \"/vault/data\" }"}
 	}
@@ -48,11 +48,11 @@ func TestTheDiskOfTheData(t *testing.T) {
 		want    string
 		unseen  bool
 	}{
-		"raft":                            {"raft", files("raft"), "/vault/data", false},
-		"standalone":                      {"file", files("file"), "/vault/data", false},
-		"elsewhere":                       {"postgresql", files("postgresql"), "", false},
-		"a Secret that nobody may read":   {"raft", nil, "", true},
-		"the same, with nothing answered": {"", nil, "", true},
+		"raft":                 {"raft", files("raft"), "/vault/data", false},
+		"standalone":           {"file", files("file"), "/vault/data", false},
+		"elsewhere":            {"postgresql", files("postgresql"), "", false},
+		"an unreadable Secret": {"raft", nil, "", true},
+		"unknown storage":      {"", nil, "", true},
 	} {
 		got, err := dataFolder(target.Traits{Storage: c.storage}, c.files, corev1.PodSpec{}, "vault")
 		if strings.Join(got, " ") != c.want || errors.Is(err, target.ErrDataUnseen) != c.unseen {

@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
-func TestWhoReviewsTokens(t *testing.T) {
+func TestReviewedElsewhere(t *testing.T) {
 	own := clients.Mount{Path: "kubernetes/", Location: clients.Internal, ReviewerKnown: true}
 	if why := reviewedElsewhere(own, true); why != "" {
 		t.Errorf("the reviews of %s are not Vault's own: %s", own.Path, why)
@@ -34,14 +34,14 @@ func TestWhoReviewsTokens(t *testing.T) {
 	}
 }
 
-// The binding to system:auth-delegator was for the account of the release before.
-func TestTheRightToReviewIsGone(t *testing.T) {
+// The binding to system:auth-delegator names the service account of the previous release.
+func TestMissingTokenReviewPermission(t *testing.T) {
 	client := fake.NewClientset()
 	client.PrependReactor("create", "subjectaccessreviews", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		review := action.(clienttesting.CreateAction).GetObject().(*authorizationv1.SubjectAccessReview)
-		requestedAt := review.Spec.ResourceAttributes
+		requested := review.Spec.ResourceAttributes
 		review.Status.Allowed = review.Spec.User == "system:serviceaccount:vault:old" &&
-			requestedAt.Verb == "create" && requestedAt.Group == "authentication.k8s.io" && requestedAt.Resource == "tokenreviews"
+			requested.Verb == "create" && requested.Group == "authentication.k8s.io" && requested.Resource == "tokenreviews"
 		return true, review, nil
 	})
 	for account, want := range map[string]bool{"old": true, "new": false} {
@@ -59,9 +59,9 @@ func TestOwnTokenOfAPod(t *testing.T) {
 		mounts []corev1.VolumeMount
 		want   bool
 	}{
-		"the kubelet's":   {projected, mounts, true},
-		"somebody else's": {corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, mounts, false},
-		"none":            {projected, nil, false},
+		"the kubelet's":  {projected, mounts, true},
+		"another volume": {corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, mounts, false},
+		"none":           {projected, nil, false},
 	} {
 		spec := corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "vault", VolumeMounts: c.mounts}},

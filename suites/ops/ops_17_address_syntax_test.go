@@ -27,8 +27,8 @@ func TestIsAddress(t *testing.T) {
 	}
 }
 
-// The common chart writes https://$(POD_IP):8200, whatever family the address is of.
-func TestVariablesAsTheKubeletFillsThemIn(t *testing.T) {
+// The official chart uses https://$(POD_IP):8200 for both IPv4 and IPv6.
+func TestVariableExpansion(t *testing.T) {
 	from := func(name, field string) corev1.EnvVar {
 		return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: field}}}
 	}
@@ -49,7 +49,7 @@ func TestVariablesAsTheKubeletFillsThemIn(t *testing.T) {
 	}
 	for _, name := range []string{"SECRET", "HIDDEN"} {
 		if value, known := got[name]; known {
-			t.Errorf("%s is said to be %q, though it comes from a Secret", name, value)
+			t.Errorf("%s was expanded to %q, though it comes from a Secret", name, value)
 		}
 	}
 	if err := isAddress(got["VAULT_API_ADDR"]); err == nil || !strings.Contains(err.Error(), "no brackets") {

@@ -9,25 +9,25 @@ import (
 )
 
 func TestTheNextStartReadsTheConfiguration(t *testing.T) {
-	const sound = "disable_mlock = true\nstorage \"raft\" {\n  path = \"/vault/data\"\n}\n"
-	twice := map[string]string{"vault-config/vault.hcl": sound + "disable_mlock = true\n", "vault-config/extra.hcl": sound}
-	if err := readable(map[string]string{"vault-config/vault.hcl": sound}, true); err != nil {
-		t.Errorf("a sound one: %v", err)
+	const validConfig = "disable_mlock = true\nstorage \"raft\" {\n  path = \"/vault/data\"\n}\n"
+	twice := map[string]string{"vault-config/vault.hcl": validConfig + "disable_mlock = true\n", "vault-config/extra.hcl": validConfig}
+	if err := readable(map[string]string{"vault-config/vault.hcl": validConfig}, true); err != nil {
+		t.Errorf("a valid file: %v", err)
 	}
 	err := readable(twice, true)
 	if err == nil || !strings.Contains(err.Error(), "ConfigMap vault-config/vault.hcl will fail to load at the next pod start") || !strings.Contains(err.Error(), "disable_mlock") {
-		t.Errorf("a setting that is there twice: %v", err)
+		t.Errorf("a duplicate setting: %v", err)
 	}
 	if err := readable(twice, false); !errors.Is(err, nextstart.ErrRepeated) || strings.Contains(err.Error(), "will fail to load") {
-		t.Errorf("the same for a Vault that takes it: %v", err)
+		t.Errorf("the same for a Vault that accepts it: %v", err)
 	}
 	broken := map[string]string{"a/vault.hcl": "storage \"raft\" {\n", "b/vault.hcl": twice["vault-config/vault.hcl"]}
 	if err := readable(broken, false); err == nil || errors.Is(err, nextstart.ErrRepeated) || !strings.Contains(err.Error(), "a/vault.hcl") {
-		t.Errorf("a block without an end: %v", err)
+		t.Errorf("an unterminated block: %v", err)
 	}
 }
 
-func TestWhatAStartReads(t *testing.T) {
+func TestFilesLoadedAtStartup(t *testing.T) {
 	for name, c := range map[string]struct {
 		text string
 		want bool

@@ -11,7 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-func TestSharesFitTheVault(t *testing.T) {
+func TestCheckUnsealKeys(t *testing.T) {
 	open, empty := &api.SealStatusResponse{Initialized: true, T: 3, N: 5}, &api.SealStatusResponse{}
 	for name, c := range map[string]struct {
 		seal     *api.SealStatusResponse
@@ -21,8 +21,8 @@ func TestSharesFitTheVault(t *testing.T) {
 	}{
 		"all":                              {open, 5, nil, ""},
 		"enough":                           {open, 3, custody.ErrNotFound, ""},
-		"not yet initialised":              {empty, 0, nil, ""},
-		"installed anew, with old keys":    {empty, 5, nil, "the volumes are new and the keys are old"},
+		"not yet initialized":              {empty, 0, nil, ""},
+		"reinstalled with old keys":        {empty, 5, nil, "the volumes are new and the keys are old"},
 		"versions disabled":                {open, 2, custody.ErrNotFound, "only 2 unseal keys can be read from the key store, but the unseal threshold is 3"},
 		"the Secret with the keys is gone": {open, 0, nil, "holds 0 unseal keys, but the unseal threshold is 3"},
 	} {
@@ -33,15 +33,15 @@ func TestSharesFitTheVault(t *testing.T) {
 	}
 }
 
-// The token of a transit seal lapsed while Vault ran.
-func TestASealWhoseKeyIsOutOfReach(t *testing.T) {
+// The token of a transit seal expired while Vault was running.
+func TestUnreachableSealKey(t *testing.T) {
 	const path = "sys/seal-backend-status"
 	for name, c := range map[string]struct{ answer, want string }{
-		"well":    {`{"healthy": true, "backends": [{"name": "transit", "healthy": true}]}`, ""},
+		"healthy": {`{"healthy": true, "backends": [{"name": "transit", "healthy": true}]}`, ""},
 		"refused": {`{"healthy": false, "unhealthy_since": "2026-01-02T03:04:05Z", "backends": [{"name": "transit", "healthy": false, "unhealthy_since": "2026-01-02T03:04:05Z"}]}`, `seal "transit" since 2026-01-02`},
 		"unnamed": {`{"healthy": false, "unhealthy_since": "2026-01-02T03:04:05Z"}`, "auto-unseal key since 2026-01-02"},
 	} {
-		state, err := readBackends(t.Context(), answering(t, map[string]string{path: c.answer}))
+		state, err := readBackends(t.Context(), fakeVault(t, map[string]string{path: c.answer}))
 		if err != nil || state == nil {
 			t.Errorf("%s: %v, %v", name, state, err)
 			continue
@@ -50,19 +50,19 @@ func TestASealWhoseKeyIsOutOfReach(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if state, err := readBackends(t.Context(), answering(t, nil)); err != nil || state != nil {
+	if state, err := readBackends(t.Context(), fakeVault(t, nil)); err != nil || state != nil {
 		t.Errorf("a version without that path: %v, %v", state, err)
 	}
 }
 
-// A smoke test restarts nothing, and must not vouch for what only a restart shows.
-func TestWhatOnlyARestartShows(t *testing.T) {
+// A run without a restart must not pass what only a restart can verify.
+func TestDeferToRestart(t *testing.T) {
 	r := &conformance.Case{Log: timeline.New(nil)}
 	if err := deferToRestart(r, true, "this version does not tell"); err != nil {
 		t.Errorf("with a restart: %v", err)
 	}
 	err := deferToRestart(r, false, "this version does not tell")
 	if err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "this version does not tell") || !strings.Contains(err.Error(), "-run-checks REH-01") {
-		t.Errorf("without one: %v, want it left open, and how to find out", err)
+		t.Errorf("without one: %v, want not applicable, with the flag to use", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
-// A prune took the Secret with the keys, and nobody missed it until a pod had to be opened.
+// A prune deleted the Secret with the keys, which went unnoticed until a pod had to be unsealed.
 func TestAnUnsealerThatLostItsKeys(t *testing.T) {
 	vault := labels.SelectorFromSet(labels.Set{"component": "server"})
 	with := func(name, secret string, marks map[string]string, phase corev1.PodPhase) corev1.Pod {
@@ -33,12 +33,12 @@ func TestAnUnsealerThatLostItsKeys(t *testing.T) {
 		pod  corev1.Pod
 		lost []string
 	}{
-		"by its Secret":                   {with("keeper", "vault-unseal-keys", nil, corev1.PodRunning), []string{"Secret vault/vault-unseal-keys"}},
-		"by its name, and not started":    {with("unsealer-x", "keys", nil, corev1.PodPending), []string{"Secret vault/keys"}},
-		"all is there":                    {with("unsealer-x", "unseal-keys", nil, corev1.PodRunning), nil},
-		"another program":                 {with("exporter", "gone", nil, corev1.PodRunning), nil},
-		"a job that is over":              {with("unseal-1", "gone", nil, corev1.PodSucceeded), nil},
-		"Vault's own, which is looked at": {with("vault-0", "unseal", map[string]string{"component": "server"}, corev1.PodRunning), nil},
+		"by its Secret":                {with("keeper", "vault-unseal-keys", nil, corev1.PodRunning), []string{"Secret vault/vault-unseal-keys"}},
+		"by its name, and not started": {with("unsealer-x", "keys", nil, corev1.PodPending), []string{"Secret vault/keys"}},
+		"all is there":                 {with("unsealer-x", "unseal-keys", nil, corev1.PodRunning), nil},
+		"another program":              {with("exporter", "gone", nil, corev1.PodRunning), nil},
+		"a completed job":              {with("unseal-1", "gone", nil, corev1.PodSucceeded), nil},
+		"a Vault pod":                  {with("vault-0", "unseal", map[string]string{"component": "server"}, corev1.PodRunning), nil},
 	} {
 		pod, lost, err := unsealerLacks([]corev1.Pod{with("web", "web", nil, corev1.PodRunning), c.pod}, vault, look)
 		if err != nil || !slices.Equal(lost, c.lost) || (pod == c.pod.Name) != (c.lost != nil) {

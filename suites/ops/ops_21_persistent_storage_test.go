@@ -14,7 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestDataThatEndsWithItsPod(t *testing.T) {
+func TestCheckPersistence(t *testing.T) {
 	claim := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}
 	const raft = `storage "raft" { path = "/vault/data" }`
 	for name, c := range map[string]struct {
@@ -27,7 +27,7 @@ func TestDataThatEndsWithItsPod(t *testing.T) {
 		"none":                   {claim, `storage "raft" { path = "/vault/file" }`, "of its container"},
 		"standalone, by default": {claim, `storage "file" { path = "/vault/data" }`, ""},
 		"standalone, emptyDir":   {corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, `storage "file" { path = "/vault/data" }`, "an emptyDir"},
-		"nothing says where":     {claim, "", "cannot determine where Vault stores its data"},
+		"unknown path":           {claim, "", "cannot determine where Vault stores its data"},
 	} {
 		spec := corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "data", MountPath: "/vault/data"}, {Name: "config", MountPath: "/vault/config"}}}},
@@ -45,16 +45,16 @@ func TestDataThatEndsWithItsPod(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 		if conformance.Broken(err) != (c.want != "" && c.config != "") {
-			t.Errorf("%s: %v counts as a broken promise: %t", name, err, conformance.Broken(err))
+			t.Errorf("%s: %v counts as a failure: %t", name, err, conformance.Broken(err))
 		}
 	}
 }
 
 // PostgreSQL and Consul keep the data elsewhere.
-func TestWhoIsAskedForVolumes(t *testing.T) {
-	for storage, requestedAt := range map[string]bool{"raft": true, "file": true, "inmem": true, "": true, "postgresql": false, "consul": false} {
-		if why := ops21.Lacks(target.Traits{Storage: storage}); (why == "") != requestedAt {
-			t.Errorf("storage %q: OPS-21 is not applicable because of %q, want it asked: %t", storage, why, requestedAt)
+func TestPersistenceCheckAppliesByStorage(t *testing.T) {
+	for storage, requested := range map[string]bool{"raft": true, "file": true, "inmem": true, "": true, "postgresql": false, "consul": false} {
+		if why := ops21.Lacks(target.Traits{Storage: storage}); (why == "") != requested {
+			t.Errorf("storage %q: OPS-21 is not applicable because of %q, want applicable: %t", storage, why, requested)
 		}
 	}
 }

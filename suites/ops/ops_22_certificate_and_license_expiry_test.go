@@ -32,7 +32,7 @@ func TestOverdueCertificates(t *testing.T) {
 	}
 }
 
-func TestALicenceThatEnds(t *testing.T) {
+func TestLicenseExpiry(t *testing.T) {
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 	status := &api.Secret{Data: map[string]any{"autoloaded": map[string]any{"expiration_time": "2026-06-20T00:00:00Z"}}}
 	ends, err := parseLicenseExpiry(status)
@@ -49,7 +49,7 @@ func TestALicenceThatEnds(t *testing.T) {
 	}
 	for _, bad := range []*api.Secret{nil, {}} {
 		if _, err := parseLicenseExpiry(bad); err == nil {
-			t.Errorf("%+v was taken", bad)
+			t.Errorf("%+v was accepted", bad)
 		}
 	}
 }
