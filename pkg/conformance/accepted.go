@@ -12,8 +12,8 @@ func loadAccepted(path string) ([]report.Acceptance, error) {
 	return report.LoadAccepted(path, idsOf(Checks()), listHint)
 }
 
-// writeAccepted records the findings of a run in the file that --write-accepted names. A run that was cut short has not
-// found them all, and writes nothing.
+// writeAccepted writes the findings of a run to the --write-accepted file. It writes nothing for an incomplete run,
+// which may have missed findings.
 func (s *session) writeAccepted(r *report.Report) error {
 	if s.opts.WriteAccepted == "" {
 		return nil

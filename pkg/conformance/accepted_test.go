@@ -17,15 +17,15 @@ func TestAcceptedFindings(t *testing.T) {
 		"lower case":        {strings.Replace(good, "TLS-04", "tls-04", 1), ""},
 		"a second document": {"[]\n---\n" + good, ""},
 		"none":              {"", ""},
-		"a quoted day":      {strings.Replace(good, "2027-03-31", `"2027-03-31"`, 1), ""},
+		"a quoted date":     {strings.Replace(good, "2027-03-31", `"2027-03-31"`, 1), ""},
 		"no list":           {"TLS-04: because", `line 1: the file must be a list: start each entry with "- "`},
-		"a field too many":  {good + "  since: yesterday\n", `line 5: unknown field "since" in entry 1: valid fields are check, reason, owner, until`},
+		"an unknown field":  {good + "  since: yesterday\n", `line 5: unknown field "since" in entry 1: valid fields are check, reason, owner, until`},
 		"no check":          {"- reason: x\n", "line 1: check is required"},
 		"an unknown check":  {strings.Replace(good, "TLS-04", "TLS-99", 1), `line 1: unknown check "TLS-99"`},
-		"the same twice":    {good + good, "line 5: check TLS-04 is already accepted on line 1"},
+		"a duplicate":       {good + good, "line 5: check TLS-04 is already accepted on line 1"},
 		"no owner":          {strings.Replace(good, "owner: jane", "owner: ''", 1), "line 3: owner is required for TLS-04"},
-		"no day":            {strings.Replace(good, "2027-03-31", "soon", 1), `line 4: invalid until "soon"`},
-		"no end":            {strings.Replace(good, "  until: 2027-03-31\n", "", 1), "line 1: until is required for TLS-04"},
+		"an invalid date":   {strings.Replace(good, "2027-03-31", "soon", 1), `line 4: invalid until "soon"`},
+		"no date":           {strings.Replace(good, "  until: 2027-03-31\n", "", 1), "line 1: until is required for TLS-04"},
 	} {
 		file := filepath.Join(t.TempDir(), "accepted.yaml")
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// appliesTo reports whether the demand is made of this version of Vault.
+// appliesTo reports whether the check applies to this version of Vault.
 func (c Check) appliesTo(vault string) (bool, error) {
 	if c.Since == "" {
 		return true, nil
@@ -25,9 +25,9 @@ func (c Check) appliesTo(vault string) (bool, error) {
 	return have.AtLeast(since), nil
 }
 
-// inapplicable says why the target is not asked for what a check demands; empty if it is.
+// inapplicable returns the reason why a check does not apply to the target, or "" if it applies.
 func (s *session) inapplicable(c Check) (string, error) {
-	// Since is about releases of Vault. OpenBao left it at 1.14 and counts its own from 2.0 on.
+	// Since refers to Vault releases. OpenBao forked from Vault 1.14 and numbers its own releases from 2.0.
 	if c.Since != "" && s.traits.Product == target.ProductOpenBao {
 		return fmt.Sprintf("requires Vault %s or later, and this is OpenBao %s", c.Since, s.about.VaultVersion), nil
 	}
@@ -41,7 +41,7 @@ func (s *session) inapplicable(c Check) (string, error) {
 	return s.outOfScope(c), nil
 }
 
-// narrow takes the checks that are not applicable to the target out of what the verdict demands.
+// narrow removes the checks that do not apply to the target from those that the verdict requires.
 func (s *session) narrow(checks []Check) error {
 	faults, left := 0, 0
 	required := slices.Clone(s.required)
@@ -70,7 +70,7 @@ func (s *session) narrow(checks []Check) error {
 	return nil
 }
 
-// asked are the ids of those selected checks that are applicable to the target, as far as that is known.
+// asked returns the IDs of the selected checks that are not known to be inapplicable to the target.
 func (s *session) asked(checks []Check) []string {
 	var ids []string
 	for _, c := range checks {

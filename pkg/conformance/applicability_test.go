@@ -21,18 +21,18 @@ func TestSince(t *testing.T) {
 		s := &session{required: []string{"BOOT-01", "BOOT-09"}}
 		s.about.VaultVersion = vault
 		if err := s.narrow(checks); err != nil || !slices.Equal(s.required, want) {
-			t.Errorf("Vault %s is asked for %v (error %v), want %v", vault, s.required, err, want)
+			t.Errorf("Vault %s: required checks are %v (error %v), want %v", vault, s.required, err, want)
 		}
 	}
 	for vault, want := range map[string]bool{"1.18.15": false, "1.19.0": true, "1.19.0+ent": true, "1.21.1": true} {
 		if got, err := (Check{Since: "1.19"}).appliesTo(vault); err != nil || got != want {
-			t.Errorf("what Vault 1.19 brought is demanded of %s: %t (%v), want %t", vault, got, err, want)
+			t.Errorf("a check for Vault 1.19 applies to %s: %t (%v), want %t", vault, got, err, want)
 		}
 	}
 	s := &session{required: []string{"BOOT-09"}}
 	s.about.VaultVersion = "unknown"
 	if err := s.narrow(checks); err == nil {
-		t.Error("a version that cannot be read demands nothing, and nobody is told")
+		t.Error("an invalid version caused no error")
 	}
 	s.about.VaultVersion = ""
 	if err := s.narrow(checks); err == nil || !strings.Contains(err.Error(), "no Vault pod reported its version") {
@@ -44,7 +44,7 @@ func TestAdviceNamesTheChartOfTheProduct(t *testing.T) {
 	for product, want := range map[string]string{target.ProductOpenBao: "set it in OpenBao's chart", target.ProductVault: "set it in HashiCorp's chart"} {
 		r := &Case{Traits: target.Traits{Product: product}}
 		if got := r.sum(errors.New("set it in HashiCorp's chart"), 0).Reason; got != want {
-			t.Errorf("for %s it says %q", product, got)
+			t.Errorf("%s: got the reason %q", product, got)
 		}
 	}
 }

@@ -48,8 +48,8 @@ func Assert(check Check, kind string, body Assertions) bool {
 	return register(check, kind, body.judge)
 }
 
-// judge runs the body in a goroutine of its own, which a failed assertion can end without a panic
-// that somebody might recover from.
+// judge runs the body in a separate goroutine, so that a failed assertion can stop it without a panic, which the body
+// might recover from.
 func (body Assertions) judge(ctx ginkgo.SpecContext, r *Case) error {
 	var failed atomic.Pointer[error]
 	g := newAsserter(ctx, r.Check.life(), func(err error) {
@@ -71,8 +71,8 @@ func (body Assertions) judge(ctx ginkgo.SpecContext, r *Case) error {
 	return err
 }
 
-// newAsserter returns the Gomega of one check that may take as long as life. fail is given the result
-// of each assertion that does not hold, and must not return.
+// newAsserter returns the Gomega for a check whose timeout is life. fail receives the result of each failed
+// assertion, and must not return.
 func newAsserter(ctx context.Context, life time.Duration, fail func(error)) gomega.Gomega {
 	settings := gomega.NewGomega(nil).(*gomega.WithT)
 	settings.EnforceDefaultTimeoutsWhenUsingContexts()
@@ -80,8 +80,8 @@ func newAsserter(ctx context.Context, life time.Duration, fail func(error)) gome
 	settings.SetDefaultEventuallyPollingInterval(pollingInterval)
 	settings.SetDefaultConsistentlyDuration(min(consistentlyDuration, life/2))
 	settings.SetDefaultConsistentlyPollingInterval(pollingInterval)
-	return asserter{WithT: settings, ctx: ctx, begin: func(settings gomega.WithT) (*sight, gomega.Gomega) {
-		s := &sight{}
+	return asserter{WithT: settings, ctx: ctx, begin: func(settings gomega.WithT) (*observation, gomega.Gomega) {
+		s := &observation{}
 		return s, settings.ConfigureWithFailHandler(func(message string, _ ...int) { fail(s.verdict(message)) })
 	}}
 }

@@ -30,11 +30,11 @@ func TestAssertions(t *testing.T) {
 			g.Expect(1).To(gomega.BeNumerically(">", 2))
 			panic("it goes on")
 		}, report.Failed, "to be >"},
-		"holds though it should not": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
+		"negated assertion fails": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
 			g.Ω(1).ShouldNot(gomega.Equal(1))
 			return nil
 		}, report.Failed, "not to equal"},
-		"the value could not be had": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
+		"the value is unavailable": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
 			g.Expect(0, away).To(gomega.Equal(1))
 			return nil
 		}, report.Inconclusive, away.Error()},
@@ -46,7 +46,7 @@ func TestAssertions(t *testing.T) {
 			g.Expect(0, away).Error().To(gomega.MatchError("permission denied"))
 			return nil
 		}, report.Failed, away.Error()},
-		"an error is judged itself": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
+		"an error is the asserted value": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
 			g.Expect(errors.New("the write was refused")).To(gomega.Succeed())
 			return nil
 		}, report.Failed, "the write was refused"},
@@ -65,11 +65,11 @@ func TestAssertions(t *testing.T) {
 			g.Eventually(func(context.Context) (int, error) { return 1, nil }).Should(gomega.Equal(2))
 			return nil
 		}, report.Failed, "Timed out after 30.000s."},
-		"nobody could look": {func(ctx context.Context, g gomega.Gomega, _ *Case) error {
+		"every poll returns an error": {func(ctx context.Context, g gomega.Gomega, _ *Case) error {
 			g.Eventually(ctx, func() (int, error) { return 1, away }).Within(time.Second).Should(gomega.Equal(2))
 			return nil
 		}, report.Inconclusive, away.Error()},
-		"the last look was cut off": {func(ctx context.Context, g gomega.Gomega, _ *Case) error {
+		"the last poll is canceled": {func(ctx context.Context, g gomega.Gomega, _ *Case) error {
 			short, cancel := context.WithTimeout(ctx, 1500*time.Millisecond)
 			defer cancel()
 			g.Eventually(short, func(ctx context.Context) (int, error) {
@@ -81,13 +81,13 @@ func TestAssertions(t *testing.T) {
 				}
 			}).Should(gomega.Equal(0))
 			return nil
-		}, report.Failed, "context deadline exceeded\n\nAt one point, however"}, // and no field of the error
-		"holds no longer": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
+		}, report.Failed, "context deadline exceeded\n\nAt one point, however"}, // without the error's fields
+		"stops holding": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
 			looks := 0
 			g.Consistently(func() int { looks++; return looks }).Should(gomega.BeNumerically("<", 4))
 			return nil
 		}, report.Failed, "Failed after 1.500s."},
-		"time was over while it held": {func(ctx context.Context, g gomega.Gomega, _ *Case) error {
+		"the context ends while it holds": {func(ctx context.Context, g gomega.Gomega, _ *Case) error {
 			short, cancel := context.WithTimeout(ctx, time.Second/3)
 			defer cancel()
 			g.Consistently(short, func() int { return 1 }).Should(gomega.Equal(1))
@@ -102,7 +102,7 @@ func TestAssertions(t *testing.T) {
 			g.Eventually(func(g gomega.Gomega) int { g.Expect(1, nil).To(gomega.Equal(3)); return 1 }).Should(gomega.Equal(1))
 			return nil
 		}, report.Failed, "<int>: 3"},
-		"assertions that are polled see nothing": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
+		"assertions that are polled have no value": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
 			g.Eventually(func(g gomega.Gomega) { g.Expect(1, away).To(gomega.Equal(1)) }).Should(gomega.Succeed())
 			return nil
 		}, report.Inconclusive, away.Error()},
@@ -115,9 +115,9 @@ func TestAssertions(t *testing.T) {
 			g.Expect(r.Skip("there is no ingress")).To(gomega.Succeed())
 			return nil
 		}, report.Skipped, "there is no ingress"},
-		"cannot tell": {func(_ context.Context, _ gomega.Gomega, r *Case) error { return r.CannotTell(away) }, report.Inconclusive, away.Error()},
-		"panics":      {func(context.Context, gomega.Gomega, *Case) error { panic("index out of range") }, report.Inconclusive, "index out of range"},
-		"ends itself": {func(context.Context, gomega.Gomega, *Case) error { runtime.Goexit(); return nil }, report.Inconclusive, "without returning a result"},
+		"observation error":   {func(_ context.Context, _ gomega.Gomega, r *Case) error { return r.CannotTell(away) }, report.Inconclusive, away.Error()},
+		"panics":              {func(context.Context, gomega.Gomega, *Case) error { panic("index out of range") }, report.Inconclusive, "index out of range"},
+		"exits the goroutine": {func(context.Context, gomega.Gomega, *Case) error { runtime.Goexit(); return nil }, report.Inconclusive, "without returning a result"},
 		"does not hold in another goroutine": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
 			done := make(chan struct{})
 			go func() {
@@ -133,14 +133,14 @@ func TestAssertions(t *testing.T) {
 				body := Assertions(func(ctx ginkgo.SpecContext, g gomega.Gomega, r *Case) error { return c.body(ctx, g, r) })
 				got, reason := outcome(body.judge(parallelSpec{t.Context()}, &Case{Check: good()}))
 				if got != c.want || !strings.Contains(reason, c.says) {
-					t.Errorf("it %s: %q, want it %s because of %q", got, reason, c.want, c.says)
+					t.Errorf("got %s with the reason %q, want %s with %q", got, reason, c.want, c.says)
 				}
 			})
 		})
 	}
 }
 
-// A check has to end before its time does to be judged.
+// An assertion must end before the check's timeout, or the check has no result.
 func TestAssertionsEndBeforeTheirCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &Case{Check: good()}
@@ -152,7 +152,7 @@ func TestAssertionsEndBeforeTheirCheck(t *testing.T) {
 			return nil
 		}).judge(parallelSpec{ctx}, r)
 		if ctx.Err() != nil || !Broken(err) {
-			t.Errorf("%v when the check's time was over (%v), want a result before", err, ctx.Err())
+			t.Errorf("got %v (context: %v), want a failure before the check's timeout", err, ctx.Err())
 		}
 	})
 }

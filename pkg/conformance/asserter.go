@@ -10,36 +10,36 @@ import (
 	"github.com/onsi/gomega/types"
 )
 
-// asserter is a Gomega that knows of each assertion whether there was something to judge. Gomega
-// tells whoever handles its failures their text alone.
+// asserter is a Gomega that records whether each assertion had a value to evaluate. Gomega itself passes only a
+// message to its fail handler.
 type asserter struct {
-	*gomega.WithT // has the settings
+	*gomega.WithT // holds the settings
 	ctx           context.Context
-	// begin returns what notes the sight of a new assertion, and the Gomega to make it with.
-	begin func(settings gomega.WithT) (*sight, gomega.Gomega)
+	// begin returns the observation for a new assertion, and the Gomega that runs it.
+	begin func(settings gomega.WithT) (*observation, gomega.Gomega)
 }
 
-// sight is what one assertion got to see.
-type sight struct {
-	unseen error           // why there was nothing to judge, the last time; nil if there was
-	looked bool            // the function that is polled has returned
-	until  context.Context // ends an assertion that has to hold all the time; nil for others
+// observation records an assertion's input.
+type observation struct {
+	unseen error           // why the latest attempt had no value to evaluate; nil if it had one
+	looked bool            // the polled function has returned at least once
+	until  context.Context // ends a Consistently assertion; nil for other assertions
 }
 
-// verdict makes the result of a check of the message with which an assertion failed.
-func (s *sight) verdict(message string) error {
+// verdict converts the message of a failed assertion to the check's error.
+func (s *observation) verdict(message string) error {
 	switch {
 	case s.unseen != nil:
 		return inconclusive{s.unseen}
-	case s.until != nil && s.until.Err() != nil: // it held for as long as there was time to look
+	case s.until != nil && s.until.Err() != nil: // the assertion held until the context ended
 		return inconclusive{errors.New(message)}
 	}
 	return errors.New(message)
 }
 
-// unseenIn returns the error that says why there is nothing to judge, among values that a function
-// returned: one beside the first value, or a result of a check other than that it failed.
-func unseenIn(values []any) error {
+// observationErrorIn returns the error among a function's return values that prevents an evaluation: any error after
+// the first value, or a first value that is a check result other than a failure.
+func observationErrorIn(values []any) error {
 	for i, v := range values {
 		err, is := v.(error)
 		if !is || reflect.ValueOf(v).Kind() == reflect.Pointer && reflect.ValueOf(v).IsNil() {
@@ -52,63 +52,63 @@ func unseenIn(values []any) error {
 	return nil
 }
 
-// Ω is Expect.
+// Ω is an alias for Expect.
 func (a asserter) Ω(actual any, extra ...any) types.Assertion {
 	return a.ExpectWithOffset(0, actual, extra...)
 }
 
-// Expect begins an assertion on a value.
+// Expect creates an assertion on a value.
 func (a asserter) Expect(actual any, extra ...any) types.Assertion {
 	return a.ExpectWithOffset(0, actual, extra...)
 }
 
-// ExpectWithOffset is Expect. Offsets change nothing, as no result tells a line of code.
+// ExpectWithOffset is like Expect. The offset has no effect, because results do not include source locations.
 func (a asserter) ExpectWithOffset(offset int, actual any, extra ...any) types.Assertion {
 	s, g := a.begin(*a.WithT)
-	s.unseen = unseenIn(append([]any{actual}, extra...))
+	s.unseen = observationErrorIn(append([]any{actual}, extra...))
 	return expectation{g.ExpectWithOffset(offset, actual, extra...), s}
 }
 
 type expectation struct {
 	types.Assertion
-	sight *sight
+	observation *observation
 }
 
-// Error begins an assertion on the error, which then is what is judged.
+// Error creates an assertion on the error, which then becomes the evaluated value.
 func (e expectation) Error() types.Assertion {
-	if Broken(e.sight.unseen) {
-		e.sight.unseen = nil
+	if Broken(e.observation.unseen) {
+		e.observation.unseen = nil
 	}
 	return e.Assertion.Error()
 }
 
-// Eventually begins an assertion on what a function returns sooner or later.
+// Eventually creates an assertion that polls a function until its result matches.
 func (a asserter) Eventually(actualOrCtx any, args ...any) types.AsyncAssertion {
 	return a.EventuallyWithOffset(0, actualOrCtx, args...)
 }
 
-// EventuallyWithOffset is Eventually.
+// EventuallyWithOffset is like Eventually.
 func (a asserter) EventuallyWithOffset(offset int, actualOrCtx any, args ...any) types.AsyncAssertion {
 	s, g := a.begin(*a.WithT)
 	_, args = a.watched(s, append([]any{actualOrCtx}, args...))
 	return g.EventuallyWithOffset(offset, args[0], args[1:]...)
 }
 
-// Consistently begins an assertion on what a function returns all the time.
+// Consistently creates an assertion that polls a function and requires every result to match.
 func (a asserter) Consistently(actualOrCtx any, args ...any) types.AsyncAssertion {
 	return a.ConsistentlyWithOffset(0, actualOrCtx, args...)
 }
 
-// ConsistentlyWithOffset is Consistently.
+// ConsistentlyWithOffset is like Consistently.
 func (a asserter) ConsistentlyWithOffset(offset int, actualOrCtx any, args ...any) types.AsyncAssertion {
 	s, g := a.begin(*a.WithT)
 	s.until, args = a.watched(s, append([]any{actualOrCtx}, args...))
 	return g.ConsistentlyWithOffset(offset, args[0], args[1:]...)
 }
 
-// watched has s note what the function among the arguments returns. It returns the context that ends
-// the assertion, which is that of the check if the arguments have none.
-func (a asserter) watched(s *sight, args []any) (context.Context, []any) {
+// watched wraps the function in args so that s records its results. It returns the context that ends the
+// assertion, which defaults to the check's context.
+func (a asserter) watched(s *observation, args []any) (context.Context, []any) {
 	isContext := func(arg any) bool { _, is := arg.(context.Context); return is }
 	if i := slices.IndexFunc(args, isContext); i >= 0 {
 		a.ctx = args[i].(context.Context)
@@ -123,9 +123,8 @@ func (a asserter) watched(s *sight, args []any) (context.Context, []any) {
 	return a.ctx, args
 }
 
-// watch returns a function that does what the given one does, and has s note each time whether there
-// was something to judge.
-func (a asserter) watch(s *sight, polled reflect.Value) any {
+// watch wraps the polled function so that s records whether each call returned a value to evaluate.
+func (a asserter) watch(s *observation, polled reflect.Value) any {
 	call := polled.Call
 	if polled.Type().IsVariadic() {
 		call = polled.CallSlice
@@ -133,9 +132,9 @@ func (a asserter) watch(s *sight, polled reflect.Value) any {
 	return reflect.MakeFunc(polled.Type(), func(in []reflect.Value) []reflect.Value {
 		before := s.unseen
 		s.unseen = nil
-		defer func() { // an assertion within the function ends it by a panic
+		defer func() { // a failed assertion inside the function panics
 			if s.looked && s.unseen != nil && (a.ctx.Err() != nil || slices.ContainsFunc(in, isOver)) {
-				s.unseen = before // it was cut off, and what was seen before stands
+				s.unseen = before // the call was canceled, so keep the previous observation
 			}
 			s.looked = true
 		}()
@@ -148,7 +147,7 @@ func (a asserter) watch(s *sight, polled reflect.Value) any {
 		for i := range out {
 			values[i] = out[i].Interface()
 		}
-		if err := unseenIn(values); err != nil {
+		if err := observationErrorIn(values); err != nil {
 			s.unseen = err
 		}
 		if last := len(out) - 1; last > 0 && out[last].Type() == reflect.TypeFor[error]() && !out[last].IsNil() {
@@ -158,13 +157,13 @@ func (a asserter) watch(s *sight, polled reflect.Value) any {
 	}).Interface()
 }
 
-// within is the Gomega of a function that is polled and makes assertions of its own: whether there was
-// something to judge is noted for the one that polls.
-func (a asserter) within(s *sight, g *gomega.WithT) gomega.Gomega {
-	return asserter{WithT: g, ctx: a.ctx, begin: func(gomega.WithT) (*sight, gomega.Gomega) { return s, g }}
+// within returns the Gomega for a polled function that makes its own assertions. They record their input in s, the
+// observation of the polling assertion.
+func (a asserter) within(s *observation, g *gomega.WithT) gomega.Gomega {
+	return asserter{WithT: g, ctx: a.ctx, begin: func(gomega.WithT) (*observation, gomega.Gomega) { return s, g }}
 }
 
-// isOver reports whether an argument is a context that has ended.
+// isCanceled reports whether an argument is a context that has ended.
 func isOver(in reflect.Value) bool {
 	ctx, is := in.Interface().(context.Context)
 	return is && ctx.Err() != nil

@@ -8,9 +8,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// TestBaselineClosesTheGate: what passed in the earlier run and fails now denies the
-// certificate, even if it is only a SHOULD.
-func TestBaselineClosesTheGate(t *testing.T) {
+// A check that passed in the baseline and fails now prevents certification, even if it is only a SHOULD.
+func TestRegressionFromBaselinePreventsCertification(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01", "ACT-02")...)
 	passed := report.Check{ID: "ACT-01", Area: "routing", Level: report.Must, Status: report.Passed}
 	should := report.Check{ID: "ACT-02", Area: "routing", Level: report.Should, Status: report.Passed}
@@ -46,8 +45,8 @@ func TestBaselineClosesTheGate(t *testing.T) {
 	}
 }
 
-// TestBrokenBaselineStartsNothing: a gate that cannot compare must not open.
-func TestBrokenBaselineStartsNothing(t *testing.T) {
+// A run that cannot read its baseline must not start.
+func TestMissingBaselinePreventsTheRun(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01", "ACT-02")...)
 	o, err := flags(t, "-profile", "certify", "-baseline", filepath.Join(t.TempDir(), "absent.json"))
 	if err != nil {
@@ -55,10 +54,10 @@ func TestBrokenBaselineStartsNothing(t *testing.T) {
 	}
 	o.Artifacts = filepath.Join(t.TempDir(), "artifacts")
 	if _, err := newSession(o); err == nil || !strings.Contains(err.Error(), "there is no baseline at") {
-		t.Errorf("the session says %v", err)
+		t.Errorf("got the error %v, want one about the missing baseline", err)
 	}
 	if left, _ := filepath.Glob(o.Artifacts); len(left) > 0 {
-		t.Error("a run was begun all the same")
+		t.Error("the run started despite the error")
 	}
 }
 

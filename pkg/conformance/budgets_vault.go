@@ -11,19 +11,18 @@ import (
 )
 
 const (
-	// unfenced is how much longer clients usually wait after a graceful stop where nobody but Vault changes
-	// the labels of its pods: 2.0 and 2.5 s were seen with a kube-proxy that follows within 0.1 s, whose
-	// default is a second.
+	// unfenced is the typical additional outage after a graceful shutdown if only Vault updates its pod labels. We
+	// measured 2.0 and 2.5 s with a kube-proxy that syncs within 0.1 s; its default is 1 s.
 	unfenced = 2 * time.Second
-	// lostHandover is how long they may wait there if raft hands over to a pod that gets no vote: 11 s, and
-	// the way of the Service. Only our sidecar sees that sooner.
+	// lostHandover is the longest outage of such a Vault if Raft transfers leadership to a pod that gets no votes:
+	// 11 s plus the update of the Service. Only the vaultproof sidecar detects this case sooner.
 	lostHandover = 14 * time.Second
 )
 
-// held are the budgets that a Vault with these traits is held to: those of a file as they stand there, the others as
-// forVault says. longer are those of the file that let outages last longer than forVault does.
+// held returns the effective budgets for a Vault with these traits: those from the file unchanged, and the others as
+// adjusted by forVault. longer lists the budgets from the file that allow longer outages than forVault.
 func (b Budgets) held(own Budgets, t target.Traits, selected []string) (_ Budgets, longer []string, remark string) {
-	fitted, _ := b.forVault(t, selected) // the median of a check in the file may be one of these
+	fitted, _ := b.forVault(t, selected) // a check in the file may inherit its median from these
 	_, remark = b.forVault(t, slices.DeleteFunc(slices.Clone(selected), func(id string) bool { _, given := own[id]; return given }))
 	all := fitted.with(own)
 	for _, id := range slices.Sorted(slices.Values(selected)) {
@@ -38,10 +37,9 @@ func (b Budgets) held(own Budgets, t target.Traits, selected []string) (_ Budget
 	return all, longer, remark
 }
 
-// forVault are the budgets for a Vault with these traits, whose pods may have to wait longer than those
-// of the hardened stack before one of them takes over. remark says what that is for the checks that
-// are to run, why, and how it becomes shorter; it is empty if the budgets stay as they are. So does a
-// budget without Election.
+// forVault returns the budgets for a Vault with these traits, which may take longer to fail over than the hardened
+// stack. Budgets without Election are not changed. remark describes the extension for the selected checks, its reason
+// and how to avoid it; it is empty if no budget changes.
 func (b Budgets) forVault(t target.Traits, selected []string) (_ Budgets, remark string) {
 	var concerned []string
 	for _, id := range slices.Sorted(maps.Keys(b)) {
@@ -66,8 +64,8 @@ func (b Budgets) forVault(t target.Traits, selected []string) (_ Budgets, remark
 	return fitted, strings.Join(slices.DeleteFunc(remarks, func(s string) bool { return s == "" }), " ")
 }
 
-// waitForElections adds what a pod waits before it takes the place of one that is gone: raft's timers, or the
-// life of a lock. It says so for some checks.
+// waitForElections adds the time until a standby replaces a lost active pod: Raft's timers, or the TTL of the HA
+// lock. It returns the remark for the concerned checks.
 func (b Budgets) waitForElections(t target.Traits, concerned []string) string {
 	var wait func(election time.Duration) time.Duration
 	var why string
@@ -99,7 +97,7 @@ func (b Budgets) waitForElections(t target.Traits, concerned []string) string {
 		why, strings.Join(changes, ", "))
 }
 
-// waitForHandover adds what clients usually wait when a pod gives its place away. It says so for some checks.
+// waitForHandover adds the typical outage after a graceful step-down. It returns the remark for the concerned checks.
 func (b Budgets) waitForHandover(t target.Traits, concerned []string) string {
 	lock := t.Lock()
 	longer, worst := lock.Notice, time.Duration(0)

@@ -20,14 +20,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// bundleDir holds logs, events and raft's state, in the run's directory.
+// bundleDir is the subdirectory of a run that holds logs, events and Raft state.
 const bundleDir = "bundle"
 
 // maxLog is how much of one container's log goes into the bundle, in bytes.
 const maxLog = 8 << 20
 
-// bundle collects what explains a failure. Each part is tried even if another
-// fails: a bundle is needed most when things are broken. What Ginkgo said is known in the end.
+// bundle collects diagnostics, including Ginkgo's output. It continues after errors, because the bundle matters most
+// when the cluster is broken.
 func (s *session) bundle(ctx context.Context, ginkgo []byte) error {
 	s.mu.Lock()
 	scanner, err := leak.New(s.secrets...)
@@ -59,11 +59,11 @@ func (s *session) bundle(ctx context.Context, ginkgo []byte) error {
 type bundler struct {
 	dir     string
 	scanner *leak.Scanner
-	errs    []error // of writing; what could not be read is only noted
+	errs    []error // write errors; read errors are only recorded in the bundle
 }
 
-// note says in the bundle itself what could not be collected. That nobody gave a token for it
-// is no news to whoever runs the suites.
+// note records in the bundle that a part could not be collected. A missing token is logged only at debug level,
+// because the user chose not to provide one.
 func (b *bundler) note(part string, err error) {
 	say := slog.Warn
 	if errors.Is(err, target.ErrNoPrivilege) {
@@ -73,8 +73,8 @@ func (b *bundler) note(part string, err error) {
 	b.write(part+".missing.txt", []byte(err.Error()+"\n"))
 }
 
-// write redacts data and writes it, unless a secret is in it still. What is known by its form alone goes first:
-// a redacted part of it would hide the form of the rest.
+// write redacts data and writes it, unless it still contains a secret. Pattern-based redaction runs first, because a
+// partly redacted secret would no longer match its pattern.
 func (b *bundler) write(name string, data []byte) {
 	clean := b.scanner.Redact(withoutPrinted(data))
 	if found := b.scanner.ScanBytes(clean); len(found) > 0 {
@@ -122,7 +122,7 @@ func containerLog(ctx context.Context, t *target.Target, pod, container string, 
 	return text, nil
 }
 
-// lastOf reads to the end and keeps the last n bytes: what happened last says most.
+// lastOf reads r to the end and returns the last n bytes, which are the most relevant part of a log.
 func lastOf(r io.Reader, n int) ([]byte, error) {
 	var kept []byte
 	chunk := make([]byte, 64<<10)
@@ -158,7 +158,7 @@ func (b *bundler) events(ctx context.Context, t *target.Target) {
 	b.write("events.txt", text.Bytes())
 }
 
-// raft saves raft's view of its servers, if a token in custody may read it.
+// raft saves the Raft configuration and autopilot state, if an available token may read them.
 func (b *bundler) raft(ctx context.Context, t *target.Target) {
 	for _, path := range []string{"configuration", "autopilot/state"} {
 		name := "raft-" + strings.ReplaceAll(path, "/", "-")

@@ -13,33 +13,32 @@ import (
 )
 
 const (
-	// restingLook is for how long the load flows before the machine is judged by it.
-	restingLook = 3 * time.Second
-	// enoughTime is up to what contention a machine has the processor time for its load: half of it
-	// is free. Each operation costs Vault's pods 5 to 10 ms of a processor.
-	enoughTime = 1.5
-	// roomToDouble is up to what contention the load is doubled.
+	// capacitySampleTime is how long the load runs for each measurement of CPU contention.
+	capacitySampleTime = 3 * time.Second
+	// maxIdleContention is the highest contention at which the machine has enough CPU for the load, that is, half of
+	// the CPU is idle. Each operation costs the Vault pods 5 to 10 ms of CPU time.
+	maxIdleContention = 1.5
+	// roomToDouble is the highest contention at which the load is doubled.
 	roomToDouble = 1.25
-	// thinnest is what is left of the load at least: one operation in so many. That still times an
-	// outage to 40 ms.
-	thinnest = 4
+	// maxLoadDivisor limits the reduction of the load to one in this many operations, which still measures an outage
+	// to within 40 ms.
+	maxLoadDivisor = 4
 )
 
-// setShare makes one in n operations the full load.
+// setShare sets the base rate to one in n operations.
 func (t *Traffic) setShare(ctx context.Context, n int) error {
 	t.share = n
 	return t.Thin(ctx, 1)
 }
 
-// fit measures how much processor time the machine has beside the load while nothing is broken,
-// and raises the load as far as that allows.
+// fit measures the spare CPU capacity under load before any fault, and raises the load as far as that allows.
 func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, error) {
 	share, c, err := fitted(func(n int) (float64, error) {
 		if err := t.setShare(ctx, n); err != nil {
 			return 0, err
 		}
 		began := time.Now()
-		if err := t.Flow(ctx, restingLook); err != nil {
+		if err := t.Flow(ctx, capacitySampleTime); err != nil {
 			return 0, err
 		}
 		return probe.Contention(log.Since(began), began, time.Now()), nil
@@ -57,15 +56,15 @@ func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, 
 	return c, nil
 }
 
-// fitted returns the largest share of the load, one operation in n, that the machine has time for. It starts
-// with the smallest, because the full load can itself cause an outage on a busy machine.
+// fitted returns the highest load, as one in n operations, that the machine can sustain. It starts with the lowest,
+// because the full load can itself cause an outage on a busy machine.
 func fitted(try func(n int) (contention float64, err error)) (share int, c report.Capacity, err error) {
-	for n := thinnest; n >= 1; n /= 2 {
+	for n := maxLoadDivisor; n >= 1; n /= 2 {
 		contention, err := try(n)
 		if err != nil {
 			return n, c, err
 		}
-		if contention <= enoughTime || n == thinnest {
+		if contention <= maxIdleContention || n == maxLoadDivisor {
 			share, c.Contention = n, math.Round(contention*100)/100
 		}
 		if contention > roomToDouble {

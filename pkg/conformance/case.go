@@ -58,7 +58,7 @@ type Case struct {
 
 	session *session
 	audit   bool                              // the run is read-only
-	later   func(func(context.Context) error) // what Defer does
+	later   func(func(context.Context) error) // implements Defer
 
 	mu           sync.Mutex
 	measurements map[string]float64
@@ -71,17 +71,17 @@ type Case struct {
 	expiries     []report.Expiry
 }
 
-// Verdicts on a check other than passed and failed are errors of these types.
+// These error types represent the results other than passed and failed.
 type (
-	skipped      struct{ reason string }
-	unasked      struct{ reason string }
-	inconclusive struct{ cause error }
+	skipped            struct{ reason string }
+	notApplicableError struct{ reason string }
+	inconclusive       struct{ cause error }
 )
 
-func (e skipped) Error() string      { return e.reason }
-func (e unasked) Error() string      { return e.reason }
-func (e inconclusive) Error() string { return e.cause.Error() }
-func (e inconclusive) Unwrap() error { return e.cause }
+func (e skipped) Error() string            { return e.reason }
+func (e notApplicableError) Error() string { return e.reason }
+func (e inconclusive) Error() string       { return e.cause.Error() }
+func (e inconclusive) Unwrap() error       { return e.cause }
 
 // Skip returns the error that skips the check, for example because the target lacks the component under test. A
 // skipped check prevents certification if it is required.
@@ -93,7 +93,7 @@ func (r *Case) Skip(format string, args ...any) error {
 // with an unmet Need, the verdict is not affected, and the report lists the check with the reason. Never use it after
 // a failed request.
 func (r *Case) NotApplicable(format string, args ...any) error {
-	return unasked{fmt.Sprintf(format, args...)}
+	return notApplicableError{fmt.Sprintf(format, args...)}
 }
 
 // Inconclusive returns the error for a check that cannot determine its result.
@@ -176,8 +176,8 @@ func (r *Case) Scanner(ctx context.Context) (*leak.Scanner, error) {
 	return scanner, nil
 }
 
-// guard turns a panic of a check into an error: a check that breaks says
-// nothing about Vault, and must not take the report with it.
+// guard converts a panic in a check to an inconclusive result. A bug in a check is no evidence about Vault, and must
+// not prevent the report.
 func (s *session) guard(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -194,7 +194,7 @@ func Broken(err error) bool {
 	return status == report.Failed
 }
 
-// outcome sorts the error of a check.
+// outcome converts a check's error to its status and reason.
 func outcome(err error) (report.Status, string) {
 	var skip skipped
 	var unsure inconclusive
@@ -206,7 +206,7 @@ func outcome(err error) (report.Status, string) {
 		return report.Skipped, err.Error()
 	case errors.As(err, new(missingEvidence)):
 		return report.Inconclusive, err.Error()
-	case errors.As(err, &skip), errors.As(err, new(unasked)), errors.Is(err, fault.ErrUnavailable):
+	case errors.As(err, &skip), errors.As(err, new(notApplicableError)), errors.Is(err, fault.ErrUnavailable):
 		return report.Skipped, err.Error()
 	case errors.Is(err, target.ErrNoPrivilege): // it wraps ErrNoCustody if no key store has another token
 		return report.Inconclusive, err.Error()

@@ -88,10 +88,10 @@ type Check struct {
 	Restarts, Breaks string
 	// DisruptsWith lists the traits that Vault must have for the check to disrupt it. Without them it only reads.
 	DisruptsWith Need
-	// Uses is what the fault requires of the cluster. The profile failover leaves the check out where that is missing.
+	// Uses lists the cluster capabilities that the fault requires. The profile failover omits the check without them.
 	Uses Means
-	// MeasuredWithout are those of Needs that only the check's budget depends on. In the profile failover and on the kind
-	// cluster, a Vault that lacks them still gets the fault, and its times are reported: see Case.MeasuresOnly.
+	// MeasuredWithout is the subset of Needs that only the check's budget depends on. In the profile failover and on the
+	// kind cluster, a Vault that lacks them still gets the fault, and its times are reported: see Case.MeasuresOnly.
 	MeasuredWithout Need
 	// FailoverOnly keeps a fault out of every other profile, except on the kind cluster, so that an update of vaultproof
 	// adds no fault to a scheduled run.
@@ -115,17 +115,17 @@ const DefaultTimeout = 3 * time.Minute
 // [Case.NotApplicable] and [Case.Inconclusive] create the errors for the other results.
 type Body func(ctx ginkgo.SpecContext, r *Case) error
 
-// registered is a check as It was given it.
+// registered is a check with the arguments that were passed to It.
 type registered struct {
 	check Check
 	kind  string
 	body  Body
 }
 
-// name is that of its spec.
+// name returns the name of the check's Ginkgo spec.
 func (c registered) name() string { return c.check.ID + " " + c.check.Assertion }
 
-// labels are those of its spec.
+// labels returns the labels of the check's Ginkgo spec.
 func (c registered) labels() []string {
 	return []string{c.check.ID, c.check.Area, string(c.check.Level), c.kind}
 }
@@ -141,7 +141,7 @@ var (
 // from a package-level variable: var _ = It(…). It panics if the check is invalid or its ID is already registered.
 func It(check Check, kind string, body Body) bool { return register(check, kind, body) }
 
-// register is what It and Assert do. The spec is where their caller calls them.
+// register implements It and Assert. The spec's source location is their call site.
 func register(check Check, kind string, body Body) bool {
 	if err := check.validate(kind); err != nil {
 		panic(err)
@@ -159,16 +159,16 @@ func register(check Check, kind string, body Body) bool {
 		ginkgo.Offset(2),
 		func(ctx ginkgo.SpecContext) { current.perform(ctx, one) },
 	}
-	if check.Manner == Disturbs { // the time of the others begins when they do, not when their spec does
+	if check.Manner == Disturbs { // the timeout of a parallel check starts with the check, not with its spec
 		spec = append(spec, ginkgo.NodeTimeout(one.most()))
 	}
 	return ginkgo.It(one.name(), spec...)
 }
 
-// life is how long the check may take.
+// life returns the check's timeout.
 func (c Check) life() time.Duration { return cmp.Or(c.Timeout, DefaultTimeout) }
 
-// most is how long its spec may take.
+// most returns the timeout of the check's Ginkgo spec.
 func (c registered) most() time.Duration {
 	if c.kind == Chaos {
 		return loadTimeout + c.withClients()
@@ -176,7 +176,7 @@ func (c registered) most() time.Duration {
 	return c.withClients()
 }
 
-// withClients is how long the check may take together with the tests of clients around it.
+// withClients returns the check's timeout plus the time for the client tests before and after it.
 func (c registered) withClients() time.Duration {
 	if c.mayDisrupt() {
 		return c.check.life() + clientsTimeout

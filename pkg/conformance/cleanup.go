@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// cleanUpTimeout bounds one thing that a check put off until its end.
+// cleanUpTimeout limits each function that a check deferred.
 const cleanUpTimeout = time.Minute
 
-// cleanUps are what a check that runs beside others put off until its end.
+// cleanUps holds the functions that a parallel check deferred.
 type cleanUps struct {
 	ctx context.Context // outlives the check
 
@@ -19,8 +19,8 @@ type cleanUps struct {
 	over bool
 }
 
-// add puts f off. If the end has come already, because the check goes on though
-// it was told to end, nobody else would call f, and it is called at once.
+// add defers f. If the cleanup has already run, because the check continued after it was canceled, add calls f
+// immediately.
 func (u *cleanUps) add(f func(context.Context) error) {
 	u.mu.Lock()
 	over := u.over
@@ -33,7 +33,7 @@ func (u *cleanUps) add(f func(context.Context) error) {
 	}
 }
 
-// run does what was put off, the latest first.
+// run calls the deferred functions in reverse order.
 func (u *cleanUps) run() {
 	u.mu.Lock()
 	u.over = true
@@ -47,5 +47,5 @@ func (u *cleanUps) run() {
 func (u *cleanUps) call(f func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(u.ctx, cleanUpTimeout)
 	defer cancel()
-	_ = f(ctx) // it has been reported
+	_ = f(ctx) // Defer has reported the error
 }

@@ -30,10 +30,10 @@ const (
 	LabImage
 )
 
-// missingMeans has the reason for each of the Means that the cluster lacks.
+// missingMeans maps each capability that the cluster lacks to the reason.
 type missingMeans map[Means]string
 
-// reason says why a check that uses these means cannot run; empty if it can.
+// reason returns why a check that uses these capabilities cannot run, or "" if it can.
 func (m missingMeans) reason(uses Means) string {
 	for _, one := range []Means{KindCluster, ChaosMesh} {
 		if uses&one != 0 && m[one] != "" {
@@ -46,7 +46,7 @@ func (m missingMeans) reason(uses Means) string {
 // needsKind is the reason for KindCluster.
 const needsKind = "this fault is only injected on a kind cluster that vaultproof created (--kind-cluster)"
 
-// learnMeans finds out which cluster this is, and for the profile failover what it lacks.
+// learnMeans detects whether this is the kind cluster and, for the profile failover, which capabilities it lacks.
 func (s *session) learnMeans(ctx context.Context) error {
 	if s.opts.Power != nil {
 		nodes, err := s.target.Nodes(ctx)
@@ -70,7 +70,7 @@ func (s *session) learnMeans(ctx context.Context) error {
 	return err
 }
 
-// withoutChaosMesh says why Chaos Mesh cannot be used on Vault's pods; empty if it can.
+// withoutChaosMesh returns why Chaos Mesh cannot be used on Vault's pods, or "" if it can.
 func withoutChaosMesh(ctx context.Context, t *target.Target, faults *fault.Env) (string, error) {
 	pods, err := t.Pods(ctx)
 	if err != nil {
@@ -96,7 +96,7 @@ func withoutChaosMesh(ctx context.Context, t *target.Target, faults *fault.Env) 
 	return fmt.Sprintf("the kubeconfig user lacks permission to %s", missing[0]), nil
 }
 
-// skipIfUnsupported turns the error of a fault that fell back to the Kubernetes API in vain into a check that is left out.
+// skipIfUnsupported omits a check whose fault requires Chaos Mesh because the Kubernetes API fallback failed.
 func (s *session) skipIfUnsupported(id string, err error) error {
 	why := s.lacking[ChaosMesh]
 	if why == "" || !fault.NeedsChaosMesh(err) {
@@ -105,17 +105,17 @@ func (s *session) skipIfUnsupported(id string, err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.gaveUp = append(s.gaveUp, id)
-	return unasked{why}
+	return notApplicableError{why}
 }
 
-// leftOut groups the selected checks that the cluster lacks the means for by their reason.
+// leftOut returns the selected checks that require a missing capability, grouped by reason.
 func (s *session) leftOut() []report.LeftOut {
 	ids := map[string][]string{}
 	for _, c := range Checks() {
 		why := s.lacking.reason(c.Uses)
 		if slices.Contains(s.gaveUp, c.ID) {
 			why = s.lacking[ChaosMesh]
-		} else if why != s.outOfScope(c) { // it would not apply with the means either
+		} else if why != s.outOfScope(c) { // the check would not apply even with the capability
 			continue
 		}
 		if why != "" && slices.Contains(s.selected, c.ID) {

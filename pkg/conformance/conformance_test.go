@@ -25,7 +25,7 @@ func good() Check {
 	return Check{ID: "ACT-01", Area: "routing", Level: Must, Assertion: "a", Source: "s", Observe: "o"}
 }
 
-func TestValidateRefusesHalfACheck(t *testing.T) {
+func TestValidateRejectsAnIncompleteCheck(t *testing.T) {
 	if err := good().validate(Chaos); err != nil {
 		t.Fatal(err)
 	}
@@ -71,11 +71,11 @@ func TestProfiles(t *testing.T) {
 	} {
 		got, err := demanded(profile, checks)
 		if err != nil || strings.Join(got, " ") != want {
-			t.Errorf("%s demands %v (%v), want %s", profile, got, err, want)
+			t.Errorf("%s requires %v (%v), want %s", profile, got, err, want)
 		}
 	}
 	if _, err := demanded("smok", checks); err == nil || !strings.Contains(err.Error(), "any, audit, certify, cluster, cluster-unprivileged, failover, quick, resilience, smoke") {
-		t.Errorf("an unknown profile: %v, want the ones there are", err)
+		t.Errorf("an unknown profile: %v, want a list of the valid ones", err)
 	}
 	if _, err := demanded("smoke", nil); err == nil {
 		t.Error("a profile without any check was accepted")
@@ -103,7 +103,7 @@ func TestBudgets(t *testing.T) {
 	}
 	write(t, path, "RES-01: 60s\n")
 	if b, err = LoadBudgets(path); err != nil || b["RES-01"] != (Budget{P95: time.Minute}) {
-		t.Errorf("who allows a minute is held to %v (%v), want no median", b["RES-01"], err)
+		t.Errorf("a budget of one minute became %v (%v), want no median", b["RES-01"], err)
 	}
 	for _, text := range []string{"RES-02: fast", "RES-02: -1s", "RES-02: 2s, median", "RES-02: 2s, median 0s", "RES-02: 2s, election", "RES-02: 2s, election 3s", "res2: 1s", "- 1", "RSE-01: 3s", "RES-99: 3s"} {
 		write(t, path, text)
@@ -112,7 +112,7 @@ func TestBudgets(t *testing.T) {
 		}
 	}
 	if _, err := LoadBudgets(path + ".absent"); err == nil {
-		t.Error("a file that is not there was accepted")
+		t.Error("a missing file was accepted")
 	}
 }
 
@@ -155,7 +155,7 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-func TestImagesOfARegistry(t *testing.T) {
+func TestImagesFromARegistryMirror(t *testing.T) {
 	for args, want := range map[string]string{
 		"-list":                          "vaultproof/prober:v0.4.0",
 		"-registry registry.test/vaults": "registry.test/vaults/vaultproof/prober:v0.4.0",
@@ -174,8 +174,8 @@ func TestImagesOfARegistry(t *testing.T) {
 	}
 }
 
-// Chaos must not start because a program's own tests have a flag by the same name.
-func TestFlagsOfTheProgramAskForNoRun(t *testing.T) {
+// A flag of the same name in a program's own tests must not start fault injection.
+func TestFlagsOfTheImportingProgramDoNotStartARun(t *testing.T) {
 	for name, asks := range map[string]bool{"seed": false, "list": false, "kubeconfig": true, "namespace": true} {
 		set := flag.NewFlagSet("test", flag.ContinueOnError)
 		set.String(name, "", "of this program")
@@ -189,8 +189,8 @@ func TestFlagsOfTheProgramAskForNoRun(t *testing.T) {
 	}
 }
 
-// A word that is no flag ends the flags: those after it would be dropped.
-func TestStrayWordsAreRefused(t *testing.T) {
+// Parsing stops at the first argument that is not a flag, so later flags would be dropped.
+func TestPositionalArgumentsAreRejected(t *testing.T) {
 	for word, args := range map[string][]string{
 		`""`:     {"", "-kubeconfig", "k"},
 		`"true"`: {"-kubeconfig", "k", "-list", "true"},
@@ -225,7 +225,7 @@ func TestExitCode(t *testing.T) {
 	}
 }
 
-func TestDeadKubeconfig(t *testing.T) {
+func TestMissingKubeconfig(t *testing.T) {
 	t.Setenv("KUBECONFIG", "")
 	t.Setenv("KUBERNETES_SERVICE_HOST", "") // not even in a pod
 	if _, err := DefaultOptions().restConfig(); err == nil || !strings.Contains(err.Error(), "-kubeconfig") {
@@ -291,7 +291,7 @@ func withCatalogue(t *testing.T, checks ...Check) {
 	}
 }
 
-func TestAReportIsWrittenWhateverHappened(t *testing.T) {
+func TestReportIsWrittenForAnIncompleteRun(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01", "ACT-02", "ACT-03")...)
 	for name, c := range map[string]struct {
 		happen  func(*session)
@@ -318,12 +318,12 @@ func TestAReportIsWrittenWhateverHappened(t *testing.T) {
 			t.Errorf("%s: checks %+v", name, r.Checks)
 		}
 		if r.Checks[2].Reason != "excluded by --run-checks or a Ginkgo flag" {
-			t.Errorf("%s: a check that was left out says %q", name, r.Checks[2].Reason)
+			t.Errorf("%s: an excluded check has the reason %q", name, r.Checks[2].Reason)
 		}
 	}
 }
 
-func TestChosenChecksPassAndCertifyNothing(t *testing.T) {
+func TestSelectedChecksPassWithoutCertification(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01", "ACT-02")...)
 	s := newTestSession(t)
 	s.required, s.selected = []string{"ACT-01", "ACT-02"}, []string{"ACT-01"}
@@ -333,7 +333,7 @@ func TestChosenChecksPassAndCertifyNothing(t *testing.T) {
 	}
 }
 
-func TestBundleRefusesSecrets(t *testing.T) {
+func TestBundleRedactsSecrets(t *testing.T) {
 	secret := []byte("hvs.CAESIHexampleexample")
 	scanner, err := leak.New(leak.Needle{Name: "root-token", Value: secret})
 	if err != nil {
@@ -348,11 +348,11 @@ func TestBundleRefusesSecrets(t *testing.T) {
 	b.dir = filepath.Join(b.dir, "absent")
 	b.write("b.log", nil)
 	if len(b.errs) != 1 {
-		t.Errorf("errors %v, want the one of writing", b.errs)
+		t.Errorf("got the errors %v, want one write error", b.errs)
 	}
 }
 
-// listed are the ids that -list prints, in order, given the flags beside it.
+// listed returns the IDs that -list prints with the given additional flags, in order.
 func listed(t *testing.T, args ...string) string {
 	t.Helper()
 	o, err := flags(t, append(args, "-list")...)
@@ -361,7 +361,7 @@ func listed(t *testing.T, args ...string) string {
 	}
 	var out bytes.Buffer
 	o.Out = &out
-	Run(t, o) // it takes no cluster to do so
+	Run(t, o) // listing needs no cluster
 	var ids []string
 	for line := range strings.Lines(out.String()) {
 		if fields := strings.Fields(line); idForm.MatchString(fields[0]) {
@@ -392,14 +392,14 @@ func TestListAndRunChecks(t *testing.T) {
 		t.Errorf("-run-checks TLS-01,ACT-* selects %s", got)
 	}
 	if got := strings.Join(s.required, " "); got != "ACT-02 TLS-01 TLS-02" {
-		t.Errorf("profile smoke demands %s, whatever was selected", got)
+		t.Errorf("profile smoke requires %s, want all its checks regardless of the selection", got)
 	}
 	suite, _ := s.ginkgoConfig(t)
 	if suite.LabelFilter != "ACT-02 || ACT-11 || TLS-01" {
-		t.Errorf("Ginkgo is told to run %s", suite.LabelFilter)
+		t.Errorf("Ginkgo's label filter is %s", suite.LabelFilter)
 	}
 	if _, err := (Options{RunChecks: []string{"ACT-9*"}}).Listed(); err == nil || !strings.Contains(err.Error(), "--list` shows all check IDs") {
-		t.Errorf("a glob that names nothing: %v", err)
+		t.Errorf("a glob that matches nothing: %v", err)
 	}
 }
 
@@ -430,6 +430,6 @@ func TestFlowEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := (&Traffic{}).Flow(ctx, time.Hour); !errors.Is(err, context.Canceled) {
-		t.Errorf("flow says %v", err)
+		t.Errorf("Flow returned %v, want context.Canceled", err)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// sought is what is known of the target before it is found. By that the outcome of a run that finds none takes the
-// place of the one before.
+// sought returns what is known about the target before discovery. This identifies the target of a run that finds
+// no Vault, so that its result replaces the previous one.
 func (o Options) sought(config *rest.Config) report.Target {
 	about := report.Target{Cluster: o.ClusterName, Namespace: o.Namespace}
 	if config != nil {
@@ -27,7 +27,7 @@ func (o Options) sought(config *rest.Config) report.Target {
 	return about
 }
 
-// describe collects what the report says of the target.
+// describe collects the report's description of the target.
 func describe(ctx context.Context, t *target.Target) (report.Target, error) {
 	about := report.Target{Cluster: t.ClusterName, Namespace: t.Namespace, KubernetesVersion: t.Kubernetes.GitVersion}
 	versions, err := t.Versions(ctx)
@@ -51,8 +51,8 @@ func describe(ctx context.Context, t *target.Target) (report.Target, error) {
 	return about, nil
 }
 
-// vaultBuild names the builds that Vault's pods run: as the nodes of our kind cluster describe them, and
-// otherwise by their images.
+// vaultBuild describes the builds that the Vault pods run, using the node annotations of the kind cluster or else the
+// image names.
 func vaultBuild(pods []corev1.Pod, container string, nodes []corev1.Node) string {
 	var builds []string
 	for _, pod := range pods {
@@ -78,7 +78,7 @@ func buildOf(image string, nodes []corev1.Node) string {
 	return "image " + image
 }
 
-// roleOf says in a word what a node is for, by its labels.
+// roleOf derives a one-word role from a node's labels.
 func roleOf(labels map[string]string) string {
 	if dedicated := labels["dedicated"]; dedicated != "" {
 		return dedicated

@@ -8,15 +8,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// remembered is how many earlier runs are read for how long checks take.
-const remembered = 3
+// durationHistory is the number of earlier runs from which check durations are read.
+const durationHistory = 3
 
 // durations returns the run times that the latest runs in a directory measured. trials holds this run's number of
 // trials for checks that have several; a time measured with another number is ignored.
 func durations(artifacts string, trials map[string]int) map[string]time.Duration {
 	takes := map[string]time.Duration{}
 	runs, _ := runsIn(artifacts) // without earlier runs, the forecast uses Check.Duration
-	for _, id := range runs[max(0, len(runs)-remembered):] {
+	for _, id := range runs[max(0, len(runs)-durationHistory):] {
 		r, err := report.Load(filepath.Join(artifacts, id))
 		if err != nil {
 			continue // it is only a forecast
@@ -59,11 +59,11 @@ func (s *session) trials(c registered) int {
 const (
 	// perMultiplier is how much longer a failover usually takes with each step of raft's performance_multiplier.
 	perMultiplier = 2 * time.Second
-	// unbypassed is how much longer a fault is usually held where no label fence routes around it.
+	// unbypassed is how much longer a fault typically lasts without a label fence to route around it.
 	unbypassed = 30 * time.Second
 )
 
-// estimate is how long a check will take on the target, from the time that it takes on the hardened stack.
+// estimate returns the expected duration of a check on the target, based on its duration on the hardened stack.
 func (s *session) estimate(c registered) time.Duration {
 	takes := cmp.Or(c.check.Duration, defaultDuration)
 	if c.disruption(s.traits) == "" {

@@ -9,7 +9,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// certifyImages writes the evidence, if it was asked for.
+// certifyImages writes the evidence file, if one was requested.
 func (s *session) certifyImages(ctx context.Context, r *report.Report) error {
 	if s.opts.Evidence == "" {
 		return nil

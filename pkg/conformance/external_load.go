@@ -12,23 +12,22 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
-// outsideRate is how many operations a second come from outside the cluster.
+// outsideRate is the number of operations per second sent from outside the cluster.
 const outsideRate = 1
 
-// The ways from outside, as they are called in what is measured.
+// The names of the external routes in measurements.
 const (
 	routeIngress = "ingress"
 	routeForward = "port-forward"
 )
 
-// entrance is a way to Vault from where the suite runs.
+// entrance is a route to Vault from the machine that runs the suite.
 type entrance struct {
 	route, address, serverName string
 	dial                       func(context.Context) (net.Conn, error)
 }
 
-// entranceTo finds the way: the tenants' door or, where there is none, port-forwards to
-// Vault's pods.
+// entranceTo returns the tenants' ingress or, if there is none, a route through port-forwards to the Vault pods.
 func entranceTo(ctx context.Context, t *target.Target) (entrance, error) {
 	if !t.Plaintext { // that ingress passes TLS through to Vault
 		door, err := tenancy.OpenDoor(ctx, t)
@@ -40,7 +39,7 @@ func entranceTo(ctx context.Context, t *target.Target) (entrance, error) {
 		}
 	}
 	dial := func(ctx context.Context) (net.Conn, error) {
-		pods, err := t.Pods(ctx) // each time: a Deployment's pods change their names
+		pods, err := t.Pods(ctx) // list on every dial, because a Deployment's pod names change
 		errs := []error{err, errors.New("no Vault pod is reachable")}
 		for i := range pods {
 			if !target.PodReady(&pods[i]) {
@@ -57,8 +56,7 @@ func entranceTo(ctx context.Context, t *target.Target) (entrance, error) {
 	return entrance{route: routeForward, address: t.Address(), serverName: t.ServerName, dial: dial}, nil
 }
 
-// startOutside starts the load from outside the cluster. Its error leaves the load
-// out and nothing else.
+// startOutside starts the load from outside the cluster. An error disables only this load.
 func (t *Traffic) startOutside(ctx context.Context, runID string, seed uint64) error {
 	e, err := entranceTo(ctx, t.target)
 	if err != nil {
@@ -68,7 +66,7 @@ func (t *Traffic) startOutside(ctx context.Context, runID string, seed uint64) e
 	return err
 }
 
-// outsideOptions has the load write where no other run does: it takes its keys for new.
+// outsideOptions gives the load a prefix that is unique to the run, because the load assumes that its keys are new.
 func (t *Traffic) outsideOptions(e entrance, runID string, seed uint64) probe.OutsideOptions {
 	return probe.OutsideOptions{
 		Route: e.route, Address: e.address, ServerName: e.serverName, CA: t.access.CA, Dial: e.dial,

@@ -7,19 +7,19 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe"
 )
 
-// proberShare is how many operations a second one prober of the fleet sends. It keeps a
-// prober far below what makes it late by itself, and spreads the load over the nodes.
+// proberShare is the number of operations per second that each prober of the fleet sends. It is far below the rate
+// at which a prober falls behind, and spreads the load over the nodes.
 const proberShare = 500
 
-// fleetKeys is how many keys each of them writes. Fewer than its operations need when Vault
-// stalls: what they leave has to be removed at the end, and Vault takes it away key by key.
+// fleetKeys is the number of keys that each prober writes. It is lower than a stalled Vault would require, because
+// the keys must be deleted at the end of the run, and Vault deletes them one at a time.
 const fleetKeys = 200
 
-// fleetSize is how many probers share a rate.
+// fleetSize returns the number of probers needed for a rate.
 func fleetSize(rate int) int { return int(math.Ceil(float64(rate) / proberShare)) }
 
-// startExtraLoad adds the load that -load asks for. Outages are timed without it, and what it
-// wrote is judged with the rest.
+// startExtraLoad starts the additional load of --load. It is not used to measure outages, but its writes are verified
+// with all others.
 func (t *Traffic) startExtraLoad(ctx context.Context, opts probe.Options, rate int) error {
 	if rate == 0 {
 		return nil

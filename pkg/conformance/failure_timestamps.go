@@ -15,15 +15,14 @@ import (
 )
 
 var (
-	// clockIn is a time of day: a message that has one says itself since when.
+	// clockIn matches a time of day. A message that contains one needs no further timestamps.
 	clockIn = regexp.MustCompile(`\d\d:\d\d:\d\d`)
-	// objectIn is an object of Kubernetes as messages name it: "node a", "Ingress ingress/vault".
+	// objectIn matches a Kubernetes object in a message, such as "node a" or "Ingress ingress/vault".
 	objectIn = regexp.MustCompile(`\b(node|Service|ConfigMap|Ingress|StatefulSet) "?([a-z0-9](?:[-a-z0-9./]*[a-z0-9])?)`)
 )
 
-// dated adds to the reason of a failure since when the objects that it blames are as they
-// are: pods since Vault was started in them, others since their last change, and by whom.
-// What cannot be read any more is left out.
+// dated appends timestamps for the objects that a failure reason mentions: for a pod, when Vault started; for other
+// objects, when and by which manager they were last changed. It omits objects that cannot be read.
 func dated(ctx context.Context, t *target.Target, reason string) string {
 	if clockIn.MatchString(reason) {
 		return reason
@@ -31,7 +30,7 @@ func dated(ctx context.Context, t *target.Target, reason string) string {
 	var words []string
 	if pods, err := t.Pods(ctx); err == nil {
 		for i := range pods {
-			if at := started(&pods[i], t.Container); speaksOf(reason, pods[i].Name) && !at.IsZero() {
+			if at := started(&pods[i], t.Container); mentionsPod(reason, pods[i].Name) && !at.IsZero() {
 				words = append(words, fmt.Sprintf("%s started at %s", pods[i].Name, at.UTC().Format(time.RFC3339)))
 			}
 		}
@@ -52,12 +51,12 @@ func dated(ctx context.Context, t *target.Target, reason string) string {
 	return reason + " (" + strings.Join(words, ", ") + ")"
 }
 
-// speaksOf reports whether a text has the name of a pod as a word of its own.
-func speaksOf(text, pod string) bool {
+// mentionsPod reports whether text contains the pod's name as a separate word.
+func mentionsPod(text, pod string) bool {
 	return regexp.MustCompile(`(^|[^-\w])` + regexp.QuoteMeta(pod) + `($|[^-\w])`).MatchString(text)
 }
 
-// started is when a container of a pod was started last; zero if it does not run.
+// started returns the last start time of a container, or zero if it is not running.
 func started(pod *corev1.Pod, container string) time.Time {
 	for _, c := range pod.Status.ContainerStatuses {
 		if c.Name == container && c.State.Running != nil {
@@ -67,8 +66,7 @@ func started(pod *corev1.Pod, container string) time.Time {
 	return time.Time{}
 }
 
-// named reads an object by its kind and its name, which may begin with a namespace; else
-// it is in Vault's.
+// named gets an object by kind and name. The name may have a namespace prefix; the default is Vault's namespace.
 func named(ctx context.Context, t *target.Target, kind, name string) (metav1.Object, error) {
 	namespace := t.Namespace
 	if before, after, both := strings.Cut(name, "/"); both {
@@ -88,7 +86,7 @@ func named(ctx context.Context, t *target.Target, kind, name string) (metav1.Obj
 	}
 }
 
-// changed is when an object was changed last, its status aside, and by which program.
+// changed describes when and by which field manager an object was last changed, ignoring its status.
 func changed(object metav1.Object) string {
 	at, by := object.GetCreationTimestamp().Time, ""
 	for _, m := range object.GetManagedFields() {

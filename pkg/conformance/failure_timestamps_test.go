@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// A failure says since when the objects that it names are as they are.
+// A failure reason includes when the objects that it mentions last changed.
 func TestDated(t *testing.T) {
 	noon := metav1.NewTime(time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC))
 	later := metav1.NewTime(noon.Add(time.Hour))

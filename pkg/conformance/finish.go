@@ -15,11 +15,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// finishTimeout bounds what comes after the last check: taking down what still
-// runs, what checks shared, the load, the bundle, the report.
+// finishTimeout limits the work after the last check: stopping running checks, removing shared fixtures and the
+// load, and writing the bundle and the report.
 const finishTimeout = 5 * time.Minute
 
-// finish writes down the run, however far it got, and returns its verdict.
+// finish writes the results of the run, even an incomplete one, and returns its verdict.
 func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
@@ -27,7 +27,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	if err := s.parallel.close(ctx); err != nil {
 		slog.Warn("a check did not finish its cleanup", "error", err.Error())
 	}
-	s.restTenants(ctx, false) // what checks made there goes
+	s.setTenantsPaused(ctx, false) // resume the tenant cluster, so that the checks' objects can be deleted
 	s.undoFaults(ctx)
 	if s.stopUnsealing != nil {
 		s.stopUnsealing(ctx)
@@ -54,7 +54,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 		r.Baseline = baseline.Compare(r, s.baseline)
 	}
 	advise(r.Checks, Checks())
-	report.Judge(r, stillDemanded(s.required, r.Checks))
+	report.Judge(r, stillRequired(s.required, r.Checks))
 	revokeIfUnsaved(r, errors.Join(errs...))
 	save := func() error {
 		return errors.Join(report.Write(s.dir, r, s.log.Events()), report.Link(s.opts.Artifacts, s.runID))
@@ -62,7 +62,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	for _, write := range []func() error{save, func() error { return s.certifyImages(ctx, r) }} {
 		err := write()
 		if errs = append(errs, err); revokeIfUnsaved(r, err) {
-			_ = save() // what can be written has to say so too; why the rest cannot is told already
+			_ = save() // the saved files must show the revoked verdict; the cause is already in errs
 		}
 	}
 	errs = append(errs, report.Summary(s.opts.Out, r), s.writeAccepted(r))
@@ -84,8 +84,8 @@ func revokeIfUnsaved(r *report.Report, unwritten error) bool {
 	return true
 }
 
-// undoFaults undoes what no check came to: after a second interrupt Ginkgo calls nothing
-// that was put off, and what was may have run out of its time.
+// undoFaults reverts the faults that checks left active. After a second interrupt Ginkgo runs no deferred
+// functions, and one that did run may have timed out.
 func (s *session) undoFaults(ctx context.Context) {
 	if s.faults == nil {
 		return
@@ -101,11 +101,11 @@ func (s *session) undoFaults(ctx context.Context) {
 	}
 }
 
-// compareImages finds out whether the pods run other images than at the beginning: the certificate names those, and
-// pods that faults restarted would come up with what somebody deployed meanwhile.
+// compareImages records a gap if the pods run different images than at the start. The certificate names the initial
+// images, and a pod that a fault restarted picks up any image that was deployed in the meantime.
 func (s *session) compareImages(ctx context.Context) {
 	if len(s.about.Images) == 0 {
-		return // the run did not come that far
+		return // the run ended before it recorded the images
 	}
 	added, err := s.target.NewImages(ctx, s.about.Images)
 	switch {
@@ -116,7 +116,7 @@ func (s *session) compareImages(ctx context.Context) {
 	}
 }
 
-// release lets other runs have the target, also if there was no time left to clean up.
+// release releases the lock on the target, even if the cleanup timed out.
 func (s *session) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
@@ -125,8 +125,7 @@ func (s *session) release(ctx context.Context) {
 	}
 }
 
-// report assembles the results. Every check that was demanded or chosen is in
-// it, with the reason if it did not run.
+// report assembles the results. It includes every required or selected check, with the reason if it did not run.
 func (s *session) report(ended time.Time) *report.Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +147,7 @@ func (s *session) report(ended time.Time) *report.Report {
 				ID: c.ID, Area: c.Area, Level: string(c.Level), Assertion: c.Assertion, Source: c.Source,
 				Status: report.Skipped, Reason: s.whyNot(selected),
 			}
-			// A run that was cut short owes nothing that it would not have asked.
+			// An incomplete run does not require the checks that would not have applied.
 			if why, err := s.inapplicable(c); s.traits.How != nil && err == nil && why != "" {
 				left.Reason, left.Inapplicable = why, true
 			}
@@ -165,14 +164,14 @@ func (s *session) report(ended time.Time) *report.Report {
 	return r
 }
 
-// stillDemanded leaves out of the required checks those that turned out not to be applicable.
-func stillDemanded(required []string, results []report.Check) []string {
+// stillRequired returns the required checks, except those that turned out not to be applicable.
+func stillRequired(required []string, results []report.Check) []string {
 	return slices.DeleteFunc(slices.Clone(required), func(id string) bool {
 		return slices.ContainsFunc(results, func(c report.Check) bool { return c.ID == id && c.Inapplicable })
 	})
 }
 
-// whyNot says why a check has no result.
+// whyNot returns the reason why a check has no result.
 func (s *session) whyNot(selected bool) string {
 	switch {
 	case !selected:

@@ -25,16 +25,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// After a second interrupt nothing that a check put off is called.
-func TestFaultsAreUndoneAtTheEndAtTheLatest(t *testing.T) {
+// After a second interrupt, Ginkgo runs none of the functions that a check deferred.
+func TestFinishRevertsRemainingFaults(t *testing.T) {
 	withCatalogue(t, checksNamed("RES-01")...)
 	for name, test := range map[string]struct {
 		left    fault.Ref
 		verdict report.Verdict
 		open    int
 	}{
-		"a cordon":                     {fault.Ref{Kind: fault.KindCordon, Name: "n"}, report.Certified, 0},
-		"a node nobody here can start": {fault.Ref{Kind: fault.KindNode, Name: "n"}, report.Infrastructure, 1},
+		"a cordon":                         {fault.Ref{Kind: fault.KindCordon, Name: "n"}, report.Certified, 0},
+		"a node that cannot be powered on": {fault.Ref{Kind: fault.KindNode, Name: "n"}, report.Infrastructure, 1},
 	} {
 		s := newTestSession(t)
 		s.required, s.selected = []string{"RES-01"}, []string{"RES-01"}
@@ -60,31 +60,31 @@ func TestFaultsAreUndoneAtTheEndAtTheLatest(t *testing.T) {
 		}
 		defer file.Close()
 		if open, _, err := fault.Open(file); err != nil || len(open) != test.open {
-			t.Errorf("%s: open are %v (%v), want %d", name, open, err, test.open)
+			t.Errorf("%s: unreverted faults are %v (%v), want %d", name, open, err, test.open)
 		}
 	}
 }
 
-// full is a disk on which no more is written.
-type full struct{}
+// fullDisk is a writer that fails like a full disk.
+type fullDisk struct{}
 
-func (full) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
+func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
 
-// hook is a webhook that keeps the last outcome that it was told.
-func hook(t *testing.T) (address string, told *announce.Message) {
+// hook starts a webhook that records the last message it received.
+func hook(t *testing.T) (address string, received *announce.Message) {
 	t.Helper()
-	told = &announce.Message{}
+	received = &announce.Message{}
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if err := json.NewDecoder(r.Body).Decode(told); err != nil {
+		if err := json.NewDecoder(r.Body).Decode(received); err != nil {
 			t.Error(err)
 		}
 	}))
 	t.Cleanup(server.Close)
-	return server.URL, told
+	return server.URL, received
 }
 
-// What is not written down certifies nothing, wherever a gate looks.
-func TestWhatCannotBeWrittenCertifiesNothing(t *testing.T) {
+// If the results cannot be saved, no output may report a certification.
+func TestUnsavedResultsPreventCertification(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01")...)
 	block := func(t *testing.T, path string) {
 		t.Helper()
@@ -102,7 +102,7 @@ func TestWhatCannotBeWrittenCertifiesNothing(t *testing.T) {
 		"all is written":          {func(*testing.T, *session) {}, report.Passed, report.Certified, "PASSED", true},
 		"no report":               {func(t *testing.T, s *session) { block(t, filepath.Join(s.dir, report.JSONFile)) }, report.Passed, report.Infrastructure, "FAILED", false},
 		"no page":                 {func(t *testing.T, s *session) { block(t, filepath.Join(s.dir, report.HTMLFile)) }, report.Passed, report.Infrastructure, "FAILED", true},
-		"half a timeline":         {func(_ *testing.T, s *session) { s.log = timeline.New(full{}); s.log.Append(timeline.Event{}) }, report.Passed, report.Infrastructure, "FAILED", true},
+		"half a timeline":         {func(_ *testing.T, s *session) { s.log = timeline.New(fullDisk{}); s.log.Append(timeline.Event{}) }, report.Passed, report.Infrastructure, "FAILED", true},
 		"no evidence":             {func(t *testing.T, s *session) { block(t, s.opts.Evidence) }, report.Passed, report.Infrastructure, "", true},
 		"a failure and no report": {func(t *testing.T, s *session) { block(t, filepath.Join(s.dir, report.JSONFile)) }, report.Failed, report.NotCertified, "FAILED", false},
 	} {
@@ -110,29 +110,29 @@ func TestWhatCannotBeWrittenCertifiesNothing(t *testing.T) {
 		s.required, s.selected = []string{"ACT-01"}, []string{"ACT-01"}
 		s.about.Images = map[string]string{"hashicorp/vault:1.21.1": "sha256:" + strings.Repeat("ab", 32)}
 		s.opts.Evidence = filepath.Join(t.TempDir(), "evidence.json")
-		var told *announce.Message
-		s.opts.Webhook, told = hook(t)
+		var received *announce.Message
+		s.opts.Webhook, received = hook(t)
 		s.record(report.Check{ID: "ACT-01", Area: "routing", Level: "MUST", Status: c.status})
 		c.prevent(t, s)
 		verdict, err := s.finish(t.Context())
 		if verdict != c.verdict || (err == nil) != (c.verdict == report.Certified) {
 			t.Errorf("%s: verdict %s (%v), want %s", name, verdict, err, c.verdict)
 		}
-		if told.Verdict != verdict || told.ExitCode != report.ExitCode(verdict) {
-			t.Errorf("%s: the webhook is told %s, and the run ends with %s", name, told.Verdict, verdict)
+		if received.Verdict != verdict || received.ExitCode != report.ExitCode(verdict) {
+			t.Errorf("%s: the webhook received %s, but the verdict is %s", name, received.Verdict, verdict)
 		}
 		evidence, _ := os.ReadFile(s.opts.Evidence)
 		if (len(evidence) > 0) != (c.result != "") || !strings.Contains(string(evidence), c.result) {
-			t.Errorf("%s: the evidence says %s, want %s", name, evidence, c.result)
+			t.Errorf("%s: the evidence is %s, want %s", name, evidence, c.result)
 		}
 		if r, err := report.Load(s.dir); c.written && (err != nil || r.Verdict != verdict) {
-			t.Errorf("%s: the report says %+v (%v), want %s", name, r, err, verdict)
+			t.Errorf("%s: the report is %+v (%v), want %s", name, r, err, verdict)
 		}
 	}
 }
 
-// Whoever watches a Vault learns that it was not found, by the labels that the run before had.
-func TestWhoIsToldOfAVaultThatWasNotFound(t *testing.T) {
+// A run that finds no Vault reports that with the same labels as the previous run.
+func TestWebhookIdentifiesAVaultThatWasNotFound(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01")...)
 	gone := httptest.NewServer(http.NotFoundHandler()) // no Kubernetes API
 	defer gone.Close()
@@ -151,8 +151,8 @@ func TestWhoIsToldOfAVaultThatWasNotFound(t *testing.T) {
 	} {
 		s := newTestSession(t)
 		s.opts.Kubeconfig = kubeconfig
-		var told *announce.Message
-		s.opts.Webhook, told = hook(t)
+		var received *announce.Message
+		s.opts.Webhook, received = hook(t)
 		c.edit(&s.opts)
 		err := s.setUp(t.Context())
 		if err == nil {
@@ -162,14 +162,14 @@ func TestWhoIsToldOfAVaultThatWasNotFound(t *testing.T) {
 		if _, err := s.finish(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if told.Verdict != report.Infrastructure || told.Cluster != c.cluster || told.Namespace != c.namespace {
-			t.Errorf("%s: told is %s of %s in %s, want %s in %s", name, told.Verdict, told.Namespace, told.Cluster, c.namespace, c.cluster)
+		if received.Verdict != report.Infrastructure || received.Cluster != c.cluster || received.Namespace != c.namespace {
+			t.Errorf("%s: the webhook received %s for %s in %s, want %s in %s", name, received.Verdict, received.Namespace, received.Cluster, c.namespace, c.cluster)
 		}
 	}
 }
 
-// The certificate names images: what ran beside them, or after them, it does not know.
-func TestOtherImagesThanAtTheBeginning(t *testing.T) {
+// The certificate names the initial images, so it must not cover images that were deployed during the run.
+func TestImageChangeDuringTheRunIsInconclusive(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01")...)
 	for id, want := range map[string]report.Verdict{"docker.io/hashicorp/vault@sha256:aa": report.Certified, "docker.io/hashicorp/vault@sha256:bb": report.VerdictInconclusive} {
 		pods := corev1.PodList{TypeMeta: metav1.TypeMeta{Kind: "PodList", APIVersion: "v1"}, Items: []corev1.Pod{{
@@ -208,7 +208,7 @@ func TestOtherImagesThanAtTheBeginning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if said := strings.Contains(strings.Join(r.Reasons, "\n"), "images changed during the run"); said != (want != report.Certified) {
+		if output := strings.Contains(strings.Join(r.Reasons, "\n"), "images changed during the run"); output != (want != report.Certified) {
 			t.Errorf("%s: the reasons are %q", id, r.Reasons)
 		}
 	}

@@ -22,7 +22,7 @@ const (
 	expiryCheck = "TEN-01"
 	expiryTime  = 11*time.Minute + 20*time.Second
 
-	// powerOffCheck and endpointCheck judge the same trials. Whichever runs first makes them.
+	// powerOffCheck and endpointCheck evaluate the same trials. Whichever runs first performs them.
 	powerOffCheck = "RES-04"
 	endpointCheck = "ACT-06"
 )
@@ -46,7 +46,7 @@ func (p *progress) expected(id string) time.Duration {
 	return cmp.Or(p.takes[id], defaultDuration)
 }
 
-// noteBegin records the facts about a beginning check that the forecast depends on.
+// noteBegin records the data that the forecast needs when a check starts.
 func (p *progress) noteBegin(c registered, now time.Time) {
 	id := c.check.ID
 	if c.check.Area == tenancyArea && p.tenantsBegan.IsZero() {
@@ -57,8 +57,8 @@ func (p *progress) noteBegin(c registered, now time.Time) {
 	}
 }
 
-// notePace adds a check that has ended to the observed pace. Checks that overlap, wait for a fixed time or end
-// early say nothing about it.
+// notePace adds a finished check to the observed pace. It ignores checks that overlap, wait for a fixed time or end
+// early.
 func (p *progress) notePace(c registered, result report.Check) {
 	if c.alone() && c.check.ID != expiryCheck && c.check.ID != walkCheck && result.Status == report.Passed {
 		p.planned += p.expected(c.check.ID)
@@ -85,8 +85,7 @@ func (p *progress) untilExpiry(id string, now time.Time) time.Duration {
 	return max(p.tenantsBegan.Add(expiryTime).Sub(now), 0)
 }
 
-// remaining is how long the checks that have not ended will take: those that run alone one after
-// another, the others several at a time.
+// remaining estimates the time until all checks have finished, allowing for those that run in parallel.
 func (p *progress) remaining(now time.Time) time.Duration {
 	var alone, together, longest, expiry time.Duration
 	for _, c := range p.left {

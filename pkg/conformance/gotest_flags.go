@@ -8,18 +8,17 @@ import (
 	"testing"
 )
 
-// lateFlags is the flag that registers those of a run when it is parsed.
+// lateFlags is the flag that registers the flags of a run when it is parsed.
 const lateFlags = "vaultproof.flags"
 
-// In "go test . -args -kubeconfig FILE" package testing parses the flags before any test, so the
-// flags of a run have to be there by then, also in a program without a TestMain. An init that
-// registered them would take their names from the importing program: its package variables, such as
-// flag.String("namespace", …), are initialised after its imports, and package flag panics at a name
-// that is taken. So the command line gets one more flag in front, and that one registers the others
-// when it is parsed, which is after all packages are initialised.
+// With "go test . -args -kubeconfig FILE", package testing parses the flags before any test runs, so the flags of a run
+// must be registered by then, even without a TestMain. Registering them in init would conflict with the importing
+// program: its package variables, such as flag.String("namespace", …), are initialized after its imports, and package
+// flag panics on a duplicate name. Instead, init prepends one flag to the command line. That flag registers the others
+// when it is parsed, after all packages are initialized.
 //
-// Only a test that is given a flag of a run, or asked for help, is treated so. Importing this package
-// has no other effect on a program.
+// This happens only in a test binary that receives a flag of a run or a help flag. Importing this package has no other
+// effect on a program.
 func init() {
 	if testing.Testing() && len(os.Args) > 1 && slices.ContainsFunc(os.Args[1:], isForRun) {
 		flag.BoolFunc(lateFlags, "internal: registers the vaultproof flags; added automatically", func(string) error {
@@ -31,14 +30,14 @@ func init() {
 	}
 }
 
-// isForRun reports whether an argument is a flag of a run, or asks for the list of flags.
+// isForRun reports whether an argument is a flag of a run or a help flag.
 func isForRun(arg string) bool {
 	name, isFlag := strings.CutPrefix(arg, "-")
 	name, _, _ = strings.Cut(strings.TrimPrefix(name, "-"), "=")
 	return isFlag && (name == "h" || name == "help" || runFlags().Lookup(name) != nil)
 }
 
-// runFlags returns the flags of a run in a set of their own.
+// runFlags returns a new flag set with the flags of a run.
 func runFlags() *flag.FlagSet {
 	set := flag.NewFlagSet("", flag.ContinueOnError)
 	registerFlags(set, DefaultOptions())

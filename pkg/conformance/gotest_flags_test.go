@@ -11,13 +11,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// This program has a flag of its own by the name of one of a run, and no TestMain.
+// This program defines a flag with the same name as a flag of a run, and has no TestMain.
 var (
 	namespace = flag.String("namespace", "none", "namespace of this program's own tests")
 	taken     = flag.Lookup("profile")
 )
 
-// TestVault is what such a program runs the checks with.
+// TestVault is the test with which such a program runs the checks.
 func TestVault(t *testing.T) {
 	opts, err := conformance.OptionsFromFlags()
 	if errors.Is(err, conformance.ErrNotAsked) {
@@ -38,17 +38,17 @@ func TestAProgramKeepsItsFlags(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no flag of a run":   {nil, "no cluster was given"},
-		"its own":            {[]string{"-namespace=vault", "-list"}, "its own namespace is vault, that of Vault vault, the profile certify"},
-		"after two dashes":   {[]string{"--profile", "smoke", "--list"}, "its own namespace is none, that of Vault none, the profile smoke"},
-		"a mistake":          {[]string{"-profile=smoke", "-kubeconfi=k"}, "flag provided but not defined: -kubeconfi"},
-		"the list of all":    {[]string{"-help"}, "set of checks that the verdict requires"},
-		"words are no flags": {[]string{"profile"}, `unexpected argument "profile"`},
+		"no flag of a run":      {nil, "no cluster was given"},
+		"its own":               {[]string{"-namespace=vault", "-list"}, "its own namespace is vault, that of Vault vault, the profile certify"},
+		"after two dashes":      {[]string{"--profile", "smoke", "--list"}, "its own namespace is none, that of Vault none, the profile smoke"},
+		"a typo":                {[]string{"-profile=smoke", "-kubeconfi=k"}, "flag provided but not defined: -kubeconfi"},
+		"help":                  {[]string{"-help"}, "set of checks that the verdict requires"},
+		"a positional argument": {[]string{"profile"}, `unexpected argument "profile"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			program := exec.CommandContext(t.Context(), os.Args[0], append([]string{"-test.run=^TestVault$", "-test.v"}, c.args...)...)
 			if out, _ := program.CombinedOutput(); !strings.Contains(string(out), c.want) {
-				t.Errorf("with %q it says, without %q:\n%s", c.args, c.want, out)
+				t.Errorf("the output for %q lacks %q:\n%s", c.args, c.want, out)
 			}
 		})
 	}

@@ -35,9 +35,8 @@ const (
 	Apart = OwnVault
 )
 
-// priority is Ginkgo's: checks that only look come first, because they judge the
-// target as it was found; then rehearsals, then those that touch it, then faults,
-// then what judges the whole run.
+// priority returns the Ginkgo spec priority. Read-only checks run first, because they evaluate the target as it was
+// found. Rehearsals follow, then checks that modify the target, then faults, and finally checks of the entire run.
 func (c registered) priority() int {
 	switch {
 	case c.check.Rehearsal:
@@ -49,20 +48,20 @@ func (c registered) priority() int {
 	case c.check.Last:
 		return -100
 	case c.kind == Chaos && c.check.Area == tenancyArea:
-		return 50 // their cluster rests afterwards
+		return 50 // the tenant cluster is paused afterward
 	case c.kind == Chaos:
 		return 0
 	}
 	return map[Manner]int{ReadOnly: 400, OwnPods: 300, Disturbs: 200, OwnVault: 100}[c.check.Manner]
 }
 
-// afterLoad reports whether a check runs when all that need the load have ended. The last check of tenants
-// does: their cluster is woken for that check and for the clean-up, and so only once.
+// afterLoad reports whether a check runs after all checks that need the load. The last tenancy check does, so that
+// the tenant cluster is resumed only once, for both that check and the cleanup.
 func (c registered) afterLoad() bool {
 	return c.check.Last && !c.check.Strikes && c.kind != Chaos && c.check.Area == tenancyArea
 }
 
-// yields reports whether checks of a manner must have ended before this one begins.
+// yields reports whether the checks of a manner must finish before this check starts.
 func (c registered) yields(to Manner) bool {
 	switch to {
 	case c.check.Manner:

@@ -53,7 +53,7 @@ func Needs() []Need {
 // Include reports whether n contains one.
 func (n Need) Include(one Need) bool { return n&one != 0 }
 
-// known reports whether there is no other among these.
+// known reports whether n contains only defined needs.
 func (n Need) known() bool {
 	for _, one := range Needs() {
 		n &^= one
@@ -61,11 +61,11 @@ func (n Need) known() bool {
 	return n == 0
 }
 
-// fewestZones is how many zones it takes to lose one and keep a majority of the pods.
+// fewestZones is the number of zones required to keep a quorum after the loss of one.
 const fewestZones = 3
 
-// lacking says why a Vault with these traits cannot meet the need, and what its owner can do; empty
-// if it can, or if that is not known.
+// lacking returns why a Vault with these traits does not meet the need, and how to fix that. It returns "" if the
+// need is met or the trait is unknown.
 func (n Need) lacking(t target.Traits) string {
 	switch n {
 	case NeedRaft:

@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// whole are the traits of a Vault that meets every need.
+// whole holds the traits of a Vault that meets every need.
 var whole = target.Traits{
 	Storage: "raft", HAStorage: "raft", Replicas: 3, Zones: 3, PerformanceMultiplier: 1, ActiveRoute: true, Fence: true, Entrance: true, Bootstrap: true,
 }
@@ -24,7 +24,7 @@ func TestNeeds(t *testing.T) {
 	unknown := func(trait string) map[string]string { return map[string]string{trait: "nobody may look"} }
 	for need, c := range map[Need]struct {
 		lack   func(*target.Traits)
-		want   string // what the owner reads
+		want   string // part of the reason
 		unsure func(*target.Traits)
 	}{
 		NeedRaft:    {func(t *target.Traits) { t.Storage = "consul" }, "the storage backend is consul, not raft", func(t *target.Traits) { t.Storage = "" }},
@@ -46,7 +46,7 @@ func TestNeeds(t *testing.T) {
 	} {
 		check := Check{Needs: need}
 		if why := check.Lacks(whole); why != "" {
-			t.Errorf("%b: a Vault that has it lacks it: %s", need, why)
+			t.Errorf("%b: a Vault that meets the need is reported to lack it: %s", need, why)
 		}
 		lacking := whole
 		c.lack(&lacking)
@@ -56,7 +56,7 @@ func TestNeeds(t *testing.T) {
 		unsure := whole
 		c.unsure(&unsure)
 		if why := check.Lacks(unsure); why != "" {
-			t.Errorf("%b: what is not known counts as lacking: %s", need, why)
+			t.Errorf("%b: an unknown trait counts as lacking: %s", need, why)
 		}
 	}
 	standalone := whole
@@ -75,7 +75,7 @@ func TestNeeds(t *testing.T) {
 	}
 }
 
-// A check whose need is lacking does nothing at all, and leaves no gap.
+// A check with an unmet need does not start, and leaves no gap.
 func TestInapplicableChecksAreNotStarted(t *testing.T) {
 	c := checkOf("RES-07", Disturbs, func(ginkgo.SpecContext, *Case) error {
 		t.Error("the check was started")
@@ -90,7 +90,7 @@ func TestInapplicableChecksAreNotStarted(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotApplicableIsNotDemanded(t *testing.T) {
+func TestInapplicableChecksAreNotRequired(t *testing.T) {
 	checks := checksNamed("ACT-01", "RES-05", "RES-07")
 	checks[1].Needs, checks[2].Needs = NeedZones, NeedRaft
 	withCatalogue(t, checks...)
@@ -101,19 +101,19 @@ func TestWhatIsNotApplicableIsNotDemanded(t *testing.T) {
 		verdict  report.Verdict
 		reason   string
 	}{
-		"all of it":         {func(*target.Traits) {}, []string{"ACT-01", "RES-05", "RES-07"}, report.Certified, ""},
-		"another storage":   {func(t *target.Traits) { t.Storage = "consul" }, []string{"ACT-01", "RES-05"}, report.Certified, "RES-07 is not applicable to this Vault: the storage backend is consul"},
-		"no fault is left":  {func(t *target.Traits) { t.Storage, t.Zones = "consul", 1 }, []string{"ACT-01"}, report.VerdictInconclusive, "none of its fault checks (2) applies to this Vault, so resilience was not tested"},
-		"not known at last": {func(t *target.Traits) { t.Storage = "" }, []string{"ACT-01", "RES-05", "RES-07"}, report.Certified, ""},
+		"all apply":        {func(*target.Traits) {}, []string{"ACT-01", "RES-05", "RES-07"}, report.Certified, ""},
+		"another storage":  {func(t *target.Traits) { t.Storage = "consul" }, []string{"ACT-01", "RES-05"}, report.Certified, "RES-07 is not applicable to this Vault: the storage backend is consul"},
+		"no fault is left": {func(t *target.Traits) { t.Storage, t.Zones = "consul", 1 }, []string{"ACT-01"}, report.VerdictInconclusive, "none of its fault checks (2) applies to this Vault, so resilience was not tested"},
+		"unknown storage":  {func(t *target.Traits) { t.Storage = "" }, []string{"ACT-01", "RES-05", "RES-07"}, report.Certified, ""},
 	} {
 		s := newTestSession(t)
 		s.required, s.selected, s.traits = []string{"ACT-01", "RES-05", "RES-07"}, []string{"ACT-01", "RES-05", "RES-07"}, whole
 		c.edit(&s.traits)
 		if err := s.narrow(checks); err != nil || !slices.Equal(s.required, c.required) {
-			t.Errorf("%s: %v is demanded (%v), want %v", name, s.required, err, c.required)
+			t.Errorf("%s: required checks are %v (%v), want %v", name, s.required, err, c.required)
 		}
-		if got := s.asked(checks); !slices.Equal(got, c.required) { // their budgets alone are worth a word
-			t.Errorf("%s: %v is asked, want %v", name, got, c.required)
+		if got := s.asked(checks); !slices.Equal(got, c.required) { // only their budgets are mentioned in the report
+			t.Errorf("%s: applicable checks are %v, want %v", name, got, c.required)
 		}
 		for _, check := range catalogue {
 			check.body = passes
@@ -136,8 +136,8 @@ func TestWhatIsNotApplicableIsNotDemanded(t *testing.T) {
 	}
 }
 
-// A check that finds out itself that it is not applicable is no gap either, unlike one that is skipped.
-func TestACheckMaySayThatItIsNotApplicable(t *testing.T) {
+// Unlike a skipped check, one that reports itself as not applicable leaves no gap.
+func TestACheckCanReportItselfNotApplicable(t *testing.T) {
 	for want, verdict := range map[report.Verdict]func(*Case) error{
 		report.Certified:           func(r *Case) error { return r.NotApplicable("nobody is told") },
 		report.VerdictInconclusive: func(r *Case) error { return r.Skip("nobody is told") },
@@ -160,7 +160,7 @@ func TestACheckMaySayThatItIsNotApplicable(t *testing.T) {
 	}
 }
 
-func TestRunsWhatIsApplicable(t *testing.T) {
+func TestRunsReportsSelectedApplicableChecks(t *testing.T) {
 	withCatalogue(t, checksNamed("REH-01", "REH-02")...)
 	catalogue[1].check.Needs = NeedRaft
 	s := newTestSession(t)
@@ -171,9 +171,8 @@ func TestRunsWhatIsApplicable(t *testing.T) {
 	}
 }
 
-// What a run that is cut short would not have asked is no gap. Of a Vault that was never looked at
-// nothing is known.
-func TestInapplicableChecksAreNotMissed(t *testing.T) {
+// In an interrupted run, a check that would not have applied leaves no gap, unless the traits were never detected.
+func TestInterruptedRunMarksInapplicableChecks(t *testing.T) {
 	checks := checksNamed("ACT-01", "RES-07")
 	checks[1].Needs = NeedRaft
 	withCatalogue(t, checks...)
@@ -191,25 +190,25 @@ func TestInapplicableChecksAreNotMissed(t *testing.T) {
 	}
 }
 
-func TestOpenBaoHasVersionsOfItsOwn(t *testing.T) {
+func TestSinceDoesNotApplyToOpenBao(t *testing.T) {
 	s := &session{traits: target.Traits{Product: target.ProductOpenBao}}
 	s.about.VaultVersion = "2.6.2"
 	if why, err := s.inapplicable(Check{ID: "BOOT-09", Since: "2.0"}); err != nil || !strings.Contains(why, "this is OpenBao 2.6.2") {
-		t.Errorf("what Vault 2.0 brought is demanded of OpenBao: %q (%v)", why, err)
+		t.Errorf("a check for Vault 2.0 applies to OpenBao: %q (%v)", why, err)
 	}
 }
 
-func TestEntrances(t *testing.T) {
+func TestIngressTrait(t *testing.T) {
 	for name, c := range map[string]struct {
 		ways          ingress.Ways
 		err           error
 		known, exists bool
 	}{
-		"a gateway's":     {ingress.Ways{Doors: []ingress.Door{{Object: "TLSRoute a/b", Host: "vault.example.org"}}}, nil, true, true},
-		"none":            {ingress.Ways{Absent: []string{"Route: not known here"}}, nil, true, false},
-		"one may be":      {ingress.Ways{Hidden: []string{"TLSRoute: forbidden"}}, nil, false, false},
-		"a balancer":      {ingress.Ways{Unnamed: []string{"Service a/b ends TLS"}}, nil, false, false},
-		"a silent server": {ingress.Ways{}, errors.New("no\nanswer"), false, false},
+		"a gateway's":            {ingress.Ways{Doors: []ingress.Door{{Object: "TLSRoute a/b", Host: "vault.example.org"}}}, nil, true, true},
+		"none":                   {ingress.Ways{Absent: []string{"Route: not known here"}}, nil, true, false},
+		"a forbidden kind":       {ingress.Ways{Hidden: []string{"TLSRoute: forbidden"}}, nil, false, false},
+		"a balancer":             {ingress.Ways{Unnamed: []string{"Service a/b ends TLS"}}, nil, false, false},
+		"an unresponsive server": {ingress.Ways{}, errors.New("no\nanswer"), false, false},
 	} {
 		before := target.Traits{How: map[string]string{}, Unknown: map[string]string{target.TraitEntrance: "only its namespace"}}
 		got := withEntrance(before, c.ways, c.err)
@@ -217,7 +216,7 @@ func TestEntrances(t *testing.T) {
 			t.Errorf("%s: entrance %t, unknown because of %q", name, got.Entrance, got.Unknown[target.TraitEntrance])
 		}
 		if len(before.Unknown) != 1 || len(before.How) != 0 {
-			t.Errorf("%s: the traits that others have were changed", name)
+			t.Errorf("%s: the shared traits were modified", name)
 		}
 	}
 }
@@ -254,54 +253,53 @@ func TestBudgetsFollowTheVault(t *testing.T) {
 		if got["RES-02"].P95 != c.killed || got["RES-01"].Median != c.median || got["ACT-07"] != built["ACT-07"] {
 			t.Errorf("%s: RES-02 %s, the median of RES-01 %s, ACT-07 %s; want %s, %s and the other as it was", name, got["RES-02"].P95, got["RES-01"].Median, got["ACT-07"].P95, c.killed, c.median)
 		}
-		unsure := time.Duration(0) // how much longer RES-02 may take if raft's multiplier is the default
+		unsure := time.Duration(0) // the additional time for RES-02 if Raft's multiplier is the default
 		if _, hidden := c.traits.Unknown[target.TraitMultiplier]; hidden {
 			unsure = 24 * time.Second
 		}
 		if got["RES-02"].Unsure != unsure || got["ACT-07"].Unsure != 0 {
-			t.Errorf("%s: RES-02 is no judgement for %s more, ACT-07 for %s; want %s and 0", name, got["RES-02"].Unsure, got["ACT-07"].Unsure, unsure)
+			t.Errorf("%s: the inconclusive margin is %s for RES-02 and %s for ACT-07; want %s and 0", name, got["RES-02"].Unsure, got["ACT-07"].Unsure, unsure)
 		}
 		if got["RES-03"] != own["RES-03"] || got["RES-05"] != own["RES-05"] || strings.Contains(remark, "RES-03") || strings.Contains(remark, "RES-05") {
-			t.Errorf("%s: budgets that were given became %+v and %+v", name, got["RES-03"], got["RES-05"])
+			t.Errorf("%s: the budgets from the file became %+v and %+v", name, got["RES-03"], got["RES-05"])
 		}
 		if c.killed > 7*time.Second {
 			c.remarks = append(c.remarks, "RES-02 "+c.killed.String()+" instead of 7s")
 		}
 		for _, want := range c.remarks {
 			if !strings.Contains(remark, want) {
-				t.Errorf("%s: the report says %q, want %q", name, remark, want)
+				t.Errorf("%s: the remark is %q, want %q", name, remark, want)
 			}
 		}
 		if len(c.remarks) == 0 && remark != "" {
-			t.Errorf("%s: the report says %q", name, remark)
+			t.Errorf("%s: unexpected remark %q", name, remark)
 		}
 	}
-	// Raft may hand over to a pod that gets no vote, which only our sidecar sees soon.
+	// Raft may transfer leadership to a pod that gets no votes, which only the vaultproof sidecar detects quickly.
 	for want, traits := range map[time.Duration]target.Traits{8 * time.Second: whole, 14 * time.Second: quick, 32 * time.Second: chart} {
 		if got, _ := built.forVault(traits, selected); got["RES-01"].P95 != want {
 			t.Errorf("a graceful stop may cost %s with performance_multiplier %d, want %s", got["RES-01"].P95, traits.PerformanceMultiplier, want)
 		}
 	}
-	// Whoever demands shorter outages alone has not changed the usual one of such a Vault; whoever allows longer
-	// ones has.
+	// A shorter limit in the file keeps this Vault's median; a longer limit removes it.
 	for longest, want := range map[time.Duration]time.Duration{time.Minute: 0, 20 * time.Second: 4 * time.Second, 3 * time.Second: 3 * time.Second} {
 		if got, _, _ := built.held(Budgets{"RES-01": {P95: longest}}, chart, []string{"RES-01"}); got["RES-01"] != (Budget{P95: longest, Median: want}) {
 			t.Errorf("with RES-01: %s it is held to %+v, want the median %s", longest, got["RES-01"], want)
 		}
 	}
-	// Whoever reads the report or the evidence learns which budgets are longer than ours for such a Vault.
+	// The report and the evidence list the budgets that exceed the built-in ones for this Vault.
 	for want, one := range map[string]Budget{
 		"": {P95: 32 * time.Second}, "RES-01 10m0s instead of 32s": {P95: 10 * time.Minute},
 		"RES-01 median 5s instead of 4s": {P95: 8 * time.Second, Median: 5 * time.Second},
 	} {
 		if _, longer, _ := built.held(Budgets{"RES-01": one, "RES-08": {P95: time.Hour}}, chart, []string{"RES-01"}); strings.Join(longer, ", ") != want {
-			t.Errorf("%+v: longer are %q, want %q", one, longer, want)
+			t.Errorf("%+v: the longer budgets are %q, want %q", one, longer, want)
 		}
 	}
 	if built["RES-02"].P95 != 7*time.Second || built["RES-01"].Median != 2*time.Second {
 		t.Error("the built-in budgets were changed")
 	}
 	if _, remark := built.forVault(target.Traits{Storage: "consul", HAStorage: "consul"}, []string{"ACT-07"}); remark != "" {
-		t.Errorf("of a run without elections: %q", remark)
+		t.Errorf("a run without elections has the remark %q", remark)
 	}
 }

@@ -20,30 +20,28 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// What TestOutageClockAgainstPackets is told by the environment: the kubeconfig of a
-// cluster with a Vault and with Chaos Mesh, and the host:port of its custody, if this
-// machine reaches it by another one than pods do.
+// The environment variables of TestOutageClockAgainstPackets: the kubeconfig of a cluster with Vault and Chaos Mesh,
+// and the host:port of its key store, if this machine reaches it at a different address than the pods do.
 const (
 	clockKubeconfig = "OUTAGE_CLOCK_KUBECONFIG"
 	clockCustody    = "OUTAGE_CLOCK_CUSTODY"
 )
 
 const (
-	// packetError is by how much an outage that is reported may differ from the time
-	// for which packets were dropped, by the median. A single one may by as much more as
-	// the machine was slow then: the prober to start an operation, or Vault to answer one.
+	// packetError is the allowed median difference between a reported outage and the time for which packets were
+	// dropped. A single outage may also differ by the machine's delay at that time: the prober's delay in starting an
+	// operation, or Vault's in responding.
 	packetError = 20 * time.Millisecond
-	// packetRounds is how many outages are made, each some milliseconds longer than
-	// the one before, so that they meet the schedule of the load in every phase.
+	// packetRounds is the number of outages. Each is a few milliseconds longer than the previous one, so that they hit
+	// every phase of the load's schedule.
 	packetRounds = 10
 )
 
-// dropScript drops what leaves the network namespace of the container $1 for TCP port
-// $2, for $3 seconds, and prints when: before and after the rule was set, before and
-// after it was taken away, in µs since 1970. Each change is prepared by then and only waits
-// for its last word: to start a program takes a busy node tens of milliseconds. The rule
-// goes whatever ends the script, which prints and ends later: to pass on what it says, and to
-// clean up after it, keeps the node busy while Vault is found back again.
+// dropScript drops the packets that leave the network namespace of container $1 for TCP port $2, for $3 seconds. It
+// prints four times, in µs since 1970: before and after adding the rule, and before and after removing it. Each change
+// is prepared in advance and only waits for COMMIT, because starting a program takes tens of milliseconds on a busy
+// node. The rule is removed however the script exits. The script prints and exits after a delay, because forwarding
+// its output and cleaning up would load the node while the prober reconnects to Vault.
 const dropScript = `
 for file in $(grep -l "$1" /proc/[0-9]*/cgroup 2>/dev/null); do
   pid=${file#/proc/}; pid=${pid%/cgroup}
@@ -69,8 +67,7 @@ done
 echo "no process of the container is on this node" >&2
 exit 3`
 
-// drop is a time in which packets were dropped. Each end is known to lie between two
-// instants.
+// drop is a period in which packets were dropped. Its start and its end are each known to lie between two times.
 type drop struct{ setFrom, setTo, goneFrom, goneTo time.Time }
 
 // parseDrop reads what dropScript prints.
@@ -90,11 +87,11 @@ func parseDrop(text string) (drop, error) {
 	return drop{at[0], at[1], at[2], at[3]}, nil
 }
 
-// beyond is how far an instant is from a span; 0 within it.
+// beyond returns the distance of a time from a span, or 0 if it is within the span.
 func beyond(at, from, to time.Time) time.Duration { return max(from.Sub(at), at.Sub(to), 0) }
 
-// compare tells by how much a reported outage is off, beyond what is not known of the
-// truth. slow is how long the machine made clients wait at either end.
+// compare returns the error of a reported outage, beyond the uncertainty of the actual times. slow is the machine's
+// delay at either end.
 func (d drop) compare(w probe.Window, slow time.Duration) (start, end time.Duration, err error) {
 	most := packetError + slow
 	start, end = beyond(w.Start, d.setFrom, d.setTo), beyond(w.End, d.goneFrom, d.goneTo)
@@ -138,7 +135,7 @@ func TestDropsAreCompared(t *testing.T) {
 	}
 }
 
-// realVault is the one that the environment tells of; without any the test is skipped.
+// realVault returns the Vault that the environment specifies, or skips the test.
 func realVault(t *testing.T) *target.Target {
 	t.Helper()
 	opts := DefaultOptions()
@@ -156,9 +153,8 @@ func realVault(t *testing.T) *target.Target {
 	return vault
 }
 
-// TestOutageClockAgainstPackets drops the packets of the load of a run, on a real
-// cluster, for times that are known to the millisecond, and compares what is reported.
-// The clock of the node must be that of this machine, as it is with kind.
+// TestOutageClockAgainstPackets drops the load's packets on a real cluster, for periods that are known to the
+// millisecond, and compares them with the reported outages. The node must share this machine's clock, as with kind.
 func TestOutageClockAgainstPackets(t *testing.T) {
 	vault := realVault(t)
 	ctx := t.Context()
@@ -205,8 +201,8 @@ func TestOutageClockAgainstPackets(t *testing.T) {
 	}
 }
 
-// firstAnswer is how long the first operation took that was sent when packets passed again.
-// Events are in order of time.
+// firstAnswer returns the duration of the first successful operation that started at or after from. The events must be
+// in chronological order.
 func firstAnswer(events []timeline.Event, from time.Time) time.Duration {
 	for _, e := range events {
 		if e.Kind == timeline.Operation && e.OK && !e.At.Before(from) {

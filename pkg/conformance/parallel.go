@@ -20,17 +20,17 @@ const maxParallel = 8
 // parallelRunner runs the checks that may overlap. Each of them is still an ordinary Ginkgo spec, which only waits
 // for the result.
 type parallelRunner struct {
-	// run judges one check, and records what came out of it before it returns.
+	// run evaluates one check and records its result before it returns.
 	run func(context.Context, registered)
 	// byManner holds the checks of this run, longest first, so that the run does not end up waiting for a long check
 	// that started last.
 	byManner map[Manner][]registered
 
-	ctx context.Context // of all of them
+	ctx context.Context // shared by all parallel checks
 	end context.CancelCauseFunc
 
 	mu    sync.Mutex
-	ended map[string]chan struct{} // by check id, closed when it has ended; nil before it was started
+	ended map[string]chan struct{} // by check ID; closed when the check has finished, nil until it is queued
 }
 
 // newParallelRunner returns a runner for the checks. Canceling ctx stops them.
@@ -46,7 +46,7 @@ func newParallelRunner(ctx context.Context, checks []registered, run func(contex
 	return c
 }
 
-// start begins all checks of a manner, unless they have been.
+// start starts all checks of a manner, unless they were already started.
 func (c *parallelRunner) start(m Manner) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +60,7 @@ func (c *parallelRunner) start(m Manner) {
 		c.ended[one.check.ID] = ended
 		queue <- func() {
 			defer close(ended)
-			if c.ctx.Err() == nil { // else it was cut short before it began, and has no result
+			if c.ctx.Err() == nil { // a check that is canceled before it starts has no result
 				c.run(c.ctx, one)
 			}
 		}
@@ -74,7 +74,7 @@ func (c *parallelRunner) start(m Manner) {
 	}
 }
 
-// waitForConflicts waits until nothing runs that must not at the time of this check.
+// waitForConflicts waits for the checks that must not overlap with next.
 func (c *parallelRunner) waitForConflicts(ctx context.Context, next registered) {
 	for m := range c.byManner {
 		if next.yields(m) {
@@ -82,7 +82,7 @@ func (c *parallelRunner) waitForConflicts(ctx context.Context, next registered) 
 		}
 	}
 	if next.kind == Conformance && !next.check.Last && next.check.Manner == Disturbs {
-		c.start(OwnVault) // it mostly waits for pods, one at a time
+		c.start(OwnVault) // the next check mostly waits for pods, one at a time
 	}
 }
 
@@ -98,8 +98,7 @@ func (c *parallelRunner) await(ctx context.Context, one registered) bool {
 	return true
 }
 
-// wait waits for checks that have been started. If ctx ends, the run does, and
-// so do all of them.
+// wait waits for those of the checks that have been started. If ctx ends, it cancels all parallel checks.
 func (c *parallelRunner) wait(ctx context.Context, checks []registered) {
 	for _, one := range checks {
 		c.mu.Lock()
@@ -135,9 +134,8 @@ func (c *parallelRunner) close(ctx context.Context) error {
 	return nil
 }
 
-// members are the checks that will run: those that were selected, less what
-// Ginkgo's own flags leave out: -focus and -skip, which look at the name of a spec, and
-// -label-filter.
+// members returns the checks that will run: the selected ones, except those that Ginkgo's -focus, -skip and
+// -label-filter exclude. The first two match the name of the spec.
 func members(selected []string, suite string, config types.SuiteConfig) ([]registered, error) {
 	focus, err := either(config.FocusStrings)
 	if err != nil {
@@ -162,7 +160,7 @@ func members(selected []string, suite string, config types.SuiteConfig) ([]regis
 	return run, nil
 }
 
-// either is an expression that matches what any of the given does; nil for none.
+// either returns a regular expression that matches any of the expressions, or nil if there are none.
 func either(expressions []string) (*regexp.Regexp, error) {
 	if len(expressions) == 0 {
 		return nil, nil

@@ -37,7 +37,7 @@ func sessionWithRunner(t *testing.T, checks ...registered) *session {
 
 func passes(ginkgo.SpecContext, *Case) error { return nil }
 
-// hangs until it is told to end.
+// hangs blocks until it is canceled.
 func hangs(ctx ginkgo.SpecContext, _ *Case) error {
 	<-ctx.Done()
 	return ctx.Err()
@@ -67,7 +67,7 @@ func TestChecksThatOnlyReadOverlap(t *testing.T) {
 		}
 		s := sessionWithRunner(t, checks...)
 		began := time.Now()
-		for _, c := range slices.Backward(checks) { // in whatever order Ginkgo asks
+		for _, c := range slices.Backward(checks) { // Ginkgo may run the specs in any order
 			if !s.parallel.await(t.Context(), c) {
 				t.Fatalf("%s is not a parallel check", c.check.ID)
 			}
@@ -106,7 +106,7 @@ func TestTheLongestCheckBeginsFirst(t *testing.T) {
 	})
 }
 
-func TestOneThatBreaksLeavesTheOthersAlone(t *testing.T) {
+func TestABrokenParallelCheckDoesNotAffectOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := checkOf("ACT-03", ReadOnly, hangs)
 		slow.check.Timeout = time.Minute
@@ -124,12 +124,12 @@ func TestOneThatBreaksLeavesTheOthersAlone(t *testing.T) {
 		s.mustEnd(t, "ACT-02", report.Passed, "")
 		s.mustEnd(t, "ACT-03", report.Inconclusive, "timed out after 1m0s")
 		s.mustEnd(t, "ACT-04", report.Inconclusive, "did not stop within 1s")
-		time.Sleep(2 * time.Hour) // the deaf one has ended, and changes nothing any more
+		time.Sleep(2 * time.Hour) // the abandoned check has returned, which must not change its result
 		s.mustEnd(t, "ACT-04", report.Inconclusive, "did not stop within 1s")
 	})
 }
 
-func TestWhatDisturbsHasTheTargetToItself(t *testing.T) {
+func TestDisruptiveChecksRunExclusively(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		looking, apart := time.Minute, 150*time.Second
 		lasts := func(d time.Duration) Body {
@@ -152,7 +152,7 @@ func TestWhatDisturbsHasTheTargetToItself(t *testing.T) {
 		}
 		s.parallel.waitForConflicts(t.Context(), read)
 		s.parallel.start(ReadOnly)
-		at(0, "the first looks")
+		at(0, "a read-only check starts")
 		s.parallel.waitForConflicts(t.Context(), own)
 		at(looking, "a check with a pod of its own begins")
 		s.parallel.start(OwnPods)
@@ -164,7 +164,7 @@ func TestWhatDisturbsHasTheTargetToItself(t *testing.T) {
 		s.parallel.waitForConflicts(t.Context(), chaos)
 		at(2*looking+apart, "a fault is injected")
 		s.parallel.waitForConflicts(t.Context(), last)
-		at(2*looking+apart, "the run is judged")
+		at(2*looking+apart, "the run is evaluated")
 		s.mustEnd(t, "BOOT-03", report.Passed, "")
 	})
 }
@@ -177,14 +177,14 @@ func TestAFaultDoesNotStartTheLab(t *testing.T) {
 	}
 }
 
-func TestAnInterruptEndsAll(t *testing.T) {
+func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var begun, cleaned atomic.Int32
 		body := func(ctx ginkgo.SpecContext, r *Case) error {
 			begun.Add(1)
 			r.Defer(func(ctx context.Context) error {
 				cleaned.Add(1)
-				return ctx.Err() // of a context that is alive
+				return ctx.Err() // must not be canceled
 			})
 			return hangs(ctx, r)
 		}
@@ -218,18 +218,18 @@ func TestAnInterruptEndsAll(t *testing.T) {
 	})
 }
 
-func TestCloseWaitsNoLongerThanItMay(t *testing.T) {
+func TestCloseRespectsItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := sessionWithRunner(t, checkOf("ACT-01", ReadOnly, func(_ ginkgo.SpecContext, r *Case) error {
 			r.Defer(func(context.Context) error { time.Sleep(10 * time.Minute); return nil })
 			return nil
 		}))
 		s.parallel.start(ReadOnly)
-		synctest.Wait() // it is at its cleaning up
+		synctest.Wait() // the check is now cleaning up
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if err := s.parallel.close(ctx); err == nil || !strings.Contains(err.Error(), "waiting for ACT-01 to clean up") {
-			t.Errorf("closing says %v", err)
+			t.Errorf("close returned %v", err)
 		}
 		time.Sleep(time.Hour)
 	})
@@ -239,7 +239,7 @@ func TestCloseWaitsNoLongerThanItMay(t *testing.T) {
 	}
 }
 
-func TestCleanUpsComeInReverseAndEvenLate(t *testing.T) {
+func TestCleanUpsRunInReverseOrderAndAfterTheEnd(t *testing.T) {
 	var order []int
 	u := &cleanUps{ctx: t.Context()}
 	for i := range 3 {
@@ -252,7 +252,7 @@ func TestCleanUpsComeInReverseAndEvenLate(t *testing.T) {
 	}
 }
 
-// A check knows how often its fault is worth injecting; whoever runs it knows better.
+// The user's number of trials overrides the check's default.
 func TestTrialsOfACase(t *testing.T) {
 	s := newTestSession(t)
 	common := good()
@@ -263,12 +263,12 @@ func TestTrialsOfACase(t *testing.T) {
 	}{{good(), 0, 1}, {common, 0, 5}, {common, 20, 20}, {good(), 20, 20}} {
 		s.opts.Trials = c.asked
 		if got := s.newCase(c.check, nil).Trials; got != c.want {
-			t.Errorf("%d trials where %d were asked for and the check has %d, want %d", got, c.asked, c.check.Trials, c.want)
+			t.Errorf("got %d trials with --trials %d and a default of %d, want %d", got, c.asked, c.check.Trials, c.want)
 		}
 	}
 }
 
-// TestCaseIsSafeForManyGoroutines means something under the race detector only.
+// TestCaseIsSafeForManyGoroutines is only meaningful with the race detector.
 func TestCaseIsSafeForManyGoroutines(t *testing.T) {
 	s := newTestSession(t)
 	u := &cleanUps{ctx: t.Context()}
@@ -290,7 +290,7 @@ func TestCaseIsSafeForManyGoroutines(t *testing.T) {
 	}
 }
 
-func TestMembersAreWhatGinkgoWillRun(t *testing.T) {
+func TestMembersMatchGinkgoFilters(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01", "ACT-02", "RES-01")...)
 	for want, c := range map[string]types.SuiteConfig{
 		"ACT-01 ACT-02": {},
@@ -309,10 +309,10 @@ func TestMembersAreWhatGinkgoWillRun(t *testing.T) {
 		}
 	}
 	if _, err := members(nil, "", types.SuiteConfig{FocusStrings: []string{"("}}); err == nil {
-		t.Error("a focus that is no expression was taken")
+		t.Error("an invalid focus expression was accepted")
 	}
 	if _, err := members(nil, "", types.SuiteConfig{LabelFilter: "("}); err == nil {
-		t.Error("a filter of labels that is none was taken")
+		t.Error("an invalid label filter was accepted")
 	}
 }
 
@@ -336,14 +336,14 @@ func TestMannersAreInOrder(t *testing.T) {
 		t.Error("the priorities are not in order")
 	}
 	for name, edit := range map[string]func(*Check){
-		"a fault beside others":     func(c *Check) { c.Manner = ReadOnly },
-		"a judgement beside others": func(c *Check) { c.Manner, c.Last = OwnPods, true },
-		"an unknown manner":         func(c *Check) { c.Manner = OwnVault + 1 },
+		"a parallel fault":      func(c *Check) { c.Manner = ReadOnly },
+		"a parallel Last check": func(c *Check) { c.Manner, c.Last = OwnPods, true },
+		"an unknown manner":     func(c *Check) { c.Manner = OwnVault + 1 },
 	} {
 		c := good()
 		edit(&c)
 		if err := c.validate(Chaos); err == nil {
-			t.Errorf("%s was taken", name)
+			t.Errorf("%s was accepted", name)
 		}
 	}
 }

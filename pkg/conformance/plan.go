@@ -126,7 +126,7 @@ func (p *Plan) leaveOut(id, why string) {
 	p.LeftOut[i].Checks = append(p.LeftOut[i].Checks, id)
 }
 
-// planNotes says what the run relies on to get Vault back.
+// planNotes describes what the run relies on to recover Vault.
 func (s *session) planNotes() (notes []string) {
 	alone := withoutStandby(s.traits) != ""
 	switch {

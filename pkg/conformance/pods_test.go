@@ -15,7 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestACheckWantsPods(t *testing.T) {
+func TestMissingPodsFailAndListErrorsAreInconclusive(t *testing.T) {
 	client := fake.NewClientset()
 	r := &Case{Target: &target.Target{Client: client, Namespace: "vault", Selector: labels.SelectorFromSet(labels.Set{"app": "vault"})}}
 	verdicts := func(want report.Status) {
@@ -26,7 +26,7 @@ func TestACheckWantsPods(t *testing.T) {
 		}
 		_, err = r.State(t.Context())
 		if status, reason := outcome(err); status != want {
-			t.Errorf("asking the pods makes the check %s (%s), want %s", status, reason, want)
+			t.Errorf("querying the pods makes the check %s (%s), want %s", status, reason, want)
 		}
 	}
 	verdicts(report.Failed)

@@ -17,23 +17,22 @@ import (
 )
 
 const (
-	// costRate is at how many operations a second the prober's cost is measured.
+	// costRate is the number of operations per second at which the prober's CPU usage is measured.
 	costRate = 1000
-	// costGood is which part of them has to succeed at least. A Vault that shares two cores with
-	// the prober cannot answer all, and what fails costs something too: all is put down to those
-	// that succeed.
+	// costGood is the fraction of operations that must succeed. A Vault that shares two cores with the prober cannot
+	// serve all of them. Failed operations also use CPU, which is attributed to the successful ones.
 	costGood = 0.8
-	// costTime is for how long: a kubelet looks at its containers every 10 to 20 s.
+	// costTime is the duration of the measurement. The kubelet samples its containers every 10 to 20 s.
 	costTime = 90 * time.Second
 )
 
-// used is what a pod's containers have used of processors, up to an instant.
+// used is the cumulative CPU usage of a pod's containers at a point in time.
 type used struct {
 	at  time.Time
 	cpu time.Duration
 }
 
-// podUse asks the kubelet of a pod's node what the pod has used.
+// podUse reads a pod's CPU usage from the kubelet of its node.
 func podUse(ctx context.Context, vault *target.Target, namespace, name string) (used, error) {
 	pod, err := vault.Client.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -42,7 +41,7 @@ func podUse(ctx context.Context, vault *target.Target, namespace, name string) (
 	raw, err := vault.Client.CoreV1().RESTClient().Get().Resource("nodes").Name(pod.Spec.NodeName).
 		SubResource("proxy").Suffix("stats/summary").DoRaw(ctx)
 	if err != nil {
-		return used{}, fmt.Errorf("asking the kubelet of node %s what its pods use: %w", pod.Spec.NodeName, err)
+		return used{}, fmt.Errorf("reading the pod statistics of node %s: %w", pod.Spec.NodeName, err)
 	}
 	return parseUse(raw, namespace, name)
 }
@@ -66,7 +65,7 @@ func parseUse(raw []byte, namespace, name string) (used, error) {
 			return used{p.CPU.Time, time.Duration(p.CPU.UsageCoreNanoSeconds)}, nil
 		}
 	}
-	return used{}, fmt.Errorf("the kubelet's summary does not tell what pod %s/%s uses", namespace, name)
+	return used{}, fmt.Errorf("the kubelet's summary has no CPU usage for pod %s/%s", namespace, name)
 }
 
 func TestParseUse(t *testing.T) {
@@ -81,9 +80,8 @@ func TestParseUse(t *testing.T) {
 	}
 }
 
-// TestProberOnACluster tells what the prober's pod costs at 1,000 operations a second on a
-// real Vault: less than a quarter of a core is wanted. It is told of the cluster as
-// TestOutageClockAgainstPackets is.
+// TestProberOnACluster verifies that the prober uses less than a quarter of a core at 1,000 operations per second
+// against a real Vault. It uses the same environment variables as TestOutageClockAgainstPackets.
 func TestProberOnACluster(t *testing.T) {
 	vault := realVault(t)
 	ctx := t.Context()
@@ -99,7 +97,7 @@ func TestProberOnACluster(t *testing.T) {
 	prober, err := probe.Start(ctx, vault.Config, probe.Options{
 		RunID: "cost", Address: vault.Address(), ServerName: vault.ServerName, CA: vault.CA,
 		Token: access.Token, Mount: provision.Name, Rate: costRate, Mix: probe.Mix{Registers: costRate},
-		// Few writes, so that two cores can answer: what times out costs new connections.
+		// Use few writes, so that two cores can keep up: each timeout costs a new connection.
 		WriteShare: 0.01,
 		Seed:       1, Log: timeline.New(nil),
 	})
@@ -118,7 +116,7 @@ func TestProberOnACluster(t *testing.T) {
 			t.Fatal(ctx.Err())
 		}
 	}
-	pass(costTime / 3) // its start is no part of it
+	pass(costTime / 3) // exclude the startup
 	from, err := podUse(ctx, vault, probe.DefaultNamespace, prober.Pod())
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func (t *Traffic) Contention(events []timeline.Event, from, to time.Time) float6
 	return probe.Contention(events, from, to)
 }
 
-// compareMachines finds out whether Vault is Apart.
+// compareMachines sets t.Apart.
 func (t *Traffic) compareMachines(ctx context.Context, namespace string) error {
 	prober, err := t.target.Client.CoreV1().Pods(namespace).Get(ctx, t.prober.Pod(), metav1.GetOptions{})
 	if err != nil {
@@ -48,9 +48,9 @@ func (t *Traffic) compareMachines(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// apart reports whether some Vault pod is known to run on another kernel than the prober. The nodes of kind are
-// containers on one, and tell the same boot id. Of a node that tells none, or is gone, nobody knows: then a slow
-// machine may explain an outage, which is no judgement, rather than fail a Vault that did well.
+// apart reports whether any Vault pod is known to run on a different kernel than the prober. The nodes of kind share
+// a kernel and report the same boot ID. A node that is missing or has no boot ID is assumed to share the kernel, so
+// that an overloaded machine makes an outage inconclusive instead of failing a healthy Vault.
 func apart(nodes []corev1.Node, prober string, vaults []corev1.Pod) bool {
 	boots := map[string]string{}
 	for _, n := range nodes {

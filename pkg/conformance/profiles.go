@@ -105,7 +105,7 @@ func includesAny(globs []string) bool {
 	return slices.ContainsFunc(globs, func(glob string) bool { return !strings.HasPrefix(glob, "!") })
 }
 
-// demanded returns the ids that a built-in profile demands of the checks given.
+// demanded returns the IDs of the given checks that a built-in profile requires.
 func demanded(profile string, checks []Check) ([]string, error) {
 	profiles, err := Profiles()
 	if err != nil {
@@ -114,7 +114,7 @@ func demanded(profile string, checks []Check) ([]string, error) {
 	return demandedOf(profiles, profile, checks)
 }
 
-// demandedOf is demanded, of any profiles.
+// demandedOf is like demanded, but looks up the profile in profiles.
 func demandedOf(profiles map[string][]string, profile string, checks []Check) ([]string, error) {
 	globs, ok := profiles[profile]
 	if !ok {
@@ -133,12 +133,12 @@ func demandedOf(profiles map[string][]string, profile string, checks []Check) ([
 	return ids, err
 }
 
-// chosen narrows the demanded ids down to those that -run-checks names.
+// chosen returns the IDs that --run-checks selects, or the required IDs if there are no globs.
 func chosen(required []string, globs []string, checks []Check) ([]string, error) {
 	if len(globs) == 0 {
 		return required, nil
 	}
-	for _, glob := range globs { // a slip in one must not pass for a check that ran
+	for _, glob := range globs { // a typo must not look like a check that ran
 		if err := namesOne(glob, checks); err != nil {
 			return nil, fmt.Errorf("--run-checks %s: %w", glob, err)
 		}
@@ -154,7 +154,7 @@ func chosen(required []string, globs []string, checks []Check) ([]string, error)
 	return ids, err
 }
 
-// namesOne returns an error if a glob, be it one that excludes, names no check.
+// namesOne returns an error if a glob, including an exclusion, matches no check.
 func namesOne(glob string, checks []Check) error {
 	ids, err := match([]string{strings.TrimPrefix(glob, "!")}, checks)
 	if err == nil && len(ids) == 0 {
@@ -163,7 +163,7 @@ func namesOne(glob string, checks []Check) error {
 	return err
 }
 
-// match returns the checks that match one of the globs, in any case, and none of those that start with "!".
+// match returns the IDs that match any of the globs and none of the exclusions ("!"), ignoring case.
 func match(globs []string, checks []Check) ([]string, error) {
 	var ids []string
 	for _, c := range checks {
@@ -203,7 +203,7 @@ func Faults(ids []string) []string {
 	return faults
 }
 
-// refuseFaults keeps the promise of the profile smoke, that it injects no fault, whatever -run-checks selects.
+// refuseFaults returns an error if --run-checks selects a fault in the profile smoke, which must not inject any.
 func refuseFaults(profile string, selected []string) error {
 	faults := Faults(selected)
 	if profile != "smoke" || len(faults) == 0 {

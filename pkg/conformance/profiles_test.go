@@ -8,22 +8,22 @@ import (
 	"testing"
 )
 
-func TestProfilesOfOnesOwn(t *testing.T) {
+func TestCustomProfiles(t *testing.T) {
 	checks := checksNamed("ACT-01", "ACT-05", "TLS-04")
 	for name, c := range map[string]struct {
 		text string
-		want []string // that profile mine demands
+		want []string // the checks that profile mine requires
 		err  string
 	}{
 		"one":                   {`mine: [ACT-*, "!ACT-05"]`, []string{"ACT-01"}, ""},
 		"no list":               {"mine: ACT-01", nil, "line 1: mine must be a list"},
 		"a built-in name":       {"smoke: [ACT-01]", nil, "smoke is a built-in profile"},
-		"a check that is not":   {"mine: [ACT-01, ACT-99]", nil, `line 1: "ACT-99" in profile mine: no check matches`},
+		"an unknown check":      {"mine: [ACT-01, ACT-99]", nil, `line 1: "ACT-99" in profile mine: no check matches`},
 		"any case":              {`mine: [act-*, "!act-05"]`, []string{"ACT-01"}, ""},
 		"a second document":     {"other: [TLS-04]\n---\nmine: [ACT-05]", []string{"ACT-05"}, ""},
 		"an unquoted exclusion": {"mine:\n- ACT-*\n- !ACT-05\n", nil, `line 3: mine[1] starts with !, which YAML reads as a tag: put it in quotes, as in "!ACT-05"`},
 		"a bad glob":            {`mine: ["ACT-["]`, nil, "is not a valid pattern"},
-		"twice the same name":   {"mine: [ACT-01]\nmine: [TLS-04]", nil, "mine"},
+		"a duplicate name":      {"mine: [ACT-01]\nmine: [TLS-04]", nil, "mine"},
 	} {
 		file := filepath.Join(t.TempDir(), "profiles.yaml")
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
@@ -42,7 +42,7 @@ func TestProfilesOfOnesOwn(t *testing.T) {
 		}
 		got, err := demandedOf(profiles, "mine", checks)
 		if err != nil || !slices.Equal(got, c.want) {
-			t.Errorf("%s: it demands %v (%v), want %v", name, got, err, c.want)
+			t.Errorf("%s: it requires %v (%v), want %v", name, got, err, c.want)
 		}
 		if _, err := demandedOf(profiles, "certify", checks); err != nil {
 			t.Errorf("%s: the built-in profiles are gone: %v", name, err)

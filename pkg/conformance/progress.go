@@ -16,8 +16,8 @@ import (
 // overrunMargin is by how much a check must exceed one and a half times its estimate before the run reports it.
 const overrunMargin = 30 * time.Second
 
-// progress tells whoever watches a run how it goes: a line for each check that has ended and, on a
-// terminal, one that changes, with what runs and how long the rest will take.
+// progress prints a line for each finished check. On a terminal, it also maintains a status line with the running
+// checks and the remaining time.
 type progress struct {
 	out      io.Writer
 	terminal bool
@@ -25,18 +25,18 @@ type progress struct {
 	done     chan struct{}            // closed by stop
 
 	mu      sync.Mutex
-	left    []registered // in no order
+	left    []registered // unordered
 	running map[string]time.Time
 	ended   []report.Check
-	judged  bool // the first verdict was told
+	judged  bool // the summary before the first fault was printed
 	stopped bool
 
 	planned, spent time.Duration // of the checks that set the pace
 	tenantsBegan   time.Time     // when the first tenancy check began
-	powersOff      string        // the check that makes the power-off trials, once it has begun
+	powersOff      string        // the check that performs the power-off trials, once it has started
 }
 
-// watch begins to tell of the checks of a run.
+// watch starts reporting the progress of the checks.
 func watch(out io.Writer, checks []registered, takes map[string]time.Duration) *progress {
 	p := &progress{out: out, takes: takes, left: slices.Clone(checks), running: map[string]time.Time{}, done: make(chan struct{})}
 	if file, ok := out.(interface{ Fd() uintptr }); ok && term.IsTerminal(int(file.Fd())) {
@@ -47,7 +47,7 @@ func watch(out io.Writer, checks []registered, takes map[string]time.Duration) *
 	return p
 }
 
-// refresh writes the line that changes, every second.
+// refresh redraws the status line every second.
 func (p *progress) refresh() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -63,10 +63,10 @@ func (p *progress) refresh() {
 	}
 }
 
-// eraseLine clears the line that the cursor of a terminal is in.
+// eraseLine clears the current line of a terminal.
 const eraseLine = "\r\x1b[K"
 
-// say writes a line. A terminal that went away is no reason to end the run.
+// say prints a line. It ignores errors, because a closed terminal must not end the run.
 func (p *progress) say(format string, args ...any) {
 	text := fmt.Sprintf(format, args...) + "\n"
 	if p.terminal {
@@ -75,7 +75,7 @@ func (p *progress) say(format string, args ...any) {
 	_, _ = io.WriteString(p.out, text)
 }
 
-// begin notes that a check runs. Before the first fault it tells how the others ended.
+// begin records that a check has started. Before the first fault, it prints a summary of the results so far.
 func (p *progress) begin(c registered) {
 	if p == nil {
 		return
@@ -110,7 +110,7 @@ func (p *progress) overrun(id string, began time.Time, estimate time.Duration) {
 		id, time.Since(began).Round(time.Second), estimate.Round(time.Second), minutes(p.remaining(time.Now())))
 }
 
-// end tells how a check ended.
+// end prints the result of a check.
 func (p *progress) end(result report.Check) {
 	if p == nil {
 		return
@@ -126,7 +126,7 @@ func (p *progress) end(result report.Check) {
 	p.say("%s", report.PainterFor(p.out).Line(result))
 }
 
-// stop ends the line that changes.
+// stop removes the status line.
 func (p *progress) stop() {
 	if p == nil {
 		return
@@ -140,7 +140,7 @@ func (p *progress) stop() {
 	}
 }
 
-// state is the line that changes: what runs, how many checks have ended, and the time left.
+// state returns the status line: the running checks, the number of finished checks, and the remaining time.
 func (p *progress) state(now time.Time) string {
 	var ids []string
 	for id := range p.running {
@@ -154,7 +154,7 @@ func (p *progress) state(now time.Time) string {
 	return fmt.Sprintf("  … %s   %d of %d, about %s left", strings.Join(ids, ", "), len(p.ended), len(p.ended)+len(p.left), minutes(p.remaining(now)))
 }
 
-// tally counts checks by how they ended, and names those that did not pass.
+// tally counts the checks that passed, and lists the others by outcome.
 func tally(checks []report.Check) string {
 	passed := 0
 	others := map[string][]string{}
@@ -183,7 +183,7 @@ func pluralize(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// minutes rounds a time that is only known roughly.
+// minutes formats an estimated duration, rounded to minutes or tens of seconds.
 func minutes(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%d s", int(d.Round(10*time.Second).Seconds()))

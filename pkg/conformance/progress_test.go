@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-func TestARunCanBeWatched(t *testing.T) {
+func TestProgressOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		reads, alone := checkOf("ACT-01", ReadOnly, nil), checkOf("BOOT-01", Disturbs, nil)
@@ -23,14 +23,14 @@ func TestARunCanBeWatched(t *testing.T) {
 		p.begin(alone)
 		time.Sleep(4 * time.Second)
 		if got, want := p.state(time.Now()), "  … ACT-01, BOOT-01   0 of 3, about 3 min left"; !strings.Contains(got, "0 of 3, about 3 min left") || len(got) != len(want) {
-			t.Errorf("it says %q, want %q", got, want)
+			t.Errorf("the status line is %q, want %q", got, want)
 		}
 		p.end(report.Check{ID: "ACT-01", Status: report.Passed, Seconds: 4})
 		p.end(report.Check{ID: "BOOT-01", Status: report.Failed, Seconds: 4, Reason: "two pods hold keys"})
 		p.begin(chaos)
 		time.Sleep(170 * time.Second)
 		if got, want := p.state(time.Now()), "  … RES-01   2 of 3, about 20 s left"; got != want {
-			t.Errorf("it says %q, want %q", got, want)
+			t.Errorf("the status line is %q, want %q", got, want)
 		}
 		p.stop()
 		want := `3 checks, about 3 min
@@ -39,12 +39,12 @@ func TestARunCanBeWatched(t *testing.T) {
   1 of 2 checks passed so far, failed: BOOT-01; starting fault injection, about 3 min
 `
 		if out.String() != want {
-			t.Errorf("it says\n%s, want\n%s", out.String(), want)
+			t.Errorf("the output is\n%s, want\n%s", out.String(), want)
 		}
 	})
 }
 
-func TestDurationsAreThoseOfTheLatestRun(t *testing.T) {
+func TestDurationsComeFromTheLatestRun(t *testing.T) {
 	dir := t.TempDir()
 	for id, seconds := range map[string]float64{"20260101t000000-aaaa": 5, "20260102t000000-aaaa": 7} {
 		r := &report.Report{Schema: report.Schema, RunID: id, Checks: []report.Check{

@@ -8,9 +8,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// printed are secrets that nobody told the run of, by what stands before them: what `vault operator init` and dev
-// mode print once, as text, JSON or YAML, and variables with which a script calls a program. Each begins with
-// plain text, which is quick to search for in long logs.
+// printed matches secrets that the run does not know, by their prefix: the output of `vault operator init` and of dev
+// mode as text, JSON or YAML, and environment variables in scripts. Each pattern starts with a literal, which makes
+// searching long logs fast.
 var printed = []*regexp.Regexp{
 	regexp.MustCompile(`(Unseal Key(?: \d+)?: +)[^\s"'\\]+`),
 	regexp.MustCompile(`(Recovery Key(?: \d+)?: +)[^\s"'\\]+`),
@@ -18,13 +18,13 @@ var printed = []*regexp.Regexp{
 	regexp.MustCompile(`(root_token\\?"?: *\\?"?)[^\s"'\\]+`),
 	regexp.MustCompile(`(dev-root-token-id[= ]+)[^\s"'\\]+`),
 	regexp.MustCompile(`(keys(?:_b64|_hex|_base64)?\\?": *\[)[^\]]+`),
-	regexp.MustCompile(`(keys(?:_b64|_hex|_base64)?:)(?:\s+(?:\S+T\S+ )?- \S+)+`), // each line of a log has its time
+	regexp.MustCompile(`(keys(?:_b64|_hex|_base64)?:)(?:\s+(?:\S+T\S+ )?- \S+)+`), // each log line has a timestamp
 	regexp.MustCompile(`(PASSWORD[A-Z0-9_]*=)[^\s"'\\]+`),
 	regexp.MustCompile(`(SECRET[A-Z0-9_]*=)[^\s"'\\]+`),
 	regexp.MustCompile(`(TOKEN[A-Z0-9_]*=)[^\s"'\\]+`),
 }
 
-// withoutPrinted takes Vault's tokens and what printed finds out of a text.
+// withoutPrinted redacts Vault tokens and the secrets that printed matches.
 func withoutPrinted(text []byte) []byte {
 	text = report.Redact(text)
 	for _, secret := range printed {
@@ -33,11 +33,11 @@ func withoutPrinted(text []byte) []byte {
 	return text
 }
 
-// withoutValues is a pod without the values of its containers' variables: a cloud's key or a password may be one.
+// withoutValues returns a copy of the pod with its environment values redacted, because they may contain credentials.
 func withoutValues(pod *corev1.Pod) *corev1.Pod {
 	pod = pod.DeepCopy()
 	pod.ManagedFields = nil
-	delete(pod.Annotations, corev1.LastAppliedConfigAnnotation) // it has them too
+	delete(pod.Annotations, corev1.LastAppliedConfigAnnotation) // it repeats the values
 	empty := func(variables []corev1.EnvVar) {
 		for i := range variables {
 			if variables[i].Value != "" {

@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Nobody told the run of the secrets of a Vault without custody.
-func TestBundleRefusesSecretsThatNobodyNamed(t *testing.T) {
+// The run does not know the secrets of a Vault without a key store.
+func TestBundleRedactsUnknownSecretsByPattern(t *testing.T) {
 	const secret, named = "pYz0gC3sMadeUpForThisTest0123456789abcdefgh=", "0ShareThatTheRunWasToldOf0"
 	scanner, err := leak.New(leak.Needle{Name: "unseal-share-0", Value: []byte(named)})
 	if err != nil {

@@ -8,14 +8,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// number is that of a check within its area.
+// number returns the numeric part of the check's ID.
 func (c Check) number() int {
-	n, _ := strconv.Atoi(c.ID[len(c.ID)-2:]) // idForm has two digits there
+	n, _ := strconv.Atoi(c.ID[len(c.ID)-2:]) // idForm guarantees two digits
 	return n
 }
 
-// heldBack returns why a check must not run that restarts or breaks something: a restart gate or a
-// rehearsal failed, so the next restart may be an outage. It returns nil for every other check.
+// heldBack returns an error if a disruptive check must not run, for example because a restart gate or a rehearsal
+// failed and the next restart could cause an outage. It returns nil for every other check.
 func (s *session) heldBack(next registered) error {
 	if next.kind == Conformance && (next.check.Manner != Disturbs || next.check.Last) {
 		return s.restartBlocked(next) // a Last check may restart a pod too
@@ -54,7 +54,7 @@ const (
 	restartCheck = "REH-01"
 )
 
-// unsealerUnproven reports whether the run depends on an unsealer that no one has vouched for, or on keys that it has not tried.
+// unsealerUnproven reports whether the run depends on an inferred unsealer, or on unseal keys that it has not tested.
 func (s *session) unsealerUnproven() bool {
 	return s.traits.Unsealing == target.UnsealInferred || s.unsealsItself()
 }

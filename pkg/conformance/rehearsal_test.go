@@ -17,8 +17,8 @@ func rehearsal(id string) registered {
 	return c
 }
 
-// judged runs checks, one after the other, the first of which is a rehearsal that ends with err. It
-// returns the session with their results, and a check that would inject a fault next.
+// judged runs several checks in sequence, starting with a rehearsal that returns err. It returns the session with their
+// results, and a fault check to run next.
 func judged(t *testing.T, err error) (*session, registered) {
 	t.Helper()
 	first := rehearsal("REH-01")
@@ -38,7 +38,7 @@ func judged(t *testing.T, err error) (*session, registered) {
 	return s, registered{check: good(), kind: Chaos}
 }
 
-func TestAFailedRehearsalEndsAllThatDisturbs(t *testing.T) {
+func TestAFailedRehearsalBlocksAllDisruptions(t *testing.T) {
 	s, fault := judged(t, inconclusive{errors.New("Vault was not whole")})
 	const why = "REH-01 was inconclusive"
 	for _, id := range []string{"REH-02", "BOOT-04"} {
@@ -55,7 +55,7 @@ func TestAFailedRehearsalEndsAllThatDisturbs(t *testing.T) {
 	}
 }
 
-func TestARehearsalThatPassesOrIsSkippedHoldsNothingBack(t *testing.T) {
+func TestAPassedOrSkippedRehearsalBlocksNothing(t *testing.T) {
 	for _, err := range []error{nil, skipped{"nobody is known to unseal its pods"}} {
 		s, fault := judged(t, err)
 		s.mustEnd(t, "BOOT-04", report.Passed, "")
@@ -65,24 +65,24 @@ func TestARehearsalThatPassesOrIsSkippedHoldsNothingBack(t *testing.T) {
 	}
 }
 
-func TestRehearsalsComeInTheirOrder(t *testing.T) {
+func TestRehearsalsRunInOrderOfID(t *testing.T) {
 	looks, restarts := checkOf("TLS-08", OwnPods, nil), checkOf("BOOT-04", Disturbs, nil)
 	first, second := rehearsal("REH-01"), rehearsal("REH-02")
 	if looks.priority() <= first.priority() || first.priority() <= second.priority() || second.priority() <= restarts.priority() {
-		t.Errorf("the priorities are %d for what looks, %d and %d for rehearsals, %d for what restarts",
+		t.Errorf("the priorities are %d for a non-disruptive check, %d and %d for rehearsals, %d for a restart",
 			looks.priority(), first.priority(), second.priority(), restarts.priority())
 	}
 	if err := first.check.validate(Conformance); err != nil {
 		t.Error(err)
 	}
 	if err := first.check.validate(Chaos); err == nil {
-		t.Error("a rehearsal that injects faults was taken")
+		t.Error("a rehearsal that injects faults was accepted")
 	}
 }
 
-// The load does not speak to a Vault whose TLS is a mesh's. No standby is restarted for faults that nobody would see,
-// and without them there is no certificate.
-func TestNoFaultWhereAMeshDoesTLS(t *testing.T) {
+// The load cannot reach a Vault whose TLS a service mesh provides. No standby is restarted for faults that could not be
+// measured, and without the faults there is no certificate.
+func TestNoFaultIfAMeshProvidesTLS(t *testing.T) {
 	began := ""
 	begins := func(c registered) registered {
 		c.body = func(ginkgo.SpecContext, *Case) error {
@@ -115,7 +115,7 @@ func TestNoFaultWhereAMeshDoesTLS(t *testing.T) {
 			t.Errorf("%s: %s (%s), not applicable: %t, began: %q; want %s", name, got.Status, got.Reason, got.Inapplicable, began, c.want)
 		}
 		if c.want == report.Skipped && !strings.Contains(got.Reason, "use --profile failover") {
-			t.Errorf("%s: %q, want what helps", name, got.Reason)
+			t.Errorf("%s: got %q, want a reason with the fix", name, got.Reason)
 		}
 	}
 }

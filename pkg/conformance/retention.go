@@ -14,9 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// dropOld deletes the oldest runs in the artifacts directory, so that Options.Keep are left
-// with the one that begins. One that is still needed stays beyond that, and so does all that
-// no run made.
+// dropOld deletes the oldest runs in the artifacts directory, so that Options.Keep runs remain, including this one. It
+// keeps runs that are still needed, and files that do not belong to a run.
 func (s *session) dropOld() error {
 	if s.opts.Keep == 0 {
 		return nil
@@ -39,7 +38,7 @@ func (s *session) dropOld() error {
 	return errors.Join(errs...)
 }
 
-// runsIn lists the ids of the runs in a directory, the oldest first.
+// runsIn lists the IDs of the runs in a directory, oldest first.
 func runsIn(artifacts string) ([]string, error) {
 	entries, err := os.ReadDir(artifacts)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -55,8 +54,8 @@ func runsIn(artifacts string) ([]string, error) {
 	return runs, nil
 }
 
-// needs reports whether an earlier run has to stay: this one is compared with it, it left
-// something behind that only its journal tells of, or it may be alive.
+// needs reports whether an earlier run must be kept: it is the baseline of this run, its journal has faults that were
+// not reverted, or it may still be running.
 func (s *session) needs(id string) (bool, error) {
 	if s.baseline != nil && s.baseline.RunID == id {
 		return true, nil
@@ -66,12 +65,12 @@ func (s *session) needs(id string) (bool, error) {
 	if err != nil || len(open) > 0 {
 		return true, err
 	}
-	_, err = os.Stat(filepath.Join(dir, report.JSONFile)) // written at its end
+	_, err = os.Stat(filepath.Join(dir, report.JSONFile)) // written when the run ends
 	begun, _ := begunAt(id)
 	return err != nil && s.started.Sub(begun) < longestRun+finishTimeout, nil
 }
 
-// begunAt reads from the id of a run when it began; false if it is none.
+// begunAt parses the start time from a run ID. It returns false if id is not a run ID.
 func begunAt(id string) (time.Time, bool) {
 	stamp, _, dashed := strings.Cut(id, "-")
 	begun, err := time.Parse("20060102t150405", stamp)

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// leave makes the directory of an earlier run with these files, and returns its id.
+// leave creates the directory of an earlier run with these files, and returns its ID.
 func leave(t *testing.T, artifacts string, begun time.Time, files ...string) string {
 	t.Helper()
 	id := runID(begun)
@@ -32,7 +32,7 @@ func TestOldRunsAreDropped(t *testing.T) {
 	compared := leave(t, dir, night(-9), TimelineFile, report.JSONFile)
 	leave(t, dir, night(-8), TimelineFile, report.JSONFile)
 	undone := leave(t, dir, night(-7), TimelineFile, report.JSONFile)
-	leave(t, dir, night(-6), TimelineFile) // it died
+	leave(t, dir, night(-6), TimelineFile) // a run that was killed
 	alive := leave(t, dir, now.Add(-time.Hour), TimelineFile)
 	foreign := leave(t, dir, night(-9), "notes.txt")
 	latest := leave(t, dir, now.Add(-time.Minute), TimelineFile, report.JSONFile)

@@ -19,12 +19,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// stopTimeout is how long a check that runs beside others may go on after it was
-// told to end: less than Ginkgo waits for its spec, 30 s.
+// stopTimeout is how long a parallel check may continue after it was canceled. It is shorter than the 30 s that
+// Ginkgo waits for the spec.
 const stopTimeout = 20 * time.Second
 
-// perform is the body of a spec: it sees to it that the check runs, and tells
-// Ginkgo how it ended.
+// perform is the body of a spec. It runs the check and reports its result to Ginkgo.
 func (s *session) perform(ctx ginkgo.SpecContext, c registered) {
 	if s == nil {
 		ginkgo.Skip("no target is configured: run the specs with conformance.Run")
@@ -69,14 +68,13 @@ func (s *session) performParallel(ctx context.Context, c registered) {
 	select {
 	case result := <-ended:
 		s.record(result)
-	case <-limit.C: // it is left to itself
+	case <-limit.C: // abandon the goroutine
 		stuck := r.Inconclusive("the check was canceled (%w) and did not stop within %s", context.Cause(ctx), s.stopTimeout)
 		s.record(r.sum(r.conclude(stuck), time.Since(started)))
 	}
 }
 
-// newCase is what a check works with; later puts off what is to be done at its
-// end.
+// newCase returns the Case for a check. later registers a function to run when the check ends.
 func (s *session) newCase(check Check, later func(func(context.Context) error)) *Case {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(check.ID))
@@ -92,12 +90,12 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 	}
 }
 
-// judge runs the body of a check and makes its result of what it says.
+// judge runs the body of a check and converts its error to a result.
 func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Check {
 	s.progress.begin(c)
 	started := time.Now()
 	inapplicable, applyErr := s.inapplicable(c.check)
-	spec, end := ctx, func() {} // ctx becomes that of the check's own timeout
+	spec, end := ctx, func() {} // ctx is replaced by one with the check's own timeout
 	var clients *clientVerifier
 	defer func() { end() }()
 	err := s.guard(func() error {
@@ -109,7 +107,7 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 		if err := s.heldBack(c); err != nil {
 			return err
 		}
-		if c.check.Last { // it judges the whole run, what the run leaves included
+		if c.check.Last { // it evaluates the entire run, including the bundle
 			s.bundleOnce.Do(func() { s.bundleErr = s.bundle(ctx, nil) })
 			if s.bundleErr != nil {
 				return inconclusive{fmt.Errorf("collecting the diagnostics bundle: %w", s.bundleErr)}
@@ -124,7 +122,7 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 		}
 		clients = s.guardClients(ctx, c, r)
 		if c.kind == Chaos || c.mayDisrupt() {
-			ctx, end = endingAfter(ctx, c.check.life())
+			ctx, end = withSpecTimeout(ctx, c.check.life())
 		}
 		return s.skipIfUnsupported(c.check.ID, c.body(ctx, r))
 	})
@@ -144,7 +142,7 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 	result := r.sum(r.conclude(err), time.Since(started)) // the guards may have recorded failed requests
 	result.Inapplicable = result.Inapplicable || inapplicable != ""
 	if result.Status == report.Failed {
-		// What looks like a broken promise may be a broken cluster.
+		// The failure may be caused by the cluster instead of Vault.
 		if apiErr := s.target.Reach(context.WithoutCancel(ctx)); apiErr != nil {
 			if r.provenFailure() == nil {
 				result.Status = report.Inconclusive
@@ -160,10 +158,10 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 	return result
 }
 
-// sum makes the result of a check of the error that it ended with.
+// sum converts a check's error to its result.
 func (r *Case) sum(err error, took time.Duration) report.Check {
 	status, reason := outcome(err)
-	if r.Traits.Product == target.ProductOpenBao { // whose chart has the same values
+	if r.Traits.Product == target.ProductOpenBao { // its chart has the same values
 		reason = strings.ReplaceAll(reason, "HashiCorp's chart", "OpenBao's chart")
 	}
 	r.mu.Lock()
@@ -172,26 +170,26 @@ func (r *Case) sum(err error, took time.Duration) report.Check {
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
 		Status: status, Reason: reason, Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
-		Inapplicable: status == report.Skipped && errors.As(err, new(unasked)), Denied: status == report.Inconclusive && onlyDenied(err),
+		Inapplicable: status == report.Skipped && errors.As(err, new(notApplicableError)), Denied: status == report.Inconclusive && onlyDenied(err),
 		Excused: slices.Clone(r.excused),
 	}.WithCause(err)
 }
 
-// afterSpec has Ginkgo call f when the spec is over, even if its body never ends.
+// afterSpec makes Ginkgo call f after the spec, even if the spec's body never returns.
 func afterSpec(f func(context.Context) error) {
 	ginkgo.DeferCleanup(func(ctx ginkgo.SpecContext) {
-		_ = f(ctx) // it has been reported
+		_ = f(ctx) // Defer has reported the error
 	}, ginkgo.NodeTimeout(cleanUpTimeout))
 }
 
 // parallelSpec is the context of a body that runs outside of its spec.
 type parallelSpec struct{ context.Context }
 
-// SpecReport is empty: the spec that is current is another one.
+// SpecReport returns an empty report, because the current spec belongs to another check.
 func (parallelSpec) SpecReport() types.SpecReport { return types.SpecReport{} }
 
 // AttachProgressReporter does nothing, for the same reason.
 func (parallelSpec) AttachProgressReporter(func() string) func() { return func() {} }
 
-// WrappedContext is the context itself.
+// WrappedContext returns the underlying context.
 func (b parallelSpec) WrappedContext() context.Context { return b.Context }

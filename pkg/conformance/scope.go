@@ -17,7 +17,7 @@ const failoverProfile = "failover"
 // extended reports whether the run injects every fault that it can.
 func (s *session) extended() bool { return s.failover || s.onKind }
 
-// outOfScope says why a check is not applicable to the target in this run; empty if it is.
+// outOfScope returns why a check does not apply to the target in this run, or "" if it applies.
 func (s *session) outOfScope(c Check) string {
 	measured := c
 	measured.Needs &^= c.MeasuredWithout
@@ -43,7 +43,7 @@ func (s *session) measuresOnly(c Check) bool {
 	return !own && s.extended() && Check{Needs: c.MeasuredWithout}.Lacks(s.traits) != ""
 }
 
-// disruption describes what a check does to a Vault with these traits; empty if it only looks.
+// disruption describes how a check disrupts a Vault with these traits. It returns "" if the check does not.
 func (c registered) disruption(t target.Traits) string {
 	switch {
 	case Check{Needs: c.check.DisruptsWith}.Lacks(t) != "":
@@ -61,15 +61,15 @@ func (c registered) injectsFault() bool {
 	return c.check.Breaks != "" || c.kind == Chaos && (!c.check.Last || c.check.Strikes)
 }
 
-// needsUnsealer reports whether a check may leave a pod sealed, or judges the faults of other checks.
+// needsUnsealer reports whether a check may leave a pod sealed, or evaluates the faults of other checks.
 func (c registered) needsUnsealer() bool {
 	return c.kind == Chaos && (c.check.Breaks != "" || c.check.Last) || c.check.Rehearsal || c.check.Area == rehearsalArea
 }
 
-// rehearsalArea is that of the checks that restart standbys before any fault.
+// rehearsalArea is the area of the checks that restart standbys before any fault.
 const rehearsalArea = "rehearsal"
 
-// withheld says why a check that is applicable must not run outside the profile failover; empty if it may.
+// withheld returns why an applicable check must not run outside the profile failover, or "" if it may run.
 func (s *session) withheld(c registered) string {
 	var kind string
 	switch t := s.traits; {

@@ -29,8 +29,7 @@ import (
 // TimelineFile is the file in the run's directory that contains the raw events.
 const TimelineFile = "timeline.ndjson"
 
-// session is one run of the suite. Ginkgo's specs are registered before there
-// is one and find it through current.
+// session is one run of the suite. Ginkgo specs are registered before it exists, and access it through current.
 type session struct {
 	opts               Options
 	seed               int64
@@ -38,21 +37,21 @@ type session struct {
 	started            time.Time
 	required, selected []string
 	accepted           []report.Acceptance
-	signer             dsse.Signer // of the evidence; nil if nobody signs it
+	signer             dsse.Signer // signs the evidence; nil if it is unsigned
 	budgets, promised  Budgets
-	ownBudgets         Budgets        // of the file that the options name
-	longer             []string       // what is longer there than here
-	baseline           *report.Report // nil where there is nothing to compare with
+	ownBudgets         Budgets        // from the budgets file
+	longer             []string       // the budgets from the file that exceed the built-in ones
+	baseline           *report.Report // nil without a baseline
 
 	log     *timeline.Log
 	journal *fault.Journal
 	target  *target.Target
 	faults  *fault.Env
-	means   fault.Means  // to undo faults with
-	claim   *fault.Claim // on the target; nil if there is none
+	means   fault.Means  // used to revert faults
+	claim   *fault.Claim // the lock on the target; nil if none is held
 	about   report.Target
 	traits  target.Traits
-	metrics *alert.Recorder // nil where there is nothing to record
+	metrics *alert.Recorder // nil if metrics are not recorded
 
 	failover    bool         // the profile is, or includes, failoverProfile
 	singleTrial bool         // the profile is, or includes, quickProfile, and the options set no number of trials
@@ -68,13 +67,13 @@ type session struct {
 
 	parallel    *parallelRunner
 	progress    *progress    // nil before the first check
-	ginkgo      bytes.Buffer // what Ginkgo had to say, for the bundle
+	ginkgo      bytes.Buffer // Ginkgo's output, for the bundle
 	stopTimeout time.Duration
 
-	tenantsRest bool // the cluster of tenants is stopped
+	tenantsPaused bool // the tenant cluster is paused
 
-	traffic *Traffic // nil until a check asks for the load
-	// trafficStopped waits until the load is taken down; nil unless that began before the end of the run.
+	traffic *Traffic // nil until a check needs the load
+	// trafficStopped waits until the load has stopped. It is nil unless the shutdown began before the end of the run.
 	trafficStopped func() error
 
 	shared fixtureCache
@@ -83,19 +82,18 @@ type session struct {
 	results     map[string]report.Check
 	injected    []report.Fault
 	capacity    *report.Capacity // nil until the load has been measured
-	gaps        []string         // what no check of the run can show of this target
-	remarks     []string         // on how it is judged
-	conditions  []string         // of the verdict
+	gaps        []string         // what this run cannot verify about the target
+	remarks     []string         // notes on how the run was evaluated
+	conditions  []string         // conditions that qualify the verdict
 	gaveUp      []string         // checks that turned out to need Chaos Mesh
 	broken      []string
 	interrupted string
-	secrets     []leak.Needle // what no file of the run may hold
+	secrets     []leak.Needle // redacted from every file of the run
 }
 
 var current *session
 
-// newSession checks the options and opens the run's directory, so that whatever
-// happens next has a place to be written down.
+// newSession validates the options and creates the run's directory, so that any later failure can be recorded.
 func newSession(opts Options) (*session, error) {
 	s := &session{opts: opts, started: time.Now(), results: map[string]report.Check{}, stopTimeout: stopTimeout}
 	s.seed = opts.seed(s.started)
@@ -127,7 +125,7 @@ func newSession(opts Options) (*session, error) {
 	return s, nil
 }
 
-// readOptions finds out which checks the options ask for, and reads the files that they name.
+// readOptions determines which checks the options select, and reads the files that they refer to.
 func (s *session) readOptions() (err error) {
 	profiles, err := loadProfiles(s.opts.Profiles, Checks())
 	if err != nil {
@@ -140,7 +138,7 @@ func (s *session) readOptions() (err error) {
 	if s.opts.Trials == 0 && slices.Contains(profiles[s.opts.Profile], quickProfile) {
 		s.singleTrial, s.opts.Trials = true, 1
 	}
-	// What is asked for by name runs, though the profile does not demand it.
+	// A check selected with --run-checks runs even if the profile does not require it.
 	if s.selected, err = chosen(s.required, s.opts.RunChecks, Checks()); err != nil {
 		return err
 	}
@@ -180,16 +178,15 @@ func (o Options) Selected() ([]string, error) {
 	return s.selected, nil
 }
 
-// runID is the UTC time with a few random digits: sortable, unique, and fit for
-// a label.
+// runID returns the UTC time with a random suffix. The ID is sortable, unique and a valid label value.
 func runID(now time.Time) string {
 	var tail [2]byte
 	_, _ = rand.Read(tail[:]) // never fails
 	return now.UTC().Format("20060102t150405") + "-" + hex.EncodeToString(tail[:])
 }
 
-// learnSecrets reads what no file of the run may hold. Without custody there is
-// nothing to compare with, and the report's own filter of tokens has to do.
+// learnSecrets reads the secrets to redact from the run's files. If they are unavailable, the files are only redacted
+// by pattern.
 func (s *session) learnSecrets(ctx context.Context) {
 	needles, err := s.target.Needles(ctx)
 	if err != nil {
@@ -199,7 +196,7 @@ func (s *session) learnSecrets(ctx context.Context) {
 	s.keepSecret(needles...)
 }
 
-// recordMetrics records what alert rules look at, for the whole run.
+// recordMetrics records the metrics that the alert rules use, for the entire run.
 func (s *session) recordMetrics(ctx context.Context) {
 	rules, err := alert.Stock()
 	if err == nil {
@@ -212,7 +209,6 @@ func (s *session) recordMetrics(ctx context.Context) {
 	s.keepSecret(s.metrics.Secrets()...)
 }
 
-// stopMetrics ends the recording.
 func (s *session) stopMetrics(ctx context.Context) error {
 	if s.metrics == nil {
 		return nil
@@ -241,7 +237,7 @@ func (s *session) store(c report.Check) {
 	}
 }
 
-// result of a check; false if it has none.
+// result returns the result of a check, and whether it has one.
 func (s *session) result(id string) (report.Check, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -263,14 +259,14 @@ func (s *session) amendFaults(edit func(*report.Fault)) {
 	}
 }
 
-// gap has the report say what the run cannot show, which keeps it from certifying.
+// gap records something that the run cannot verify. A gap prevents certification.
 func (s *session) gap(sentence string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.gaps = append(s.gaps, sentence)
 }
 
-// remark has the report say something on how the run was judged.
+// remark adds a note to the report about how the run was evaluated.
 func (s *session) remark(sentence string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -279,8 +275,7 @@ func (s *session) remark(sentence string) {
 	}
 }
 
-// breakDown records that the cluster or the tooling failed, which outweighs
-// every result.
+// breakDown records a failure of the cluster or the tooling, which takes precedence over all check results.
 func (s *session) breakDown(what string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,13 +17,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// find finds the target and makes sure that the user may do what a run needs. With readOnly it creates nothing.
+// find discovers the target and verifies the RBAC permissions that a run needs. With readOnly it creates nothing.
 func (s *session) find(ctx context.Context, readOnly bool) error {
-	// Without this controller-runtime prints a stack trace to say that it has
-	// no logger.
+	// Without a logger, controller-runtime prints a stack trace.
 	ctrllog.SetLogger(logr.FromSlogHandler(slog.Default().Handler()))
-	// client-go returns its errors as well as it logs them, and some, such as that of a question that was
-	// no longer needed, are none.
+	// client-go logs errors that it also returns, and some that are harmless, such as those of canceled requests.
 	klog.SetLogger(logr.Discard())
 	config, err := s.opts.restConfig()
 	s.about = s.opts.sought(config)
@@ -53,7 +51,7 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 	return s.target.MustAllow(ctx, needed)
 }
 
-// setUp finds the target and undoes what earlier runs left. Its error means that nothing can be tested.
+// setUp discovers the target and reverts the faults of earlier runs. An error means that nothing can be tested.
 func (s *session) setUp(ctx context.Context) error {
 	if err := s.find(ctx, false); err != nil {
 		return err
@@ -100,7 +98,7 @@ func (s *session) setUp(ctx context.Context) error {
 	return s.arrangeUnsealing(ctx)
 }
 
-// learn gathers what decides which checks run, and how. It only reads.
+// learn collects the information that determines which checks run, and how. It only reads.
 func (s *session) learn(ctx context.Context) (err error) {
 	if s.about, err = describe(ctx, s.target); err != nil {
 		return fmt.Errorf("describing the target: %w", err)
@@ -120,7 +118,7 @@ func (s *session) learn(ctx context.Context) (err error) {
 	return nil
 }
 
-// checkToken fails early where standbys would otherwise be restarted for faults that no load can measure.
+// checkToken fails early if the load cannot get a token, so that standbys are not restarted for unmeasurable faults.
 func (s *session) checkToken(ctx context.Context) error {
 	if s.failover && s.target.Custody == nil && slices.ContainsFunc(s.plan().Disruptions, func(d Disruption) bool { return isChaos(d.Check) }) {
 		return provision.CheckToken(ctx, s.target)
@@ -128,7 +126,7 @@ func (s *session) checkToken(ctx context.Context) error {
 	return nil
 }
 
-// learnTraits learns what kind of Vault the target is, and adapts the checks and budgets to it.
+// learnTraits detects the target's traits, and adapts the checks and budgets to them.
 func (s *session) learnTraits(ctx context.Context) (err error) {
 	if s.traits, err = TraitsOf(ctx, s.target); err != nil {
 		return fmt.Errorf("detecting Vault's configuration: %w", err)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// clearTimeout bounds one thing that is undone after all checks.
+// clearTimeout limits each cleanup function that runs after all checks.
 const clearTimeout = 3 * time.Minute
 
 // fixtureCache holds the fixtures that several checks of a run share.
@@ -66,7 +66,7 @@ func (s *fixtureCache) add(f func(context.Context) error) {
 	s.undo = append(s.undo, f)
 }
 
-// clear undoes everything, the latest first.
+// clear runs the cleanup functions in reverse order.
 func (s *fixtureCache) clear(ctx context.Context) error {
 	s.mu.Lock()
 	undo := s.undo

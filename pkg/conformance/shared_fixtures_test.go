@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestWhatChecksShareIsMadeOnce(t *testing.T) {
+func TestSharedFixtureIsBuiltOnce(t *testing.T) {
 	s := &session{}
 	made := 0
 	build := func(context.Context) (int, error) { made++; return 7, nil }
@@ -17,11 +17,11 @@ func TestWhatChecksShareIsMadeOnce(t *testing.T) {
 		}
 	}
 	if made != 1 {
-		t.Errorf("made %d times, want once", made)
+		t.Errorf("built %d times, want once", made)
 	}
 }
 
-func TestAFailureIsSharedUnlessItWasOneOfTime(t *testing.T) {
+func TestFixtureErrorIsCachedUnlessTheContextEnded(t *testing.T) {
 	r := &Case{session: &session{}}
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -34,28 +34,28 @@ func TestAFailureIsSharedUnlessItWasOneOfTime(t *testing.T) {
 		return "", errors.New("broken")
 	}
 	if _, err := Share(over, r, "x", build); !errors.Is(err, context.Canceled) {
-		t.Errorf("without time: %v", err)
+		t.Errorf("with a canceled context: %v", err)
 	}
 	for range 2 {
 		if _, err := Share(t.Context(), r, "x", build); err == nil || err.Error() != "broken" {
-			t.Errorf("with time: %v", err)
+			t.Errorf("with a live context: %v", err)
 		}
 	}
 	if built != 2 {
-		t.Errorf("built %d times, want once without time and once with", built)
+		t.Errorf("built %d times, want once for each context", built)
 	}
 }
 
-func TestWhatIsSharedIsUndoneInTheEnd(t *testing.T) {
+func TestSharedFixturesAreCleanedUpInReverseOrder(t *testing.T) {
 	r := &Case{session: &session{}}
 	order := ""
 	r.AtEnd(func(context.Context) error { order += "a"; return nil })
 	r.AtEnd(func(context.Context) error { order += "b"; return errors.New("b stays") })
 	err := r.session.shared.clear(t.Context())
 	if order != "ba" || err == nil || !strings.Contains(err.Error(), "b stays") {
-		t.Errorf("undone in the order %q with %v, want ba and to be told what stays", order, err)
+		t.Errorf("cleaned up in the order %q with the error %v, want ba and the error of b", order, err)
 	}
 	if err := r.session.shared.clear(t.Context()); err != nil || order != "ba" {
-		t.Errorf("undone again: %q (%v)", order, err)
+		t.Errorf("a second cleanup ran: %q (%v)", order, err)
 	}
 }

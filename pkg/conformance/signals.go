@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// closed is done at the first sign that the terminal was closed.
+// closed ensures that only the first SIGHUP is forwarded.
 var closed sync.Once
 
 // NotifyContext returns a context that is canceled by SIGINT or SIGTERM, for a program that must clean up before it
@@ -18,7 +18,7 @@ var closed sync.Once
 func NotifyContext(parent context.Context) (ctx context.Context, stop context.CancelFunc) {
 	ctx, cancel := signal.NotifyContext(parent, os.Interrupt, syscall.SIGTERM)
 	unread, hangups := make(chan os.Signal, 1), make(chan os.Signal, 1)
-	signal.Notify(unread, syscall.SIGPIPE) // not ignored, or programs that are started would ignore it too
+	signal.Notify(unread, syscall.SIGPIPE) // not signal.Ignore, which child processes would inherit
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(hangups, syscall.SIGHUP)
 	}
@@ -36,8 +36,8 @@ func NotifyContext(parent context.Context) (ctx context.Context, stop context.Ca
 	}
 }
 
-// terminate sends SIGTERM to this process, for Ginkgo hears no SIGHUP. A second one would have it skip what
-// was put off, and both the shell and the kernel tell that a terminal was closed.
+// terminate sends SIGTERM to this process, because Ginkgo does not handle SIGHUP. Call it only once: both the shell
+// and the kernel report a closed terminal, and a second signal makes Ginkgo skip the deferred cleanup.
 func terminate() {
 	self, err := os.FindProcess(os.Getpid())
 	if err == nil {

@@ -13,7 +13,7 @@ import (
 // TestSignalled is the process that TestAClosedTerminalInterruptsOnce starts.
 func TestSignalled(t *testing.T) {
 	if os.Getenv("SIGNALLED") == "" {
-		t.Skip("it is a part of another test")
+		t.Skip("helper process of another test")
 	}
 	outer, stop := NotifyContext(t.Context())
 	defer stop()
@@ -40,7 +40,7 @@ func TestSignalled(t *testing.T) {
 }
 
 func TestAClosedTerminalInterruptsOnce(t *testing.T) {
-	// Under nohup the processes would inherit that SIGHUP is ignored. They inherit no handler.
+	// Under nohup, the child processes would inherit the ignored SIGHUP. A handler is not inherited.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
@@ -54,13 +54,13 @@ func TestAClosedTerminalInterruptsOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer writer.Close()
-			reader.Close() // as `tee` does, which an interrupt ends
+			reader.Close() // like `tee`, which exits on an interrupt
 			process := exec.CommandContext(t.Context(), "sh", "-c", c.shell, os.Args[0], "-test.run=^TestSignalled$")
 			process.Env = append(os.Environ(), "SIGNALLED=yes")
-			var said bytes.Buffer
-			process.Stdout, process.Stderr = writer, &said
-			if err := process.Run(); err != nil || said.String() != c.want {
-				t.Errorf("the process ended with %v, and said %q, want %q", err, said.String(), c.want)
+			var output bytes.Buffer
+			process.Stdout, process.Stderr = writer, &output
+			if err := process.Run(); err != nil || output.String() != c.want {
+				t.Errorf("the process exited with %v and printed %q, want %q", err, output.String(), c.want)
 			}
 		})
 	}

@@ -18,8 +18,8 @@ import (
 
 var specsOnce sync.Once
 
-// TestSpecs has Ginkgo run specs of all manners: each waits for its own check, and
-// what disturbs begins when nobody looks any more.
+// TestSpecs runs specs of several manners with Ginkgo. Each spec waits for its own check, and a disruptive check starts
+// only after the read-only checks have finished.
 func TestSpecs(t *testing.T) {
 	ran := false
 	specsOnce.Do(func() { ran = true })
@@ -42,7 +42,7 @@ func TestSpecs(t *testing.T) {
 	met := make(chan struct{}, 2)
 	meets := func(ctx ginkgo.SpecContext, r *Case) error {
 		met <- struct{}{}
-		for len(met) < 2 { // the other one is there too
+		for len(met) < 2 { // wait until the other check is running too
 			if ctx.Err() != nil {
 				return r.CannotTell(ctx.Err())
 			}
@@ -82,7 +82,7 @@ func TestSpecs(t *testing.T) {
 			if slices.Contains(s.selected, label) {
 				states[label] = r.State
 				if filepath.Base(r.FileName()) != "specs_test.go" {
-					t.Errorf("the spec of %s is said to be at %s, want the place where it is registered", label, r.LeafNodeLocation)
+					t.Errorf("the location of spec %s is %s, want the place where it is registered", label, r.LeafNodeLocation)
 				}
 			}
 		}
@@ -101,12 +101,12 @@ func TestSpecs(t *testing.T) {
 		t.Error("a check ran that was not selected")
 	}
 	if !slices.Equal(order, []string{"cleaned", "cleaned", "restart", "undone"}) {
-		t.Errorf("it went %v", order)
+		t.Errorf("the order was %v", order)
 	}
 }
 
-// A pipeline may give all its suites the flag by which Ginkgo runs what failed again.
-func TestWhatFailedHasFailed(t *testing.T) {
+// A pipeline may pass Ginkgo's retry flag to all its suites.
+func TestFailedChecksAreNotRetried(t *testing.T) {
 	const again = "ginkgo.flake-attempts"
 	if err := flag.Set(again, "3"); err != nil {
 		t.Fatal(err)

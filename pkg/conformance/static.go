@@ -46,7 +46,7 @@ type StaticResult struct {
 	Remaining string
 	// Defects are the parts of the reason of a failure, one for each joined error.
 	Defects []string
-	// Settings are those of [Static].
+	// Settings is copied from [Static].
 	Settings []string
 }
 

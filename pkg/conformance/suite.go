@@ -17,14 +17,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// reserve is kept back from the deadline of "go test -timeout", which ends the
-// process without asking: enough to clean up and write the report.
+// reserve is the time kept for the cleanup and the report before the deadline of "go test -timeout", which kills the
+// process.
 const reserve = finishTimeout + 30*time.Second
 
-// longestRun is how long a run may take, whatever time "go test" gives it.
+// longestRun limits the duration of a run, regardless of the "go test" timeout.
 const longestRun = 12 * time.Hour
 
-// lastVerdict is that of the run in this process, for Main.
+// lastVerdict is the verdict of the run in this process, for Main.
 var lastVerdict report.Verdict
 
 // Run runs the checks that opts selects and writes the report to <artifacts>/<run ID>/. It fails t unless the
@@ -51,7 +51,7 @@ func RunContext(ctx context.Context, opts Options) (report.Verdict, error) {
 	return run(ctx, ctx, opts)
 }
 
-// limit is what has a deadline: a test or a context.
+// limit provides a deadline. It is a test or a context.
 type limit interface {
 	Deadline() (deadline time.Time, ok bool)
 }
@@ -88,7 +88,7 @@ func Main(m *testing.M) int {
 	return exitCode(m.Run(), lastVerdict, flag.CommandLine)
 }
 
-// exitCode makes that of the process of the one of its tests.
+// exitCode combines the tests' exit code with the verdict.
 func exitCode(code int, verdict report.Verdict, set *flag.FlagSet) int {
 	switch {
 	case verdict == "" && code == 0 && asked(set) && set.Lookup("list").Value.String() != "true" && set.Lookup("dry-run").Value.String() != "true":
@@ -122,28 +122,28 @@ func (s *session) run(ctx context.Context, limit limit) (verdict report.Verdict,
 		s.breakDown(err.Error())
 		return "", nil
 	}
-	s.selected = nil // what Ginkgo's flags left out did not fail to end
+	s.selected = nil // checks excluded by Ginkgo flags must not be reported as unfinished
 	for _, one := range chosen {
 		s.selected = append(s.selected, one.check.ID)
 	}
-	// From here on an interrupt is Ginkgo's to handle too, which lets checks clean up.
+	// From here on, Ginkgo also handles interrupts, which lets the checks clean up.
 	s.parallel = newParallelRunner(context.WithoutCancel(ctx), chosen, s.performParallel)
 	ginkgo.ReportAfterSuite("how the run ended", func(r types.Report) { s.ended(r) })
 	s.progress = watch(s.opts.Out, chosen, s.forecast(chosen))
 	defer s.progress.stop()
 	if reporter.Succinct {
-		// What Ginkgo says is about the code of the checks. It goes to the bundle.
+		// Ginkgo's output concerns the code of the checks, so it goes to the bundle.
 		own := formatter.ColorableStdOut
 		formatter.ColorableStdOut = &s.ginkgo
 		defer func() { formatter.ColorableStdOut = own }()
 	}
-	// Each check has its own verdict, so Ginkgo's is not asked for.
+	// Each check has its own result, so Ginkgo's overall result is ignored.
 	ginkgo.RunSpecs(quiet{}, name, suite, reporter)
 	s.repeatAfterFaults(chosen)
 	return "", nil
 }
 
-// forecast is how long checks take: those that are not applicable to the target next to nothing.
+// forecast returns the expected duration of each check. A check that will not run gets one millisecond.
 func (s *session) forecast(checks []registered) map[string]time.Duration {
 	trials := map[string]int{}
 	for _, c := range checks {
@@ -162,7 +162,7 @@ func (s *session) forecast(checks []registered) map[string]time.Duration {
 	return takes
 }
 
-// prepare sets up, until a signal ends ctx.
+// prepare runs the setup, and records an interrupt if a signal cancels ctx.
 func (s *session) prepare(ctx context.Context) error {
 	err := s.setUp(ctx)
 	if ctx.Err() != nil {
@@ -174,7 +174,7 @@ func (s *session) prepare(ctx context.Context) error {
 	return err
 }
 
-// ended notes whether the run was cut short.
+// ended records whether the run was interrupted or timed out.
 func (s *session) ended(r types.Report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -204,8 +204,7 @@ func (s *session) ginkgoConfig(limit limit) (types.SuiteConfig, types.ReporterCo
 	return suite, reporter
 }
 
-// timeFor is how long the checks may take before the deadline of "go test", or of the context,
-// if there is one.
+// timeFor returns the time available for the checks, given the optional deadline of "go test" or of the context.
 func timeFor(deadline time.Time, limited bool) time.Duration {
 	if !limited {
 		return longestRun
@@ -213,8 +212,7 @@ func timeFor(deadline time.Time, limited bool) time.Duration {
 	return min(max(time.Until(deadline)-reserve, time.Minute), longestRun)
 }
 
-// quiet takes Ginkgo's wish to fail the test: the verdict does that, and a
-// failed SHOULD does not.
+// quiet keeps Ginkgo from failing the test. Only the verdict does that, and a failed SHOULD check must not.
 type quiet struct{}
 
 func (quiet) Fail() {}

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 )
 
-// tenancyArea is the area of the checks that need the cluster of tenants.
+// tenancyArea is the area of the checks that need the tenant cluster.
 const tenancyArea = "tenancy"
 
 // Sleeper pauses a cluster while it is not needed, and resumes it.
@@ -17,15 +17,15 @@ type Sleeper interface {
 	Wake(ctx context.Context) error
 }
 
-// tenantsFor has the cluster of tenants rest while faults are injected, unless the check is about
-// tenants: outages are measured on a machine that has its processors for Vault.
+// tenantsFor pauses the tenant cluster during faults, unless the check needs it, so that it takes no CPU from Vault
+// while outages are measured.
 func (s *session) tenantsFor(ctx context.Context, c registered) {
-	s.restTenants(ctx, (c.kind == Chaos || c.check.Last) && c.check.Area != tenancyArea)
+	s.setTenantsPaused(ctx, (c.kind == Chaos || c.check.Last) && c.check.Area != tenancyArea)
 }
 
-func (s *session) restTenants(ctx context.Context, rest bool) {
+func (s *session) setTenantsPaused(ctx context.Context, rest bool) {
 	sleeper := s.opts.Tenants.Sleeper
-	if sleeper == nil || rest == s.tenantsRest {
+	if sleeper == nil || rest == s.tenantsPaused {
 		return
 	}
 	if rest {
@@ -36,5 +36,5 @@ func (s *session) restTenants(ctx context.Context, rest bool) {
 	} else if err := sleeper.Wake(ctx); err != nil {
 		s.breakDown(fmt.Sprintf("cannot resume the paused tenant cluster: %v", err))
 	}
-	s.tenantsRest = rest
+	s.tenantsPaused = rest
 }

@@ -7,16 +7,16 @@ import (
 	"testing"
 )
 
-// sleeper notes what it is told.
+// sleeper records the calls that it receives.
 type sleeper struct {
-	told string
-	fail error
+	received string
+	fail     error
 }
 
-func (s *sleeper) Rest(context.Context) error { s.told += "rest "; return s.fail }
-func (s *sleeper) Wake(context.Context) error { s.told += "wake "; return s.fail }
+func (s *sleeper) Rest(context.Context) error { s.received += "rest "; return s.fail }
+func (s *sleeper) Wake(context.Context) error { s.received += "wake "; return s.fail }
 
-func TestTenantsRestBesideFaultsOfOthers(t *testing.T) {
+func TestTenantClusterIsPausedDuringOtherFaults(t *testing.T) {
 	cluster := &sleeper{}
 	s := &session{opts: Options{Tenants: Tenants{Sleeper: cluster}}}
 	check := func(area, kind string, last bool) registered {
@@ -35,19 +35,19 @@ func TestTenantsRestBesideFaultsOfOthers(t *testing.T) {
 		{check("resilience", Conformance, true), "rest "},
 		{check(tenancyArea, Conformance, true), "rest wake "},
 	} {
-		if s.tenantsFor(t.Context(), step.c); cluster.told != step.want {
-			t.Errorf("at a check of %s (last: %t) it was told %q, want %q", step.c.check.Area, step.c.check.Last, cluster.told, step.want)
+		if s.tenantsFor(t.Context(), step.c); cluster.received != step.want {
+			t.Errorf("at a check of area %s (last: %t) the calls were %q, want %q", step.c.check.Area, step.c.check.Last, cluster.received, step.want)
 		}
 	}
 	cluster.fail = errors.New("no Docker")
-	s.restTenants(t.Context(), true)
-	s.restTenants(t.Context(), false)
-	if len(s.broken) > 0 || s.tenantsRest {
+	s.setTenantsPaused(t.Context(), true)
+	s.setTenantsPaused(t.Context(), false)
+	if len(s.broken) > 0 || s.tenantsPaused {
 		t.Errorf("a cluster that could not be stopped counts as stopped, or as broken: %v", s.broken)
 	}
-	s.tenantsRest = true
-	s.restTenants(t.Context(), false)
+	s.tenantsPaused = true
+	s.setTenantsPaused(t.Context(), false)
 	if len(s.broken) != 1 || !strings.Contains(s.broken[0], "no Docker") {
-		t.Errorf("broken is %v, want the cluster that does not come back", s.broken)
+		t.Errorf("infrastructure failures are %v, want the cluster that cannot be resumed", s.broken)
 	}
 }

@@ -23,7 +23,7 @@ import (
 // HistoryFile is the file in the run's directory that contains every operation of the load.
 const HistoryFile = history.File
 
-// lateness is how long after it happened an operation may reach the timeline.
+// lateness is the longest delay until an operation appears in the timeline.
 const lateness = probe.Lag
 
 // outsideReadTimeout limits reading the final state of the keys written from outside the cluster.
@@ -37,26 +37,25 @@ type Traffic struct {
 	Apart bool
 
 	prober  *probe.Prober
-	outside *probe.Outside // nil where nothing leads to Vault from outside
-	fleet   *probe.Fleet   // nil unless -load asks for more
+	outside *probe.Outside // nil if Vault is not reachable from outside the cluster
+	fleet   *probe.Fleet   // nil without --load
 	watch   *probe.Watcher
 	access  *provision.Access
 	target  *target.Target
 	dir     string
 	run     *session
 
-	share   int  // one operation in so many fits the machine; 0 until that is known
-	settled bool // Final has ended the load
-	drained bool // and its last operations are in the timeline
+	share   int  // the machine sustains one in this many operations; 0 until that is known
+	settled bool // Final has stopped the load
+	drained bool // the last operations are in the timeline
 }
 
-// startTraffic starts the load at its first call. Checks share it: each fault
-// hits clients that were there before. A check whose own time was over before the load
-// flowed leaves the start to the next.
+// startTraffic starts the load on the first call. Checks share the load, so that each fault affects clients that were
+// already running. If a check times out before the load has started, the next check starts it.
 func (s *session) startTraffic(ctx context.Context, r *Case) (*Traffic, error) {
 	return Share(ctx, r, "load", func(ctx context.Context) (*Traffic, error) {
 		var err error
-		s.traffic, err = s.newTraffic(ctx) // stopTraffic has to know it
+		s.traffic, err = s.newTraffic(ctx) // stored for stopTraffic
 		return s.traffic, err
 	})
 }
@@ -82,7 +81,7 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	load.Rate, load.Mix, load.WriteShare = mix.Total(), mix, writeShare
 	load.Ingress = s.ingress
 	names := slices.Sorted(maps.Keys(load.Pods))
-	if !s.traits.Deployment { // whose pods do not come back under their names
+	if !s.traits.Deployment { // a Deployment's pods get new names when they are replaced
 		for _, pod := range names {
 			load.Ways = append(load.Ways, probe.Way{Route: pod, Pod: pod, Rate: podRate})
 		}
@@ -90,7 +89,7 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	if t.prober, err = probe.Start(ctx, s.target.Config, load); err != nil {
 		return nil, fmt.Errorf("starting the load: %w", err)
 	}
-	if err := t.setShare(ctx, thinnest); err != nil { // until fit has measured the machine
+	if err := t.setShare(ctx, maxLoadDivisor); err != nil { // until fit has measured the machine
 		return nil, fmt.Errorf("starting the load: %w", err)
 	}
 	if err := t.compareMachines(ctx, cmp.Or(load.Namespace, probe.DefaultNamespace)); err != nil {
@@ -118,17 +117,17 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	return t, nil
 }
 
-// leaveOut says that a part of the load does not flow, so that nobody takes it for judged.
+// leaveOut reports that a part of the load is skipped, so that it is not assumed to be evaluated.
 func (s *session) leaveOut(what string) {
 	slog.Warn("skipping part of the load", "reason", what)
 	s.remark("Part of the load was skipped and is not evaluated: " + what)
 }
 
-// writeShare is the part of the registers' load that is writes. Each costs Vault several times as
-// much as a read, and all three nodes a write to disk: half of them would keep two processors busy.
+// writeShare is the fraction of register operations that are writes. A write costs Vault several times as much as a
+// read, plus a disk write on all three nodes; a fraction of one half would saturate two CPUs.
 const writeShare = 0.25
 
-// podRate is how many operations a second go to each pod past the Service.
+// podRate is the number of operations per second sent directly to each pod, bypassing the Service.
 const podRate = 0.5
 
 // Rate returns the scheduled number of key reads and writes per second through the Service. Outages are computed
@@ -228,14 +227,14 @@ func (t *Traffic) Final(ctx context.Context) ([]history.Op, history.Final, error
 	t.drained = true
 	ops := t.all()
 	final.Operations = len(ops)
-	// Evidence first: it must be there whatever becomes of the judgement.
+	// Save the history first, so that it is available even if the evaluation fails.
 	if err := t.save(ops); err != nil {
 		return nil, history.Final{}, err
 	}
 	return ops, final, nil
 }
 
-// all is the history of every kind and way.
+// all returns the history of every kind of operation and route.
 func (t *Traffic) all() []history.Op {
 	var ops []history.Op
 	if t.outside != nil {
@@ -247,9 +246,8 @@ func (t *Traffic) all() []history.Op {
 	return t.prober.AppendHistory(ops)
 }
 
-// finishOutside ends the load from outside and adds what it left to final. If that
-// cannot be read, the way in is broken and not Vault: its operations are left out,
-// as nothing can be said of them, and the report says so.
+// finishOutside stops the external load and adds the final state of its keys to final. If that state cannot be read,
+// the ingress is at fault, not Vault: the operations cannot be verified, so they are omitted with a remark in the report.
 func (t *Traffic) finishOutside(ctx context.Context, final *history.Final) {
 	if t.outside == nil {
 		return
@@ -273,8 +271,8 @@ func (t *Traffic) save(ops []history.Op) error {
 	return nil
 }
 
-// beginToStopTraffic is stopTraffic without the wait. Vault takes half a minute to delete the keys of a
-// run, one by one.
+// beginToStopTraffic starts stopTraffic in the background. Vault takes half a minute to delete the keys of a run,
+// one at a time.
 func (s *session) beginToStopTraffic(ctx context.Context) {
 	if s.traffic == nil || s.trafficStopped != nil {
 		return
@@ -282,7 +280,7 @@ func (s *session) beginToStopTraffic(ctx context.Context) {
 	s.trafficStopped = inBackground(ctx, finishTimeout, s.traffic.close)
 }
 
-// stopTraffic ends the load and removes what it had in Vault, or waits for that if it has begun.
+// stopTraffic stops the load and deletes its data from Vault, or waits for a shutdown that is in progress.
 func (s *session) stopTraffic(ctx context.Context) error {
 	switch {
 	case s.trafficStopped != nil:
@@ -293,7 +291,7 @@ func (s *session) stopTraffic(ctx context.Context) error {
 	return nil
 }
 
-// inBackground starts work that outlasts ctx, for limit at most, and returns the function that waits for it.
+// inBackground starts work with a timeout of limit, ignoring the cancellation of ctx. wait blocks until it returns.
 func inBackground(ctx context.Context, limit time.Duration, work func(context.Context) error) (wait func() error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	var err error

@@ -19,7 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestEachRunHasItsOwnKeysOutside(t *testing.T) {
+func TestExternalLoadUsesUniqueKeysForEachRun(t *testing.T) {
 	load := &Traffic{target: &target.Target{}, access: &provision.Access{}}
 	first, second := load.outsideOptions(entrance{}, "a", 1), load.outsideOptions(entrance{}, "b", 1)
 	if first.Prefix == second.Prefix {
@@ -27,8 +27,8 @@ func TestEachRunHasItsOwnKeysOutside(t *testing.T) {
 	}
 }
 
-// A certificate must not look as if it covered what no check could judge.
-func TestTheReportSaysWhatOfTheLoadIsNotJudged(t *testing.T) {
+// A certificate must not appear to cover load that no check could evaluate.
+func TestReportListsUnevaluatedLoad(t *testing.T) {
 	withCatalogue(t, checksNamed("ACT-01")...)
 	s := newTestSession(t)
 	s.required, s.selected = []string{"ACT-01"}, []string{"ACT-01"}
@@ -44,7 +44,7 @@ func TestTheReportSaysWhatOfTheLoadIsNotJudged(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // its patience is over
+	cancel() // simulate the timeout
 	load := &Traffic{outside: outside, run: s}
 	load.finishOutside(ctx, &history.Final{})
 	s.leaveOut("transit: permission denied")
@@ -57,7 +57,7 @@ func TestTheReportSaysWhatOfTheLoadIsNotJudged(t *testing.T) {
 	}
 	for _, want := range []string{"Reads and writes from outside the cluster are not evaluated", "not evaluated: transit: permission denied."} {
 		if !strings.Contains(strings.Join(r.Reasons, "\n"), want) {
-			t.Errorf("the report does not say %q: %q", want, r.Reasons)
+			t.Errorf("the report lacks %q: %q", want, r.Reasons)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestCleaningUpInTheBackground(t *testing.T) {
 		}
 		wait = inBackground(t.Context(), time.Hour, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 		if err := wait(); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("work that hangs ended with %v, want its limit", err)
+			t.Errorf("work that hangs ended with %v, want a timeout", err)
 		}
 	})
 }

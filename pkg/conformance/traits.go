@@ -22,9 +22,9 @@ func TraitsOf(ctx context.Context, t *target.Target) (target.Traits, error) {
 	return withEntrance(traits, ways, err), nil
 }
 
-// withEntrance adds what was found of ways in from outside.
+// withEntrance adds the result of the ingress discovery to traits.
 func withEntrance(traits target.Traits, ways ingress.Ways, err error) target.Traits {
-	// Others have the same maps.
+	// The maps are shared with other callers.
 	traits.How, traits.Unknown = maps.Clone(traits.How), maps.Clone(traits.Unknown)
 	delete(traits.Unknown, target.TraitEntrance)
 	switch {

@@ -20,8 +20,8 @@ const (
 	minRecoveryWait = 30 * time.Second
 )
 
-// returning is a Vault that may be on its way back.
-type returning interface {
+// recoveringVault is the part of target.Target that waitForRecovery uses.
+type recoveringVault interface {
 	State(context.Context) ([]target.PodState, error)
 	Nodes(context.Context) ([]corev1.Node, error)
 	Whole([]target.PodState) error
@@ -30,7 +30,7 @@ type returning interface {
 
 // waitForRecovery waits until Vault is healthy, so that this run does not report damage from an earlier one. If
 // Vault stays unhealthy, the checks run against it anyway.
-func waitForRecovery(ctx context.Context, undone fault.Recovered, vault returning) {
+func waitForRecovery(ctx context.Context, undone fault.Recovered, vault recoveringVault) {
 	states, err := vault.State(ctx)
 	if err == nil {
 		err = vault.Whole(states)
@@ -40,7 +40,7 @@ func waitForRecovery(ctx context.Context, undone fault.Recovered, vault returnin
 	}
 	timeout := recoveryTimeout
 	if len(undone.Removed) == 0 {
-		nodes, _ := vault.Nodes(ctx) // without them the pods have to do
+		nodes, _ := vault.Nodes(ctx) // on error, rely on the pod states only
 		timeout = recoveryWait(states, nodes, time.Now())
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -59,21 +59,21 @@ func recoveryWait(states []target.PodState, nodes []corev1.Node, now time.Time) 
 		if s.Unsealed() && s.Ready() {
 			continue
 		}
-		for _, since := range []time.Time{outSince(&s.Pod, now), changedAt(s.Pod.Spec.NodeName, nodes)} {
+		for _, since := range []time.Time{unreadySince(&s.Pod, now), changedAt(s.Pod.Spec.NodeName, nodes)} {
 			if since.After(last) {
 				last = since
 			}
 		}
 	}
-	if last.IsZero() { // a pod is to be made yet, or to become active
+	if last.IsZero() { // a pod has yet to be created or to become active
 		last = now
 	}
 	return min(max(recoveryTimeout-now.Sub(last), minRecoveryWait), recoveryTimeout)
 }
 
-// outSince is when Kubernetes noticed that a pod is out of order. It may not have yet: it calls the
-// pods of a node that has just died ready.
-func outSince(pod *corev1.Pod, now time.Time) time.Time {
+// unreadySince returns when Kubernetes noticed that a pod is unhealthy, or now if it has not noticed yet. The pods of
+// a node that has just failed are still reported as Ready.
+func unreadySince(pod *corev1.Pod, now time.Time) time.Time {
 	if target.PodReady(pod) {
 		return now
 	}
@@ -88,7 +88,7 @@ func outSince(pod *corev1.Pod, now time.Time) time.Time {
 	return pod.CreationTimestamp.Time
 }
 
-// changedAt is when a node came back, or went; zero if that is not known.
+// changedAt returns the last transition time of a node's Ready condition, or zero if it is unknown.
 func changedAt(name string, nodes []corev1.Node) time.Time {
 	for _, n := range nodes {
 		for _, c := range n.Status.Conditions {

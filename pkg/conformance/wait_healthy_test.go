@@ -13,12 +13,12 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// slowVault notes how long it is waited for.
+// slowVault records the timeout of the wait for it.
 type slowVault struct {
 	states []target.PodState
 	nodes  []corev1.Node
 	whole  error
-	waited time.Duration // 0 if it was not
+	waited time.Duration // 0 if there was no wait
 }
 
 func (v *slowVault) State(context.Context) ([]target.PodState, error) { return v.states, nil }
@@ -27,11 +27,11 @@ func (v *slowVault) Whole([]target.PodState) error                    { return v
 func (v *slowVault) AwaitWhole(ctx context.Context) ([]target.PodState, error) {
 	end, _ := ctx.Deadline()
 	v.waited = time.Until(end).Round(10 * time.Second)
-	return v.states, v.whole // which is no reason to give up
+	return v.states, v.whole // an error must not stop the run
 }
 
-func TestAVaultIsWaitedForWhileItMayComeBack(t *testing.T) {
-	// pod says what Kubernetes has thought of a pod for a while, and whether the pod answers.
+func TestWaitForRecoveryTimeout(t *testing.T) {
+	// pod returns a pod with the given Ready condition and its age, which does or does not respond.
 	pod := func(ready bool, since time.Duration, answers bool) target.PodState {
 		status := corev1.ConditionFalse
 		if ready {
@@ -61,17 +61,17 @@ func TestAVaultIsWaitedForWhileItMayComeBack(t *testing.T) {
 		whole  bool
 		want   time.Duration
 	}{
-		"it is whole":                        {cordon, []target.PodState{sound}, true, 0},
-		"a fault was undone":                 {cordon, []target.PodState{sound, pod(false, time.Hour, false)}, false, recoveryTimeout},
-		"its node has just died":             {states: []target.PodState{sound, pod(true, time.Hour, false)}, want: recoveryTimeout},
-		"its node died a minute ago":         {states: []target.PodState{sound, pod(false, time.Minute, false)}, want: 2 * time.Minute},
-		"it has been broken for an hour":     {states: []target.PodState{sound, pod(false, time.Hour, false)}, want: minRecoveryWait},
-		"one of two is on its way":           {states: []target.PodState{pod(false, time.Hour, false), pod(false, time.Minute, true)}, want: 2 * time.Minute},
-		"its node is back":                   {states: []target.PodState{sound, booted}, want: 2 * time.Minute},
-		"a pod ends":                         {states: []target.PodState{sound, ending}, want: 2 * time.Minute},
-		"a pod was made":                     {states: []target.PodState{sound, fresh}, want: 2 * time.Minute},
-		"a pod is missing, or nobody active": {states: []target.PodState{sound}, want: recoveryTimeout},
-		"the clock of the cluster is ahead":  {states: []target.PodState{pod(false, -time.Hour, false)}, want: recoveryTimeout},
+		"it is healthy":                       {cordon, []target.PodState{sound}, true, 0},
+		"a fault was reverted":                {cordon, []target.PodState{sound, pod(false, time.Hour, false)}, false, recoveryTimeout},
+		"its node has just died":              {states: []target.PodState{sound, pod(true, time.Hour, false)}, want: recoveryTimeout},
+		"its node died a minute ago":          {states: []target.PodState{sound, pod(false, time.Minute, false)}, want: 2 * time.Minute},
+		"it has been broken for an hour":      {states: []target.PodState{sound, pod(false, time.Hour, false)}, want: minRecoveryWait},
+		"one of two is recovering":            {states: []target.PodState{pod(false, time.Hour, false), pod(false, time.Minute, true)}, want: 2 * time.Minute},
+		"its node is back":                    {states: []target.PodState{sound, booted}, want: 2 * time.Minute},
+		"a pod is terminating":                {states: []target.PodState{sound, ending}, want: 2 * time.Minute},
+		"a pod was just created":              {states: []target.PodState{sound, fresh}, want: 2 * time.Minute},
+		"a pod is missing, or none is active": {states: []target.PodState{sound}, want: recoveryTimeout},
+		"the clock of the cluster is ahead":   {states: []target.PodState{pod(false, -time.Hour, false)}, want: recoveryTimeout},
 	} {
 		v := &slowVault{states: c.states, nodes: []corev1.Node{node}}
 		if !c.whole {

@@ -13,11 +13,11 @@ func TestWalkIsForNightlyRuns(t *testing.T) {
 	for profile, want := range map[string]string{"certify": "ACT-01 RES-12", "resilience": "ACT-01 RES-12 RES-13"} {
 		got, err := demanded(profile, checks)
 		if err != nil || strings.Join(got, " ") != want {
-			t.Errorf("%s demands %v (%v), want %s", profile, got, err, want)
+			t.Errorf("%s requires %v (%v), want %s", profile, got, err, want)
 		}
 	}
 	if _, err := match([]string{"!["}, checks); err == nil {
-		t.Error("a broken glob that leaves out was accepted")
+		t.Error("an invalid exclusion glob was accepted")
 	}
 }
 
@@ -38,12 +38,12 @@ func TestWalkFlag(t *testing.T) {
 	}
 }
 
-// Without its token every operation of the load is refused, which looks like an outage.
+// Once the token expires, Vault rejects every operation of the load, which looks like an outage.
 func TestTheTokenOfTheLoadOutlivesTheRun(t *testing.T) {
 	life := provision.TokenLife(longestRun)
 	for name, run := range map[string]time.Duration{
-		"all its time": timeFor(time.Time{}, false),
-		"a day":        timeFor(time.Now().Add(24*time.Hour), true),
+		"no deadline": timeFor(time.Time{}, false),
+		"a day":       timeFor(time.Now().Add(24*time.Hour), true),
 	} {
 		if run < 11*time.Hour || run+finishTimeout >= life {
 			t.Errorf("given %s, a run may take %s, and the token of its load lives for %s", name, run, life)

@@ -30,7 +30,7 @@ func (r *Case) Cover(c report.Coverage) {
 	r.coverage = append(r.coverage, c)
 }
 
-// Expires adds rows to the report's table of what runs out next. It raises no finding.
+// Expires adds rows to the report's table of upcoming expirations. It raises no finding.
 func (r *Case) Expires(rows ...report.Expiry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
