@@ -17,14 +17,14 @@ func (t *Target) File() (File, error) {
 		Namespace: t.Namespace, StatefulSet: t.StatefulSet, Deployment: t.Deployment, Container: t.Container, Port: t.Port(), ActiveLabel: t.ActiveLabel,
 		Services: FileServices{Headless: t.HeadlessService, Clients: slices.Clone(t.ClientServices)},
 		TLS:      FileTLS{Plaintext: &plaintext},
-		Ingress:  slices.Clone(t.Ingress), Unsealer: cmp.Or(t.unsealer, t.told.Unsealer), Outside: t.Outside,
-		Fence: t.told.Fence, Storage: t.told.Storage, PerformanceMultiplier: t.told.PerformanceMultiplier, StandbyReads: t.told.StandbyReads,
-		Probes: cloneProbes(t.told.Probes), ClientBudget: t.told.ClientBudget, Backup: t.told.Backup,
+		Ingress:  slices.Clone(t.Ingress), Unsealer: cmp.Or(t.unsealer, t.explicit.Unsealer), Outside: t.Outside,
+		Fence: t.explicit.Fence, Storage: t.explicit.Storage, PerformanceMultiplier: t.explicit.PerformanceMultiplier, StandbyReads: t.explicit.StandbyReads,
+		Probes: cloneProbes(t.explicit.Probes), ClientBudget: t.explicit.ClientBudget, Backup: t.explicit.Backup,
 	}
 	if t.activeRoute {
 		f.Services.Active = t.ActiveService
 	}
-	if t.seen.reasons["server name"] == "" { // else the certificate is not for it
+	if t.seen.reasons["server name"] == "" { // otherwise the certificate is not valid for that name
 		f.TLS.ServerName = t.ServerName
 	}
 	switch t.ca.kind {
@@ -35,12 +35,12 @@ func (t *Target) File() (File, error) {
 	case inFile:
 		f.TLS.CAFile = t.ca.name
 	}
-	if t.told.Custody != nil {
-		custody := *t.told.Custody
+	if t.explicit.Custody != nil {
+		custody := *t.explicit.Custody
 		f.Custody = &custody
 	}
-	f.TokenFile, f.SharesFile = t.told.TokenFile, t.told.SharesFile
-	// Paths were relative to another file.
+	f.TokenFile, f.SharesFile = t.explicit.TokenFile, t.explicit.SharesFile
+	// The paths were relative to the original target file.
 	paths := []*string{&f.TLS.CAFile, &f.TokenFile, &f.SharesFile}
 	if f.Custody != nil {
 		paths = append(paths, &f.Custody.CAFile)
@@ -54,7 +54,7 @@ func (t *Target) File() (File, error) {
 		if *path == "" {
 			continue
 		}
-		absolute, err := filepath.Abs(t.told.path(*path))
+		absolute, err := filepath.Abs(t.explicit.path(*path))
 		if err != nil {
 			return f, err
 		}
@@ -73,19 +73,19 @@ func (f File) YAML() ([]byte, error) {
 	if err := yaml.Unmarshal(text, &fields); err != nil {
 		return nil, err
 	}
-	return yaml.Marshal(said(fields))
+	return yaml.Marshal(specified(fields))
 }
 
-// said leaves out the fields that are empty. One that is false is not.
-func said(fields map[string]any) map[string]any {
+// specified removes empty fields recursively and returns the rest. It keeps fields that are false.
+func specified(fields map[string]any) map[string]any {
 	maps.DeleteFunc(fields, func(_ string, value any) bool {
 		switch value := value.(type) {
 		case map[string]any:
-			return len(said(value)) == 0
+			return len(specified(value)) == 0
 		case []any:
 			for _, entry := range value {
 				if entry, ok := entry.(map[string]any); ok {
-					said(entry)
+					specified(entry)
 				}
 			}
 			return len(value) == 0

@@ -7,19 +7,19 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// hostnameHeader names the pod in its answers, if Vault is told to.
+// hostnameHeader carries the pod name in responses, if Vault is configured to send it.
 const hostnameHeader = "X-Vault-Hostname"
 
-// answer is what a pod says of the kind of Vault that it is.
+// answer holds the status that one pod reports.
 type answer struct {
 	pod    string
 	health health
 	seal   api.SealStatusResponse
 	leader *api.LeaderResponse // nil if the pod is sealed
-	named  bool                // it bears the host name
+	named  bool                // the response includes hostnameHeader
 }
 
-// health is sys/health, as far as it tells the kind.
+// health holds the fields of sys/health that identify the kind of Vault.
 type health struct {
 	Version string `json:"version"`
 	Sealed  bool   `json:"sealed"`
@@ -29,13 +29,13 @@ type health struct {
 	PerformanceMode    string `json:"replication_performance_mode"`
 }
 
-// healthCodes have sys/health answer with a success whatever state the pod is in.
+// healthCodes make sys/health return a success status in every state.
 var healthCodes = map[string][]string{
 	"uninitcode": {"299"}, "sealedcode": {"299"}, "standbycode": {"299"}, "drsecondarycode": {"299"},
 	"performancestandbycode": {"299"}, "removedcode": {"299"}, "haunhealthycode": {"299"},
 }
 
-// ask asks a pod, over one connection and without a token.
+// ask queries the status of a pod, over one connection and without a token.
 func (t *Target) ask(ctx context.Context, pod string) (a answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
@@ -60,7 +60,7 @@ func (t *Target) ask(ctx context.Context, pod string) (a answer, err error) {
 	}
 	a.seal = *seal
 	if a.health.Sealed {
-		return a, nil // sys/leader answers 503 on a sealed pod
+		return a, nil // sys/leader returns 503 on a sealed pod
 	}
 	if a.leader, err = client.Sys().LeaderWithContext(ctx); err != nil {
 		return a, fmt.Errorf("querying %s for sys/leader: %w", pod, err)
@@ -71,5 +71,5 @@ func (t *Target) ask(ctx context.Context, pod string) (a answer, err error) {
 // active reports whether the pod serves writes itself.
 func (a answer) active() bool { return a.leader != nil && isActive(a.leader) }
 
-// isActive reports whether a pod is the active one: it holds the lock, or there is none to hold.
+// isActive reports whether a pod is active: it holds the HA lock, or high availability is disabled.
 func isActive(leader *api.LeaderResponse) bool { return leader.IsSelf || !leader.HAEnabled }

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// awaitEvery is how often AwaitWhole looks.
+	// awaitEvery is the polling interval of AwaitWhole.
 	awaitEvery = 500 * time.Millisecond
-	// askUnreadyEvery is how often it asks the Vaults while Kubernetes knows that a pod is missing or not
-	// Ready. Each question takes a port-forward, and so processor time from the pod that is starting.
+	// askUnreadyEvery is the interval for querying Vault while Kubernetes reports a missing or unready pod. Each query
+	// needs a port-forward, which takes CPU time from the pod that is starting.
 	askUnreadyEvery = 5 * time.Second
 )
 
@@ -30,7 +30,7 @@ func (t *Target) AwaitWhole(ctx context.Context) ([]PodState, error) {
 	})
 }
 
-// unready reports whether the API server says that a Vault pod is missing or not Ready.
+// unready reports whether a Vault pod is missing or not Ready, according to the API server.
 func (t *Target) unready(ctx context.Context) bool {
 	pods, err := t.Pods(ctx)
 	return err == nil && (len(pods) != t.Replicas || slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !PodReady(&p) }))
@@ -46,7 +46,7 @@ func awaitWhole(ctx context.Context, unready func(context.Context) bool, look fu
 		}
 		asked = time.Now()
 		seen, err := look(ctx)
-		// A look that the end of the context cut short takes every pod for silent, also a sealed one.
+		// A canceled query reports every pod as unresponsive, even a sealed one, so keep the previous result.
 		if err == nil || ctx.Err() == nil {
 			states, missing = seen, err
 		}

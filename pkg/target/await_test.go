@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Whoever judges what was left must not take a sealed pod for a silent one.
-func TestALookThatIsCutShortHidesNothing(t *testing.T) {
+// The caller must not mistake a sealed pod for an unresponsive one.
+func TestACanceledQueryKeepsThePreviousState(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	sealed := errors.New("pod vault-0 is sealed")
 	looks := 0
@@ -25,7 +25,7 @@ func TestALookThatIsCutShortHidesNothing(t *testing.T) {
 	}
 }
 
-func TestVaultsAreAskedSeldomWhileAPodIsNotReady(t *testing.T) {
+func TestVaultIsPolledLessOftenWhileAPodIsNotReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const away = 12 * time.Second
 		began := time.Now()
@@ -38,7 +38,7 @@ func TestVaultsAreAskedSeldomWhileAPodIsNotReady(t *testing.T) {
 			return nil, nil
 		})
 		if took := time.Since(began); err != nil || took != away || looks != 4 {
-			t.Errorf("whole after %s and %d looks (%v), want as soon as the pod is Ready, after %s, and 4", took, looks, err, away)
+			t.Errorf("healthy after %s and %d queries (%v), want as soon as the pod is Ready, after %s, and 4", took, looks, err, away)
 		}
 	})
 }

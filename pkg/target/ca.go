@@ -21,7 +21,7 @@ const (
 	caKey  = "ca.crt"
 )
 
-// bundle is where a CA may be: a key of a ConfigMap or of a Secret, or a file.
+// bundle is a possible location of the CA: a key of a ConfigMap or Secret, or a file.
 type bundle struct {
 	kind, name, key string
 }
@@ -30,13 +30,13 @@ type bundle struct {
 const (
 	inConfigMap = "ConfigMap"
 	inSecret    = "Secret"
-	inFile      = "file" // that the target file names
+	inFile      = "file" // specified in the target file
 )
 
-// findCA reads the CA that is told, else that of ConfigMap or Secret vault-ca, else of those that the
-// containers of Vault's pods are given the one that signed what these pods show: others are of a database, for
-// instance. A target without one is verified against the system's roots.
-func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, seen []shown) error {
+// findCA reads the CA from the location in the target file, or else from the ConfigMap or Secret vault-ca. Failing
+// that, it uses the mounted CA that signed the pods' certificates; other mounted CAs may belong to a database, for
+// example. A target without a CA is verified against the system roots.
+func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, seen []podChain) error {
 	if t.Plaintext {
 		return nil
 	}
@@ -46,18 +46,18 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 		t.found("CA", file.TLS.CAFile+misfit(pem, seen))
 		return err
 	}
-	told := toldBundle(file.TLS)
-	bundles := told
+	explicit := configuredBundle(file.TLS)
+	bundles := explicit
 	if len(bundles) == 0 {
 		files, err := t.configFilesOf(ctx, spec)
-		if err != nil && !apierrors.IsForbidden(err) { // what was read before a refusal has to do
+		if err != nil && !apierrors.IsForbidden(err) { // if access is denied, use the files read so far
 			return err
 		}
 		bundles = append([]bundle{{inConfigMap, caName, caKey}, {inSecret, caName, caKey}}, givenBundles(spec, t.Container, files)...)
 	}
-	// Vault is judged by the CA that is told or published, as its clients judge it.
+	// A configured or published CA is used even if it did not sign the certificates, because clients use it too.
 	fits := func(b bundle, pem []byte) bool {
-		return len(told) > 0 || b.name == caName || len(seen) == 0 || signedBy(pem, seen)
+		return len(explicit) > 0 || b.name == caName || len(seen) == 0 || signedBy(pem, seen)
 	}
 	var refused, others []string
 	for _, b := range bundles {
@@ -75,23 +75,23 @@ func (t *Target) findCA(ctx context.Context, file File, spec corev1.PodSpec, see
 			others = append(others, name)
 		}
 	}
-	if len(told) > 0 && len(refused) == 0 {
-		return fmt.Errorf("the CA that the target file names (%s %s/%s, key %s) does not exist: check its name and key", told[0].kind, t.Namespace, told[0].name, told[0].key)
+	if len(explicit) > 0 && len(refused) == 0 {
+		return fmt.Errorf("the CA that the target file names (%s %s/%s, key %s) does not exist: check its name and key", explicit[0].kind, t.Namespace, explicit[0].name, explicit[0].key)
 	}
 	t.withoutCA(seen, refused, others)
 	return nil
 }
 
-// misfit ends what is said of a CA that is told or published, and did not sign what the pods show.
-func misfit(pem []byte, seen []shown) string {
+// misfit returns a suffix for the description of a configured or published CA that did not sign the pods' certificates.
+func misfit(pem []byte, seen []podChain) string {
 	if len(seen) == 0 || signedBy(pem, seen) {
 		return ""
 	}
 	return ", which did not sign the certificates of Vault's pods: set tls.caFile in a target file to the CA that did"
 }
 
-// withoutCA says by what certificates are verified then, and why no CA was found.
-func (t *Target) withoutCA(seen []shown, refused, others []string) {
+// withoutCA records why no CA was found, and which roots verify the certificates instead.
+func (t *Target) withoutCA(seen []podChain, refused, others []string) {
 	if t.PublicCA = publicCA(t.roots, seen); len(t.PublicCA) > 0 {
 		t.found("CA", "one of the system's roots, which signed the certificates of Vault's pods")
 		return
@@ -109,21 +109,21 @@ func (t *Target) withoutCA(seen []shown, refused, others []string) {
 	t.unseen("CA", why+"; certificates are verified with the system's roots")
 }
 
-func toldBundle(told FileTLS) []bundle {
-	key := told.CAKey
+func configuredBundle(explicit FileTLS) []bundle {
+	key := explicit.CAKey
 	if key == "" {
 		key = caKey
 	}
 	switch {
-	case told.CAConfigMap != "":
-		return []bundle{{inConfigMap, told.CAConfigMap, key}}
-	case told.CASecret != "":
-		return []bundle{{inSecret, told.CASecret, key}}
+	case explicit.CAConfigMap != "":
+		return []bundle{{inConfigMap, explicit.CAConfigMap, key}}
+	case explicit.CASecret != "":
+		return []bundle{{inSecret, explicit.CASecret, key}}
 	}
 	return nil
 }
 
-// readBundle returns nil for what is not there.
+// readBundle returns nil if the object or key does not exist.
 func (t *Target) readBundle(ctx context.Context, b bundle) ([]byte, error) {
 	core := t.Client.CoreV1()
 	if b.kind == inConfigMap {
@@ -146,10 +146,9 @@ func (t *Target) readBundle(ctx context.Context, b bundle) ([]byte, error) {
 	return secret.Data[b.key], nil
 }
 
-// givenBundles are where the containers of Vault's pods have its CA from, the likeliest
-// first and each once. With bank-vaults only the container that unseals is told the file.
-// Last come the Secrets that Vault's own container mounts: a CA is usually kept beside the
-// certificate that it signed.
+// givenBundles returns the distinct CA locations that the containers of Vault's pods refer to, most likely first. With
+// bank-vaults, only the unsealer container is configured with the CA file. The Secrets that the Vault container mounts
+// come last, because a CA is often stored with the certificate that it signed.
 func givenBundles(spec corev1.PodSpec, container string, files map[string]string) []bundle {
 	given := mountedBundles(spec, container, caPaths(spec, container, files))
 	for _, c := range containersOf(spec) {
@@ -162,8 +161,8 @@ func givenBundles(spec corev1.PodSpec, container string, files map[string]string
 			continue
 		}
 		for _, m := range c.VolumeMounts {
-			beside := bundlesIn(spec.Volumes, m.Name, caKey)
-			given = append(given, slices.DeleteFunc(beside, func(b bundle) bool { return b.kind != inSecret })...)
+			nextToCertificate := bundlesIn(spec.Volumes, m.Name, caKey)
+			given = append(given, slices.DeleteFunc(nextToCertificate, func(b bundle) bool { return b.kind != inSecret })...)
 		}
 	}
 	var once []bundle
@@ -175,13 +174,13 @@ func givenBundles(spec corev1.PodSpec, container string, files map[string]string
 	return once
 }
 
-// containersOf are all containers of a pod; a sidecar may be among the init containers.
+// containersOf returns all containers of a pod, including init containers, which may be sidecars.
 func containersOf(spec corev1.PodSpec) []corev1.Container {
 	return slices.Concat(spec.Containers, spec.InitContainers)
 }
 
-// caPaths are the files in Vault's container that hold its CA: what an operator's
-// "vault status" verifies with there, and what peers verify each other with.
+// caPaths returns the CA files in the Vault container: the one that "vault status" uses, and those with which Raft
+// peers verify each other.
 func caPaths(spec corev1.PodSpec, container string, files map[string]string) []string {
 	var paths []string
 	for _, name := range []string{"VAULT_CACERT", "BAO_CACERT"} {
@@ -199,7 +198,7 @@ func caPaths(spec corev1.PodSpec, container string, files map[string]string) []s
 	return paths
 }
 
-// mountedBundles finds where the files at paths come from.
+// mountedBundles returns the sources of the files that a container mounts at paths.
 func mountedBundles(spec corev1.PodSpec, container string, paths []string) []bundle {
 	var found []bundle
 	for _, c := range containersOf(spec) {
@@ -219,7 +218,7 @@ func mountedBundles(spec corev1.PodSpec, container string, paths []string) []bun
 	return found
 }
 
-// bundlesIn are those behind one file of a volume.
+// bundlesIn returns the possible sources of one file of a volume.
 func bundlesIn(volumes []corev1.Volume, volume, file string) []bundle {
 	var found []bundle
 	add := func(kind, name string, items []corev1.KeyToPath) {

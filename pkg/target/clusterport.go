@@ -16,7 +16,7 @@ func (t *Target) ClusterPort(servers []RaftServer) int {
 	return t.Port() + 1
 }
 
-// clusterPorts are those of the listeners that have a cluster_address, by the port of their API.
+// clusterPorts maps the API port of each listener with a cluster_address to its cluster port.
 func (s settings) clusterPorts() map[int]int {
 	ports := map[int]int{}
 	for _, l := range s.listeners {

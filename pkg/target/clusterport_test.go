@@ -22,10 +22,10 @@ func TestClusterPort(t *testing.T) {
 			vault.listens = ports[0]
 		}
 		if got := vault.ClusterPort([]RaftServer{{ID: "v-0"}}); got != want {
-			t.Errorf("%s: pods speak to each other on port %d, want %d", config, got, want)
+			t.Errorf("%s: the cluster port is %d, want %d", config, got, want)
 		}
 	}
 	if got := (&Target{}).ClusterPort([]RaftServer{{ID: "v-0", Address: "v-0.v-internal:9201"}}); got != 9201 {
-		t.Errorf("raft's servers speak on port %d, want 9201", got)
+		t.Errorf("the cluster port from the Raft servers is %d, want 9201", got)
 	}
 }

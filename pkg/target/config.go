@@ -28,10 +28,9 @@ func (t *Target) Template(ctx context.Context) (corev1.PodTemplateSpec, error) {
 }
 
 const (
-	// sidecarPort is where the sidecar serves its status and metrics, unless the template
-	// says otherwise.
+	// sidecarPort is the default port on which the sidecar serves its status and metrics.
 	sidecarPort = 8210
-	// sidecarPortName is what the template calls that port.
+	// sidecarPortName is the name of that port in the pod template.
 	sidecarPortName = "status"
 )
 
@@ -91,16 +90,16 @@ func SourceOf(file string) string {
 	return "ConfigMap " + file
 }
 
-// How ConfigFiles begins the names of files that are in no ConfigMap.
+// The name prefixes that ConfigFiles uses for files that are not in a ConfigMap.
 const (
 	fromVariable = "variable "
 	fromSecret   = "Secret "
 )
 
-// configFilesOf returns with an error what was read before it.
+// configFilesOf implements ConfigFiles. On error, it also returns the files read so far.
 func (t *Target) configFilesOf(ctx context.Context, spec corev1.PodSpec) (map[string]string, error) {
 	files := map[string]string{}
-	for _, name := range []string{"VAULT_LOCAL_CONFIG", "BAO_LOCAL_CONFIG"} { // the images make a file of it
+	for _, name := range []string{"VAULT_LOCAL_CONFIG", "BAO_LOCAL_CONFIG"} { // the image entrypoints write it to a file
 		if text := variable(spec, t.Container, name); text != "" {
 			files[fromVariable+name+".hcl"] = text
 		}
@@ -127,7 +126,7 @@ func (t *Target) addConfigMapFiles(ctx context.Context, volumes []corev1.Volume,
 	for _, name := range configMapsIn(volumes) {
 		cm, err := t.Client.CoreV1().ConfigMaps(t.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			continue // an optional one
+			continue // the ConfigMap is optional
 		}
 		if err != nil {
 			return fmt.Errorf("reading ConfigMap %s/%s: %w", t.Namespace, name, err)
@@ -139,8 +138,8 @@ func (t *Target) addConfigMapFiles(ctx context.Context, volumes []corev1.Volume,
 	return nil
 }
 
-// addSecretFiles adds the configuration in Secrets of Vault's container, or of one that prepares it.
-// Other things that Secrets hold are none of this.
+// addSecretFiles adds the configuration files in Secrets that the Vault container or an init container mounts. It
+// ignores all other content of the Secrets.
 func (t *Target) addSecretFiles(ctx context.Context, spec corev1.PodSpec, files map[string]string) error {
 	names := SecretsIn(append(Mounted(spec, t.Container), mountedByInit(spec)...))
 	slices.Sort(names)
@@ -161,8 +160,7 @@ func (t *Target) addSecretFiles(ctx context.Context, spec corev1.PodSpec, files 
 	return nil
 }
 
-// configures reports whether a text is a part of Vault's configuration, rather than credentials in
-// JSON.
+// configures reports whether text is Vault configuration, as opposed to credentials in JSON.
 func configures(text string) bool {
 	var s settings
 	err := s.read("", text)
@@ -180,7 +178,7 @@ func Mounted(spec corev1.PodSpec, container string) []corev1.Volume {
 	return volumesOf(spec, mounts)
 }
 
-// mountedByInit are the volumes that init containers mount.
+// mountedByInit returns the volumes that init containers mount.
 func mountedByInit(spec corev1.PodSpec) []corev1.Volume {
 	var volumes []corev1.Volume
 	for _, c := range spec.InitContainers {
@@ -189,7 +187,7 @@ func mountedByInit(spec corev1.PodSpec) []corev1.Volume {
 	return volumes
 }
 
-// volumesOf are the volumes of a pod that the mounts refer to.
+// volumesOf returns the volumes of a pod that the mounts refer to.
 func volumesOf(spec corev1.PodSpec, mounts []corev1.VolumeMount) []corev1.Volume {
 	return slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool {
 		return !slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })

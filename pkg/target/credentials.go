@@ -118,7 +118,7 @@ func (t *Target) verifyToken(ctx context.Context) {
 	_, err = client.Auth().Token().LookupSelfWithContext(ctx)
 	if response := (*api.ResponseError)(nil); errors.As(err, &response) && response.StatusCode == http.StatusForbidden {
 		const problem = "is rejected by Vault (HTTP 403 from auth/token/lookup-self): check that it has not expired and belongs to this Vault"
-		t.found(adminToken, t.told.TokenFile+", which "+problem)
-		bounded.Warn("the token in " + t.told.path(t.told.TokenFile) + " " + problem)
+		t.found(adminToken, t.explicit.TokenFile+", which "+problem)
+		bounded.Warn("the token in " + t.explicit.path(t.explicit.TokenFile) + " " + problem)
 	}
 }

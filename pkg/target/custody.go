@@ -24,7 +24,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// custodyName is the ConfigMap that tells where keys are kept.
+// custodyName is the ConfigMap that locates the key store.
 const custodyName = "vault-custody"
 
 // Suffixes of the secrets in the key store, after "<prefix>-".
@@ -35,15 +35,14 @@ const (
 	tokenSuffix            = "-token"
 )
 
-// readTimeout bounds one read of custody, whose client retries by itself.
+// readTimeout limits one read from the key store, whose client retries internally.
 const readTimeout = 10 * time.Second
 
-// tokenLife is how long a custody token of the runner lives, in seconds. The
-// shortest that the API server grants is 600.
+// tokenLife is the TTL of the runner's key store token, in seconds. The API server's minimum is 600.
 const tokenLife = 3600
 
-// findCustody connects to the custody that the target file or ConfigMap vault-custody
-// names. Its absence is no error: checks that need custody then say so.
+// findCustody connects to the key store that the target file or the ConfigMap vault-custody specifies. A missing key
+// store is not an error; the checks that need one report it.
 func (t *Target) findCustody(ctx context.Context, file File, opts Options) error {
 	if t.readsOnly {
 		t.CustodyReason = "a read-only run does not access the key store"
@@ -111,24 +110,24 @@ func KeyStoreDialer(config *rest.Config, client kubernetes.Interface, namespace 
 	}
 }
 
-// custodyData is what the ConfigMap says, and over it what the target file does; nil if
-// neither says anything.
+// custodyData returns the key store settings from the ConfigMap, overridden by the target file. It returns nil if
+// neither has any.
 func (t *Target) custodyData(ctx context.Context, file File) (map[string]string, error) {
-	told := file.Custody
+	explicit := file.Custody
 	namespace, name := t.Namespace, custodyName
-	if told != nil {
-		namespace, name = told.place(t.Namespace)
+	if explicit != nil {
+		namespace, name = explicit.place(t.Namespace)
 	}
 	data := map[string]string{}
 	if name != "" {
 		cm, err := t.Client.CoreV1().ConfigMaps(namespace).Get(ctx, name, metav1.GetOptions{})
 		switch {
-		case apierrors.IsNotFound(err) && told == nil:
+		case apierrors.IsNotFound(err) && explicit == nil:
 			t.CustodyReason = fmt.Sprintf("there is no ConfigMap %s in namespace %s, and no target file specifies a key store", name, namespace)
 			return nil, nil
 		case apierrors.IsNotFound(err):
 			return nil, fmt.Errorf("ConfigMap %s/%s does not exist: check custody.configMap in the target file", namespace, name)
-		case apierrors.IsForbidden(err) && told == nil:
+		case apierrors.IsForbidden(err) && explicit == nil:
 			t.CustodyReason = fmt.Sprintf("the kubeconfig user lacks permission to read ConfigMap %s in namespace %s, which specifies the key store", name, namespace)
 			return nil, nil
 		case err != nil:
@@ -136,7 +135,7 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 		}
 		maps.Copy(data, cm.Data)
 	}
-	if told == nil {
+	if explicit == nil {
 		// The manifests in a sandbox must not choose what the user's credentials read, or where a token is sent.
 		if sandbox, err := dialguard.IsSandbox(ctx, t.Client, namespace); err != nil || sandbox {
 			t.CustodyReason = fmt.Sprintf("ConfigMap %s is ignored, because it comes from the manifests under test", name)
@@ -144,13 +143,13 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 		}
 		return data, nil
 	}
-	for key, value := range map[string]string{"project": told.Project, "endpoint": told.Endpoint, "audience": told.Audience, "prefix": told.Prefix} {
+	for key, value := range map[string]string{"project": explicit.Project, "endpoint": explicit.Endpoint, "audience": explicit.Audience, "prefix": explicit.Prefix} {
 		if value != "" {
 			data[key] = value
 		}
 	}
-	if told.CAFile != "" {
-		pem, err := file.read("custody.caFile", told.CAFile)
+	if explicit.CAFile != "" {
+		pem, err := file.read("custody.caFile", explicit.CAFile)
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +158,7 @@ func (t *Target) custodyData(ctx context.Context, file File) (map[string]string,
 	return data, nil
 }
 
-// place is the namespace and the name of the ConfigMap; both are empty if there is none.
+// place returns the namespace and name of the ConfigMap. The name is empty if none is configured.
 func (c *FileCustody) place(own string) (namespace, name string) {
 	namespace, name, found := strings.Cut(c.ConfigMap, "/")
 	if !found {
@@ -177,13 +176,12 @@ func RunnerTokens(ctx context.Context, client kubernetes.Interface, audience str
 	return tokensOfRunner(ctx, client, audience), nil
 }
 
-// tokensOfRunner is RunnerTokens for an account that exists.
+// tokensOfRunner is like RunnerTokens, but does not create the service account.
 func tokensOfRunner(ctx context.Context, client kubernetes.Interface, audience string) oauth2.TokenSource {
 	return oauth2.ReuseTokenSource(nil, &runnerTokens{ctx: ctx, client: client, audience: audience})
 }
 
-// ensureRunner creates the service account of the suites, and its namespace, if
-// they are absent. What exists is left as it is.
+// ensureRunner creates the suites' service account and its namespace if they do not exist.
 func ensureRunner(ctx context.Context, client kubernetes.Interface) error {
 	ours := map[string]string{ManagedBy: ManagedByValue}
 	_, err := client.CoreV1().ServiceAccounts(SystemNamespace).Get(ctx, RunnerAccount, metav1.GetOptions{})
@@ -205,10 +203,9 @@ func ensureRunner(ctx context.Context, client kubernetes.Interface) error {
 	return nil
 }
 
-// runnerTokens asks the API server for service-account tokens bound to the
-// audience of custody.
+// runnerTokens requests service account tokens for the key store's audience.
 type runnerTokens struct {
-	ctx      context.Context // the oauth2 interface passes none
+	ctx      context.Context // oauth2.TokenSource has no context parameter
 	client   kubernetes.Interface
 	audience string
 }
@@ -219,7 +216,7 @@ func (r *runnerTokens) Token() (*oauth2.Token, error) {
 	if r.audience != "" {
 		request.Spec.Audiences = []string{r.audience}
 	}
-	// The context of the set-up ends before the token does; its values stay.
+	// Tokens are still needed after the setup context has ended, so keep only its values.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), 30*time.Second)
 	defer cancel()
 	got, err := r.client.CoreV1().ServiceAccounts(SystemNamespace).CreateToken(ctx, RunnerAccount, request, metav1.CreateOptions{})

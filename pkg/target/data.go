@@ -87,7 +87,7 @@ func DataPath(files map[string]string, spec corev1.PodSpec, container string) st
 		if !isConfiguration(name) {
 			continue
 		}
-		// What cannot be read by the next start of a pod is no matter of this.
+		// Ignore invalid files: whether a pod can restart with them is not relevant here.
 		_ = vaulthcl.Read(files[name], func(root *ast.ObjectList) error {
 			for _, word := range []string{"backend", "storage"} {
 				found, err := stanzas(nil, root.Filter(word), name)
@@ -102,23 +102,23 @@ func DataPath(files map[string]string, spec corev1.PodSpec, container string) st
 		})
 	}
 	if storage.kind == "" || storage.kind == raftStorage {
-		for _, name := range []string{"VAULT_RAFT_PATH", "BAO_RAFT_PATH"} { // it counts for more than the file
+		for _, name := range []string{"VAULT_RAFT_PATH", "BAO_RAFT_PATH"} { // takes precedence over the file
 			if at := variable(spec, container, name); at != "" {
 				return at
 			}
 		}
 	}
 	if at, is := storage.values["path"].(string); is && inFolder(storage.kind) {
-		return filledIn(at, spec, container)
+		return expandVariables(at, spec, container)
 	}
 	return ""
 }
 
-// ofEnvironment is how bank-vaults names a variable of the pod in a configuration.
+// ofEnvironment matches a bank-vaults reference to an environment variable in a configuration.
 var ofEnvironment = regexp.MustCompile(`\$\{\s*\.Env\.(\w+)\s*\}`)
 
-// filledIn is a path with its variables; empty if one of them is not to be seen.
-func filledIn(at string, spec corev1.PodSpec, container string) string {
+// expandVariables expands the variables in a path. It returns "" if the value of one is unknown.
+func expandVariables(at string, spec corev1.PodSpec, container string) string {
 	at = ofEnvironment.ReplaceAllStringFunc(at, func(named string) string {
 		return cmp.Or(variable(spec, container, ofEnvironment.FindStringSubmatch(named)[1]), named)
 	})

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-// dataSpec is a pod whose container vault has volumes at some places, and another one beside it.
+// dataSpec returns a pod whose vault container mounts volumes at the given paths, and which has a second container.
 func dataSpec(env []corev1.EnvVar, mounts ...string) corev1.PodSpec {
 	c := corev1.Container{Name: "vault", Env: env}
 	spec := corev1.PodSpec{}
@@ -30,18 +30,18 @@ func TestDataPath(t *testing.T) {
 		env        []corev1.EnvVar
 		want       string
 	}{
-		"raft":                           {"vault.hcl", `storage "raft" { path = "/vault/data" }`, nil, "/vault/data"},
-		"raft, by a variable":            {"vault.hcl", `storage "raft" { path = "/vault/data" }`, moved, "/moved"},
-		"raft, by a variable alone":      {"README", "", moved, "/moved"},
-		"file":                           {"vault.hcl", `storage "file" { path = "/vault/file" }`, nil, "/vault/file"},
-		"file, with raft's variable":     {"vault.hcl", `storage "file" { path = "/vault/file" }`, moved, "/vault/file"},
-		"a variable of bank-vaults":      {"vault.json", `{"storage": {"file": {"path": "${ .Env.VAULT_STORAGE_FILE }"}}}`, []corev1.EnvVar{{Name: "VAULT_STORAGE_FILE", Value: "/vault/file"}}, "/vault/file"},
-		"one that is not to be seen":     {"vault.json", `{"storage": {"file": {"path": "${ .Env.VAULT_STORAGE_FILE }"}}}`, nil, ""},
-		"JSON":                           {"vault.json", `{"storage": {"file": {"path": "/vault/file"}}}`, nil, "/vault/file"},
-		"a setting that is there twice":  {"vault.hcl", "ui = true\nui = true\n" + `storage "raft" { path = "/vault/data" }`, nil, "/vault/data"},
-		"a storage elsewhere":            {"vault.hcl", `storage "consul" { path = "vault/" }`, nil, ""},
-		"a file that cannot be read":     {"vault.hcl", `storage "raft" { path = "/vault/data"`, nil, ""},
-		"a text that configures nothing": {"README", `storage "raft" { path = "/vault/data" }`, nil, ""},
+		"raft":                       {"vault.hcl", `storage "raft" { path = "/vault/data" }`, nil, "/vault/data"},
+		"raft, by a variable":        {"vault.hcl", `storage "raft" { path = "/vault/data" }`, moved, "/moved"},
+		"raft, only by a variable":   {"README", "", moved, "/moved"},
+		"file":                       {"vault.hcl", `storage "file" { path = "/vault/file" }`, nil, "/vault/file"},
+		"file, with raft's variable": {"vault.hcl", `storage "file" { path = "/vault/file" }`, moved, "/vault/file"},
+		"a variable of bank-vaults":  {"vault.json", `{"storage": {"file": {"path": "${ .Env.VAULT_STORAGE_FILE }"}}}`, []corev1.EnvVar{{Name: "VAULT_STORAGE_FILE", Value: "/vault/file"}}, "/vault/file"},
+		"an unknown variable":        {"vault.json", `{"storage": {"file": {"path": "${ .Env.VAULT_STORAGE_FILE }"}}}`, nil, ""},
+		"JSON":                       {"vault.json", `{"storage": {"file": {"path": "/vault/file"}}}`, nil, "/vault/file"},
+		"a duplicate setting":        {"vault.hcl", "ui = true\nui = true\n" + `storage "raft" { path = "/vault/data" }`, nil, "/vault/data"},
+		"external storage":           {"vault.hcl", `storage "consul" { path = "vault/" }`, nil, ""},
+		"a file that cannot be read": {"vault.hcl", `storage "raft" { path = "/vault/data"`, nil, ""},
+		"not a configuration file":   {"README", `storage "raft" { path = "/vault/data" }`, nil, ""},
 	} {
 		if got := DataPath(map[string]string{"vault-config/" + c.file: c.text}, dataSpec(c.env), "vault"); got != c.want {
 			t.Errorf("%s: the data is at %q, want %q", name, got, c.want)
@@ -59,7 +59,7 @@ func TestVolumeAt(t *testing.T) {
 	}
 }
 
-func TestDataThatEndsWithItsPod(t *testing.T) {
+func TestDataOnEphemeralStorage(t *testing.T) {
 	claim := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}
 	for name, c := range map[string]struct {
 		storage, path string
@@ -67,7 +67,7 @@ func TestDataThatEndsWithItsPod(t *testing.T) {
 		want          string
 	}{
 		"a claim":     {"raft", "/vault/data", claim, ""},
-		"the node's":  {"raft", "/vault/data", corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}, ""},
+		"a hostPath":  {"raft", "/vault/data", corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}, ""},
 		"an emptyDir": {"raft", "/vault/data", corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, "in /vault/data, an emptyDir"},
 		"ephemeral":   {"raft", "/vault/data", corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{}}, "an ephemeral volume"},
 		"no volume":   {"file", "/vault/file", claim, "in /vault/file of its container"},

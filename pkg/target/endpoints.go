@@ -41,7 +41,7 @@ func (t *Target) Endpoints(ctx context.Context, service string) ([]Endpoint, err
 	owners := map[string]corev1.Pod{}
 	for _, p := range pods {
 		if p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
-			continue // another pod may have got its address
+			continue // its address may have been reassigned
 		}
 		for _, ip := range p.Status.PodIPs {
 			owners[ip.IP] = p
@@ -54,8 +54,7 @@ func (t *Target) Endpoints(ctx context.Context, service string) ([]Endpoint, err
 	return endpoints, nil
 }
 
-// readyIn collects the addresses of ready endpoints. A condition that is not set means ready, by
-// the API's rules.
+// readyIn returns the addresses of the ready endpoints. As the API specifies, an unset condition means ready.
 func readyIn(endpointSlices []discoveryv1.EndpointSlice) []string {
 	var ready []string
 	for _, s := range endpointSlices {

@@ -14,24 +14,24 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// evidence is what traits are learnt from.
+// evidence is the data from which traits are derived.
 type evidence struct {
 	template  corev1.PodTemplateSpec
 	pods      []corev1.Pod
 	nodes     []corev1.Node
-	namespace map[string]string // its labels; nil if they may not be read
+	namespace map[string]string // the namespace's labels; nil if they cannot be read
 	answers   []answer
-	silent    []string // why the other pods did not answer
+	silent    []string // the errors of the pods that did not respond
 	settings  settings
 	running   running
 	servers   []RaftServer
 	unsealers unsealerSearch
-	// noServers and noNodes say why these are not known.
+	// noServers and noNodes are the reasons why servers and nodes are unknown.
 	noServers, noNodes error
 }
 
-// learn gathers the evidence, from all pods at once, and reads the traits off it. answered reports
-// whether any pod gave an answer.
+// learn collects the evidence from all pods concurrently and derives the traits. answered reports whether any pod
+// responded.
 func (t *Target) learn(ctx context.Context) (_ Traits, answered bool, err error) {
 	var e evidence
 	if e.template, err = t.Template(ctx); err != nil {
@@ -47,7 +47,7 @@ func (t *Target) learn(ctx context.Context) (_ Traits, answered bool, err error)
 	e.answers, e.silent = t.askAll(ctx, e.pods)
 	all.Go(func() { e.servers, e.noServers = t.serversBy(ctx, e.answers) })
 	all.Go(func() { e.running = t.runningBy(ctx, e.answers) })
-	if len(e.answers) > 0 && !e.answers[0].seal.RecoverySeal && t.unsealerIn(e.template.Spec) == "" && !t.told.manualUnseal() {
+	if len(e.answers) > 0 && !e.answers[0].seal.RecoverySeal && t.unsealerIn(e.template.Spec) == "" && !t.explicit.manualUnseal() {
 		e.unsealers = t.searchUnsealers(ctx, e.template.Spec)
 	}
 	all.Wait()
@@ -68,7 +68,7 @@ func (t *Target) askAll(ctx context.Context, pods []corev1.Pod) (answers []answe
 			silent = append(silent, bounded.Sentence(err))
 		}
 	}
-	// The active pod's word counts first.
+	// The active pod's response takes precedence.
 	slices.SortStableFunc(answers, func(a, b answer) int { return cmp.Compare(rank(a), rank(b)) })
 	return answers, silent
 }
@@ -84,7 +84,7 @@ func rank(a answer) int {
 	}
 }
 
-// serversBy asks the first pod that is unsealed for raft's servers.
+// serversBy reads the Raft servers from the first unsealed pod.
 func (t *Target) serversBy(ctx context.Context, answers []answer) ([]RaftServer, error) {
 	if len(answers) == 0 || answers[0].leader == nil {
 		return nil, errors.New("no pod is unsealed")
@@ -99,11 +99,11 @@ func (t *Target) serversBy(ctx context.Context, answers []answer) ([]RaftServer,
 	return parseRaftServers(secret.Data)
 }
 
-// running is what Vault itself says of its configuration, to who may read that.
+// running is the effective configuration that Vault reports to a privileged token.
 type running struct {
 	known        bool
-	haStorage    string // empty if the storage keeps the lock too
-	standbyReads *bool  // of OpenBao; nil of Vault
+	haStorage    string // empty if the storage backend also holds the HA lock
+	standbyReads *bool  // OpenBao only; nil for Vault
 }
 
 func (t *Target) runningBy(ctx context.Context, answers []answer) running {
@@ -112,7 +112,7 @@ func (t *Target) runningBy(ctx context.Context, answers []answer) running {
 	}
 	secret, err := t.ReadPrivilegedOn(ctx, answers[0].pod, "sys/config/state/sanitized")
 	if err != nil {
-		return running{} // the files have to do
+		return running{} // fall back to the configuration files
 	}
 	r := running{known: true}
 	if own, is := secret.Data["ha_storage"].(map[string]any); is {
@@ -125,7 +125,7 @@ func (t *Target) runningBy(ctx context.Context, answers []answer) running {
 	return r
 }
 
-// namespaceLabels are those of Vault's namespace. Listing is what the roles for a run grant.
+// namespaceLabels returns the labels of Vault's namespace. It uses list, the verb that the roles for a run grant.
 func (t *Target) namespaceLabels(ctx context.Context) map[string]string {
 	list, err := t.Client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + t.Namespace})
 	if err != nil {

@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// explained adds to the error of a connection that did not come about what the owner of the Vault can
-// do, where that is known.
+// explained is a RoundTripper that adds a remediation to known connection errors.
 type explained struct {
 	http.RoundTripper
-	host string // the only address at which Vault listens; empty if a port-forward gets there
+	host string // the only address on which Vault listens; empty if a port-forward can reach it
 }
 
 func (e explained) RoundTrip(request *http.Request) (*http.Response, error) {
@@ -21,7 +20,7 @@ func (e explained) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// explain knows the reasons by the words of Go's TLS, which has no type for them, and of the kubelet.
+// explain matches on the messages of crypto/tls, which has no types for these errors, and of the kubelet.
 func explain(err error, host string) error {
 	const second = `set port in a target file to the port of a second "tcp" listener on 127.0.0.1`
 	switch text := err.Error(); {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestWhyAPodIsSilent(t *testing.T) {
+func TestConnectionErrorsIncludeTheFix(t *testing.T) {
 	strict := httptest.NewUnstartedServer(http.NotFoundHandler())
 	strict.Config.ErrorLog = log.New(io.Discard, "", 0)
 	strict.TLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}

@@ -62,7 +62,7 @@ type File struct {
 	// Backup describes the backups of the Vault.
 	Backup FileBackup `json:"backup"`
 
-	dir string // of the target file
+	dir string // the directory of the target file
 }
 
 // FileServices names the Services of the Vault.

@@ -11,7 +11,7 @@ type FileBackup struct {
 }
 
 // Backup returns the backup settings of the target file.
-func (t *Target) Backup() FileBackup { return t.told.Backup }
+func (t *Target) Backup() FileBackup { return t.explicit.Backup }
 
 func (b FileBackup) check(s *bounded.Source) error {
 	if b.External != "" && meansNone(b.External) {

@@ -57,7 +57,7 @@ type FileHTTP struct {
 
 // Probes returns the probes of the target file, with defaults applied and paths resolved.
 func (t *Target) Probes() []FileProbe {
-	probes := cloneProbes(t.told.Probes)
+	probes := cloneProbes(t.explicit.Probes)
 	for _, p := range probes {
 		if p.Login != nil {
 			p.Login.Mount = cmp.Or(strings.TrimPrefix(strings.Trim(p.Login.Mount, "/"), "auth/"), "kubernetes")
@@ -65,7 +65,7 @@ func (t *Target) Probes() []FileProbe {
 		if p.HTTP != nil {
 			p.HTTP.Status = cmp.Or(p.HTTP.Status, http.StatusOK)
 			if p.HTTP.CAFile != "" {
-				p.HTTP.CAFile = t.told.path(p.HTTP.CAFile)
+				p.HTTP.CAFile = t.explicit.path(p.HTTP.CAFile)
 			}
 		}
 	}
@@ -73,7 +73,7 @@ func (t *Target) Probes() []FileProbe {
 }
 
 // ClientBudget returns how long clients may take to work again after a restart, a fault or an upgrade.
-func (t *Target) ClientBudget() time.Duration { return t.told.ClientBudget.Or(defaultClientBudget) }
+func (t *Target) ClientBudget() time.Duration { return t.explicit.ClientBudget.Or(defaultClientBudget) }
 
 func cloneProbes(probes []FileProbe) []FileProbe {
 	probes = slices.Clone(probes)

@@ -21,7 +21,7 @@ backup: {external: nightly disk snapshots, maxAge: 7d}
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := &Target{told: file}
+	v := &Target{explicit: file}
 	probes := v.Probes()
 	if probes[0].Login.Mount != "kubernetes" || probes[1].Login.Mount != "k8s/prod" || probes[2].HTTP.Status != 200 || probes[2].HTTP.CAFile != filepath.Join(filepath.Dir(path), "ca.pem") {
 		t.Errorf("got %+v, %+v and %+v", probes[0].Login, probes[1].Login, probes[2].HTTP)

@@ -115,7 +115,7 @@ func TestOutside(t *testing.T) {
 		"Probe.Example.org.:8443": "",
 		"gateway:80":              "",
 		"203.0.113.7:443":         "",
-		"10.1.2.3:65535":          "", // beyond the cluster, and yet no public address
+		"10.1.2.3:65535":          "", // outside the cluster, but not a public address
 		"[2001:db8::7]:443":       "",
 		"2001:db8::7:443":         "not HOST:PORT",
 		"[2001:db8::7]":           "not HOST:PORT",
@@ -145,7 +145,7 @@ func TestOutside(t *testing.T) {
 	}
 }
 
-// These values are read as text, and must not be taken for the name of a component.
+// These values are read as text, and must not be mistaken for the name of a component.
 func TestNoMeansNoComponent(t *testing.T) {
 	for value, exists := range map[string]bool{"no": false, "false": false, "none": false, "our operator": true} {
 		file, err := LoadFile(writeFile(t, "fence: "+value+"\nunsealer: "+value))

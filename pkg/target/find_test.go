@@ -23,7 +23,7 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 )
 
-// vaultSet is a StatefulSet as the common charts make it.
+// vaultSet returns a StatefulSet like those of the common charts.
 func vaultSet(namespace, name string, labels map[string]string, spec corev1.PodSpec) *appsv1.StatefulSet {
 	if spec.Containers == nil {
 		spec.Containers = []corev1.Container{{Name: "vault"}}
@@ -51,7 +51,7 @@ func with(labels map[string]string, key, value string) map[string]string {
 	return out
 }
 
-// searched looks in a cluster with these objects, none of whose pods answers.
+// searched runs discovery in a cluster with these objects, where no pod responds.
 func searched(t *testing.T, file File, objects ...runtime.Object) (*Target, error) {
 	t.Helper()
 	target := &Target{Client: fake.NewClientset(objects...), Config: &rest.Config{Host: "https://127.0.0.1:1"}}
@@ -61,8 +61,7 @@ func searched(t *testing.T, file File, objects ...runtime.Object) (*Target, erro
 func TestVaultsOfTheCommonCharts(t *testing.T) {
 	helm := map[string]string{NameLabel: "vault", "app.kubernetes.io/instance": "v", "component": "server"}
 	banzai := map[string]string{NameLabel: "vault", "vault_cr": "vault"}
-	// The operator tells the CA to the container that unseals, and gives Vault's settings to
-	// an init container.
+	// The operator configures the CA in the unsealer container, and passes Vault's settings to an init container.
 	tls, config := corev1.VolumeMount{Name: "vault-tls", MountPath: "/vault/tls"}, corev1.VolumeMount{Name: "vault-config", MountPath: "/vault/config"}
 	operated := corev1.PodSpec{
 		InitContainers: []corev1.Container{{Name: "config-templating", VolumeMounts: []corev1.VolumeMount{config, tls, {Name: "vault-raw-config", MountPath: "/tmp"}}}},
@@ -78,7 +77,7 @@ func TestVaultsOfTheCommonCharts(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		objects []runtime.Object
-		want    map[string]string // of Found
+		want    map[string]string // expected entries of Found
 		unseen  []string
 	}{
 		"hashicorp/vault": {
@@ -122,10 +121,10 @@ func TestVaultsOfTheCommonCharts(t *testing.T) {
 		unseen := target.Unseen()
 		for _, what := range c.unseen {
 			if unseen[what] == "" {
-				t.Errorf("%s: nothing is said of %s, which is not there: %v", name, what, unseen)
+				t.Errorf("%s: no reason is given for the missing %s: %v", name, what, unseen)
 			}
 		}
-		target.say() // one line, whatever is there
+		target.logDiscovery() // must work for any result
 	}
 }
 
@@ -140,10 +139,10 @@ func TestCandidates(t *testing.T) {
 		file File
 		want []string
 	}{
-		"by label":     {[]appsv1.StatefulSet{labelled, unlabelled, database, webhook}, File{}, []string{"vault"}},
-		"by container": {[]appsv1.StatefulSet{unlabelled, database}, File{}, []string{"keeper"}},
-		"as told":      {[]appsv1.StatefulSet{labelled, unlabelled, database}, File{StatefulSet: "keeper"}, []string{"keeper"}},
-		"none":         {[]appsv1.StatefulSet{database}, File{}, nil},
+		"by label":             {[]appsv1.StatefulSet{labelled, unlabelled, database, webhook}, File{}, []string{"vault"}},
+		"by container":         {[]appsv1.StatefulSet{unlabelled, database}, File{}, []string{"keeper"}},
+		"from the target file": {[]appsv1.StatefulSet{labelled, unlabelled, database}, File{StatefulSet: "keeper"}, []string{"keeper"}},
+		"none":                 {[]appsv1.StatefulSet{database}, File{}, nil},
 	} {
 		var got []string
 		for _, s := range candidates(c.all, c.file) {
@@ -155,7 +154,7 @@ func TestCandidates(t *testing.T) {
 	}
 }
 
-func TestWhatIsToldGoesFirst(t *testing.T) {
+func TestTargetFileTakesPrecedence(t *testing.T) {
 	plaintext := true
 	labels := map[string]string{"app": "keeper"}
 	objects := []runtime.Object{
@@ -192,7 +191,7 @@ func TestWhatIsToldGoesFirst(t *testing.T) {
 	}
 }
 
-func TestACANobodyMayReadIsUnseen(t *testing.T) {
+func TestAForbiddenCAIsReportedAsNotFound(t *testing.T) {
 	client := fake.NewClientset()
 	client.PrependReactor("get", "secrets", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, caName, nil)
@@ -203,7 +202,7 @@ func TestACANobodyMayReadIsUnseen(t *testing.T) {
 	}
 }
 
-func TestWhereMountedFilesComeFrom(t *testing.T) {
+func TestSourcesOfMountedFiles(t *testing.T) {
 	spec := corev1.PodSpec{
 		Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{
 			{Name: "secret", MountPath: "/vault/tls"}, {Name: "projected", MountPath: "/vault/trust/"}, {Name: "one", MountPath: "/etc/ca.pem", SubPath: "root.pem"}, {Name: "data", MountPath: "/vault/tlsdata"},
@@ -228,23 +227,23 @@ func TestWhereMountedFilesComeFrom(t *testing.T) {
 	}
 }
 
-func TestWhoIsGivenTheCA(t *testing.T) {
+func TestCALocationsInThePodSpec(t *testing.T) {
 	mounts := []corev1.VolumeMount{{Name: "roots", MountPath: "/roots"}, {Name: "certificate", MountPath: "/vault/tls"}}
-	told := []corev1.EnvVar{{Name: "VAULT_CACERT", Value: "/ca/root.pem"}}
-	sidecar := corev1.Container{Name: "unsealer", Env: told, VolumeMounts: []corev1.VolumeMount{{Name: "roots", MountPath: "/ca"}}}
+	explicit := []corev1.EnvVar{{Name: "VAULT_CACERT", Value: "/ca/root.pem"}}
+	sidecar := corev1.Container{Name: "unsealer", Env: explicit, VolumeMounts: []corev1.VolumeMount{{Name: "roots", MountPath: "/ca"}}}
 	volumes := []corev1.Volume{
 		{Name: "roots", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "roots"}}}},
 		{Name: "certificate", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "server"}}},
 	}
 	vault := corev1.Container{Name: "vault", VolumeMounts: mounts}
-	beside := bundle{inSecret, "server", "ca.crt"}
+	nextToCertificate := bundle{inSecret, "server", "ca.crt"}
 	for name, c := range map[string]struct {
 		spec corev1.PodSpec
 		want []bundle
 	}{
-		"nobody is told":              {corev1.PodSpec{Containers: []corev1.Container{vault}}, []bundle{beside}},
-		"a sidecar, by its own mount": {corev1.PodSpec{Containers: []corev1.Container{vault, sidecar}}, []bundle{{inConfigMap, "roots", "root.pem"}, beside}},
-		"a sidecar that starts first": {corev1.PodSpec{Containers: []corev1.Container{vault}, InitContainers: []corev1.Container{sidecar}}, []bundle{{inConfigMap, "roots", "root.pem"}, beside}},
+		"no VAULT_CACERT":             {corev1.PodSpec{Containers: []corev1.Container{vault}}, []bundle{nextToCertificate}},
+		"a sidecar, by its own mount": {corev1.PodSpec{Containers: []corev1.Container{vault, sidecar}}, []bundle{{inConfigMap, "roots", "root.pem"}, nextToCertificate}},
+		"a sidecar that starts first": {corev1.PodSpec{Containers: []corev1.Container{vault}, InitContainers: []corev1.Container{sidecar}}, []bundle{{inConfigMap, "roots", "root.pem"}, nextToCertificate}},
 	} {
 		c.spec.Volumes = volumes
 		if got := givenBundles(c.spec, "vault", nil); !slices.Equal(got, c.want) {
@@ -253,7 +252,7 @@ func TestWhoIsGivenTheCA(t *testing.T) {
 	}
 }
 
-func TestWhoSpeaksPlainHTTP(t *testing.T) {
+func TestPlaintextDetection(t *testing.T) {
 	sealed := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	plain, secure := httptest.NewServer(sealed), httptest.NewTLSServer(sealed)
 	t.Cleanup(plain.Close)
@@ -271,11 +270,11 @@ func TestWhoSpeaksPlainHTTP(t *testing.T) {
 	mute, refused := net.Pipe()
 	refused.Close()
 	if _, err := speaksPlain(mute); err == nil {
-		t.Error("a connection that is closed at once tells something")
+		t.Error("a connection that closes immediately caused no error")
 	}
 }
 
-func TestTheNameThatACertificateIsFor(t *testing.T) {
+func TestServerNameMatchesTheCertificate(t *testing.T) {
 	target := &Target{Namespace: "vault", StatefulSet: "vault", ActiveService: "vault-active", ClientServices: []string{"vault", "vault-active"}, HeadlessService: "vault-internal"}
 	for want, leaf := range map[string]*x509.Certificate{
 		"vault-active.vault.svc": {DNSNames: []string{"localhost", "vault-active.vault.svc"}},
@@ -288,6 +287,6 @@ func TestTheNameThatACertificateIsFor(t *testing.T) {
 		}
 	}
 	if _, fits := nameFor(&x509.Certificate{DNSNames: []string{"example.org"}}, target.serverNames()); fits {
-		t.Error("a certificate for somebody else fits")
+		t.Error("a certificate for another host matches")
 	}
 }

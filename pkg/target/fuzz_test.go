@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Whatever is in a target file, its error is one sentence that names the file.
+// For any content, the error of a target file is one line that names the file.
 func FuzzTargetFile(f *testing.F) {
 	f.Add("namespace: secrets\nservices: {active: keeper-active, clients: [keeper]}\ntls: {serverName: a.example.org, caSecret: b}\noutside: probe.example.org:443\n")
 	f.Add("ingress: [{host: a, address: b}, {host: c}]\ncustody: {prefix: vault}\n")

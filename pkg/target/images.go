@@ -82,7 +82,7 @@ func (t *Target) NewImages(ctx context.Context, before map[string]string) ([]str
 	return added, nil
 }
 
-// digest is that of an image by what the kubelet calls it: docker.io/hashicorp/vault@sha256:…, or the digest alone.
+// digest extracts the digest from a kubelet image ID, which is docker.io/hashicorp/vault@sha256:… or only the digest.
 func digest(imageID string) string { return imageID[strings.LastIndexAny(imageID, "@/")+1:] }
 
 // Unpullable returns an error, with the registry's message and the fix, if a container of a vaultproof pod cannot

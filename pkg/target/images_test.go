@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-// podWith is a pod with one container, whose image the kubelet calls id.
+// podWith returns a pod with one container that has the given image and image ID.
 func podWith(name, image, id string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "vault"},
@@ -47,13 +47,13 @@ func TestNewImages(t *testing.T) {
 		pods []*corev1.Pod
 		want []string
 	}{
-		"as they were":          {[]*corev1.Pod{podWith("vault-0", "vault:1", "docker.io/vault@sha256:aa"), podWith("vault-1", "vault:2", "docker.io/vault@sha256:bb")}, nil},
-		"the upgrade went on":   {[]*corev1.Pod{podWith("vault-0", "vault:2", "docker.io/vault@sha256:bb"), podWith("vault-1", "vault:2", "sha256:bb")}, nil},
-		"one is starting":       {[]*corev1.Pod{podWith("vault-0", "vault:3", ""), podWith("vault-1", "vault:2", "docker.io/vault@sha256:bb")}, nil},
-		"another one":           {[]*corev1.Pod{podWith("vault-0", "vault:3", "docker.io/vault@sha256:cc")}, []string{"vault:3 with sha256:cc"}},
-		"the tag pushed anew":   {[]*corev1.Pod{podWith("vault-0", "vault:1", "docker.io/vault@sha256:aa"), podWith("vault-1", "vault:1", "docker.io/vault@sha256:cc")}, []string{"vault:1 (vault-1) with sha256:cc"}},
-		"no pod is there today": {nil, nil},
-		"a mesh's newest proxy": {[]*corev1.Pod{meshed}, nil},
+		"unchanged":                {[]*corev1.Pod{podWith("vault-0", "vault:1", "docker.io/vault@sha256:aa"), podWith("vault-1", "vault:2", "docker.io/vault@sha256:bb")}, nil},
+		"the upgrade continued":    {[]*corev1.Pod{podWith("vault-0", "vault:2", "docker.io/vault@sha256:bb"), podWith("vault-1", "vault:2", "sha256:bb")}, nil},
+		"one is starting":          {[]*corev1.Pod{podWith("vault-0", "vault:3", ""), podWith("vault-1", "vault:2", "docker.io/vault@sha256:bb")}, nil},
+		"another image":            {[]*corev1.Pod{podWith("vault-0", "vault:3", "docker.io/vault@sha256:cc")}, []string{"vault:3 with sha256:cc"}},
+		"the tag was pushed again": {[]*corev1.Pod{podWith("vault-0", "vault:1", "docker.io/vault@sha256:aa"), podWith("vault-1", "vault:1", "docker.io/vault@sha256:cc")}, []string{"vault:1 (vault-1) with sha256:cc"}},
+		"no pods":                  {nil, nil},
+		"a mesh's newest proxy":    {[]*corev1.Pod{meshed}, nil},
 	} {
 		client := fake.NewClientset(set)
 		for _, pod := range c.pods {
@@ -63,7 +63,7 @@ func TestNewImages(t *testing.T) {
 		}
 		vault := &Target{Client: client, Namespace: "vault", StatefulSet: "vault", Selector: labels.Everything()}
 		if got, err := vault.NewImages(t.Context(), before); err != nil || !slices.Equal(got, c.want) {
-			t.Errorf("%s: new are %q (%v), want %q", name, got, err, c.want)
+			t.Errorf("%s: the new images are %q (%v), want %q", name, got, err, c.want)
 		}
 	}
 }
@@ -77,10 +77,10 @@ func TestUnpullable(t *testing.T) {
 	err := Unpullable(waiting("ImagePullBackOff"))
 	for _, want := range []string{"node n1 cannot pull image vaultproof/prober:v1", "i/o timeout", "-prober-image"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want it to say %q", err, want)
+			t.Errorf("%v, want it to contain %q", err, want)
 		}
 	}
-	for _, reason := range []string{"ErrImagePull", "ContainerCreating"} { // the first failure may pass
+	for _, reason := range []string{"ErrImagePull", "ContainerCreating"} { // the first failure may be temporary
 		if err := Unpullable(waiting(reason)); err != nil {
 			t.Errorf("%s: %v", reason, err)
 		}

@@ -10,34 +10,34 @@ import (
 	"time"
 )
 
-// shown are the certificates that a pod shows, its own first.
-type shown struct {
+// podChain is the certificate chain that a pod presents, leaf first.
+type podChain struct {
 	pod   string
 	chain []*x509.Certificate
 }
 
-// certificates are those of all pods that answer. Nothing is said over the connections.
-func (t *Target) certificates(ctx context.Context) ([]shown, error) {
+// certificates returns the chains of all pods that respond. It sends no data after the handshake.
+func (t *Target) certificates(ctx context.Context) ([]podChain, error) {
 	pods, err := t.Pods(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all := make([]shown, len(pods))
+	all := make([]podChain, len(pods))
 	var wait sync.WaitGroup
 	for i := range pods {
 		wait.Go(func() {
 			if chain, err := t.chain(ctx, pods[i].Name); err == nil {
-				all[i] = shown{pods[i].Name, chain}
+				all[i] = podChain{pods[i].Name, chain}
 			}
 		})
 	}
 	wait.Wait()
-	return slices.DeleteFunc(all, func(s shown) bool { return len(s.chain) == 0 }), nil
+	return slices.DeleteFunc(all, func(s podChain) bool { return len(s.chain) == 0 }), nil
 }
 
-// issuers are the roots that verify what a pod shows; nil stands for those of this machine. There are none if
-// these do not. For which names the certificate is, and whether it or its CA has expired, are other questions.
-func (s shown) issuers(roots *x509.CertPool) []*x509.Certificate {
+// issuers returns the roots that verify the chain, if any. Nil roots means the system roots. It ignores the names in
+// the certificate, and whether the certificate or its CA has expired.
+func (s podChain) issuers(roots *x509.CertPool) []*x509.Certificate {
 	leaf := s.chain[0]
 	between := x509.NewCertPool()
 	for _, c := range s.chain[1:] {
@@ -57,21 +57,21 @@ func (s shown) issuers(roots *x509.CertPool) []*x509.Certificate {
 	return all
 }
 
-// signedBy reports whether a PEM bundle verifies what any of the pods shows.
-func signedBy(bundle []byte, seen []shown) bool {
+// signedBy reports whether a PEM bundle verifies the chain of any pod.
+func signedBy(bundle []byte, seen []podChain) bool {
 	roots := x509.NewCertPool()
-	return roots.AppendCertsFromPEM(bundle) && slices.ContainsFunc(seen, func(s shown) bool { return len(s.issuers(roots)) > 0 })
+	return roots.AppendCertsFromPEM(bundle) && slices.ContainsFunc(seen, func(s podChain) bool { return len(s.issuers(roots)) > 0 })
 }
 
-// publicCA are those roots, nil for this machine's, that verify what pods show, in PEM.
-func publicCA(roots *x509.CertPool, seen []shown) []byte {
+// publicCA returns, in PEM, the roots that verify the pods' chains. Nil roots means the system roots.
+func publicCA(roots *x509.CertPool, seen []podChain) []byte {
 	var text bytes.Buffer
 	var once []*x509.Certificate
 	for _, s := range seen {
 		for _, root := range s.issuers(roots) {
 			if !slices.ContainsFunc(once, root.Equal) {
 				once = append(once, root)
-				_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: root.Raw}) // to memory
+				_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: root.Raw}) // writing to a buffer cannot fail
 			}
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// serverBy is a certificate of a new CA, as a pod shows it, and that CA in PEM.
-func serverBy(t *testing.T, life time.Duration) (shown, []byte) {
+// serverBy returns a pod's certificate chain from a new CA, and that CA in PEM.
+func serverBy(t *testing.T, life time.Duration) (podChain, []byte) {
 	t.Helper()
 	ca, err := issuer.NewCA("test", 24*time.Hour)
 	if err != nil {
@@ -28,7 +28,7 @@ func serverBy(t *testing.T, life time.Duration) (shown, []byte) {
 	return serverOf(t, ca, life)
 }
 
-func serverOf(t *testing.T, ca *issuer.CA, life time.Duration) (shown, []byte) {
+func serverOf(t *testing.T, ca *issuer.CA, life time.Duration) (podChain, []byte) {
 	t.Helper()
 	pair, err := ca.Server("test", []string{"vault.vault.svc"}, life)
 	if err != nil {
@@ -38,10 +38,10 @@ func serverOf(t *testing.T, ca *issuer.CA, life time.Duration) (shown, []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return shown{"vault-0", []*x509.Certificate{leaf}}, pair.CA
+	return podChain{"vault-0", []*x509.Certificate{leaf}}, pair.CA
 }
 
-// aged is the certificate of a CA that expired a minute ago, and was good for what it had signed until then.
+// aged returns a certificate for the CA that was valid until a minute ago.
 func aged(t *testing.T, ca *issuer.CA) []byte {
 	t.Helper()
 	pair, err := ca.Keypair()
@@ -61,7 +61,7 @@ func aged(t *testing.T, ca *issuer.CA) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// Of the CAs that Vault's container mounts, those of its database and the like are not Vault's.
+// The Vault container may also mount unrelated CAs, such as that of its database.
 func TestWhichCASignedVaultsCertificate(t *testing.T) {
 	vault, own := serverBy(t, time.Hour)
 	lapsed, old := serverBy(t, time.Nanosecond)
@@ -72,25 +72,25 @@ func TestWhichCASignedVaultsCertificate(t *testing.T) {
 	}
 	outliving, _ := serverOf(t, aging, time.Hour)
 	gone := aged(t, aging)
-	silent := []shown{}
+	silent := []podChain{}
 	for name, c := range map[string]struct {
-		seen           []shown
+		seen           []podChain
 		database, tls  []byte // ca.crt of the Secrets that are mounted, in that order
 		published      []byte // ConfigMap vault-ca
 		public         []byte // roots of this machine
 		ca             []byte
 		secret, unseen string
 	}{
-		"beside its certificate":      {[]shown{vault}, database, own, nil, nil, own, "tls", ""},
-		"the same, expired":           {[]shown{lapsed}, database, old, nil, nil, old, "tls", ""},
-		"whose CA has expired":        {[]shown{outliving}, database, gone, nil, nil, gone, "tls", ""},
-		"known to another pod":        {[]shown{lapsed, vault}, database, own, nil, nil, own, "tls", ""},
-		"where no pod answers":        {silent, database, own, nil, nil, database, "database", ""},
-		"published, and wrong":        {[]shown{vault}, database, own, old, nil, old, "", ""},
-		"a public one":                {[]shown{vault}, database, nil, nil, own, nil, "", ""},
-		"a public one, nothing given": {[]shown{vault}, nil, nil, nil, own, nil, "", ""},
-		"nowhere":                     {[]shown{vault}, database, nil, nil, nil, nil, "", "(Secret database) did not sign the certificates of Vault's pods: set tls.caFile"},
-		"nowhere, and nothing given":  {[]shown{vault}, nil, nil, nil, nil, nil, "", "Vault's pods mount no CA"},
+		"next to its certificate":     {[]podChain{vault}, database, own, nil, nil, own, "tls", ""},
+		"the same, expired":           {[]podChain{lapsed}, database, old, nil, nil, old, "tls", ""},
+		"whose CA has expired":        {[]podChain{outliving}, database, gone, nil, nil, gone, "tls", ""},
+		"known to another pod":        {[]podChain{lapsed, vault}, database, own, nil, nil, own, "tls", ""},
+		"no pod responds":             {silent, database, own, nil, nil, database, "database", ""},
+		"published, and wrong":        {[]podChain{vault}, database, own, old, nil, old, "", ""},
+		"a public one":                {[]podChain{vault}, database, nil, nil, own, nil, "", ""},
+		"a public one, nothing given": {[]podChain{vault}, nil, nil, nil, own, nil, "", ""},
+		"nowhere":                     {[]podChain{vault}, database, nil, nil, nil, nil, "", "(Secret database) did not sign the certificates of Vault's pods: set tls.caFile"},
+		"nowhere, and nothing given":  {[]podChain{vault}, nil, nil, nil, nil, nil, "", "Vault's pods mount no CA"},
 	} {
 		var objects []runtime.Object
 		spec := corev1.PodSpec{Containers: []corev1.Container{{Name: "vault"}}}
@@ -113,10 +113,10 @@ func TestWhichCASignedVaultsCertificate(t *testing.T) {
 		}
 		file, err := found.File()
 		if err != nil || !bytes.Equal(found.CA, c.ca) || file.TLS.CASecret != c.secret {
-			t.Errorf("%s: took that of Secret %q (%v), found %v", name, file.TLS.CASecret, err, found.seen)
+			t.Errorf("%s: used the CA of Secret %q (%v), found %v", name, file.TLS.CASecret, err, found.seen)
 		}
 		if wrong := strings.Contains(found.seen.facts["CA"], "did not sign"); wrong != (c.published != nil) {
-			t.Errorf("%s: it is said to be %q", name, found.seen.facts["CA"])
+			t.Errorf("%s: the CA is described as %q", name, found.seen.facts["CA"])
 		}
 		if !bytes.Equal(found.PublicCA, c.public) {
 			t.Errorf("%s: roots that signed it:\n%s\nwant:\n%s", name, found.PublicCA, c.public)

@@ -10,7 +10,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// traitsOf reads the traits off the evidence.
+// traitsOf derives the traits from the evidence.
 func (t *Target) traitsOf(e evidence) Traits {
 	traits := Traits{How: map[string]string{}, Unknown: map[string]string{}}
 	t.learnProduct(&traits, e)
@@ -26,7 +26,7 @@ func (t *Target) traitsOf(e evidence) Traits {
 	return traits
 }
 
-// unanswered is why what only pods tell is not known.
+// unanswered returns the reason why the traits that only pods report are unknown.
 func (e evidence) unanswered() string {
 	if len(e.silent) == 0 {
 		return "there is no Vault pod"
@@ -57,8 +57,8 @@ func (t *Target) learnProduct(to *Traits, e evidence) {
 	to.notKnown(TraitProduct, e.unanswered())
 }
 
-// productOf tells OpenBao, which began with 2.0, from Vault, whose health says since 1.17 whether it
-// is Vault Enterprise.
+// productOf distinguishes OpenBao from Vault. OpenBao's versions start at 2.0, and it lacks the enterprise field that
+// Vault has reported in sys/health since 1.17.
 func productOf(h health) string {
 	major, _, _ := strings.Cut(h.Version, ".")
 	if n, err := strconv.Atoi(major); err == nil && n >= 2 && h.Enterprise == nil {
@@ -67,7 +67,7 @@ func productOf(h health) string {
 	return ProductVault
 }
 
-// learnStorage takes Vault's own word, then that of the target file, then its configuration's.
+// learnStorage prefers the storage type that Vault reports, then the target file, then the configuration.
 func (t *Target) learnStorage(to *Traits, e evidence) {
 	for _, a := range e.answers {
 		if a.seal.StorageType != "" {
@@ -77,8 +77,8 @@ func (t *Target) learnStorage(to *Traits, e evidence) {
 		}
 	}
 	switch kind := kindOf(e.settings.storage); {
-	case t.told.Storage != "":
-		to.Storage = t.told.Storage
+	case t.explicit.Storage != "":
+		to.Storage = t.explicit.Storage
 		to.from(TraitStorage, "the target file")
 	case kind != "":
 		to.Storage = kind
@@ -94,7 +94,7 @@ func (t *Target) learnAvailability(to *Traits, e evidence) {
 	case own != "":
 		to.HAStorage = own
 	case e.running.known, to.Storage == raftStorage, len(e.settings.storage) > 0 && len(e.settings.haStorage) == 0:
-		to.HAStorage = to.Storage // if there is high availability at all
+		to.HAStorage = to.Storage // cleared below if high availability is disabled
 	}
 	for _, a := range e.answers {
 		if a.leader != nil {
@@ -126,8 +126,8 @@ func (t *Target) learnRaft(to *Traits, e evidence) {
 	}
 	n, how, err := e.settings.multiplier()
 	switch {
-	case t.told.PerformanceMultiplier != 0:
-		to.PerformanceMultiplier = t.told.PerformanceMultiplier
+	case t.explicit.PerformanceMultiplier != 0:
+		to.PerformanceMultiplier = t.explicit.PerformanceMultiplier
 		to.from(TraitMultiplier, "the target file")
 	case err != nil:
 		to.notKnown(TraitMultiplier, err.Error()+"; set performanceMultiplier in a target file")
@@ -152,13 +152,13 @@ func (t *Target) learnSeal(to *Traits, e evidence) {
 		to.notKnown(TraitUnsealer, e.unanswered())
 		return
 	}
-	who, err := opensItself(&e.answers[0].seal, t.othersIn(e.template.Spec))
+	who, err := autoUnsealer(&e.answers[0].seal, t.othersIn(e.template.Spec))
 	switch found := e.unsealers; {
 	case err == nil:
 		to.Unsealer, to.Unsealing = who, UnsealDeclared
-	case t.told.manualUnseal():
+	case t.explicit.manualUnseal():
 		to.Unsealing = UnsealManual
-		to.notKnown(TraitUnsealer, fmt.Sprintf("the target file sets unsealer to %q", t.told.Unsealer))
+		to.notKnown(TraitUnsealer, fmt.Sprintf("the target file sets unsealer to %q", t.explicit.Unsealer))
 	case found.name != "":
 		to.Unsealer, to.Unsealing, to.UnsealEvery = found.name, UnsealInferred, found.every
 		to.from(TraitUnsealer, "%s; only a restart confirms it", found.evidence)
@@ -171,8 +171,8 @@ func (t *Target) learnSeal(to *Traits, e evidence) {
 	}
 }
 
-// learnBootstrap takes a Vault with custody for one of ours even if its sidecar is gone: that is a fault of
-// it, and no other kind.
+// learnBootstrap treats a Vault with a key store as managed by vaultproof even if its sidecar is missing: that is a
+// defect, not a different kind of Vault.
 func (t *Target) learnBootstrap(to *Traits) {
 	switch {
 	case t.SidecarContainer != "":
@@ -192,9 +192,9 @@ func (t *Target) learnRoutes(to *Traits, e evidence) {
 		to.from(TraitActiveRoute, "Service %s", t.ActiveService)
 	}
 	switch who := t.fenceIn(e.template.Spec); {
-	case t.told.Fence != "" && !meansNone(t.told.Fence):
+	case t.explicit.Fence != "" && !meansNone(t.explicit.Fence):
 		to.Fence = true
-		to.from(TraitFence, "%s, from the target file", t.told.Fence)
+		to.from(TraitFence, "%s, from the target file", t.explicit.Fence)
 	case who != "":
 		to.Fence = true
 		to.from(TraitFence, "container %s", who)
@@ -211,7 +211,7 @@ func (t *Target) learnRoutes(to *Traits, e evidence) {
 	}
 }
 
-// firstStandbyReads is the release of OpenBao since which standbys read by themselves.
+// firstStandbyReads is the first OpenBao release whose standbys serve reads locally.
 var firstStandbyReads = []int{2, 5}
 
 func (t *Target) learnReads(to *Traits, e evidence) {
@@ -235,8 +235,8 @@ func (t *Target) learnReads(to *Traits, e evidence) {
 	case e.running.standbyReads != nil:
 		to.StandbyReads = *e.running.standbyReads
 		to.from(TraitStandbyReads, "disable_standby_reads in sys/config/state/sanitized")
-	case t.told.StandbyReads != nil:
-		to.StandbyReads = *t.told.StandbyReads
+	case t.explicit.StandbyReads != nil:
+		to.StandbyReads = *t.explicit.StandbyReads
 		to.from(TraitStandbyReads, "the target file")
 	case e.settings.standbyReads != nil:
 		to.StandbyReads = *e.settings.standbyReads

@@ -15,18 +15,17 @@ type Lock struct {
 	Notice time.Duration
 }
 
-// lockTTL is for how long every storage keeps a lock that nobody renews, if its configuration does not say.
+// lockTTL is the default time for which every storage backend keeps a lock that is not renewed.
 const lockTTL = 15 * time.Second
 
-// locks are those of the storages that are told apart. One that is not among them counts as the slowest of
-// those that ask.
+// locks has the timings of the known storage backends. Any other backend is treated as the slowest one that polls.
 var locks = map[string]Lock{
-	// These tell who waits.
+	// These notify the waiting pods.
 	"etcd": {20 * time.Second, 0}, "mysql": {20 * time.Second, 0}, "zookeeper": {20 * time.Second, 0},
-	// Who waits asks every second.
+	// The waiting pods poll these every second.
 	"cockroachdb": {20 * time.Second, time.Second}, "dynamodb": {20 * time.Second, time.Second}, "postgresql": {20 * time.Second, time.Second},
-	// Consul may take twice the TTL to end a session, keeps its locks for 15 s more (lock-delay), and is
-	// asked every 5 s after that.
+	// Consul may take twice the TTL to invalidate a session, holds its locks for another 15 s (lock-delay), and is
+	// then polled every 5 s.
 	consulStorage: {50 * time.Second, 0},
 }
 
@@ -53,8 +52,7 @@ func (t Traits) Lock() Lock {
 	return lock
 }
 
-// learnLock reads for how long the storage is to keep a lock that nobody renews. Consul and etcd alone can be
-// told.
+// learnLock reads the TTL of the HA lock from the configuration. It is configurable only for Consul and etcd.
 func learnLock(to *Traits, s settings) {
 	setting := map[string]string{consulStorage: "session_ttl", "etcd": "lock_timeout"}[to.HAStorage]
 	stanzas := s.haStorage

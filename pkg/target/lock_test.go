@@ -10,15 +10,15 @@ func TestLock(t *testing.T) {
 		traits Traits
 		want   Lock
 	}{
-		"raft":                {Traits{Storage: "raft", HAStorage: "raft"}, Lock{}},
-		"standalone":          {Traits{Storage: "file", Standalone: true}, Lock{}},
-		"not known":           {Traits{Storage: "s3"}, Lock{}},
-		"PostgreSQL":          {Traits{HAStorage: "postgresql"}, Lock{20 * time.Second, time.Second}},
-		"a bucket":            {Traits{HAStorage: "gcs"}, Lock{25 * time.Second, 5 * time.Second}},
-		"Consul":              {Traits{HAStorage: "consul"}, Lock{50 * time.Second, 0}},
-		"Consul, told 60 s":   {Traits{HAStorage: "consul", LockTTL: time.Minute}, Lock{140 * time.Second, 0}},
-		"Consul, told 10 s":   {Traits{HAStorage: "consul", LockTTL: 10 * time.Second}, Lock{40 * time.Second, 0}},
-		"etcd, told a minute": {Traits{HAStorage: "etcd", LockTTL: time.Minute}, Lock{65 * time.Second, 0}},
+		"raft":             {Traits{Storage: "raft", HAStorage: "raft"}, Lock{}},
+		"standalone":       {Traits{Storage: "file", Standalone: true}, Lock{}},
+		"not known":        {Traits{Storage: "s3"}, Lock{}},
+		"PostgreSQL":       {Traits{HAStorage: "postgresql"}, Lock{20 * time.Second, time.Second}},
+		"a bucket":         {Traits{HAStorage: "gcs"}, Lock{25 * time.Second, 5 * time.Second}},
+		"Consul":           {Traits{HAStorage: "consul"}, Lock{50 * time.Second, 0}},
+		"Consul, TTL 60 s": {Traits{HAStorage: "consul", LockTTL: time.Minute}, Lock{140 * time.Second, 0}},
+		"Consul, TTL 10 s": {Traits{HAStorage: "consul", LockTTL: 10 * time.Second}, Lock{40 * time.Second, 0}},
+		"etcd, TTL 60 s":   {Traits{HAStorage: "etcd", LockTTL: time.Minute}, Lock{65 * time.Second, 0}},
 	} {
 		if got := c.traits.Lock(); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)

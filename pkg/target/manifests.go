@@ -35,7 +35,7 @@ func FindInManifests(ctx context.Context, config *rest.Config, file File, declar
 		return nil, fmt.Errorf("creating a client for the manifests: %w", err)
 	}
 	t := &Target{
-		Config: config, Client: client, CustodyReason: ErrNotRunning.Error(), told: file, templates: true,
+		Config: config, Client: client, CustodyReason: ErrNotRunning.Error(), explicit: file, templates: true,
 		dial: func(context.Context, string, int) (net.Conn, error) { return nil, ErrNotRunning },
 	}
 	set, err := t.findStatefulSet(ctx, file.Namespace, file)
@@ -67,7 +67,7 @@ func FindInManifests(ctx context.Context, config *rest.Config, file File, declar
 	return t, nil
 }
 
-// declaredTraits reads the traits off the response that a pod with these manifests would give.
+// declaredTraits derives the traits from the response that a pod with these manifests would give.
 func (t *Target) declaredTraits(ctx context.Context, e evidence, d Declared) Traits {
 	traits := t.traitsOf(e)
 	traits.Storage, traits.Standalone = cmp.Or(d.Storage, traits.Storage), d.Standalone

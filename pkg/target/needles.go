@@ -36,7 +36,7 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 	for _, name := range names {
 		suffix := strings.TrimPrefix(name, t.CustodyPrefix+"-")
 		if !strings.HasPrefix(suffix, ShareSecret) && !strings.HasSuffix(suffix, tokenSuffix) {
-			continue // a lock or a proof of the bootstrap, which is no secret
+			continue // a bootstrap lock or proof, which is not secret
 		}
 		secret, err := t.readCustody(ctx, name)
 		if errors.Is(err, custody.ErrNotFound) {
@@ -53,8 +53,8 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 	return needles, nil
 }
 
-// needlesOf gives what a payload may leak as. A share is text that encodes
-// bytes: those bytes are the secret, in whatever encoding they show up.
+// needlesOf returns the needles for a payload. An unseal key is decoded first, because its bytes are the secret in
+// any encoding.
 func needlesOf(name string, payload []byte) []leak.Needle {
 	text := strings.TrimSpace(string(payload))
 	if name == RootTokenSecret {

@@ -2,8 +2,8 @@ package target
 
 import "slices"
 
-// learnPartitions learns whether the pods can be cut off from each other. Chaos Mesh does that, in the
-// network of a pod alone and by its IPv4 address.
+// learnPartitions determines whether the pods can be partitioned from each other. Chaos Mesh requires a pod to have
+// its own network namespace, and supports only IPv4.
 func learnPartitions(to *Traits, e evidence) {
 	how := "its pods have their own network namespaces and IPv4 addresses"
 	switch {

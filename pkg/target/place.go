@@ -13,14 +13,14 @@ import (
 const (
 	enforceLabel  = "pod-security.kubernetes.io/enforce"
 	sccAnnotation = "openshift.io/scc"
-	// ambientLabel makes Istio redirect what pods of a namespace send, without a proxy in them.
+	// ambientLabel makes Istio redirect the traffic of a namespace's pods without a sidecar proxy.
 	ambientLabel = "istio.io/dataplane-mode"
 )
 
-// meshes are the service meshes by the container that they put into pods.
+// meshes maps the name of an injected proxy container to its service mesh.
 var meshes = map[string]string{"istio-proxy": "istio", "linkerd-proxy": "linkerd", "kuma-sidecar": "kuma", "consul-dataplane": "consul"}
 
-// learnPlace learns where the pods run and what surrounds them.
+// learnPlace determines the replicas, zones, IP families, service mesh and pod security of the pods.
 func (t *Target) learnPlace(to *Traits, e evidence) {
 	to.Replicas, to.Deployment = t.Replicas, t.Deployment != ""
 	to.from(TraitReplicas, "%s", t.Workload())
@@ -60,7 +60,7 @@ func (t *Target) learnPlace(to *Traits, e evidence) {
 	}
 }
 
-// families are those of the pods' addresses.
+// families returns the IP families of the pods' addresses.
 func families(pods []corev1.Pod) []string {
 	var all []string
 	for _, p := range pods {
@@ -82,8 +82,8 @@ func families(pods []corev1.Pod) []string {
 	return all
 }
 
-// zonesFor are the zones of the nodes that have a Vault pod, or may get one. Pods that all run in one
-// zone while there are others are a weakness of this Vault, and no trait.
+// zonesFor returns the zones of the nodes that run a Vault pod or could run one. If all pods run in one zone although
+// others are available, that is a finding, not a trait.
 func zonesFor(spec corev1.PodSpec, pods []corev1.Pod, nodes []corev1.Node) []string {
 	var zones []string
 	for i := range nodes {

@@ -8,8 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Zones count that pods may go to, not only those in which they are: a Vault in one of three zones
-// could do better.
+// The zones include those that pods could be scheduled to, because a Vault in one of three zones could be spread.
 func TestZonesForVault(t *testing.T) {
 	node := func(name, zone, pool string, taints ...corev1.Taint) corev1.Node {
 		return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{ZoneLabel: zone, "pool": pool}}, Spec: corev1.NodeSpec{Taints: taints}}
@@ -52,12 +51,12 @@ func TestProducts(t *testing.T) {
 		"OpenBao":        {health{Version: "2.0.0"}, ProductOpenBao},
 	} {
 		if got := productOf(c.health); got != c.want {
-			t.Errorf("%s is taken for %s", name, got)
+			t.Errorf("%s is detected as %s", name, got)
 		}
 	}
 	for version, want := range map[string]bool{"2.5.0": true, "2.10.1": true, "3.0": true, "2.4.9": false, "2": false, "": false} {
 		if got := atLeast(version, firstStandbyReads); got != want {
-			t.Errorf("%q is from 2.5 on: %t", version, got)
+			t.Errorf("%q is at least 2.5: %t", version, got)
 		}
 	}
 }

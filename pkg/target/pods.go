@@ -17,12 +17,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
-// stateTimeout bounds the questions to one pod, so that a dead one does not
-// hold up the picture of the others.
+// stateTimeout limits the queries to one pod, so that a dead pod does not delay the state of the others.
 const stateTimeout = 5 * time.Second
 
-// electionTimeout is for how long Active waits for an election to end, or for pods that do not answer, as on a
-// machine that is busy.
+// electionTimeout is how long Active waits for an election to finish, or for pods that are slow to respond, as on a
+// busy machine.
 const electionTimeout = 20 * time.Second
 
 // PodState is the state of one Vault pod, as reported by Vault and by Kubernetes.
@@ -104,7 +103,7 @@ func (t *Target) State(ctx context.Context) ([]PodState, error) {
 		return nil, err
 	}
 	zones, err := t.Zones(ctx)
-	if err != nil && !apierrors.IsForbidden(err) { // an admin of one namespace may see no node
+	if err != nil && !apierrors.IsForbidden(err) { // a namespace admin may not be allowed to list nodes
 		return nil, err
 	}
 	states := make([]PodState, len(pods))
@@ -137,7 +136,7 @@ func (t *Target) podState(ctx context.Context, pod corev1.Pod) PodState {
 	state.Initialized, state.Sealed = health.Initialized, health.Sealed
 	state.ClusterID, state.Version = health.ClusterID, health.Version
 	if health.Sealed {
-		return state // sys/leader answers 503 on a sealed pod
+		return state // sys/leader returns 503 on a sealed pod
 	}
 	leader, err := client.Sys().LeaderWithContext(ctx)
 	if err != nil {

@@ -9,11 +9,11 @@ import (
 // VaultPort is the default port of the Vault API. [Target.Port] returns the port of a specific target.
 const VaultPort = 8200
 
-// declaredPort is a port of Vault's API by what declares it.
+// declaredPort is a candidate port of the Vault API, with its source.
 type declaredPort struct {
 	port int
 	how  string
-	host string // the only address at which it listens; empty if it does at all, or on loopback
+	host string // the only address on which it listens; empty for all addresses or loopback
 }
 
 // Port returns the port of the Vault API in the pods.
@@ -24,11 +24,11 @@ func (t *Target) Port() int {
 	return t.listens.port
 }
 
-// portsOf are the ports at which Vault's API may listen, the likeliest first: the one that is told
-// alone, else those of its configuration, then what its container says of itself.
-func portsOf(told int, s settings, spec corev1.PodSpec, container string) []declaredPort {
-	if told != 0 {
-		return []declaredPort{{port: told, how: "the target file"}}
+// portsOf returns the candidate ports of the Vault API, most likely first. A port from the target file is the only
+// candidate. Otherwise the ports in the configuration precede those in the container spec.
+func portsOf(explicit int, s settings, spec corev1.PodSpec, container string) []declaredPort {
+	if explicit != 0 {
+		return []declaredPort{{port: explicit, how: "the target file"}}
 	}
 	all := s.ports()
 	for _, name := range []string{"VAULT_ADDR", "BAO_ADDR"} {

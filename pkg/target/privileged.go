@@ -15,10 +15,10 @@ import (
 // ErrNoPrivilege means that no available token has the permissions for a request.
 var ErrNoPrivilege = errors.New("no available token has the required permissions")
 
-// givenToken is the name in messages of the token that somebody gave.
+// givenToken identifies the user's admin token in messages.
 const givenToken = "in --token-file or tokenFile"
 
-// token is the one that was given, or one from custody.
+// token returns the user's admin token, or the named token from the key store.
 func (t *Target) token(ctx context.Context, name string) ([]byte, error) {
 	if name == givenToken {
 		return t.admin, nil
@@ -94,7 +94,7 @@ func (t *Target) ReadPrivilegedOn(ctx context.Context, pod, path string) (*api.S
 		if err != nil {
 			refused = append(refused, err)
 			if errors.Is(err, ErrNoCustody) {
-				break // nor is there another one
+				break // the remaining tokens are in the key store too
 			}
 			continue
 		}

@@ -8,18 +8,18 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// A Vault that a KMS opens has no custody of ours: a token that was given has to do.
-func TestTheTokenThatPreparesVault(t *testing.T) {
-	kept := shelf{secrets: map[string]string{"vault-provisioner-token": "hvs.kept"}}
+// A Vault with KMS auto-unseal has no vaultproof key store, so the user's token must be sufficient.
+func TestProvisionerToken(t *testing.T) {
+	kept := readOnlyStore{secrets: map[string]string{"vault-provisioner-token": "hvs.kept"}}
 	for name, c := range map[string]struct {
 		target *Target
 		want   string
 	}{
-		"given, no custody": {&Target{admin: custody.Payload("hvs.given")}, "hvs.given"},
-		"given and kept":    {&Target{admin: custody.Payload("hvs.given"), CustodyPrefix: "vault", Custody: kept}, "hvs.given"},
-		"kept":              {&Target{CustodyPrefix: "vault", Custody: kept}, "hvs.kept"},
+		"admin token only":          {&Target{admin: custody.Payload("hvs.given")}, "hvs.given"},
+		"admin token and key store": {&Target{admin: custody.Payload("hvs.given"), CustodyPrefix: "vault", Custody: kept}, "hvs.given"},
+		"key store only":            {&Target{CustodyPrefix: "vault", Custody: kept}, "hvs.kept"},
 	} {
-		for range 2 { // what the first caller overwrites is there for the next
+		for range 2 { // clearing the result must not affect the next call
 			token, err := c.target.ProvisionerToken(t.Context())
 			if err != nil || string(token) != c.want {
 				t.Errorf("%s: the wrong token, or none (%v)", name, err)
@@ -28,12 +28,12 @@ func TestTheTokenThatPreparesVault(t *testing.T) {
 		}
 	}
 	if _, err := (&Target{}).ProvisionerToken(t.Context()); !errors.Is(err, ErrNoCustody) {
-		t.Errorf("neither given nor kept: %v", err)
+		t.Errorf("without an admin token or a key store: %v", err)
 	}
 }
 
-// Most Vaults of others have no custody, and one line of a target file mends that.
-func TestWhoHasNoCustodyIsToldOfTokenFile(t *testing.T) {
+// Most third-party Vaults have no key store, and one line in a target file fixes that.
+func TestErrorsWithoutAKeyStoreSuggestTokenFile(t *testing.T) {
 	vault := &Target{CustodyReason: "there is none"}
 	_, provisioner := vault.ProvisionerToken(t.Context())
 	_, needles := vault.Needles(t.Context())

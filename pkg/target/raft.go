@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// raftConfiguration is where Vault tells who is in its raft cluster.
+// raftConfiguration is the API path that lists the Raft servers.
 const raftConfiguration = "sys/storage/raft/configuration"
 
 // RaftServer is one entry of the Raft configuration.
@@ -59,7 +59,7 @@ func Voters(servers []RaftServer) []RaftServer {
 	return slices.DeleteFunc(slices.Clone(servers), func(s RaftServer) bool { return !s.Voter })
 }
 
-// quorate is how many servers have to vote for raft to do without one of them.
+// quorate is the number of voters that Raft needs to tolerate the loss of one.
 const quorate = 3
 
 // EnoughVote returns an error if there are too few voters in a Raft configuration that may have non-voters. In a new

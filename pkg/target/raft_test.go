@@ -67,7 +67,7 @@ func TestEnoughVote(t *testing.T) {
 	}
 }
 
-func TestWhoMayHaveSpares(t *testing.T) {
+func TestMayHaveSpares(t *testing.T) {
 	for version, want := range map[string]bool{"1.21.1": false, "1.21.1+ent": true, "1.21.1+ent.hsm": true, "": false} {
 		if got := (Traits{Product: ProductVault, Version: version}).MayHaveSpares(); got != want {
 			t.Errorf("Vault %s may have servers that do not vote: %t, want %t", version, got, want)

@@ -18,7 +18,7 @@ import (
 	kubetesting "k8s.io/client-go/testing"
 )
 
-// forbid has the API server refuse one verb on some resources.
+// forbid makes the API server deny one verb on the resources.
 func forbid(client *fake.Clientset, verb string, resources ...string) {
 	for _, resource := range resources {
 		client.PrependReactor(verb, resource, func(kubetesting.Action) (bool, runtime.Object, error) {
@@ -27,8 +27,8 @@ func forbid(client *fake.Clientset, verb string, resources ...string) {
 	}
 }
 
-// The admin of one namespace sees no node, and perhaps no configuration. Vault is found and answers all the same.
-func TestWhoMayReadLittleIsToldTheRest(t *testing.T) {
+// A namespace admin cannot list nodes, and may not be able to read the configuration. Discovery must still work.
+func TestDiscoveryWithNamespacePermissionsOnly(t *testing.T) {
 	labels := map[string]string{NameLabel: "vault"}
 	spec := corev1.PodSpec{
 		Containers: []corev1.Container{{Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "config", MountPath: "/vault/config"}}}},
@@ -49,7 +49,7 @@ func TestWhoMayReadLittleIsToldTheRest(t *testing.T) {
 	}
 	unseen := found.Unseen()
 	if !strings.Contains(unseen["CA"], "lacks permission to read ConfigMap vault-ca and Secret vault-ca") || !strings.Contains(unseen["custody"], "lacks permission to read ConfigMap vault-custody") {
-		t.Errorf("unseen are %v", unseen)
+		t.Errorf("the reasons for missing facts are %v", unseen)
 	}
 	states, err := found.State(t.Context())
 	if err != nil || len(states) != 1 || states[0].Pod.Name != "vault-0" || states[0].Zone != "" {
@@ -58,12 +58,12 @@ func TestWhoMayReadLittleIsToldTheRest(t *testing.T) {
 
 	forbid(client, "list", "statefulsets")
 	if err := found.look(t.Context(), File{}, Options{}); err == nil || !strings.Contains(err.Error(), "with --namespace") {
-		t.Errorf("in all namespaces: %v, want what helps", err)
+		t.Errorf("in all namespaces: %v, want an error with the fix", err)
 	}
 }
 
-// Who only looks leaves no account behind, and does without custody where that takes one.
-func TestReadingMakesNothing(t *testing.T) {
+// Read-only discovery creates no service account, and continues without the key store if that requires one.
+func TestReadOnlyDiscoveryCreatesNothing(t *testing.T) {
 	client := fake.NewClientset(&corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyName}, Data: map[string]string{"project": "p", "endpoint": "custody.invalid:443"},
 	})
@@ -79,13 +79,13 @@ func TestReadingMakesNothing(t *testing.T) {
 	}
 	for _, action := range client.Actions() {
 		if action.GetVerb() != "get" && action.GetSubresource() != "token" {
-			t.Errorf("it would %s %s", action.GetVerb(), action.GetResource().Resource)
+			t.Errorf("unexpected request: %s %s", action.GetVerb(), action.GetResource().Resource)
 		}
 	}
 }
 
-// Who has no way to custody from where describe runs is told the rest.
-func TestReadingDoesWithoutCustody(t *testing.T) {
+// If the key store is unreachable from where describe runs, everything else is still reported.
+func TestReadOnlyDiscoveryToleratesAnUnusableKeyStore(t *testing.T) {
 	client := fake.NewClientset(&corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: custodyName}, Data: map[string]string{"project": "p", "endpoint": "no port"},
 	}, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: SystemNamespace, Name: RunnerAccount}})

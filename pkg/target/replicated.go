@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// clusterTag is how much of a cluster's id tells it from the few that it shares data with.
+// clusterTag is the length of the cluster ID prefix that distinguishes a cluster from its replication peers.
 const clusterTag = 8
 
 // OwnName returns the name of a vaultproof policy or token role in the Vault behind c: name, followed by the start of
@@ -33,13 +33,13 @@ func MakeToken(ctx context.Context, c *api.Client, name, policy, life string) (*
 	if err != nil {
 		return nil, err
 	}
-	forgetFormer(ctx, c, name)
+	deleteLegacyRole(ctx, c, name)
 	if err := c.Sys().PutPolicyWithContext(ctx, own, policy); err != nil {
 		return nil, fmt.Errorf("writing policy %s: %w", own, err)
 	}
 	if _, err := c.Logical().WriteWithContext(ctx, "auth/token/roles/"+own, map[string]any{
 		"allowed_policies": []string{own}, "orphan": true, "renewable": false, "token_explicit_max_ttl": life, "token_type": "service",
-		// It has templates, so that Vault parses it anew at every request: a tenth of all its work under load.
+		// The default policy has templates, so Vault parses it on every request, which is a tenth of its work under load.
 		"token_no_default_policy": true,
 	}); err != nil {
 		return nil, fmt.Errorf("writing token role %s: %w", own, err)
@@ -73,9 +73,9 @@ func RemoveRole(ctx context.Context, c *api.Client, name string) error {
 	return errors.Join(roleErr, policyErr)
 }
 
-// forgetFormer deletes the policy and the token role that earlier releases called name alone, of which a run that died
-// has left them. Who may not delete them is stopped from nothing else.
-func forgetFormer(ctx context.Context, c *api.Client, name string) {
+// deleteLegacyRole deletes the policy and token role that a killed run of an earlier release may have left under the
+// plain name. It is best effort, so a missing permission does not stop the run.
+func deleteLegacyRole(ctx context.Context, c *api.Client, name string) {
 	_, roleErr := c.Logical().DeleteWithContext(ctx, "auth/token/roles/"+name)
 	if err := errors.Join(roleErr, c.Sys().DeletePolicyWithContext(ctx, name)); err != nil {
 		slog.Debug("cannot delete the policy and token role that an earlier release may have left in Vault", "name", name, "why", err.Error())

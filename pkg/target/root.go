@@ -21,11 +21,9 @@ import (
 const HandoverTokenSecret = "handover-token"
 
 const (
-	// rootLife is how long the token of BreakGlass lives if nobody revokes it,
-	// because the run was killed.
+	// rootLife is the TTL of the BreakGlass token, in case the run is killed before it revokes the token.
 	rootLife = 30 * time.Minute
-	// revokeFor is how long revoking it is tried, elections included, and
-	// revokeEvery how often.
+	// revokeFor is how long the revocation is retried, which allows for an election. revokeEvery is the interval.
 	revokeFor   = 45 * time.Second
 	revokeEvery = time.Second
 )
@@ -60,13 +58,11 @@ func (t *Target) BreakGlass(ctx context.Context, do func(context.Context, *api.C
 	return r.use(ctx, do)
 }
 
-// reach gives a client of the pod that is active now, without a token, and what
-// closes it.
+// reach returns a client of the currently active pod, without a token, and a function that closes it.
 type reach func(context.Context) (*api.Client, func(), error)
 
-// lend calls do with a client that speaks with a token which somebody gave. It is used as
-// it is, and stays: Vault makes root tokens for root tokens alone, and beside a new one the
-// given one would pass for a root token that was forgotten.
+// lend calls do with a client that uses the user's token. That token is used directly and is not revoked: only a root
+// token can create a root token, and next to a new one the user's token would look like a forgotten root token.
 func lend(ctx context.Context, to reach, given []byte, do func(context.Context, *api.Client) error) error {
 	client, done, err := to(ctx)
 	if err != nil {
@@ -100,11 +96,11 @@ func Grants(ctx context.Context, client *api.Client, path string, capabilities .
 	return nil
 }
 
-// rootAccess is what making and using a root token takes.
+// rootAccess holds what is needed to generate and use a root token.
 type rootAccess struct {
 	reach   reach
 	shares  ceremony.Shares
-	starter []byte // the token that the ceremony is begun with; may be nil
+	starter []byte // the token that starts the ceremony; may be nil
 }
 
 func (r rootAccess) use(ctx context.Context, do func(context.Context, *api.Client) error) (err error) {
@@ -123,8 +119,8 @@ func (r rootAccess) use(ctx context.Context, do func(context.Context, *api.Clien
 	return do(ctx, client)
 }
 
-// make yields a root token that expires. The one that a ceremony yields does
-// not, so it only makes the other, and is revoked.
+// make returns a root token with a TTL. The token from the ceremony has none, so it only creates that token and is
+// then revoked.
 func (r rootAccess) make(ctx context.Context, client *api.Client) ([]byte, error) {
 	lasting, err := ceremony.Root(ctx, client, r.shares, r.starter)
 	if errors.Is(err, ceremony.ErrShares) || errors.Is(err, ceremony.ErrDenied) {
@@ -135,13 +131,13 @@ func (r rootAccess) make(ctx context.Context, client *api.Client) ([]byte, error
 	defer clear(lasting)
 	token, err := expiring(ctx, client, lasting)
 	if err := errors.Join(err, r.revoke(ctx, lasting)); err != nil {
-		clear(token) // which expires
+		clear(token) // the token expires by itself
 		return nil, err
 	}
 	return token, nil
 }
 
-// expiring makes, with a root token, an orphaned one that lives for rootLife.
+// expiring uses a root token to create an orphan root token with a TTL of rootLife.
 func expiring(ctx context.Context, client *api.Client, root []byte) ([]byte, error) {
 	as, err := client.Clone()
 	if err != nil {
@@ -160,7 +156,7 @@ func expiring(ctx context.Context, client *api.Client, root []byte) ([]byte, err
 	return []byte(s.Auth.ClientToken), nil
 }
 
-// revoke revokes a root token on whichever pod is active by then.
+// revoke revokes a root token on the pod that is active at the time of each attempt.
 func (r rootAccess) revoke(ctx context.Context, token []byte) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), revokeFor)
 	defer cancel()
@@ -198,8 +194,8 @@ func (t *Target) reachActive(ctx context.Context) (*api.Client, func(), error) {
 	return t.Pod(ctx, active.Pod.Name)
 }
 
-// starter is the token that the sidecar keeps for beginning a ceremony, which
-// Vault asks for from 2.0 on. If custody has none that this run may read, it is the admin token, or nil.
+// starter returns the sidecar's token for starting a key ceremony, which Vault requires since 2.0. If the run cannot
+// read one from the key store, it returns the admin token, or nil.
 func (t *Target) starter(ctx context.Context) ([]byte, error) {
 	token, err := t.Secret(ctx, HandoverTokenSecret)
 	if errors.Is(err, custody.ErrNotFound) || errors.Is(err, custody.ErrDenied) || errors.Is(err, ErrNoCustody) {

@@ -16,14 +16,14 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// shelf is a custody that can only be read.
-type shelf struct {
+// readOnlyStore is a fake key store that supports only reads.
+type readOnlyStore struct {
 	custody.Store
 	secrets map[string]string
-	err     error // of every call
+	err     error // returned by every call
 }
 
-func (s shelf) List(context.Context) (names []string, err error) {
+func (s readOnlyStore) List(context.Context) (names []string, err error) {
 	for name := range s.secrets {
 		names = append(names, name)
 	}
@@ -31,7 +31,7 @@ func (s shelf) List(context.Context) (names []string, err error) {
 	return names, s.err
 }
 
-func (s shelf) Read(_ context.Context, id string) (custody.Secret, error) {
+func (s readOnlyStore) Read(_ context.Context, id string) (custody.Secret, error) {
 	v, ok := s.secrets[id]
 	switch {
 	case s.err != nil:
@@ -43,7 +43,7 @@ func (s shelf) Read(_ context.Context, id string) (custody.Secret, error) {
 }
 
 func withShares(keys []string) *Target {
-	s := shelf{secrets: map[string]string{"vault-init-claim": "{}", "other-unseal-share-9": "x", "vault-handover-token": "hvs.handover"}}
+	s := readOnlyStore{secrets: map[string]string{"vault-init-claim": "{}", "other-unseal-share-9": "x", "vault-handover-token": "hvs.handover"}}
 	for i, k := range keys {
 		s.secrets["vault-unseal-share-"+string(rune('0'+i))] = k
 	}
@@ -78,7 +78,7 @@ func TestWithRoot(t *testing.T) {
 			t.Errorf("it lives for %s, orphan: %v; want one that expires", ttl, self.Data["orphan"])
 		}
 		if _, err := root.Sys().ListAudit(); err != nil {
-			t.Errorf("it is no root token: %v", err)
+			t.Errorf("it is not a root token: %v", err)
 		}
 		return boom
 	})
@@ -95,8 +95,7 @@ func TestWithRoot(t *testing.T) {
 	}
 }
 
-// answering gives a client of a Vault that answers to these paths, with the bodies there,
-// and refuses all others.
+// answering returns clients of a fake Vault that serves these bodies by path, and denies all other requests.
 func answering(t *testing.T, bodies map[string]string) (to reach, asked *[]string) {
 	t.Helper()
 	asked = &[]string{}
@@ -116,21 +115,21 @@ func answering(t *testing.T, bodies map[string]string) (to reach, asked *[]strin
 	}, asked
 }
 
-func TestAGivenTokenIsUsedAsItIs(t *testing.T) {
+func TestAdminTokenIsUsedDirectly(t *testing.T) {
 	to, asked := answering(t, map[string]string{"/v1/auth/token/lookup-self": `{"data":{"accessor":"a"}}`})
 	err := lend(t.Context(), to, []byte("hvs.admin"), func(ctx context.Context, c *api.Client) error {
 		_, err := c.Auth().Token().LookupSelfWithContext(ctx)
 		return err
 	})
 	if want := []string{"hvs.admin /v1/auth/token/lookup-self"}; err != nil || !slices.Equal(*asked, want) {
-		t.Errorf("error %v, asked for %v, want %v: nothing made, nothing revoked", err, *asked, want)
+		t.Errorf("error %v, requests %v, want %v: no token created or revoked", err, *asked, want)
 	}
 	err = lend(t.Context(), to, []byte("hvs.weak"), func(ctx context.Context, c *api.Client) error {
 		_, err := c.Sys().ListAuditWithContext(ctx)
 		return err
 	})
 	if !errors.Is(err, ErrNoPrivilege) {
-		t.Errorf("a token that is none of an admin: %v", err)
+		t.Errorf("a token without admin permissions: %v", err)
 	}
 	boom := errors.New("boom")
 	if err := lend(t.Context(), to, nil, func(context.Context, *api.Client) error { return boom }); !errors.Is(err, boom) || errors.Is(err, ErrNoPrivilege) {
@@ -178,7 +177,7 @@ func TestWithRootWithoutCustody(t *testing.T) {
 	defer cancel()
 	for name, target := range map[string]*Target{
 		"no custody":     {CustodyReason: "there is none"},
-		"custody denies": {CustodyPrefix: "vault", Custody: shelf{err: custody.ErrDenied}},
+		"custody denies": {CustodyPrefix: "vault", Custody: readOnlyStore{err: custody.ErrDenied}},
 	} {
 		if err := target.WithRoot(ctx, nil); !errors.Is(err, ErrNoPrivilege) {
 			t.Errorf("%s: error %v", name, err)
@@ -188,14 +187,14 @@ func TestWithRootWithoutCustody(t *testing.T) {
 
 func TestStarter(t *testing.T) {
 	for name, c := range map[string]struct {
-		store shelf
+		store readOnlyStore
 		want  string
 		fails bool
 	}{
-		"there":     {withShares(nil).Custody.(shelf), "hvs.handover", false},
-		"not there": {shelf{}, "", false},
-		"denied":    {shelf{err: custody.ErrDenied}, "", false},
-		"down":      {shelf{err: custody.ErrUnavailable}, "", true},
+		"there":     {withShares(nil).Custody.(readOnlyStore), "hvs.handover", false},
+		"not there": {readOnlyStore{}, "", false},
+		"denied":    {readOnlyStore{err: custody.ErrDenied}, "", false},
+		"down":      {readOnlyStore{err: custody.ErrUnavailable}, "", true},
 	} {
 		got, err := (&Target{CustodyPrefix: "vault", Custody: c.store}).starter(t.Context())
 		if string(got) != c.want || (err != nil) != c.fails {

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// askTimeout bounds one question to one pod while the target is looked for.
+	// askTimeout limits one request to one pod during discovery.
 	askTimeout = 5 * time.Second
-	// firstBytes is how much of an answer tells HTTP from TLS.
+	// firstBytes is how much of a response is read to distinguish HTTP from TLS.
 	firstBytes = 4 << 10
 )
 
@@ -46,13 +46,13 @@ func (t *Target) ServiceAddress() string {
 	return t.Scheme() + "://" + net.JoinHostPort(t.ActiveService+"."+t.Namespace+".svc", strconv.Itoa(cmp.Or(t.activePort, t.Port())))
 }
 
-// findScheme finds out at which of the ports Vault's API listens, and whether it speaks TLS. What a
-// pod answers decides; if none does, what its manifests say.
-func (t *Target) findScheme(ctx context.Context, told FileTLS, spec corev1.PodSpec, ports []declaredPort) error {
+// findScheme detects on which of the ports the Vault API listens, and whether it uses TLS. It probes the pods, and
+// falls back to the manifests if none responds.
+func (t *Target) findScheme(ctx context.Context, explicit FileTLS, spec corev1.PodSpec, ports []declaredPort) error {
 	t.listens = ports[0]
 	defer func() { t.found("port", fmt.Sprintf("%d, from %s", t.listens.port, t.listens.how)) }()
-	if told.Plaintext != nil {
-		t.Plaintext = *told.Plaintext
+	if explicit.Plaintext != nil {
+		t.Plaintext = *explicit.Plaintext
 		t.found("tls", onOff(!t.Plaintext)+", from the target file")
 		return nil
 	}
@@ -62,9 +62,9 @@ func (t *Target) findScheme(ctx context.Context, told FileTLS, spec corev1.PodSp
 	}
 	for _, port := range ports {
 		for _, pod := range pods {
-			plain, err := t.answersInClear(ctx, pod.Name, port.port)
+			plain, err := t.servesPlaintext(ctx, pod.Name, port.port)
 			if err != nil {
-				continue // the next pod may answer
+				continue // the next pod may respond
 			}
 			t.Plaintext, t.listens = plain, port
 			t.found("tls", fmt.Sprintf("%s, detected on port %d of pod %s", onOff(!plain), port.port, pod.Name))
@@ -83,8 +83,8 @@ func onOff(on bool) string {
 	return "off"
 }
 
-// answersInClear asks a port of a pod in plain HTTP.
-func (t *Target) answersInClear(ctx context.Context, pod string, port int) (bool, error) {
+// servesPlaintext reports whether a port of a pod serves plain HTTP.
+func (t *Target) servesPlaintext(ctx context.Context, pod string, port int) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	conn, err := t.dialPort(ctx, pod, port)
@@ -95,8 +95,8 @@ func (t *Target) answersInClear(ctx context.Context, pod string, port int) (bool
 	return speaksPlain(conn)
 }
 
-// speaksPlain reports whether what listens at the other end answers plain HTTP. A TLS
-// listener closes, sends an alert, or says in clear (status 400) that it wants TLS.
+// speaksPlain reports whether the peer serves plain HTTP. A TLS listener closes the connection, sends an alert, or
+// responds with a plaintext status 400.
 func speaksPlain(conn net.Conn) (bool, error) {
 	if err := conn.SetDeadline(time.Now().Add(askTimeout)); err != nil {
 		return false, fmt.Errorf("setting a deadline: %w", err)
@@ -115,12 +115,12 @@ func speaksPlain(conn net.Conn) (bool, error) {
 	return bytes.HasPrefix(version, []byte("HTTP/")) && !bytes.HasPrefix(status, []byte(refused)), nil
 }
 
-// declaredPlain reads how Vault's own container is told to reach Vault.
+// declaredPlain reports whether the Vault container is configured to reach Vault over plain HTTP.
 func declaredPlain(spec corev1.PodSpec, container string) bool {
 	return strings.HasPrefix(cmp.Or(variable(spec, container, "VAULT_ADDR"), variable(spec, container, "BAO_ADDR")), "http://")
 }
 
-// variable is the value of a variable of a container, empty if it has none.
+// variable returns the value of a container's environment variable, or "" if it is not set.
 func variable(spec corev1.PodSpec, container, name string) string {
 	for _, c := range containersOf(spec) {
 		if c.Name != container {
@@ -135,12 +135,12 @@ func variable(spec corev1.PodSpec, container, name string) string {
 	return ""
 }
 
-// findServerName chooses the name to verify in certificates: one that a pod's own is for.
-// Where none is, the usual name stays, and checks that verify it fail.
-func (t *Target) findServerName(told FileTLS, seen []shown) {
+// findServerName chooses a server name for which a pod's certificate is valid. If there is none, it keeps the default
+// name, and the checks that verify it fail.
+func (t *Target) findServerName(explicit FileTLS, seen []podChain) {
 	names := t.serverNames()
-	t.ServerName = cmp.Or(told.ServerName, names[0])
-	if told.ServerName != "" || len(seen) == 0 {
+	t.ServerName = cmp.Or(explicit.ServerName, names[0])
+	if explicit.ServerName != "" || len(seen) == 0 {
 		return
 	}
 	if name, fits := nameFor(seen[0].chain[0], names); fits {
@@ -150,7 +150,7 @@ func (t *Target) findServerName(told FileTLS, seen []shown) {
 	}
 }
 
-// serverNames are names by which Vault is reached, the usual one first.
+// serverNames returns the names under which Vault is reachable, the default first.
 func (t *Target) serverNames() []string {
 	var names []string
 	add := func(service string) {
@@ -171,7 +171,7 @@ func (t *Target) serverNames() []string {
 	if len(names) == 0 {
 		add(cmp.Or(t.StatefulSet, t.Deployment))
 	}
-	names = append(names, t.hosts...) // a certificate may be for the public name alone
+	names = append(names, t.hosts...) // a certificate may be valid only for the public name
 	return append(names, "localhost", "127.0.0.1")
 }
 
@@ -184,7 +184,7 @@ func nameFor(leaf *x509.Certificate, names []string) (string, bool) {
 	return "", false
 }
 
-// chain are the certificates that a pod shows.
+// chain returns the certificates that a pod presents.
 func (t *Target) chain(ctx context.Context, pod string) ([]*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -193,7 +193,7 @@ func (t *Target) chain(ctx context.Context, pod string) ([]*x509.Certificate, er
 		return nil, err
 	}
 	defer raw.Close()
-	conn := tls.Client(raw, &tls.Config{ServerName: cmp.Or(t.told.TLS.ServerName, t.serverNames()[0]), InsecureSkipVerify: true})
+	conn := tls.Client(raw, &tls.Config{ServerName: cmp.Or(t.explicit.TLS.ServerName, t.serverNames()[0]), InsecureSkipVerify: true})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS handshake with pod %s: %w", pod, err)
 	}

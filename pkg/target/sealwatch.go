@@ -9,9 +9,8 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// lookTimeout bounds one look at a seal: a Vault that joins raft holds its
-// answer back.
-const lookTimeout = 2 * time.Second
+// sealStatusTimeout limits one sys/seal-status request, which blocks while Vault joins a Raft cluster.
+const sealStatusTimeout = 2 * time.Second
 
 // SealLook is one observation of a pod's seal status.
 type SealLook struct {
@@ -55,14 +54,14 @@ func watchSeal(ctx context.Context, every time.Duration, ask func(context.Contex
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
-		asked, cancel := context.WithTimeout(ctx, lookTimeout)
+		asked, cancel := context.WithTimeout(ctx, sealStatusTimeout)
 		status, err := ask(asked)
 		cancel()
 		if err == nil && status == nil {
 			err = errors.New("the response was empty")
 		}
 		look := SealLook{At: time.Now(), Status: status, Err: err}
-		// What fails because time is over says nothing about the pod.
+		// An error caused by the end of the context is not an observation of the pod.
 		if err == nil || ctx.Err() == nil {
 			looks = append(looks, look)
 			if done(look) {

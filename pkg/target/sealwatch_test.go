@@ -25,13 +25,13 @@ func TestWatchSeal(t *testing.T) {
 		}
 		looks, err := watchSeal(t.Context(), time.Second, ask, SealLook.Open)
 		if err != nil || len(looks) != 6 || !looks[4].Sealed() || looks[1].Sealed() || looks[1].Open() {
-			t.Errorf("%d looks %v (%v), want 6: two refused, three sealed, one open", len(looks), looks, err)
+			t.Errorf("%d observations %v (%v), want 6: two refused, three sealed, one unsealed", len(looks), looks, err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		looks, err = watchSeal(ctx, time.Second, ask, func(SealLook) bool { return false })
 		if err == nil || len(looks) == 0 || !strings.Contains(err.Error(), "sealed=false") {
-			t.Errorf("time over: %d looks, error %v; want what was seen last", len(looks), err)
+			t.Errorf("after the timeout: %d observations, error %v; want the last observation in it", len(looks), err)
 		}
 	})
 }
@@ -45,14 +45,14 @@ func TestWatchSealOfAPodThatHangs(t *testing.T) {
 			return nil, ctx.Err()
 		}, SealLook.Open)
 		if !errors.Is(err, context.DeadlineExceeded) || len(looks) != 2 || looks[0].Err == nil {
-			t.Errorf("%d looks, error %v; want two without an answer", len(looks), err)
+			t.Errorf("%d observations, error %v; want two without a response", len(looks), err)
 		}
 	})
 }
 
-func TestASealLookThatIsEmptyIsNeitherSealedNorOpen(t *testing.T) {
+func TestAnUninitializedVaultIsNeitherSealedNorUnsealed(t *testing.T) {
 	empty := SealLook{Status: &api.SealStatusResponse{Sealed: true}} // a Vault without data
 	if empty.Sealed() || empty.Open() {
-		t.Error("an uninitialised Vault counts as sealed or open")
+		t.Error("an uninitialized Vault counts as sealed or unsealed")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// seen is what was found of a Vault, and why the rest was not, by what it is.
+// seen holds the discovered facts about a Vault, and the reasons why others were not found, by name.
 type seen struct{ facts, reasons map[string]string }
 
 func (t *Target) found(what, value string) {
@@ -61,8 +61,8 @@ func (t *Target) Unseen() map[string]string {
 	return reasons
 }
 
-// say writes one line about what is tested.
-func (t *Target) say() {
+// logDiscovery logs one line that describes the target.
+func (t *Target) logDiscovery() {
 	var facts, reasons []any
 	for _, what := range slices.Sorted(maps.Keys(t.Found())) {
 		facts = append(facts, slog.String(what, t.Found()[what]))

@@ -20,10 +20,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// findServices sorts out which Service is for what. A Vault that no Service tells the
-// active pod of is one to look at all the same: its clients' Service stands in.
+// findServices determines the role of each Service. If none selects the active pod, the first client Service is used
+// instead, so that the Vault can still be tested.
 func (t *Target) findServices(ctx context.Context, file File, set *appsv1.StatefulSet) ([]corev1.Service, error) {
-	told := file.Services
+	explicit := file.Services
 	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
@@ -34,13 +34,13 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 	}
 	t.ActiveLabel = cmp.Or(file.ActiveLabel, activeLabelOf(list.Items, pods))
 	active, headless, clients := classifyServices(list.Items, set.Spec.Template.Labels, set.Spec.ServiceName, t.ActiveLabel)
-	t.ActiveService = cmp.Or(told.Active, active)
-	t.HeadlessService = cmp.Or(told.Headless, headless)
+	t.ActiveService = cmp.Or(explicit.Active, active)
+	t.HeadlessService = cmp.Or(explicit.Headless, headless)
 	t.ClientServices = clients
-	if len(told.Clients) > 0 {
-		t.ClientServices = slices.Sorted(slices.Values(told.Clients))
+	if len(explicit.Clients) > 0 {
+		t.ClientServices = slices.Sorted(slices.Values(explicit.Clients))
 	}
-	for _, name := range slices.Concat([]string{told.Active, told.Headless}, told.Clients) {
+	for _, name := range slices.Concat([]string{explicit.Active, explicit.Headless}, explicit.Clients) {
 		if name != "" && !slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return s.Name == name }) {
 			return nil, fmt.Errorf("the target file names Service %s, which does not exist in namespace %s: check its name", name, t.Namespace)
 		}
@@ -53,17 +53,17 @@ func (t *Target) findServices(ctx context.Context, file File, set *appsv1.Statef
 	}
 	for _, s := range list.Items {
 		if s.Name == t.ActiveService {
-			// It selects less than all pods, or somebody else keeps its endpoints.
+			// The Service selects a subset of the pods, or another controller manages its endpoints.
 			t.activeRoute = !kube.ServiceSelects(&s, set.Spec.Template.Labels)
 		}
 	}
 	return list.Items, nil
 }
 
-// activeLabels are those by which Vault and OpenBao mark the active pod.
+// activeLabels are the labels with which Vault and OpenBao mark the active pod.
 var activeLabels = []string{ActiveLabel, "openbao-active"}
 
-// activeLabelOf is the one that a Service follows, or else that a pod bears; empty if there is none.
+// activeLabelOf returns the active label that a Service selects, or else the one that a pod has, or "".
 func activeLabelOf(services []corev1.Service, pods []corev1.Pod) string {
 	for _, label := range activeLabels {
 		if slices.ContainsFunc(services, func(s corev1.Service) bool { return s.Spec.Selector[label] != "" }) {
@@ -78,7 +78,7 @@ func activeLabelOf(services []corev1.Service, pods []corev1.Pod) string {
 	return ""
 }
 
-// findActivePort finds the port of Vault's API at the Service of the active pod.
+// findActivePort finds the Vault API port of the active Service.
 func (t *Target) findActivePort(services []corev1.Service) {
 	for i := range services {
 		if services[i].Name == t.ActiveService {
@@ -87,14 +87,13 @@ func (t *Target) findActivePort(services []corev1.Service) {
 	}
 }
 
-// findHosts notes the public names of Vault: those that are told, and those of Ingresses in
-// its namespace.
-func (t *Target) findHosts(ctx context.Context, told []FileIngress) error {
+// findHosts records Vault's public host names, from the target file and from the Ingresses in its namespace.
+func (t *Target) findHosts(ctx context.Context, explicit []FileIngress) error {
 	var hosts []string
-	for _, in := range told {
+	for _, in := range explicit {
 		hosts = append(hosts, in.Host)
 	}
-	t.Ingress = told
+	t.Ingress = explicit
 	list, err := t.Client.NetworkingV1().Ingresses(t.Namespace).List(ctx, metav1.ListOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
@@ -114,7 +113,7 @@ func (t *Target) findHosts(ctx context.Context, told []FileIngress) error {
 	return nil
 }
 
-// hostsTo are the hosts of those Ingresses that lead to one of the services.
+// hostsTo returns the hosts of the Ingresses that route to one of the services.
 func hostsTo(ingresses []networkingv1.Ingress, services []string) []string {
 	var hosts []string
 	for _, ingress := range ingresses {
@@ -132,11 +131,11 @@ func hostsTo(ingresses []networkingv1.Ingress, services []string) []string {
 	return hosts
 }
 
-// apiPorts are the names that the common charts have for the port of Vault's API.
+// apiPorts are the names that common charts use for the Vault API port.
 var apiPorts = []string{"https", "http", "api-port", "https-api-port", "http-api-port"}
 
-// apiPort is the port of a Service that leads to Vault's API, by the port that it has in the pods
-// or else by its name; 0 if there is none.
+// apiPort returns the port of a Service that routes to the Vault API, matched by the pod port or else by name. It
+// returns 0 if there is none.
 func apiPort(s *corev1.Service, inPods int) int {
 	at := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return int(p.Port) == inPods || p.TargetPort.IntValue() == inPods })
 	if at < 0 {
@@ -146,17 +145,16 @@ func apiPort(s *corev1.Service, inPods int) int {
 	case at < 0:
 		return 0
 	case s.Spec.ClusterIP == corev1.ClusterIPNone:
-		return inPods // its name stands for the pods themselves
+		return inPods // a headless Service resolves to the pods
 	default:
 		return int(s.Spec.Ports[at].Port)
 	}
 }
 
-// classifyServices sorts the Services that select pods with podLabels: the one
-// that follows the active label, the headless one, and all that clients may
-// use. governing is the StatefulSet's serviceName, preferred as headless. Where
-// several follow the label, as that for the UI may, it is the first that has an
-// address of its own and Vault's API.
+// classifyServices classifies the Services that select pods with podLabels: the one that selects the active label, the
+// headless one, and all that clients can use. governing is the StatefulSet's serviceName, which is preferred as the
+// headless Service. If several select the active label, as the UI Service may, the first with a cluster IP and the
+// Vault API port is chosen.
 func classifyServices(services []corev1.Service, podLabels map[string]string, governing, activeLabel string) (active, headless string, clients []string) {
 	withActive := labels.Merge(podLabels, labels.Set{activeLabel: "true"})
 	best := 0

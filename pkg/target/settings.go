@@ -23,25 +23,24 @@ import (
 type stanza struct {
 	kind   string // raft
 	values map[string]any
-	file   string // where it stands
+	file   string // the file that contains it
 }
 
-// settings is what Vault's configuration says, as far as a target is described by it.
+// settings holds the parts of Vault's configuration that describe a target.
 type settings struct {
-	files                         []string // those that were read
+	files                         []string // the files that were read
 	listeners, storage, haStorage []stanza
 	seals                         []stanza
 	// templated is the storage in the templates of init containers, if no file has any. It only decides budgets.
 	templated []stanza
-	// headers says whether answers are to bear the host name, standbyReads whether standbys of
-	// OpenBao are to read by themselves; nil if no file says so.
+	// headers is whether responses include the host name, and standbyReads whether OpenBao standbys serve reads
+	// locally. Each is nil if no file sets it.
 	headers, standbyReads *bool
-	// problems are why files that may belong to the configuration were not read.
+	// problems are the reasons why possible configuration files were not read.
 	problems []string
 }
 
-// settingsOf reads Vault's configuration from the files and the variable that its container is
-// given.
+// settingsOf reads Vault's configuration from the files and environment variables of its container.
 func (t *Target) settingsOf(ctx context.Context, spec corev1.PodSpec) settings {
 	var s settings
 	files, err := t.configFilesOf(ctx, spec)
@@ -72,8 +71,7 @@ func (t *Target) templatedStorage(ctx context.Context, spec corev1.PodSpec) []st
 	return slices.Concat(s.storage, s.haStorage)
 }
 
-// isConfiguration reports whether Vault would read a file of that name in a folder that -config
-// names.
+// isConfiguration reports whether Vault reads a file with this name from a -config directory.
 func isConfiguration(name string) bool {
 	return slices.Contains([]string{".hcl", ".json"}, path.Ext(name))
 }
@@ -113,7 +111,7 @@ func (s *settings) readList(file string, list *ast.ObjectList) (err error) {
 	return nil
 }
 
-// add joins what another file says. The later file decides, as with Vault.
+// add merges the settings of another file. As in Vault, the later file takes precedence.
 func (s *settings) add(file string, more settings) {
 	s.files = append(s.files, file)
 	s.listeners = append(s.listeners, more.listeners...)
@@ -144,7 +142,7 @@ func stanzas(all []stanza, list *ast.ObjectList, file string) ([]stanza, error) 
 	return all, nil
 }
 
-// choice is a setting that is on or off; nil if it is not there.
+// choice returns the value of a boolean setting, or nil if it is not set.
 func choice(list *ast.ObjectList, name string) (*bool, error) {
 	items := list.Filter(name).Items
 	if len(items) == 0 {
@@ -161,7 +159,7 @@ func choice(list *ast.ObjectList, name string) (*bool, error) {
 	return &on, nil
 }
 
-// kindOf is that of the stanzas; empty if there is none, or if they differ.
+// kindOf returns the common kind of the stanzas, or "" if there are none or they differ.
 func kindOf(all []stanza) string {
 	if len(all) == 0 || slices.ContainsFunc(all, func(s stanza) bool { return s.kind != all[0].kind }) {
 		return ""
@@ -169,29 +167,28 @@ func kindOf(all []stanza) string {
 	return all[0].kind
 }
 
-// defaultMultiplier is raft's where performance_multiplier is not set, or 0.
+// defaultMultiplier is the value that Raft uses if performance_multiplier is unset or 0.
 const defaultMultiplier = 5
 
-// multiplier is raft's performance multiplier, and where it was read. Its error says why it is not
-// known.
+// multiplier returns Raft's performance multiplier and its source, or an error that explains why it is unknown.
 func (s settings) multiplier() (n int, how string, err error) {
 	for _, one := range slices.Concat(s.storage, s.haStorage, s.templated) {
 		if one.kind != raftStorage {
 			continue
 		}
-		own, said := 0, fmt.Sprintf("performance_multiplier in %s", one.file)
+		own, specified := 0, fmt.Sprintf("performance_multiplier in %s", one.file)
 		if value, set := one.values["performance_multiplier"]; set {
 			if own, err = strconv.Atoi(fmt.Sprint(value)); err != nil || own < 0 {
 				return 0, "", fmt.Errorf("%s has a performance_multiplier that is not a non-negative integer", one.file)
 			}
 		}
 		if own == 0 {
-			own, said = defaultMultiplier, fmt.Sprintf("the default: %s sets no performance_multiplier", one.file)
+			own, specified = defaultMultiplier, fmt.Sprintf("the default: %s sets no performance_multiplier", one.file)
 		}
 		if n != 0 && n != own {
 			return 0, "", fmt.Errorf("two files disagree on raft's performance_multiplier; one of them is %s", one.file)
 		}
-		n, how = own, said
+		n, how = own, specified
 	}
 	if n == 0 {
 		return 0, "", errors.New(s.lacks(`a storage "raft" stanza`))
@@ -199,7 +196,7 @@ func (s settings) multiplier() (n int, how string, err error) {
 	return n, how, nil
 }
 
-// lacks says that something was in no file that could be read.
+// lacks returns the message for a setting that is in no readable file.
 func (s settings) lacks(what string) string {
 	text := "no readable Vault configuration file has " + what
 	if len(s.problems) > 0 {
@@ -208,8 +205,7 @@ func (s settings) lacks(what string) string {
 	return text
 }
 
-// ports are where the API listens by the listeners, those that other pods reach first. A listener
-// on a socket has none.
+// ports returns the API ports of the TCP listeners, starting with those that other pods can reach.
 func (s settings) ports() []declaredPort {
 	var near, far []declaredPort
 	for _, l := range s.listeners {
@@ -237,7 +233,7 @@ func (s settings) ports() []declaredPort {
 	return append(far, near...)
 }
 
-// portIn is the port at the end of an address; 0 if there is none.
+// portIn returns the port at the end of an address, or 0 if there is none.
 func portIn(address string) int {
 	at := strings.LastIndexByte(address, ':')
 	n, err := strconv.ParseUint(strings.TrimRight(address[at+1:], "/"), 10, 16)

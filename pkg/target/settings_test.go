@@ -17,18 +17,18 @@ func TestSettings(t *testing.T) {
 		wrong      string // part of why the multiplier is not known
 		ports      []int
 	}{
-		"HCL":               {[]string{`storage "raft" { performance_multiplier = 1 }`}, "raft", 1, "", nil},
-		"text":              {[]string{`storage "raft" { performance_multiplier = "3" }`}, "raft", 3, "", nil},
-		"none":              {[]string{`storage "raft" {}`}, "raft", 5, "", nil},
-		"zero":              {[]string{`storage "raft" { performance_multiplier = 0 }`}, "raft", 5, "", nil},
-		"the old word":      {[]string{`backend "raft" {}`}, "raft", 5, "", nil},
-		"JSON":              {[]string{`{"storage": {"raft": {"performance_multiplier": "2"}}, "listener": {"tcp": {"address": "[::]:8443"}}}`}, "raft", 2, "", []int{8443}},
-		"JSON, lists":       {[]string{`{"storage": [{"raft": {}}], "listener": [{"tcp": {"address": "127.0.0.1:8200"}}, {"tcp": {"address": "10.1.2.3:8300"}}]}`}, "raft", 5, "", []int{8300, 8200}},
-		"raft for the lock": {[]string{`storage "s3" {}` + "\n" + `ha_storage "raft" {}`}, "s3", 5, "", nil},
-		"no number":         {[]string{`storage "raft" { performance_multiplier = "fast" }`}, "raft", 0, "not a non-negative integer", nil},
-		"not there":         {[]string{`ui = true`}, "", 0, `has a storage "raft" stanza`, nil},
-		"two that differ":   {[]string{`storage "raft" {}`, `storage "raft" { performance_multiplier = 1 }`}, "raft", 0, "disagree", nil},
-		"two kinds":         {[]string{`storage "raft" {}`, `storage "consul" {}`}, "", 5, "", nil},
+		"HCL":                {[]string{`storage "raft" { performance_multiplier = 1 }`}, "raft", 1, "", nil},
+		"text":               {[]string{`storage "raft" { performance_multiplier = "3" }`}, "raft", 3, "", nil},
+		"none":               {[]string{`storage "raft" {}`}, "raft", 5, "", nil},
+		"zero":               {[]string{`storage "raft" { performance_multiplier = 0 }`}, "raft", 5, "", nil},
+		"the legacy keyword": {[]string{`backend "raft" {}`}, "raft", 5, "", nil},
+		"JSON":               {[]string{`{"storage": {"raft": {"performance_multiplier": "2"}}, "listener": {"tcp": {"address": "[::]:8443"}}}`}, "raft", 2, "", []int{8443}},
+		"JSON, lists":        {[]string{`{"storage": [{"raft": {}}], "listener": [{"tcp": {"address": "127.0.0.1:8200"}}, {"tcp": {"address": "10.1.2.3:8300"}}]}`}, "raft", 5, "", []int{8300, 8200}},
+		"raft for the lock":  {[]string{`storage "s3" {}` + "\n" + `ha_storage "raft" {}`}, "s3", 5, "", nil},
+		"no number":          {[]string{`storage "raft" { performance_multiplier = "fast" }`}, "raft", 0, "not a non-negative integer", nil},
+		"not there":          {[]string{`ui = true`}, "", 0, `has a storage "raft" stanza`, nil},
+		"two that differ":    {[]string{`storage "raft" {}`, `storage "raft" { performance_multiplier = 1 }`}, "raft", 0, "disagree", nil},
+		"two kinds":          {[]string{`storage "raft" {}`, `storage "consul" {}`}, "", 5, "", nil},
 		"listeners": {[]string{`
 listener "tcp" {}
 listener "unix" { address = "/run/vault.sock" }
@@ -55,10 +55,10 @@ listener "tcp" { address = "0.0.0.0" }`}, "", 0, `has a storage "raft" stanza`, 
 	}
 }
 
-func TestTextThatIsNoConfiguration(t *testing.T) {
+func TestInvalidConfiguration(t *testing.T) {
 	for name, text := range map[string]string{
 		"broken": `storage "raft" {`, "deep": strings.Repeat("[", 2000), "long": strings.Repeat(" ", 1<<20+1),
-		"a choice that is none": "enable_response_header_hostname = \"maybe\"", "no block": `storage = "raft"`,
+		"an invalid boolean": "enable_response_header_hostname = \"maybe\"", "no block": `storage = "raft"`,
 	} {
 		var s settings
 		if err := s.read("a.hcl", text); err == nil || !strings.HasPrefix(err.Error(), "a.hcl") || strings.Contains(err.Error(), "\n") {
@@ -67,16 +67,16 @@ func TestTextThatIsNoConfiguration(t *testing.T) {
 	}
 }
 
-// Credentials that lie beside the configuration are none of it.
+// Credentials in the same Secret as the configuration are ignored.
 func TestConfigurationInASecret(t *testing.T) {
 	target := bankVaults().find(t, File{})
 	files, err := target.ConfigFiles(t.Context())
 	if err != nil || len(files) != 1 || !strings.Contains(files["Secret raw/vault-config.json"], "performance_multiplier") {
-		t.Errorf("files %v (%v), want the configuration alone", files, err)
+		t.Errorf("files %v (%v), want only the configuration", files, err)
 	}
 }
 
-// The official image makes a file of a variable.
+// The official image writes the variable to a file.
 func TestConfigurationInAVariable(t *testing.T) {
 	s := helmRaft()
 	s.config = nil
@@ -108,11 +108,11 @@ func TestPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		told int
-		want []int
-	}{"told": {9000, []int{9000}}, "found": {0, []int{8443, 8300, 8400, 8200}}} {
+		explicit int
+		want     []int
+	}{"target file": {9000, []int{9000}}, "found": {0, []int{8443, 8300, 8400, 8200}}} {
 		var got []int
-		for _, p := range portsOf(c.told, s, spec, "vault") {
+		for _, p := range portsOf(c.explicit, s, spec, "vault") {
 			got = append(got, p.port)
 		}
 		if !slices.Equal(got, c.want) {

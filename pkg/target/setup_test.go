@@ -19,41 +19,41 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// setup is a Vault as somebody installed it, in namespace secrets.
+// setup describes a Vault installation in the namespace secrets.
 type setup struct {
 	name, container string
 	labels          map[string]string // of the StatefulSet and its pods
-	// active is the label that the first pod bears with "true", the others with "false".
+	// active is the label that is "true" on the first pod and "false" on the others.
 	active   string
 	replicas int
 	// addresses of each pod; N stands for its number.
 	addresses []string
-	// config are files in a ConfigMap, secret in a Secret, that Vault's container mounts.
+	// config and secret are the files of a ConfigMap and a Secret that the Vault container mounts.
 	config, secret map[string]string
 	objects        []runtime.Object
 	edit           func(*appsv1.StatefulSet)
 	// port is where the API listens; 0 means VaultPort.
 	port int
-	// health, seal and leader are what the pods answer; the first is the active one. No leader means
-	// that they are sealed.
+	// health, seal and leader are the responses of the pods; the first pod is active. An empty leader means that they
+	// are sealed.
 	health, seal, leader string
-	header               http.Header // of every answer
-	raft, sanitized      string      // raft's configuration, and Vault's own, for who has a token
+	header               http.Header // added to every response
+	raft, sanitized      string      // the Raft and Vault configurations, which require a token
 }
 
 const (
 	vaultHealth = `{"initialized":true,"version":"1.21.1","enterprise":false}`
 	baoHealth   = `{"initialized":true,"version":"2.6.2"}`
-	highly      = `{"ha_enabled":true,"is_self":ACTIVE}`
+	haEnabled   = `{"ha_enabled":true,"is_self":ACTIVE}`
 	standalone  = `{"ha_enabled":false,"is_self":false}`
 )
 
-// sealOf is an answer of sys/seal-status.
+// sealOf returns a response of sys/seal-status.
 func sealOf(storage string) string {
 	return fmt.Sprintf(`{"type":"shamir","initialized":true,"storage_type":%q}`, storage)
 }
 
-// serve answers for one pod.
+// serve handles a request to one pod.
 func (s setup) serve(w http.ResponseWriter, r *http.Request, active bool) {
 	if r.URL.Path == "/v1/auth/token/lookup-self" {
 		serveLookup(w, r)
@@ -119,7 +119,7 @@ func (s setup) all() []runtime.Object {
 	return objects
 }
 
-// find looks for the Vault, whose pods answer on loopback.
+// find discovers the Vault, whose pods are served on loopback.
 func (s setup) find(t *testing.T, file File) *Target {
 	t.Helper()
 	pods := map[string]*httptest.Server{}
@@ -144,7 +144,7 @@ func (s setup) find(t *testing.T, file File) *Target {
 	return found
 }
 
-// service of this Vault's pods, or of the active one.
+// service returns a Service that selects all of this Vault's pods, or only the active one.
 func (s setup) service(name string, activeOnly bool) *corev1.Service {
 	selector := maps.Clone(s.labels)
 	if activeOnly {

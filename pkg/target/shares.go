@@ -19,7 +19,7 @@ func (t *Target) SealShares(ctx context.Context, n int) ([][]byte, error) {
 	return shares(ctx, n)
 }
 
-// shares finds out where the shares are.
+// shares returns the source of the unseal keys.
 func (t *Target) shares(ctx context.Context) (ceremony.Shares, error) {
 	if len(t.given) > 0 {
 		return t.givenShares, nil
@@ -40,7 +40,7 @@ func (t *Target) shares(ctx context.Context) (ceremony.Shares, error) {
 	return found.Shares, nil
 }
 
-// givenShares implements ceremony.Shares. They are copies, because whoever asks overwrites them.
+// givenShares implements ceremony.Shares. It returns copies, because the caller overwrites them.
 func (t *Target) givenShares(_ context.Context, n int) ([][]byte, error) {
 	if len(t.given) < n {
 		return nil, fmt.Errorf("sharesFile has %d unseal keys, and Vault requires %d: add the others, one on each line", len(t.given), n)

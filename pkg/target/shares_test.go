@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-func TestSharesThatSomebodyGave(t *testing.T) {
+func TestUnsealKeysFromSharesFile(t *testing.T) {
 	vault := &Target{given: [][]byte{[]byte("one"), []byte("two"), []byte("three")}}
-	for range 2 { // whoever asked overwrites what it got
+	for range 2 { // the caller overwrites the result
 		shares, err := vault.SealShares(t.Context(), 2)
 		if err != nil || len(shares) != 2 || string(shares[0]) != "one" || string(shares[1]) != "two" {
 			t.Fatalf("got %q (%v), want the first two", shares, err)
@@ -18,9 +18,9 @@ func TestSharesThatSomebodyGave(t *testing.T) {
 		}
 	}
 	if _, err := vault.SealShares(t.Context(), 4); err == nil || !strings.Contains(err.Error(), "has 3 unseal keys, and Vault requires 4") {
-		t.Errorf("error %v, want how many there are", err)
+		t.Errorf("error %v, want the number of keys", err)
 	}
 	if _, err := (&Target{CustodyReason: "there is none"}).SealShares(t.Context(), 1); !errors.Is(err, ErrNoPrivilege) || !errors.Is(err, ErrNoCustody) {
-		t.Errorf("error %v, want one that tells of custody", err)
+		t.Errorf("error %v, want ErrNoPrivilege and ErrNoCustody", err)
 	}
 }

@@ -12,10 +12,9 @@ import (
 // and the kernel refuses to execute it ("operation not permitted") in a container without it.
 // "restricted" allows no container to add it.
 //
-// Vault's documentation lists them under "Important changes": "Docker image requires IPC_LOCK
-// capability" and "IPC_LOCK requirement removed". Those before 2.0 are of Vault Enterprise
-// alone. 2.0.0 is not among them: there only the image's entry point fails, which our pods do
-// not run.
+// Vault's documentation lists them under "Important changes": "Docker image requires IPC_LOCK capability" and
+// "IPC_LOCK requirement removed". The releases before 2.0 are Vault Enterprise only. 2.0.0 is not listed, because only
+// its entrypoint fails, which our pods do not run.
 var needIPCLock = map[string]string{
 	"1.19.17": "1.19.18",
 	"1.20.11": "1.20.12",

@@ -21,9 +21,9 @@ func TestStartable(t *testing.T) {
 	for _, image := range []string{
 		"hashicorp/vault:1.21.1", "hashicorp/vault:2.0.0", "hashicorp/vault:2.0.2", "hashicorp/vault:2.0.10",
 		"hashicorp/vault-enterprise:1.21.60-ent",
-		// No version to go by.
+		// No version in the tag.
 		"hashicorp/vault", "hashicorp/vault:latest", "hashicorp/vault:2.0", "hashicorp/vault@sha256:0123", "registry.example:5000/vault", "",
-		// Not Vault, with a version of its own.
+		// Other images with the same version.
 		"vaultproof/bootstrap:2.0.1", "hashicorp/vault-k8s:2.0.1",
 	} {
 		if err := Startable(image); err != nil {

@@ -63,8 +63,8 @@ const (
 	RunnerAccount = "vaultproof-runner"
 )
 
-// reachTimeout bounds the first question to the API server: long enough for a
-// busy one, short enough that a dead kubeconfig is noticed at once.
+// reachTimeout limits the first request to the API server. It is long enough for a busy server, and short enough to
+// detect a stale kubeconfig quickly.
 const reachTimeout = 10 * time.Second
 
 // Options selects the Vault under test. The zero value selects the only Vault in the cluster.
@@ -120,14 +120,14 @@ type Target struct {
 	// ActiveLabel is the label that is "true" on the active pod; empty if the pods have no such label.
 	ActiveLabel     string
 	ActiveService   string
-	activePort      int  // of Vault's API there; 0 means Port
-	activeRoute     bool // ActiveService leads to the active pod alone
+	activePort      int  // the Vault API port of ActiveService; 0 means Port
+	activeRoute     bool // ActiveService routes only to the active pod
 	HeadlessService string
 	// ClientServices are the Services that select Vault pods, except the headless one.
 	ClientServices []string
 	// Ingress lists the public host names and addresses from the target file. Package ingress discovers others.
 	Ingress []FileIngress
-	hosts   []string // of the Ingresses in Vault's namespace
+	hosts   []string // the hosts of the Ingresses in Vault's namespace
 
 	// Outside is an external HOST:PORT that the cluster's pods can reach; empty if none is configured.
 	Outside string
@@ -149,27 +149,27 @@ type Target struct {
 	CustodyReason                 string
 	CustodyProject, CustodyPrefix string
 
-	keyStore  custody.Config  // of Custody, without credentials
+	keyStore  custody.Config  // the settings of Custody, without credentials
 	admin     custody.Payload // the token in tokenFile; may be nil
 	adminErr  error           // why tokenFile has no token
 	given     [][]byte        // the unseal keys in sharesFile
 	givenErr  error           // why sharesFile has no unseal key
-	unsealer  string          // whom somebody told
+	unsealer  string          // the unsealer in the target file
 	relied    string          // the unsealer given to RelyOn
 	templates bool            // set by TrustTemplates
 	readsOnly bool            // the clients refuse writes
-	listens   declaredPort    // where Vault's API does
-	usualPort bool            // a listener of Vault has VaultPort
+	listens   declaredPort    // the port of the Vault API
+	usualPort bool            // a Vault listener uses VaultPort
 	seen      seen
-	told      File // the target file
+	explicit  File // the target file
 	options   Options
 	ca        bundle // where the CA was found
 	cache     *traitsCache
 	status    *statusClients                                                    // nil unless Find made this Target
-	dial      func(ctx context.Context, pod string, port int) (net.Conn, error) // in place of a port-forward
-	roots     *x509.CertPool                                                    // in place of the system's
+	dial      func(ctx context.Context, pod string, port int) (net.Conn, error) // replaces the port-forward
+	roots     *x509.CertPool                                                    // replaces the system roots
 
-	clusterPorts map[int]int // of the listeners that say theirs, by the port of the API
+	clusterPorts map[int]int // the configured cluster ports, by API port
 }
 
 // Find discovers the Vault that opts describe. Each error is one sentence that includes the fix. If a VAULT_*
@@ -213,12 +213,12 @@ func Find(ctx context.Context, config *rest.Config, opts Options) (*Target, erro
 	if opts.ReadOnly { // a run reports a rejected token when it first uses it
 		t.verifyToken(ctx)
 	}
-	t.say()
+	t.logDiscovery()
 	t.status = newStatusClients()
 	return t, nil
 }
 
-// look finds one thing after the other, each by what was found before it.
+// look runs the discovery steps in order. Each depends on the results of the previous ones.
 func (t *Target) look(ctx context.Context, file File, opts Options) error {
 	if opts.TokenFromEnv {
 		token, source, err := envToken()
@@ -228,7 +228,7 @@ func (t *Target) look(ctx context.Context, file File, opts Options) error {
 		t.admin, file.TokenFile = token, ""
 		t.found("admin token", source)
 	}
-	t.told, t.options, t.cache = file, opts, &traitsCache{}
+	t.explicit, t.options, t.cache = file, opts, &traitsCache{}
 	set, err := t.findStatefulSet(ctx, cmp.Or(opts.Namespace, file.Namespace), file)
 	if err != nil {
 		return err
@@ -245,7 +245,7 @@ func (t *Target) look(ctx context.Context, file File, opts Options) error {
 		return err
 	}
 	t.findActivePort(services)
-	var seen []shown
+	var seen []podChain
 	if !t.Plaintext {
 		if seen, err = t.certificates(ctx); err != nil {
 			return err

@@ -85,11 +85,11 @@ func TestClassifyServices(t *testing.T) {
 		}
 	}
 	if active, _, _ := classifyServices(nil, pod, "", ""); active != "" {
-		t.Errorf("active Service %q out of nothing", active)
+		t.Errorf("got the active Service %q without any Services", active)
 	}
 }
 
-// Clients go through the active Service, whatever the certificate is for.
+// Clients use the active Service, regardless of the names in the certificate.
 func TestServiceAddress(t *testing.T) {
 	vault := map[string]string{NameLabel: NameValue}
 	plaintext := false
@@ -111,7 +111,7 @@ func TestServiceAddress(t *testing.T) {
 	direct := serviceOf("secrets", "direct", corev1.ClusterIPNone, vault)
 	direct.Spec.Ports = []corev1.ServicePort{{Port: 443, TargetPort: intstr.FromInt32(8200)}}
 	if got := apiPort(direct, VaultPort); got != VaultPort {
-		t.Errorf("a name that stands for pods has port %d, want theirs", got)
+		t.Errorf("a headless Service has port %d, want the port of the pods", got)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestParseVersion(t *testing.T) {
 	}
 	for _, body := range []string{`<html>login</html>`, `{}`} {
 		if _, err := parseVersion([]byte(body)); err == nil {
-			t.Errorf("%s passes for a Kubernetes API", body)
+			t.Errorf("%s was accepted as a Kubernetes API response", body)
 		}
 	}
 }
@@ -145,13 +145,13 @@ func TestWhole(t *testing.T) {
 		third func(*PodState)
 		want  string
 	}{
-		"whole":       {nil, ""},
-		"sealed":      {func(s *PodState) { s.Sealed = true }, "pod vault-2 is sealed"},
-		"new":         {func(s *PodState) { s.Initialized = false }, "not initialized"},
-		"silent":      {func(s *PodState) { s.Err = errors.New("connection refused") }, "does not respond: connection refused"},
-		"not Ready":   {func(s *PodState) { s.Pod.Status.Conditions[0].Status = corev1.ConditionFalse }, "not Ready"},
-		"terminating": {func(s *PodState) { s.Pod.DeletionTimestamp = &deleting }, "not Ready"},
-		"two active":  {active, "is_self on 2 of 3"},
+		"healthy":      {nil, ""},
+		"sealed":       {func(s *PodState) { s.Sealed = true }, "pod vault-2 is sealed"},
+		"new":          {func(s *PodState) { s.Initialized = false }, "not initialized"},
+		"unresponsive": {func(s *PodState) { s.Err = errors.New("connection refused") }, "does not respond: connection refused"},
+		"not Ready":    {func(s *PodState) { s.Pod.Status.Conditions[0].Status = corev1.ConditionFalse }, "not Ready"},
+		"terminating":  {func(s *PodState) { s.Pod.DeletionTimestamp = &deleting }, "not Ready"},
+		"two active":   {active, "is_self on 2 of 3"},
 	} {
 		err := target.Whole([]PodState{state("vault-0", active), state("vault-1", nil), state("vault-2", c.third)})
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -159,24 +159,24 @@ func TestWhole(t *testing.T) {
 		}
 	}
 	if err := target.Whole([]PodState{state("vault-0", active)}); err == nil {
-		t.Error("one pod of three passes for whole")
+		t.Error("one pod of three counts as healthy")
 	}
 	if err := target.Whole([]PodState{state("vault-0", nil), state("vault-1", nil), state("vault-2", nil)}); !errors.Is(err, ErrNoActive) {
 		t.Errorf("without an active pod: %v", err)
 	}
 }
 
-func TestPodsAreAskedAgainForTheActiveOne(t *testing.T) {
+func TestActiveRetriesUntilAPodIsActive(t *testing.T) {
 	silent := func(s *PodState) { s.Err = errors.New("no answer in time") }
 	for name, c := range map[string]struct {
 		answers []func(*PodState) // of vault-0, one after the other
 		asked   int
 		want    string
 	}{
-		"answers at last": {[]func(*PodState){silent, silent, func(s *PodState) { s.IsSelf = true }}, 3, ""},
-		"never answers":   {[]func(*PodState){silent}, 21, "is_self on 0 of 2 pods [], and vault-0 did not respond: no answer in time"},
-		"is elected":      {[]func(*PodState){nil, func(s *PodState) { s.IsSelf = true }}, 2, ""},
-		"is never":        {[]func(*PodState){nil}, 21, "is_self on 0 of 2 pods []"},
+		"responds eventually": {[]func(*PodState){silent, silent, func(s *PodState) { s.IsSelf = true }}, 3, ""},
+		"never responds":      {[]func(*PodState){silent}, 21, "is_self on 0 of 2 pods [], and vault-0 did not respond: no answer in time"},
+		"is elected":          {[]func(*PodState){nil, func(s *PodState) { s.IsSelf = true }}, 2, ""},
+		"is never elected":    {[]func(*PodState){nil}, 21, "is_self on 0 of 2 pods []"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			asked := 0
@@ -188,7 +188,7 @@ func TestPodsAreAskedAgainForTheActiveOne(t *testing.T) {
 				t.Errorf("%s: active is %q, error %v, want %q", name, active.Pod.Name, err, c.want)
 			}
 			if asked != c.asked {
-				t.Errorf("%s: asked %d times, want %d", name, asked, c.asked)
+				t.Errorf("%s: queried %d times, want %d", name, asked, c.asked)
 			}
 		})
 	}
@@ -198,11 +198,11 @@ func TestPodsAreAskedAgainForTheActiveOne(t *testing.T) {
 		return []PodState{state("vault-0", func(s *PodState) { s.Sealed = true })}, nil
 	})
 	if !errors.Is(err, ErrNoActive) || asked != 1 {
-		t.Errorf("a sealed Vault was asked %d times (%v), want once", asked, err)
+		t.Errorf("a sealed Vault was queried %d times (%v), want once", asked, err)
 	}
 }
 
-func TestNeedlesOfAShareAreItsBytes(t *testing.T) {
+func TestNeedleOfAnUnsealKeyIsDecoded(t *testing.T) {
 	raw := make([]byte, 33)
 	raw[5] = 7
 	needles := needlesOf(ShareSecret+"0", []byte(base64.StdEncoding.EncodeToString(raw)+"\n"))
@@ -215,7 +215,7 @@ func TestNeedlesOfAShareAreItsBytes(t *testing.T) {
 	}
 }
 
-func TestPermissionsReadWell(t *testing.T) {
+func TestPermissionString(t *testing.T) {
 	p := Permission{Verb: "create", Resource: "pods", Subresource: "portforward", Namespace: "vault"}
 	if got := p.String(); got != "create pods/portforward in vault" {
 		t.Errorf("permission reads %q", got)

@@ -15,7 +15,7 @@ import (
 type Traits struct {
 	// Product is ProductVault or ProductOpenBao.
 	Product string
-	// Version is that of the active pod, or of the first pod that responds.
+	// Version is the version of the active pod, or of the first pod that responds.
 	Version string
 	// Storage holds the data and HAStorage the HA lock, named as in Vault's configuration: raft, consul, postgresql.
 	// HAStorage is empty without high availability.
@@ -113,7 +113,7 @@ const (
 	TraitPodSecurity  = "pod security"
 )
 
-// raftStorage is what Vault calls its own storage.
+// raftStorage is the type name of Vault's integrated storage.
 const raftStorage = "raft"
 
 // Raft reports whether the storage is Raft or unknown.
@@ -200,7 +200,7 @@ func (t Traits) admission() string {
 	}
 }
 
-// serversText names raft's servers, with the address of each.
+// serversText lists the Raft servers with their addresses.
 func serversText(servers []RaftServer) string {
 	var names []string
 	for _, s := range servers {
@@ -216,7 +216,7 @@ func serversText(servers []RaftServer) string {
 	return strings.Join(names, ", ")
 }
 
-// count is empty for 0.
+// count formats n, and returns "" for 0.
 func count(n int) string {
 	if n == 0 {
 		return ""
@@ -235,16 +235,16 @@ func (t *Traits) from(name, format string, args ...any) { t.How[name] = fmt.Spri
 
 func (t *Traits) notKnown(name, why string) { t.Unknown[name] = why }
 
-// traitsCache keeps the traits of a target.
+// traitsCache caches the traits of a target.
 type traitsCache struct {
 	mu     sync.Mutex
-	traits *Traits // nil until a pod has answered
+	traits *Traits // nil until a pod has responded
 }
 
 // Traits determines what kind of Vault this is, without changing anything. The result is cached once a pod has
 // responded.
 func (t *Target) Traits(ctx context.Context) (Traits, error) {
-	if t.cache == nil { // it was made without Find
+	if t.cache == nil { // the Target was not created by Find
 		traits, _, err := t.learn(ctx)
 		return traits, err
 	}

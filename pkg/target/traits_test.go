@@ -26,11 +26,11 @@ listener "tcp" {
 }
 `
 
-// The kinds of Vaults that people have, small.
+// helmRaft and the following functions return minimal versions of common Vault installations.
 func helmRaft() setup {
 	s := setup{
 		name: "v", container: "vault", labels: map[string]string{NameLabel: "vault", "component": "server"}, active: ActiveLabel, replicas: 3,
-		addresses: []string{"10.0.0.N"}, health: vaultHealth, seal: sealOf("raft"), leader: highly,
+		addresses: []string{"10.0.0.N"}, health: vaultHealth, seal: sealOf("raft"), leader: haEnabled,
 		config: map[string]string{"extraconfig-from-values.hcl": tcpListener + `storage "raft" { path = "/vault/data" }` + "\n" + `service_registration "kubernetes" {}`},
 	}
 	return s.withServices()
@@ -91,7 +91,7 @@ func TestTraits(t *testing.T) {
 	elsewhere.port = 8443
 	elsewhere.config = map[string]string{"vault.hcl": strings.Replace(tcpListener, "8200", "8443", 1) + `storage "raft" { performance_multiplier = "1" }`}
 	elsewhere.header = http.Header{hostnameHeader: {"v-0"}}
-	readable := openBao() // by a token, not by its files
+	readable := openBao() // the configuration is readable with a token, but not from its files
 	readable.config, readable.seal = nil, sealOf("postgresql")
 	readable.sanitized = `{"data":{"storage":{"type":"postgresql"},"ha_storage":{"type":"raft"},"disable_standby_reads":true}}`
 	silent := helmRaft()
@@ -131,7 +131,7 @@ func TestTraits(t *testing.T) {
 		"OpenBao": {openBao(), but(func(t *Traits) {
 			t.Product, t.Version, t.ActiveLabel, t.StandbyReads = ProductOpenBao, "2.6.2", "openbao-active", true
 		}), []string{TraitServers}},
-		"told to who has a token": {readable, but(func(t *Traits) {
+		"configuration from the API": {readable, but(func(t *Traits) {
 			t.Product, t.Version, t.ActiveLabel, t.Storage, t.PerformanceMultiplier = ProductOpenBao, "2.6.2", "openbao-active", "postgresql", 0
 		}), []string{TraitMultiplier}},
 		"five replicas": {five, but(func(t *Traits) {
@@ -141,15 +141,15 @@ func TestTraits(t *testing.T) {
 		"dual-stack": {dual, but(func(t *Traits) {
 			t.IPFamilies, t.NoPartition = []string{"IPv4", "IPv6"}, "its pods have IPv6 addresses, and Chaos Mesh can only partition IPv4"
 		}), []string{TraitServers}},
-		"on its nodes' network": {shared, but(func(t *Traits) {
+		"hostNetwork": {shared, but(func(t *Traits) {
 			t.NoPartition = "its pods use hostNetwork, so a partition would cut off their nodes and everything that runs on them"
 		}), []string{TraitServers}},
 		"another port": {elsewhere, but(func(t *Traits) { t.Port, t.PerformanceMultiplier, t.NamesPods = 8443, 1, true }), []string{TraitServers}},
-		"nobody answers": {silent, but(func(t *Traits) { t.Version, t.Seal, t.Plaintext = "", "", false }),
+		"no pod responds": {silent, but(func(t *Traits) { t.Version, t.Seal, t.Plaintext = "", "", false }),
 			[]string{TraitServers, TraitVersion, TraitSeal, TraitStandbyReads, TraitNamesPods}},
-		"all sealed":  {sealed, usual, []string{TraitServers}},
-		"our sidecar": {fenced, but(func(t *Traits) { t.Fence, t.Bootstrap, t.Mesh, t.Unsealer = true, true, "istio", sidecarName }), []string{TraitServers}},
-		"told not to": {unfenced, but(func(t *Traits) { t.Bootstrap, t.Unsealer = true, sidecarName }), []string{TraitServers}},
+		"all sealed":     {sealed, usual, []string{TraitServers}},
+		"our sidecar":    {fenced, but(func(t *Traits) { t.Fence, t.Bootstrap, t.Mesh, t.Unsealer = true, true, "istio", sidecarName }), []string{TraitServers}},
+		"fence disabled": {unfenced, but(func(t *Traits) { t.Bootstrap, t.Unsealer = true, sidecarName }), []string{TraitServers}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			target := c.setup.find(t, File{})
@@ -166,11 +166,11 @@ func TestTraits(t *testing.T) {
 			}
 			slices.Sort(unknown)
 			if names := slices.Sorted(maps.Keys(got.Unknown)); !slices.Equal(names, unknown) {
-				t.Errorf("not known are %v, want %v: %v", names, unknown, got.Unknown)
+				t.Errorf("unknown traits are %v, want %v: %v", names, unknown, got.Unknown)
 			}
 			for _, trait := range got.List() {
 				if trait.Value == "" && trait.How == "" || strings.Contains(trait.How, "\n") {
-					t.Errorf("%+v says nothing, or too much", trait)
+					t.Errorf("%+v is empty or has several lines", trait)
 				}
 			}
 			got.How, got.Unknown, got.Unsealing = nil, nil, 0 // TestFindingTheUnsealer covers the last
@@ -181,7 +181,7 @@ func TestTraits(t *testing.T) {
 	}
 }
 
-// A standalone Vault says of its only pod that it is not the active one.
+// The only pod of a standalone Vault reports is_self as false.
 func TestAStandaloneVaultIsActive(t *testing.T) {
 	target := helmStandalone().find(t, File{})
 	active, err := target.Active(t.Context())
@@ -193,11 +193,11 @@ func TestAStandaloneVaultIsActive(t *testing.T) {
 		err = target.Whole(states)
 	}
 	if err != nil {
-		t.Errorf("a sound standalone Vault: %v", err)
+		t.Errorf("a healthy standalone Vault: %v", err)
 	}
 }
 
-func TestTraitsAreLearntOnce(t *testing.T) {
+func TestTraitsAreCachedOnceAPodResponds(t *testing.T) {
 	target := helmRaft().find(t, File{})
 	dial := target.dial
 	var asked atomic.Int32
@@ -210,12 +210,12 @@ func TestTraitsAreLearntOnce(t *testing.T) {
 	}
 	silent.Store(true)
 	if got, err := target.Traits(t.Context()); err != nil || got.Seal != "" {
-		t.Fatalf("of silent pods: seal %q (%v)", got.Seal, err)
+		t.Fatalf("with unresponsive pods: seal %q (%v)", got.Seal, err)
 	}
 	silent.Store(false)
 	first, err := target.Traits(t.Context())
 	if err != nil || first.Seal != "shamir" {
-		t.Fatalf("what silent pods did not say stays unknown: seal %q (%v)", first.Seal, err)
+		t.Fatalf("the traits of unresponsive pods were cached: seal %q (%v)", first.Seal, err)
 	}
 	before := asked.Load()
 	if again, err := target.Traits(t.Context()); err != nil || !reflect.DeepEqual(again, first) || asked.Load() != before {
@@ -223,8 +223,8 @@ func TestTraitsAreLearntOnce(t *testing.T) {
 	}
 }
 
-// What describe writes has to lead to the same Vault.
-func TestAFileThatLeadsToTheSameTarget(t *testing.T) {
+// The target file that describe writes must select the same Vault.
+func TestGeneratedFileSelectsTheSameTarget(t *testing.T) {
 	elsewhere := helmRaft()
 	elsewhere.port = 8443
 	elsewhere.config = map[string]string{"vault.hcl": strings.Replace(tcpListener, "8200", "8443", 1)}
@@ -240,21 +240,21 @@ func TestAFileThatLeadsToTheSameTarget(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		told, err := LoadFile(writeFile(t, string(text)))
+		explicit, err := LoadFile(writeFile(t, string(text)))
 		if err != nil {
 			t.Errorf("%s: %v in\n%s", name, err, text)
 			continue
 		}
-		again := s.find(t, told)
+		again := s.find(t, explicit)
 		for what, pair := range map[string][2]any{
-			"names":     {fmt.Sprint(found.Namespace, found.StatefulSet, found.Container), fmt.Sprint(again.Namespace, again.StatefulSet, again.Container)},
-			"port":      {found.Port(), again.Port()},
-			"label":     {found.ActiveLabel, again.ActiveLabel},
-			"route":     {found.activeRoute, again.activeRoute},
-			"services":  {fmt.Sprint(found.ActiveService, found.HeadlessService, found.ClientServices), fmt.Sprint(again.ActiveService, again.HeadlessService, again.ClientServices)},
-			"addresses": {found.Address() + found.ServiceAddress(), again.Address() + again.ServiceAddress()},
-			"unsealer":  {"a CronJob", again.unsealer},
-			"told":      {3, again.told.PerformanceMultiplier},
+			"names":      {fmt.Sprint(found.Namespace, found.StatefulSet, found.Container), fmt.Sprint(again.Namespace, again.StatefulSet, again.Container)},
+			"port":       {found.Port(), again.Port()},
+			"label":      {found.ActiveLabel, again.ActiveLabel},
+			"route":      {found.activeRoute, again.activeRoute},
+			"services":   {fmt.Sprint(found.ActiveService, found.HeadlessService, found.ClientServices), fmt.Sprint(again.ActiveService, again.HeadlessService, again.ClientServices)},
+			"addresses":  {found.Address() + found.ServiceAddress(), again.Address() + again.ServiceAddress()},
+			"unsealer":   {"a CronJob", again.unsealer},
+			"multiplier": {3, again.explicit.PerformanceMultiplier},
 		} {
 			if pair[0] != pair[1] {
 				t.Errorf("%s: %s %v, by the file %v:\n%s", name, what, pair[0], pair[1], text)
@@ -263,7 +263,7 @@ func TestAFileThatLeadsToTheSameTarget(t *testing.T) {
 	}
 }
 
-func TestPathsInAFileThatIsWritten(t *testing.T) {
+func TestGeneratedFileHasAbsolutePaths(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"ca.pem", "token"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("x"), 0o600); err != nil {
@@ -274,12 +274,12 @@ func TestPathsInAFileThatIsWritten(t *testing.T) {
 	found := helmRaft().find(t, File{dir: dir, TLS: FileTLS{CAFile: "ca.pem", Plaintext: &plaintext, ServerName: "a.example.org"}, TokenFile: "token"})
 	file, err := found.File()
 	if err != nil || file.TLS.CAFile != filepath.Join(dir, "ca.pem") || file.TokenFile != filepath.Join(dir, "token") || *file.TLS.Plaintext {
-		t.Errorf("the file says %+v, token %s (%v), want paths that hold wherever it is", file.TLS, file.TokenFile, err)
+		t.Errorf("the file has %+v, token %s (%v), want absolute paths", file.TLS, file.TokenFile, err)
 	}
 }
 
-// Programs that know the usual port alone get to Vault's API all the same.
-func TestTheUsualPortStandsForTheAPI(t *testing.T) {
+// Callers that know only the default port must still reach the Vault API.
+func TestDefaultPortIsTranslatedToTheAPIPort(t *testing.T) {
 	plain := strings.Replace(tcpListener, "[::]", "127.0.0.1", 1)
 	moved := strings.Replace(tcpListener, "8200", "8443", 1)
 	for name, c := range map[string]struct {

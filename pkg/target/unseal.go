@@ -79,7 +79,7 @@ func (k *KeyHolder) Finish(ctx context.Context) error {
 	return err
 }
 
-// round visits every pod once. Its error says what is left to do.
+// round visits every pod once. Its error describes the remaining work.
 func (k *KeyHolder) round(ctx context.Context) error {
 	pods, err := k.target.Pods(ctx)
 	if err != nil {

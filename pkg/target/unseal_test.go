@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-// sealedPod is a Vault that two keys which begin with "good" unseal.
+// sealedPod is a fake Vault that unseals after two keys with the prefix "good".
 type sealedPod struct {
 	mu             sync.Mutex
 	progress, keys int

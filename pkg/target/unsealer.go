@@ -47,7 +47,7 @@ func meansNone(value string) bool {
 	}, strings.Join(words, " "))
 }
 
-// unsealer is the one that the target file names; empty if it names none.
+// unsealer returns the unsealer that the target file specifies, or "".
 func (f File) unsealer() string {
 	if f.manualUnseal() {
 		return ""
@@ -89,11 +89,10 @@ func (t *Target) Unsealer(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("querying pod %s for sys/seal-status: %w", pods[0].Name, err)
 	}
-	return opensItself(seal, t.othersIn(template.Spec))
+	return autoUnsealer(seal, t.othersIn(template.Spec))
 }
 
-// unsealerIn is whom the target file names, or the container of a common chart that unseals; empty if
-// there is none.
+// unsealerIn returns the unsealer from the target file, or the unsealer container of a common chart, or "".
 func (t *Target) unsealerIn(spec corev1.PodSpec) string {
 	if known := cmp.Or(t.SidecarContainer, t.unsealer); known != "" {
 		return known
@@ -104,7 +103,7 @@ func (t *Target) unsealerIn(spec corev1.PodSpec) string {
 	return ""
 }
 
-// othersIn names the containers beside Vault's, one of which may unseal it.
+// othersIn returns the names of the containers other than Vault and mesh proxies. One of them may be an unsealer.
 func (t *Target) othersIn(spec corev1.PodSpec) []string {
 	var names []string
 	for _, c := range spec.Containers {
@@ -115,9 +114,9 @@ func (t *Target) othersIn(spec corev1.PodSpec) []string {
 	return names
 }
 
-// opensItself reports whether Vault does not need people's shares: they are for recovery then.
-// others are the containers beside Vault's.
-func opensItself(seal *api.SealStatusResponse, others []string) (string, error) {
+// autoUnsealer returns the seal's description if Vault uses auto-unseal, in which case its keys are recovery keys.
+// Otherwise it returns ErrNoUnsealer, with a message that lists the other containers of the pod.
+func autoUnsealer(seal *api.SealStatusResponse, others []string) (string, error) {
 	if seal.RecoverySeal {
 		return "seal " + seal.Type, nil
 	}
@@ -128,20 +127,20 @@ func opensItself(seal *api.SealStatusResponse, others []string) (string, error) 
 	return "", fmt.Errorf("%w: their seal is %s, and %s: if something does unseal them, set unsealer in a target file", ErrNoUnsealer, seal.Type, known)
 }
 
-// fenceIn is the container that corrects the labels of other pods; empty if none does. Our sidecar can
-// be told not to.
+// fenceIn returns the container that corrects the labels of other pods, or "" if there is none. The sidecar can be
+// configured not to.
 func (t *Target) fenceIn(spec corev1.PodSpec) string {
 	for _, c := range containersOf(spec) {
 		if c.Name != sidecarName {
 			continue
 		}
-		told := variable(spec, c.Name, "FENCE")
+		explicit := variable(spec, c.Name, "FENCE")
 		for _, argument := range slices.Concat(c.Command, c.Args) {
 			if value, is := strings.CutPrefix(strings.TrimLeft(argument, "-"), "fence="); is {
-				told = value
+				explicit = value
 			}
 		}
-		if on, err := strconv.ParseBool(told); err != nil || on {
+		if on, err := strconv.ParseBool(explicit); err != nil || on {
 			return c.Name
 		}
 	}

@@ -163,8 +163,8 @@ func (t *Target) mayServe(w workload) bool {
 	})
 }
 
-// workloads lists those of all namespaces, or of Vault's namespace if the user may list no more. CronJobs come
-// last, because an unsealer that always runs acts before them.
+// workloads lists the workloads of all namespaces, or only of Vault's namespace if that is forbidden. CronJobs come
+// last, because an unsealer that runs continuously acts before them.
 func (t *Target) workloads(ctx context.Context, s *unsealerSearch) (all []workload) {
 	apps, everything := t.Client.AppsV1(), metav1.ListOptions{}
 	scaled := func(kind string, meta metav1.ObjectMeta, spec corev1.PodSpec, replicas *int32) {

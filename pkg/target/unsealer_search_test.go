@@ -45,12 +45,12 @@ func TestFindingTheUnsealer(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		edit   func(*corev1.PodSpec)
-		object runtime.Object
-		script string // start.sh in Vault's ConfigMap
-		told   string
-		want   string // empty: manual
-		every  time.Duration
+		edit     func(*corev1.PodSpec)
+		object   runtime.Object
+		script   string // start.sh in Vault's ConfigMap
+		explicit string
+		want     string // empty: manual
+		every    time.Duration
 	}{
 		"nothing":                   {},
 		"a sidecar":                 {edit: sidecar(shell("while true; do " + call + "; done")), want: "container script"},
@@ -69,9 +69,9 @@ func TestFindingTheUnsealer(t *testing.T) {
 		"instructions for a person": {edit: sidecar(shell("# " + call + "\necho run vault operator unseal\nsleep 1d"))},
 		"a backup of the keys":      {object: cronJob("secrets", "@daily", false, corev1.Container{Name: "unseal-keys-backup", Command: []string{"cp", "/unseal-keys", "/backup"}})},
 		"an init container":         {edit: func(spec *corev1.PodSpec) { spec.InitContainers = []corev1.Container{shell(call)} }},
-		"unsealer: none":            {told: "none"},
-		"unsealer: Manual":          {told: "Manual", edit: sidecar(shell(call))},
-		"unsealer: by hand":         {told: "by hand."},
+		"unsealer: none":            {explicit: "none"},
+		"unsealer: Manual":          {explicit: "Manual", edit: sidecar(shell(call))},
+		"unsealer: by hand":         {explicit: "by hand."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := helmRaft()
@@ -82,7 +82,7 @@ func TestFindingTheUnsealer(t *testing.T) {
 			if c.object != nil {
 				s.objects = append(s.objects, c.object)
 			}
-			vault := s.find(t, File{Unsealer: c.told})
+			vault := s.find(t, File{Unsealer: c.explicit})
 			traits, err := vault.Traits(t.Context())
 			want := UnsealInferred
 			if c.want == "" {
@@ -91,7 +91,7 @@ func TestFindingTheUnsealer(t *testing.T) {
 			if err != nil || traits.Unsealer != c.want || traits.Unsealing != want || traits.UnsealEvery != c.every {
 				t.Errorf("unsealer %q, mode %d, every %s (%v); want %q, %d, %s", traits.Unsealer, traits.Unsealing, traits.UnsealEvery, err, c.want, want, c.every)
 			}
-			// Faults and upgrades go by Unsealer, which must not count on a guess.
+			// Faults and upgrades use Unsealer, which must not rely on an inferred unsealer.
 			if who, err := vault.Unsealer(t.Context()); !errors.Is(err, ErrNoUnsealer) {
 				t.Errorf("Unsealer is %q (%v) before RelyOn", who, err)
 			}
@@ -99,7 +99,7 @@ func TestFindingTheUnsealer(t *testing.T) {
 	}
 }
 
-func TestAnUnsealerThatCannotBeSeenIsNotManualUnseal(t *testing.T) {
+func TestUnreadableWorkloadsDoNotImplyManualUnseal(t *testing.T) {
 	vault := helmRaft().find(t, File{})
 	vault.Client.(*fake.Clientset).PrependReactor("list", "cronjobs", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(batchv1.Resource("cronjobs"), "", errors.New("no permission"))

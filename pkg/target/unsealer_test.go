@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-func TestWhoUnseals(t *testing.T) {
+func TestKnownUnsealers(t *testing.T) {
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault"}}
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "vault"}, {Name: "bank-vaults"}}
 	for want, target := range map[string]Target{
@@ -27,11 +27,11 @@ func TestWhoUnseals(t *testing.T) {
 	}
 }
 
-func TestAVaultThatOpensItself(t *testing.T) {
-	if who, err := opensItself(&api.SealStatusResponse{Type: "gcpckms", RecoverySeal: true}, nil); who != "seal gcpckms" || err != nil {
+func TestAutoUnsealer(t *testing.T) {
+	if who, err := autoUnsealer(&api.SealStatusResponse{Type: "gcpckms", RecoverySeal: true}, nil); who != "seal gcpckms" || err != nil {
 		t.Errorf("%q (%v)", who, err)
 	}
-	if _, err := opensItself(&api.SealStatusResponse{Type: "shamir"}, []string{"exporter", "init"}); !errors.Is(err, ErrNoUnsealer) || !strings.Contains(err.Error(), "shamir") || !strings.Contains(err.Error(), "there are exporter, init") {
-		t.Errorf("by people's shares: %v", err)
+	if _, err := autoUnsealer(&api.SealStatusResponse{Type: "shamir"}, []string{"exporter", "init"}); !errors.Is(err, ErrNoUnsealer) || !strings.Contains(err.Error(), "shamir") || !strings.Contains(err.Error(), "there are exporter, init") {
+		t.Errorf("with a Shamir seal: %v", err)
 	}
 }

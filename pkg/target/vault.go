@@ -67,11 +67,11 @@ func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, 
 // OwnWord wraps a transport so that a redirect is returned as an [*Elsewhere] error. A standby that cannot forward a
 // request redirects the client to the pod that it considers active. Vault's client follows one redirect, which
 // reaches the same pod if the transport has a fixed destination, and treats a second redirect as success.
-func OwnWord(transport http.RoundTripper) http.RoundTripper { return ownWord{transport} }
+func OwnWord(transport http.RoundTripper) http.RoundTripper { return noRedirectTransport{transport} }
 
-type ownWord struct{ http.RoundTripper }
+type noRedirectTransport struct{ http.RoundTripper }
 
-func (w ownWord) RoundTrip(request *http.Request) (*http.Response, error) {
+func (w noRedirectTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := w.RoundTripper.RoundTrip(request)
 	if err != nil || response.StatusCode < 300 || response.StatusCode >= 400 {
 		return response, err
@@ -79,7 +79,7 @@ func (w ownWord) RoundTrip(request *http.Request) (*http.Response, error) {
 	_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // so that the connection is reused
 	_ = response.Body.Close()
 	elsewhere := &Elsewhere{Code: response.StatusCode}
-	elsewhere.URL, _ = response.Location() // or it leads nowhere
+	elsewhere.URL, _ = response.Location() // URL stays nil without a valid Location
 	return nil, elsewhere
 }
 

@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// A standby that knows no way to the active pod sends clients on and on. Nothing was written by
-// that, whatever Vault's own client makes of it.
-func TestARedirectIsNoAcknowledgement(t *testing.T) {
+// A standby that cannot reach the active pod keeps redirecting clients. Nothing is written, even if Vault's client
+// reports success.
+func TestARedirectIsNotAnAcknowledgment(t *testing.T) {
 	standby := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "https://vault-2.vault-internal:8200"+r.URL.Path, http.StatusTemporaryRedirect)
 	}))
@@ -25,7 +25,7 @@ func TestARedirectIsNoAcknowledgement(t *testing.T) {
 		transport http.RoundTripper
 		refused   bool
 	}{
-		"Vault's client alone": {roundTrip(toIt), false}, // else none of this is needed any more
+		"Vault's client alone": {roundTrip(toIt), false}, // if this fails, OwnWord is no longer needed
 		"with OwnWord":         {OwnWord(roundTrip(toIt)), true},
 	} {
 		client, err := api.NewClient(&api.Config{Address: "https://vault-1:8200", HttpClient: &http.Client{
@@ -37,7 +37,7 @@ func TestARedirectIsNoAcknowledgement(t *testing.T) {
 		client.SetMaxRetries(0)
 		_, err = client.Logical().WriteWithContext(t.Context(), "kv/data/a", map[string]any{"data": map[string]any{}})
 		if refused := err != nil; refused != c.refused {
-			t.Errorf("%s: a write to a standby that sends it elsewhere: %v, want an error: %t", name, err, c.refused)
+			t.Errorf("%s: a write that a standby redirects: %v, want an error: %t", name, err, c.refused)
 		}
 	}
 }

@@ -39,8 +39,7 @@ func (t *Target) owns(pod *corev1.Pod) bool {
 	}
 }
 
-// deployments lists the Deployments that may be meant, in the form of StatefulSets: discovery only needs
-// what both kinds have.
+// deployments lists the candidate Deployments, converted to StatefulSets. Discovery needs only their common fields.
 func (t *Target) deployments(ctx context.Context, namespace string, file File) ([]appsv1.StatefulSet, error) {
 	list, err := paged.List(ctx, t.Client.AppsV1().Deployments(namespace).List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) && file.Deployment == "" {
@@ -72,9 +71,9 @@ func runsServer(set *appsv1.StatefulSet, container string) bool {
 	})
 }
 
-// findStatefulSet takes the one that is told, else the only one that the common charts
-// label as Vault, or as OpenBao, else the only one that has a container named so, else the only
-// Deployment that runs a Vault server.
+// findStatefulSet selects the first of these that exists: the workload in the target file, the only StatefulSet that
+// the common charts label as Vault or OpenBao, the only one with a container of that name, or the only Deployment that
+// runs a Vault server.
 func (t *Target) findStatefulSet(ctx context.Context, namespace string, file File) (*appsv1.StatefulSet, error) {
 	list, err := paged.List(ctx, t.Client.AppsV1().StatefulSets(namespace).List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) && namespace == "" {
@@ -117,7 +116,7 @@ func (t *Target) findStatefulSet(ctx context.Context, namespace string, file Fil
 	return set, err
 }
 
-// othersThan are the other StatefulSets that have a container of Vault, by namespace and name.
+// othersThan returns the other StatefulSets with a Vault container, as namespace/name.
 func othersThan(chosen *appsv1.StatefulSet, all []appsv1.StatefulSet) []string {
 	var names []string
 	for i := range all {
@@ -134,7 +133,7 @@ func othersThan(chosen *appsv1.StatefulSet, all []appsv1.StatefulSet) []string {
 	return names
 }
 
-// candidates are the StatefulSets that may be meant.
+// candidates returns the StatefulSets that may be the target.
 func candidates(all []appsv1.StatefulSet, file File) []appsv1.StatefulSet {
 	like := func(fits func(*appsv1.StatefulSet) bool) []appsv1.StatefulSet {
 		var some []appsv1.StatefulSet
@@ -163,7 +162,7 @@ func candidates(all []appsv1.StatefulSet, file File) []appsv1.StatefulSet {
 	})
 }
 
-// chooseStatefulSet takes the only Vault, or says what there is instead.
+// chooseStatefulSet returns the only Vault, or an error that describes what was found.
 func chooseStatefulSet(found []appsv1.StatefulSet, namespace string) (*appsv1.StatefulSet, error) {
 	where := "in any namespace"
 	if namespace != "" {
@@ -190,12 +189,12 @@ func componentOf(set *appsv1.StatefulSet) string {
 	return set.Spec.Template.Labels["component"]
 }
 
-// chooseContainers names Vault's own container and the sidecar that unseals. told is the
-// name of the first, if somebody said it.
-func chooseContainers(set *appsv1.StatefulSet, told string) (vault, sidecar string, err error) {
+// chooseContainers returns the names of the Vault container and of the unsealing sidecar. explicit, if set, is the
+// name of the Vault container.
+func chooseContainers(set *appsv1.StatefulSet, explicit string) (vault, sidecar string, err error) {
 	names := []string{ProductVault, ProductOpenBao}
-	if told != "" {
-		names = []string{told}
+	if explicit != "" {
+		names = []string{explicit}
 	}
 	for _, c := range set.Spec.Template.Spec.Containers {
 		switch {
