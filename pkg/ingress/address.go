@@ -14,7 +14,7 @@ import (
 // ErrNotDialed means that this machine must not connect to an address that was read from the cluster.
 var ErrNotDialed = dialguard.ErrRefused
 
-// addressEntry is an address that this machine connects to; a port of 0 means 443.
+// addressEntry returns an entry that this machine dials directly. A port of 0 means 443.
 func addressEntry(host string, secure int, dial func(context.Context, string) (net.Conn, error)) Entry {
 	to := func(port int) func(context.Context) (net.Conn, error) {
 		return func(ctx context.Context) (net.Conn, error) {

@@ -14,17 +14,17 @@ import (
 )
 
 var (
-	// ofBalancer is in the annotations by which clouds set up the load balancer of a Service:
+	// ofBalancer matches the annotations that configure a cloud load balancer, such as
 	// service.beta.kubernetes.io/aws-load-balancer-ssl-cert, load-balancer.hetzner.cloud/protocol.
 	ofBalancer = regexp.MustCompile(`(?i)load-?balancer|kubernetes\.io/elb\.`)
-	// ofCertificate is in those that give it a certificate, to end TLS with.
+	// ofCertificate matches the annotations that give it a certificate for TLS termination.
 	ofCertificate = regexp.MustCompile(`(?i)cert|tls-secret|tls-container`)
-	// spokenHTTP is the value of those that have it speak HTTP itself.
+	// spokenHTTP matches the annotation values that make it an HTTP proxy.
 	spokenHTTP = regexp.MustCompile(`(?i)^(https?|http2|http3)$`)
 )
 
-// balancers finds the Services of Vault whose load balancer does more than pass connections on: it ends
-// TLS, or takes plain HTTP. Each is told in words; by which public name it is reached is not known.
+// balancers describes the Vault Services whose load balancer terminates TLS or accepts plain HTTP, instead of passing
+// connections through. Their public host names are unknown.
 func (f *finder) balancers(ctx context.Context) ([]string, error) {
 	list, err := f.client.CoreV1().Services(f.vault.Namespace).List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
@@ -39,16 +39,15 @@ func (f *finder) balancers(ctx context.Context) ([]string, error) {
 		if s.Spec.Type != corev1.ServiceTypeLoadBalancer || !f.ownService(s.Namespace, s.Name) {
 			continue
 		}
-		if does := looksInto(s); does != "" {
+		if does := describeTermination(s); does != "" {
 			found = append(found, fmt.Sprintf("Service %s/%s of type LoadBalancer %s", s.Namespace, s.Name, does))
 		}
 	}
 	return found, nil
 }
 
-// looksInto says what the load balancer of a Service does with what it passes on; empty if it passes TLS on
-// as it is.
-func looksInto(s *corev1.Service) string {
+// describeTermination describes how the load balancer of a Service processes traffic. It returns "" for TLS passthrough.
+func describeTermination(s *corev1.Service) string {
 	for _, name := range slices.Sorted(maps.Keys(s.Annotations)) {
 		value := s.Annotations[name]
 		switch {
@@ -65,8 +64,8 @@ func looksInto(s *corev1.Service) string {
 	return ""
 }
 
-// passesOn reports whether a load balancer that is to speak HTTPS passes TLS on all the same: that of
-// DigitalOcean if it is told to, and that of AWS without a certificate, which has an annotation of its own.
+// passesOn reports whether a load balancer with the protocol HTTPS still passes TLS through. DigitalOcean's does if
+// configured to, and so does AWS's without a certificate, which has a separate annotation.
 func passesOn(s *corev1.Service, name, value string) bool {
 	return !strings.EqualFold(value, "http") &&
 		(s.Annotations["service.beta.kubernetes.io/do-loadbalancer-tls-passthrough"] == "true" || strings.HasSuffix(name, "aws-load-balancer-backend-protocol"))

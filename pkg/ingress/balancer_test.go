@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// A load balancer that ends TLS reads every token. One that passes connections on is no way in by itself.
-func TestLoadBalancersThatLookIntoTLS(t *testing.T) {
+// A load balancer that terminates TLS can read every token. One that passes connections through is not reported.
+func TestLoadBalancersThatTerminateTLS(t *testing.T) {
 	const aws, bare = "service.beta.kubernetes.io/aws-load-balancer-", corev1.ServiceTypeLoadBalancer
 	for name, c := range map[string]struct {
 		service     string
@@ -19,7 +19,7 @@ func TestLoadBalancersThatLookIntoTLS(t *testing.T) {
 		annotations map[string]string
 		want        string
 	}{
-		"passes connections on":      {"vault-active", bare, 443, nil, ""},
+		"TCP passthrough":            {"vault-active", bare, 443, nil, ""},
 		"of AWS, by a certificate":   {"vault-active", bare, 443, map[string]string{aws + "ssl-cert": "arn:aws:acm:x"}, "Service vault/vault-active of type LoadBalancer terminates TLS in front of Vault (annotation " + aws + "ssl-cert)"},
 		"of DigitalOcean":            {"vault-active", bare, 443, map[string]string{"service.beta.kubernetes.io/do-loadbalancer-certificate-id": "x"}, "terminates TLS"},
 		"of Oracle":                  {"vault-active", bare, 443, map[string]string{"service.beta.kubernetes.io/oci-load-balancer-tls-secret": "x"}, "terminates TLS"},
@@ -28,10 +28,10 @@ func TestLoadBalancersThatLookIntoTLS(t *testing.T) {
 		"speaks TCP":                 {"vault-active", bare, 443, map[string]string{aws + "backend-protocol": "tcp", aws + "proxy-protocol": "*", aws + "type": "nlb"}, ""},
 		"HTTPS behind it":            {"vault-active", bare, 443, map[string]string{aws + "backend-protocol": "https"}, ""},
 		"HTTP behind it":             {"vault-active", bare, 443, map[string]string{aws + "backend-protocol": "http"}, "proxies HTTP"},
-		"passes TLS on":              {"vault-active", bare, 443, map[string]string{"service.beta.kubernetes.io/do-loadbalancer-protocol": "https", "service.beta.kubernetes.io/do-loadbalancer-tls-passthrough": "true"}, ""},
-		"asks for health by HTTPS":   {"vault-active", bare, 443, map[string]string{aws + "healthcheck-protocol": "https"}, ""},
+		"TLS passthrough":            {"vault-active", bare, 443, map[string]string{"service.beta.kubernetes.io/do-loadbalancer-protocol": "https", "service.beta.kubernetes.io/do-loadbalancer-tls-passthrough": "true"}, ""},
+		"HTTPS health check":         {"vault-active", bare, 443, map[string]string{aws + "healthcheck-protocol": "https"}, ""},
 		"a certificate of OpenShift": {"vault-active", bare, 443, map[string]string{"service.beta.openshift.io/serving-cert-secret-name": "vault-tls"}, ""},
-		"in clear":                   {"vault-active", bare, 80, nil, "listens on port 80"},
+		"plain HTTP":                 {"vault-active", bare, 80, nil, "listens on port 80"},
 		"within the cluster":         {"vault-active", corev1.ServiceTypeClusterIP, 80, map[string]string{aws + "ssl-cert": "x"}, ""},
 		"of another Service":         {"shop", bare, 80, nil, ""},
 	} {
@@ -46,11 +46,11 @@ func TestLoadBalancersThatLookIntoTLS(t *testing.T) {
 	}
 }
 
-func TestWhoEndsTLS(t *testing.T) {
+func TestEndTLS(t *testing.T) {
 	doors := []Door{{Host: "vault.example.org", Passthrough: true}, {Host: "*.apps.example.org"}}
 	for name, want := range map[string]bool{"vault.example.org": false, "vault.apps.example.org": true, "vault.vault.svc": false, "": false} {
 		if got := EndTLS(doors, name); got != want {
-			t.Errorf("clients of %q see the certificate of a door: %t, want %t", name, got, want)
+			t.Errorf("clients of %q see the certificate of an ingress: %t, want %t", name, got, want)
 		}
 	}
 }

@@ -18,26 +18,23 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// facts are what only a cluster knows.
+// facts holds the manifest inputs that are read from the cluster.
 type facts struct {
-	// servers are where pods reach the Kubernetes API.
+	// servers are the addresses at which pods reach the Kubernetes API.
 	servers []netip.AddrPort
-	// vault is the address of Vault's Service, where the cluster knows the Gateway API;
-	// else it is not valid, and there is no TLSRoute.
+	// vault is the address of Vault's Service. Without the Gateway API it is invalid, and no TLSRoute is created.
 	vault netip.Addr
-	// open are the networks in the internet to which the load balancer is open now.
+	// open lists the public networks from which the load balancer currently accepts connections.
 	open []string
 }
 
-// documented holds facts for manifests that are made without a cluster: addresses that reach
-// nothing.
+// documented holds the facts for rendering without a cluster. Its addresses are reserved for documentation.
 var documented = facts{
 	servers: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:6443")},
 	vault:   netip.MustParseAddr("192.0.2.3"),
 }
 
-// look gets the facts from the cluster. gap says why there will be no TLSRoute; it is empty if
-// there will be one.
+// look reads the facts from the cluster. gap is the reason why no TLSRoute will be created, or "".
 func look(ctx context.Context, client kubernetes.Interface, opts Options) (f facts, gap string, err error) {
 	if f.servers, err = kube.APIServers(ctx, client); err != nil {
 		return f, "", err
@@ -52,15 +49,15 @@ func look(ctx context.Context, client kubernetes.Interface, opts Options) (f fac
 	return f, "", err
 }
 
-// gatewayKinds are what Traefik wants to list before it serves any route, by version.
+// gatewayKinds are the resources that Traefik must list before it serves any route, by API version.
 var gatewayKinds = map[string][]string{
 	"v1":       {"gatewayclasses", "gateways", "httproutes", "grpcroutes", "backendtlspolicies"},
 	"v1beta1":  {"referencegrants"},
 	"v1alpha2": {"tcproutes", "tlsroutes"},
 }
 
-// GatewayGap says what the cluster lacks of the Gateway API; empty if nothing, and then
-// Deploy makes a TLSRoute besides the Ingress.
+// GatewayGap describes the missing parts of the Gateway API. If it returns "", Deploy creates a TLSRoute in addition
+// to the Ingress.
 func GatewayGap(client discovery.DiscoveryInterface) (string, error) {
 	var missing []string
 	groups := 0
@@ -90,8 +87,7 @@ func GatewayGap(client discovery.DiscoveryInterface) (string, error) {
 	return "the cluster's Gateway API lacks " + strings.Join(missing, ", ") + ", which Traefik requires (install the experimental channel)", nil
 }
 
-// vaultAddress is where Vault's Service is reached. A stack that is being deployed at the
-// same time is waited for.
+// vaultAddress returns the cluster IP of Vault's Service. It waits for a stack that is being deployed concurrently.
 func vaultAddress(ctx context.Context, client kubernetes.Interface, opts Options) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, opts.Timeout)
 	defer cancel()

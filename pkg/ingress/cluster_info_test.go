@@ -31,7 +31,7 @@ func TestAPIServers(t *testing.T) {
 	}
 }
 
-// gatewayAPI is what discovery tells of one, but for the kinds left out.
+// gatewayAPI returns the discovery response for the Gateway API, without the given resources.
 func gatewayAPI(but ...string) []*metav1.APIResourceList {
 	var lists []*metav1.APIResourceList
 	for version, kinds := range gatewayKinds {

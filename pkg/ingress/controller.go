@@ -18,11 +18,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// dialTimeout bounds a connection to a public address, and a handshake through a door.
+// dialTimeout limits a connection to a public address, and a TLS handshake through an ingress.
 const dialTimeout = 5 * time.Second
 
-// controllers maps the label of a controller's pods to how it names itself in classes of
-// ingresses and gateways.
+// controllers maps the name label of a controller's pods to its controller names in ingress and gateway classes.
 var controllers = map[string][]string{
 	"traefik":            {nginxController, "traefik.io/"},
 	"ingress-nginx":      {nginxController},
@@ -33,11 +32,11 @@ var controllers = map[string][]string{
 	"envoy":              {"projectcontour.io/", "gateway.envoyproxy.io/"},
 }
 
-// nginxController is the name of ingress-nginx, to which Traefik may answer in its place.
+// nginxController is the controller name of ingress-nginx, which Traefik can also serve.
 const nginxController = "k8s.io/ingress-nginx"
 
-// findControllers finds the pods of the controllers. Where they may not be listed doors are
-// looked through at their public addresses.
+// findControllers finds the pods of the ingress controllers. If they cannot be listed, routes are tested through
+// their public addresses.
 func (f *finder) findControllers(ctx context.Context) error {
 	names := slices.Sorted(maps.Keys(controllers))
 	pods, err := paged.List(ctx, f.client.CoreV1().Pods("").List, metav1.ListOptions{
@@ -74,17 +73,16 @@ func (f *finder) serving(controller string) []corev1.Pod {
 
 func appOf(pod *corev1.Pod) string { return pod.Labels[target.NameLabel] }
 
-// classArgument tells an ingress-nginx by what name in classes it is meant, where there are
-// several of them: one for the public and one for the inside, for instance.
+// classArgument sets the controller name of an ingress-nginx installation. It distinguishes several installations,
+// such as a public and an internal one.
 const classArgument = "--controller-class="
 
-// serves reports whether a pod is of a controller, by the name that it was given or by one that its
-// kind usually has.
+// serves reports whether a pod belongs to a controller, by its configured name or by a default name for its kind.
 func serves(pod *corev1.Pod, controller string) bool {
 	for _, c := range pod.Spec.Containers {
 		for _, argument := range slices.Concat(c.Command, c.Args) {
-			// To haproxy-ingress the same argument is but the end of the name.
-			if own, told := strings.CutPrefix(argument, classArgument); told && appOf(pod) == "ingress-nginx" {
+			// For haproxy-ingress, this argument is only a suffix of the name.
+			if own, expected := strings.CutPrefix(argument, classArgument); expected && appOf(pod) == "ingress-nginx" {
 				return own == controller
 			}
 		}
@@ -92,7 +90,7 @@ func serves(pod *corev1.Pod, controller string) bool {
 	return isOf(controllers[appOf(pod)], controller)
 }
 
-// isOf reports whether a controller has one of the names that a kind of them gives itself.
+// isOf reports whether a controller name starts with one of the prefixes in kind.
 func isOf(kind []string, controller string) bool {
 	return slices.ContainsFunc(kind, func(prefix string) bool { return strings.HasPrefix(controller, prefix) })
 }
@@ -107,17 +105,16 @@ func isKnown(controller string) bool {
 	return false
 }
 
-// way is how a door is reached.
+// way describes how a route is reached.
 type way struct {
 	controller string
-	// port that the door's object names; 0 if it names none.
+	// port is the port that the route specifies, or 0.
 	port int
-	// addresses are public ones.
+	// addresses are the public addresses.
 	addresses []string
 }
 
-// addEntries finds the door's entries: each pod of its controller or, if those may not be listed,
-// its public addresses.
+// addEntries sets the entries of d: each pod of its controller or, if those cannot be listed, its public addresses.
 func (f *finder) addEntries(ctx context.Context, d *Door, w way) error {
 	d.Addresses, d.Port = w.addresses, w.port
 	pods, err := f.controllerPods(ctx, w)
@@ -153,8 +150,7 @@ func (f *finder) addEntries(ctx context.Context, d *Door, w way) error {
 	return nil
 }
 
-// Told is a door that somebody knows of: a public name, and the address (host or host:port)
-// that serves it.
+// Told returns the Door for a public host name and the address (host or host:port) that the user specified for it.
 func Told(host, address string) Door {
 	port := 0
 	if name, number, err := net.SplitHostPort(address); err == nil {
@@ -168,8 +164,8 @@ func Told(host, address string) Door {
 	}
 }
 
-// ports are those of a controller's pod for HTTPS and for HTTP; 0 if it names none. Where
-// the pod has the very port that the door's object names, that is the one for HTTPS.
+// ports returns the HTTPS and HTTP ports of a controller pod, or 0 for one that it does not declare. If the pod
+// declares the port that the route specifies, that is the HTTPS port.
 func ports(pod *corev1.Pod, wanted int) (secure, plain int) {
 	named := false
 	for _, c := range pod.Spec.Containers {

@@ -21,21 +21,21 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Door is one public name of Vault and the way in that serves it.
+// Door is one public host name of Vault and the ingress that serves it.
 type Door struct {
-	// Object is what makes the door, such as "Ingress ingress/vault".
+	// Object is the object that defines the route, such as "Ingress ingress/vault".
 	Object string
-	// Namespace of the object.
+	// Namespace is the namespace of the object.
 	Namespace string
 	// Host is the public name; empty for a rule without one. It may begin with "*.", which
 	// stands for one label, or for any number of them if AnyDepth is set.
 	Host     string
 	AnyDepth bool
-	// Passthrough is what the object asks for. What really happens is seen by a handshake.
+	// Passthrough is true if the object requests TLS passthrough. Only a handshake shows the actual behavior.
 	Passthrough bool
-	// Secrets are those that the object names for TLS, as "namespace/name".
+	// Secrets are the TLS Secrets that the object refers to, as "namespace/name".
 	Secrets []string
-	// Pods are the controller's, and Entries how each of them is reached.
+	// Pods are the controller's pods, and Entries provide a connection to each.
 	Pods    []corev1.Pod
 	Entries []Entry
 	// NotDialed has the reason for each entry that Dialable removed.
@@ -44,12 +44,12 @@ type Door struct {
 	// the object names; 0 if it names none.
 	Addresses []string
 	Port      int
-	// Foreign means that the controller is none whose pods are known here. Often the platform runs it, and the
-	// owner of Vault has no say in it.
+	// Foreign is true if this package cannot identify the controller's pods. Often the platform runs such a
+	// controller, and Vault's operator cannot configure it.
 	Foreign bool
 }
 
-// Name is one for which the door is open: the host, or one that a wildcard is for.
+// Name returns a host name that the route serves: its host, or a name that matches its wildcard.
 func (d Door) Name() string {
 	if rest, wild := strings.CutPrefix(d.Host, "*."); wild {
 		return "vault." + rest
@@ -57,7 +57,7 @@ func (d Door) Name() string {
 	return d.Host
 }
 
-// Serves reports whether the door is for a name: its host, or one that its wildcard is for.
+// Serves reports whether name equals the route's host or matches its wildcard.
 func (d Door) Serves(name string) bool {
 	rest, wild := strings.CutPrefix(d.Host, "*.")
 	if !wild {
@@ -67,52 +67,51 @@ func (d Door) Serves(name string) bool {
 	return within && label != "" && (d.AnyDepth || !strings.Contains(label, "."))
 }
 
-// Entry is one pod of a door, or its public address.
+// Entry is one controller pod of a Door, or its public address.
 type Entry struct {
-	// Name is for messages.
+	// Name identifies the entry in messages.
 	Name string
-	// DialTLS and DialHTTP open a connection to the entry for HTTPS, and for plain HTTP;
-	// DialHTTP is nil where nothing listens for that.
+	// DialTLS and DialHTTP open a connection to the entry's HTTPS and plain HTTP ports. DialHTTP is nil if there is no
+	// HTTP listener.
 	DialTLS, DialHTTP func(context.Context) (net.Conn, error)
 
 	// verify is set for a discovered address. It returns the error that a dial would, without connecting.
 	verify func(context.Context) error
 }
 
-// Vault is what doors lead to.
+// Vault identifies the backend of the routes.
 type Vault struct {
 	Namespace string
-	// Services are the names of those that select Vault's pods.
+	// Services are the names of the Services that select Vault's pods.
 	Services []string
 }
 
-// Ways are all doors that were found.
+// Ways is the result of the ingress discovery.
 type Ways struct {
 	Doors []Door
-	// Plain are routes that lead from a listener for plain HTTP to Vault.
+	// Plain lists the routes from a plain HTTP listener to Vault.
 	Plain []Door
-	// Absent says of each kind of door that a cluster may have, and that could not be
-	// looked for here, why. Hidden are those of them that this user may not see: there may
-	// be doors of that kind.
+	// Absent has the reason for each kind of route that could not be searched. Hidden is the subset that the user may
+	// not read, so routes of those kinds may exist.
 	Absent, Hidden []string
-	// Unnamed are load balancers of Vault's own Services that end TLS, or take plain HTTP, and proxies that
-	// lead to Vault by objects of their own. They are no doors, as it is not known by which name clients reach
-	// them: only a target file says so.
+	// Unnamed describes the load balancers of Vault's Services that terminate TLS or accept plain HTTP, and the proxies
+	// that route to Vault with their own resources. They are not in Doors, because their host names are unknown unless
+	// a target file specifies them.
 	Unnamed []string
 }
 
-// To finds the ways to a target.
+// To finds the routes to a target.
 func To(ctx context.Context, t *target.Target) (Ways, error) {
 	services := append([]string{t.ActiveService, t.HeadlessService}, t.ClientServices...)
 	return Find(ctx, t.Config, t.Client, Vault{Namespace: t.Namespace, Services: services})
 }
 
-// EndTLS reports whether clients that come by a name see the certificate of a door, and not that of Vault.
+// EndTLS reports whether clients that use a host name see the certificate of an ingress instead of Vault's.
 func EndTLS(doors []Door, name string) bool {
 	return slices.ContainsFunc(doors, func(d Door) bool { return !d.Passthrough && d.Serves(name) })
 }
 
-// finder looks for doors.
+// finder discovers the routes to Vault.
 type finder struct {
 	config  *rest.Config
 	client  kubernetes.Interface
@@ -121,15 +120,15 @@ type finder struct {
 	guard   *dialguard.Guard
 
 	pods     []corev1.Pod     // of all ingress controllers
-	blind    bool             // these may not be listed
+	blind    bool             // listing the controller pods is forbidden
 	services []corev1.Service // of all namespaces
-	aliases  map[string]bool  // Services that are another name of Vault's, as namespace/name
+	aliases  map[string]bool  // Services that are aliases of Vault's, as namespace/name
 	absent   []string
 	hidden   []string
 }
 
-// Find finds every Ingress, TLSRoute, HTTPRoute and Route of OpenShift that leads to Vault by
-// TLS, whoever made it: those that pass TLS through and those that do not.
+// Find finds every Ingress, TLSRoute, HTTPRoute and OpenShift Route that exposes Vault over TLS, with or without
+// passthrough, regardless of who created it.
 func Find(ctx context.Context, config *rest.Config, client kubernetes.Interface, vault Vault) (Ways, error) {
 	dyn, err := dynamic.NewForConfig(config)
 	if err != nil {
@@ -157,7 +156,7 @@ func (f *finder) find(ctx context.Context) (Ways, error) {
 		doors = append(doors, routes...)
 	}
 	plain, err := f.routes(ctx, plainRoutes)
-	if !apierrors.IsNotFound(err) { // which has been noted
+	if !apierrors.IsNotFound(err) { // NotFound was already recorded
 		if err := f.lacks(plainRoutes.name, err); err != nil {
 			return Ways{}, err
 		}
@@ -180,8 +179,8 @@ func (f *finder) find(ctx context.Context) (Ways, error) {
 	return Ways{Doors: doors, Plain: plain, Absent: f.absent, Hidden: f.hidden, Unnamed: unnamed}, nil
 }
 
-// lacks records why a kind of door cannot be looked for. It returns errors of other kinds as they
-// are.
+// lacks records a Forbidden or NotFound error as the reason why a kind of route cannot be searched. It returns other
+// errors unchanged.
 func (f *finder) lacks(kind string, err error) error {
 	if !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) {
 		return err
@@ -197,7 +196,7 @@ func (f *finder) lacks(kind string, err error) error {
 	return nil
 }
 
-// findAliases finds the Services of other namespaces that lead to Vault's.
+// findAliases finds the Services in other namespaces that route to Vault's Services.
 func (f *finder) findAliases(ctx context.Context) error {
 	list, err := paged.List(ctx, f.client.CoreV1().Services("").List, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
@@ -227,8 +226,7 @@ func (f *finder) findAliases(ctx context.Context) error {
 	return nil
 }
 
-// isAlias reports whether a Service is another name for one of Vault's, or has the address of
-// one as its endpoint.
+// isAlias reports whether a Service is an ExternalName for a Vault Service, or has the address of one as an endpoint.
 func (f *finder) isAlias(ctx context.Context, s *corev1.Service, own []string) (bool, error) {
 	if s.Spec.Type == corev1.ServiceTypeExternalName {
 		labels := strings.Split(s.Spec.ExternalName, ".")
@@ -262,7 +260,7 @@ func (f *finder) ownService(namespace, name string) bool {
 	return namespace == f.vault.Namespace && slices.Contains(f.vault.Services, name)
 }
 
-// leadsToVault reports whether a Service is one of Vault's.
+// leadsToVault reports whether a Service is a Vault Service or an alias of one.
 func (f *finder) leadsToVault(namespace, name string) bool {
 	return f.ownService(namespace, name) || f.aliases[namespace+"/"+name]
 }

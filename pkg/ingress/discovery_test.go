@@ -18,7 +18,7 @@ import (
 	ktesting "k8s.io/client-go/testing"
 )
 
-// cluster is one in which doors are looked for.
+// cluster is a fake cluster for ingress discovery.
 type cluster struct {
 	client  *fake.Clientset
 	dynamic *dynamicfake.FakeDynamicClient
@@ -55,7 +55,7 @@ func clusterOf(t *testing.T, objects []runtime.Object, gateways ...*unstructured
 	return c
 }
 
-// refuse has the API refuse to list a kind.
+// refuse makes list requests for a resource fail.
 func refuse(f *ktesting.Fake, resource string, refusal error) {
 	f.PrependReactor("list", resource, func(ktesting.Action) (bool, runtime.Object, error) { return true, nil, refusal })
 }
@@ -102,8 +102,8 @@ func ingressTo(namespace, service, host string, edit func(*networkingv1.Ingress)
 	return ing
 }
 
-// TestOurOwnDoorsAreFound finds what the manifests make in a cluster that knows both kinds.
-func TestOurOwnDoorsAreFound(t *testing.T) {
+// Discovery must find the Ingress and the TLSRoute of the vaultproof manifests.
+func TestRoutesOfOurManifestsAreFound(t *testing.T) {
 	all := rendered(t, Options{})
 	objects := []runtime.Object{&corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-active"}, Spec: corev1.ServiceSpec{ClusterIPs: []string{documented.vault.String()}, Selector: map[string]string{"a": "b"}},
@@ -132,18 +132,18 @@ func TestOurOwnDoorsAreFound(t *testing.T) {
 		}
 	}
 	if len(found) != 2 {
-		t.Errorf("found %d doors, want 2", len(found))
+		t.Errorf("found %d routes, want 2", len(found))
 	}
 }
 
-func TestDoorsOfOthers(t *testing.T) {
+func TestThirdPartyIngresses(t *testing.T) {
 	nginx := []runtime.Object{class("nginx", "k8s.io/ingress-nginx"), controllerPod("ingress-nginx", "ingress-nginx"), controllerPod("edge", "traefik")}
 	for name, c := range map[string]struct {
 		ingress *networkingv1.Ingress
 		judge   func(Door) bool
 	}{
 		"passes TLS through": {ingressTo("vault", "vault-active", "v.example.org", nil), func(d Door) bool {
-			// Not through a Traefik that is there for something else.
+			// An unrelated Traefik must not be selected.
 			return d.Passthrough && len(d.Pods) == 1 && d.Pods[0].Name == "ingress-nginx-0"
 		}},
 		"terminates TLS": {ingressTo("vault", "vault-active", "v.example.org", func(i *networkingv1.Ingress) {
@@ -152,7 +152,7 @@ func TestDoorsOfOthers(t *testing.T) {
 		}), func(d Door) bool {
 			return !d.Passthrough && slices.Equal(d.Secrets, []string{"vault/edge"}) && len(d.Entries) == 1
 		}},
-		"out of sight": {ingressTo("vault", "vault-active", "*.example.org", func(i *networkingv1.Ingress) {
+		"unknown controller": {ingressTo("vault", "vault-active", "*.example.org", func(i *networkingv1.Ingress) {
 			other := "cloud"
 			i.Spec.IngressClassName = &other
 			i.Status.LoadBalancer.Ingress = []networkingv1.IngressLoadBalancerIngress{{IP: "192.0.2.9"}}
@@ -171,7 +171,7 @@ func TestDoorsOfOthers(t *testing.T) {
 	}
 }
 
-// Each controller has an annotation of its own for it.
+// Each controller has its own passthrough annotation.
 func TestIngressesThatPassTLSThrough(t *testing.T) {
 	for annotation, want := range map[string]bool{
 		PassthroughAnnotation + "=true":                      true,
@@ -192,17 +192,17 @@ func TestIngressesThatPassTLSThrough(t *testing.T) {
 	}
 }
 
-// Pods of a controller that is not known cannot be found, whatever its owner does.
+// The pods of an unknown controller cannot be found, regardless of its configuration.
 func TestForeignControllers(t *testing.T) {
 	for name, c := range map[string]struct {
 		controller string
 		blind      bool
 		want       bool
 	}{
-		"of a cloud":               {"cloud.example.org/ingress", false, true},
-		"known, and not there":     {"projectcontour.io/contour", false, false},
-		"without a class":          {"", false, false},
-		"where no pod may be seen": {"cloud.example.org/ingress", true, false},
+		"of a cloud":                  {"cloud.example.org/ingress", false, true},
+		"known, and not there":        {"projectcontour.io/contour", false, false},
+		"without a class":             {"", false, false},
+		"whose pods cannot be listed": {"cloud.example.org/ingress", true, false},
 	} {
 		way := ingressTo("vault", "vault-active", "v.example.org", func(i *networkingv1.Ingress) {
 			i.Status.LoadBalancer.Ingress = []networkingv1.IngressLoadBalancerIngress{{IP: "192.0.2.9"}}
@@ -217,15 +217,15 @@ func TestForeignControllers(t *testing.T) {
 	}
 }
 
-// Of two ingress-nginx each serves the classes that name it, and no other.
-func TestAnotherControllerOfTheKindIsNoDoor(t *testing.T) {
-	told := func(namespace, class string) *corev1.Pod {
+// Each of two ingress-nginx installations serves only the classes that name it.
+func TestControllerClassSelectsTheInstallation(t *testing.T) {
+	expected := func(namespace, class string) *corev1.Pod {
 		pod := controllerPod(namespace, "ingress-nginx")
 		pod.Spec.Containers[0].Args = []string{"/nginx-ingress-controller", "--controller-class=" + class}
 		return pod
 	}
 	const inside = "k8s.io/internal-ingress-nginx"
-	both := []runtime.Object{told("public", nginxController), told("inside", inside), class("nginx", nginxController), class("internal", inside)}
+	both := []runtime.Object{expected("public", nginxController), expected("inside", inside), class("nginx", nginxController), class("internal", inside)}
 	for name, want := range map[string]string{"nginx": "public", "internal": "inside"} {
 		way := ingressTo("vault", "vault-active", "v.example.org", func(i *networkingv1.Ingress) { i.Spec.IngressClassName = &name })
 		doors := doorsIn(t, append(slices.Clone(both), way))
@@ -235,7 +235,7 @@ func TestAnotherControllerOfTheKindIsNoDoor(t *testing.T) {
 	}
 }
 
-func TestWhatDoesNotLeadToVaultIsNoDoor(t *testing.T) {
+func TestRoutesToOtherServicesAreIgnored(t *testing.T) {
 	elsewhere := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "alias"}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: "vault-active.other.svc.cluster.local"}}
 	byHand := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "by-hand"}}
 	endpoint := &discoveryv1.EndpointSlice{
@@ -254,14 +254,14 @@ func TestWhatDoesNotLeadToVaultIsNoDoor(t *testing.T) {
 	}
 }
 
-// What a cluster does not have, or does not show, is told, and the rest is found.
-func TestWhatCannotBeLookedForIsTold(t *testing.T) {
+// Discovery reports the kinds that are missing or forbidden, and finds the rest.
+func TestMissingAndForbiddenKindsAreReported(t *testing.T) {
 	forbidden := apierrors.NewForbidden(schema.GroupResource{}, "", nil)
 	objects := []runtime.Object{class("nginx", "k8s.io/ingress-nginx"), controllerPod("edge", "traefik"), ingressTo("vault", "vault-active", "v.example.org", nil)}
 	for name, c := range map[string]struct {
-		edit  func(*cluster)
-		doors int
-		told  string
+		edit     func(*cluster)
+		doors    int
+		expected string
 	}{
 		"no Gateway API": {func(c *cluster) {
 			refuse(&c.dynamic.Fake, "tlsroutes", apierrors.NewNotFound(schema.GroupResource{}, ""))
@@ -276,16 +276,16 @@ func TestWhatCannotBeLookedForIsTold(t *testing.T) {
 		in := clusterOf(t, objects)
 		c.edit(in)
 		ways := in.ways(t)
-		if len(ways.Doors) != c.doors || !strings.Contains(strings.Join(ways.Absent, "\n"), c.told) || (c.told == "") != (len(ways.Absent) == 0) {
-			t.Errorf("%s: found %d doors, absent %q", name, len(ways.Doors), ways.Absent)
+		if len(ways.Doors) != c.doors || !strings.Contains(strings.Join(ways.Absent, "\n"), c.expected) || (c.expected == "") != (len(ways.Absent) == 0) {
+			t.Errorf("%s: found %d routes, absent %q", name, len(ways.Doors), ways.Absent)
 		}
-		if secret := strings.HasSuffix(name, "are secret") && c.told != ""; secret != (len(ways.Hidden) > 0) {
+		if secret := strings.HasSuffix(name, "are secret") && c.expected != ""; secret != (len(ways.Hidden) > 0) {
 			t.Errorf("%s: %q are hidden", name, ways.Hidden)
 		}
 	}
 }
 
-func TestToldDoors(t *testing.T) {
+func TestIngressFromTheTargetFile(t *testing.T) {
 	for address, want := range map[string]string{"192.0.2.9": "address 192.0.2.9", "vault.example.org:8443": "address vault.example.org", "[fd00::9]:443": "address fd00::9", "fd00::9": "address fd00::9"} {
 		if d := Told("vault.example.org", address); len(d.Entries) != 1 || d.Entries[0].Name != want || d.Host != "vault.example.org" || d.Entries[0].DialHTTP == nil {
 			t.Errorf("%s: %+v", address, d)
@@ -293,7 +293,7 @@ func TestToldDoors(t *testing.T) {
 	}
 }
 
-// The wildcard of an Ingress is for one label, that of a TLSRoute for as many as there are.
+// The wildcard of an Ingress matches one label; that of a TLSRoute matches any number.
 func TestServes(t *testing.T) {
 	for name, c := range map[string]struct {
 		door Door

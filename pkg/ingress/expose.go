@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	// balancerType has GKE give a load balancer an address of the cluster's own network.
+	// balancerType is the annotation that makes GKE create an internal load balancer.
 	balancerType = "networking.gke.io/load-balancer-type"
-	// doorService is what the load balancer belongs to.
-	doorService = "traefik"
-	everybody   = "0.0.0.0/0"
-	overlayGKE  = "gke"
+	// doorService is the Service of the load balancer.
+	doorService  = "traefik"
+	allAddresses = "0.0.0.0/0"
+	overlayGKE   = "gke"
 )
 
-// sharedSpace is not routed in the internet either (RFC 6598), and GKE takes it for pods.
+// sharedSpace is also not routed on the internet (RFC 6598), and GKE uses it for pods.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
-// expose has the load balancer let in the networks that are to be, if any are named. One in the internet
-// gives it an address there.
+// expose restricts the load balancer to the networks in AllowFrom, if there are any. A public network makes it an
+// external load balancer.
 func expose(objects kube.Objects, opts Options) error {
 	if len(opts.AllowFrom) == 0 {
 		return nil
@@ -55,8 +55,7 @@ func expose(objects kube.Objects, opts Options) error {
 	return unstructured.SetNestedStringSlice(service.Object, opts.AllowFrom, "spec", "loadBalancerSourceRanges")
 }
 
-// openTo returns the networks in the internet from which the cluster's load balancer takes
-// connections; none if it has no address there.
+// openTo returns the public networks from which the load balancer accepts connections, or nil if it is not external.
 func openTo(ctx context.Context, client kubernetes.Interface) ([]string, error) {
 	service, err := client.CoreV1().Services(Namespace).Get(ctx, doorService, metav1.GetOptions{})
 	switch {
@@ -67,13 +66,13 @@ func openTo(ctx context.Context, client kubernetes.Interface) ([]string, error) 
 	case service.Spec.Type != corev1.ServiceTypeLoadBalancer || strings.EqualFold(service.Annotations[balancerType], "Internal"):
 		return nil, nil
 	case len(service.Spec.LoadBalancerSourceRanges) == 0:
-		return []string{everybody}, nil
+		return []string{allAddresses}, nil
 	}
 	return service.Spec.LoadBalancerSourceRanges, nil
 }
 
-// stillOpen returns the networks that are to be let in. Where none are named, a load balancer that is open
-// stays so: clients out there would lose Vault.
+// stillOpen returns the networks to allow. If none are specified, an external load balancer keeps its current ones,
+// so that external clients do not lose access to Vault.
 func (f facts) stillOpen(opts Options) []string {
 	if len(opts.AllowFrom) > 0 || len(f.open) == 0 || opts.Overlay != overlayGKE {
 		return opts.AllowFrom

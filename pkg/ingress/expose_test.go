@@ -10,10 +10,10 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-func TestTheLoadBalancerIsOpenToWhomItIsToldAlone(t *testing.T) {
+func TestLoadBalancerAllowsOnlyTheSpecifiedNetworks(t *testing.T) {
 	inside := typed(t, rendered(t, Options{Overlay: "gke"}), "Service", "traefik", &corev1.Service{})
 	if inside.Annotations[balancerType] != "Internal" || len(inside.Spec.LoadBalancerSourceRanges) > 0 {
-		t.Errorf("the load balancer has an address in the internet: %v", inside.Annotations)
+		t.Errorf("the load balancer is external: %v", inside.Annotations)
 	}
 	office := []string{"198.51.100.0/24", "2001:db8::/32"}
 	open := typed(t, rendered(t, Options{Overlay: "gke", AllowFrom: office}), "Service", "traefik", &corev1.Service{})
@@ -30,13 +30,13 @@ func TestTheLoadBalancerIsOpenToWhomItIsToldAlone(t *testing.T) {
 		`"the office"`:     {Overlay: "gke", AllowFrom: []string{"the office"}},
 	} {
 		if _, err := Render(opts); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want it to say %s", err, want)
+			t.Errorf("%v, want it to contain %s", err, want)
 		}
 	}
 }
 
-// A load balancer that clients in the internet use is not taken from them unasked.
-func TestWhatIsOpenStaysOpen(t *testing.T) {
+// An external load balancer must not become internal unless the user requests that.
+func TestExternalLoadBalancerStaysExternal(t *testing.T) {
 	service := func(kind corev1.ServiceType, internal string, ranges ...string) *corev1.Service {
 		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: doorService, Annotations: map[string]string{balancerType: internal}},
 			Spec: corev1.ServiceSpec{Type: kind, LoadBalancerSourceRanges: ranges}}
@@ -50,7 +50,7 @@ func TestWhatIsOpenStaysOpen(t *testing.T) {
 		"the first time":     {nil, nil, nil},
 		"kind":               {service(corev1.ServiceTypeNodePort, ""), nil, nil},
 		"internal":           {service(corev1.ServiceTypeLoadBalancer, "Internal"), nil, nil},
-		"open to everybody":  {service(corev1.ServiceTypeLoadBalancer, ""), nil, []string{everybody}},
+		"open to all":        {service(corev1.ServiceTypeLoadBalancer, ""), nil, []string{allAddresses}},
 		"open to the office": {service(corev1.ServiceTypeLoadBalancer, "", office...), nil, office},
 		"to be narrowed":     {service(corev1.ServiceTypeLoadBalancer, ""), office, office},
 	} {

@@ -15,27 +15,26 @@ import (
 
 const gatewayGroup = "gateway.networking.k8s.io"
 
-// routeKind is a kind of routes, attached to listeners of one protocol.
+// routeKind is a kind of Gateway API route, which attaches to listeners of one protocol.
 type routeKind struct {
 	name, resource string
-	// protocol is that of the listeners which it is attached to.
+	// protocol is the protocol of those listeners.
 	protocol string
-	versions []string // the best first
+	versions []string // in order of preference
 }
 
-// routeKinds are those that a gateway may serve Vault by: TLSRoute was in alpha for years, and
-// HTTPRoute has the gateway end TLS.
+// routeKinds are the routes through which a gateway can serve Vault over TLS. TLSRoute was in alpha for years; with
+// HTTPRoute, the gateway terminates TLS.
 var routeKinds = []routeKind{
 	{"TLSRoute", "tlsroutes", "TLS", []string{"v1", "v1alpha3", "v1alpha2"}},
 	{"HTTPRoute", "httproutes", "HTTPS", []string{"v1", "v1beta1"}},
 }
 
-// plainRoutes lead connections to Vault that nobody encrypted. A route that only redirects
-// has no backend, and is none of them.
+// plainRoutes are the routes that send unencrypted connections to Vault. A route that only redirects has no backend,
+// so it is not included.
 var plainRoutes = routeKind{"HTTPRoute", "httproutes", "HTTP", []string{"v1", "v1beta1"}}
 
-// routes are the doors that routes of one kind make. In a cluster that does not know these,
-// the error is the API's NotFound.
+// routes returns the doors for the routes of one kind. It returns a NotFound error if the cluster does not serve it.
 func (f *finder) routes(ctx context.Context, kind routeKind) ([]Door, error) {
 	list, err := f.listRoutes(ctx, kind)
 	if err != nil {
@@ -65,7 +64,7 @@ func (f *finder) listRoutes(ctx context.Context, kind routeKind) (list *unstruct
 	return nil, fmt.Errorf("the cluster does not serve this resource (%s): %w", gatewayGroup, err)
 }
 
-// listener is one of a gateway to which a route is attached.
+// listener is a gateway listener to which a route is attached.
 type listener struct {
 	host        string
 	passthrough bool
@@ -73,7 +72,7 @@ type listener struct {
 	way         way
 }
 
-// route is a door for each listener of one route, and each name there, that leads to Vault.
+// route returns a Door for each listener and host name of a route to Vault.
 func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.Unstructured) ([]Door, error) {
 	if !f.routesToVault(route) {
 		return nil, nil
@@ -116,8 +115,8 @@ func (f *finder) routesToVault(route *unstructured.Unstructured) bool {
 	return false
 }
 
-// listeners are those of a parent of a route that speak its protocol. A parent that is no
-// Gateway, or is not there, has none.
+// listeners returns the listeners of a route's parent that use the route's protocol. It returns none if the parent is
+// missing or is not a Gateway.
 func (f *finder) listeners(ctx context.Context, parent map[string]any, namespace, protocol string) ([]listener, error) {
 	if orDefault(parent, "kind", "Gateway") != "Gateway" {
 		return nil, nil
@@ -150,8 +149,7 @@ func (f *finder) listeners(ctx context.Context, parent map[string]any, namespace
 	return all, nil
 }
 
-// attached reports whether a reference to a gateway means a listener of it, which must speak
-// the protocol of the route for that.
+// attached reports whether a parent reference selects a listener that uses the route's protocol.
 func attached(parent, listener map[string]any, protocol string) bool {
 	section, port := orDefault(parent, "sectionName", ""), number(parent["port"])
 	return orDefault(listener, "protocol", "") == protocol &&
@@ -159,7 +157,7 @@ func attached(parent, listener map[string]any, protocol string) bool {
 		(port == 0 || port == number(listener["port"]))
 }
 
-// gatewayWay is how a gateway is reached; not at all if its class is not there.
+// gatewayWay returns how a gateway is reached, or the zero value if its class does not exist.
 func (f *finder) gatewayWay(ctx context.Context, gateway *unstructured.Unstructured) (way, error) {
 	className, _, _ := unstructured.NestedString(gateway.Object, "spec", "gatewayClassName")
 	class, err := f.dynamic.Resource(gatewayResource("gatewayclasses")).Get(ctx, className, metav1.GetOptions{})
@@ -183,7 +181,7 @@ func gatewayResource(kind string) schema.GroupVersionResource {
 	return schema.GroupVersionResource{Group: gatewayGroup, Version: "v1", Resource: kind}
 }
 
-// items are the objects in a list; what is none is left out.
+// items returns the objects in a list field, and skips other items.
 func items(object map[string]any, path ...string) []map[string]any {
 	list, _, _ := unstructured.NestedFieldNoCopy(object, path...)
 	all, _ := list.([]any)
@@ -203,7 +201,7 @@ func orDefault(object map[string]any, key, otherwise string) string {
 	return otherwise
 }
 
-// number reads a number as JSON decoders give it; 0 for what is none.
+// number converts a decoded JSON number to an int. It returns 0 for any other value.
 func number(value any) int {
 	switch n := value.(type) {
 	case int64:

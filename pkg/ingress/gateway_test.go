@@ -68,13 +68,13 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
-// A route that leads from a listener for plain HTTP to Vault is no door, and is told.
+// A route from a plain HTTP listener to Vault is reported in Plain, not in Doors.
 func TestPlainRoutes(t *testing.T) {
 	for listener, want := range map[string]int{"web": 1, "vault": 0} {
 		text := strings.NewReplacer("kind: TLSRoute", "kind: HTTPRoute", "sectionName: vault", "sectionName: "+listener, "PARENT", "edge", "MODE", "Passthrough").Replace(gatewayObjects)
 		ways := clusterOf(t, nil, objectsIn(t, text)...).ways(t)
 		if len(ways.Plain) != want || len(ways.Doors) != 0 {
-			t.Errorf("of a route at listener %s: %d in clear and %d doors, want %d and none", listener, len(ways.Plain), len(ways.Doors), want)
+			t.Errorf("a route at listener %s: %d plain and %d TLS routes, want %d and none", listener, len(ways.Plain), len(ways.Doors), want)
 		}
 	}
 }

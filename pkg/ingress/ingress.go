@@ -1,6 +1,6 @@
-// Package ingress deploys the way to Vault from outside the cluster, waits until it leads
-// there, and removes it: Traefik, which passes TLS through to the active pod as it is. It
-// also finds the ways that a cluster has, ours or not.
+// Package ingress deploys and removes the ingress that exposes Vault outside the cluster: Traefik, with TLS
+// passthrough to the active pod. It also discovers the routes to Vault that a cluster has, including those that
+// vaultproof did not create.
 // Not intended for use outside vaultproof.
 package ingress
 
@@ -24,7 +24,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// Namespace holds all of it but the classes and the cluster roles.
+// Namespace contains all objects of the ingress except the classes and the cluster roles.
 const Namespace = "ingress"
 
 const (
@@ -37,25 +37,23 @@ const (
 	readyPoll    = 250 * time.Millisecond
 )
 
-// Options say what to deploy. The zero value of each field takes its default.
+// Options configures the ingress. A zero field selects its default.
 type Options struct {
 	// Overlay is a directory of deploy/ingress/overlays; default "kind".
 	Overlay string
-	// Registry, and a folder in it, that has a copy of the image traefik; default Docker Hub.
+	// Registry is a registry, with an optional path, that mirrors the traefik image; default Docker Hub.
 	Registry string
-	// Digests, if not nil, are those of the images there, by official names such as traefik:v3.6.12.
+	// Digests, if not nil, maps official image names such as traefik:v3.6.12 to their digests in that registry.
 	Digests map[string]string
 	// Host is the public name of Vault.
 	Host string
-	// VaultNamespace and VaultService are where connections are passed to; default
-	// Service vault-active in namespace vault.
+	// VaultNamespace and VaultService identify the backend; default Service vault-active in namespace vault.
 	VaultNamespace, VaultService string
-	// AllowFrom are the networks, in CIDR notation, that the load balancer lets in, where the overlay has
-	// one; default all that reach it. On GKE it has an address of the cluster's own network, and one in
-	// the internet if a network of these is there; 0.0.0.0/0 is everybody.
+	// AllowFrom lists the CIDR blocks that the load balancer allows, if the overlay has one; default all that can
+	// reach it. On GKE the load balancer is internal, unless one of these blocks is public. 0.0.0.0/0 allows everyone.
 	AllowFrom []string
-	// CA verifies Vault's certificate, as PEM. With it, readiness includes that Vault's
-	// own certificate is seen through every door; without it, only what Kubernetes shows.
+	// CA is the PEM bundle that verifies Vault's certificate. If it is set, readiness also requires that every route
+	// presents Vault's own certificate. Otherwise, readiness depends only on the Kubernetes status.
 	CA []byte
 	// Timeout bounds the wait; default 60 s.
 	Timeout time.Duration
@@ -70,10 +68,9 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Deploy puts the ingress into the cluster and waits until it is ready: an Ingress, and a
-// TLSRoute where the cluster knows those. Doing it again changes only what is different. A
-// namespace or a class of these names that somebody else made is left alone, and is an
-// error.
+// Deploy applies the ingress and waits until it is ready. It creates an Ingress, and a TLSRoute if the cluster
+// supports it. Deploy is idempotent. If a namespace or class of the same name was not created by vaultproof, Deploy
+// does not modify it and returns an error.
 func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 	opts = opts.withDefaults()
 	objects, err := wanted(ctx, config, opts)
@@ -95,7 +92,7 @@ func Deploy(ctx context.Context, config *rest.Config, opts Options) error {
 	return nil
 }
 
-// Changes tells what Deploy would do to each object, and does nothing. Vault has to be there.
+// Changes returns what Deploy would do to each object, without changing anything. Vault must already exist.
 func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Changes, error) {
 	objects, err := wanted(ctx, config, opts.withDefaults())
 	if err != nil {
@@ -108,7 +105,7 @@ func Changes(ctx context.Context, config *rest.Config, opts Options) (kube.Chang
 	return applier.Plan(ctx, objects)
 }
 
-// wanted are the objects for this cluster.
+// wanted renders the objects for this cluster.
 func wanted(ctx context.Context, config *rest.Config, opts Options) (kube.Objects, error) {
 	client, err := kubernetes.NewForConfig(kube.Fast(config))
 	if err != nil {
@@ -125,7 +122,7 @@ func wanted(ctx context.Context, config *rest.Config, opts Options) (kube.Object
 	return render(opts, facts)
 }
 
-// LeadsTo returns the namespace of the Vault that our ingress leads to; empty if there is none.
+// LeadsTo returns the namespace of the Vault that the vaultproof ingress routes to, or "" if there is none.
 func LeadsTo(ctx context.Context, client kubernetes.Interface) (string, error) {
 	service, err := client.CoreV1().Services(Namespace).Get(ctx, "vault", metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && service.Labels[kube.ManagedByLabel] != kube.ManagedBy {
@@ -139,8 +136,8 @@ func LeadsTo(ctx context.Context, client kubernetes.Interface) (string, error) {
 	return namespace, nil
 }
 
-// Ready waits until every pod of the ingress runs and, where a CA is given, shows the
-// certificate of Vault. The error says what is missing.
+// Ready waits until every ingress pod is ready and, if CA is set, presents Vault's certificate. The error describes
+// what is missing.
 func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 	opts = opts.withDefaults()
 	ctx, cancel := context.WithTimeout(ctx, opts.Timeout)
@@ -173,14 +170,13 @@ func Ready(ctx context.Context, config *rest.Config, opts Options) error {
 	return nil
 }
 
-// Remove deletes the ingress and waits until it is gone. Without our label objects are
-// left alone.
+// Remove deletes the ingress and waits until it is gone. It skips objects without the vaultproof label.
 func Remove(ctx context.Context, config *rest.Config, opts Options) error {
 	objects, err := build(opts.withDefaults(), true)
 	if err != nil {
 		return err
 	}
-	// The namespace takes with it what it holds, if that is ours.
+	// Deleting the namespace, if vaultproof created it, also deletes its objects.
 	var outer kube.Objects
 	for _, object := range objects {
 		if object.GetNamespace() == "" {
@@ -194,7 +190,7 @@ func Remove(ctx context.Context, config *rest.Config, opts Options) error {
 	return client.DeleteSparing(ctx, outer)
 }
 
-// vaultShown returns an error unless every door that Deploy made shows Vault's certificate.
+// vaultShown returns an error unless every route that Deploy created presents Vault's certificate.
 func vaultShown(ctx context.Context, config *rest.Config, opts Options) error {
 	client, err := kubernetes.NewForConfig(kube.Fast(config))
 	if err != nil {
@@ -220,8 +216,7 @@ func vaultShown(ctx context.Context, config *rest.Config, opts Options) error {
 	return nil
 }
 
-// showsVault returns an error unless every pod behind the door shows a certificate that the CA
-// signed for its host.
+// showsVault returns an error unless every entry presents a certificate that the CA signed for the route's host.
 func (d Door) showsVault(ctx context.Context, ca []byte) error {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(ca) {
@@ -238,7 +233,6 @@ func (d Door) showsVault(ctx context.Context, ca []byte) error {
 	return nil
 }
 
-// handshake makes a TLS handshake with the entry.
 func (e Entry) handshake(ctx context.Context, config *tls.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()

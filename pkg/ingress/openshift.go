@@ -14,9 +14,8 @@ import (
 
 var openShiftRoutes = schema.GroupVersionResource{Group: "route.openshift.io", Version: "v1", Resource: "routes"}
 
-// openShift are the ways in that OpenShift's Routes make: doors, and what leads to Vault in
-// clear. Its routers are reached by the public name, as clients reach them. Only OpenShift knows
-// Routes, so that a cluster without them lacks nothing.
+// openShift returns the OpenShift Routes to Vault, with and without TLS. The routers are dialed by the public host
+// name, as clients do. Only OpenShift has Routes, so a missing API is not recorded in Ways.Absent.
 func (f *finder) openShift(ctx context.Context) (doors, plain []Door, err error) {
 	list, err := paged.List(ctx, f.dynamic.Resource(openShiftRoutes).List, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
@@ -49,7 +48,7 @@ func (f *finder) routeToVault(route *unstructured.Unstructured) bool {
 	return false
 }
 
-// doorOf is the door of one Route. One without TLS has no entry: it is served in clear.
+// doorOf returns the Door of one Route. A Route without TLS has no entries.
 func (f *finder) doorOf(route *unstructured.Unstructured) Door {
 	host, _, _ := unstructured.NestedString(route.Object, "spec", "host")
 	tls, secure, _ := unstructured.NestedMap(route.Object, "spec", "tls")

@@ -22,12 +22,12 @@ func TestRoutesOfOpenShift(t *testing.T) {
 		"passes TLS through": {"", "", 1, 0, func(d Door) bool {
 			return d.Passthrough && d.Foreign && d.Host == "vault.apps.example.org" && d.Object == "Route vault/vault" && len(d.Entries) == 1 && len(d.Secrets) == 0
 		}},
-		"ends TLS": {"termination: passthrough", "termination: reencrypt, externalCertificate: {name: keys}", 1, 0, func(d Door) bool {
+		"terminates TLS": {"termination: passthrough", "termination: reencrypt, externalCertificate: {name: keys}", 1, 0, func(d Door) bool {
 			return !d.Passthrough && slices.Equal(d.Secrets, []string{"vault/keys"})
 		}},
-		"is in clear":         {", tls: {termination: passthrough}", "", 0, 1, nil},
-		"leads elsewhere":     {"vault-active", "shop", 0, 0, nil},
-		"leads there in part": {"to: {kind: Service, name: vault-active}", "to: {kind: Service, name: shop}, alternateBackends: [{kind: Service, name: vault-active}]", 1, 0, nil},
+		"has no TLS":                        {", tls: {termination: passthrough}", "", 0, 1, nil},
+		"has another backend":               {"vault-active", "shop", 0, 0, nil},
+		"has Vault as an alternate backend": {"to: {kind: Service, name: vault-active}", "to: {kind: Service, name: shop}, alternateBackends: [{kind: Service, name: vault-active}]", 1, 0, nil},
 	} {
 		ways := clusterOf(t, nil, objectsIn(t, strings.Replace(openShiftRoute, c.from, c.to, 1))...).ways(t)
 		if len(ways.Doors) != c.doors || len(ways.Plain) != c.plain || c.want != nil && !c.want(ways.Doors[0]) {

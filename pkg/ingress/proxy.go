@@ -14,11 +14,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
-// proxyKind is a kind of objects that one proxy alone knows, and that lead its clients to Services.
+// proxyKind is a proxy-specific custom resource that routes clients to Services.
 type proxyKind struct {
 	group, resource string
-	// backends is the field, at any depth, that holds what the objects lead to, and service the field
-	// in there that names a Service.
+	// backends is the field, at any depth, that holds the backends. service is the backend field that names a Service.
 	backends, service string
 }
 
@@ -26,7 +25,7 @@ var proxyKinds = []proxyKind{
 	{"traefik.io", "ingressroutes", "services", "name"},
 	{"traefik.io", "ingressroutetcps", "services", "name"},
 	{"traefik.io", "traefikservices", "services", "name"},
-	{"traefik.containo.us", "ingressroutes", "services", "name"}, // of Traefik 2
+	{"traefik.containo.us", "ingressroutes", "services", "name"}, // Traefik 2
 	{"traefik.containo.us", "ingressroutetcps", "services", "name"},
 	{"traefik.containo.us", "traefikservices", "services", "name"},
 	{istioGroup, "virtualservices", "destination", "host"},
@@ -38,10 +37,10 @@ var proxyKinds = []proxyKind{
 
 const istioGroup = "networking.istio.io"
 
-// proxies finds what leads to Vault by objects that one proxy alone knows. Whether that proxy ends TLS, and by
-// which names it is reached, depends on more of its objects than are read here.
+// proxies describes the proxy-specific resources that route to Vault. Whether the proxy terminates TLS, and which host
+// names it serves, depends on other resources, which are not read here.
 func (f *finder) proxies(ctx context.Context) ([]string, error) {
-	// Who may not list a kind is refused also where there is none, so the cluster is asked what it knows.
+	// Listing a kind without permission is forbidden even if the kind does not exist, so use API discovery first.
 	served, err := f.client.Discovery().ServerGroups()
 	if err != nil {
 		return nil, fmt.Errorf("discovering the cluster's ingress APIs: %w", err)
@@ -74,8 +73,8 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 	return found, nil
 }
 
-// fromOutside reports whether an object is for clients outside of a service mesh. A VirtualService says by its gateways
-// whom it is for, unless another one delegates to it: then it has no hosts.
+// fromOutside reports whether an object serves clients outside a service mesh. For a VirtualService that depends on
+// its gateways, unless it is a delegate, which has no hosts.
 func fromOutside(kind proxyKind, object *unstructured.Unstructured) bool {
 	if kind.group != istioGroup {
 		return true
@@ -85,7 +84,7 @@ func fromOutside(kind proxyKind, object *unstructured.Unstructured) bool {
 	return len(hosts) == 0 || slices.ContainsFunc(gateways, func(g string) bool { return g != "mesh" })
 }
 
-// proxied reports whether a part of an object in a namespace has a Service of Vault among its backends.
+// proxied reports whether a part of an object has a Vault Service among its backends.
 func (f *finder) proxied(kind proxyKind, namespace string, part any) bool {
 	switch part := part.(type) {
 	case []any:
@@ -100,7 +99,7 @@ func (f *finder) proxied(kind proxyKind, namespace string, part any) bool {
 	return false
 }
 
-// backed reports whether a backend, or one in a list of them, is a Service of Vault.
+// backed reports whether a backend, or any in a list of backends, is a Vault Service.
 func (f *finder) backed(kind proxyKind, namespace string, backends any) bool {
 	list, many := backends.([]any)
 	if !many {
@@ -116,7 +115,7 @@ func (f *finder) backed(kind proxyKind, namespace string, backends any) bool {
 		if own, service, qualified := strings.Cut(name, "/"); qualified { // NGINX
 			in, name = own, service
 		}
-		// Istio takes the DNS name of a Service, or the beginning of it.
+		// Istio accepts the DNS name of a Service, or a prefix of it.
 		if labels := strings.Split(name, "."); len(labels) > 1 {
 			name, in = labels[0], labels[1]
 		}

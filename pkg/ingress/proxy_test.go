@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// A proxy that is told the way by objects of its own may read every token, and is no gap.
-func TestProxiesWithObjectsOfTheirOwn(t *testing.T) {
+// A proxy that is configured with its own resources may be able to read every token, so it must be reported.
+func TestProxiesWithCustomResources(t *testing.T) {
 	const traefik, istio, contour, nginx = "traefik.io/v1", "networking.istio.io/v1", "projectcontour.io/v1", "k8s.nginx.org/v1"
 	for name, c := range map[string]struct {
 		api, resource, kind, namespace, spec string
@@ -42,13 +42,13 @@ func TestProxiesWithObjectsOfTheirOwn(t *testing.T) {
 			t.Errorf("%s: %q, want it found: %t", name, got, c.want)
 		}
 		if len(ways.Doors) > 0 || len(ways.Hidden) > 0 {
-			t.Errorf("%s: found besides %+v", name, ways)
+			t.Errorf("%s: unexpectedly found %+v", name, ways)
 		}
 	}
 }
 
-// Who may not list a kind is refused whether the cluster has it or not.
-func TestProxiesThatMayNotBeSeen(t *testing.T) {
+// Listing a kind without permission is forbidden whether or not the cluster serves it.
+func TestForbiddenProxyResources(t *testing.T) {
 	for _, served := range []bool{true, false} {
 		in := clusterOf(t, nil)
 		refuse(&in.dynamic.Fake, "virtualservices", apierrors.NewForbidden(schema.GroupResource{}, "", nil))

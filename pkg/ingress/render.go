@@ -22,11 +22,11 @@ import (
 // checksumAnnotation on the pod template rolls the pods when their configuration changes.
 const checksumAnnotation = "vaultproof.dev/config-checksum"
 
-// Render returns every object as Deploy would apply it to a cluster that knows the Gateway
-// API, with a documentation address where only a cluster knows better.
+// Render returns every object as Deploy would apply it to a cluster with the Gateway API. Addresses that only a
+// cluster can provide are replaced by documentation addresses.
 func Render(opts Options) (kube.Objects, error) { return render(opts.withDefaults(), documented) }
 
-// fill sets one field of one object to a value that only the cluster, or the options, know.
+// fill sets one field of one object to a value from the cluster or the options.
 type fill struct {
 	kind, name string
 	value      any
@@ -68,14 +68,13 @@ func render(opts Options, f facts) (kube.Objects, error) {
 	return objects, stamp(objects)
 }
 
-// chosen is what kustomize is run over.
+// chosen is the template of the kustomization that selects an overlay.
 const chosen = `apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../ingress/overlays/%s]
 `
 
-// build runs kustomize over the embedded manifests: an overlay, with or without what the
-// Gateway API adds.
+// build runs kustomize on an overlay of the embedded manifests, with or without the Gateway API component.
 func build(opts Options, gateway bool) (kube.Objects, error) {
 	if _, err := fs.Stat(deploy.FS, path.Join("ingress/overlays", opts.Overlay)); err != nil {
 		return nil, fmt.Errorf("unknown ingress overlay %q", opts.Overlay)
@@ -94,7 +93,7 @@ func build(opts Options, gateway bool) (kube.Objects, error) {
 	return objects, objects.TakeImagesFrom(opts.Registry, opts.Digests)
 }
 
-// setHost puts the public name into the Ingress.
+// setHost sets the public host name in the Ingress.
 func setHost(objects kube.Objects, host string) error {
 	object := objects.Find("Ingress", "vault")
 	if object == nil {
@@ -112,7 +111,7 @@ func setHost(objects kube.Objects, host string) error {
 	return unstructured.SetNestedSlice(object.Object, rules, "spec", "rules")
 }
 
-// toVault opens the way to the pods behind Vault's Service.
+// toVault returns the egress rule for the pods behind Vault's Service.
 func toVault(opts Options) []any {
 	return []any{map[string]any{
 		"to": []any{map[string]any{
@@ -123,7 +122,7 @@ func toVault(opts Options) []any {
 	}}
 }
 
-// toServers opens the way to the API server.
+// toServers returns the egress rules for the API servers.
 func toServers(servers []netip.AddrPort) []any {
 	var rules []any
 	for _, s := range servers {
@@ -136,7 +135,7 @@ func toServers(servers []netip.AddrPort) []any {
 	return rules
 }
 
-// toAddress is the one endpoint of the Service that routes lead to.
+// toAddress returns the single endpoint of the Service that the routes use as their backend.
 func toAddress(address netip.Addr) []any {
 	return []any{map[string]any{"addresses": []any{address.String()}, "conditions": map[string]any{"ready": true}}}
 }

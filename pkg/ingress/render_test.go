@@ -43,7 +43,7 @@ func typed[T runtime.Object](t *testing.T, objects kube.Objects, kind, name stri
 func TestEveryObjectIsValid(t *testing.T) {
 	for _, overlay := range []string{"kind", "gke"} {
 		for _, object := range rendered(t, Options{Overlay: overlay}) {
-			if object.GroupVersionKind().Group != gatewayGroup { // those have definitions of their own
+			if object.GroupVersionKind().Group != gatewayGroup { // those are CRDs
 				into, err := scheme.Scheme.New(object.GroupVersionKind())
 				if err != nil {
 					t.Fatalf("%s: %v", kube.String(object), err)
@@ -84,7 +84,7 @@ func TestTheIngressHoldsNoKeyAndCanReadNone(t *testing.T) {
 			}
 		case "Role", "RoleBinding":
 			if object.GetNamespace() != Namespace {
-				t.Errorf("%s grants a right in another namespace", kube.String(object))
+				t.Errorf("%s grants a permission in another namespace", kube.String(object))
 			}
 		}
 	}
@@ -119,7 +119,7 @@ func TestThePodIsRestricted(t *testing.T) {
 	}
 }
 
-func TestWhatOnlyTheClusterKnowsIsFilledIn(t *testing.T) {
+func TestClusterValuesAreFilledIn(t *testing.T) {
 	opts := Options{Host: "keys.example.org", VaultNamespace: "keys", VaultService: "active"}.withDefaults()
 	objects, err := render(opts, facts{
 		servers: []netip.AddrPort{netip.MustParseAddrPort("10.96.0.1:443"), netip.MustParseAddrPort("172.18.0.2:6443")},
@@ -136,7 +136,7 @@ func TestWhatOnlyTheClusterKnowsIsFilledIn(t *testing.T) {
 	}
 	egress := typed(t, objects, "NetworkPolicy", "vault", &networkingv1.NetworkPolicy{}).Spec.Egress
 	if len(egress) != 1 || egress[0].To[0].NamespaceSelector.MatchLabels[corev1.LabelMetadataName] != "keys" || egress[0].Ports[0].Port.IntValue() != 8200 {
-		t.Errorf("the way to Vault is %+v", egress)
+		t.Errorf("the egress to Vault is %+v", egress)
 	}
 	if slice := typed(t, objects, "EndpointSlice", "vault-address", &discoveryv1.EndpointSlice{}); slice.AddressType != discoveryv1.AddressTypeIPv6 || slice.Endpoints[0].Addresses[0] != "fd00::1" {
 		t.Errorf("routes lead to %+v", slice)
@@ -146,11 +146,10 @@ func TestWhatOnlyTheClusterKnowsIsFilledIn(t *testing.T) {
 	}
 	api := typed(t, objects, "NetworkPolicy", "api-server", &networkingv1.NetworkPolicy{}).Spec.Egress
 	if len(api) != 2 || api[1].To[0].IPBlock.CIDR != "172.18.0.2/32" || api[1].Ports[0].Port.IntValue() != 6443 {
-		t.Errorf("the way to the API server is %+v", api)
+		t.Errorf("the egress to the API server is %+v", api)
 	}
 }
 
-// TestWithoutTheGatewayAPI renders for a cluster that does not know it.
 func TestWithoutTheGatewayAPI(t *testing.T) {
 	objects, err := render(Options{}.withDefaults(), facts{servers: documented.servers})
 	if err != nil {
@@ -163,12 +162,12 @@ func TestWithoutTheGatewayAPI(t *testing.T) {
 	}
 	for _, arg := range typed(t, objects, "Deployment", "traefik", &appsv1.Deployment{}).Spec.Template.Spec.Containers[0].Args {
 		if strings.Contains(strings.ToLower(arg), "gateway") {
-			t.Errorf("Traefik waits for ever with %s", arg)
+			t.Errorf("Traefik would wait forever with %s", arg)
 		}
 	}
 }
 
-func TestTheImageOfARegistry(t *testing.T) {
+func TestImageFromARegistryMirror(t *testing.T) {
 	deployment := typed(t, rendered(t, Options{Overlay: "gke", Registry: "europe-west1-docker.pkg.dev/p/r"}), "Deployment", "traefik", &appsv1.Deployment{})
 	if image := deployment.Spec.Template.Spec.Containers[0].Image; !strings.HasPrefix(image, "europe-west1-docker.pkg.dev/p/r/traefik:v") {
 		t.Errorf("the image is %s", image)

@@ -14,10 +14,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
-// PassthroughAnnotation asks ingress-nginx, and Traefik in its place, to leave TLS alone.
+// PassthroughAnnotation enables TLS passthrough in ingress-nginx, and in Traefik when it replaces ingress-nginx.
 const PassthroughAnnotation = "nginx.ingress.kubernetes.io/ssl-passthrough"
 
-// passthrough is how annotations and their values ask for that: those of ingress-nginx, HAProxy, Cilium and OpenShift.
+// passthrough matches the TLS passthrough annotations of ingress-nginx, HAProxy, Cilium and OpenShift, as name=value.
 var passthrough = regexp.MustCompile(`^([a-z.-]+/(ssl|tls)-passthrough=(true|enabled)|route\.openshift\.io/termination=passthrough)$`)
 
 func asksPassthrough(annotations map[string]string) bool {
@@ -29,7 +29,7 @@ func asksPassthrough(annotations map[string]string) bool {
 	return false
 }
 
-// ingresses are the doors that rules of Ingress objects make.
+// ingresses returns the doors for the rules of Ingress objects.
 func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 	list, err := paged.List(ctx, f.client.NetworkingV1().Ingresses("").List, metav1.ListOptions{})
 	if err != nil {
@@ -65,7 +65,7 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 	return doors, nil
 }
 
-// hosts are those of an Ingress's rules that lead to Vault.
+// hosts returns the hosts of the Ingress rules that route to Vault.
 func (f *finder) hosts(ing *networkingv1.Ingress) []string {
 	backs := func(b *networkingv1.IngressBackend) bool {
 		return b != nil && b.Service != nil && f.leadsToVault(ing.Namespace, b.Service.Name)
@@ -88,9 +88,8 @@ func (f *finder) hosts(ing *networkingv1.Ingress) []string {
 	return hosts
 }
 
-// classes maps the names of ingress classes to their controllers; the default class is
-// known by no name too. Where they may not be listed, a class is taken for what it is
-// usually called.
+// classes maps the names of ingress classes to their controllers. The default class is also stored under the empty
+// name. If listing is forbidden, it assumes the conventional class names.
 func (f *finder) classes(ctx context.Context) (map[string]string, error) {
 	list, err := f.client.NetworkingV1().IngressClasses().List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {

@@ -31,7 +31,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
-// api answers what Traefik asks of a Kubernetes API, and notes it.
+// api is a fake Kubernetes API for Traefik that records the requests.
 type api struct {
 	objects kube.Objects
 
@@ -39,7 +39,7 @@ type api struct {
 	asked []string
 }
 
-// served are the only lists that Traefik has a right to: the group's version and the kind.
+// served maps the only paths that Traefik is permitted to use to their group version and kind.
 var served = map[string][2]string{
 	"/apis/networking.k8s.io/v1/ingressclasses":                   {"networking.k8s.io/v1", "IngressClass"},
 	"/apis/networking.k8s.io/v1/namespaces/ingress/ingresses":     {"networking.k8s.io/v1", "Ingress"},
@@ -95,7 +95,7 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// outside are the questions about more than the ingress's own namespace.
+// outside returns the requests for paths that Traefik is not permitted to use.
 func (a *api) outside() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -124,10 +124,10 @@ func lead(t *testing.T, objects kube.Objects, port int64) {
 	}
 }
 
-// entrances are where a Traefik listens.
+// entrances are the ports on which Traefik listens.
 type entrances struct{ web, secure, gateway, health int }
 
-// startTraefik runs the real one, with the arguments and the configuration of the manifests.
+// startTraefik runs the real Traefik with the arguments and the configuration of the manifests.
 func startTraefik(t *testing.T, objects kube.Objects, server string) entrances {
 	t.Helper()
 	binary := testprogram.Traefik(t)
@@ -147,7 +147,7 @@ func startTraefik(t *testing.T, objects kube.Objects, server string) entrances {
 	here := strings.NewReplacer("address=:8000", "address="+local(at.web), "address=:8443", "address="+local(at.secure),
 		"address=:8444", "address="+local(at.gateway), "address=:8082", "address="+local(at.health),
 		"/etc/traefik/routes.toml", write("routes.toml", data["routes.toml"]))
-	// A gateway's listener finds Traefik's by the port.
+	// A gateway listener is matched to Traefik's entry point by its port.
 	for _, listener := range items(objects.Find("Gateway", "vault").Object, "spec", "listeners") {
 		listener["port"] = int64(at.gateway)
 	}
@@ -173,7 +173,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {
 		_ = cmd.Wait()
 		if t.Failed() {
 			text, _ := os.ReadFile(log.Name())
-			t.Logf("traefik says:\n%s", text)
+			t.Logf("traefik output:\n%s", text)
 		}
 	})
 	return at
@@ -181,9 +181,9 @@ contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {
 
 func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// leafAt is the certificate that is shown for a name.
+// leafAt returns the certificate that is presented for a name.
 func leafAt(ctx context.Context, port int, name string) (*x509.Certificate, error) {
-	// What is shown is judged by the test, not by the handshake.
+	// The test verifies the certificate itself.
 	conn, err := (&tls.Dialer{Config: &tls.Config{ServerName: name, InsecureSkipVerify: true}}).DialContext(ctx, "tcp", local(port))
 	if err != nil {
 		return nil, err
@@ -237,7 +237,7 @@ func TestTraefikPassesTLSThroughAndNothingElse(t *testing.T) {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			t.Fatalf("the door does not lead to the backend: %v", err)
+			t.Fatalf("the ingress does not route to the backend: %v", err)
 		}
 	}
 	for name, secure := range map[string]bool{"": true, "other.example.org": true, "vault": true, "x." + DefaultHost: true, DefaultHost: false} {
@@ -266,13 +266,13 @@ func TestTraefikPassesTLSThroughAndNothingElse(t *testing.T) {
 		t.Errorf("plain HTTP is answered with %s to %q", answer.Status, to)
 	}
 	if outside := kubernetes.outside(); len(outside) > 0 {
-		t.Errorf("Traefik asks for %v, outside of its namespace", outside)
+		t.Errorf("Traefik requested %v, outside its namespace", outside)
 	}
 	other, err := issuer.NewCA("another", time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := door.showsVault(ctx, other.PEM()); err == nil {
-		t.Error("a certificate of another CA was taken for Vault's")
+		t.Error("a certificate of another CA was accepted as Vault's")
 	}
 }
