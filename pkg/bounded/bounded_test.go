@@ -73,14 +73,14 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
-func TestLinesTellWhereReadingBroke(t *testing.T) {
+func TestLinesReportsTheLineOfAReadError(t *testing.T) {
 	broken := errors.New("no route to host")
 	n, last := 0, error(nil)
 	for line, err := range Lines(io.MultiReader(strings.NewReader("a\nhal"), iotest.ErrReader(broken)), 1000) {
 		n, last = line.Number, err
 	}
 	if n != 2 || !errors.Is(last, broken) {
-		t.Errorf("line %d, error %v; want line 2 to break off", n, last)
+		t.Errorf("line %d, error %v; want the read error on line 2", n, last)
 	}
 }
 

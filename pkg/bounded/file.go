@@ -14,8 +14,8 @@ import (
 // ErrTooLarge means that a file is larger than its limit.
 var ErrTooLarge = errors.New("too large")
 
-// ReadFile reads a file of at most limit bytes. A larger one is refused by its size, without being
-// read, or where it has none, as a pipe, once it has given more.
+// ReadFile reads a file of at most limit bytes. It rejects a larger regular file without reading it, and a stream such
+// as a pipe as soon as it exceeds the limit.
 func ReadFile(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -27,7 +27,7 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 		if about.Size() > limit {
 			return nil, tooLarge(path, limit)
 		}
-		text.Grow(int(about.Size()) + bytes.MinRead) // so that it never grows
+		text.Grow(int(about.Size()) + bytes.MinRead) // avoids reallocation
 	}
 	if _, err := text.ReadFrom(io.LimitReader(f, limit+1)); err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func tooLarge(path string, limit int64) error {
 	return fmt.Errorf("%s is %w: it exceeds the limit of %s; check that it is the right file", path, ErrTooLarge, Size(limit))
 }
 
-// Size writes a number of bytes in the largest unit that goes into it.
+// Size formats a number of bytes in the largest unit that divides it evenly.
 func Size(bytes int64) string {
 	units := []string{"bytes", "KiB", "MiB", "GiB"}
 	for len(units) > 1 && bytes >= 1<<10 && bytes%(1<<10) == 0 {

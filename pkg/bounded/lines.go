@@ -9,19 +9,19 @@ import (
 	"iter"
 )
 
-// LongestLine is the usual limit of a line, in bytes. What this project writes line by line has
-// a few hundred, and a scrape of all metrics some ten thousand.
+// LongestLine is the usual line length limit, in bytes. The lines that vaultproof writes have a few hundred bytes,
+// and a scrape of all metrics has tens of thousands.
 const LongestLine = 1 << 20
 
-// Line is one of a stream.
+// Line is one line of a stream.
 type Line struct {
-	Number int    // from 1
-	Text   []byte // without its end; it is overwritten by the next line
-	Cut    bool   // the line is longer than the limit, and Text is its beginning
-	Torn   bool   // the stream ended within the line, as where a process was killed that wrote it
+	Number int    // starts at 1
+	Text   []byte // without the line ending; overwritten by the next line
+	Cut    bool   // the line exceeds the limit, and Text is truncated
+	Torn   bool   // the stream ended within the line, for example because the writer was killed
 }
 
-// Err is an error if the line was cut. It goes on from the words "line 3".
+// Err returns an error if the line was truncated. Its message is meant to follow a prefix such as "line 3".
 func (l Line) Err() error {
 	if !l.Cut {
 		return nil
@@ -29,8 +29,8 @@ func (l Line) Err() error {
 	return fmt.Errorf("exceeds the line length limit of %s: check that it is the right file", Size(int64(len(l.Text))))
 }
 
-// Lines gives the lines of r in constant memory, however long they are. An error of reading comes
-// last, with the number of the line that it broke off.
+// Lines yields the lines of r in constant memory, regardless of their length. A read error is yielded last, with the
+// number of the line that it interrupted.
 func Lines(r io.Reader, longest int) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		in := bufio.NewReaderSize(r, 64<<10)
@@ -63,7 +63,7 @@ func Lines(r io.Reader, longest int) iter.Seq2[Line, error] {
 	}
 }
 
-// appendUpTo appends of more what there is room for.
+// appendUpTo appends as much of more as fits within limit.
 func appendUpTo(text, more []byte, limit int) []byte {
 	return append(text, more[:min(len(more), limit-len(text))]...)
 }

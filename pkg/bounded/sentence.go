@@ -5,8 +5,8 @@ import "strings"
 // longestSentence is the limit of Sentence, in bytes.
 const longestSentence = 500
 
-// Sentence is the text of an error in one line, and its beginning if it is long: decoders complain
-// of each line of a file.
+// Sentence returns an error's message on one line, truncated if it is long. Decoders can report an error for every
+// line of a file.
 func Sentence(err error) string {
 	text := err.Error()
 	long := len(text) > longestSentence
