@@ -43,7 +43,7 @@ func TestEveryObjectIsRead(t *testing.T) {
 	}
 }
 
-func TestInputThatCannotBeReadWholeIsRefused(t *testing.T) {
+func TestInputThatCannotBeReadCompletelyIsRejected(t *testing.T) {
 	const release = "NAME: vault\nLAST DEPLOYED: today\nSTATUS: deployed\nMANIFEST:\n---\n"
 	for name, c := range map[string]struct{ text, want string }{
 		"two documents":       {account + server, `a.yaml:5: the top-level key "apiVersion" is repeated from line 1: put a --- line`},
