@@ -7,9 +7,8 @@ import (
 	"github.com/hashicorp/hcl/hcl/ast"
 )
 
-// Settings returns what a text gives a setting, in its order and wherever it stands, each entry of a
-// list by itself. A text that is no HCL as a whole, such as a script that writes the configuration, is
-// searched line by line.
+// Settings returns the values of a setting at any depth, in order, with lists flattened. A text that is not valid HCL,
+// such as a script that writes the configuration, is searched line by line.
 func Settings(text, name string) []string {
 	if !strings.Contains(strings.ToLower(text), strings.ToLower(name)) {
 		return nil
@@ -27,7 +26,7 @@ func Settings(text, name string) []string {
 	return values
 }
 
-// literals are the texts of a value, or of the entries of a list.
+// literals returns the text of a literal, or of each literal in a list.
 func literals(value ast.Node) []string {
 	switch value := value.(type) {
 	case *ast.LiteralType:
@@ -42,8 +41,8 @@ func literals(value ast.Node) []string {
 	return nil
 }
 
-// settingsInLines finds a setting at the beginning of a line, of a block or after a comma: in a comment
-// there is none. What a script fills in is not known.
+// settingsInLines finds a setting at the start of a line or block, or after a comma, which excludes comments. It skips
+// values with script variables.
 func settingsInLines(text, name string) []string {
 	line := regexp.MustCompile(`(?im)(?:^|[{,])[ \t]*"?` + regexp.QuoteMeta(name) + `"?[ \t]*[=:][ \t]*(?:"([^"\n]*)"|([\w./:+-]+))`)
 	var values []string

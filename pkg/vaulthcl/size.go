@@ -13,15 +13,14 @@ import (
 )
 
 const (
-	// largest is the limit of a text, in bytes: neither Vault's raft storage nor a ConfigMap takes more.
+	// largest is the size limit of a text, in bytes. Neither Vault's Raft storage nor a ConfigMap accepts more.
 	largest = 1 << 20
-	// deepest is the limit of blocks and lists within each other, of which Vault's own rules have
-	// seven at most. The parser calls itself for each, and would end the process with an overflow of
-	// its stack.
+	// deepest limits the nesting of blocks and lists. Vault's own formats use at most seven levels. The parser is
+	// recursive, so deeper input could crash the process with a stack overflow.
 	deepest = 64
 )
 
-// CheckSize refuses a text that is too large or too deep to be parsed.
+// CheckSize returns an error if a text is too large or too deeply nested to parse.
 func CheckSize(text string) error {
 	if len(text) > largest {
 		return fmt.Errorf("it has more than %s, the limit of Vault's storage: split it into several parts", bounded.Size(largest))
@@ -42,14 +41,13 @@ func CheckSize(text string) error {
 	return nil
 }
 
-// IsJSON reports whether the parser, and so Vault, takes a text for JSON.
+// IsJSON reports whether the parser, and therefore Vault, treats a text as JSON.
 func IsJSON(text string) bool { return strings.HasPrefix(strings.TrimSpace(text), "{") }
 
-// hclSteps returns a function that says of each token whether it goes deeper (1), back (-1) or
-// neither, until there is none.
+// hclSteps returns an iterator over the change in nesting depth (1, -1 or 0) of each token.
 func hclSteps(text string) func() (step int, more bool) {
 	tokens := scanner.New([]byte(text))
-	tokens.Error = func(hcltoken.Pos, string) {} // the parser finds the same
+	tokens.Error = func(hcltoken.Pos, string) {} // the parser reports the same errors
 	return func() (int, bool) {
 		switch tokens.Scan().Type {
 		case hcltoken.LBRACE, hcltoken.LBRACK:

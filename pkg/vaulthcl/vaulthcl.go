@@ -1,4 +1,4 @@
-// Package vaulthcl reads what Vault reads as HCL or JSON: its configuration and its policies.
+// Package vaulthcl parses Vault's configuration and policies, in HCL or JSON.
 // Not intended for use outside vaultproof.
 package vaulthcl
 
@@ -40,8 +40,8 @@ func Read(text string, use func(*ast.ObjectList) error) (err error) {
 
 func ignore(*ast.ObjectList) error { return nil }
 
-// Find returns the settings and blocks that have one of the names, in their order and however deep
-// they stand, but none from within another. It is for use within Read.
+// Find returns the settings and blocks with one of the names, in order and at any depth. It does not descend into a
+// match. Call it only within Read.
 func Find(root *ast.ObjectList, names ...string) []*ast.ObjectItem {
 	var found []*ast.ObjectItem
 	ast.Walk(root, func(node ast.Node) (ast.Node, bool) {
@@ -55,16 +55,16 @@ func Find(root *ast.ObjectList, names ...string) []*ast.ObjectItem {
 	return found
 }
 
-// isNamed reports whether an item has one of the names. Of a block in HCL the name is the first key,
-// and the others are its labels. In JSON objects within each other may be one item with all their keys.
+// isNamed reports whether an item has one of the names. In HCL, a block's first key is its name and the others are
+// its labels. In JSON, nested objects may be flattened into one item with all their keys.
 func isNamed(item *ast.ObjectItem, names []string) bool {
 	return slices.ContainsFunc(item.Keys, func(key *ast.ObjectKey) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, fmt.Sprint(key.Token.Value())) })
 	})
 }
 
-// Values decodes all that a text gives a setting, or each block of that name, and each entry of a
-// list. A text without the name is not parsed, because it may be none of Vault's.
+// Values decodes every value of a setting, or every block of that name, with lists flattened. A text that does not
+// contain the name is not parsed, because it may not be a Vault file.
 func Values[T any](text, name string) ([]T, error) {
 	if !strings.Contains(strings.ToLower(text), strings.ToLower(name)) {
 		return nil, nil

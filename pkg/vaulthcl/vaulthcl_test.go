@@ -40,7 +40,7 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// The parser panics, calls itself for each block, and its error repeats itself for each list.
+// The parser can panic, recurses for each block, and repeats its error message for each list.
 func TestTextsThatCannotBeRead(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"not closed":       {`a {`, "a closing brace is missing"},

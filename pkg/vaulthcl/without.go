@@ -10,8 +10,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/ast"
 )
 
-// Without leaves out of a text the settings and blocks that have one of the names, however deep they
-// stand. The rest is as it was.
+// Without removes the settings and blocks with one of the names, at any depth. The rest of the text is preserved.
 func Without(config string, names ...string) (string, error) {
 	if IsJSON(config) {
 		return withoutInJSON(config, names)
@@ -39,7 +38,7 @@ func Without(config string, names ...string) (string, error) {
 	return kept.String(), nil
 }
 
-// endOf returns the offset behind a value.
+// endOf returns the offset after a value.
 func endOf(value ast.Node) int {
 	switch value := value.(type) {
 	case *ast.ObjectType:
@@ -52,7 +51,7 @@ func endOf(value ast.Node) int {
 	return value.Pos().Offset
 }
 
-// withoutInJSON is Without for JSON, for which the parser tells no offsets.
+// withoutInJSON implements Without for JSON, for which the parser reports no offsets.
 func withoutInJSON(config string, names []string) (string, error) {
 	var all any
 	decoder := json.NewDecoder(strings.NewReader(config))
