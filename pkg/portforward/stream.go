@@ -18,8 +18,7 @@ import (
 	"k8s.io/streaming/pkg/httpstream"
 )
 
-// reasonAfter is how long a connection that has ended waits for the reason, which travels on
-// another stream.
+// reasonAfter is how long a closed connection waits for the reason, which arrives on the error stream.
 const reasonAfter = 100 * time.Millisecond
 
 // PodDialer connects to pods without a port-forward. The Transport of a rest.Config implements it if it serves a
@@ -64,15 +63,15 @@ func (s *single) Close() error {
 	return err
 }
 
-// stream is a pair of streams dressed as a net.Conn: one for data, one for what went wrong.
+// stream implements net.Conn with a data stream and an error stream.
 type stream struct {
 	httpstream.Stream
 	conn    httpstream.Connection
 	faults  httpstream.Stream
 	address address
 
-	told   chan struct{} // closed when refuse is known
-	refuse error         // what the kubelet said
+	errorRead chan struct{} // closed when refuse is final
+	refuse    error         // the error that the kubelet reported
 
 	mu    sync.Mutex
 	timer *time.Timer
@@ -81,7 +80,7 @@ type stream struct {
 	expired atomic.Bool // the deadline closed the connection
 }
 
-// openStream opens the pair of streams that make one connection.
+// openStream opens the pair of streams for one connection.
 func openStream(conn httpstream.Connection, address address, port, id int) (net.Conn, error) {
 	headers := http.Header{}
 	headers.Set(corev1.PortHeader, strconv.Itoa(port))
@@ -98,18 +97,18 @@ func openStream(conn httpstream.Connection, address address, port, id int) (net.
 		conn.RemoveStreams(faults)
 		return nil, err
 	}
-	s := &stream{Stream: data, conn: conn, faults: faults, address: address, told: make(chan struct{})}
-	go s.hear()
+	s := &stream{Stream: data, conn: conn, faults: faults, address: address, errorRead: make(chan struct{})}
+	go s.readError()
 	return s, nil
 }
 
-// hear waits for what the kubelet has to say, which ends the connection.
-func (s *stream) hear() {
+// readError reads the error stream, and closes the connection if the kubelet reports an error.
+func (s *stream) readError() {
 	text, err := io.ReadAll(s.faults)
 	if err == nil && len(text) > 0 {
 		s.refuse = errors.New(string(text))
 	}
-	close(s.told)
+	close(s.errorRead)
 	if s.refuse != nil {
 		_ = s.Close()
 	}
@@ -126,7 +125,7 @@ func (s *stream) Read(p []byte) (int, error) {
 		return 0, os.ErrDeadlineExceeded
 	}
 	select {
-	case <-s.told:
+	case <-s.errorRead:
 		if s.refuse != nil {
 			return 0, s.refuse
 		}
@@ -149,7 +148,7 @@ func (s *stream) Close() error {
 	return err
 }
 
-// SetDeadline closes the connection at the deadline: streams have none.
+// SetDeadline closes the connection at the deadline, because streams do not support deadlines.
 func (s *stream) SetDeadline(at time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,5 +1,5 @@
 // Package portforward opens connections to pods through the API server, for callers outside the
-// pod network. Unlike kubectl it listens on no local port, which anyone on this machine could use.
+// pod network. Unlike kubectl, it opens no local port, which other users of this machine could connect to.
 // Not intended for use outside vaultproof.
 package portforward
 
@@ -19,12 +19,11 @@ import (
 	"k8s.io/streaming/pkg/httpstream"
 )
 
-// patience is how long a port-forward that is up may take to open a connection through it. The
-// library would wait for half a minute if it broke just then.
-const patience = 5 * time.Second
+// openTimeout limits opening a connection through an established port-forward. The library would wait for 30 s if
+// the port-forward broke at that moment.
+const openTimeout = 5 * time.Second
 
-// Tunnel is one port-forward for any number of connections to a pod. It needs no care when it
-// breaks, since the next connection makes a new one.
+// Tunnel is one port-forward that carries any number of connections to a pod. If it breaks, the next Dial reopens it.
 type Tunnel struct {
 	namespace, pod string
 	dialer         httpstream.Dialer
@@ -34,7 +33,7 @@ type Tunnel struct {
 	id   int
 }
 
-// New prepares a port-forward. Nothing is sent yet.
+// New prepares a port-forward, without sending a request.
 func New(config *rest.Config, client kubernetes.Interface, namespace, pod string) (*Tunnel, error) {
 	target := client.CoreV1().RESTClient().Post().Resource("pods").Namespace(namespace).Name(pod).SubResource("portforward").URL()
 	transport, upgrader, err := spdy.RoundTripperFor(config)
@@ -49,15 +48,14 @@ func New(config *rest.Config, client kubernetes.Interface, namespace, pod string
 	return &Tunnel{namespace: namespace, pod: pod, dialer: portforward.NewFallbackDialerForStreaming(modern, old, refusesWebSocket)}, nil
 }
 
-// refusesWebSocket reports whether an API server, or a proxy before it, may speak
-// SPDY only. The WebSocket dialer wraps its errors in the types of k8s.io/streaming,
-// which the helpers of apimachinery of the same names do not know.
+// refusesWebSocket reports whether an API server, or a proxy in front of it, may support only SPDY. The WebSocket
+// dialer uses the error types of k8s.io/streaming, which the identically named helpers of apimachinery do not recognize.
 func refusesWebSocket(err error) bool {
 	return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
 }
 
-// Dial opens a connection to a port of the pod, which sees it come from its own loopback
-// address. That nobody serves the port shows at the first read.
+// Dial opens a connection to a port of the pod. To the pod, it comes from the loopback address. If nothing listens on
+// the port, the first read fails.
 func (t *Tunnel) Dial(ctx context.Context, port int) (net.Conn, error) {
 	return t.await(ctx, func() (net.Conn, error) { return t.open(port) })
 }
@@ -80,8 +78,8 @@ func (t *Tunnel) await(ctx context.Context, open func() (net.Conn, error)) (net.
 	}
 }
 
-// Close ends the port-forward, and the connections through it. It waits for nobody: a dial holds the tunnel
-// until the API server has answered it, which after a lost connection takes minutes.
+// Close closes the port-forward and its connections. It does not block, because a dial holds the lock until the API
+// server responds, which can take minutes after a lost connection.
 func (t *Tunnel) Close() {
 	if !t.mu.TryLock() {
 		go func() {
@@ -93,7 +91,7 @@ func (t *Tunnel) Close() {
 	t.hangUp()
 }
 
-// hangUp ends the port-forward of a tunnel that is locked, and unlocks that.
+// hangUp closes the port-forward and releases t.mu, which the caller must hold.
 func (t *Tunnel) hangUp() {
 	defer t.mu.Unlock()
 	if t.conn != nil {
@@ -102,7 +100,7 @@ func (t *Tunnel) hangUp() {
 	}
 }
 
-// opening is how it went to open a connection.
+// opening is the result of opening a connection.
 type opening struct {
 	conn net.Conn
 	err  error
@@ -117,7 +115,7 @@ func begin(open func() (net.Conn, error)) <-chan opening {
 	return opened
 }
 
-// discard closes a connection that comes when nobody wants it any more.
+// discard closes a connection that opens after the caller has given up.
 func discard(opened <-chan opening) {
 	if r := <-opened; r.conn != nil {
 		_ = r.conn.Close()
@@ -144,18 +142,18 @@ func (t *Tunnel) open(port int) (net.Conn, error) {
 	t.id++
 	stream, err := t.stream(port, t.id)
 	if err != nil {
-		_ = t.conn.Close() // whatever is wrong with it, the next dial makes another
+		_ = t.conn.Close() // the next dial opens a new port-forward
 		t.conn = nil
 		return nil, fmt.Errorf("opening a connection to port %d: %w", port, err)
 	}
 	return stream, nil
 }
 
-// stream opens a connection through the port-forward, unless that breaks meanwhile.
+// stream opens a connection through the port-forward. It fails if the port-forward breaks in the meantime.
 func (t *Tunnel) stream(port, id int) (net.Conn, error) {
 	conn, address := t.conn, address(fmt.Sprintf("%s/%s:%d", t.namespace, t.pod, port))
 	opened := begin(func() (net.Conn, error) { return openStream(conn, address, port, id) })
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(openTimeout)
 	defer timer.Stop()
 	select {
 	case r := <-opened:
@@ -165,6 +163,6 @@ func (t *Tunnel) stream(port, id int) (net.Conn, error) {
 		return nil, errors.New("the port-forward connection was lost")
 	case <-timer.C:
 		go discard(opened)
-		return nil, fmt.Errorf("no response within %s", patience)
+		return nil, fmt.Errorf("no response within %s", openTimeout)
 	}
 }

@@ -25,13 +25,12 @@ import (
 	"k8s.io/streaming/pkg/httpstream/spdy"
 )
 
-// apiServer serves the portforward subresource of one pod as an API server
-// that speaks SPDY only, and leads every connection to backend.
+// apiServer serves the portforward subresource of one pod, supports only SPDY, and forwards every connection to backend.
 type apiServer struct {
 	t       *testing.T
 	backend string
 	opened  atomic.Int32 // port-forwards
-	fault   atomic.Value // string: what the error stream says
+	fault   atomic.Value // string: the message of the error stream
 
 	mu   sync.Mutex
 	conn httpstream.Connection
@@ -72,7 +71,7 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				continue
 			}
 			if port := s.Headers().Get(corev1.PortHeader); port != "7070" {
-				a.t.Errorf("a connection to port %s was asked for", port)
+				a.t.Errorf("unexpected connection to port %s", port)
 			}
 			go a.carry(s, faults[id])
 		case <-conn.CloseChan():
@@ -104,44 +103,44 @@ func (a *apiServer) hangUp() {
 	_ = a.conn.Close()
 }
 
-// deaf is a port-forward that never answers, and has broken once closed is.
-type deaf struct {
+// hungConnection is a port-forward that never responds. It counts as broken once closed is closed.
+type hungConnection struct {
 	httpstream.Connection
 	closed chan bool
 	asked  chan struct{}
 }
 
-func (d *deaf) CreateStream(http.Header) (httpstream.Stream, error) {
+func (d *hungConnection) CreateStream(http.Header) (httpstream.Stream, error) {
 	close(d.asked)
-	select {} // as the library, for longer than anybody waits
+	select {} // like the library, block for longer than any caller waits
 }
-func (d *deaf) CloseChan() <-chan bool { return d.closed }
+func (d *hungConnection) CloseChan() <-chan bool { return d.closed }
 
-func TestAPortForwardThatBreaksWhileAConnectionIsOpenedIsGivenUpAtOnce(t *testing.T) {
-	conn := &deaf{closed: make(chan bool), asked: make(chan struct{})}
+func TestOpenFailsImmediatelyIfThePortForwardBreaks(t *testing.T) {
+	conn := &hungConnection{closed: make(chan bool), asked: make(chan struct{})}
 	tunnel := &Tunnel{conn: conn}
 	go func() {
 		<-conn.asked
 		close(conn.closed)
 	}()
 	began := time.Now()
-	if c, err := tunnel.stream(7070, 1); err == nil || time.Since(began) >= patience {
+	if c, err := tunnel.stream(7070, 1); err == nil || time.Since(began) >= openTimeout {
 		t.Errorf("a connection (%v) and the error %v after %s, want an error at once", c, err, time.Since(began))
 	}
 }
 
-// silent is the way to an API server that is out of reach until the test is over.
-type silent struct{ asked, over chan struct{} }
+// unreachableDialer dials an API server that is unreachable until the test ends.
+type unreachableDialer struct{ asked, over chan struct{} }
 
-func (s *silent) Dial(...string) (httpstream.Connection, string, error) {
+func (s *unreachableDialer) Dial(...string) (httpstream.Connection, string, error) {
 	close(s.asked)
 	<-s.over
 	return nil, "", io.ErrUnexpectedEOF
 }
 
-// The end of a run must not wait until a dial is given up that knows no context.
-func TestClosingWaitsForNoDial(t *testing.T) {
-	server := &silent{asked: make(chan struct{}), over: make(chan struct{})}
+// The end of a run must not wait for a dial that cannot be canceled.
+func TestCloseDoesNotWaitForADial(t *testing.T) {
+	server := &unreachableDialer{asked: make(chan struct{}), over: make(chan struct{})}
 	defer close(server.over)
 	tunnel := &Tunnel{dialer: server}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -150,7 +149,7 @@ func TestClosingWaitsForNoDial(t *testing.T) {
 		cancel()
 	}()
 	if _, err := tunnel.Dial(ctx, 7070); !errors.Is(err, context.Canceled) {
-		t.Errorf("a dial that was given up: %v", err)
+		t.Errorf("a canceled dial: %v", err)
 	}
 	closed := make(chan struct{})
 	go func() {
@@ -164,8 +163,7 @@ func TestClosingWaitsForNoDial(t *testing.T) {
 	}
 }
 
-// served gives an API server with one pod behind it, which answers with its name, and what it
-// takes to reach them.
+// served starts an API server with one pod, which responds with its name, and returns the configuration and client.
 func served(t *testing.T) (*apiServer, *rest.Config, kubernetes.Interface) {
 	t.Helper()
 	pod := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "server") }))
@@ -181,7 +179,7 @@ func served(t *testing.T) (*apiServer, *rest.Config, kubernetes.Interface) {
 	return api, config, client
 }
 
-// ask sends a request through a connection and reads the answer.
+// ask sends a request over a connection and reads the response.
 func ask(conn net.Conn) (string, error) {
 	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: server\r\nConnection: close\r\n\r\n"); err != nil {
 		return "", err
@@ -195,7 +193,7 @@ func ask(conn net.Conn) (string, error) {
 	return string(text), err
 }
 
-func TestATunnelCarriesManyConnectionsAndMendsItself(t *testing.T) {
+func TestTunnelCarriesManyConnectionsAndReconnects(t *testing.T) {
 	api, config, client := served(t)
 	tunnel, err := New(config, client, "ns", "server")
 	if err != nil {
@@ -214,7 +212,7 @@ func TestATunnelCarriesManyConnectionsAndMendsItself(t *testing.T) {
 		return nil
 	}
 	var group sync.WaitGroup
-	for range 8 { // at a time
+	for range 8 { // concurrently
 		group.Go(func() {
 			if err := through(); err != nil {
 				t.Error(err)
@@ -229,7 +227,7 @@ func TestATunnelCarriesManyConnectionsAndMendsItself(t *testing.T) {
 	api.hangUp()
 	for deadline := time.Now().Add(10 * time.Second); through() != nil; {
 		if time.Now().After(deadline) {
-			t.Fatal("no answer after the port-forward broke")
+			t.Fatal("no response after the port-forward broke")
 		}
 	}
 	if n := api.opened.Load(); n != 2 {
@@ -237,7 +235,7 @@ func TestATunnelCarriesManyConnectionsAndMendsItself(t *testing.T) {
 	}
 }
 
-func TestDialSaysWhyAPortDoesNotAnswer(t *testing.T) {
+func TestDialReportsWhyAPortDoesNotRespond(t *testing.T) {
 	api, config, client := served(t)
 	const reason = "error forwarding port 7070: connection refused"
 	api.fault.Store(reason)
@@ -246,17 +244,17 @@ func TestDialSaysWhyAPortDoesNotAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := conn.Read(make([]byte, 1)); err == nil || err.Error() != reason {
-		t.Errorf("a port that nobody serves says %v, want %q", err, reason)
+		t.Errorf("a port without a listener returned %v, want %q", err, reason)
 	}
 	_ = conn.Close()
 	if conn, err := Dial(t.Context(), config, client, "ns", "no-such-pod", 7070); err == nil {
 		t.Errorf("a pod that does not exist has a connection to %s", conn.RemoteAddr())
 	} else if !strings.Contains(err.Error(), "ns/no-such-pod") {
-		t.Errorf("%q does not say which pod", err)
+		t.Errorf("%q does not name the pod", err)
 	}
 }
 
-func TestASingleConnectionEndsAtItsDeadlineAndTakesItsPortForwardAlong(t *testing.T) {
+func TestSingleConnectionTimesOutAndClosesItsPortForward(t *testing.T) {
 	api, config, client := served(t)
 	conn, err := Dial(t.Context(), config, client, "ns", "server", 7070)
 	if err != nil {
