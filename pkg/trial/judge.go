@@ -20,6 +20,8 @@ import (
 // one failure. A trial that cannot run, or from which Vault does not recover, does stop them. Every injected
 // fault counts, whatever the state of the machine. If the faulted pod itself became active again, more trials
 // run until another pod takes over.
+//
+// A trial that failed remains a failure of the check if the check later times out or loses the cluster.
 func Repeat(ctx context.Context, r *conformance.Case, p Plan, judge func(Result) error) ([]Result, error) {
 	return onCluster(r).repeat(ctx, p, judge)
 }
@@ -30,6 +32,10 @@ type runner struct {
 	run func(ctx context.Context, n int, p Plan) (Result, error)
 	// resetBackoff prepares Vault for the next trial.
 	resetBackoff func(ctx context.Context, last Result) error
+	// reach returns an error if the cluster is unreachable.
+	reach func(ctx context.Context) error
+	// proven is [conformance.Case.Proven].
+	proven func(failure error) error
 }
 
 func onCluster(r *conformance.Case) runner {
@@ -37,12 +43,32 @@ func onCluster(r *conformance.Case) runner {
 		r:            r,
 		run:          func(ctx context.Context, n int, p Plan) (Result, error) { return Run(ctx, r, n, p) },
 		resetBackoff: func(ctx context.Context, last Result) error { return Freshen(ctx, r, last) },
+		reach:        func(ctx context.Context) error { return r.Target.Reach(ctx) },
+		proven:       r.Proven,
 	}
 }
 
 func (t runner) repeat(ctx context.Context, p Plan, judge func(Result) error) ([]Result, error) {
 	results, err := t.collect(ctx, p, judge)
+	if err != nil {
+		t.keepOverrun(results, p.Outage)
+	}
 	return results, orOverrun(t.r, err, results, p.Outage)
+}
+
+// keepFailure makes the failure of a trial's evaluation final. An evaluation may send requests, so its error is not
+// final if a cancellation or a lost cluster may have caused it.
+func (t runner) keepFailure(ctx context.Context, err error) {
+	if conformance.Broken(err) && ctx.Err() == nil && t.reach(ctx) == nil {
+		_ = t.proven(err)
+	}
+}
+
+// keepOverrun makes an overrun of completed trials final, because a later timeout or lost cluster cannot explain it.
+func (t runner) keepOverrun(results []Result, budget time.Duration) {
+	if budget > 0 && len(results) > 0 {
+		_ = t.proven(heldToBudget(t.r, results, budget, 0))
+	}
 }
 
 // collect is repeat without regard to the plan's budget.
@@ -61,6 +87,7 @@ func (t runner) collect(ctx context.Context, p Plan, judge func(Result) error) (
 		}
 		if err := judge(res); err != nil {
 			bad = append(bad, err)
+			t.keepFailure(ctx, err)
 		}
 		results = append(results, res.withoutEvents())
 		if enough(bad, len(results), t.r.Trials) {
@@ -137,7 +164,7 @@ func Outages(ctx context.Context, r *conformance.Case, p Plan, judge func(Result
 	if err != nil {
 		return err
 	}
-	return HeldToBudget(r, results, p.Outage)
+	return r.Proven(HeldToBudget(r, results, p.Outage))
 }
 
 // HeldToBudget is like WithinBudget, but the result is inconclusive if the budget is exceeded only because

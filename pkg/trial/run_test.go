@@ -41,6 +41,51 @@ func TestErrorsDoNotOutrankAFailure(t *testing.T) {
 	}
 }
 
+func TestFailedTrialIsProvenUnlessAnInterruptionExplainsIt(t *testing.T) {
+	failure := errors.New("no standby took over")
+	for name, c := range map[string]struct {
+		length         time.Duration // of the first trial's outage
+		judged         error
+		canceled, lost bool // while the first trial is evaluated
+		want           bool
+	}{
+		"failed":              {length: time.Second, judged: failure, want: true},
+		"over budget":         {length: 9 * time.Second, want: true},
+		"over budget, lost":   {length: 9 * time.Second, lost: true, want: true},
+		"passed":              {length: time.Second},
+		"inconclusive":        {length: time.Second, judged: simulatedCase(1).Inconclusive("no witness")},
+		"canceled evaluation": {length: time.Second, judged: context.Canceled, canceled: true},
+		"lost cluster":        {length: time.Second, judged: errors.New("no route"), lost: true},
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		trials := simulatedRunner(simulatedCase(3), func(_ context.Context, n int) (Result, error) {
+			if n > 1 {
+				cancel()
+				return Result{}, context.Canceled
+			}
+			return outage(c.length), nil
+		})
+		if c.lost {
+			trials.reach = func(context.Context) error { return errors.New("no route") }
+		}
+		proven := false
+		trials.proven = func(err error) error {
+			proven = proven || statusOf(err) == report.Failed
+			return err
+		}
+		_, err := trials.repeat(ctx, Plan{Outage: 8 * time.Second}, func(Result) error {
+			if c.canceled {
+				cancel()
+			}
+			return c.judged
+		})
+		cancel()
+		if err == nil || proven != c.want {
+			t.Errorf("%s: proven is %t (%v), want %t and an error", name, proven, err, c.want)
+		}
+	}
+}
+
 func TestProvenOutageCountsOnlyRecordedRequestsWithAValidToken(t *testing.T) {
 	start := time.Unix(100, 0)
 	for name, c := range map[string]struct{ recorded, valid, want time.Duration }{

@@ -46,7 +46,9 @@ func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(sch
 			return err
 		default:
 			if err := judge(s, res); err != nil {
-				bad = append(bad, fmt.Errorf("%s: %w", s, err))
+				err = fmt.Errorf("%s: %w", s, err)
+				bad = append(bad, err)
+				t.keepFailure(ctx, err)
 			}
 			f.Results = append(f.Results, res.withoutEvents())
 		}
@@ -59,6 +61,7 @@ func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(sch
 		t.r.Measure(name, ms)
 	}
 	if err != nil {
+		t.keepOverrun(f.Results, budget)
 		return f, orOverrun(t.r, Weigh(append(bad, err)), f.Results, budget)
 	}
 	return f, orOverrun(t.r, summarizeTrials(bad, len(steps)), f.Results, budget)

@@ -21,6 +21,8 @@ func simulatedRunner(r *conformance.Case, run func(ctx context.Context, n int) (
 		r:            r,
 		run:          func(ctx context.Context, n int, _ Plan) (Result, error) { return run(ctx, n) },
 		resetBackoff: func(context.Context, Result) error { return nil },
+		reach:        func(context.Context) error { return nil },
+		proven:       r.Proven,
 	}
 }
 

@@ -84,7 +84,7 @@ var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if len(returned) == 0 {
 		return err
 	}
-	return trial.Weigh([]error{err, trial.HeldToBudget(r, returned, r.Budget)})
+	return trial.Weigh([]error{err, r.Proven(trial.HeldToBudget(r, returned, r.Budget))})
 })
 
 // quorumLoss records the period without quorum and the writes attempted in it.
