@@ -98,7 +98,7 @@ var _ = conformance.It(iso06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("connections_shut_total", float64(count(all, shut)))
 	r.Measure("connections_open_total", float64(count(all, open)))
 	r.Measure("connections_outside_total", float64(connectionsTo(r.Target.Outside, all)))
-	cut := s.around.cutOff(all, written, s.template.Labels, declared(s.template.Spec))
+	cut := s.around.cutOff(r, all, written, s.template.Labels, declared(s.template.Spec))
 	if cut, err = unlessOthersOpen(ctx, r, cut); err != nil {
 		return r.CannotTell(err)
 	}

@@ -11,12 +11,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 // cutOff reports the required endpoints that the probe pod could not reach. The probe pod lacks one of Vault's labels,
 // and another mechanism may allow traffic based on that label, so an endpoint is reported only if the policy specs
-// also block it.
-func (s surroundings) cutOff(all []found, written egress, vault labels.Set, declared []corev1.ContainerPort) error {
+// also block it. An endpoint that cannot be evaluated is recorded as unchecked.
+func (s surroundings) cutOff(r *conformance.Case, all []found, written egress, vault labels.Set, declared []corev1.ContainerPort) error {
 	var cut []string
 	for _, why := range consequences(all) {
 		var endpoints []found
@@ -26,7 +28,8 @@ func (s surroundings) cutOff(all []found, written egress, vault labels.Set, decl
 			}
 			open, err := s.writtenOpen(f, written, vault, declared)
 			if err != nil {
-				return err
+				r.Unchecked("whether the NetworkPolicies allow "+f.to, err)
+				continue
 			}
 			if !open {
 				endpoints = append(endpoints, f)

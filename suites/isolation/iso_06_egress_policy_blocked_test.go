@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 func toPeers(ports ...int) networkingv1.NetworkPolicyEgressRule {
@@ -78,6 +80,8 @@ func TestCutOff(t *testing.T) {
 		}
 		return all
 	}
+	withoutPort := found{endpoint: api}
+	withoutPort.address = "10.96.0.1"
 	noAPI := lets("no-api", toPeers(), toNamespace("kube-system"))
 	toAPI := lets("api", toPeers(), by(toBlock("172.18.0.2/32"), entry(corev1.ProtocolTCP, 6443, 6443)))
 	for name, c := range map[string]struct {
@@ -89,11 +93,13 @@ func TestCutOff(t *testing.T) {
 		"raft passes, the join does not":      {raftOnly, visit(":8200"), []string{"port 8200 of vault-0 and vault-1, without which a new or wiped pod cannot join the Raft cluster"}},
 		"something else blocks the probe pod": {lets("peers", toPeers()), visit(":8200", ":8201"), nil},
 		"no way to the API server":            {noAPI, visit(":443"), []string{"the API server (10.96.0.1:443), without which nothing starts"}},
+		"an invalid address is no finding":    {noAPI, []found{withoutPort}, nil},
+		"an invalid address hides nothing":    {noAPI, append(visit(":443"), withoutPort), []string{"the API server (10.96.0.1:443), without which nothing starts"}},
 		"only the probe pod is blocked":       {toAPI, visit(":443"), nil},
 		"neither peers nor the API server":    {lets("deny"), visit(":8200", ":8201", ":443"), []string{"port 8200", "port 8201", "the API server"}},
 	} {
 		s := surroundings{policies: []networkingv1.NetworkPolicy{c.policy}, namespace: labels.Set{corev1.LabelMetadataName: "vault"}}
-		expectError(t, name, s.cutOff(c.all, written(t, c.policy), vaultLabels, nil), c.want...)
+		expectError(t, name, s.cutOff(&conformance.Case{}, c.all, written(t, c.policy), vaultLabels, nil), c.want...)
 	}
 	if endpoints := peerEndpoints(vault[:1], 8200, 8201, true); endpoints[0].without != "" {
 		t.Errorf("a single Vault pod requires %+v", endpoints)

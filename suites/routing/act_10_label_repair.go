@@ -80,8 +80,10 @@ func unharmed(pod string, seen probe.Availability) error {
 	if seen.Total == seen.OK {
 		return nil
 	}
+	example := ""
 	for text := range seen.Errors {
-		return fmt.Errorf("%d of %d operations failed while standby %s was labeled active, for example: %s; want none", seen.Total-seen.OK, seen.Total, pod, text)
+		example = ", for example: " + text
+		break
 	}
-	return nil
+	return fmt.Errorf("%d of %d operations failed while standby %s was labeled active%s; want none", seen.Total-seen.OK, seen.Total, pod, example)
 }

@@ -39,4 +39,8 @@ func TestUnharmed(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "2 of 300 operations failed while standby vault-1 was labeled active, for example: HTTP 500") {
 		t.Errorf("failures: %v", err)
 	}
+	err = unharmed("vault-1", probe.Availability{Total: 300, OK: 298})
+	if err == nil || !strings.Contains(err.Error(), "2 of 300 operations failed while standby vault-1 was labeled active; want none") {
+		t.Errorf("failures without a message: %v", err)
+	}
 }

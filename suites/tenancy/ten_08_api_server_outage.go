@@ -205,7 +205,7 @@ func (s *apiOutage) during(all []outcome) []outcome {
 func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 	tried := s.during(s.loginResults)
 	if len(tried) == 0 {
-		return errors.New("no login was attempted while the tenants' API server was unreachable, so Vault's behavior is unknown")
+		return r.Inconclusive("no login was attempted while the tenants' API server was unreachable, so Vault's behavior is unknown")
 	}
 	var delayed error // by an overloaded machine
 	for _, o := range tried {
@@ -223,7 +223,7 @@ func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 	}
 	reads := s.during(s.read)
 	if len(reads) == 0 {
-		return errors.New("no tenant read was attempted while the API server was unreachable, so it is unknown whether existing tokens work")
+		return r.Inconclusive("no tenant read was attempted while the API server was unreachable, so it is unknown whether existing tokens work")
 	}
 	var unanswered error // the first one; outages are evaluated using the load on the other mounts
 	served := false

@@ -58,6 +58,8 @@ func TestOverloadDoesNotExcuseAWrongResponse(t *testing.T) {
 		"login ends late":    {one(late, 3*requestTimeout), one(outcome{}, time.Second), "overloaded"},
 		"all reads time out": {one(late, requestTimeout), one(late, requestTimeout), "overloaded"},
 		"login succeeds":     {one(accepted("p"), requestTimeout), one(outcome{}, time.Second), "failed"},
+		"no logins":          {nil, one(outcome{}, time.Second), "inconclusive"},
+		"no reads":           {one(late, requestTimeout), nil, "inconclusive"},
 		"token is rejected":  {one(late, requestTimeout), one(answered(403), time.Second), "failed"},
 	} {
 		s := &apiOutage{loginResults: c.loginResults, read: c.read, closed: closed, lifting: closed.Add(partitionDuration)}
