@@ -76,7 +76,11 @@ func rehearsed(t *testing.T, vault *target.Target, opts rehearse.Options) *rehea
 	if after := podIdentities(t, vault); !slices.Equal(before, after) {
 		t.Errorf("the pods of the original were %v, and are %v", before, after)
 	}
-	for _, name := range rehearsalNamespaces(t.Context(), vault.Client) {
+	left, err := rehearsalNamespaces(t.Context(), vault.Client)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range left {
 		t.Errorf("namespace %s is left", name)
 	}
 	return result
@@ -101,18 +105,18 @@ func podIdentities(t *testing.T, vault *target.Target) []string {
 }
 
 // rehearsalNamespaces lists the namespaces of rehearsals.
-func rehearsalNamespaces(ctx context.Context, client kubernetes.Interface) []string {
+func rehearsalNamespaces(ctx context.Context, client kubernetes.Interface) ([]string, error) {
 	var names []string
 	all, err := client.CoreV1().Namespaces().List(ctx, metav1.ListOptions{LabelSelector: target.RunLabel})
 	if err != nil {
-		return nil
+		return nil, fmt.Errorf("listing the namespaces of rehearsals: %w", err)
 	}
 	for _, one := range all.Items {
 		if strings.HasPrefix(one.Name, rehearse.NamePrefix) {
 			names = append(names, one.Name)
 		}
 	}
-	return names
+	return names, nil
 }
 
 func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
@@ -184,7 +188,12 @@ func TestEgressPolicyIsDetected(t *testing.T) {
 	opened := make(chan error, 1)
 	go func() {
 		for ctx.Err() == nil {
-			for _, name := range rehearsalNamespaces(ctx, vault.Client) {
+			names, err := rehearsalNamespaces(ctx, vault.Client)
+			if err != nil {
+				opened <- err
+				return
+			}
+			for _, name := range names {
 				_, err := vault.Client.NetworkingV1().NetworkPolicies(name).Create(ctx, &networkingv1.NetworkPolicy{
 					ObjectMeta: metav1.ObjectMeta{Name: "open"},
 					Spec: networkingv1.NetworkPolicySpec{

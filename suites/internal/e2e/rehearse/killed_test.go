@@ -31,14 +31,17 @@ func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 	if err := process.Start(); err != nil {
 		t.Fatal(err)
 	}
-	await := func(what string, is func() bool) {
+	await := func(what string, want int) {
 		t.Helper()
-		if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, 2*time.Minute, true, func(context.Context) (bool, error) { return is(), nil }); err != nil {
+		if err := wait.PollUntilContextTimeout(t.Context(), 20*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+			names, err := rehearsalNamespaces(ctx, vault.Client)
+			return err == nil && len(names) == want, err
+		}); err != nil {
 			_ = process.Process.Kill()
 			t.Fatalf("%s: %v", what, err)
 		}
 	}
-	await("the rehearsal makes a namespace", func() bool { return len(rehearsalNamespaces(t.Context(), vault.Client)) == 1 })
+	await("the rehearsal makes a namespace", 1)
 	if err := process.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -46,5 +49,5 @@ func TestAKilledRehearsalIsRecoveredFrom(t *testing.T) {
 	if _, err := fault.Recover(t.Context(), vault.Config, t.TempDir(), fault.Means{}); err != nil {
 		t.Error(err)
 	}
-	await("recovery deletes its namespace", func() bool { return len(rehearsalNamespaces(t.Context(), vault.Client)) == 0 })
+	await("recovery deletes its namespace", 0)
 }
