@@ -42,15 +42,15 @@ tests that. This requires Linux and Docker.
 With --manifests, certify runs your rendered manifests on the kind cluster instead of the hardened Vault,
 without access to anything outside it. The default profile is then 'any'. The report lists what was substituted.
 
-In your own cluster you must choose a profile. 'smoke' injects no faults, but it creates test pods and may
-restart a standby. 'failover' and 'any' inject faults, so all clients of the Vault see outages.
+In your own cluster you must choose a profile. 'audit' only reads. 'smoke' injects no faults, but it creates
+test pods and may restart a standby. 'failover' and 'any' inject faults, so all clients of the Vault see outages.
 --run-checks with a fault requires --profile or --yes. Use --dry-run to see the disruptions first.
 
 Ginkgo's flags, such as --ginkgo.label-filter, are accepted too.
 
 Exit codes: 0 certified, 1 not certified, 2 inconclusive or invalid arguments, 3 infrastructure failure.`,
-		Example: `  # Test the hardened Vault on a local kind cluster, without faults
-  vaultproof certify --profile smoke
+		Example: `  # Test the hardened Vault on a local kind cluster, with three faults
+  vaultproof certify --profile quick
 
   # Test the failover of your Helm values on a local kind cluster
   helm template vault hashicorp/vault -f values.yaml | vaultproof certify --manifests - --profile failover

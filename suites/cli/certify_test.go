@@ -62,7 +62,7 @@ func TestInvalidFlagsAreReportedFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	for args, want := range map[string]string{
-		"-kubeconfig " + kubeconfig:  "-profile smoke (no faults)",
+		"-kubeconfig " + kubeconfig:  "-profile audit (read-only), --profile smoke (no faults)",
 		"-profile smok":              `unknown profile "smok"`,
 		"-run-checks NO-*":           "no check matches",
 		"-seed x":                    `invalid --seed "x": must be a non-negative integer`,
