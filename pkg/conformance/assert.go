@@ -40,7 +40,7 @@ type Assertions func(ctx ginkgo.SpecContext, g gomega.Gomega, r *Case) error
 //	g.Expect(r.Target.RaftServers(ctx)).To(vaultmatch.HaveVoters(3))
 //
 // instead of Expect(err).NotTo(HaveOccurred()), which fails the check on an error. Errors from Skip, Inconclusive
-// and CannotTell keep their meaning, whether the body returns them or asserts on them.
+// and ObservationError keep their meaning, whether the body returns them or asserts on them.
 //
 // Eventually and Consistently use the check's context by default. A failed assertion in another goroutine stops that
 // goroutine, and fails the check if the body has not returned yet.
@@ -53,7 +53,7 @@ func Assert(check Check, kind string, body Assertions) bool {
 func (body Assertions) judge(ctx ginkgo.SpecContext, r *Case) error {
 	var failed atomic.Pointer[error]
 	g := newAsserter(ctx, r.Check.life(), func(err error) {
-		if failed.CompareAndSwap(nil, &err) && Broken(err) && ctx.Err() == nil {
+		if failed.CompareAndSwap(nil, &err) && IsFailure(err) && ctx.Err() == nil {
 			_ = r.Proven(err) // the body's deferred calls may outlast the check's timeout
 		}
 		runtime.Goexit()

@@ -115,7 +115,7 @@ func TestAssertions(t *testing.T) {
 			g.Expect(r.Skip("there is no ingress")).To(gomega.Succeed())
 			return nil
 		}, report.Skipped, "there is no ingress"},
-		"observation error":   {func(_ context.Context, _ gomega.Gomega, r *Case) error { return r.CannotTell(away) }, report.Inconclusive, away.Error()},
+		"observation error":   {func(_ context.Context, _ gomega.Gomega, r *Case) error { return r.ObservationError(away) }, report.Inconclusive, away.Error()},
 		"panics":              {func(context.Context, gomega.Gomega, *Case) error { panic("index out of range") }, report.Inconclusive, "index out of range"},
 		"exits the goroutine": {func(context.Context, gomega.Gomega, *Case) error { runtime.Goexit(); return nil }, report.Inconclusive, "without returning a result"},
 		"does not hold in another goroutine": {func(_ context.Context, g gomega.Gomega, _ *Case) error {
@@ -151,7 +151,7 @@ func TestAssertionsEndBeforeTheirCheck(t *testing.T) {
 			g.Eventually(ctx, func() int { return 1 }).Should(gomega.Equal(2))
 			return nil
 		}).judge(parallelSpec{ctx}, r)
-		if ctx.Err() != nil || !Broken(err) {
+		if ctx.Err() != nil || !IsFailure(err) {
 			t.Errorf("got %v (context: %v), want a failure before the check's timeout", err, ctx.Err())
 		}
 	})

@@ -45,7 +45,7 @@ func observationErrorIn(values []any) error {
 		if !is || reflect.ValueOf(v).Kind() == reflect.Pointer && reflect.ValueOf(v).IsNil() {
 			continue
 		}
-		if i > 0 || !Broken(err) {
+		if i > 0 || !IsFailure(err) {
 			return err
 		}
 	}
@@ -76,7 +76,7 @@ type expectation struct {
 
 // Error creates an assertion on the error, which then becomes the evaluated value.
 func (e expectation) Error() types.Assertion {
-	if Broken(e.observation.unseen) {
+	if IsFailure(e.observation.unseen) {
 		e.observation.unseen = nil
 	}
 	return e.Assertion.Error()

@@ -96,7 +96,7 @@ func TestAuditExcusesOnlyWhatItsRoleLacks(t *testing.T) {
 				t.Errorf("%s denies a part, audit %t: got %+v, want %s", name, audit, got, part)
 			}
 			r = &Case{Target: r.Target, audit: audit}
-			if got := r.sum(r.conclude(r.CannotTell(c.err)), 0); got.Status != whole || got.Inapplicable != (whole == report.Skipped) || got.Inapplicable != (len(got.Excused) == 1) {
+			if got := r.sum(r.conclude(r.ObservationError(c.err)), 0); got.Status != whole || got.Inapplicable != (whole == report.Skipped) || got.Inapplicable != (len(got.Excused) == 1) {
 				t.Errorf("%s stops the check, audit %t: got %+v, want %s", name, audit, got, whole)
 			}
 		}

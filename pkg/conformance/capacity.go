@@ -28,7 +28,7 @@ const (
 // setShare sets the base rate to one in n operations.
 func (t *Traffic) setShare(ctx context.Context, n int) error {
 	t.share = n
-	return t.Thin(ctx, 1)
+	return t.ReduceRate(ctx, 1)
 }
 
 // fit measures the spare CPU capacity under load before any fault, and raises the load as far as that allows.

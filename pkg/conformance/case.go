@@ -101,9 +101,9 @@ func (r *Case) Inconclusive(format string, args ...any) error {
 	return inconclusive{fmt.Errorf(format, args...)}
 }
 
-// CannotTell wraps an error that prevented an observation, so that the check is inconclusive instead of failed. It
-// returns nil if err is nil.
-func (r *Case) CannotTell(err error) error {
+// ObservationError wraps an error that prevented an observation, so that the check is inconclusive instead of failed.
+// It returns nil if err is nil.
+func (r *Case) ObservationError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -133,8 +133,8 @@ func (r *Case) AmendFaults(edit func(*report.Fault)) { r.session.amendFaults(edi
 // BudgetOf returns the outage budget of another check, or 0 if that check has none.
 func (r *Case) BudgetOf(id string) time.Duration { return r.session.budgets[id].P95 }
 
-// PromisedOf is like BudgetOf, but excludes the extra time allowed for this Vault's elections.
-func (r *Case) PromisedOf(id string) time.Duration { return r.session.promised[id].P95 }
+// BaseBudgetOf is like BudgetOf, but excludes the extra time allowed for this Vault's elections.
+func (r *Case) BaseBudgetOf(id string) time.Duration { return r.session.promised[id].P95 }
 
 // Note adds a message to the timeline.
 func (r *Case) Note(format string, args ...any) {
@@ -187,9 +187,9 @@ func (s *session) guard(f func() error) (err error) {
 	return f()
 }
 
-// Broken reports whether err, returned by a check, means that the check failed, as opposed to being skipped, not
+// IsFailure reports whether err, returned by a check, means that the check failed, as opposed to being skipped, not
 // applicable or inconclusive.
-func Broken(err error) bool {
+func IsFailure(err error) bool {
 	status, _ := outcome(err)
 	return status == report.Failed
 }

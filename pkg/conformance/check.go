@@ -89,7 +89,7 @@ type Check struct {
 	// DisruptsWith lists the traits that Vault must have for the check to disrupt it. Without them it only reads.
 	DisruptsWith Need
 	// Uses lists the cluster capabilities that the fault requires. The profile failover omits the check without them.
-	Uses Means
+	Uses Capabilities
 	// MeasuredWithout is the subset of Needs that only the check's budget depends on. In the profile failover and on the
 	// kind cluster, a Vault that lacks them still gets the fault, and its times are reported: see Case.MeasuresOnly.
 	MeasuredWithout Need

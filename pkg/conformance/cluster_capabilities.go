@@ -14,13 +14,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Means is a set of cluster capabilities that a check requires in addition to the Kubernetes API. Combine them with
-// |.
-type Means uint8
+// Capabilities is a set of cluster capabilities that a check requires in addition to the Kubernetes API. Combine them
+// with |.
+type Capabilities uint8
 
 const (
 	// ChaosMesh partitions networks and stops processes.
-	ChaosMesh Means = 1 << iota
+	ChaosMesh Capabilities = 1 << iota
 	// KindCluster is vaultproof's own kind cluster, where nodes can be powered off and no other client is affected.
 	KindCluster
 	// PrivilegedPods marks a check that uses Chaos Mesh for only some of its faults, or has a weaker fallback.
@@ -31,11 +31,11 @@ const (
 )
 
 // missingMeans maps each capability that the cluster lacks to the reason.
-type missingMeans map[Means]string
+type missingMeans map[Capabilities]string
 
 // reason returns why a check that uses these capabilities cannot run, or "" if it can.
-func (m missingMeans) reason(uses Means) string {
-	for _, one := range []Means{KindCluster, ChaosMesh} {
+func (m missingMeans) reason(uses Capabilities) string {
+	for _, one := range []Capabilities{KindCluster, ChaosMesh} {
 		if uses&one != 0 && m[one] != "" {
 			return m[one]
 		}

@@ -247,17 +247,17 @@ func TestOutcome(t *testing.T) {
 		"passed":      {nil, report.Passed},
 		"failed":      {errors.New("2 pods are active"), report.Failed},
 		"skipped":     {fmt.Errorf("x: %w", r.Skip("no such feature")), report.Skipped},
-		"no custody":  {r.CannotTell(target.ErrNoCustody), report.Skipped},
+		"no custody":  {r.ObservationError(target.ErrNoCustody), report.Skipped},
 		"no chaos":    {fmt.Errorf("x: %w", fault.ErrUnavailable), report.Skipped},
 		"no witness":  {fmt.Errorf("x: %w", fault.ErrNoWitness), report.Inconclusive},
-		"cannot tell": {r.CannotTell(errors.New("forbidden")), report.Inconclusive},
+		"cannot tell": {r.ObservationError(errors.New("forbidden")), report.Inconclusive},
 	} {
 		if got, reason := outcome(c.err); got != c.want || (c.err != nil) != (reason != "") {
 			t.Errorf("%s: %s (%s), want %s", name, got, reason, c.want)
 		}
 	}
-	if r.CannotTell(nil) != nil {
-		t.Error("CannotTell(nil) is an error")
+	if r.ObservationError(nil) != nil {
+		t.Error("ObservationError(nil) is an error")
 	}
 }
 

@@ -58,15 +58,15 @@ type spoiled struct{ cause error }
 func (e spoiled) Error() string { return e.cause.Error() }
 func (e spoiled) Unwrap() error { return e.cause }
 
-// Spoiled returns the error for a check that is inconclusive because the machine was overloaded. The run does not
+// Overloaded returns the error for a check that is inconclusive because the machine was overloaded. The run does not
 // retry the check.
-func (r *Case) Spoiled(format string, args ...any) error {
+func (r *Case) Overloaded(format string, args ...any) error {
 	return inconclusive{spoiled{fmt.Errorf(format, args...)}}
 }
 
-// IsSpoiled reports whether err, returned by a check, is inconclusive only because the machine was overloaded.
-func IsSpoiled(err error) bool {
-	return errors.As(err, new(spoiled)) && !Broken(err)
+// IsOverloaded reports whether err, returned by a check, is inconclusive only because the machine was overloaded.
+func IsOverloaded(err error) bool {
+	return errors.As(err, new(spoiled)) && !IsFailure(err)
 }
 
 // Repeat records in the timeline and the report why an attempt was discarded. Discard an attempt only for a reason
@@ -81,11 +81,11 @@ func (r *Case) Repeat(why error) {
 // FaultID returns the ID of the n-th fault that the check injects.
 func (r *Case) FaultID(check string, n int) string { return fmt.Sprintf("%s#%d", check, n) }
 
-// Unrepeated turns a Spoiled error into an ordinary inconclusive one, and returns any other error unchanged.
+// Unrepeated turns an Overloaded error into an ordinary inconclusive one, and returns any other error unchanged.
 //
 // Deprecated: the run never retries a check, so return the error as it is.
 func (r *Case) Unrepeated(err error) error {
-	if !IsSpoiled(err) {
+	if !IsOverloaded(err) {
 		return err
 	}
 	return inconclusive{errors.New(err.Error())}

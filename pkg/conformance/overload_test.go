@@ -32,7 +32,7 @@ func TestOverloadedCheckIsNotRetried(t *testing.T) {
 			return nil
 		}
 		r.Repeat(errors.New("discarded before the injection"))
-		return r.Spoiled("9s, budget 8s")
+		return r.Overloaded("9s, budget 8s")
 	})
 	s := newTestSession(t)
 	s.performParallel(t.Context(), check)

@@ -23,7 +23,7 @@ func (r *Case) State(ctx context.Context) ([]target.PodState, error) {
 func some[T any](ctx context.Context, r *Case, list func(context.Context) ([]T, error)) ([]T, error) {
 	found, err := list(ctx)
 	if err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	if len(found) == 0 {
 		return nil, errNoPod

@@ -120,7 +120,7 @@ func (s *session) evaluateGate(c registered) report.Check {
 	err := s.guard(func() error {
 		switch why, err := s.inapplicable(c.check); {
 		case err != nil:
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		case why != "":
 			return r.NotApplicable("%s", why)
 		}

@@ -129,12 +129,12 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 	if err != nil && ctx.Err() != nil {
 		err = inconclusive{fmt.Errorf("the check was stopped after %s (%w): %w", time.Since(started).Round(time.Second), context.Cause(ctx), err)}
 	}
-	if proven := r.provenFailure(); proven != nil && !Broken(err) {
+	if proven := r.provenFailure(); proven != nil && !IsFailure(err) {
 		err = proven
 	}
-	failed := Broken(err)
+	failed := IsFailure(err)
 	clientErr := s.guard(func() error { return clients.run(spec, err) })
-	if Broken(clientErr) {
+	if IsFailure(clientErr) {
 		err = r.Proven(withClientFailure(err, clientErr))
 	} else if err == nil {
 		err = clientErr

@@ -35,7 +35,7 @@ func Share[T any](ctx context.Context, r *Case, name string, build func(context.
 	defer one.mu.Unlock()
 	if !one.made {
 		value, err := build(ctx)
-		if err != nil && ctx.Err() != nil || IsSpoiled(err) {
+		if err != nil && ctx.Err() != nil || IsOverloaded(err) {
 			return value, err // the next check tries again
 		}
 		one.made, one.value, one.err = true, value, err

@@ -44,7 +44,7 @@ func TestSpecs(t *testing.T) {
 		met <- struct{}{}
 		for len(met) < 2 { // wait until the other check is running too
 			if ctx.Err() != nil {
-				return r.CannotTell(ctx.Err())
+				return r.ObservationError(ctx.Err())
 			}
 		}
 		r.Defer(func(context.Context) error { note("cleaned"); return nil })

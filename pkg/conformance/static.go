@@ -106,7 +106,7 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 	if stopped {
 		err = nil
 	} else if errors.Is(err, target.ErrNotRunning) {
-		err = r.CannotTell(err)
+		err = r.ObservationError(err)
 	}
 	checks := []report.Check{r.sum(err, 0)}
 	advise(checks, Checks())

@@ -137,9 +137,9 @@ func (t *Traffic) Rate() float64 { return t.prober.Rate() }
 // RateDuring returns the lowest value that Rate had during a span.
 func (t *Traffic) RateDuring(span probe.Span) float64 { return t.prober.RateDuring(span) }
 
-// Thin reduces that load to one in n operations; 1 restores the rate that fits the machine. Use it in a check that
-// generates so much load of its own that a small machine cannot sustain both.
-func (t *Traffic) Thin(ctx context.Context, n int) error {
+// ReduceRate lowers that load to one in n operations; 1 restores the rate that fits the machine. Use it in a check
+// that generates so much load of its own that a small machine cannot sustain both.
+func (t *Traffic) ReduceRate(ctx context.Context, n int) error {
 	return t.prober.Thin(ctx, n*max(1, t.share))
 }
 
@@ -169,8 +169,8 @@ func (t *Traffic) Flow(ctx context.Context, d time.Duration) error {
 	return t.prober.Flow(ctx, d)
 }
 
-// Caught waits until the timeline contains every event up to now.
-func (t *Traffic) Caught(ctx context.Context) error {
+// Sync waits until the timeline contains every event up to now.
+func (t *Traffic) Sync(ctx context.Context) error {
 	if t.drained {
 		return t.prober.Err()
 	}
@@ -221,7 +221,7 @@ func (t *Traffic) Final(ctx context.Context) ([]history.Op, history.Final, error
 		maps.Copy(final.Registers, left.Registers)
 	}
 	t.finishOutside(ctx, &final)
-	if err := t.Caught(ctx); err != nil {
+	if err := t.Sync(ctx); err != nil {
 		return nil, history.Final{}, err
 	}
 	t.drained = true

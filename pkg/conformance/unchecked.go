@@ -44,7 +44,7 @@ func (r *Case) Requires(ctx context.Context, what string, needed ...target.Permi
 	for _, p := range missing {
 		errs = append(errs, uncheckedPart{what, missingPermission(p)})
 	}
-	return r.CannotTell(errors.Join(errs...))
+	return r.ObservationError(errors.Join(errs...))
 }
 
 // Proven records a failure that no later event can explain, such as a setting that was read, and returns it. The check
@@ -53,7 +53,7 @@ func (r *Case) Requires(ctx context.Context, what string, needed ...target.Permi
 func (r *Case) Proven(failure error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if Broken(failure) && !slices.ContainsFunc(r.proven, func(other error) bool { return other.Error() == failure.Error() }) {
+	if IsFailure(failure) && !slices.ContainsFunc(r.proven, func(other error) bool { return other.Error() == failure.Error() }) {
 		r.proven = append(r.proven, failure)
 	}
 	return failure
@@ -77,13 +77,13 @@ func (r *Case) conclude(err error) error {
 	unchecked := missingEvidence(r.unchecked)
 	r.unchecked = nil
 	r.mu.Unlock()
-	if proven := r.provenFailure(); proven != nil && !Broken(err) {
+	if proven := r.provenFailure(); proven != nil && !IsFailure(err) {
 		if status, reason := outcome(err); status == report.Inconclusive {
 			r.Warn("%s", reason)
 		}
 		err = proven
 	}
-	if Broken(err) {
+	if IsFailure(err) {
 		for _, text := range unchecked.texts() {
 			r.Warn("%s", text)
 		}

@@ -54,8 +54,8 @@ func TestProvenFailureStaysAFailure(t *testing.T) {
 		"times out":             hangs,
 		"does not stop":         func(ctx ginkgo.SpecContext, _ *Case) error { <-ctx.Done(); time.Sleep(time.Minute); return nil },
 		"panics":                func(ginkgo.SpecContext, *Case) error { panic("a bug") },
-		"loses a request":       func(_ ginkgo.SpecContext, r *Case) error { return r.CannotTell(context.DeadlineExceeded) },
-		"finds a busy machine":  func(_ ginkgo.SpecContext, r *Case) error { return r.Spoiled("overloaded") },
+		"loses a request":       func(_ ginkgo.SpecContext, r *Case) error { return r.ObservationError(context.DeadlineExceeded) },
+		"finds a busy machine":  func(_ ginkgo.SpecContext, r *Case) error { return r.Overloaded("overloaded") },
 		"does not apply at all": func(_ ginkgo.SpecContext, r *Case) error { return r.NotApplicable("no mount") },
 	} {
 		synctest.Test(t, func(t *testing.T) {

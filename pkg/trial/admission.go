@@ -41,11 +41,11 @@ func (a *admission) wait(ctx context.Context) (discarded bool, err error) {
 	a.r.Repeat(fmt.Errorf("%s was discarded before its injection, because the machine was overloaded: %s", a.id, why))
 	for ; why != ""; why = current() {
 		if a.waited >= admissionTimeout {
-			return true, a.r.Spoiled("%w for %s, because the machine was still overloaded after %s: %s; rerun with less load on it", errNotAdmitted, a.id, admissionTimeout, why)
+			return true, a.r.Overloaded("%w for %s, because the machine was still overloaded after %s: %s; rerun with less load on it", errNotAdmitted, a.id, admissionTimeout, why)
 		}
 		select {
 		case <-ctx.Done():
-			return true, a.r.CannotTell(context.Cause(ctx))
+			return true, a.r.ObservationError(context.Cause(ctx))
 		case <-time.After(admissionInterval):
 			a.waited += admissionInterval
 		}

@@ -40,7 +40,7 @@ func FlowUntil(ctx context.Context, r *conformance.Case, at time.Time) error {
 	if left <= 0 {
 		return nil
 	}
-	return r.CannotTell(r.Traffic.Flow(ctx, left))
+	return r.ObservationError(r.Traffic.Flow(ctx, left))
 }
 
 // Standby picks a standby using the run's seed. It skips the check if there is none.

@@ -23,7 +23,7 @@ func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit Struck, lim
 			return nil
 		}
 		if err := r.Traffic.Flow(ctx, min(bypassPollInterval, time.Until(limit))); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 	}
 	return nil

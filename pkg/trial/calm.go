@@ -31,7 +31,7 @@ const samplingDelay = 600 * time.Millisecond
 
 // CaughtUp waits until the timeline contains the pod states and the reads and writes through the Service
 // up to now, except for at most one operation. Unless several operations hang, it returns sooner than
-// Traffic.Caught.
+// Traffic.Sync.
 func CaughtUp(ctx context.Context, r *conformance.Case) error {
 	now := time.Now()
 	return caughtUp(ctx, r, probe.Span{Fault: now.Add(-probe.Lag), End: now})

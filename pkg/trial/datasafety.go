@@ -25,5 +25,5 @@ func checkDataSafety(ctx context.Context, r *conformance.Case, f fault.Fault) er
 	if errors.Is(err, fault.ErrUnavailable) {
 		return err
 	}
-	return r.CannotTell(err)
+	return r.ObservationError(err)
 }

@@ -21,14 +21,14 @@ func notInjected(ctx context.Context, r *conformance.Case, f report.Fault, note 
 		if errors.Is(why, fault.ErrUnavailable) {
 			return why
 		}
-		return r.CannotTell(why)
+		return r.ObservationError(why)
 	}
-	verdict := timedOutSince(ctx, r, f.InjectedAt, r.CannotTell(why))
+	verdict := timedOutSince(ctx, r, f.InjectedAt, r.ObservationError(why))
 	_, _ = WaitHealthy(ctx, r.Target) // the next injection also waits for this
 	f.RecoveredAt = time.Now()
 	note("recovered")
 	var events []timeline.Event
-	if r.Traffic != nil && r.Traffic.Caught(ctx) == nil {
+	if r.Traffic != nil && r.Traffic.Sync(ctx) == nil {
 		events = r.Log.Since(f.InjectedAt)
 	}
 	r.Fault(partialInjection(f, events))
@@ -47,10 +47,10 @@ func timedOutSince(ctx context.Context, r *conformance.Case, since time.Time, er
 // timedOut adds the evidence of an overload, if any, to an inconclusive timeout.
 func timedOut(r *conformance.Case, err error, overload string) error {
 	timeout := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, fault.ErrNoWitness)
-	if overload == "" || !timeout || conformance.Broken(err) {
+	if overload == "" || !timeout || conformance.IsFailure(err) {
 		return err
 	}
-	return r.Spoiled("%w; but the machine was overloaded: %s", err, overload)
+	return r.Overloaded("%w; but the machine was overloaded: %s", err, overload)
 }
 
 // mayHaveStarted reports whether an injection may have affected Vault before it failed with the given error.

@@ -13,7 +13,7 @@ import (
 func TestOnlyATimeoutIsAttributedToOverload(t *testing.T) {
 	r := &conformance.Case{}
 	const overload = "work took 26.0 times as long as on an idle machine"
-	injection := r.CannotTell(fmt.Errorf("waiting for Chaos Mesh: %w", context.DeadlineExceeded))
+	injection := r.ObservationError(fmt.Errorf("waiting for Chaos Mesh: %w", context.DeadlineExceeded))
 	for name, c := range map[string]struct {
 		err        error
 		overload   string
@@ -22,11 +22,11 @@ func TestOnlyATimeoutIsAttributedToOverload(t *testing.T) {
 		"the injection timed out":     {injection, overload, true},
 		"no witness appeared":         {fault.ErrNoWitness, overload, true},
 		"the machine had spare CPU":   {injection, "", false},
-		"the injection was rejected":  {r.CannotTell(errors.New("forbidden")), overload, false},
+		"the injection was rejected":  {r.ObservationError(errors.New("forbidden")), overload, false},
 		"the timeout fails the check": {context.DeadlineExceeded, overload, false},
 	} {
 		got := timedOut(r, c.err, c.overload)
-		if conformance.IsSpoiled(got) != c.overloaded || !errors.Is(got, c.err) {
+		if conformance.IsOverloaded(got) != c.overloaded || !errors.Is(got, c.err) {
 			t.Errorf("%s: got %v, want the same error with overloaded=%t", name, got, c.overloaded)
 		}
 	}

@@ -59,7 +59,7 @@ func (t runner) repeat(ctx context.Context, p Plan, judge func(Result) error) ([
 // keepFailure makes the failure of a trial's evaluation final. An evaluation may send requests, so its error is not
 // final if a cancellation or a lost cluster may have caused it.
 func (t runner) keepFailure(ctx context.Context, err error) {
-	if conformance.Broken(err) && ctx.Err() == nil && t.reach(ctx) == nil {
+	if conformance.IsFailure(err) && ctx.Err() == nil && t.reach(ctx) == nil {
 		_ = t.proven(err)
 	}
 }
@@ -94,7 +94,7 @@ func (t runner) collect(ctx context.Context, p Plan, judge func(Result) error) (
 			return results, summarizeTrials(bad, len(results))
 		}
 		if err := t.resetBackoff(ctx, res); err != nil {
-			return results, Weigh(append(bad, t.r.CannotTell(err)))
+			return results, Weigh(append(bad, t.r.ObservationError(err)))
 		}
 	}
 }
@@ -102,10 +102,10 @@ func (t runner) collect(ctx context.Context, p Plan, judge func(Result) error) (
 // orOverrun turns an error that is not a failure into one if the trials so far have exceeded the budget. Callers
 // return early on an error, which would otherwise hide the overrun. The median needs all trials, so it is not checked.
 func orOverrun(r *conformance.Case, err error, results []Result, budget time.Duration) error {
-	if err == nil || conformance.Broken(err) || budget <= 0 || len(results) == 0 {
+	if err == nil || conformance.IsFailure(err) || budget <= 0 || len(results) == 0 {
 		return err
 	}
-	if overrun := heldToBudget(r, results, budget, 0); conformance.Broken(overrun) {
+	if overrun := heldToBudget(r, results, budget, 0); conformance.IsFailure(overrun) {
 		return Weigh([]error{overrun, err})
 	}
 	return err
@@ -129,7 +129,7 @@ func Each[T any](trials []T, judge func(n int, one T) error) error {
 // inconclusive trials.
 func summarizeTrials(bad []error, trials int) error {
 	bad = resolveReelections(bad, trials)
-	switch broken := slices.IndexFunc(bad, conformance.Broken); {
+	switch broken := slices.IndexFunc(bad, conformance.IsFailure); {
 	case len(bad) == 0:
 		return nil
 	case trials == 1:
@@ -149,7 +149,7 @@ func Weigh(errs []error) error {
 	if slices.ContainsFunc(errs, func(err error) bool { return !isReelected(err) }) {
 		errs = slices.DeleteFunc(errs, isReelected) // other trials may settle that one, but not the rest
 	}
-	broken := slices.IndexFunc(errs, conformance.Broken)
+	broken := slices.IndexFunc(errs, conformance.IsFailure)
 	if broken < 0 || len(errs) == 1 {
 		return errors.Join(errs...)
 	}

@@ -117,12 +117,12 @@ func TestFailureTakesPrecedenceOverInconclusive(t *testing.T) {
 		"ended by another":       Weigh([]error{broken, unproved}),
 		"the last of three":      Weigh([]error{starved, unproved, broken}),
 	} {
-		if !conformance.Broken(err) || !errors.Is(err, broken) {
+		if !conformance.IsFailure(err) || !errors.Is(err, broken) {
 			t.Errorf("%s: %v is inconclusive, want a failure", name, err)
 		}
 	}
 	err := Weigh([]error{starved, unproved})
-	if conformance.Broken(err) || !errors.Is(err, fault.ErrNoWitness) {
+	if conformance.IsFailure(err) || !errors.Is(err, fault.ErrNoWitness) {
 		t.Errorf("%v is a failure, want inconclusive", err)
 	}
 	if text := Weigh([]error{starved, broken}).Error(); !strings.Contains(text, starved.Error()) {

@@ -14,11 +14,11 @@ func TestAnOutageWithoutABudgetOnlyHasToEnd(t *testing.T) {
 	if err := Measured(&conformance.Case{}, long); err != nil {
 		t.Errorf("without a budget: %v", err)
 	}
-	if err := Measured(&conformance.Case{Budget: time.Second}, long); !conformance.Broken(err) {
+	if err := Measured(&conformance.Case{Budget: time.Second}, long); !conformance.IsFailure(err) {
 		t.Errorf("with a budget of 1 s: %v, want a failure", err)
 	}
 	long[0].Outage.Open = true
-	if err := Measured(&conformance.Case{}, long); !conformance.Broken(err) {
+	if err := Measured(&conformance.Case{}, long); !conformance.IsFailure(err) {
 		t.Errorf("clients are still failing: %v, want a failure", err)
 	}
 }

@@ -32,7 +32,7 @@ func noneFailed(r *conformance.Case, ops []history.Op, stalled func(history.Op) 
 			return describe(op)
 		}
 	}
-	return r.Spoiled("%w; but the machine was overloaded at that time: rerun with less load on it", describe(failed[0]))
+	return r.Overloaded("%w; but the machine was overloaded at that time: rerun with less load on it", describe(failed[0]))
 }
 
 // hangThreshold is the minimum duration of an operation that counts as hung.

@@ -29,7 +29,7 @@ func TestNoneFailed(t *testing.T) {
 		"no response during a stall": {hung, true, "unsure"},
 	} {
 		err := noneFailed(&conformance.Case{}, []history.Op{good, c.op}, func(history.Op) bool { return c.stalled })
-		got := map[bool]string{true: "failed", false: "unsure"}[conformance.Broken(err)]
+		got := map[bool]string{true: "failed", false: "unsure"}[conformance.IsFailure(err)]
 		if err == nil {
 			got = ""
 		}
@@ -39,7 +39,7 @@ func TestNoneFailed(t *testing.T) {
 	}
 	// A failure that the machine cannot explain takes precedence over those that it can.
 	refused := took(time.Millisecond, history.Fail, "vault-0")
-	if err := noneFailed(&conformance.Case{}, []history.Op{hung, refused}, func(history.Op) bool { return true }); !conformance.Broken(err) {
+	if err := noneFailed(&conformance.Case{}, []history.Op{hung, refused}, func(history.Op) bool { return true }); !conformance.IsFailure(err) {
 		t.Errorf("a refused and a hung operation during a stall: %v, want a failure", err)
 	}
 }

@@ -122,7 +122,7 @@ func (r Result) lasted() string {
 func excused(r *conformance.Case, results []Result, overrun error) error {
 	for _, res := range slices.Backward(byOutage(results)) {
 		if why := res.Overload(); why != "" {
-			return r.Spoiled("%w; but the machine was overloaded during %s: %s; rerun with less load on it", overrun, res.ID, why)
+			return r.Overloaded("%w; but the machine was overloaded during %s: %s; rerun with less load on it", overrun, res.ID, why)
 		}
 	}
 	return overrun
@@ -157,7 +157,7 @@ func Crowded(r *conformance.Case, events []timeline.Event, from, to time.Time, b
 	}
 	// The prober takes two samples per second, and whatever delayed Vault began earlier.
 	if why := r.Traffic.Machine(events, from.Add(-time.Second), to.Add(time.Second)).Overload(); why != "" {
-		return r.Spoiled("%w; but the machine was overloaded: %s; rerun with less load on it", broken, why)
+		return r.Overloaded("%w; but the machine was overloaded: %s; rerun with less load on it", broken, why)
 	}
 	return broken
 }

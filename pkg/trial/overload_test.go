@@ -32,10 +32,10 @@ func TestStarvedTrialsExcuseOnlyThemselves(t *testing.T) {
 		return Result{ID: id, Late: late, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(0, 0).Add(outage)}}
 	}
 	long, starved := took("RES-01#1", 40*time.Second, 0), took("RES-01#2", 9*time.Second, time.Second)
-	if err := HeldToBudget(r, []Result{long, starved}, 4*time.Second); !conformance.Broken(err) || !strings.Contains(err.Error(), long.ID) {
+	if err := HeldToBudget(r, []Result{long, starved}, 4*time.Second); !conformance.IsFailure(err) || !strings.Contains(err.Error(), long.ID) {
 		t.Errorf("%v, want the budget broken by %s", err, long.ID)
 	}
-	if err := HeldToBudget(r, []Result{took("RES-01#1", time.Second, 0), starved}, 4*time.Second); err == nil || conformance.Broken(err) {
+	if err := HeldToBudget(r, []Result{took("RES-01#1", time.Second, 0), starved}, 4*time.Second); err == nil || conformance.IsFailure(err) {
 		t.Errorf("%v, want inconclusive, because only a starved trial was slow", err)
 	}
 }
@@ -65,7 +65,7 @@ func TestStallExplainsOnlyABoundedDelay(t *testing.T) {
 		res := Result{ID: "RES-01#1", Late: c.late, Vault: c.vault, Apart: c.apart, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(0, 0).Add(c.outage)}}
 		inTime := InTime(r, res, budget, func(budget time.Duration) error { return WithinBudget([]Result{res}, budget) })
 		for by, err := range map[string]error{"HeldToBudget": HeldToBudget(r, []Result{res}, budget), "InTime": inTime} {
-			if err == nil || conformance.Broken(err) == c.excused {
+			if err == nil || conformance.IsFailure(err) == c.excused {
 				t.Errorf("%s: %s says %v, want it excused: %t", name, by, err, c.excused)
 			}
 		}
@@ -106,7 +106,7 @@ func TestContentionExplainsOnlyABoundedDelay(t *testing.T) {
 			return nil
 		})
 		for by, err := range map[string]error{"HeldToBudget": HeldToBudget(r, []Result{res}, budget), "InTime": inTime} {
-			got := map[bool]string{true: "failed", false: "unsure"}[conformance.Broken(err)]
+			got := map[bool]string{true: "failed", false: "unsure"}[conformance.IsFailure(err)]
 			if err == nil {
 				got = ""
 			}
@@ -132,7 +132,7 @@ func TestFailureOnOverloadedMachineReportsTheFullOutage(t *testing.T) {
 	} {
 		res := Result{ID: "RES-08#1", Contention: c.contention, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(52, 0)}}
 		err := HeldToBudget(&conformance.Case{Usual: c.usual}, []Result{res, res, res}, c.budget)
-		if !conformance.Broken(err) || !strings.Contains(err.Error(), want) {
+		if !conformance.IsFailure(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want a failure that says %q", err, want)
 		}
 	}
@@ -165,14 +165,14 @@ func TestCrowded(t *testing.T) {
 	if err := Crowded(r, sample("30"), at, at.Add(time.Second), nil); err != nil {
 		t.Errorf("without a failure: got %v", err)
 	}
-	if err := Crowded(r, sample("2"), at, at.Add(time.Second), broken); !conformance.Broken(err) {
+	if err := Crowded(r, sample("2"), at, at.Add(time.Second), broken); !conformance.IsFailure(err) {
 		t.Errorf("on a machine that is a little busy: %v, want it to fail", err)
 	}
-	if err := Crowded(r, sample("30"), at, at.Add(time.Second), broken); !errors.Is(err, broken) || conformance.Broken(err) {
+	if err := Crowded(r, sample("30"), at, at.Add(time.Second), broken); !errors.Is(err, broken) || conformance.IsFailure(err) {
 		t.Errorf("on an overloaded machine: %v, want inconclusive", err)
 	}
 	r.Traffic = &conformance.Traffic{Apart: true}
-	if err := Crowded(r, sample("30"), at, at.Add(time.Second), broken); !conformance.Broken(err) {
+	if err := Crowded(r, sample("30"), at, at.Add(time.Second), broken); !conformance.IsFailure(err) {
 		t.Errorf("on a machine that Vault is not on: %v, want it to fail", err)
 	}
 }

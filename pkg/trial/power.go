@@ -23,7 +23,7 @@ func PowerOff(ctx context.Context, r *conformance.Case, active target.PodState) 
 	name := active.Pod.Spec.NodeName
 	node, err := r.Target.Client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return nil, r.CannotTell(fmt.Errorf("reading node %s of the active pod: %w", name, err))
+		return nil, r.ObservationError(fmt.Errorf("reading node %s of the active pod: %w", name, err))
 	}
 	if _, control := node.Labels[controlPlaneLabel]; control {
 		return nil, r.Skip("the active pod %s is on control plane node %s, which is never powered off", active.Pod.Name, name)
@@ -32,7 +32,7 @@ func PowerOff(ctx context.Context, r *conformance.Case, active target.PodState) 
 		LabelSelector: target.RunLabel + "=" + r.ID, FieldSelector: "spec.nodeName=" + name,
 	})
 	if err != nil {
-		return nil, r.CannotTell(fmt.Errorf("listing the pods of this run on node %s: %w", name, err))
+		return nil, r.ObservationError(fmt.Errorf("listing the pods of this run on node %s: %w", name, err))
 	}
 	if len(ours.Items) > 0 {
 		return nil, r.Inconclusive("pod %s/%s, which measures this run, is on the active pod's node %s: run Vault on dedicated nodes",

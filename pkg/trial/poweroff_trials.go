@@ -68,7 +68,7 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 				after, err = &before, nil
 			}
 			if err != nil {
-				return r.CannotTell(fmt.Errorf("reading pod %s after its node restarted: %w", before.Name, err))
+				return r.ObservationError(fmt.Errorf("reading pod %s after its node restarted: %w", before.Name, err))
 			}
 			res.Events = slices.DeleteFunc(res.Events, func(e timeline.Event) bool { return e.Kind == timeline.Operation })
 			made = append(made, Blackout{Result: res, Before: before, After: *after})

@@ -43,7 +43,7 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 		}
 		active, err := target.OnlyActive(states)
 		if err != nil {
-			return nil, span, r.CannotTell(err)
+			return nil, span, r.ObservationError(err)
 		}
 		res.Active = active.Pod.Name
 		broken, err := p.choose(ctx, r, states, active)

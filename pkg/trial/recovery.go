@@ -45,7 +45,7 @@ func unhealthyResult(r *conformance.Case, res Result, left []target.PodState, wr
 	if !silent {
 		return wrong
 	}
-	return r.Spoiled("%w; but %s", wrong, why)
+	return r.Overloaded("%w; but %s", wrong, why)
 }
 
 // stillSealed returns a message suffix that names the unsealer responsible for a sealed pod, or "" if there is none.

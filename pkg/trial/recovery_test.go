@@ -92,7 +92,7 @@ func TestUnhealthyResult(t *testing.T) {
 		"silence to clients too":          {time.Second, []target.PodState{slow, slow}, false, true},
 	} {
 		err := unhealthyResult(r, Result{Late: c.late, Outage: probe.Window{Open: c.open}}, c.left, errors.New("pod vault-0 does not answer"))
-		if conformance.IsSpoiled(err) != c.spoiled || conformance.Broken(err) == c.spoiled {
+		if conformance.IsOverloaded(err) != c.spoiled || conformance.IsFailure(err) == c.spoiled {
 			t.Errorf("%s: %v, want inconclusive=%t", name, err, c.spoiled)
 		}
 	}

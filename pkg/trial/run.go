@@ -30,7 +30,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		return res, r.Skip("a fault could leave Vault sealed: %v", err)
 	}
 	if err := r.Traffic.Expired(time.Now()); err != nil {
-		return res, r.CannotTell(err)
+		return res, r.ObservationError(err)
 	}
 	broken, span, err := p.ready(ctx, r, &res)
 	if err != nil {
@@ -120,9 +120,9 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		healthErr = unhealthyResult(r, res, left, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.recoveryTimeout(), res.Kind, res.Target, healthErr, stillSealed(ctx, r, left)))
 	}
 	if slowErr != nil {
-		slowErr = r.Spoiled("%w", slowErr)
+		slowErr = r.Overloaded("%w", slowErr)
 	}
-	err = firstFailure(r.CannotTell(expired), verdict, returnErr, healthErr, r.CannotTell(flowErr), slowErr, Crowded(r, res.Events, span.Start, span.End, r.CannotTell(trafficErr)))
+	err = firstFailure(r.ObservationError(expired), verdict, returnErr, healthErr, r.ObservationError(flowErr), slowErr, Crowded(r, res.Events, span.Start, span.End, r.ObservationError(trafficErr)))
 	if err == nil || !record.Witnessed() {
 		return res, err
 	}
@@ -134,7 +134,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 // undoFailed returns the result of a trial whose fault could not be undone. A failure during the fault still counts.
 func undoFailed(r *conformance.Case, id string, verdict, err error) error {
 	stuck := r.Inconclusive("cannot undo %s: %w", id, err)
-	if conformance.Broken(verdict) {
+	if conformance.IsFailure(verdict) {
 		return Weigh([]error{verdict, stuck})
 	}
 	return stuck
@@ -142,7 +142,7 @@ func undoFailed(r *conformance.Case, id string, verdict, err error) error {
 
 // firstFailure returns the first error that fails a check or, if there is none, the first error.
 func firstFailure(errs ...error) error {
-	if i := slices.IndexFunc(errs, conformance.Broken); i >= 0 {
+	if i := slices.IndexFunc(errs, conformance.IsFailure); i >= 0 {
 		return errs[i]
 	}
 	return cmp.Or(errs...)

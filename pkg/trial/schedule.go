@@ -55,7 +55,7 @@ func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(sch
 		if s.N == len(steps) {
 			return nil
 		}
-		return t.r.CannotTell(t.resetBackoff(ctx, res))
+		return t.r.ObservationError(t.resetBackoff(ctx, res))
 	})
 	for name, ms := range spread(f.Results) {
 		t.r.Measure(name, ms)

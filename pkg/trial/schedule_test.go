@@ -16,7 +16,7 @@ import (
 
 func TestFollowSkipsOnlyStepsWithoutAnInjection(t *testing.T) {
 	r := simulatedCase(3)
-	overloaded, broken, lost := r.Spoiled("the machine stalled"), errors.New("broken"), r.Inconclusive("no witness")
+	overloaded, broken, lost := r.Overloaded("the machine stalled"), errors.New("broken"), r.Inconclusive("no witness")
 	for name, c := range map[string]struct {
 		runs, judged     map[int]error // by the number of the trial
 		outage           time.Duration
@@ -25,7 +25,7 @@ func TestFollowSkipsOnlyStepsWithoutAnInjection(t *testing.T) {
 		want             report.Status
 	}{
 		"all pass":                        {trials: []int{1, 2, 3}, results: 3, want: report.Passed},
-		"overloaded before the injection": {runs: map[int]error{2: r.Spoiled("%w", errNotAdmitted)}, trials: []int{1, 2, 3}, results: 2, leftOut: 1, want: report.Passed},
+		"overloaded before the injection": {runs: map[int]error{2: r.Overloaded("%w", errNotAdmitted)}, trials: []int{1, 2, 3}, results: 2, leftOut: 1, want: report.Passed},
 		"overloaded during the fault":     {runs: map[int]error{2: overloaded}, trials: []int{1, 2}, results: 1, want: report.Inconclusive},
 		"an overrun while overloaded":     {judged: map[int]error{2: overloaded}, trials: []int{1, 2, 3}, results: 3, want: report.Inconclusive},
 		"a failure":                       {judged: map[int]error{2: broken}, trials: []int{1, 2, 3}, results: 3, want: report.Failed},
@@ -50,7 +50,7 @@ func statusOf(err error) report.Status {
 	switch {
 	case err == nil:
 		return report.Passed
-	case conformance.Broken(err):
+	case conformance.IsFailure(err):
 		return report.Failed
 	}
 	return report.Inconclusive

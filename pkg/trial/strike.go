@@ -83,7 +83,7 @@ func (b *Blow) Report(ctx context.Context) {
 	// The verdict on the run needs some load after every fault, also after the last one.
 	if b.r.Traffic != nil && FlowUntil(ctx, b.r, b.record.RecoveredAt.Add(probe.Calm)) == nil && CaughtUp(ctx, b.r) == nil {
 		outage := probe.Outage(b.r.Log.Events(), b.At(), time.Now())
-		if outage.Failed > 0 && b.r.Traffic.Caught(ctx) == nil { // the outage may continue
+		if outage.Failed > 0 && b.r.Traffic.Sync(ctx) == nil { // the outage may continue
 			outage = probe.Outage(b.r.Log.Events(), b.At(), time.Now())
 		}
 		b.record.OutageMS = outage.MS()

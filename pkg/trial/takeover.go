@@ -39,7 +39,7 @@ func TookOver(res Result) error {
 	if away := res.electableAt().Sub(res.At); away >= ElectionTime(res.Vault, maxElectionTime) {
 		return fmt.Errorf("%s while that pod is down, which it was for %s", again, Round(away))
 	}
-	return new(conformance.Case).CannotTell(again)
+	return new(conformance.Case).ObservationError(again)
 }
 
 // onlyFaultedPodReelected reports whether the faulted pod, and no other, became active after the fault.

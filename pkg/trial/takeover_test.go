@@ -63,7 +63,7 @@ func TestTookOver(t *testing.T) {
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-		if isReelected(err) != c.allReelected || conformance.Broken(err) != (c.want != "" && !c.allReelected) {
+		if isReelected(err) != c.allReelected || conformance.IsFailure(err) != (c.want != "" && !c.allReelected) {
 			t.Errorf("%s: %v, want it left to other trials: %t", name, err, c.allReelected)
 		}
 	}
@@ -88,7 +88,7 @@ func TestReelectionIsEvaluatedAcrossTrials(t *testing.T) {
 		"fewer than asked for":       {5, []error{nil, again}, true, "", false},
 		"something else is bad":      {2, []error{again, other}, false, "no operation succeeded", false},
 		"with something else":        {2, []error{nil, Weigh([]error{again, other})}, false, "no operation succeeded", false},
-		"with an inconclusive error": {2, []error{nil, Weigh([]error{again, new(conformance.Case).CannotTell(other)})}, false, "no operation succeeded", true},
+		"with an inconclusive error": {2, []error{nil, Weigh([]error{again, new(conformance.Case).ObservationError(other)})}, false, "no operation succeeded", true},
 		"as one of two findings":     {2, []error{nil, Weigh([]error{again, nil})}, false, "", false},
 	} {
 		bad := slices.DeleteFunc(slices.Clone(c.trials), func(err error) bool { return err == nil })
@@ -96,8 +96,8 @@ func TestReelectionIsEvaluatedAcrossTrials(t *testing.T) {
 			t.Errorf("%s: enough trials: %t, want %t", name, got, !c.more)
 		}
 		err := summarizeTrials(bad, len(c.trials))
-		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || conformance.Broken(err) != (c.want != "" && !c.neither) {
-			t.Errorf("%s: %v (failure: %t), want %q", name, err, conformance.Broken(err), c.want)
+		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || conformance.IsFailure(err) != (c.want != "" && !c.neither) {
+			t.Errorf("%s: %v (failure: %t), want %q", name, err, conformance.IsFailure(err), c.want)
 		}
 	}
 }

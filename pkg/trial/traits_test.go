@@ -50,7 +50,7 @@ func TestASlowRecoveryIsExplained(t *testing.T) {
 	} {
 		inTime := InTime(&conformance.Case{}, c.results[0], time.Second, func(time.Duration) error { return errors.New("too late") })
 		for _, err := range []error{HeldToBudget(&conformance.Case{}, c.results, 7*time.Second), inTime} {
-			if !conformance.Broken(err) {
+			if !conformance.IsFailure(err) {
 				t.Errorf("%s: %v, want it to fail all the same", name, err)
 				continue
 			}
@@ -85,10 +85,10 @@ func TestInRaft(t *testing.T) {
 	if err := inRaft(r, "raft", nil); err != nil {
 		t.Error(err)
 	}
-	if err := inRaft(r, "consul", nil); err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "storage is consul") {
+	if err := inRaft(r, "consul", nil); err == nil || conformance.IsFailure(err) || !strings.Contains(err.Error(), "storage is consul") {
 		t.Errorf("on Consul: %v, want it skipped", err)
 	}
-	if err := inRaft(r, "", errors.New("no pod answers")); err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "no fault was injected") {
+	if err := inRaft(r, "", errors.New("no pod answers")); err == nil || conformance.IsFailure(err) || !strings.Contains(err.Error(), "no fault was injected") {
 		t.Errorf("on unknown storage: %v, want inconclusive", err)
 	}
 }
@@ -111,7 +111,7 @@ func TestCutOff(t *testing.T) {
 	} {
 		cut, err := CutOff(&conformance.Case{}, c.states, c.states[0], time.Minute)
 		if c.want == "" {
-			if err == nil || conformance.Broken(err) || cut != nil {
+			if err == nil || conformance.IsFailure(err) || cut != nil {
 				t.Errorf("%s: %v is cut off (%v), want it skipped", name, cut, err)
 			}
 			continue

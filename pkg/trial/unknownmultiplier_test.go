@@ -37,7 +37,7 @@ func TestUnknownMultiplierIsInconclusive(t *testing.T) {
 			return nil
 		})
 		for by, err := range map[string]error{"HeldToBudget": HeldToBudget(c.r, []Result{res}, budget), "InTime": inTime} {
-			got := map[bool]string{true: "failed", false: "unsure"}[conformance.Broken(err)]
+			got := map[bool]string{true: "failed", false: "unsure"}[conformance.IsFailure(err)]
 			if err == nil {
 				got = ""
 			}

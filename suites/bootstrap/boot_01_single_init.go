@@ -39,14 +39,14 @@ var _ = conformance.It(boot01, conformance.Conformance, func(ctx ginkgo.SpecCont
 	}
 	err = oneCluster(ids)
 	if errors.Is(err, errNoEvidence) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err != nil {
 		return err
 	}
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	switch {
 	case !traits.Raft():
@@ -61,7 +61,7 @@ var _ = conformance.It(boot01, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return r.Skip("cannot read the Raft configuration: %v", err)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("raft_servers_total", float64(len(servers)))
 	return target.AllVote(servers, r.Target.Replicas)

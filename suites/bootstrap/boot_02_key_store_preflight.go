@@ -66,7 +66,7 @@ var _ = conformance.It(boot02, conformance.Conformance, func(ctx ginkgo.SpecCont
 	}
 	log, err := containerLog(ctx, r.Target, tw.pod.Name, r.Target.SidecarContainer, time.Time{})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if !reportsKeyStoreError(log, tw.prefix) {
 		return fmt.Errorf("the sidecar log does not report that the key store denies access to a secret %s-…, want a message that explains why Vault stays uninitialized", tw.prefix)
@@ -81,7 +81,7 @@ var _ = conformance.It(boot02, conformance.Conformance, func(ctx ginkgo.SpecCont
 	r.Measure("first_start_ms", float64(time.Since(healed).Milliseconds()))
 	calls, err := r.CustodySwitch.Calls(ctx, began)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return preflightBeforeKeys(calls, tw.prefix)
 })
@@ -102,7 +102,7 @@ const (
 func (tw *twin) staysUninitialized(ctx context.Context, r *conformance.Case) error {
 	client, closeClient, err := tw.target.Pod(ctx, tw.pod.Name)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer closeClient()
 	return watchInit(ctx, r, tw.pod.Name, func(ctx context.Context) (bool, error) { return isInitialized(ctx, client) })
@@ -136,7 +136,7 @@ func watchInit(ctx context.Context, r *conformance.Case, pod string, query func(
 	case broken != nil:
 		return broken
 	case ctx.Err() != nil:
-		return r.CannotTell(fmt.Errorf("checking that pod %s stays uninitialized: %w", pod, context.Cause(ctx)))
+		return r.ObservationError(fmt.Errorf("checking that pod %s stays uninitialized: %w", pod, context.Cause(ctx)))
 	case answers < int(uninitializedWindow/pollInterval)/2:
 		return r.Inconclusive("pod %s responded to sys/init only %d times in %s: %w", pod, answers, uninitializedWindow, silent)
 	}

@@ -41,11 +41,11 @@ var _ = conformance.It(boot03, conformance.Conformance, func(ctx ginkgo.SpecCont
 	}
 	build, err := sidecarBuild(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	m, err := crashMatrix(ctx, r, build)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("crash_moments_total", float64(len(m.Moments)))
 	r.Measure("crash_cells_total", float64(len(m.Cells)))
@@ -56,7 +56,7 @@ var _ = conformance.It(boot03, conformance.Conformance, func(ctx ginkgo.SpecCont
 	r.Measure("crash_matrix_cpu_seconds", m.CPUSeconds)
 	err = noneLost(build, m)
 	if errors.Is(err, errUnproved) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return err
 })

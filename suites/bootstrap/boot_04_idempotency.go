@@ -35,7 +35,7 @@ var _ = conformance.It(boot04, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
 	}
 	if r.Target.Custody == nil {
-		return r.CannotTell(fmt.Errorf("%w: %s", target.ErrNoCustody, r.Target.CustodyReason))
+		return r.ObservationError(fmt.Errorf("%w: %s", target.ErrNoCustody, r.Target.CustodyReason))
 	}
 	restarted, done := standby.Any(ctx, r)
 	if !done {
@@ -48,7 +48,7 @@ var _ = conformance.It(boot04, conformance.Conformance, func(ctx ginkgo.SpecCont
 		}
 	}
 	if restarted.Uncounted != nil {
-		return r.CannotTell(restarted.Uncounted)
+		return r.ObservationError(restarted.Uncounted)
 	}
 	r.Measure("restart_ms", float64(restarted.Took.Milliseconds()))
 	r.Measure("custody_versions_total", float64(total(restarted.After)))

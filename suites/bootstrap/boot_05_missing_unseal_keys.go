@@ -48,7 +48,7 @@ var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecCont
 	pod, cluster := standbys[0].Pod.Name, standbys[0].ClusterID
 	before, err := r.Target.CustodyVersions(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	loss, err := lossFor(ctx, r, pod)
 	if err != nil {
@@ -81,7 +81,7 @@ var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecCont
 	}
 	after, err := r.Target.CustodyVersions(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return sameVersions(pod, before, after)
 })
@@ -94,11 +94,11 @@ func lossFor(ctx context.Context, r *conformance.Case, pod string) (*fault.Custo
 	}
 	names, err := r.Target.CustodySecrets(ctx)
 	if err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, target.SealLook.Open)
 	if err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	status := observations[len(observations)-1].Status
 	shares := slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, r.Target.CustodyPrefix+"-"+target.ShareSecret) })
@@ -135,14 +135,14 @@ func staysLost(ctx context.Context, r *conformance.Case, pod string, lost []stri
 	}
 	isReady, err := ready(ctx, r.Target, pod)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if isReady {
 		return fmt.Errorf("pod %s is Ready although Vault is sealed because unseal keys are missing, want Ready=false", pod)
 	}
 	log, err := containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, time.Time{})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return namesAll(pod, log, lost)
 }

@@ -50,7 +50,7 @@ var _ = conformance.It(boot06, conformance.Conformance, func(ctx ginkgo.SpecCont
 	for _, pod := range pods {
 		seen, err := initTracesOf(ctx, r.Target, &pod)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		traces = append(traces, seen)
 		transitions += seen.transitions
@@ -58,7 +58,7 @@ var _ = conformance.It(boot06, conformance.Conformance, func(ctx ginkgo.SpecCont
 	r.Measure("transitions_total", float64(transitions))
 	err = onlyFirstInitializes(traces)
 	if errors.Is(err, errNoEvidence) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ var _ = conformance.It(boot06, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return fmt.Errorf("the key store has no secret %s-%s, want an init claim held by %s-0: nothing prevented two pods from initializing Vault", r.Target.CustodyPrefix, claimSecret, r.Target.StatefulSet)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return claimedByFirst(r.Target.CustodyPrefix+"-"+claimSecret, raw, r.Target.StatefulSet+"-0")
 })

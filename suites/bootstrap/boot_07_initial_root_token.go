@@ -32,12 +32,12 @@ var boot07 = conformance.Check{
 var _ = conformance.It(boot07, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	client, done, err := activeClient(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer done()
 	versions, err := rootVersions(ctx, r.Target, client)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("root_token_versions_total", float64(len(versions)))
 	if err := rootRevoked(r.Target.CustodyPrefix+"-"+target.RootTokenSecret, versions); err != nil {

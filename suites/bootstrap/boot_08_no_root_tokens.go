@@ -46,7 +46,7 @@ var _ = conformance.It(boot08, conformance.Conformance, func(ctx ginkgo.SpecCont
 	case walk.Denied(err):
 		return r.Skip("cannot list the tokens of this Vault: %v", err)
 	case err != nil:
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("tokens_total", float64(len(sample.Accessors)))
 	r.Cover(search.coverage)
@@ -59,7 +59,7 @@ var _ = conformance.It(boot08, conformance.Conformance, func(ctx ginkgo.SpecCont
 	}
 	err = noRootToken(search)
 	if errors.Is(err, errNoEvidence) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return err
 })

@@ -35,7 +35,7 @@ var boot09 = conformance.Check{
 var _ = conformance.It(boot09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	states, err := r.Target.State(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var answers []answer
 	for _, s := range states {
@@ -45,14 +45,14 @@ var _ = conformance.It(boot09, conformance.Conformance, func(ctx ginkgo.SpecCont
 		}
 		got, err := requestWithoutToken(ctx, r, s.Pod.Name)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		answers = append(answers, got...)
 	}
 	r.Measure("requests_total", float64(len(answers)))
 	err = allRefused(answers)
 	if errors.Is(err, errNoEvidence) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ var _ = conformance.It(boot09, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return r.Skip("cannot read Vault's configuration: %v", err)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return nothingOpen(open)
 })

@@ -36,7 +36,7 @@ var _ = conformance.It(boot10, conformance.Conformance, func(ctx ginkgo.SpecCont
 	var seen breakGlassResult
 	var err error
 	if seen.before, err = readableRoots(ctx, r.Target); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var token []byte
 	defer func() { clear(token) }()
@@ -50,16 +50,16 @@ var _ = conformance.It(boot10, conformance.Conformance, func(ctx ginkgo.SpecCont
 	})
 	switch {
 	case use != nil:
-		return r.CannotTell(use)
+		return r.ObservationError(use)
 	case errors.Is(err, custody.ErrDenied):
 		return r.Skip("the runner is not allowed to read the unseal keys in the key store: %v", err)
 	case errors.Is(err, custody.ErrUnavailable), errors.Is(err, ceremony.ErrBusy):
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	case err != nil:
 		return breakGlassFailed(err)
 	}
 	if err := seen.look(ctx, r, token); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return evaluateBreakGlass(seen)
 })

@@ -37,7 +37,7 @@ var boot11 = conformance.Check{
 var _ = conformance.It(boot11, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	client, done, err := activeClient(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer done()
 	token, err := provisionerToken(ctx, r.Target, client)
@@ -45,7 +45,7 @@ var _ = conformance.It(boot11, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return fmt.Errorf("%w, want a valid token (terraform-provider-vault#722)", err)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("period_s", token.period.Seconds())
 	if err := fitForProvisioning(token); err != nil {
@@ -54,7 +54,7 @@ var _ = conformance.It(boot11, conformance.Conformance, func(ctx ginkgo.SpecCont
 	// Checked last, so that the failures above are still reported if the root token was kept.
 	versions, err := rootVersions(ctx, r.Target, client)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, v := range versions {
 		if v.alive {

@@ -38,7 +38,7 @@ var boot12 = conformance.Check{
 var _ = conformance.It(boot12, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	client, done, err := activeClient(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer done()
 	token, err := provisionerToken(ctx, r.Target, client)
@@ -46,7 +46,7 @@ var _ = conformance.It(boot12, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return fmt.Errorf("%w, want it renewed before it expires (hashicorp/vault#2134)", err)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("ttl_s", token.ttl.Seconds())
 	r.Measure("period_s", token.period.Seconds())
@@ -60,7 +60,7 @@ var _ = conformance.It(boot12, conformance.Conformance, func(ctx ginkgo.SpecCont
 	name := r.Target.CustodyPrefix + "-" + target.ProvisionerTokenSecret
 	versions, err := settledVersions(ctx, r.Target.Custody, name)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("versions_total", float64(len(versions)))
 	return onlyNewestEnabled(name, versions)
@@ -90,18 +90,18 @@ func checkRotation(ctx context.Context, r *conformance.Case, client *api.Client)
 	case errors.Is(err, errNothing):
 		return fmt.Errorf("%s does not exist: without it the provisioner token cannot be rotated after the root token is revoked", rolePath)
 	case err != nil:
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	role, err := parseRole(data)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := checkTokenRole(role); err != nil {
 		return err
 	}
 	have, err := provisionerCapabilities(ctx, r.Target, client, createPath)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return mayReplace(have)
 }

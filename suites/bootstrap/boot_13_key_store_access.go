@@ -48,7 +48,7 @@ var permissions = []string{
 var _ = conformance.It(boot13, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	v, err := newAccessTest(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if v.config.Endpoint == "" {
 		return byPolicies(ctx, r, v)
@@ -58,29 +58,29 @@ var _ = conformance.It(boot13, conformance.Conformance, func(ctx ginkgo.SpecCont
 		needed = append(needed, target.Permission{Verb: "create", Resource: "serviceaccounts", Subresource: "token", Namespace: a.namespace})
 	}
 	if err := r.Target.MustAllow(ctx, needed); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	// Control: an unreadable secret would also appear to be denied, so read it from the same endpoint with an
 	// authorized account.
 	share, err := r.Target.Secret(ctx, target.ShareSecret+"0")
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("control read with the runner's own credentials: %w", err))
+		return r.ObservationError(fmt.Errorf("control read with the runner's own credentials: %w", err))
 	}
 	clear(share)
 	tries, err := v.negative(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("denials_wanted_total", float64(len(tries)))
 	if err := allDenied(tries); err != nil {
 		if errors.Is(err, errNoEvidence) {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		return err
 	}
 	own, foreign, err := v.vaultGrants(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return vaultsOwnOnly(own, foreign)
 })

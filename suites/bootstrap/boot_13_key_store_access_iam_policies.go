@@ -42,31 +42,31 @@ func byPolicies(ctx context.Context, r *conformance.Case, v *accessTest) error {
 		needed = append(needed, target.Permission{Verb: "get", Resource: "serviceaccounts", Namespace: a.namespace})
 	}
 	if err := r.Target.MustAllow(ctx, needed); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	known, err := grantees(ctx, r.Target, accounts)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	p, err := v.readPolicies(ctx, known)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Note("IAM policies of the folders and organization above project %s are not checked", v.config.Project)
 	tries, err := p.tries(known, v)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("denials_wanted_total", float64(len(tries)))
 	if err := allDenied(tries); errors.Is(err, errNoEvidence) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	} else if err != nil {
 		return err
 	}
 	own, foreign, err := p.ofVault(known, v)
 	switch {
 	case err != nil:
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	case !slices.Contains(own.granted, accessPermission):
 		return r.Inconclusive("no policy of secret %s or project %s allows ServiceAccount %s to read it: Vault gets that permission through a group, a folder or its node, and other pods may too. "+
 			"Grant it directly to the service account on each secret, as deploy/terraform/gke does", own.secret, v.config.Project, v.vault)

@@ -47,18 +47,18 @@ var _ = conformance.It(boot14, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return err
 	}
 	if err := tw.awaitHandshakes(ctx); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	timer := time.NewTimer(rogueFor)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 	case <-ctx.Done():
-		return r.CannotTell(fmt.Errorf("observing the sidecar with the rogue listener: %w", context.Cause(ctx)))
+		return r.ObservationError(fmt.Errorf("observing the sidecar with the rogue listener: %w", context.Cause(ctx)))
 	}
 	received, err := tw.received(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("rogue_handshakes_total", float64(received.Handshakes))
 	r.Measure("rogue_bytes", float64(received.ApplicationBytes))

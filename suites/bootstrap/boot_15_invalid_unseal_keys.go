@@ -107,7 +107,7 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 	defer endPosts()
 	poster, closePoster, err := r.Target.Pod(ctx, pod)
 	if err != nil {
-		return d, r.CannotTell(err)
+		return d, r.ObservationError(err)
 	}
 	defer closePoster()
 	posts := make(chan []post, 1)
@@ -136,7 +136,7 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 		return d, err
 	}
 	if ctx.Err() != nil {
-		return d, r.CannotTell(watchErr)
+		return d, r.ObservationError(watchErr)
 	}
 	return d, nil
 }

@@ -21,7 +21,7 @@ const bogusFirst = 4
 func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, error) {
 	active, err := r.Target.Active(ctx)
 	if err != nil {
-		return disturbance{}, r.CannotTell(err)
+		return disturbance{}, r.ObservationError(err)
 	}
 	d := disturbance{pod: active.Pod.Name}
 	held := &fault.HeldSeal{Env: r.Faults, Pod: d.pod, Seal: func(ctx context.Context) error { return sealActive(ctx, r.Target) }}
@@ -42,7 +42,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	defer endPosts()
 	poster, closePoster, err := r.Target.Pod(ctx, d.pod)
 	if err != nil {
-		return d, r.CannotTell(err)
+		return d, r.ObservationError(err)
 	}
 	defer closePoster()
 	posts, reached := make(chan []post, 1), make(chan struct{}, bogusFirst)
@@ -58,7 +58,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 		select {
 		case <-reached:
 		case <-watched.Done():
-			return d, r.CannotTell(fmt.Errorf("%d of %d invalid unseal keys reached pod %s in %s: %w", i, bogusFirst, d.pod, responseTimeout, context.Cause(watched)))
+			return d, r.ObservationError(fmt.Errorf("%d of %d invalid unseal keys reached pod %s in %s: %w", i, bogusFirst, d.pod, responseTimeout, context.Cause(watched)))
 		}
 	}
 	d.from = time.Now()
@@ -69,7 +69,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	endPosts()
 	d.observations, d.posts = observations, <-posts
 	if ctx.Err() != nil {
-		return d, r.CannotTell(watchErr)
+		return d, r.ObservationError(watchErr)
 	}
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
 		return d, fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.WholeTimeout, d.pod, err)

@@ -44,7 +44,7 @@ var _ = conformance.It(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, r
 	}
 	active, err := r.Target.Active(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	pod := active.Pod.Name
 	held := &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error { return sealActive(ctx, r.Target) }}
@@ -96,7 +96,7 @@ func staysHeld(ctx context.Context, r *conformance.Case, pod string, since time.
 	}
 	log, err := containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, since)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return logsHold(pod, log)
 }

@@ -57,7 +57,7 @@ func replacePod(ctx context.Context, r *conformance.Case, pod string) error {
 	defer trial.Disturb(r, "pod "+pod+" is restarted")()
 	injected, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if _, err := trial.Witness(ctx, injected); err != nil {
 		return err
@@ -75,7 +75,7 @@ func replacePod(ctx context.Context, r *conformance.Case, pod string) error {
 func stay(ctx context.Context, r *conformance.Case, pod string, d time.Duration) ([]target.SealLook, error) {
 	end := time.Now().Add(d)
 	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealLook) bool { return !l.At.Before(end) })
-	return observations, r.CannotTell(err)
+	return observations, r.ObservationError(err)
 }
 
 // staysSealed verifies that a pod was initialized and sealed in every observation. It returns errNoEvidence unless the
@@ -103,7 +103,7 @@ func staysSealed(pod string, observations []target.SealLook) error {
 // conclude converts errNoEvidence to an inconclusive result.
 func conclude(r *conformance.Case, err error) error {
 	if errors.Is(err, errNoEvidence) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return err
 }

@@ -12,7 +12,7 @@ var _ = conformance.Lint(boot09, conformance.Static{
 	Body: static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
 		open, err := openIn(start.ConfigTexts())
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		return nothingOpen(open)
 	}),

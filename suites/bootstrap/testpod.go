@@ -66,7 +66,7 @@ func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSp
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	tw.pod = tw.manifest(template, "vaultproof-"+strings.ToLower(r.Check.ID)+"-"+r.ID, r.ID)
 	edit(&tw.pod.Spec)
@@ -79,15 +79,15 @@ func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSp
 	}
 	r.Defer(tw.remove)
 	if err := tw.create(ctx, configs); err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
-	return tw, r.CannotTell(tw.awaitRunning(ctx))
+	return tw, r.ObservationError(tw.awaitRunning(ctx))
 }
 
 // mayErase verifies, before anything is written, that the runner can delete the twin's secrets.
 func (tw *twin) mayErase(ctx context.Context, r *conformance.Case) error {
 	if tw.target.Custody == nil {
-		return r.CannotTell(fmt.Errorf("%w: %s", target.ErrNoCustody, tw.target.CustodyReason))
+		return r.ObservationError(fmt.Errorf("%w: %s", target.ErrNoCustody, tw.target.CustodyReason))
 	}
 	var can bool
 	if tw.erase, can = tw.target.Custody.(eraser); !can {
@@ -100,7 +100,7 @@ func (tw *twin) mayErase(ctx context.Context, r *conformance.Case) error {
 		return r.Skip("a test pod would leave its secrets in the key store: allow service account %s/%s to delete secrets whose names start with %s-twin- (%v)",
 			target.SystemNamespace, target.RunnerAccount, tw.target.CustodyPrefix, err)
 	default:
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 }
 

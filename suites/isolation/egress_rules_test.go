@@ -148,8 +148,8 @@ func TestEvaluateEgress(t *testing.T) {
 	} {
 		note, err := evaluateEgress(&conformance.Case{}, c.written, c.all, place)
 		expectError(t, name, err, c.expectError...)
-		if conformance.Broken(err) != c.broken || (note != "") != c.note {
-			t.Errorf("%s: failed %t, want %t; note %q", name, conformance.Broken(err), c.broken, note)
+		if conformance.IsFailure(err) != c.broken || (note != "") != c.note {
+			t.Errorf("%s: failed %t, want %t; note %q", name, conformance.IsFailure(err), c.broken, note)
 		}
 	}
 }

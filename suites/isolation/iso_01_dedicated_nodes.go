@@ -37,15 +37,15 @@ tolerations:
 var _ = conformance.It(iso01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	vault, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	nodes, err := r.Target.Nodes(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if own := ownNodes(vault, nodes); own != "" {
 		r.Note("%s runs each pod on its own node, so there is no node pool to check", own)
@@ -67,7 +67,7 @@ var _ = conformance.It(iso01, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return nil
 		})
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		r.Cover(coverage)
 	}

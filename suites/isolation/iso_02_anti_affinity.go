@@ -48,14 +48,14 @@ var iso02 = conformance.Check{
 var _ = conformance.It(iso02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := distinctNodes(pods); err != nil {
 		return err
 	}
 	nodes, err := r.Target.Nodes(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if own := ownNodes(pods, nodes); own != "" {
 		r.Note("%s runs each pod on its own node, regardless of affinity", own)
@@ -63,7 +63,7 @@ var _ = conformance.It(iso02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	twin := twinOf(template, pods, r.ID, r.ProberImage)
 	client := r.Target.Client.CoreV1().Pods(r.Target.Namespace)
@@ -75,11 +75,11 @@ var _ = conformance.It(iso02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return nil
 	})
 	if _, err := kube.CreatePod(ctx, client, twin, metav1.CreateOptions{}); err != nil {
-		return r.CannotTell(fmt.Errorf("creating the test pod %s/%s: %w", r.Target.Namespace, twin.Name, err))
+		return r.ObservationError(fmt.Errorf("creating the test pod %s/%s: %w", r.Target.Namespace, twin.Name, err))
 	}
 	seen, err := awaitScheduler(ctx, r.Target, twin.Name)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return refused(r, seen)
 })

@@ -38,16 +38,16 @@ func TestRefused(t *testing.T) {
 		"for another reason":   {message: "0/5 nodes are available: 3 node(s) didn't match Pod's node affinity/selector."},
 		"for no reason at all": {},
 	} {
-		if err := refused(r, d); !conformance.Broken(err) {
+		if err := refused(r, d); !conformance.IsFailure(err) {
 			t.Errorf("%s: %v, want it to fail", name, err)
 		}
 	}
 	// The scheduler names the first reason of each node only.
 	for _, message := range []string{"0/5 nodes are available: 3 Insufficient cpu.", "0/5 nodes are available: 3 Too many pods.", "0/5 nodes are available: 3 node(s) were unschedulable."} {
-		if err := refused(r, decision{message: message, apart: true}); err == nil || conformance.Broken(err) {
+		if err := refused(r, decision{message: message, apart: true}); err == nil || conformance.IsFailure(err) {
 			t.Errorf("%s %v, want inconclusive", message, err)
 		}
-		if err := refused(r, decision{message: message}); !conformance.Broken(err) || !strings.Contains(err.Error(), "which the Vault pods do not have") {
+		if err := refused(r, decision{message: message}); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "which the Vault pods do not have") {
 			t.Errorf("%s Without anti-affinity: %v, want it to fail", message, err)
 		}
 	}

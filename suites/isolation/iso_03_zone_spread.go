@@ -39,15 +39,15 @@ var iso03 = conformance.Check{
 var _ = conformance.It(iso03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	nodes, err := r.Target.Nodes(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	eligible := zonesFor(nodes, template.Spec)
 	r.Measure("zones_total", float64(len(eligible)))
@@ -67,7 +67,7 @@ var _ = conformance.It(iso03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	volumes, err := volumesOf(ctx, r.Target, pods)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	moved := 0
 	for _, v := range volumes {

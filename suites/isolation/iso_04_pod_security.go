@@ -46,7 +46,7 @@ kubectl label namespace NAMESPACE pod-security.kubernetes.io/enforce=restricted
 var _ = conformance.It(iso04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	ns, err := r.Target.Client.CoreV1().Namespaces().Get(ctx, r.Target.Namespace, metav1.GetOptions{})
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("reading namespace %s: %w", r.Target.Namespace, err))
+		return r.ObservationError(fmt.Errorf("reading namespace %s: %w", r.Target.Namespace, err))
 	}
 	enforced := enforces(*ns)
 	what := "admission with dry runs"
@@ -58,11 +58,11 @@ var _ = conformance.It(iso04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	applicants := slices.Concat(intruders(newProbeSet(r)), vaultPodCopies(template, pods, r.ID))
 	var rulings []ruling
@@ -72,7 +72,7 @@ var _ = conformance.It(iso04, conformance.Conformance, func(ctx ginkgo.SpecConte
 			err = observed.forWorkloads(ctx, r.Target, template.Spec.ServiceAccountName)
 		}
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		rulings = append(rulings, observed)
 	}

@@ -48,29 +48,29 @@ var _ = conformance.It(iso05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	clusterPort := int32(r.Target.ClusterPort(r.Traits.Servers))
 	ports := portsOf(s.template.Spec, r.Target, clusterPort)
 	vault, err := vaultPorts(pods, ports)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	p := newProbeSet(r)
 	host, err := p.host(ctx, ports.hosted())
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	probePods, left, err := s.applicableProbes(ingressProbes(r.Target.Namespace, s.like, vault, controls(host, elsewhere(r.Target.Namespace), ports)))
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, who := range left {
 		r.Note("%s was not tested: no NetworkPolicy for the Vault pods allows ingress based on those labels", who)
 	}
 	all, err := p.visit(ctx, probePods)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("connections_shut_total", float64(count(all, shut)))
 	r.Measure("connections_open_total", float64(count(all, open)))
@@ -80,7 +80,7 @@ var _ = conformance.It(iso05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := s.around.onlyPeersAllowed(s.template.Labels, clusterPort, declared(s.template.Spec)); err != nil {
 		return err
 	}
-	return r.CannotTell(errors.Join(unanswered(all), controlsReachable(all)))
+	return r.ObservationError(errors.Join(unanswered(all), controlsReachable(all)))
 })
 
 // declared returns the ports that the pod's containers declare.

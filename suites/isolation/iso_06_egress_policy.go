@@ -61,19 +61,19 @@ var _ = conformance.It(iso06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	needed, err := requiredEndpoints(ctx, r.Target, pods, traits)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	written, err := s.around.egressOf(s.template.Labels)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if slices.Contains(cloudSeals, traits.Seal) {
 		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
@@ -85,11 +85,11 @@ var _ = conformance.It(iso06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	p := newProbeSet(r)
 	host, err := p.host(ctx, []int32{hostPort})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	all, err := p.visit(ctx, egressProbes(r.Target.Namespace, s.like, needed, host, forbidden(r.Target.Outside, pods, written.spared)))
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	all = excludeOwnNode(all)
 	for _, f := range unproved(all) {
@@ -100,7 +100,7 @@ var _ = conformance.It(iso06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("connections_outside_total", float64(connectionsTo(r.Target.Outside, all)))
 	cut := s.around.cutOff(r, all, written, s.template.Labels, declared(s.template.Spec))
 	if cut, err = unlessOthersOpen(ctx, r, cut); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := errors.Join(cut, noneReachable(all, s.guard)); err != nil {
 		return err
@@ -112,7 +112,7 @@ var _ = conformance.It(iso06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err != nil {
 		return err
 	}
-	return r.CannotTell(errors.Join(unanswered(all), controlsReachable(all)))
+	return r.ObservationError(errors.Join(unanswered(all), controlsReachable(all)))
 })
 
 // cloudSeals are the seal types that use a KMS on the internet.

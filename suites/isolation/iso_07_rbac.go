@@ -48,20 +48,20 @@ var _ = conformance.It(iso07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	account := cmp.Or(template.Spec.ServiceAccountName, "default")
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	answers, err := reviewAll(ctx, r.Target, account, questions(r.Target.Namespace, cmp.Or(traits.ActiveLabel, target.ActiveLabel), pods))
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	single, err := reviewSecrets(ctx, r, account, template.Spec, answers)
 	r.Unchecked("whether "+account+" can read individual Secrets by name", err)

@@ -52,11 +52,11 @@ var iso08 = conformance.Check{
 var _ = conformance.It(iso08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	choice, err := mlockChoice(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	choice = choice.of(traits)
 	if choice.known {
@@ -75,11 +75,11 @@ var _ = conformance.It(iso08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, p := range pods {
 		text, err := run(ctx, r.Target, p.Name, memoryScript)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		seen, err := parseMemory(text)
 		if err != nil {
-			return r.CannotTell(fmt.Errorf("parsing the memory settings of Vault in pod %s: %w", p.Name, err))
+			return r.ObservationError(fmt.Errorf("parsing the memory settings of Vault in pod %s: %w", p.Name, err))
 		}
 		if strings.HasPrefix(seen.corePattern, "|") && !seen.discarded() {
 			r.Note("node %s pipes core dumps to a program (%s) that may ignore the size limit: verify that it honors the limit", p.Spec.NodeName, seen.corePattern)

@@ -49,11 +49,11 @@ spec:
 var _ = conformance.It(iso09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	budgets, err := r.Target.Client.PolicyV1().PodDisruptionBudgets(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("listing the PodDisruptionBudgets of namespace %s: %w", r.Target.Namespace, err))
+		return r.ObservationError(fmt.Errorf("listing the PodDisruptionBudgets of namespace %s: %w", r.Target.Namespace, err))
 	}
 	budget, err := budgetOver(pods, budgets.Items)
 	if err != nil {
@@ -61,11 +61,11 @@ var _ = conformance.It(iso09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var unclear error
 	sealed := countsSealed(template.Spec, r.Target)
@@ -77,7 +77,7 @@ var _ = conformance.It(iso09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	if r.Target.SidecarContainer == "" {
 		if unclear != nil {
-			return r.CannotTell(unclear)
+			return r.ObservationError(unclear)
 		}
 		r.Note("these pods have no unseal sidecar, so none is restarted to test the eviction of a sealed pod: only the PodDisruptionBudget's spec is checked")
 		return nil
@@ -88,7 +88,7 @@ var _ = conformance.It(iso09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	most := disruptions(budget, r.Target.Replicas)
 	seen, err := tryEvictions(ctx, r, budget.Name, most)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return evictable(seen, most)
 })

@@ -56,11 +56,11 @@ var _ = conformance.It(iso10, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, p := range pods {
 		text, err := run(ctx, r.Target, p.Name, processScript)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		processes, err := parseProcesses(text)
 		if err != nil {
-			return r.CannotTell(fmt.Errorf("listing the processes in Vault's container of pod %s: %w", p.Name, err))
+			return r.ObservationError(fmt.Errorf("listing the processes in Vault's container of pod %s: %w", p.Name, err))
 		}
 		if err := onlyOwnProcesses(p, r.Target.SidecarContainer, processes); err != nil {
 			return err

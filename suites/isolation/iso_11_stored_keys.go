@@ -48,7 +48,7 @@ var _ = conformance.It(iso11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	needles = slices.DeleteFunc(needles, func(n leak.Needle) bool { return n.Kind != leak.UnsealKey && len(n.Value) < shortestToken })
 	finder, err := storedkeys.NewFinder(needles...)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	search := newKeySearch(r.Target.Client, finder, r.Target.Namespace, r.Target.Workload())
 	search.run(ctx)

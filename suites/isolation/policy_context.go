@@ -46,14 +46,14 @@ func readPolicyContext(ctx context.Context, r *conformance.Case) (policyContext,
 	}
 	var err error
 	if s.template, err = r.Target.Template(ctx); err != nil {
-		return s, r.CannotTell(err)
+		return s, r.ObservationError(err)
 	}
 	if s.around, err = survey(ctx, r.Target); err != nil {
-		return s, r.CannotTell(err)
+		return s, r.ObservationError(err)
 	}
 	if s.guard, err = s.around.describe(s.template.Labels); err != nil {
-		return s, r.CannotTell(err)
+		return s, r.ObservationError(err)
 	}
 	s.like, err = s.around.standIn(s.template.Labels)
-	return s, r.CannotTell(err)
+	return s, r.ObservationError(err)
 }

@@ -86,7 +86,7 @@ func requireProbePermissions(ctx context.Context, r *conformance.Case) error {
 		{Verb: "list", Group: "policy", Resource: "poddisruptionbudgets", Namespace: ns},
 	})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if len(missing) == 0 {
 		return nil

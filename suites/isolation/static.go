@@ -52,7 +52,7 @@ func ofTemplate(evaluate func(corev1.PodTemplateSpec) error) func(context.Contex
 	return func(ctx context.Context, r *conformance.Case) error {
 		template, err := r.Target.Template(ctx)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		return evaluate(template)
 	}
@@ -81,7 +81,7 @@ func requiresAntiAffinity(template corev1.PodTemplateSpec) error {
 func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	// OpenShift assigns the user, so manifests for it set none, and it adds the rest of the security context too.
 	openShift := hasGroup(r, "route.openshift.io") || slices.ContainsFunc(template.Spec.Containers, func(c corev1.Container) bool {
@@ -96,7 +96,7 @@ func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 	}
 	namespace, err := r.Target.Client.CoreV1().Namespaces().Get(ctx, r.Target.Namespace, metav1.GetOptions{})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if enforces(*namespace) != nil {
 		r.Warn("the manifests do not label namespace %s with %s=%s: set the label, unless another admission controller rejects privileged pods", namespace.Name, enforceLabel, restricted)
@@ -144,11 +144,11 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 	all := slices.DeleteFunc(questions(r.Target.Namespace, target.ActiveLabel, pods), func(q question) bool { return q.may })
 	answers, err := reviewAll(ctx, r.Target, account, all)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	single, err := reviewSecrets(ctx, r, account, spec, answers)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return checkPermissions(r.Target.Namespace+"/"+account, append(answers, single...))
 }
@@ -156,7 +156,7 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 func staticMlock(ctx context.Context, r *conformance.Case) error {
 	start, err := nextstart.ReadManifests(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	files, hidden := map[string]string{}, start.Config().Incomplete
 	for _, f := range start.Config().Files {

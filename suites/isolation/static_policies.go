@@ -25,11 +25,11 @@ func ofPolicies(evaluate func(*conformance.Case, surroundings, corev1.PodTemplat
 	return func(ctx context.Context, r *conformance.Case) error {
 		template, err := r.Target.Template(ctx)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		around, err := survey(ctx, r.Target)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		finding := evaluate(r, around, template)
 		if finding == nil {
@@ -37,7 +37,7 @@ func ofPolicies(evaluate func(*conformance.Case, surroundings, corev1.PodTemplat
 		}
 		foreign, err := foreignPolicy(ctx, r.Target.Client, r.Target.Namespace)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if foreign != "" || hasGroup(r, "projectcalico.org") { // the group that manifests use, unlike the one that stores them
 			return r.Skip("the manifests contain network policies of Cilium, Calico or the administrator, which only a cluster can evaluate")

@@ -56,7 +56,7 @@ const (
 var _ = conformance.It(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	rules, err := alert.Stock()
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
 		return r.Inconclusive("cannot inject an audit device failure because Vault is not healthy: %w", err)
@@ -65,7 +65,7 @@ var _ = conformance.It(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if watched {
 		stop, err := keepRecording(ctx, r, rules)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		defer stop(ctx)
 	}
@@ -81,7 +81,7 @@ var _ = conformance.It(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return r.Skip("Vault handled the audit device failures correctly, but alerting cannot be verified: %s", noMetrics(r))
 	}
 	if err := r.Traffic.Flow(ctx, 2*alert.Every); err != nil { // lets the recorder scrape the counters after the failure
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return l.paged(ctx, rules)
 })
@@ -102,11 +102,11 @@ type loss struct {
 func (l *loss) run(ctx context.Context, root *api.Client) (err error) {
 	active, err := l.r.Target.Active(ctx)
 	if err != nil {
-		return l.r.CannotTell(err)
+		return l.r.ObservationError(err)
 	}
 	l.root, l.pod = root, active.Pod.Name
 	if l.all, err = devices(ctx, root); err != nil {
-		return l.r.CannotTell(err)
+		return l.r.ObservationError(err)
 	}
 	l.r.Measure("audit_devices_total", float64(len(l.all)))
 	if err := checkRedundancy(l.all); err != nil {
@@ -127,14 +127,14 @@ func (l *loss) run(ctx context.Context, root *api.Client) (err error) {
 func (l *loss) lose(ctx context.Context) (err error) {
 	for _, d := range l.others { // these are disabled later, so the token must be able to re-enable them
 		if err := target.Grants(ctx, l.root, "sys/audit/"+d.path, "update", "delete", "sudo"); err != nil {
-			return l.r.CannotTell(err)
+			return l.r.ObservationError(err)
 		}
 	}
 	l.from = time.Now()
 	l.note("injecting")
 	broken, err := breakFile(ctx, l.r.Target, l.pod, l.lost.file(), autoRestoreSeconds)
 	if err != nil {
-		return l.r.CannotTell(err)
+		return l.r.ObservationError(err)
 	}
 	l.note("injected")
 	defer func() {
@@ -173,10 +173,10 @@ func (l *loss) oneLost(ctx context.Context) error {
 		return fmt.Errorf("while audit device %s of pod %s was failing: %w", l.lost, l.pod, err)
 	}
 	if err := l.r.Traffic.Flow(ctx, failureDuration); err != nil {
-		return l.r.CannotTell(err)
+		return l.r.ObservationError(err)
 	}
-	if err := l.r.Traffic.Caught(ctx); err != nil {
-		return l.r.CannotTell(err)
+	if err := l.r.Traffic.Sync(ctx); err != nil {
+		return l.r.ObservationError(err)
 	}
 	return l.served(l.r.Traffic.Ops(), since)
 }
@@ -221,7 +221,7 @@ func (l *loss) restore(ctx context.Context, broken *brokenFile) error {
 
 // report adds the fault to the report, with the client outage while all devices failed.
 func (l *loss) report(ctx context.Context, witness fault.Witness) {
-	_ = l.r.Traffic.Caught(ctx) // late results only affect the measured outage
+	_ = l.r.Traffic.Sync(ctx) // late results only affect the measured outage
 	outage := probe.Outage(l.r.Log.Events(), l.blocked, time.Now())
 	l.r.Measure("blocked_outage_ms", math.Round(outage.MS()))
 	l.r.Fault(report.Fault{

@@ -42,11 +42,11 @@ func refusedUnrecorded(err error, pod string) error {
 func (l *loss) paged(ctx context.Context, rules alert.Rules) error {
 	recording, err := alert.Load(recordingOf(l.r), l.r.Target.Namespace)
 	if err != nil {
-		return l.r.CannotTell(err)
+		return l.r.ObservationError(err)
 	}
 	fired, err := alert.Replay(ctx, rules, recording.Series, alert.Span{From: recording.From, To: recording.To, Every: alert.Every})
 	if err != nil {
-		return l.r.CannotTell(err)
+		return l.r.ObservationError(err)
 	}
 	return errors.Join(
 		pagedSince(fired, "VaultAuditDeviceFailing", l.pod, l.from, recording.Refused[l.pod]),

@@ -25,7 +25,7 @@ func (l *loss) witness(ctx context.Context) (fault.Witness, error) {
 		return len(logLine.lines) > 0, err
 	})
 	if err != nil {
-		return fault.Witness{}, l.r.CannotTell(fmt.Errorf("%w: Vault in pod %s did not log a failure to open %s: %w", fault.ErrNoWitness, l.pod, l.lost.file(), err))
+		return fault.Witness{}, l.r.ObservationError(fmt.Errorf("%w: Vault in pod %s did not log a failure to open %s: %w", fault.ErrNoWitness, l.pod, l.lost.file(), err))
 	}
 	l.note("witnessed")
 	return fault.Witness{Evidence: "Vault's log in pod " + l.pod + ": " + logLine.word + " " + l.lost.file(), At: time.Now()}, nil
@@ -45,7 +45,7 @@ func (l *loss) recorded(ctx context.Context, list []device) error {
 			return err
 		}
 	}
-	return l.r.CannotTell(err)
+	return l.r.ObservationError(err)
 }
 
 func (l *loss) recordedOnce(ctx context.Context, list []device) error {
@@ -69,7 +69,7 @@ func (l *loss) recordedOnce(ctx context.Context, list []device) error {
 			return fmt.Errorf("audit device %s of pod %s has no record of a request sent at %s, even %s later; every device must log every request (vault#31718: Vault silently keeps writing to a deleted file)",
 				d, l.pod, trial.Clock(requested), recordedWithin)
 		case err != nil:
-			return l.r.CannotTell(err)
+			return l.r.ObservationError(err)
 		}
 	}
 	return nil

@@ -38,7 +38,7 @@ vault audit enable -path=file file file_path=/vault/audit/audit.log    # use a d
 var _ = conformance.It(ops02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	needles, err := r.Target.Needles(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	err = r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
 		return clearText{r: r, root: root, needles: needles}.verify(ctx)
@@ -59,28 +59,28 @@ type clearText struct {
 func (c clearText) verify(ctx context.Context) error {
 	list, err := devices(ctx, c.root)
 	if err != nil {
-		return c.r.CannotTell(err)
+		return c.r.ObservationError(err)
 	}
 	if err := hashed(list); err != nil {
 		return err
 	}
 	settings, err := readClearSettings(ctx, c.root)
 	if err != nil {
-		return c.r.CannotTell(err)
+		return c.r.ObservationError(err)
 	}
 	if err := settings.verify(); err != nil {
 		return err
 	}
 	mark, err := c.plant(ctx)
 	if err != nil {
-		return c.r.CannotTell(err)
+		return c.r.ObservationError(err)
 	}
 	found, err := c.search(ctx, list, mark)
 	if err == nil && errors.Is(found.verify(mark), errGap) {
 		found, err = c.search(ctx, list, mark) // container logs are written with a short delay
 	}
 	if err != nil {
-		return c.r.CannotTell(err)
+		return c.r.ObservationError(err)
 	}
 	var size int64
 	for _, rec := range found.records {
@@ -94,7 +94,7 @@ func (c clearText) verify(ctx context.Context) error {
 	}
 	err = found.verify(mark)
 	if errors.Is(err, errUnread) {
-		return c.r.CannotTell(err)
+		return c.r.ObservationError(err)
 	}
 	return err
 }

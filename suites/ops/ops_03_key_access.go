@@ -49,16 +49,16 @@ var _ = conformance.It(ops03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	requested := time.Now()
 	share, err := r.Target.Secret(ctx, target.ShareSecret+"0")
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	clear(share)
 	j, err := readJoin(ctx, r.Target, requested)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	calls, err := r.CustodySwitch.Calls(ctx, requested.Add(-reach))
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("reading the key store's access log: %w", err))
+		return r.ObservationError(fmt.Errorf("reading the key store's access log: %w", err))
 	}
 	j.calls = calls
 	seen, err := j.verify()

@@ -53,7 +53,7 @@ const (
 var _ = conformance.It(ops04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	rules, err := alert.Stock()
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := proveRules(ctx, rules); err != nil {
 		return err
@@ -63,7 +63,7 @@ var _ = conformance.It(ops04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	stop, err := keepRecording(ctx, r, rules)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer stop(ctx)
 	conditions := observed(r.Log.Events())
@@ -76,11 +76,11 @@ var _ = conformance.It(ops04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	recording, err := alert.Load(recordingOf(r), r.Target.Namespace)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	fired, err := alert.Replay(ctx, rules, recording.Series, alert.Span{From: recording.From, To: recording.To, Every: alert.Every})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("rules_total", float64(len(rules)))
 	r.Measure("alerts_fired_total", float64(len(fired)))
@@ -143,7 +143,7 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 	}
 	active, err := r.Target.Active(ctx)
 	if err != nil {
-		return condition{}, r.CannotTell(err)
+		return condition{}, r.ObservationError(err)
 	}
 	pod := active.Pod.Name
 	injection, err := trial.Strike(ctx, r, 1, &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error {
@@ -162,7 +162,7 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 	own := condition{what: "pod " + pod + " was held sealed", alerts: sealAlerts, pod: pod, span: span{from: time.Now()}}
 	hold := own.waits(rules) + alertLatency + alert.Every
 	if err := r.Traffic.Flow(ctx, hold); err != nil {
-		return own, r.CannotTell(err)
+		return own, r.ObservationError(err)
 	}
 	own.to = time.Now()
 	if err := injection.Undo(ctx); err != nil {

@@ -43,13 +43,13 @@ const control = "sys/seal-status"
 var _ = conformance.It(ops05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	a := newRequester(r.Target, pods)
 	defer a.close()
 	answers, err := a.requestAll(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	redirects := 0
 	for _, answer := range answers {
@@ -60,7 +60,7 @@ var _ = conformance.It(ops05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("questions_total", float64(len(answers)))
 	r.Measure("handed_on_total", float64(redirects))
 	if err := checkDenied(answers); errors.Is(err, errNoEvidence) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	} else if err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ const (
 var _ = conformance.It(ops06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	clocks := make([]clock, len(pods))
 	errs := make([]error, len(pods))
@@ -55,14 +55,14 @@ var _ = conformance.It(ops06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	all.Wait()
 	if err := errors.Join(errs...); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	worst := widest(clocks)
 	r.Measure("clock_skew_at_most_ms", math.Ceil(float64(worst.most)/float64(time.Millisecond)))
 	r.Measure("clock_skew_at_least_ms", math.Floor(float64(worst.least)/float64(time.Millisecond)))
 	err = checkClockSkew(clocks)
 	if errors.Is(err, errBounds) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return err
 })

@@ -49,17 +49,17 @@ var _ = conformance.It(ops07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var faults []report.Fault
 	r.AmendFaults(func(f *report.Fault) { faults = append(faults, *f) })
 	scanner, err := r.Scanner(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	files, err := scanFiles(dir, scanner)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var size int64
 	for _, f := range files {
@@ -71,7 +71,7 @@ var _ = conformance.It(ops07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := errors.Join(redacted(files), complete(dir, pods, r.Target.Container, r.Traits.Raft(), faults)); err != nil {
 		return err
 	}
-	return r.CannotTell(checkFullyScanned(files))
+	return r.ObservationError(checkFullyScanned(files))
 })
 
 // complete verifies that the bundle has all its parts. The Raft configuration is required only with Raft storage.

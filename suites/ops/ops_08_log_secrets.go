@@ -37,15 +37,15 @@ var _ = conformance.It(ops08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	scanner, err := r.Scanner(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	logs, err := scanLogs(ctx, r.Target, pods, scanner)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	others, coverage, err := scanOtherPods(ctx, r.Target, r.Rand, scanner)
 	r.Unchecked("the logs of other pods", err)
@@ -60,7 +60,7 @@ var _ = conformance.It(ops08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("secrets_searched_total", float64(scanner.Needles()))
 	err = clean(logs, wantedLogs(r.Target, pods))
 	if err == nil || errors.Is(err, errNoLog) {
-		return r.CannotTell(errors.Join(err, checkFullyScanned(logs)))
+		return r.ObservationError(errors.Join(err, checkFullyScanned(logs)))
 	}
 	return err
 })

@@ -33,7 +33,7 @@ var _ = conformance.It(ops09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	set, err := r.Target.Client.AppsV1().StatefulSets(r.Target.Namespace).Get(ctx, r.Target.StatefulSet, metav1.GetOptions{})
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("reading StatefulSet %s/%s: %w", r.Target.Namespace, r.Target.StatefulSet, err))
+		return r.ObservationError(fmt.Errorf("reading StatefulSet %s/%s: %w", r.Target.Namespace, r.Target.StatefulSet, err))
 	}
 	states, err := r.State(ctx)
 	if err != nil {
@@ -46,7 +46,7 @@ var _ = conformance.It(ops09, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	if i := slices.IndexFunc(states, func(s target.PodState) bool { return s.Err != nil }); i >= 0 {
-		return r.CannotTell(states[i].Err)
+		return r.ObservationError(states[i].Err)
 	}
 	return nil
 })

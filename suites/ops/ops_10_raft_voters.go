@@ -38,7 +38,7 @@ const maxVoters = 7
 var _ = conformance.It(ops10, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var names []string
 	for _, p := range pods {

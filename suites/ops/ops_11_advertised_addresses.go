@@ -41,7 +41,7 @@ var ops11 = conformance.Check{
 var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	names, err := dnsOf(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var peers []place
 	if r.Traits.Raft() || r.Traits.HAStorage == "raft" {
@@ -68,7 +68,7 @@ var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	given, err := advertisedAPIAddresses(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("addresses_total", float64(len(peers)+len(given)))
 	if r.Target.Plaintext {
@@ -76,12 +76,12 @@ var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	ways, err := ingress.To(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, g := range given {
 		chain, err := chainOf(ctx, r.Target, g.id)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if err := certified(g, chain[0], ways.Doors); errors.Is(err, errAddress) {
 			r.Note("%v", err)

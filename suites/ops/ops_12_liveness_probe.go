@@ -41,7 +41,7 @@ const minProbeTolerance = 10 * time.Second
 var _ = conformance.It(ops12, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, c := range template.Spec.Containers {
 		if c.Name == r.Target.Container {

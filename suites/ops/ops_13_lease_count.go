@@ -54,7 +54,7 @@ var _ = conformance.It(ops13, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if leases > maxLongTokens {
 		walk.RootNamespaceOnly(ctx, r, "the TTLs of tokens")

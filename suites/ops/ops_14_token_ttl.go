@@ -52,7 +52,7 @@ var _ = conformance.It(ops14, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("roles_total", float64(len(roles)))
 	return shortLogins(roles)

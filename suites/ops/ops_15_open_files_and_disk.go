@@ -75,7 +75,7 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	folders, err := dataFolderOf(ctx, r.Target, r.Traits)
 	if err != nil && !errors.Is(err, target.ErrDataUnseen) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	unseen := []error{err}
 	var forecast assess.Result
@@ -111,7 +111,7 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if err := errors.Join(append(wrong, forecast.Record(r))...); err != nil {
 		return err
 	}
-	return r.CannotTell(errors.Join(unseen...))
+	return r.ObservationError(errors.Join(unseen...))
 })
 
 // dataFolderOf returns the folder of Vault's data, if its pods have one.

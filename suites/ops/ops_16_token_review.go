@@ -37,7 +37,7 @@ var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecConte
 	walk.RootNamespaceOnly(ctx, r, "Kubernetes auth mounts")
 	mounts, err := clients.ReadMounts(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("kubernetes_mounts_total", float64(len(mounts.All)))
 	r.Cover(mounts.Coverage)
@@ -66,7 +66,7 @@ var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecConte
 	account := cmp.Or(pods[0].Spec.ServiceAccountName, "default")
 	allowed, err := mayReview(ctx, r.Target, account)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if !allowed {
 		return fmt.Errorf("all logins at %s fail: Vault reviews tokens with its own service account %s/%s, which lacks permission to create tokenreviews; bind that account to the ClusterRole system:auth-delegator",

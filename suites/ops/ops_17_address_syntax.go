@@ -33,7 +33,7 @@ var addressVariables = []string{"VAULT_API_ADDR", "VAULT_CLUSTER_ADDR", "BAO_API
 var _ = conformance.It(ops17, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	pods, err := r.Pods(ctx)
 	if err != nil {

@@ -34,12 +34,12 @@ var ops18 = conformance.Check{
 var _ = conformance.It(ops18, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	files, err := r.Target.ConfigFiles(ctx)
 	if err != nil && !walk.Denied(err) { // the comparison below warns about a missing permission
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) })
 	product, release, err := runningRelease(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var syntax error
 	err = checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report {

@@ -36,12 +36,12 @@ var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	pod, seal, err := anySeal(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if r.Target.Custody != nil {
 		readable, unread, err := countUnsealKeys(ctx, r.Target)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		r.Measure("shares_readable_total", float64(readable))
 		return checkUnsealKeys(seal, readable, unread)
@@ -54,7 +54,7 @@ var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return withoutUnsealer(r, err)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return deferToRestart(r, runRestarts(r), "this run cannot access the unseal keys: "+r.Target.CustodyReason)
 })
@@ -158,12 +158,12 @@ func checkUnsealKeys(seal *api.SealStatusResponse, readable int, unread error) e
 func checkSealBackend(ctx context.Context, r *conformance.Case, pod string) error {
 	client, done, err := r.Target.Pod(ctx, pod)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer done()
 	state, err := readBackends(ctx, client)
 	if err != nil && (reportsSealHealth(r.Traits) || !hasStatus(err, http.StatusBadRequest, http.StatusForbidden)) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if state == nil {
 		return deferToRestart(r, runRestarts(r), "this Vault version does not report whether it can reach its auto-unseal key")

@@ -14,11 +14,11 @@ import (
 func checkRequiredObjects(ctx context.Context, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	look, err := nextstart.NewLookup(ctx, r.Target.Config)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	lost, err := nextstart.Missing(nextstart.Required(template.Spec, r.Target.Namespace), look)
 	r.Unchecked("the objects that Vault pods require", err)

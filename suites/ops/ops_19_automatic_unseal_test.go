@@ -62,7 +62,7 @@ func TestDeferToRestart(t *testing.T) {
 		t.Errorf("with a restart: %v", err)
 	}
 	err := deferToRestart(r, false, "this version does not tell")
-	if err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "this version does not tell") || !strings.Contains(err.Error(), "-run-checks REH-01") {
+	if err == nil || conformance.IsFailure(err) || !strings.Contains(err.Error(), "this version does not tell") || !strings.Contains(err.Error(), "-run-checks REH-01") {
 		t.Errorf("without one: %v, want not applicable, with the flag to use", err)
 	}
 }

@@ -21,7 +21,7 @@ import (
 func checkUnsealerObjects(ctx context.Context, r *conformance.Case, look nextstart.Lookup) error {
 	list, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("listing the pods of namespace %s: %w", r.Target.Namespace, err))
+		return r.ObservationError(fmt.Errorf("listing the pods of namespace %s: %w", r.Target.Namespace, err))
 	}
 	unsealer, lost, err := unsealerLacks(list.Items, r.Target.Selector, look)
 	r.Unchecked("the objects that the unsealer requires", err)

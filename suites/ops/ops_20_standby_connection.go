@@ -25,7 +25,7 @@ var ops20 = conformance.Check{
 var _ = conformance.It(ops20, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	states, err := r.Target.State(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, s := range states {
 		r.Unchecked("pod "+s.Pod.Name, s.Err)
@@ -34,5 +34,5 @@ var _ = conformance.It(ops20, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if lost := (*standby.Lost)(nil); errors.As(err, &lost) {
 		return err
 	}
-	return r.CannotTell(err)
+	return r.ObservationError(err)
 })

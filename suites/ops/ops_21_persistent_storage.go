@@ -29,14 +29,14 @@ var _ = conformance.It(ops21, conformance.Conformance, func(ctx ginkgo.SpecConte
 func checkPersistence(ctx context.Context, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	why, err := r.Target.DataEnds(ctx, r.Traits, pods)
 	switch {
 	case errors.Is(err, target.ErrDataUnseen):
 		return r.Undecidable("%v", err)
 	case err != nil:
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	case why != "":
 		return errors.New(why)
 	}

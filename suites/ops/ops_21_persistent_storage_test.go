@@ -44,8 +44,8 @@ func TestCheckPersistence(t *testing.T) {
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-		if conformance.Broken(err) != (c.want != "" && c.config != "") {
-			t.Errorf("%s: %v counts as a failure: %t", name, err, conformance.Broken(err))
+		if conformance.IsFailure(err) != (c.want != "" && c.config != "") {
+			t.Errorf("%s: %v counts as a failure: %t", name, err, conformance.IsFailure(err))
 		}
 	}
 }

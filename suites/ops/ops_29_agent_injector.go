@@ -29,7 +29,7 @@ var ops29 = conformance.Check{
 var _ = conformance.It(ops29, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	v, err := clients.For(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	injectors, injectorsErr := v.Injectors(ctx)
 	pods, coverage, podsErr := v.AgentPods(ctx, injectors)

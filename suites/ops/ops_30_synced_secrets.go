@@ -30,7 +30,7 @@ var ops30 = conformance.Check{
 var _ = conformance.It(ops30, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	v, err := clients.For(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	consumers, err := v.Consumers(ctx)
 	r.Unchecked("the objects of External Secrets and the Vault Secrets Operator", err)

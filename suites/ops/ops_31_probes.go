@@ -30,12 +30,12 @@ var _ = conformance.It(ops31, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	v, err := clients.For(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	statuses, _ := confirmed(func() ([]clients.Status, error) { return v.TestProbes(ctx), nil })
 	result := evaluateProbes(statuses)
 	if ctx.Err() != nil { // an HTTP probe that was canceled looks broken
-		return r.CannotTell(context.Cause(ctx))
+		return r.ObservationError(context.Cause(ctx))
 	}
 	return result.Record(r)
 })

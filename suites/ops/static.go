@@ -87,7 +87,7 @@ func staticClusterAddresses(ctx context.Context, r *conformance.Case) error {
 	}
 	services, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	names := dnsNames{namespace: r.Target.Namespace, pods: pods, endpoints: map[string][]discoveryv1.Endpoint{}}
 	for _, s := range services.Items {

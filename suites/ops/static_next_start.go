@@ -59,11 +59,11 @@ func ofNextStart(check func(context.Context, *nextstart.Start, nextstart.Cluster
 func staticConfig(ctx context.Context, r *conformance.Case) error {
 	start, err := nextstart.ReadManifests(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	files, err := r.Target.ConfigFiles(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	config := start.Config()
 	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) || !mayLoad(config, name) })
@@ -79,7 +79,7 @@ func staticConfig(ctx context.Context, r *conformance.Case) error {
 func staticUnsealer(ctx context.Context, r *conformance.Case) error {
 	start, err := nextstart.ReadManifests(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	switch _, hidden := start.DeclaredSeal(); {
 	case start.DevMode():

@@ -35,7 +35,7 @@ func checkPreconditions(ctx context.Context, r *conformance.Case) ([]target.PodS
 		if lost := (*standby.Lost)(nil); errors.As(err, &lost) {
 			return nil, fmt.Errorf("%w; no pod was restarted", err)
 		}
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	return states, canSpare(ctx, r, states)
 }
@@ -66,7 +66,7 @@ func standbysOf(states []target.PodState) []target.PodState {
 func canSpare(ctx context.Context, r *conformance.Case, states []target.PodState) error {
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if !traits.Raft() {
 		return nil // with other storage, quorum does not depend on the Vault pods

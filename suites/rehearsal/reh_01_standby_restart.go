@@ -54,7 +54,7 @@ var _ = conformance.It(reh01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("standbys_back_total", float64(back))
 	r.Measure("slowest_restart_ms", float64(slowest.Milliseconds()))
 	if errors.Is(err, errNoneRestarted) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return err
 })

@@ -46,14 +46,14 @@ var _ = conformance.It(reh02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	pod := standbysOf(states)[0].Pod // avoid the first pod if possible: many sidecars initialize an empty Vault there
 	claim, why, err := replaceable(ctx, r, pod)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if why != "" {
 		return r.Skip("the volume of %s was not replaced: %s", pod.Name, why)
 	}
 	before, err := r.Target.RaftServers(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	began := time.Now()
 	if err := replaceVolume(ctx, r, pod, claim); err != nil {
@@ -62,7 +62,7 @@ var _ = conformance.It(reh02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("empty_standby_back_ms", float64(time.Since(began).Milliseconds()))
 	after, err := r.Target.RaftServers(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return checkVotersUnchanged(before, after)
 })
@@ -184,7 +184,7 @@ func left(volume *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) 
 func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, claim *corev1.PersistentVolumeClaim) error {
 	volume, err := volumeOf(ctx, r.Target, claim)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer trial.Disturb(r, "standby "+pod.Name+" is restarted with an empty volume")()
 	claims := r.Target.Client.CoreV1().PersistentVolumeClaims(claim.Namespace)
@@ -208,7 +208,7 @@ func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, cla
 	}
 	now, err := claims.Get(ctx, claim.Name, metav1.GetOptions{})
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("reading PersistentVolumeClaim %s/%s: %w", claim.Namespace, claim.Name, err))
+		return r.ObservationError(fmt.Errorf("reading PersistentVolumeClaim %s/%s: %w", claim.Namespace, claim.Name, err))
 	}
 	if now.UID == claim.UID {
 		return r.Inconclusive("pod %s was recreated before its PersistentVolumeClaim %s was deleted and still uses the old volume: it gets an empty volume at its next restart", pod.Name, claim.Name)

@@ -51,7 +51,7 @@ var _ = conformance.It(reh03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	active, err := target.OnlyActive(states)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := oneVersion(states); err != nil {
 		return r.Inconclusive("step-down was not attempted: %w", err)
@@ -60,7 +60,7 @@ var _ = conformance.It(reh03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var last time.Time
 	led, err := round(active.Pod.Name, len(states), func(from string) (string, error) {
 		if err := pause(ctx, time.Until(last.Add(stepDownSleep))); err != nil {
-			return "", r.CannotTell(err)
+			return "", r.ObservationError(err)
 		}
 		last = time.Now()
 		to, err := move(ctx, r, from)
@@ -126,14 +126,14 @@ func move(ctx context.Context, r *conformance.Case, from string) (to string, err
 		return from, r.Skip("step-down was not attempted: no available token has permission to call sys/step-down (%v)", err)
 	}
 	if err != nil {
-		return from, r.CannotTell(err)
+		return from, r.ObservationError(err)
 	}
 	waiting, cancel := context.WithTimeout(ctx, takeOver)
 	defer cancel()
 	if to = trial.AwaitSuccessor(waiting, r.Target, from); to == "" {
 		states, err := r.Target.State(ctx)
 		if err != nil {
-			return from, r.CannotTell(err)
+			return from, r.ObservationError(err)
 		}
 		active, err := target.OnlyActive(states)
 		if err != nil {

@@ -19,7 +19,7 @@ func TestAVaultThatStaysSealedInItsPod(t *testing.T) {
 		"(a replacement pod was unsealed)":                     nil,
 		"a replacement pod did not recover either: it is gone": errors.New("it is gone"),
 	} {
-		if err := leftSealed(left, "bank-vaults", replaced); !conformance.Broken(err) || !strings.Contains(err.Error(), want) {
+		if err := leftSealed(left, "bank-vaults", replaced); !conformance.IsFailure(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

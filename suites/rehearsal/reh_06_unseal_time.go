@@ -43,7 +43,7 @@ var _ = conformance.It(reh06, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 	}
 	who, _ := r.Target.Unsealer(ctx)
-	slowest, err := unsealedSoon(standby.Waits(ctx, r), r.PromisedOf(allPodsCheck), who)
+	slowest, err := unsealedSoon(standby.Waits(ctx, r), r.BaseBudgetOf(allPodsCheck), who)
 	r.Measure("slowest_unseal_ms", float64(slowest.Milliseconds()))
 	return err
 })

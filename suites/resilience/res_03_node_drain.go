@@ -52,7 +52,7 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if len(pods) == 0 {
 		return r.Inconclusive("no Vault pods found")
@@ -67,7 +67,7 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if r.SingleTrial() {
 		active, err := r.Target.Active(ctx)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		names = []string{active.Pod.Name}
 		r.Note("only the node of the active pod %s was drained, because the profile injects each fault once", active.Pod.Name)
@@ -132,7 +132,7 @@ func checkDrain(ctx context.Context, r *conformance.Case, s schedule.Step, res t
 	} else {
 		leadership = trial.Crowded(r, res.Events, res.At, res.Elected(), checkNoElection(s.Target, res))
 	}
-	if conformance.Broken(leadership) {
+	if conformance.IsFailure(leadership) {
 		return leadership
 	}
 	without, observed := withoutQuorum(res.Events, voted.majority(), res.At, res.End)
@@ -174,7 +174,7 @@ func unlessOnlyTimeouts(r *conformance.Case, res trial.Result, majority int, los
 	if without, _ := withoutQuorum(responses, majority, res.At, res.End); without > unresponsiveTolerance || res.Overload() == "" {
 		return lost
 	}
-	return r.Spoiled("%w; but the status requests only timed out, and %s", lost, res.Overload())
+	return r.Overloaded("%w; but the status requests only timed out, and %s", lost, res.Overload())
 }
 
 // withoutQuorum returns the longest period between from and until in which fewer than a majority of the pods

@@ -31,21 +31,21 @@ type drainedPod struct {
 // back. A failure must occur twice: a PodDisruptionBudget's status lags behind the pods, and a readiness probe that
 // is delayed on a busy node briefly makes a pod not Ready.
 func (d drainedPod) checkEvictions(ctx context.Context, r *conformance.Case) (done bool, err error) {
-	if done, err = d.tryEvictions(ctx, r); !conformance.Broken(err) {
+	if done, err = d.tryEvictions(ctx, r); !conformance.IsFailure(err) {
 		return done, err
 	}
 	select {
 	case <-time.After(evictionInterval):
 		return d.tryEvictions(ctx, r)
 	case <-ctx.Done():
-		return false, r.CannotTell(err)
+		return false, r.ObservationError(err)
 	}
 }
 
 func (d drainedPod) tryEvictions(ctx context.Context, r *conformance.Case) (done bool, err error) {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return false, r.CannotTell(err)
+		return false, r.ObservationError(err)
 	}
 	serving := 0
 	for i := range pods {
@@ -59,21 +59,21 @@ func (d drainedPod) tryEvictions(ctx context.Context, r *conformance.Case) (done
 		}
 		refusal, err := kube.TryEviction(ctx, r.Target.Client, &pods[i])
 		if err != nil {
-			return false, r.CannotTell(err)
+			return false, r.ObservationError(err)
 		}
 		if refusal != "" {
 			continue
 		}
 		more, err := evictable(ctx, r, &pods[i], serving)
 		if err != nil {
-			return false, r.CannotTell(err)
+			return false, r.ObservationError(err)
 		}
 		if serving-more >= d.majority {
 			continue
 		}
 		states, err := d.look(ctx) // read after the eviction: the pod may have just started on another node
 		if err != nil {
-			return false, r.CannotTell(err)
+			return false, r.ObservationError(err)
 		}
 		if done, err := d.admittedInTime(pods[i].Name, serving-more, states); done || err != nil {
 			return done, err
@@ -88,7 +88,7 @@ func (d drainedPod) watchReturn(ctx context.Context, r *conformance.Case) error 
 	tick := time.NewTicker(evictionInterval)
 	defer tick.Stop()
 	for {
-		if done, err := d.checkEvictions(ctx, r); done || conformance.Broken(err) {
+		if done, err := d.checkEvictions(ctx, r); done || conformance.IsFailure(err) {
 			return err
 		}
 		select {

@@ -74,7 +74,7 @@ func TestOnlyEvictionsThatLoseQuorumMustBeRefused(t *testing.T) {
 	} {
 		r := withBudget(t, c.pods, c.room)
 		_, err := drainedPod{name: "vault-0", majority: c.majority, look: gone}.checkEvictions(t.Context(), r)
-		if (c.want == "") != (err == nil) || err != nil && (!conformance.Broken(err) || !strings.Contains(err.Error(), c.want)) {
+		if (c.want == "") != (err == nil) || err != nil && (!conformance.IsFailure(err) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -125,7 +125,7 @@ func TestAnEvictionMustWaitUntilTheFirstPodIsUnsealed(t *testing.T) {
 
 func TestWatchReturnDetectsALaterEviction(t *testing.T) {
 	d := drainedPod{name: "vault-0", majority: 2, look: gone}
-	if err := d.watchReturn(t.Context(), withBudget(t, 3, 1)); !conformance.Broken(err) {
+	if err := d.watchReturn(t.Context(), withBudget(t, 3, 1)); !conformance.IsFailure(err) {
 		t.Errorf("%v, want the admitted eviction found", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

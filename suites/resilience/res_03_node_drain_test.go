@@ -83,7 +83,7 @@ func TestTimeoutsOnAnOverloadedMachineDoNotProveALostQuorum(t *testing.T) {
 			sealEvent("vault-1", "unsealed", -time.Minute), sealEvent("vault-2", "unsealed", -time.Minute), silent,
 		}}
 		err := unlessOnlyTimeouts(&conformance.Case{}, res, 2, errors.New("quorum was lost"))
-		if conformance.IsSpoiled(err) != c.excused || conformance.Broken(err) == c.excused {
+		if conformance.IsOverloaded(err) != c.excused || conformance.IsFailure(err) == c.excused {
 			t.Errorf("%s: got %v, want excused=%t", name, err, c.excused)
 		}
 	}

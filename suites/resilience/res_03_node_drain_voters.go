@@ -35,7 +35,7 @@ func readVoters(ctx context.Context, r *conformance.Case, traits target.Traits) 
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return v, r.Skip("cannot read the raft voters: %v", err)
 	}
-	if conformance.Broken(err) {
+	if conformance.IsFailure(err) {
 		return v, fmt.Errorf("before any drain: %w", err)
 	}
 	return v, err
@@ -59,7 +59,7 @@ func (v votes) back(ctx context.Context, r *conformance.Case) error {
 	}
 	now, err := r.Target.RaftServers(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return v.asBefore(now)
 }

@@ -100,7 +100,7 @@ func holdPartition(ctx context.Context, r *conformance.Case, hit trial.Struck) (
 			attempts = append(attempts, a)
 		}
 		if err := r.Traffic.Flow(ctx, 500*time.Millisecond); err != nil {
-			return attempts, r.CannotTell(err)
+			return attempts, r.ObservationError(err)
 		}
 	}
 	return attempts, nil

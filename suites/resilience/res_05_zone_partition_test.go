@@ -63,13 +63,13 @@ func TestNoneAcknowledged(t *testing.T) {
 	}
 	// By default, responses do not name their pod, so they prove nothing about it.
 	unnamed := []probe.Operation{op(service, "", time.Second, history.OK)}
-	if err := noneAcknowledged(r, res, unnamed); err == nil || conformance.Broken(err) {
+	if err := noneAcknowledged(r, res, unnamed); err == nil || conformance.IsFailure(err) {
 		t.Errorf("responses without a pod name: %v, want inconclusive", err)
 	}
 	if err := noneAcknowledged(r, res, append(unnamed, op("vault-0", "", time.Second, history.Unknown))); err != nil {
 		t.Errorf("a direct request got no response: %v", err)
 	}
-	if err := noneAcknowledged(r, res, append(unnamed, op("vault-0", "", time.Second, history.OK))); !conformance.Broken(err) {
+	if err := noneAcknowledged(r, res, append(unnamed, op("vault-0", "", time.Second, history.OK))); !conformance.IsFailure(err) {
 		t.Errorf("a direct write was acknowledged: %v", err)
 	}
 	// Standbys may serve reads by design, but not writes.
@@ -79,7 +79,7 @@ func TestNoneAcknowledged(t *testing.T) {
 	if err := noneAcknowledged(r, res, append(fine[:5:5], read)); err != nil {
 		t.Errorf("a read by a standby that serves them: %v", err)
 	}
-	if err := noneAcknowledged(r, res, append(fine[:5:5], split)); !conformance.Broken(err) {
+	if err := noneAcknowledged(r, res, append(fine[:5:5], split)); !conformance.IsFailure(err) {
 		t.Errorf("a write by a standby that serves reads: %v", err)
 	}
 }

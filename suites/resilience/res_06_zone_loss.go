@@ -102,12 +102,12 @@ func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.Struck) 
 	var samples []zoneSample
 	for end := time.Now().Add(zoneAfter); time.Now().Before(end); {
 		if err := r.Traffic.Flow(ctx, zonePollInterval); err != nil {
-			return samples, r.CannotTell(err)
+			return samples, r.ObservationError(err)
 		}
 		at := time.Now()
 		states, err := r.Target.State(ctx)
 		if err != nil {
-			return samples, r.CannotTell(err)
+			return samples, r.ObservationError(err)
 		}
 		samples = append(samples, zoneSample{at, states})
 	}

@@ -108,7 +108,7 @@ func (l *quorumLoss) hold(ctx context.Context, r *conformance.Case, n int) error
 			l.attempts[pod] = append(l.attempts[pod], a)
 		}
 		if err := r.Traffic.Flow(ctx, 250*time.Millisecond); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 	}
 	return nil

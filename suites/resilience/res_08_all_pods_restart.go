@@ -57,7 +57,7 @@ var _ = conformance.It(res08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		},
 		Outage: r.Budget,
 	}, func(trial.Result) error { return stillTheSame(ctx, r, before) })
-	if !conformance.Broken(err) || r.Traits.Deployment {
+	if !conformance.IsFailure(err) || r.Traits.Deployment {
 		return err
 	}
 	set, readErr := r.Target.Client.AppsV1().StatefulSets(r.Target.Namespace).Get(ctx, r.Target.StatefulSet, metav1.GetOptions{})
@@ -86,7 +86,7 @@ func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodStat
 	c := cluster{ids: map[string]string{}}
 	for i, s := range states {
 		if s.Err != nil {
-			return c, r.CannotTell(fmt.Errorf("pod %s: %w", s.Pod.Name, s.Err))
+			return c, r.ObservationError(fmt.Errorf("pod %s: %w", s.Pod.Name, s.Err))
 		}
 		name := s.Pod.Name
 		if r.Traits.Deployment { // a Deployment's pods get new names
@@ -100,7 +100,7 @@ func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodStat
 		return c, nil
 	}
 	if err != nil {
-		return c, r.CannotTell(err)
+		return c, r.ObservationError(err)
 	}
 	// Compare only the unseal keys, because a token may be renewed during the trial.
 	maps.DeleteFunc(all, func(name string, _ int) bool {
@@ -114,7 +114,7 @@ func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodStat
 func stillTheSame(ctx context.Context, r *conformance.Case, before cluster) error {
 	states, err := r.Target.State(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	after, err := clusterOf(ctx, r, states)
 	if err != nil {

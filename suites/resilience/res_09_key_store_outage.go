@@ -145,7 +145,7 @@ func restartInto(ctx context.Context, r *conformance.Case, pod string) error {
 	defer trial.Disturb(r, "standby "+pod+" is restarted")()
 	deleted, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if _, err := trial.Witness(ctx, deleted); err != nil {
 		return err
@@ -188,12 +188,12 @@ func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mod
 		err = unread
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	w.samples, w.span = samples, time.Since(began)
 	calls, err := r.CustodySwitch.Calls(ctx, began)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, c := range calls {
 		if c.Principal == principal(&pod) {
@@ -244,7 +244,7 @@ func awaitUnseal(ctx context.Context, r *conformance.Case, pod, mode string) err
 	defer cancel()
 	samples, err := r.Target.WatchSeal(watched, pod, sealPollInterval, target.SealLook.Open)
 	if err != nil && ctx.Err() != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err != nil {
 		return fmt.Errorf("pod %s is still sealed %s after the key store outage (%s) ended: %w", pod, trial.WholeTimeout, mode, err)

@@ -51,7 +51,7 @@ var _ = conformance.It(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	defer cancel()
 	ops, final, err := r.Traffic.Final(finalCtx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	// The history is already saved. Saving the final state too allows the run to be evaluated again.
 	final.Rate = r.Traffic.Rate()
@@ -60,7 +60,7 @@ var _ = conformance.It(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		r.Note("cannot determine Vault's storage backend, assuming raft: %v", err)
 	}
 	if err := history.SaveFinal(filepath.Join(r.Dir, history.FinalFile), final); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	limited, cancel := context.WithTimeout(ctx, judgeTimeout)
 	defer cancel()

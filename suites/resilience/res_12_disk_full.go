@@ -54,7 +54,7 @@ var res12 = conformance.Check{
 var _ = conformance.It(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	rules, err := alert.Stock()
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var full time.Time // when the disk was confirmed full
 	return once(ctx, r, trial.Plan{
@@ -78,7 +78,7 @@ var _ = conformance.It(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		}
 		fired, err := wouldFire(ctx, r, rules, res)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		return checkAlerted(res, fired)
 	})

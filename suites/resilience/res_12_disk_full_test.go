@@ -48,7 +48,7 @@ func TestFailedClosed(t *testing.T) {
 	if err := failedClosed(r, fullDisk, full, full.Add(5*time.Second), append(late, refused)); err != nil {
 		t.Error(err)
 	}
-	if err := failedClosed(r, fullDisk, full, full.Add(5*time.Second), late); err == nil || conformance.Broken(err) {
+	if err := failedClosed(r, fullDisk, full, full.Add(5*time.Second), late); err == nil || conformance.IsFailure(err) {
 		t.Errorf("no write was sent while the disk was full: %v, want inconclusive", err)
 	}
 }

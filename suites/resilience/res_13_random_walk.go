@@ -51,7 +51,7 @@ var _ = conformance.It(res13, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 func walk(ctx context.Context, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	way := schedule.Walk{Kinds: kindsOf(walkFaults), Faults: int(r.Walk / walkPace), Length: r.Walk}
 	for _, p := range pods {
@@ -59,7 +59,7 @@ func walk(ctx context.Context, r *conformance.Case) error {
 	}
 	steps, err := way.Plan(r.Rand)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, s := range steps {
 		r.Note("planned: %s", s)
@@ -77,7 +77,7 @@ func walk(ctx context.Context, r *conformance.Case) error {
 			p.Hold = func(ctx context.Context, _ trial.Struck) error {
 				err := r.Traffic.Flow(ctx, s.Hold)
 				released = time.Now()
-				return r.CannotTell(err)
+				return r.ObservationError(err)
 			}
 		}
 		return p
@@ -99,7 +99,7 @@ func walk(ctx context.Context, r *conformance.Case) error {
 	if err := trial.Weigh([]error{err, trial.HeldToBudget(r, freed, r.Budget)}); err != nil {
 		return err
 	}
-	return r.CannotTell(checkEnoughInjected(len(steps), followed.LeftOut))
+	return r.ObservationError(checkEnoughInjected(len(steps), followed.LeftOut))
 }
 
 // checkEnoughInjected returns an error if more than half of the planned faults were skipped. Not every cluster

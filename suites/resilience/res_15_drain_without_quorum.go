@@ -90,5 +90,5 @@ func mayBeEvicted(ctx context.Context, r *conformance.Case, client kubernetes.In
 		return fmt.Errorf("pod %s cannot be evicted although Vault is healthy (%s), so every drain of node %s hangs: allow one unavailable pod in the PodDisruptionBudget, or remove it",
 			pod.Name, refusal, pod.Spec.NodeName)
 	}
-	return r.CannotTell(err)
+	return r.ObservationError(err)
 }

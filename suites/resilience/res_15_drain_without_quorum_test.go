@@ -21,7 +21,7 @@ func TestADisruptionBudgetThatBlocksEveryDrain(t *testing.T) {
 		client := fake.NewClientset(pod)
 		client.PrependReactor("create", "pods", func(kubetesting.Action) (bool, runtime.Object, error) { return true, nil, refusal })
 		err := mayBeEvicted(t.Context(), &conformance.Case{}, client, pod, time.Millisecond)
-		if refusal == nil && err != nil || refusal != nil && (!conformance.Broken(err) || !strings.Contains(err.Error(), "PodDisruptionBudget")) {
+		if refusal == nil && err != nil || refusal != nil && (!conformance.IsFailure(err) || !strings.Contains(err.Error(), "PodDisruptionBudget")) {
 			t.Errorf("with the response %v: %v", refusal, err)
 		}
 	}

@@ -50,7 +50,7 @@ var _ = conformance.It(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return r.NotApplicable("%v", err)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var pod string
 	results, err := trial.Repeat(ctx, r, trial.Plan{
@@ -67,7 +67,7 @@ var _ = conformance.It(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			states, err := r.Target.State(ctx)
 			if err != nil {
-				return r.CannotTell(err)
+				return r.ObservationError(err)
 			}
 			return withoutKeyService(r, pod, host, states)
 		},

@@ -17,10 +17,10 @@ func TestPodsWithoutTheirKeyService(t *testing.T) {
 	if err := judge(silent, unsealed); err != nil {
 		t.Errorf("only the restarted pod is down: %v", err)
 	}
-	if err := judge(sealed, sealed); !conformance.Broken(err) {
+	if err := judge(sealed, sealed); !conformance.IsFailure(err) {
 		t.Errorf("another pod is sealed too: %v, want a failure", err)
 	}
-	if err := judge(unsealed, unsealed); err == nil || conformance.Broken(err) {
+	if err := judge(unsealed, unsealed); err == nil || conformance.IsFailure(err) {
 		t.Errorf("the pod unsealed without the key service: %v, want it inconclusive", err)
 	}
 }

@@ -15,14 +15,14 @@ func once(ctx context.Context, r *conformance.Case, p trial.Plan, judge func(tri
 		return err
 	}
 	err = judge(res)
-	if conformance.Broken(err) {
+	if conformance.IsFailure(err) {
 		return err
 	}
-	if overrun := trial.Measured(r, []trial.Result{res}); conformance.Broken(overrun) || err == nil {
+	if overrun := trial.Measured(r, []trial.Result{res}); conformance.IsFailure(overrun) || err == nil {
 		err = overrun
 	}
 	if err != nil {
 		return err
 	}
-	return r.CannotTell(trial.Freshen(ctx, r, res))
+	return r.ObservationError(trial.Freshen(ctx, r, res))
 }

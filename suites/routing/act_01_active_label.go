@@ -29,7 +29,7 @@ var act01 = conformance.Check{
 var _ = conformance.It(act01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	states, err := r.Target.State(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	label := trial.ActiveLabel(trial.TraitsOf(ctx, r))
 	var claims []claim
@@ -42,7 +42,7 @@ var _ = conformance.It(act01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	err = oneActive(label, claims)
 	if errors.Is(err, errNoResponse) {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return err
 })

@@ -35,20 +35,20 @@ var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	states, err := r.Target.State(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	active, err := target.OnlyActive(states)
 	if err != nil {
 		for _, s := range states {
 			if s.Err != nil { // this pod may be the active one
-				return r.CannotTell(fmt.Errorf("%w; pod %s: %w", err, s.Pod.Name, s.Err))
+				return r.ObservationError(fmt.Errorf("%w; pod %s: %w", err, s.Pod.Name, s.Err))
 			}
 		}
 		return err
 	}
 	endpoints, err := r.Target.ActiveEndpoints(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if !trial.LeadsToActive(trial.TraitsOf(ctx, r)) {
 		if err := namedActive(ctx, r, active.Pod.Name); err != nil {

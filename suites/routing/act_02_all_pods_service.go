@@ -36,11 +36,11 @@ func allServe(ctx context.Context, r *conformance.Case, states []target.PodState
 			}
 			e.owner = describePod(s)
 			if s.Err != nil {
-				return r.CannotTell(fmt.Errorf("querying pod %s, an endpoint of Service %s: %w", s.Pod.Name, r.Target.ActiveService, s.Err))
+				return r.ObservationError(fmt.Errorf("querying pod %s, an endpoint of Service %s: %w", s.Pod.Name, r.Target.ActiveService, s.Err))
 			}
 			client, closeClient, err := r.Target.Pod(ctx, s.Pod.Name)
 			if err != nil {
-				return r.CannotTell(err)
+				return r.ObservationError(err)
 			}
 			_, err = client.Logical().ReadWithContext(ctx, forwardedPath)
 			closeClient()

@@ -19,7 +19,7 @@ const activeSuffix = "-active"
 func namedActive(ctx context.Context, r *conformance.Case, active string) error {
 	list, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("listing Services in namespace %s: %w", r.Target.Namespace, err))
+		return r.ObservationError(fmt.Errorf("listing Services in namespace %s: %w", r.Target.Namespace, err))
 	}
 	for _, s := range list.Items {
 		if !strings.HasSuffix(s.Name, activeSuffix) {
@@ -27,7 +27,7 @@ func namedActive(ctx context.Context, r *conformance.Case, active string) error 
 		}
 		endpoints, err := r.Target.Endpoints(ctx, s.Name)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if err := noStandby(s.Name, endpoints, active); err != nil {
 			return err

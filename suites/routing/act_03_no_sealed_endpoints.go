@@ -34,15 +34,15 @@ var act03 = conformance.Check{
 var _ = conformance.It(act03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	list, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("listing Services in namespace %s: %w", r.Target.Namespace, err))
+		return r.ObservationError(fmt.Errorf("listing Services in namespace %s: %w", r.Target.Namespace, err))
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, name := range uiServices(list.Items, r.Target.ClientServices) {
 		r.Note("Service %s is for the web UI, so it may route to sealed pods: operators use it to unseal them", name)
@@ -50,7 +50,7 @@ var _ = conformance.It(act03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	published := publishing(list.Items, r.Target)
 	sealed := onlyUnsealed(list.Items, template.Spec, r.Target, cmp.Or(traits.ActiveLabel, target.ActiveLabel))
 	if errors.Is(sealed, readiness.ErrUnclear) {
-		return cmp.Or(published, r.CannotTell(sealed))
+		return cmp.Or(published, r.ObservationError(sealed))
 	}
 	return errors.Join(published, sealed)
 })

@@ -44,7 +44,7 @@ var act04 = conformance.Check{
 // therefore names the pod that executed the request, and forwarding does not look like a stale response.
 var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	if err := trial.CaughtUp(ctx, r); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var faults []report.Fault
 	r.AmendFaults(func(f *report.Fault) { faults = append(faults, *f) })

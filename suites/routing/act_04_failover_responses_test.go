@@ -82,7 +82,7 @@ func TestBudgetsKept(t *testing.T) {
 		"over":                      {[]report.Fault{fault("RES-01#1", 100, 2500), fault("RES-01#2", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#2"},
 	} {
 		err := budgetsKept(&conformance.Case{}, c.faults, target.Traits{})
-		if err != nil && conformance.Broken(err) == (name == "not judged") {
+		if err != nil && conformance.IsFailure(err) == (name == "not judged") {
 			t.Errorf("%s: %v, want only an unreliable timing to be inconclusive", name, err)
 		}
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -66,7 +66,7 @@ func TestNoneTooLong(t *testing.T) {
 		"longer than the stall explains": {[]trial.Result{took(time.Minute, 5*time.Second)}, "failed"},
 	} {
 		err := noneTooLong(&conformance.Case{Budget: 8 * time.Second}, c.outages)
-		got := map[bool]string{true: "failed", false: "unsure"}[conformance.Broken(err)]
+		got := map[bool]string{true: "failed", false: "unsure"}[conformance.IsFailure(err)]
 		if err == nil {
 			got = ""
 		}

@@ -79,7 +79,7 @@ func TestPodMustBeLabeledAndListedBeforeTheFault(t *testing.T) {
 	never := crash()
 	never.Events = never.Events[:1] // keep only the leader event
 	for _, err := range []error{wasLabeled(r, never), wasListed(r, never)} {
-		if err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), "cannot verify") {
+		if err == nil || conformance.IsFailure(err) || !strings.Contains(err.Error(), "cannot verify") {
 			t.Errorf("%v, want inconclusive", err)
 		}
 	}

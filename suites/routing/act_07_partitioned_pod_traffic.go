@@ -94,7 +94,7 @@ func isolation(ctx context.Context, r *conformance.Case, states []target.PodStat
 		return nil, err
 	}
 	if p.External, err = r.Faults.APIServerAddresses(ctx); err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	return p, nil
 }
@@ -145,7 +145,7 @@ func (c cutOff) endpoints(service string, budget time.Duration) error {
 // had had time to disconnect.
 func (c cutOff) answers(r *conformance.Case, ops []probe.Operation, budget time.Duration) error {
 	success := c.noSuccess(r, ops)
-	if conformance.Broken(success) {
+	if conformance.IsFailure(success) {
 		return success
 	}
 	left := c.labelled.Add(budget + disconnectTime)

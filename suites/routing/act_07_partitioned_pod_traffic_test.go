@@ -92,7 +92,7 @@ func TestResponsesOfAPartitionedPod(t *testing.T) {
 		"no direct request": {answer("", 31, 31.1, history.OK), "cannot verify", true},
 	} {
 		err := cutOffWith(t).answers(r, []probe.Operation{unnamed, through("vault-0", c.op)}, time.Second)
-		if (c.want == "") != (err == nil) || err != nil && (!strings.Contains(err.Error(), c.want) || conformance.Broken(err) == c.unsure) {
+		if (c.want == "") != (err == nil) || err != nil && (!strings.Contains(err.Error(), c.want) || conformance.IsFailure(err) == c.unsure) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -104,7 +104,7 @@ func TestResponsesOfAPartitionedPod(t *testing.T) {
 		t.Errorf("a read by a standby that serves them: %v", err)
 	}
 	read.Kind = history.Write
-	if err := cut.answers(r, []probe.Operation{through(probe.RouteService, read)}, time.Second); !conformance.Broken(err) {
+	if err := cut.answers(r, []probe.Operation{through(probe.RouteService, read)}, time.Second); !conformance.IsFailure(err) {
 		t.Errorf("a write by a pod that is cut off: %v, want it to fail", err)
 	}
 }

@@ -150,7 +150,7 @@ func (o *apiOut) served(res trial.Result) error {
 	case o.refused == nil:
 		return nil
 	case errors.Is(o.refused, conformance.ErrNotSent):
-		return o.r.CannotTell(o.refused)
+		return o.r.ObservationError(o.refused)
 	}
 	return fmt.Errorf("pod %s took over while the API server was unreachable, but rejected a direct write: %w", nameOf(res), o.refused)
 }

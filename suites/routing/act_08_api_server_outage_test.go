@@ -70,7 +70,7 @@ func TestServed(t *testing.T) {
 		t.Errorf("a refused write: %v", err)
 	}
 	err = (&apiOut{r: &conformance.Case{}, refused: fmt.Errorf("%w: no port-forward", conformance.ErrNotSent)}).served(crash())
-	if err == nil || conformance.Broken(err) {
+	if err == nil || conformance.IsFailure(err) {
 		t.Errorf("a write that never reached the pod: %v, want inconclusive", err)
 	}
 }

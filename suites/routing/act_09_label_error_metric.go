@@ -49,11 +49,11 @@ var _ = conformance.It(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	before, err := firstCount(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	denied := &fault.PatchDenied{Env: r.Faults, ServiceAccount: template.Spec.ServiceAccountName, Pod: standby}
 	cut, err := strike(ctx, r, 1, denied)
@@ -141,7 +141,7 @@ func awaitLabelErrors(ctx context.Context, r *conformance.Case, before float64) 
 		return after > before, nil
 	})
 	if after == before && last != nil {
-		return after, r.CannotTell(last)
+		return after, r.ObservationError(last)
 	}
 	return after, grew(before, after, r.Budget)
 }

@@ -35,7 +35,7 @@ var _ = conformance.It(act11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return errors.New("no budget is set for the early label")
 	}
 	if err := trial.CaughtUp(ctx, r); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	events := r.Log.Events()
 	published := publications(events)

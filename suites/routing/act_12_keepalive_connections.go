@@ -39,7 +39,7 @@ var _ = conformance.It(act12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return errors.New("no budget is set for keep-alive connections")
 	}
 	if err := trial.CaughtUp(ctx, r); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	ops := r.Traffic.Ops()
 	var dead []staleConnections

@@ -24,7 +24,7 @@ var (
 func staticLabel(ctx context.Context, r *conformance.Case) error {
 	start, err := nextstart.ReadManifests(ctx, r.Target)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if !r.Traits.ActiveRoute || r.Traits.ActiveLabel == "" || start.Configures("service_registration") {
 		return nil
@@ -54,7 +54,7 @@ func staticActiveService(ctx context.Context, r *conformance.Case) error {
 	}
 	services, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, s := range services.Items {
 		if !strings.HasSuffix(s.Name, activeSuffix) {

@@ -18,7 +18,7 @@ func (e *Env) openDatabase(ctx context.Context, r *conformance.Case) (*workload.
 	if errors.Is(err, workload.ErrNoDatabase) {
 		return nil, r.Skip("%v: `vaultproof certify --profile tenancy` installs it in the tenant cluster on kind", err)
 	} else if err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	// Cleanup needs the root token to revoke leases, so verify that before creating any.
 	err = r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
@@ -32,7 +32,7 @@ func (e *Env) openDatabase(ctx context.Context, r *conformance.Case) (*workload.
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return nil, r.Skip("cannot revoke the leases of the tenants' database accounts: %v", err)
 	}
-	return database, r.CannotTell(err)
+	return database, r.ObservationError(err)
 }
 
 // place creates a tenant's database and Vault's account in it. Both are removed when the check ends.

@@ -28,12 +28,12 @@ func overloadIn(r *conformance.Case, events []timeline.Event) overloadFunc {
 // on two cores all of them together made an active Vault lose its leadership without any fault.
 func halveLoad(ctx context.Context, r *conformance.Case) error {
 	r.Defer(func(ctx context.Context) error {
-		if err := r.Traffic.Thin(ctx, 1); err != nil {
+		if err := r.Traffic.ReduceRate(ctx, 1); err != nil {
 			return err
 		}
 		return r.Traffic.Flow(ctx, trial.Calm) // counts as the traffic before the next fault
 	})
-	return r.Traffic.Thin(ctx, 2)
+	return r.Traffic.ReduceRate(ctx, 2)
 }
 
 // ping times a request to the tenants' API server. It takes milliseconds, and Vault has no part in it.
@@ -100,7 +100,7 @@ func (l sortedLoad) judge(r *conformance.Case, res trial.Result) error {
 	if err := trial.HeldToBudget(r, []trial.Result{res}, r.Budget); err != nil {
 		return err
 	}
-	return r.Spoiled("after %s, an outage lasted %s, budget %s; but %s: rerun with less load on it", res.ID, trial.Round(whole.Length()), r.Budget, l)
+	return r.Overloaded("after %s, an outage lasted %s, budget %s; but %s: rerun with less load on it", res.ID, trial.Round(whole.Length()), r.Budget, l)
 }
 
 func (l sortedLoad) String() string {
@@ -114,7 +114,7 @@ func unaffected(r *conformance.Case, res trial.Result, overloaded overloadFunc) 
 	}
 	load := sortLoad(res, overloaded)
 	err := load.judge(r, res)
-	if load.slow+load.timedOut == 0 || conformance.Broken(err) {
+	if load.slow+load.timedOut == 0 || conformance.IsFailure(err) {
 		return err
 	}
 	r.Measure("slow_on_overloaded_machine_total", float64(load.slow))

@@ -22,9 +22,9 @@ func verdictOf(err error) string {
 	switch {
 	case err == nil:
 		return "passed"
-	case conformance.IsSpoiled(err):
+	case conformance.IsOverloaded(err):
 		return "overloaded"
-	case conformance.Broken(err):
+	case conformance.IsFailure(err):
 		return "failed"
 	}
 	return "inconclusive"

@@ -62,7 +62,7 @@ func tenants(ctx context.Context, r *conformance.Case) (*Env, error) {
 	case errors.Is(err, tenancy.ErrNoDoor):
 		return nil, r.Skip("%v", err)
 	case err != nil:
-		return nil, r.CannotTell(fmt.Errorf("setting up the tenants: %w", err))
+		return nil, r.ObservationError(fmt.Errorf("setting up the tenants: %w", err))
 	}
 	return env, nil
 }

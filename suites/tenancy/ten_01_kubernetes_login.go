@@ -47,22 +47,22 @@ var _ = conformance.It(ten01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	data, err := readMap(ctx, r, rolePath(env.A, env.A.Role))
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	role, err := roleIn(data)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := role.bound(env.A); err != nil {
 		return err
 	}
 	right, unauthorized, err := env.matrix(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	let, err := env.tryOnce(ctx, right)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := admitted(let, env.A.Policy); err != nil {
 		return err
@@ -71,13 +71,13 @@ var _ = conformance.It(ten01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, stranger := range unauthorized {
 		o, err := env.tryOnce(ctx, stranger)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		outcomes = append(outcomes, o)
 	}
 	r.Measure("refused_logins_total", float64(len(outcomes)))
 	if err := requireDefinite(outcomes); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := refused(outcomes); err != nil {
 		return err
@@ -166,7 +166,7 @@ func (e *Env) expires(ctx context.Context, r *conformance.Case) error {
 	err := wait.PollUntilContextCancel(ctx, expiryPollInterval, true, func(ctx context.Context) (bool, error) {
 		o, err := e.tryOnce(ctx, old)
 		if err != nil {
-			return false, r.CannotTell(err)
+			return false, r.ObservationError(err)
 		}
 		over, err := judge.take(o)
 		if err != nil && o.auth == nil { // Vault also returns 403 if the TokenReview could not be made
@@ -175,7 +175,7 @@ func (e *Env) expires(ctx context.Context, r *conformance.Case) error {
 		return over, err
 	})
 	if judge.last != nil && ctx.Err() != nil {
-		return r.CannotTell(judge.last)
+		return r.ObservationError(judge.last)
 	}
 	if err != nil {
 		return err
@@ -188,13 +188,13 @@ func (e *Env) expires(ctx context.Context, r *conformance.Case) error {
 func (e *Env) checkNewTokenAccepted(ctx context.Context, r *conformance.Case) error {
 	jwt, err := e.Cluster.Token(ctx, e.A.Namespace, e.A.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	o, err := e.tryOnce(ctx, attempt{what: "a new token", mount: e.A.Mount, role: e.A.Role, jwt: jwt})
 	if err == nil && o.auth == nil {
 		err = fmt.Errorf("a new token is also rejected: %w", o.err)
 	}
-	return r.CannotTell(err)
+	return r.ObservationError(err)
 }
 
 // expiry evaluates successive logins with an expiring token.

@@ -63,10 +63,10 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	if err := turn.renew(ctx); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := admitted(env.loginWithRetry(ctx, turn.attempt()), env.A.Policy); err != nil {
-		return r.CannotTell(fmt.Errorf("before the rotation: %w", err))
+		return r.ObservationError(fmt.Errorf("before the rotation: %w", err))
 	}
 	began := time.Now()
 	logins := startLimitedFlow(ctx, time.Second/loginRate, loginsAtOnce, turn.login)
@@ -75,22 +75,22 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	defer pings.end()
 	for _, step := range turn.steps() {
 		if err := pause(ctx, stepInterval); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		r.Note("%s", step.what)
 		if err := step.do(ctx); err != nil {
-			return r.CannotTell(fmt.Errorf("%s: %w", step.what, err))
+			return r.ObservationError(fmt.Errorf("%s: %w", step.what, err))
 		}
 	}
 	if err := pause(ctx, stepInterval); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	lasted := time.Since(began)
 	outcomes := logins.end()
 	r.Measure("logins_total", float64(len(outcomes)))
 	r.Measure("logins_per_second", math.Round(float64(len(outcomes))/lasted.Seconds()))
 	r.Measure("slowest_login_ms", float64(slowest(outcomes).Milliseconds()))
-	return trial.Weigh([]error{r.CannotTell(turn.restored(ctx)), judgeLogins(r, outcomes, lasted, overloadBy(pings.end()))})
+	return trial.Weigh([]error{r.ObservationError(turn.restored(ctx)), judgeLogins(r, outcomes, lasted, overloadBy(pings.end()))})
 })
 
 // judgeLogins fails for every login that got an error response. A timeout on an overloaded machine, or too few
@@ -103,10 +103,10 @@ func judgeLogins(r *conformance.Case, outcomes []outcome, lasted time.Duration, 
 		return err
 	}
 	if timedOut := len(outcomes) - len(judged); timedOut > 0 {
-		return r.Spoiled("%d of %d logins timed out while the machine was overloaded", timedOut, len(outcomes))
+		return r.Overloaded("%d of %d logins timed out while the machine was overloaded", timedOut, len(outcomes))
 	}
 	if want := int(lasted.Seconds() * leastLoginRate); len(outcomes) < want {
-		return r.Spoiled("%d logins started in %s, want at least %d: the machine is too busy for a conclusive result", len(outcomes), lasted.Round(time.Second), want)
+		return r.Overloaded("%d logins started in %s, want at least %d: the machine is too busy for a conclusive result", len(outcomes), lasted.Round(time.Second), want)
 	}
 	return nil
 }
@@ -130,22 +130,22 @@ func configPath(tenant tenancy.Tenant) string { return "auth/" + tenant.Mount + 
 func (e *Env) rotation(ctx context.Context, r *conformance.Case) (*rotation, error) {
 	before, err := readMap(ctx, r, configPath(e.A))
 	if err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	if set, _ := before["token_reviewer_jwt_set"].(bool); set {
 		return nil, fmt.Errorf("%s has a reviewer token, want none: it is a secret that must be rotated, and the check could not restore it after a trial", configPath(e.A))
 	}
 	ca, err := issuer.NewCA("vaultproof rotation CA", time.Hour)
 	if err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	t := &rotation{env: e, r: r, before: before, ca: ca.PEM(), testObjects: e.testObjects(r)}
 	t.put = func(ctx context.Context, path string, data map[string]any) error { return write(ctx, r, path, data) }
 	if t.role, err = roleLike(ctx, r, e.A, batchTokens); err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	if t.space, err = t.testObjects.namespace(ctx); err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	r.Defer(func(ctx context.Context) error { return t.configure(ctx, nil) })
 	return t, nil

@@ -50,28 +50,28 @@ var _ = conformance.It(ten03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	g := env.testObjects(r)
 	namespace, err := g.namespace(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	// The pod uses a separate account that is not deleted, because deleting it would also invalidate the pod's token.
 	const account, podsAccount = "vaultproof-short-lived", "vaultproof-short-lived-pod"
 	if err := errors.Join(g.account(ctx, namespace, account), g.account(ctx, namespace, podsAccount)); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	role, err := env.roleBoundTo(ctx, r, env.A, namespace, account, podsAccount)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	pod, err := g.gated(ctx, namespace, podsAccount)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	ofPod, err := env.Cluster.PodToken(ctx, pod, tenancy.ShortestToken)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	ofAccount, err := env.Cluster.Token(ctx, namespace, account, "", tenancy.ShortestToken)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	owners := []owner{
 		{"pod", ofPod, func(ctx context.Context) error {
@@ -125,13 +125,13 @@ func (e *Env) outlives(ctx context.Context, r *conformance.Case, role string, o 
 	login := attempt{what: "the token of a " + o.kind, mount: e.A.Mount, role: role, jwt: o.token}
 	before, err := e.tryOnce(ctx, login)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := admitted(before, e.A.Policy); err != nil {
-		return r.CannotTell(fmt.Errorf("before the %s was deleted: %w", o.kind, err))
+		return r.ObservationError(fmt.Errorf("before the %s was deleted: %w", o.kind, err))
 	}
 	if err := o.delete(ctx); err != nil {
-		return r.CannotTell(fmt.Errorf("deleting the %s in the tenant cluster: %w", o.kind, err))
+		return r.ObservationError(fmt.Errorf("deleting the %s in the tenant cluster: %w", o.kind, err))
 	}
 	f := invalidation{kind: o.kind, gone: time.Now()}
 	limit, cancel := context.WithTimeout(ctx, invalidationTimeout)
@@ -139,7 +139,7 @@ func (e *Env) outlives(ctx context.Context, r *conformance.Case, role string, o 
 	err = wait.PollUntilContextCancel(limit, invalidationPollInterval, true, func(ctx context.Context) (bool, error) {
 		tried, err := e.tryOnce(ctx, login)
 		if err != nil {
-			return false, r.CannotTell(err)
+			return false, r.ObservationError(err)
 		}
 		return f.take(tried), nil
 	})
@@ -148,10 +148,10 @@ func (e *Env) outlives(ctx context.Context, r *conformance.Case, role string, o 
 	}
 	r.Measure("good_after_"+o.kind+"_ms", float64(f.outlived().Milliseconds()))
 	if f.silent != nil && err != nil {
-		return r.CannotTell(f.silent)
+		return r.ObservationError(f.silent)
 	}
 	if err != nil && f.outlived() <= invalidWithin { // the time ran out during a slow request
-		return r.CannotTell(fmt.Errorf("logins with the token of the deleted %s were neither rejected nor accepted after the time limit: %w", o.kind, err))
+		return r.ObservationError(fmt.Errorf("logins with the token of the deleted %s were neither rejected nor accepted after the time limit: %w", o.kind, err))
 	}
 	return f.judge()
 }

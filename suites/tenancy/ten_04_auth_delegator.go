@@ -43,7 +43,7 @@ var _ = conformance.It(ten04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	bindings, err := env.Cluster.Client.RbacV1().ClusterRoleBindings().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("listing the ClusterRoleBindings of the tenant cluster: %w", err))
+		return r.ObservationError(fmt.Errorf("listing the ClusterRoleBindings of the tenant cluster: %w", err))
 	}
 	both := []tenancy.Tenant{env.A, env.B}
 	if err := delegated(bindings.Items, both); err != nil {
@@ -53,7 +53,7 @@ var _ = conformance.It(ten04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, tenant := range both {
 		answers, err := env.review(ctx, tenant)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if err := onlyReviews(tenant, answers); err != nil {
 			return err
@@ -61,7 +61,7 @@ var _ = conformance.It(ten04, conformance.Conformance, func(ctx ginkgo.SpecConte
 		asked += len(answers)
 		rules, incomplete, err := env.rules(ctx, tenant)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if incomplete != "" {
 			r.Note("the tenant cluster's API server cannot list all permissions of %s (%s), so only the listed rules and the %d individually tested permissions are checked", userOf(tenant), incomplete, len(answers))

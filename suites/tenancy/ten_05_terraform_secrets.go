@@ -47,28 +47,28 @@ var _ = conformance.It(ten05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	needles, err := r.Target.Needles(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	canaries := newCanaries()
 	search, err := canaries.search(needles)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := canaries.control(ctx, env.Terraform(env.A), search); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var faults []error
 	for _, t := range env.both() {
 		w := env.Terraform(t)
 		if _, err := plan(ctx, w); err != nil {
-			return r.CannotTell(fmt.Errorf("tenant %s: %w", t.Name, err))
+			return r.ObservationError(fmt.Errorf("tenant %s: %w", t.Name, err))
 		}
 		seen, err := search.workspace(w)
 		if err == nil {
 			err = seen.complete(terraform.StateFile, terraform.PlanFile, terraform.LockFile, terraform.LogFile)
 		}
 		if err != nil {
-			return r.CannotTell(fmt.Errorf("tenant %s: %w", t.Name, err))
+			return r.ObservationError(fmt.Errorf("tenant %s: %w", t.Name, err))
 		}
 		r.Measure("searched_"+t.Name+"_bytes", float64(seen.bytes))
 		faults = append(faults, seen.clean(t))

@@ -39,14 +39,14 @@ var _ = conformance.It(ten06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	tool, providers, err := env.Terraform(env.A).Versions(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Note("Terraform or OpenTofu %s with %v", tool, providers)
 	for _, t := range env.both() {
 		began := time.Now()
 		changes, err := plan(ctx, env.Terraform(t))
 		if err != nil {
-			return r.CannotTell(fmt.Errorf("tenant %s: %w", t.Name, err))
+			return r.ObservationError(fmt.Errorf("tenant %s: %w", t.Name, err))
 		}
 		r.Measure("plan_"+t.Name+"_ms", float64(time.Since(began).Milliseconds()))
 		if err := settled(t, "after the first apply", changes); err != nil {
@@ -55,7 +55,7 @@ var _ = conformance.It(ten06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	drifts, err := env.drifts(ctx, r, env.A)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	for _, round := range rounds(drifts) {
 		if err := env.follow(ctx, r, env.A, round); err != nil {
@@ -173,21 +173,21 @@ func (e *Env) follow(ctx context.Context, r *conformance.Case, t tenancy.Tenant,
 	for _, d := range drifts {
 		r.Defer(func(ctx context.Context) error { return write(ctx, r, d.path, d.undo) })
 		if err := write(ctx, r, d.path, d.change); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 	}
 	changes, err := plan(ctx, e.Terraform(t))
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("%s: %w", drifts, err))
+		return r.ObservationError(fmt.Errorf("%s: %w", drifts, err))
 	}
 	if err := drifts.found(at, changes); err != nil {
 		return err
 	}
 	if err := e.Terraform(t).Apply(ctx); err != nil {
-		return r.CannotTell(fmt.Errorf("%s: %w", drifts, err))
+		return r.ObservationError(fmt.Errorf("%s: %w", drifts, err))
 	}
 	if changes, err = plan(ctx, e.Terraform(t)); err != nil {
-		return r.CannotTell(fmt.Errorf("%s: %w", drifts, err))
+		return r.ObservationError(fmt.Errorf("%s: %w", drifts, err))
 	}
 	return settled(t, "after the apply that should have reverted "+drifts.String(), changes)
 }

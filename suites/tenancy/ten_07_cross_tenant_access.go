@@ -48,11 +48,11 @@ var _ = conformance.It(ten07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("refused_requests_total", float64(refusals))
 	one, err := env.reach(ctx, r, names[env.A.Name])
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	other, err := env.reach(ctx, r, names[env.B.Name])
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return disjoint(one, other)
 })
@@ -62,36 +62,36 @@ var _ = conformance.It(ten07, conformance.Conformance, func(ctx ginkgo.SpecConte
 func (e *Env) tryCrossAccess(ctx context.Context, r *conformance.Case, from, to tenancy.Tenant) (policies []string, tried int, err error) {
 	token, err := e.Cluster.Token(ctx, from.Namespace, from.ServiceAccount, "", tenancy.ShortestToken)
 	if err != nil {
-		return nil, 0, r.CannotTell(err)
+		return nil, 0, r.ObservationError(err)
 	}
 	astray, err := e.tryOnce(ctx, attempt{what: "the service account of tenant " + from.Name, mount: to.Mount, role: to.Role, jwt: token})
 	if err != nil {
-		return nil, 0, r.CannotTell(err)
+		return nil, 0, r.ObservationError(err)
 	}
 	if err := requireDefinite([]outcome{astray}); err != nil {
-		return nil, 0, r.CannotTell(err)
+		return nil, 0, r.ObservationError(err)
 	}
 	if err := refused([]outcome{astray}); err != nil {
 		return nil, 0, err
 	}
 	home := e.loginWithRetry(ctx, attempt{what: "the service account of tenant " + from.Name, mount: from.Mount, role: from.Role, jwt: token})
 	if home.auth == nil {
-		return nil, 0, r.CannotTell(fmt.Errorf("tenant %s cannot log in at its own mount: %w", from.Name, home.err))
+		return nil, 0, r.ObservationError(fmt.Errorf("tenant %s cannot log in at its own mount: %w", from.Name, home.err))
 	}
 	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
 	client, err := e.Door.Client(home.auth.ClientToken)
 	if err != nil {
-		return nil, 0, r.CannotTell(err)
+		return nil, 0, r.ObservationError(err)
 	}
 	// Denials prove nothing if the token cannot access anything.
 	if own := (request{http.MethodGet, from.KV + "/data/app", nil}); own.do(ctx, client) == http.StatusForbidden {
-		return nil, 0, r.CannotTell(fmt.Errorf("tenant %s is not allowed to %s, which is its own secret", from.Name, own))
+		return nil, 0, r.ObservationError(fmt.Errorf("tenant %s is not allowed to %s, which is its own secret", from.Name, own))
 	}
 	var answers []deniedRequest
 	for _, each := range requestsFor(to) {
 		status := untilDefinite(ctx, func(ctx context.Context) int { return each.do(ctx, client) })
 		if !isDefinite(status) {
-			return nil, 0, r.CannotTell(fmt.Errorf("Vault gave no definite response within %s when tenant %s sent %s: the last status was %d", responseTimeout, from.Name, each, status))
+			return nil, 0, r.ObservationError(fmt.Errorf("Vault gave no definite response within %s when tenant %s sent %s: the last status was %d", responseTimeout, from.Name, each, status))
 		}
 		answers = append(answers, deniedRequest{each, status})
 	}

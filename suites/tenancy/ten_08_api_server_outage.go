@@ -63,11 +63,11 @@ var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return err
 	}
 	if err := halveLoad(ctx, r); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	apiOutage, err := env.startOutageTraffic(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer apiOutage.end()
 	var hit trial.Struck
@@ -219,7 +219,7 @@ func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 		if !overloaded(o.began, o.began.Add(o.took)) {
 			return late
 		}
-		delayed = r.Spoiled("%w; but the machine was overloaded", late)
+		delayed = r.Overloaded("%w; but the machine was overloaded", late)
 	}
 	reads := s.during(s.read)
 	if len(reads) == 0 {
@@ -242,7 +242,7 @@ func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
 	case served:
 		return delayed
 	case overloaded(s.closed, s.lifting):
-		return r.Spoiled("%w; but the machine was overloaded", unanswered)
+		return r.Overloaded("%w; but the machine was overloaded", unanswered)
 	}
 	return unanswered
 }

@@ -40,20 +40,20 @@ var _ = conformance.It(ten09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	token, err := r.Target.Secret(ctx, target.ProvisionerTokenSecret)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	defer clear(token)
 	client, err := env.Door.Client(string(token))
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := alive(ctx, client); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	bounds := boundsOf(env.both())
 	has, err := capabilities(ctx, client, slices.Sorted(maps.Keys(bounds)))
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("paths_asked_total", float64(len(has)))
 	// Send no requests if the token has extra capabilities, because they might succeed.
@@ -61,7 +61,7 @@ var _ = conformance.It(ten09, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	if err := env.keepSecret(ctx, r, env.A); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var answers []reply
 	for _, f := range forbiddenRequests(env.A) {
@@ -69,7 +69,7 @@ var _ = conformance.It(ten09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	r.Measure("refused_requests_total", float64(len(answers)))
 	if err := replied(answers); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	return allRejected(answers)
 })

@@ -40,14 +40,14 @@ var ten10 = conformance.Check{
 var _ = conformance.It(ten10, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	raw, err := labpod.Run(ctx, r, google.Question)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := os.WriteFile(filepath.Join(r.Dir, adminsFile), raw, 0o644); err != nil {
-		return r.CannotTell(fmt.Errorf("saving the login results: %w", err))
+		return r.ObservationError(fmt.Errorf("saving the login results: %w", err))
 	}
 	var trial google.Trial
 	if err := json.Unmarshal(raw, &trial); err != nil {
-		return r.CannotTell(fmt.Errorf("decoding the login results: %w", err))
+		return r.ObservationError(fmt.Errorf("decoding the login results: %w", err))
 	}
 	refusals := 0
 	for _, l := range trial.Logins {

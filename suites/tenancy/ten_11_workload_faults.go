@@ -129,17 +129,17 @@ func (f *tenantLoad) plan(s schedule.Step) trial.Plan {
 func (f *tenantLoad) judge(ctx context.Context, s schedule.Step, res trial.Result) error {
 	var again error // an inconclusive reelection
 	if s.Kind != drainNode || s.Target == res.Active {
-		if again = trial.TookOver(res); conformance.Broken(again) {
+		if again = trial.TookOver(res); conformance.IsFailure(again) {
 			return again
 		}
 	}
 	all, err := f.seen(ctx, res)
 	if err != nil {
-		return f.r.CannotTell(err)
+		return f.r.ObservationError(err)
 	}
 	for _, one := range all {
 		if err := one.enough(res); err != nil {
-			return f.r.CannotTell(fmt.Errorf("%s: %w", one.what, err))
+			return f.r.ObservationError(fmt.Errorf("%s: %w", one.what, err))
 		}
 		one.measure(f.r, s.N, res)
 	}

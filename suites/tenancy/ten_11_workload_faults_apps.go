@@ -45,26 +45,26 @@ func (e *Env) startTenantLoad(ctx context.Context, r *conformance.Case) (*tenant
 	}
 	f := &tenantLoad{r: r, env: e, database: database, ledger: ledger{}}
 	if err := f.keepRecord(); err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	entrance, err := workload.FindEntrance(ctx, r.Target, e.Door.Host)
 	if err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	for _, t := range e.both() {
 		if err := f.deployApp(ctx, t, entrance); err != nil {
-			return nil, r.CannotTell(err)
+			return nil, r.ObservationError(err)
 		}
 	}
 	if err := halveLoad(ctx, f.r); err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	if err := f.startLogins(ctx, entrance); err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	f.collectedUntil = time.Now() // ignore operations during startup
 	if err := f.note(ctx); err != nil {
-		return nil, r.CannotTell(err)
+		return nil, r.ObservationError(err)
 	}
 	// The first fault needs the same baseline of logins as the others.
 	return f, trial.FlowUntil(ctx, r, f.collectedUntil.Add(trial.Calm))
@@ -105,7 +105,7 @@ func (f *tenantLoad) running(ctx context.Context) error {
 	for _, app := range f.apps {
 		text, err := app.Restarted(ctx)
 		if err != nil {
-			return f.r.CannotTell(err)
+			return f.r.ObservationError(err)
 		}
 		if text != "" {
 			return fmt.Errorf("%s, want the application and its agent to keep running during a Vault fault", text)

@@ -155,7 +155,7 @@ func (s series) untouched(r *conformance.Case, machine []timeline.Event) error {
 		if strings.Contains(e.Detail, context.DeadlineExceeded.Error()) {
 			err = trial.Crowded(r, machine, e.At, e.End(), err)
 		}
-		if conformance.Broken(err) {
+		if conformance.IsFailure(err) {
 			return err
 		}
 		late = err

@@ -102,10 +102,10 @@ func (f *tenantLoad) settle(ctx context.Context) error {
 		}
 		for _, app := range f.apps {
 			if err := app.Remove(ctx); err != nil {
-				return f.r.CannotTell(err)
+				return f.r.ObservationError(err)
 			}
 			if err := workload.EndLeases(ctx, root, app.Tenant); err != nil {
-				return f.r.CannotTell(err)
+				return f.r.ObservationError(err)
 			}
 		}
 		return f.await(ctx, root, func(_ *accountHistory, s leaseState) error { return s.emptied() })
@@ -116,7 +116,7 @@ func (f *tenantLoad) settle(ctx context.Context) error {
 func (f *tenantLoad) checkIndependentOperations(ctx context.Context) error {
 	all, err := f.collectAppOperations(ctx)
 	if err != nil {
-		return f.r.CannotTell(err)
+		return f.r.ObservationError(err)
 	}
 	for _, one := range all {
 		if !one.independent {
@@ -146,7 +146,7 @@ func (f *tenantLoad) await(ctx context.Context, root *api.Client, judge func(*ac
 				return false, nil // timed out: keep the previous result
 			}
 			if err != nil {
-				err = f.r.CannotTell(err)
+				err = f.r.ObservationError(err)
 			} else {
 				err = judge(f.ledger.of(app.Tenant), s)
 			}

@@ -173,7 +173,7 @@ func TestDatabaseTimeoutOnAStalledMachine(t *testing.T) {
 		{"password authentication failed", crowded, true},
 	} {
 		s.events[failed].Detail = c.detail
-		if err := s.judge(r, c.res, nil); err == nil || conformance.Broken(err) != c.broken {
+		if err := s.judge(r, c.res, nil); err == nil || conformance.IsFailure(err) != c.broken {
 			t.Errorf("%s, with %d looks at the machine: %v, want it to fail: %t", c.detail, len(c.res.Events), err, c.broken)
 		}
 	}

@@ -48,11 +48,11 @@ var _ = conformance.It(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	w, err := env.newcomerWorkspace(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	takes, err := rehearse(ctx, w)
 	if err != nil {
-		return r.CannotTell(fmt.Errorf("before the fault: %w", err))
+		return r.ObservationError(fmt.Errorf("before the fault: %w", err))
 	}
 	r.Measure("apply_ms", float64(takes.Milliseconds()))
 	for aim := 1; aim <= maxKillAttempts; aim++ {
@@ -65,7 +65,7 @@ var _ = conformance.It(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		if !hit {
 			r.Note("the apply finished at %s, before the active pod went down: retrying", clock(cut.ended))
 			if err := w.Destroy(ctx); err != nil {
-				return r.CannotTell(err)
+				return r.ObservationError(err)
 			}
 			continue
 		}
@@ -76,7 +76,7 @@ var _ = conformance.It(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		}
 		left, err := plan(ctx, w)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		return converged(cut, nil, left)
 	}
@@ -133,7 +133,7 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 	}
 	active, err := target.OnlyActive(states)
 	if err != nil {
-		return apply{}, false, r.CannotTell(err)
+		return apply{}, false, r.ObservationError(err)
 	}
 	done := make(chan apply, 1)
 	go func() {
@@ -143,7 +143,7 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 		done <- a
 	}()
 	if err := r.Traffic.Flow(ctx, after); err != nil {
-		return <-done, false, r.CannotTell(err)
+		return <-done, false, r.ObservationError(err)
 	}
 	blow, err := trial.Strike(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: active.Pod.Name})
 	if err != nil {
@@ -159,7 +159,7 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 		return cut, false, fmt.Errorf("%s after the active pod was killed: %w", trial.WholeTimeout, err)
 	}
 	if err := trial.CaughtUp(ctx, r); err != nil {
-		return cut, false, r.CannotTell(err)
+		return cut, false, r.ObservationError(err)
 	}
 	return cut, cut.met(probe.Outage(r.Log.Events(), blow.At(), time.Now())), nil
 }

@@ -47,14 +47,14 @@ var _ = conformance.It(ten13, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	for _, t := range env.both() {
 		h, err := env.hold(ctx, r, database, t)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		has, err := h.look(ctx)
 		if err == nil {
 			err = env.unchanged(ctx, h, "before the fault")
 		}
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		all, before = append(all, h), append(before, has)
 	}

@@ -208,7 +208,7 @@ func withConfigured(doors []ingress.Door, all []target.FileIngress) []ingress.Do
 func doorsTo(ctx context.Context, r *conformance.Case) (doors, error) {
 	ways, err := routesTo(ctx, r)
 	if err != nil {
-		return doors{}, r.CannotTell(err)
+		return doors{}, r.ObservationError(err)
 	}
 	return doorsOf(r, ways)
 }
@@ -217,7 +217,7 @@ func doorsTo(ctx context.Context, r *conformance.Case) (doors, error) {
 func doorsToDial(ctx context.Context, r *conformance.Case) (doors, error) {
 	ways, err := routesTo(ctx, r)
 	if err != nil {
-		return doors{}, r.CannotTell(err)
+		return doors{}, r.ObservationError(err)
 	}
 	return doorsOf(r, dialable(ctx, ways, r.Target.Ingress))
 }
@@ -240,7 +240,7 @@ func dialable(ctx context.Context, ways ingress.Ways, configured []target.FileIn
 // doorsOf classifies the discovered routes. If there are none, the error is the check's result.
 func doorsOf(r *conformance.Case, ways ingress.Ways) (doors, error) {
 	if len(ways.Doors) == 0 && len(ways.Unnamed) > 0 {
-		return doors{}, r.CannotTell(doors{unnamed: ways.Unnamed}.all())
+		return doors{}, r.ObservationError(doors{unnamed: ways.Unnamed}.all())
 	}
 	if len(ways.Doors) == 0 {
 		return doors{}, r.Skip("no Ingress, TLSRoute, HTTPRoute or Route points to a Vault Service in namespace %s (%s)", r.Target.Namespace, strings.Join(ways.Absent, "; "))

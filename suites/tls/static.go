@@ -54,7 +54,7 @@ func declaredRoutes(ctx context.Context, r *conformance.Case) (ingress.Ways, err
 	if err == nil && len(ways.Doors)+len(ways.Plain) == 0 {
 		return ways, r.Skip("no Ingress, Gateway route or OpenShift Route in the manifests points to Vault")
 	}
-	return ways, r.CannotTell(err)
+	return ways, r.ObservationError(err)
 }
 
 func ofIngresses(evaluate func(*conformance.Case, ingress.Door) error) func(context.Context, *conformance.Case) error {
@@ -140,7 +140,7 @@ func staticJoins(r *conformance.Case, start *nextstart.Start) error {
 	}
 	joins, err := joinsIn(start.ConfigTexts())
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	// A start script may replace any other address.
 	_, err = peerNames(slices.DeleteFunc(joins, func(j join) bool { return !strings.HasPrefix(j.Address, "http://") }))

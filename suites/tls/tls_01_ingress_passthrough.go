@@ -39,7 +39,7 @@ var _ = conformance.It(tls01, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	active, err := r.Target.Active(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	vault := toPod(r.Target, active.Pod.Name, r.Target.Port())
 	looked := 0
@@ -47,7 +47,7 @@ var _ = conformance.It(tls01, conformance.Conformance, func(ctx ginkgo.SpecConte
 		for _, e := range d.Entries {
 			err := sameCertificate(ctx, d, e, vault)
 			if isUnreachable(err) {
-				return r.CannotTell(err)
+				return r.ObservationError(err)
 			}
 			if err != nil {
 				return err
@@ -56,7 +56,7 @@ var _ = conformance.It(tls01, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 	}
 	r.Measure("entries_total", float64(looked))
-	return r.CannotTell(doors.all())
+	return r.ObservationError(doors.all())
 })
 
 // sameCertificate compares the certificate seen through a route with the pod's own. It retries once, because the two

@@ -72,9 +72,9 @@ func TestTerminatingLoadBalancerIsInconclusive(t *testing.T) {
 	} {
 		found, err := doorsOf(r, ways)
 		if err == nil {
-			err = r.CannotTell(found.all())
+			err = r.ObservationError(found.all())
 		}
-		if err == nil || conformance.Broken(err) || !strings.Contains(err.Error(), balancer) || !strings.Contains(err.Error(), "add its public host under ingress in a target file") {
+		if err == nil || conformance.IsFailure(err) || !strings.Contains(err.Error(), balancer) || !strings.Contains(err.Error(), "add its public host under ingress in a target file") {
 			t.Errorf("%s: %v, want inconclusive until its hostname is configured", name, err)
 		}
 	}

@@ -41,13 +41,13 @@ var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	var own *x509.Certificate
 	if len(r.Target.Ingress) > 0 { // these may be load balancers
 		if own, err = certificateOf(ctx, r.Target); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 	}
 	var unseen []string
 	for _, d := range doors.open {
 		if all, err := passesAll(ctx, d, own); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		} else if all {
 			r.Note("%s passes TLS through for any server name, so it needs no private key", d.Object)
 			continue
@@ -69,14 +69,14 @@ var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		reads, err := mayReadKeys(ctx, r.Target, d)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if reads != "" {
 			r.Note("%s can list the Secrets in namespace %s, including Vault's private key: restrict the controller to its own namespace", reads, r.Target.Namespace)
 		}
 	}
 	if err := doors.all(); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if len(unseen) > 0 {
 		return r.Undecidable("no private key for Vault's public host was found, but some locations could not be checked: %s", strings.Join(unseen, "; "))

@@ -34,12 +34,12 @@ var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	own, err := certificateOf(ctx, r.Target) // nil without TLS; responses are still checked
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	refused := 0
 	for _, d := range doors.open {
 		if all, err := passesAll(ctx, d, own); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		} else if all {
 			r.Note("%s passes TLS through for any server name, so it is a load balancer dedicated to Vault", d.Object)
 			continue
@@ -51,7 +51,7 @@ var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecConte
 			for _, name := range unroutedNames(d, doors.open, r.Target) {
 				seen, err := requestWithSNI(ctx, e.DialTLS, name, d.Name())
 				if isUnreachable(err) {
-					return r.CannotTell(err)
+					return r.ObservationError(err)
 				}
 				if seen.leaf == nil {
 					refused++
@@ -63,7 +63,7 @@ var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 	}
 	r.Measure("refused_handshakes_total", float64(refused))
-	return r.CannotTell(doors.all())
+	return r.ObservationError(doors.all())
 })
 
 func hasHost(d ingress.Door) error {

@@ -38,7 +38,7 @@ var tls04 = conformance.Check{
 var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	ways, err := routesTo(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := noPlainRoute(ways.Plain); err != nil {
 		return err
@@ -63,24 +63,24 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return err
 	}
 	if len(visible) == 0 {
-		return r.CannotTell(doors.all())
+		return r.ObservationError(doors.all())
 	}
 	if captureErr != nil {
 		return r.Inconclusive("plain HTTP is redirected, but cannot verify that a plaintext token does not reach a Vault pod: %w", captureErr)
 	}
 	// If the capture sees traffic sent after the token on the same routes, it would also have seen the token.
 	if err := watched.sees(ctx, visible); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	seen, err := watched.counts(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("captured_packets_total", float64(packets(seen)))
 	if err := tokenStayedOut(seen); err != nil {
 		return err
 	}
-	return r.CannotTell(doors.all())
+	return r.ObservationError(doors.all())
 })
 
 // capturable returns the routes whose traffic a packet capture at the Vault pods can identify, and warns of the others.
@@ -114,11 +114,11 @@ func allRedirect(ctx context.Context, r *conformance.Case, doors []ingress.Door,
 			for _, method := range []string{http.MethodGet, http.MethodPut} {
 				got, err := sendPlain(ctx, e.DialHTTP, method, d.Name(), canary)
 				if errors.Is(err, ingress.ErrNotDialed) { // its DNS record has changed since it was verified
-					return responses, r.CannotTell(fmt.Errorf("%s was not checked: %w", through(d, e), err))
+					return responses, r.ObservationError(fmt.Errorf("%s was not checked: %w", through(d, e), err))
 				}
 				// A firewall may drop connections to a public address, but a port-forward bypasses it.
 				if len(d.Pods) > 0 && isUnreachable(err) && !isRefused(err) {
-					return responses, r.CannotTell(fmt.Errorf("sending plain HTTP to %s: %w", through(d, e), err))
+					return responses, r.ObservationError(fmt.Errorf("sending plain HTTP to %s: %w", through(d, e), err))
 				}
 				if err != nil {
 					r.Note("%s does not accept plain HTTP: %v", through(d, e), err)

@@ -54,7 +54,7 @@ var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	traits, err := r.Target.Traits(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if traits.Plaintext && traits.Mesh != "" {
 		return meshEnforcesTLS(ctx, r, traits.Mesh, pods)
@@ -62,7 +62,7 @@ var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, pod := range pods {
 		a, err := plainHealthRequest(ctx, r.Target, pod.Name)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if err := refusesPlaintext(pod.Name, a); err != nil {
 			return err
@@ -70,7 +70,7 @@ var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	files, err := r.Target.ConfigFiles(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := noPlainListenerIn(files); err != nil {
 		return err
@@ -84,7 +84,7 @@ var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.Inconclusive("no pod serves plaintext on port %d, but the list of other listeners cannot be read: %w", target.VaultPort, err)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	listeners, err := onlyTLSListeners(secret.Data)
 	r.Measure("listeners_total", float64(listeners))

@@ -29,7 +29,7 @@ func meshEnforcesTLS(ctx context.Context, r *conformance.Case, mesh string, pods
 		}).DoRaw(ctx)
 		err = refusedByMesh(mesh, pod.Name, port, response{body: string(body)}, err)
 		if errors.Is(err, errNoResponse) {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if err != nil {
 			return err

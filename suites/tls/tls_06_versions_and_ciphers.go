@@ -35,7 +35,7 @@ var _ = conformance.It(tls06, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, pod := range pods {
 		m, err := negotiate(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
 		if err != nil {
-			return r.CannotTell(fmt.Errorf("TLS handshake with pod %s: %w", pod.Name, err))
+			return r.ObservationError(fmt.Errorf("TLS handshake with pod %s: %w", pod.Name, err))
 		}
 		if err := modern(pod.Name, m); err != nil {
 			return err

@@ -43,19 +43,19 @@ var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	ways, err := routesTo(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	files, err := r.Target.ConfigFiles(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	joins, err := joinsIn(files)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	joined, err := peerNames(joins)
 	if err != nil {
@@ -68,7 +68,7 @@ var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, pod := range pods {
 		seen, err := inspectPod(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
 		if isUnreachable(err) {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if err != nil {
 			return fmt.Errorf("TLS handshake with pod %s: %w", pod.Name, err)

@@ -48,11 +48,11 @@ var _ = conformance.It(tls08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	template, err := r.Target.Template(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	environments, err := environmentsOf(ctx, r.Target, template.Spec)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	doubts, err := skipsNoVerification(template.Spec, environments)
 	if err != nil {
@@ -61,7 +61,7 @@ var _ = conformance.It(tls08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	own := readinessOf(template.Spec, r.Target.Container, environments)
 	if own.trust == verifies {
 		r.Note("the Vault container's readiness probe runs %q, which verifies certificates by default, and verification is not disabled", own.command)
-		return r.CannotTell(doubted(doubts))
+		return r.ObservationError(doubted(doubts))
 	}
 	if !othersProbed(template.Spec, r.Target.Container) {
 		return own.evaluateAlone(r)
@@ -72,20 +72,20 @@ var _ = conformance.It(tls08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	seen, err := i.watch(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Measure("impostor_answers_total", float64(seen.answered))
 	r.Measure("impostor_refusals_total", float64(seen.refused))
 	err = neverReady(seen)
 	switch {
 	case errors.Is(err, errNoEvidence):
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	case err != nil && own.command != "" && own.trust == unclear:
 		return own.evaluateAlone(r) // the test pod lacked this probe, which might have kept it unready
 	case err != nil:
 		return err
 	}
-	return r.CannotTell(doubted(doubts))
+	return r.ObservationError(doubted(doubts))
 })
 
 // errNoEvidence means that there were too few observations for a result.

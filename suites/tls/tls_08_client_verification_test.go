@@ -311,13 +311,13 @@ func TestTrustOfACommand(t *testing.T) {
 // container has a readiness probe.
 func TestOnlyReadinessProbe(t *testing.T) {
 	r := &conformance.Case{}
-	if err := (readiness{"vault status -tls-skip-verify", skips}).evaluateAlone(r); !conformance.Broken(err) || !strings.Contains(err.Error(), "server.extraContainers") {
+	if err := (readiness{"vault status -tls-skip-verify", skips}).evaluateAlone(r); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "server.extraContainers") {
 		t.Errorf("a probe that skips verification: %v, want a failure that names the fix", err)
 	}
-	if err := (readiness{}).evaluateAlone(r); !conformance.Broken(err) || !strings.Contains(err.Error(), "the kubelet's built-in probes never do") {
+	if err := (readiness{}).evaluateAlone(r); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "the kubelet's built-in probes never do") {
 		t.Errorf("one of the kubelet's own: %v, want it to fail", err)
 	}
-	if err := (readiness{"/probe.sh", unclear}).evaluateAlone(r); err == nil || conformance.Broken(err) {
+	if err := (readiness{"/probe.sh", unclear}).evaluateAlone(r); err == nil || conformance.IsFailure(err) {
 		t.Errorf("an unreadable probe: %v, want inconclusive", err)
 	}
 	spec := corev1.PodSpec{Containers: []corev1.Container{{Name: "vault", ReadinessProbe: run("vault", "status")}, {Name: "exporter"}}}

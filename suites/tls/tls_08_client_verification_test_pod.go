@@ -48,16 +48,16 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 	i.pod = i.manifest(template, "vaultproof-tls-08-"+r.ID, r.ID)
 	services, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, r.CannotTell(fmt.Errorf("listing the Services that might select the test pod: %w", err))
+		return nil, r.ObservationError(fmt.Errorf("listing the Services that might select the test pod: %w", err))
 	}
 	if i.pod.Labels, err = i.unselectedLabels(i.pod.Labels, services.Items); err != nil {
 		return nil, r.Inconclusive("%w", err)
 	}
 	r.Defer(i.remove)
 	if _, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).Create(ctx, i.pod, metav1.CreateOptions{}); err != nil {
-		return nil, r.CannotTell(fmt.Errorf("creating test pod %s/%s: %w", r.Target.Namespace, i.pod.Name, err))
+		return nil, r.ObservationError(fmt.Errorf("creating test pod %s/%s: %w", r.Target.Namespace, i.pod.Name, err))
 	}
-	return i, r.CannotTell(i.awaitRunning(ctx))
+	return i, r.ObservationError(i.awaitRunning(ctx))
 }
 
 // named returns the container with the given name, or the zero value.

@@ -44,7 +44,7 @@ var _ = conformance.It(tls09, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	stranger, err := untrustedCertificate()
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	tried, port := 0, r.Target.ClusterPort(r.Traits.Servers)
 	for _, pod := range pods {
@@ -57,7 +57,7 @@ var _ = conformance.It(tls09, conformance.Conformance, func(ctx ginkgo.SpecConte
 				break
 			}
 			if err != nil {
-				return r.CannotTell(fmt.Errorf("connecting to %s (the cluster port): %w", where, err))
+				return r.ObservationError(fmt.Errorf("connecting to %s (the cluster port): %w", where, err))
 			}
 			if err := keptOut(where, attempt.what, got); err != nil {
 				return err

@@ -49,7 +49,7 @@ var tls10 = conformance.Check{
 var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
 	switch own, err := installedByUs(ctx, r.Target); {
 	case err != nil:
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	case !own:
 		return r.Skip("StatefulSet %s/%s was not installed by vaultproof (no label %s=%s), and vaultproof renews only certificates that it manages", r.Target.Namespace, r.Target.StatefulSet, target.ManagedBy, target.ManagedByValue)
 	}
@@ -58,11 +58,11 @@ var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	before, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	span := probe.Span{Start: time.Now()}
 	if err := r.Traffic.Flow(ctx, trial.Calm); err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	span.Fault = time.Now()
 	if err := trial.NoneFailed(r, during(r.Traffic.Ops(), span.Start, span.Fault)); err != nil {
@@ -73,7 +73,7 @@ var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return r.Skip("%v", err)
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Note("the Secret now contains certificate %s, serial %s", fingerprint(leaf), leaf.SerialNumber)
 	spread, err := awaitServed(ctx, r, leaf, before)
@@ -81,14 +81,14 @@ var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return err
 	}
 	span.Recovered = time.Now()
-	if err := errors.Join(r.Traffic.Flow(ctx, trial.Calm), r.Traffic.Caught(ctx)); err != nil {
-		return r.CannotTell(err)
+	if err := errors.Join(r.Traffic.Flow(ctx, trial.Calm), r.Traffic.Sync(ctx)); err != nil {
+		return r.ObservationError(err)
 	}
 	span.End = time.Now()
 	r.Measure("served_everywhere_ms", float64(spread.Milliseconds()))
 	after, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	if err := notRestarted(before, after); err != nil {
 		return err
@@ -99,7 +99,7 @@ var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err := trial.NoneFailed(r, ops); err != nil {
 		return fmt.Errorf("during certificate renewal, %w", err)
 	}
-	return r.CannotTell(trial.Crowded(r, r.Log.Since(span.Start), span.Fault, span.End, enough(ops, span, r.Traffic.Rate())))
+	return r.ObservationError(trial.Crowded(r, r.Log.Since(span.Start), span.Fault, span.End, enough(ops, span, r.Traffic.Rate())))
 })
 
 // installedByUs reports whether vaultproof deployed this Vault.
@@ -116,7 +116,7 @@ func installedByUs(ctx context.Context, t *target.Target) (bool, error) {
 func awaitServed(ctx context.Context, r *conformance.Case, leaf *x509.Certificate, pods []corev1.Pod) (time.Duration, error) {
 	config, err := r.Target.TLS()
 	if err != nil {
-		return 0, r.CannotTell(err)
+		return 0, r.ObservationError(err)
 	}
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, servedWithin)

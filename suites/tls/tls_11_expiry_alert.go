@@ -51,14 +51,14 @@ var _ = conformance.It(tls11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	leaves := map[string]*x509.Certificate{}
 	least := time.Duration(math.MaxInt64)
 	for _, pod := range pods {
 		leaf, err := leafOf(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
 		if err != nil {
-			return r.CannotTell(fmt.Errorf("TLS handshake with pod %s: %w", pod.Name, err))
+			return r.ObservationError(fmt.Errorf("TLS handshake with pod %s: %w", pod.Name, err))
 		}
 		if err := renewed(pod.Name, leaf, time.Now()); err != nil {
 			return err
@@ -75,7 +75,7 @@ var _ = conformance.It(tls11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	rules, err := alert.Stock()
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	rule, err := warns(ctx, rules)
 	if err != nil {
@@ -84,7 +84,7 @@ var _ = conformance.It(tls11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for name, leaf := range leaves {
 		metrics, err := sidecarMetrics(ctx, r.Target, name)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if err := measures(name, rule.Metrics, metrics, leaf, time.Now()); err != nil {
 			return err

@@ -56,7 +56,7 @@ var _ = conformance.It(tls12, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return err
 		})
 		if err != nil {
-			return r.CannotTell(fmt.Errorf("reading sys/health from pod %s: %w", pod.Name, err))
+			return r.ObservationError(fmt.Errorf("reading sys/health from pod %s: %w", pod.Name, err))
 		}
 		if err := strict(pod.Name, got.header); err != nil {
 			return err
@@ -64,17 +64,17 @@ var _ = conformance.It(tls12, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	ways, err := routesTo(ctx, r)
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	var own *x509.Certificate
 	if len(r.Target.Ingress) > 0 { // these may be load balancers
 		if own, err = certificateOf(ctx, r.Target); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 	}
 	for _, d := range ways.Doors {
 		if all, err := passesAll(ctx, d, own); err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		} else if all {
 			continue // there is no controller
 		}

@@ -67,7 +67,7 @@ func TestControllersThatCannotBeInspected(t *testing.T) {
 		if (err == nil) != c.judged {
 			t.Errorf("%s: %v, want a pass: %t", name, err, c.judged)
 		}
-		if err != nil && (conformance.Broken(err) || !strings.Contains(err.Error(), "grant the kubeconfig user permission to list pods")) {
+		if err != nil && (conformance.IsFailure(err) || !strings.Contains(err.Error(), "grant the kubeconfig user permission to list pods")) {
 			t.Errorf("%s: %v, want an inconclusive result that names the fix", name, err)
 		}
 	}

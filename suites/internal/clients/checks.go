@@ -81,7 +81,7 @@ func guard(ctx context.Context, r *conformance.Case) func(context.Context, bool)
 		w.overload = func(from, to time.Time) string { return r.Traffic.Machine(r.Log.Since(from), from, to).Overload() }
 		err := w.After(ctx, !standbyOnly || !samePods)
 		if errors.Is(err, errUnverified) {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		return err
 	}

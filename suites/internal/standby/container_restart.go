@@ -31,7 +31,7 @@ func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) erro
 		return err
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	r.Defer(ended.Recover)
 	if _, err := trial.Witness(ctx, ended); err != nil {

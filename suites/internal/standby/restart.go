@@ -46,7 +46,7 @@ func Replace(ctx context.Context, r *conformance.Case, pod string, meanwhile fun
 		err = meanwhile()
 	}
 	if err != nil {
-		return r.CannotTell(err)
+		return r.ObservationError(err)
 	}
 	_, err = trial.Witness(ctx, deleted)
 	return err

@@ -43,7 +43,7 @@ func restartsOf(ctx context.Context, r *conformance.Case) (*restarts, error) {
 func RestartCounted(ctx context.Context, r *conformance.Case, pod corev1.Pod) (Restarted, error) {
 	all, err := restartsOf(ctx, r)
 	if err != nil {
-		return Restarted{}, r.CannotTell(err)
+		return Restarted{}, r.ObservationError(err)
 	}
 	one := Restarted{Pod: pod.Name}
 	if one.Led, one.LedSince, err = active(ctx, r); err != nil {
@@ -79,16 +79,16 @@ func (o Restarted) Elected() bool {
 func active(ctx context.Context, r *conformance.Case) (string, time.Time, error) {
 	now, err := r.Target.Active(ctx)
 	if err != nil {
-		return "", time.Time{}, r.CannotTell(err)
+		return "", time.Time{}, r.ObservationError(err)
 	}
 	client, done, err := r.Target.Pod(ctx, now.Pod.Name)
 	if err != nil {
-		return "", time.Time{}, r.CannotTell(err)
+		return "", time.Time{}, r.ObservationError(err)
 	}
 	defer done()
 	leader, err := client.Sys().LeaderWithContext(ctx)
 	if err != nil {
-		return "", time.Time{}, r.CannotTell(fmt.Errorf("reading sys/leader from pod %s: %w", now.Pod.Name, err))
+		return "", time.Time{}, r.ObservationError(fmt.Errorf("reading sys/leader from pod %s: %w", now.Pod.Name, err))
 	}
 	return now.Pod.Name, leader.ActiveTime, nil
 }

@@ -37,7 +37,7 @@ func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Cont
 			return false, err
 		case err != nil:
 			if ctx.Err() == nil && !confirmed {
-				wrong = r.CannotTell(err)
+				wrong = r.ObservationError(err)
 			}
 			return false, nil
 		}

@@ -15,7 +15,7 @@ func OfConfig(evaluate func(*conformance.Case, *nextstart.Start) error) func(con
 	return func(ctx context.Context, r *conformance.Case) error {
 		start, err := nextstart.ReadManifests(ctx, r.Target)
 		if err != nil {
-			return r.CannotTell(err)
+			return r.ObservationError(err)
 		}
 		if err := evaluate(r, start); err != nil {
 			return err
