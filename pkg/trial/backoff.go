@@ -22,10 +22,10 @@ const (
 	negligibleBackoff = 2 * time.Second
 )
 
-// Freshen replaces the pod that the last trial targeted if its container was restarted. The kubelet delays
+// ResetBackoff replaces the pod that the last trial targeted if its container was restarted. The kubelet delays
 // further restarts of such a container, doubling the back-off up to five minutes, and resets it only after
 // ten minutes without a restart. The next trial on that pod would measure the back-off instead of Vault.
-func Freshen(ctx context.Context, r *conformance.Case, last Result) error {
+func ResetBackoff(ctx context.Context, r *conformance.Case, last Result) error {
 	if last.Kind == (&fault.PowerOff{}).Kind() {
 		return nil // the kubelet restarted too, which reset its in-memory back-off
 	}
@@ -40,7 +40,7 @@ func Freshen(ctx context.Context, r *conformance.Case, last Result) error {
 	return err
 }
 
-// resetAllBackoffs applies Freshen's pod replacement to all pods, one at a time.
+// resetAllBackoffs applies ResetBackoff's pod replacement to all pods, one at a time.
 func resetAllBackoffs(ctx context.Context, r *conformance.Case) error {
 	pods, err := r.Target.Pods(ctx)
 	if err != nil {

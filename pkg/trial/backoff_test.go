@@ -47,11 +47,11 @@ func TestFreshen(t *testing.T) {
 	}
 	r := &conformance.Case{Target: &target.Target{Client: fake.NewClientset(pod), Namespace: "vault", Container: "vault"}}
 	for kind, name := range map[string]string{"pod-delete": "vault-0", "node-power-off": "vault-that-nobody-asks-for"} {
-		if err := Freshen(t.Context(), r, Result{Kind: kind, Active: name}); err != nil {
+		if err := ResetBackoff(t.Context(), r, Result{Kind: kind, Active: name}); err != nil {
 			t.Errorf("after %s: %v, want nothing done", kind, err)
 		}
 	}
-	if Freshen(t.Context(), r, Result{Kind: "process-kill", Active: "vault-9"}) == nil {
+	if ResetBackoff(t.Context(), r, Result{Kind: "process-kill", Active: "vault-9"}) == nil {
 		t.Error("got no error for a missing pod")
 	}
 }

@@ -15,7 +15,7 @@ const bypassPollInterval = 500 * time.Millisecond
 // FlowUntilBypassed keeps the load running until the active Service routes to another pod and that pod has
 // served clients for a few seconds, or until limit. A fault that only has to outlast the failover can end
 // at that point.
-func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit Struck, limit time.Time) error {
+func FlowUntilBypassed(ctx context.Context, r *conformance.Case, hit ActiveFault, limit time.Time) error {
 	for time.Now().Before(limit) {
 		seen := probe.Hit{At: hit.At, Until: time.Now().Add(-samplingDelay), Active: hit.Active, Service: r.Target.ActiveService}
 		events := r.Log.Since(hit.At)

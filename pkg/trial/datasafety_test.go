@@ -113,11 +113,11 @@ func TestPartialInjectionIsReported(t *testing.T) {
 	}
 }
 
-// Neither Strike nor the pod replacement between trials destroys data.
+// Neither Inject nor the pod replacement between trials destroys data.
 func TestPodsWithEphemeralDataAreNotDeleted(t *testing.T) {
 	r := vaultOn("file", 1, onNode)
-	if _, err := Strike(t.Context(), r, 1, &fault.PodDelete{Env: r.Faults, Pod: "vault-0"}); !errors.Is(err, fault.ErrUnavailable) {
-		t.Errorf("Strike: %v, want ErrUnavailable", err)
+	if _, err := Inject(t.Context(), r, 1, &fault.PodDelete{Env: r.Faults, Pod: "vault-0"}); !errors.Is(err, fault.ErrUnavailable) {
+		t.Errorf("Inject: %v, want ErrUnavailable", err)
 	}
 	pod, err := r.Target.Client.CoreV1().Pods("vault").Get(t.Context(), "vault-0", metav1.GetOptions{})
 	if err != nil {

@@ -54,13 +54,13 @@ func undoFuncs(r *conformance.Case, id string, injected fault.Injected) (now, cl
 	}
 }
 
-// Lull is a period in which no check disrupted Vault.
-type Lull struct{ From, To time.Time }
+// QuietPeriod is a period in which no check disrupted Vault.
+type QuietPeriod struct{ From, To time.Time }
 
 // Lulls returns the lulls between from and to, given events in time order. A disruption that was never
 // undone lasts until the end.
-func Lulls(events []timeline.Event, from, to time.Time) []Lull {
-	var disruptions []Lull
+func Lulls(events []timeline.Event, from, to time.Time) []QuietPeriod {
+	var disruptions []QuietPeriod
 	last := map[string]int{} // index of the latest disruption by each fault or check
 	for _, e := range events {
 		step := e.Kind == timeline.Fault
@@ -68,20 +68,20 @@ func Lulls(events []timeline.Event, from, to time.Time) []Lull {
 		switch {
 		case step && e.Value == "injecting", !step && strings.HasPrefix(e.Value, disturbed):
 			last[e.Subject] = len(disruptions)
-			disruptions = append(disruptions, Lull{From: e.At, To: to})
+			disruptions = append(disruptions, QuietPeriod{From: e.At, To: to})
 		case known && (step && e.Value == "recovered" || e.Value == disruptionEnded):
 			disruptions[i].To = e.At // a trial has two such events; the second one counts
 		}
 	}
-	var lulls []Lull
+	var lulls []QuietPeriod
 	for _, d := range disruptions {
 		if d.From.After(from) {
-			lulls = append(lulls, Lull{From: from, To: d.From})
+			lulls = append(lulls, QuietPeriod{From: from, To: d.From})
 		}
 		if d.To.After(from) {
 			from = d.To
 		}
 	}
-	lulls = append(lulls, Lull{From: from, To: to})
-	return slices.DeleteFunc(lulls, func(l Lull) bool { return !l.From.Before(l.To) || l.From.After(to) })
+	lulls = append(lulls, QuietPeriod{From: from, To: to})
+	return slices.DeleteFunc(lulls, func(l QuietPeriod) bool { return !l.From.Before(l.To) || l.From.After(to) })
 }

@@ -23,15 +23,15 @@ func TestLulls(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		events []timeline.Event
-		want   []Lull
+		want   []QuietPeriod
 	}{
-		"nothing was done":          {nil, []Lull{{sec(0), sec(100)}}},
-		"a trial":                   {[]timeline.Event{step("RES-01#1", "injecting", 10), step("RES-01#1", "recovered", 20), over("RES-01#1", 30)}, []Lull{{sec(0), sec(10)}, {sec(30), sec(100)}}},
-		"a fault without one":       {[]timeline.Event{step("BOOT-15#1", "injecting", 10), step("BOOT-15#1", "recovered", 20)}, []Lull{{sec(0), sec(10)}, {sec(20), sec(100)}}},
-		"one within another":        {[]timeline.Event{step("ACT-08#2", "injecting", 10), step("ACT-08#1", "injecting", 20), over("ACT-08#1", 30), over("ACT-08#2", 60)}, []Lull{{sec(0), sec(10)}, {sec(60), sec(100)}}},
-		"it was never undone":       {[]timeline.Event{step("RES-04#1", "injecting", 10), step("RES-04#1", "injected", 11)}, []Lull{{sec(0), sec(10)}}},
-		"before there were clients": {[]timeline.Event{step("BOOT-02#1", "injecting", -20), step("BOOT-02#1", "recovered", -10)}, []Lull{{sec(0), sec(100)}}},
-		"a remark on a check":       {[]timeline.Event{{Kind: timeline.Note, Subject: "RES-13", Value: "planned: 1", At: sec(10)}}, []Lull{{sec(0), sec(100)}}},
+		"nothing was done":          {nil, []QuietPeriod{{sec(0), sec(100)}}},
+		"a trial":                   {[]timeline.Event{step("RES-01#1", "injecting", 10), step("RES-01#1", "recovered", 20), over("RES-01#1", 30)}, []QuietPeriod{{sec(0), sec(10)}, {sec(30), sec(100)}}},
+		"a fault without one":       {[]timeline.Event{step("BOOT-15#1", "injecting", 10), step("BOOT-15#1", "recovered", 20)}, []QuietPeriod{{sec(0), sec(10)}, {sec(20), sec(100)}}},
+		"one within another":        {[]timeline.Event{step("ACT-08#2", "injecting", 10), step("ACT-08#1", "injecting", 20), over("ACT-08#1", 30), over("ACT-08#2", 60)}, []QuietPeriod{{sec(0), sec(10)}, {sec(60), sec(100)}}},
+		"it was never undone":       {[]timeline.Event{step("RES-04#1", "injecting", 10), step("RES-04#1", "injected", 11)}, []QuietPeriod{{sec(0), sec(10)}}},
+		"before there were clients": {[]timeline.Event{step("BOOT-02#1", "injecting", -20), step("BOOT-02#1", "recovered", -10)}, []QuietPeriod{{sec(0), sec(100)}}},
+		"a remark on a check":       {[]timeline.Event{{Kind: timeline.Note, Subject: "RES-13", Value: "planned: 1", At: sec(10)}}, []QuietPeriod{{sec(0), sec(100)}}},
 	} {
 		if got := Lulls(c.events, sec(0), sec(100)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)

@@ -7,22 +7,22 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/probe"
 )
 
-// Alone is a period in which a pod could not forward requests, because it was partitioned from the other
+// Isolation is a period in which a pod could not forward requests, because it was partitioned from the other
 // pods or frozen.
-type Alone struct {
+type Isolation struct {
 	Pod string
 	// From is when another pod became active. Until is when the pod could reach the others again. End is when
 	// it may have legitimately become active again, or when the trial ended.
 	From, Until, End time.Time
 }
 
-// Alone returns the period from since to end for the pod that was active before the fault.
-func (r Result) Alone(since, end time.Time) Alone {
+// Isolation returns the period from since to end for the pod that was active before the fault.
+func (r Result) Isolation(since, end time.Time) Isolation {
 	until := r.Ending
 	if until.IsZero() {
 		until = r.Undone
 	}
-	return Alone{Pod: r.Active, From: since, Until: until, End: end}
+	return Isolation{Pod: r.Active, From: since, Until: until, End: end}
 }
 
 // Own returns the successful operations that the pod served itself. judged is the number of operations
@@ -32,7 +32,7 @@ func (r Result) Alone(since, end time.Time) Alone {
 // the default. Without it, Own uses the requests that go directly to each pod: a pod that cannot forward
 // requests must have served them itself. That does not hold for a request that was still pending at Until,
 // which the pod may have forwarded afterward.
-func (a Alone) Own(ops []probe.Operation) (own []history.Op, judged int) {
+func (a Isolation) Own(ops []probe.Operation) (own []history.Op, judged int) {
 	var named, direct []history.Op
 	answers, tries := 0, 0
 	for _, o := range ops {

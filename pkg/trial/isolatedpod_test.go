@@ -11,7 +11,7 @@ import (
 // vault-0 is isolated until 10 s, and vault-1 is active from 0 s.
 func TestOperationsServedByIsolatedPod(t *testing.T) {
 	start := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	alone := Alone{Pod: "vault-0", From: start, Until: start.Add(10 * time.Second), End: start.Add(30 * time.Second)}
+	alone := Isolation{Pod: "vault-0", From: start, Until: start.Add(10 * time.Second), End: start.Add(30 * time.Second)}
 	op := func(route, pod string, after time.Duration, outcome history.Outcome) probe.Operation {
 		return probe.Operation{Route: route, Op: history.Op{Kind: history.Write, Pod: pod, Call: start.Add(after).UnixNano(), Outcome: outcome}}
 	}
@@ -42,7 +42,7 @@ func TestOperationsServedByIsolatedPod(t *testing.T) {
 // A request waits in the socket of a frozen pod, which can forward it when it resumes.
 func TestResponseAfterTheIsolationNeedsAName(t *testing.T) {
 	until := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	alone := Alone{Pod: "vault-0", From: until.Add(-time.Minute), Until: until, End: until.Add(time.Minute)}
+	alone := Isolation{Pod: "vault-0", From: until.Add(-time.Minute), Until: until, End: until.Add(time.Minute)}
 	for servedBy, want := range map[string]int{"": 0, "vault-1": 0, "vault-0": 1} {
 		pending := probe.Operation{Route: "vault-0", Op: history.Op{
 			Kind: history.Read, Pod: servedBy, Outcome: history.OK, Call: until.Add(-time.Second).UnixNano(), Return: until.Add(time.Second).UnixNano(),

@@ -42,7 +42,7 @@ func onCluster(r *conformance.Case) runner {
 	return runner{
 		r:            r,
 		run:          func(ctx context.Context, n int, p Plan) (Result, error) { return Run(ctx, r, n, p) },
-		resetBackoff: func(ctx context.Context, last Result) error { return Freshen(ctx, r, last) },
+		resetBackoff: func(ctx context.Context, last Result) error { return ResetBackoff(ctx, r, last) },
 		reach:        func(ctx context.Context) error { return r.Target.Reach(ctx) },
 		proven:       r.Proven,
 	}
@@ -83,7 +83,7 @@ func (t runner) collect(ctx context.Context, p Plan, judge func(Result) error) (
 	for n := 1; ; n++ {
 		res, err := t.run(ctx, n, p)
 		if err != nil {
-			return results, Weigh(append(bad, err))
+			return results, JoinErrors(append(bad, err))
 		}
 		if err := judge(res); err != nil {
 			bad = append(bad, err)
@@ -94,7 +94,7 @@ func (t runner) collect(ctx context.Context, p Plan, judge func(Result) error) (
 			return results, summarizeTrials(bad, len(results))
 		}
 		if err := t.resetBackoff(ctx, res); err != nil {
-			return results, Weigh(append(bad, t.r.ObservationError(err)))
+			return results, JoinErrors(append(bad, t.r.ObservationError(err)))
 		}
 	}
 }
@@ -106,7 +106,7 @@ func orOverrun(r *conformance.Case, err error, results []Result, budget time.Dur
 		return err
 	}
 	if overrun := heldToBudget(r, results, budget, 0); conformance.IsFailure(overrun) {
-		return Weigh([]error{overrun, err})
+		return JoinErrors([]error{overrun, err})
 	}
 	return err
 }
@@ -141,10 +141,10 @@ func summarizeTrials(bad []error, trials int) error {
 	}
 }
 
-// Weigh combines the errors of several trials. If one of them is a failure, only that one is wrapped and
+// JoinErrors combines the errors of several trials. If one of them is a failure, only that one is wrapped and
 // the others are included as text, because any wrapped inconclusive error would make the check
 // inconclusive.
-func Weigh(errs []error) error {
+func JoinErrors(errs []error) error {
 	errs = slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return err == nil })
 	if slices.ContainsFunc(errs, func(err error) bool { return !isReelected(err) }) {
 		errs = slices.DeleteFunc(errs, isReelected) // other trials may settle that one, but not the rest
@@ -198,7 +198,7 @@ func checkMedian(results []Result, usual time.Duration) error {
 		return nil
 	}
 	part, rank := "half", 0.5
-	if v := results[0].Vault; Learnt(v) && !v.Fence && v.Lock() == (target.Lock{}) {
+	if v := results[0].Vault; HasTraits(v) && !v.Fence && v.Lock() == (target.Lock{}) {
 		part, rank = "four fifths", 0.2
 	}
 	one := report.Rank(byOutage(results), rank)

@@ -114,18 +114,18 @@ func TestFailureTakesPrecedenceOverInconclusive(t *testing.T) {
 	for name, err := range map[string]error{
 		"some, the first broken": summarizeTrials([]error{broken, starved}, 20),
 		"some, the last broken":  summarizeTrials([]error{starved, broken}, 20),
-		"ended by another":       Weigh([]error{broken, unproved}),
-		"the last of three":      Weigh([]error{starved, unproved, broken}),
+		"ended by another":       JoinErrors([]error{broken, unproved}),
+		"the last of three":      JoinErrors([]error{starved, unproved, broken}),
 	} {
 		if !conformance.IsFailure(err) || !errors.Is(err, broken) {
 			t.Errorf("%s: %v is inconclusive, want a failure", name, err)
 		}
 	}
-	err := Weigh([]error{starved, unproved})
+	err := JoinErrors([]error{starved, unproved})
 	if conformance.IsFailure(err) || !errors.Is(err, fault.ErrNoWitness) {
 		t.Errorf("%v is a failure, want inconclusive", err)
 	}
-	if text := Weigh([]error{starved, broken}).Error(); !strings.Contains(text, starved.Error()) {
+	if text := JoinErrors([]error{starved, broken}).Error(); !strings.Contains(text, starved.Error()) {
 		t.Errorf("%q does not mention the other trial", text)
 	}
 }

@@ -149,9 +149,9 @@ func inTime(r *conformance.Case, res Result, budget time.Duration, judge func(bu
 	return excused(r, []Result{res}, err)
 }
 
-// Crowded makes the error broken inconclusive if the machine was overloaded between from and to, because a stalled
-// machine can reorder events. It returns nil if broken is nil.
-func Crowded(r *conformance.Case, events []timeline.Event, from, to time.Time, broken error) error {
+// InconclusiveIfBusy makes the error broken inconclusive if the machine was overloaded between from and to, because a
+// stalled machine can reorder events. It returns nil if broken is nil.
+func InconclusiveIfBusy(r *conformance.Case, events []timeline.Event, from, to time.Time, broken error) error {
 	if broken == nil {
 		return nil
 	}

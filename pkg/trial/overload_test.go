@@ -162,17 +162,17 @@ func TestCrowded(t *testing.T) {
 	sample := func(ratio string) []timeline.Event {
 		return []timeline.Event{{At: at, Kind: timeline.Contention, Value: ratio}, {At: at.Add(time.Minute), Kind: timeline.Contention, Value: "99"}}
 	}
-	if err := Crowded(r, sample("30"), at, at.Add(time.Second), nil); err != nil {
+	if err := InconclusiveIfBusy(r, sample("30"), at, at.Add(time.Second), nil); err != nil {
 		t.Errorf("without a failure: got %v", err)
 	}
-	if err := Crowded(r, sample("2"), at, at.Add(time.Second), broken); !conformance.IsFailure(err) {
+	if err := InconclusiveIfBusy(r, sample("2"), at, at.Add(time.Second), broken); !conformance.IsFailure(err) {
 		t.Errorf("on a machine that is a little busy: %v, want it to fail", err)
 	}
-	if err := Crowded(r, sample("30"), at, at.Add(time.Second), broken); !errors.Is(err, broken) || conformance.IsFailure(err) {
+	if err := InconclusiveIfBusy(r, sample("30"), at, at.Add(time.Second), broken); !errors.Is(err, broken) || conformance.IsFailure(err) {
 		t.Errorf("on an overloaded machine: %v, want inconclusive", err)
 	}
 	r.Traffic = &conformance.Traffic{Apart: true}
-	if err := Crowded(r, sample("30"), at, at.Add(time.Second), broken); !conformance.IsFailure(err) {
+	if err := InconclusiveIfBusy(r, sample("30"), at, at.Add(time.Second), broken); !conformance.IsFailure(err) {
 		t.Errorf("on a machine that Vault is not on: %v, want it to fail", err)
 	}
 }
@@ -186,7 +186,7 @@ func TestFelt(t *testing.T) {
 		"they failed after the witness": {at.Add(time.Minute), at},
 	} {
 		res := Result{At: at, Hit: at.Add(5 * time.Second), Outage: probe.Window{Start: c.start}}
-		if got := res.Felt(); !got.Equal(c.want) {
+		if got := res.ImpactTime(); !got.Equal(c.want) {
 			t.Errorf("%s: it took effect at %s, want %s", name, got, c.want)
 		}
 	}

@@ -44,10 +44,10 @@ type Plan struct {
 	// Make returns the fault to inject, given the state of Vault just before it.
 	Make func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error)
 	// Hold, if set, is called after the fault's witness is found. The fault is undone when Hold returns.
-	Hold func(ctx context.Context, hit Struck) error
+	Hold func(ctx context.Context, hit ActiveFault) error
 	// Return, if set, is called after the fault is undone, to observe the recovery. Its context ends when
 	// Vault is healthy again.
-	Return func(ctx context.Context, hit Struck) error
+	Return func(ctx context.Context, hit ActiveFault) error
 	// Outage is the outage budget, which the report shows next to the measured outage. It is 0 if the plan
 	// does not test the outage.
 	Outage time.Duration
@@ -56,8 +56,8 @@ type Plan struct {
 // recoveryTimeout is how long Vault may take to become healthy after the fault. It is at least the outage budget.
 func (p Plan) recoveryTimeout() time.Duration { return max(WholeTimeout, p.Outage) }
 
-// Struck describes a fault that has taken effect.
-type Struck struct {
+// ActiveFault describes a fault that has taken effect.
+type ActiveFault struct {
 	Trial  int
 	At     time.Time // of the injection
 	Active string    // the pod that was active at that time
@@ -96,10 +96,10 @@ func (r Result) withoutEvents() Result {
 	return r
 }
 
-// Felt returns when the fault took effect, which is when requests began to fail. Injection takes most of a
+// ImpactTime returns when the fault took effect, which is when requests began to fail. Injection takes most of a
 // second, or several on a busy machine, during which Vault still serves requests. If no request failed
-// before the witness was found, Felt returns when the injection was requested.
-func (r Result) Felt() time.Time {
+// before the witness was found, ImpactTime returns when the injection was requested.
+func (r Result) ImpactTime() time.Time {
 	if start := r.Outage.Start; start.After(r.At) && start.Before(r.Hit) {
 		return start
 	}

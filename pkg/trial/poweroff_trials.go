@@ -55,8 +55,8 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 				before = active.Pod
 				return PowerOff(ctx, r, active)
 			},
-			Hold: func(ctx context.Context, hit Struck) error {
-				if Learnt(r.Traits) && (!r.Traits.Fence || !r.Traits.ActiveRoute) {
+			Hold: func(ctx context.Context, hit ActiveFault) error {
+				if HasTraits(r.Traits) && (!r.Traits.Fence || !r.Traits.ActiveRoute) {
 					return FlowUntilBypassed(ctx, r, hit, hit.At.Add(unfencedPowerOffDuration))
 				}
 				return FlowUntilBypassed(ctx, r, hit, hit.At.Add(powerOffDuration))

@@ -14,7 +14,7 @@ import (
 )
 
 // watchReturn runs p.Return in the background. The returned function stops it and returns its error.
-func (p Plan) watchReturn(ctx context.Context, hit Struck) func() error {
+func (p Plan) watchReturn(ctx context.Context, hit ActiveFault) func() error {
 	if p.Return == nil {
 		return func() error { return nil }
 	}
@@ -73,9 +73,9 @@ func leftSealed(pod corev1.Pod, container, unsealer string) string {
 	return fmt.Sprintf("; %s did not unseal it", unsealer)
 }
 
-// Reopened checks how long a restarted pod stayed sealed. Losing another pod in that time can lose quorum,
+// UnsealedInTime checks how long a restarted pod stayed sealed. Losing another pod in that time can lose quorum,
 // so the limit is the budget of the check that restarts all pods at once.
-func Reopened(r *conformance.Case, res Result, pod string) error {
+func UnsealedInTime(r *conformance.Case, res Result, pod string) error {
 	return inTime(r, res, r.BudgetOf(allPodsCheck), func(budget time.Duration) error {
 		return reopened(res, pod, budget)
 	})

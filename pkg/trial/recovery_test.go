@@ -100,17 +100,17 @@ func TestUnhealthyResult(t *testing.T) {
 
 func TestWatchReturn(t *testing.T) {
 	seen := errors.New("seen")
-	p := Plan{Return: func(ctx context.Context, hit Struck) error {
+	p := Plan{Return: func(ctx context.Context, hit ActiveFault) error {
 		<-ctx.Done()
 		if hit.Active != "vault-0" {
 			return nil
 		}
 		return seen
 	}}
-	if err := p.watchReturn(t.Context(), Struck{Active: "vault-0"})(); !errors.Is(err, seen) {
+	if err := p.watchReturn(t.Context(), ActiveFault{Active: "vault-0"})(); !errors.Is(err, seen) {
 		t.Errorf("%v, want what was seen", err)
 	}
-	if err := (Plan{}).watchReturn(t.Context(), Struck{})(); err != nil {
+	if err := (Plan{}).watchReturn(t.Context(), ActiveFault{})(); err != nil {
 		t.Error(err)
 	}
 }

@@ -51,7 +51,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	note("injected")
 	undo, cleanup := undoFuncs(r, res.ID, injected)
 	r.Defer(cleanup)
-	hit := Struck{Trial: n, At: res.At, Active: res.Active}
+	hit := ActiveFault{Trial: n, At: res.At, Active: res.Active}
 	verdict := func() error {
 		witness, err := Witness(ctx, injected)
 		if err != nil {
@@ -122,7 +122,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	if slowErr != nil {
 		slowErr = r.Overloaded("%w", slowErr)
 	}
-	err = firstFailure(r.ObservationError(expired), verdict, returnErr, healthErr, r.ObservationError(flowErr), slowErr, Crowded(r, res.Events, span.Start, span.End, r.ObservationError(trafficErr)))
+	err = firstFailure(r.ObservationError(expired), verdict, returnErr, healthErr, r.ObservationError(flowErr), slowErr, InconclusiveIfBusy(r, res.Events, span.Start, span.End, r.ObservationError(trafficErr)))
 	if err == nil || !record.Witnessed() {
 		return res, err
 	}
@@ -135,7 +135,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 func undoFailed(r *conformance.Case, id string, verdict, err error) error {
 	stuck := r.Inconclusive("cannot undo %s: %w", id, err)
 	if conformance.IsFailure(verdict) {
-		return Weigh([]error{verdict, stuck})
+		return JoinErrors([]error{verdict, stuck})
 	}
 	return stuck
 }
@@ -184,13 +184,6 @@ func Witness(ctx context.Context, injected fault.Injected) (fault.Witness, error
 // and returns their states.
 func WaitHealthy(ctx context.Context, t *target.Target) ([]target.PodState, error) {
 	return waitHealthy(ctx, t, WholeTimeout)
-}
-
-// AwaitWhole is the former name of WaitHealthy.
-//
-// Deprecated: use [WaitHealthy].
-func AwaitWhole(ctx context.Context, t *target.Target) ([]target.PodState, error) {
-	return WaitHealthy(ctx, t)
 }
 
 func waitHealthy(ctx context.Context, t *target.Target, within time.Duration) ([]target.PodState, error) {

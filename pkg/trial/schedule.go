@@ -62,7 +62,7 @@ func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(sch
 	}
 	if err != nil {
 		t.keepOverrun(f.Results, budget)
-		return f, orOverrun(t.r, Weigh(append(bad, err)), f.Results, budget)
+		return f, orOverrun(t.r, JoinErrors(append(bad, err)), f.Results, budget)
 	}
 	return f, orOverrun(t.r, summarizeTrials(bad, len(steps)), f.Results, budget)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// Blow is an injected fault that a check observes in its own way, without a full trial. It appears in the
+// Injection is an injected fault that a check observes in its own way, without a full trial. It appears in the
 // timeline and the report like any other fault.
-type Blow struct {
+type Injection struct {
 	r      *conformance.Case
 	fault  fault.Fault
 	hit    fault.Injected
@@ -20,13 +20,13 @@ type Blow struct {
 	record report.Fault
 }
 
-// Strike injects the n-th fault of a check. The fault is undone however the check ends. The check should
+// Inject injects the n-th fault of a check. The fault is undone however the check ends. The check should
 // return the error as its result.
-func Strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*Blow, error) {
+func Inject(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*Injection, error) {
 	if err := checkDataSafety(ctx, r, f); err != nil {
 		return nil, err
 	}
-	b := &Blow{r: r, fault: f, record: report.Fault{
+	b := &Injection{r: r, fault: f, record: report.Fault{
 		ID: r.FaultID(r.Check.ID, n), Check: r.Check.ID, Kind: f.Kind(), Target: f.Target(), InjectedAt: time.Now(),
 	}}
 	b.note("injecting")
@@ -42,13 +42,13 @@ func Strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*Bl
 	return b, nil
 }
 
-func (b *Blow) note(state string) { Note(b.r, b.record.ID, b.fault, state) }
+func (b *Injection) note(state string) { Note(b.r, b.record.ID, b.fault, state) }
 
 // At is when the fault was injected.
-func (b *Blow) At() time.Time { return b.record.InjectedAt }
+func (b *Injection) At() time.Time { return b.record.InjectedAt }
 
 // Witness waits for proof that the fault took effect. The check should return the error as its result.
-func (b *Blow) Witness(ctx context.Context) error {
+func (b *Injection) Witness(ctx context.Context) error {
 	witness, err := Witness(ctx, b.hit)
 	if err != nil {
 		b.note("no-witness")
@@ -60,7 +60,7 @@ func (b *Blow) Witness(ctx context.Context) error {
 }
 
 // Undo undoes the fault. The check should return the error as its result.
-func (b *Blow) Undo(ctx context.Context) error {
+func (b *Injection) Undo(ctx context.Context) error {
 	if err := b.undo(ctx); err != nil {
 		return b.r.Inconclusive("cannot undo %s: %w", b.record.ID, err)
 	}
@@ -69,14 +69,14 @@ func (b *Blow) Undo(ctx context.Context) error {
 }
 
 // Over records that the fault has ended, because it was undone or replaced by the next one.
-func (b *Blow) Over() {
+func (b *Injection) Over() {
 	b.note("recovered")
 	b.record.RecoveredAt = time.Now()
 }
 
 // Report adds the fault to the report, with the outage if load is running. Defer it once the fault is
 // injected.
-func (b *Blow) Report(ctx context.Context) {
+func (b *Injection) Report(ctx context.Context) {
 	if !b.record.RecoveredAt.IsZero() {
 		defer func() { noteDisruptionEnd(b.r, b.record.ID, time.Now()) }()
 	}

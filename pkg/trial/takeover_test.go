@@ -87,9 +87,9 @@ func TestReelectionIsEvaluatedAcrossTrials(t *testing.T) {
 		"every time":                 {5, []error{again, again, again, again, fmt.Errorf("step 5: %w", again)}, false, "in any of 5 trials", false},
 		"fewer than asked for":       {5, []error{nil, again}, true, "", false},
 		"something else is bad":      {2, []error{again, other}, false, "no operation succeeded", false},
-		"with something else":        {2, []error{nil, Weigh([]error{again, other})}, false, "no operation succeeded", false},
-		"with an inconclusive error": {2, []error{nil, Weigh([]error{again, new(conformance.Case).ObservationError(other)})}, false, "no operation succeeded", true},
-		"as one of two findings":     {2, []error{nil, Weigh([]error{again, nil})}, false, "", false},
+		"with something else":        {2, []error{nil, JoinErrors([]error{again, other})}, false, "no operation succeeded", false},
+		"with an inconclusive error": {2, []error{nil, JoinErrors([]error{again, new(conformance.Case).ObservationError(other)})}, false, "no operation succeeded", true},
+		"as one of two findings":     {2, []error{nil, JoinErrors([]error{again, nil})}, false, "", false},
 	} {
 		bad := slices.DeleteFunc(slices.Clone(c.trials), func(err error) bool { return err == nil })
 		if got := enough(bad, len(c.trials), c.asked); got == c.more {

@@ -19,17 +19,17 @@ func TraitsOf(ctx context.Context, r *conformance.Case) target.Traits {
 	return traits
 }
 
-// Learnt reports whether any traits were detected. A Vault without detected traits is treated as a typical
+// HasTraits reports whether any traits were detected. A Vault without detected traits is treated as a typical
 // one.
-func Learnt(t target.Traits) bool { return t.Product != "" }
+func HasTraits(t target.Traits) bool { return t.Product != "" }
 
 // LeadsToActive reports whether a Service routes only to the active pod.
-func LeadsToActive(t target.Traits) bool { return !Learnt(t) || t.ActiveRoute }
+func LeadsToActive(t target.Traits) bool { return !HasTraits(t) || t.ActiveRoute }
 
 // ActiveLabel returns the label that the active Service selects on, or "" if there is none.
 func ActiveLabel(t target.Traits) string {
 	switch {
-	case !Learnt(t):
+	case !HasTraits(t):
 		return target.ActiveLabel
 	case t.ActiveRoute:
 		return t.ActiveLabel
@@ -61,7 +61,7 @@ func Setting(t target.Traits) string {
 // slowRecoveryHint returns a message suffix with the known causes of this Vault's slow recovery.
 func (r Result) slowRecoveryHint() string {
 	text := Setting(r.Vault)
-	if Learnt(r.Vault) && r.Vault.ActiveRoute && !r.Vault.Fence && r.routedLate() {
+	if HasTraits(r.Vault) && r.Vault.ActiveRoute && !r.Vault.Fence && r.routedLate() {
 		text += "; the Service switched late, which is a limitation of Vault itself: the label of a pod that cannot update it stays wrong (hashicorp/vault#18117), unless a sidecar such as vaultproof's corrects it"
 	}
 	return text

@@ -49,7 +49,7 @@ var _ = conformance.It(boot02, conformance.Conformance, func(ctx ginkgo.SpecCont
 	began := time.Now()
 	outage := &fault.CustodyOutage{Switch: r.CustodySwitch, Prefix: twinPrefix(r) + "-",
 		Fault: fault.CustodyFault{Mode: "deny", Method: addCall, Secret: twinPrefix(r) + "-*"}}
-	denied, err := trial.Strike(ctx, r, 1, outage)
+	denied, err := trial.Inject(ctx, r, 1, outage)
 	if err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if err != nil {
 		return err
 	}
-	lost, err := trial.Strike(ctx, r, 1, loss)
+	lost, err := trial.Inject(ctx, r, 1, loss)
 	if err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 	posts := make(chan []post, 1)
 	go func() { posts <- postBogus(posting, poster, func() {}) }()
 
-	kill, err := trial.Strike(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: pod})
+	kill, err := trial.Inject(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: pod})
 	if err != nil {
 		return d, err
 	}

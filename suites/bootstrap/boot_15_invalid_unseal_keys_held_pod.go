@@ -25,7 +25,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	}
 	d := disturbance{pod: active.Pod.Name}
 	held := &fault.HeldSeal{Env: r.Faults, Pod: d.pod, Seal: func(ctx context.Context) error { return sealActive(ctx, r.Target) }}
-	seal, err := trial.Strike(ctx, r, n, held)
+	seal, err := trial.Inject(ctx, r, n, held)
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return d, nil
 	}

@@ -48,7 +48,7 @@ var _ = conformance.It(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, r
 	}
 	pod := active.Pod.Name
 	held := &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error { return sealActive(ctx, r.Target) }}
-	seal, err := trial.Strike(ctx, r, 1, held)
+	seal, err := trial.Inject(ctx, r, 1, held)
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Skip("no available credentials are allowed to seal Vault: %v", err)
 	}

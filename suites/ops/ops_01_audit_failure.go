@@ -141,7 +141,7 @@ func (l *loss) lose(ctx context.Context) (err error) {
 		restore, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 		defer cancel()
 		if restoreErr := l.restore(restore, broken); restoreErr != nil {
-			err = trial.Weigh([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", restoreErr)})
+			err = trial.JoinErrors([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", restoreErr)})
 		}
 	}()
 	witness, err := l.witness(ctx)
@@ -153,7 +153,7 @@ func (l *loss) lose(ctx context.Context) (err error) {
 	}
 	err = l.allLost(ctx)
 	if restoreErr := l.restore(ctx, broken); restoreErr != nil {
-		return trial.Weigh([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", restoreErr)})
+		return trial.JoinErrors([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", restoreErr)})
 	}
 	l.report(ctx, witness)
 	if err != nil {

@@ -146,7 +146,7 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 		return condition{}, r.ObservationError(err)
 	}
 	pod := active.Pod.Name
-	injection, err := trial.Strike(ctx, r, 1, &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error {
+	injection, err := trial.Inject(ctx, r, 1, &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error {
 		return r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error { return root.Sys().SealWithContext(ctx) })
 	}})
 	if errors.Is(err, target.ErrNoPrivilege) {

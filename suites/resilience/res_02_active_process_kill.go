@@ -44,6 +44,6 @@ var _ = conformance.It(res02, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		},
 		Outage: r.Budget,
 	}, func(res trial.Result) error {
-		return trial.Weigh([]error{trial.TookOver(res), trial.Reopened(r, res, res.Active)})
+		return trial.JoinErrors([]error{trial.TookOver(res), trial.UnsealedInTime(r, res, res.Active)})
 	})
 })

@@ -82,11 +82,11 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 				drained = podsOnSameNode(s.Target, states)
 				return drainOf(r, s.Target, states)
 			},
-			Hold: func(ctx context.Context, _ trial.Struck) error {
+			Hold: func(ctx context.Context, _ trial.ActiveFault) error {
 				_, err := out.checkEvictions(ctx, r)
 				return err
 			},
-			Return: func(ctx context.Context, _ trial.Struck) error { return out.watchReturn(ctx, r) },
+			Return: func(ctx context.Context, _ trial.ActiveFault) error { return out.watchReturn(ctx, r) },
 			Outage: r.Budget,
 		}
 	}, func(s schedule.Step, res trial.Result) error { return checkDrain(ctx, r, s, res, drained, voted) })
@@ -94,7 +94,7 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return err
 	}
 	// Every node has to be drained, so a skipped step counts.
-	return trial.Weigh(append(followed.LeftOut, withinBudgetByRole(r, followed.Results)))
+	return trial.JoinErrors(append(followed.LeftOut, withinBudgetByRole(r, followed.Results)))
 })
 
 // podsOnSameNode returns the Vault pods on the given pod's node, including that pod.
@@ -130,7 +130,7 @@ func checkDrain(ctx context.Context, r *conformance.Case, s schedule.Step, res t
 	if slices.Contains(drained, res.Active) {
 		leadership = trial.TookOver(res)
 	} else {
-		leadership = trial.Crowded(r, res.Events, res.At, res.Elected(), checkNoElection(s.Target, res))
+		leadership = trial.InconclusiveIfBusy(r, res.Events, res.At, res.Elected(), checkNoElection(s.Target, res))
 	}
 	if conformance.IsFailure(leadership) {
 		return leadership
@@ -144,7 +144,7 @@ func checkDrain(ctx context.Context, r *conformance.Case, s schedule.Step, res t
 	if quorum != nil {
 		quorum = unlessOnlyTimeouts(r, res, voted.majority(), quorum)
 	}
-	return trial.Weigh([]error{quorum, trial.Reopened(r, res, s.Target), voted.back(ctx, r), leadership})
+	return trial.JoinErrors([]error{quorum, trial.UnsealedInTime(r, res, s.Target), voted.back(ctx, r), leadership})
 }
 
 // checkNoElection returns an error if draining a standby caused an election.
@@ -238,5 +238,5 @@ func withinBudgetByRole(r *conformance.Case, results []trial.Result) error {
 			errs = append(errs, trial.HeldToBudget(r, some, r.Budget))
 		}
 	}
-	return trial.Weigh(errs)
+	return trial.JoinErrors(errs)
 }

@@ -46,10 +46,10 @@ var _ = conformance.It(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	var results []trial.Result
 	err := trial.Each(blackouts, func(_ int, b trial.Blackout) error {
 		results = append(results, b.Result)
-		return trial.Weigh([]error{trial.TookOver(b.Result), cameBack(b.Before, b.After)})
+		return trial.JoinErrors([]error{trial.TookOver(b.Result), cameBack(b.Before, b.After)})
 	})
 	trial.RemarkIfNotBypassed(r, results)
-	return trial.Weigh([]error{runErr, r.Proven(err), r.Proven(trial.Measured(r, results))})
+	return trial.JoinErrors([]error{runErr, r.Proven(err), r.Proven(trial.Measured(r, results))})
 })
 
 // cameBack checks that the same pod returned on the same node.

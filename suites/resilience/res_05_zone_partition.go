@@ -64,7 +64,7 @@ var _ = conformance.It(res05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			return p, nil
 		},
-		Hold: func(ctx context.Context, hit trial.Struck) error {
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			var err error
 			direct, err = holdPartition(ctx, r, hit)
 			return err
@@ -84,7 +84,7 @@ var _ = conformance.It(res05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 
 // holdPartition keeps the partition until shortly after another pod is active, and sends writes to the isolated pod
 // during that time.
-func holdPartition(ctx context.Context, r *conformance.Case, hit trial.Struck) ([]attempt, error) {
+func holdPartition(ctx context.Context, r *conformance.Case, hit trial.ActiveFault) ([]attempt, error) {
 	election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), electionTimeout))
 	defer cancel()
 	if trial.AwaitSuccessor(election, r.Target, hit.Active) == "" && ctx.Err() == nil {
@@ -145,7 +145,7 @@ func refusedWrites(r *conformance.Case, cutOff string, elected time.Time, attemp
 // reelection. Reads count too, because they would be stale, unless standbys serve reads by design.
 func noneAcknowledged(r *conformance.Case, res trial.Result, ops []probe.Operation) error {
 	elected := res.Elected()
-	own, judged := res.Alone(elected, reelected(res, elected)).Own(ops)
+	own, judged := res.Isolation(elected, reelected(res, elected)).Own(ops)
 	for _, op := range own {
 		if op.Kind == history.Read && res.Vault.StandbyReads {
 			continue

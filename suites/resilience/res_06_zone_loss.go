@@ -59,7 +59,7 @@ var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			return &fault.ZoneLoss{Env: r.Faults, Zone: lost.Zone, Pods: lost.Inside, Duration: zoneLife}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.Struck) error {
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			var err error
 			if samples, err = watchSurvivors(ctx, r, hit); err != nil || !r.MeasuresOnly() {
 				return err
@@ -93,7 +93,7 @@ type zoneSample struct {
 }
 
 // watchSurvivors waits for the election and then samples the pods for a while.
-func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.Struck) ([]zoneSample, error) {
+func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.ActiveFault) ([]zoneSample, error) {
 	election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), electionTimeout))
 	defer cancel()
 	if trial.AwaitSuccessor(election, r.Target, hit.Active) == "" && ctx.Err() == nil {

@@ -63,7 +63,7 @@ var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			return &fault.QuorumLoss{Env: r.Faults, Pods: loss.pods, Duration: quorumLossLife}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.Struck) error { return loss.hold(ctx, r, hit.Trial) },
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error { return loss.hold(ctx, r, hit.Trial) },
 	}, func(res trial.Result) error {
 		late := outageAfter(res, loss.until)
 		r.Measure(trial.Name(r, len(returned)+1, "return_ms"), late.Outage.MS())
@@ -84,7 +84,7 @@ var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if len(returned) == 0 {
 		return err
 	}
-	return trial.Weigh([]error{err, r.Proven(trial.HeldToBudget(r, returned, r.Budget))})
+	return trial.JoinErrors([]error{err, r.Proven(trial.HeldToBudget(r, returned, r.Budget))})
 })
 
 // quorumLoss records the period without quorum and the writes attempted in it.

@@ -89,7 +89,7 @@ type sealedStandby struct {
 // mode, and the key store recovers after the last.
 func (s *sealedStandby) runMode(ctx context.Context, r *conformance.Case, n int, mode string) error {
 	pod := s.pod
-	down, err := trial.Strike(ctx, r, n+1, &fault.CustodyOutage{
+	down, err := trial.Inject(ctx, r, n+1, &fault.CustodyOutage{
 		Switch: r.CustodySwitch, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod),
 	})
 	if err != nil {

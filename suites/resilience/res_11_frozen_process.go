@@ -55,7 +55,7 @@ var _ = conformance.It(res11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		Make: func(ctx context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: stopOf(trial.TraitsOf(ctx, r)) + stopMargin}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.Struck) error {
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(stopOf(trial.TraitsOf(ctx, r))))
 		},
 		Outage: r.Budget,

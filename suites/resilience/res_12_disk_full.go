@@ -61,7 +61,7 @@ var _ = conformance.It(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 			return &fault.DiskFull{Env: r.Faults, Pod: active.Pod.Name, Duration: fullFor + fullMargin}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.Struck) error {
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			full = time.Now()
 			return trial.FlowUntil(ctx, r, hit.At.Add(fullFor))
 		},

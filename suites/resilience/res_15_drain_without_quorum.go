@@ -57,7 +57,7 @@ var _ = conformance.It(res15, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			return drainOf(r, active.Pod.Name, states)
 		},
-		Hold: func(ctx context.Context, _ trial.Struck) error {
+		Hold: func(ctx context.Context, _ trial.ActiveFault) error {
 			return trial.FlowUntil(ctx, r, time.Now().Add(schedulerTime))
 		},
 		Outage: r.Budget,

@@ -61,7 +61,7 @@ var _ = conformance.It(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			return &fault.KeyServiceOutage{Env: r.Faults, Pod: pod, Host: host, Addresses: addresses, Duration: keyServiceLife}, nil
 		},
-		Hold: func(ctx context.Context, _ trial.Struck) error {
+		Hold: func(ctx context.Context, _ trial.ActiveFault) error {
 			if err := trial.FlowUntil(ctx, r, time.Now().Add(keyServiceDown)); err != nil {
 				return err
 			}

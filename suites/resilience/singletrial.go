@@ -24,5 +24,5 @@ func once(ctx context.Context, r *conformance.Case, p trial.Plan, judge func(tri
 	if err != nil {
 		return err
 	}
-	return r.ObservationError(trial.Freshen(ctx, r, res))
+	return r.ObservationError(trial.ResetBackoff(ctx, r, res))
 }

@@ -72,7 +72,7 @@ var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return err
 		}
 	}
-	return trial.Weigh([]error{budgetsKept(r, faults, traits), checkUnprovokedOutages(r, events, from, to, traits)})
+	return trial.JoinErrors([]error{budgetsKept(r, faults, traits), checkUnprovokedOutages(r, events, from, to, traits)})
 })
 
 // withoutStandbyReads drops the reads served by standbys if this Vault supports that. It keeps responses from a pod

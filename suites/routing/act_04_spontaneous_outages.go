@@ -82,7 +82,7 @@ func noneTooLong(r *conformance.Case, outages []trial.Result) error {
 	for _, res := range outages {
 		wrong = append(wrong, trial.InTime(r, res, r.Budget, func(budget time.Duration) error { return checkUnprovokedOutage(res.Outage, budget) }))
 	}
-	return trial.Weigh(wrong)
+	return trial.JoinErrors(wrong)
 }
 
 // checkUnprovokedOutage checks one such outage against the budget.

@@ -48,7 +48,7 @@ var _ = conformance.It(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 			return &fault.CrashLoop{Env: r.Faults, Pod: active.Pod.Name, Duration: crashLoopDuration}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.Struck) error {
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			return trial.FlowUntil(ctx, r, hit.At.Add(crashLoopDuration))
 		},
 	}, func(res trial.Result) error {
@@ -56,13 +56,13 @@ var _ = conformance.It(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		if err := wasLabeled(r, res); err != nil {
 			return err
 		}
-		stale := lastEnd(labelled(res.Events, res.Active, res.At, reelectedAt(res)), res.Felt()).Sub(res.Felt())
+		stale := lastEnd(labelled(res.Events, res.Active, res.At, reelectedAt(res)), res.ImpactTime()).Sub(res.ImpactTime())
 		r.Measure(trial.Name(r, n, "stale_label_ms"), math.Round(float64(stale.Milliseconds())))
 		if r.MeasuresOnly() {
-			return trial.Weigh([]error{trial.TookOver(res), trial.Ended(res)})
+			return trial.JoinErrors([]error{trial.TookOver(res), trial.Ended(res)})
 		}
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-			return trial.Weigh([]error{trial.TookOver(res), labelCleared(res, budget), recovered(res, r.Target.ActiveService, budget), trial.Ended(res)})
+			return trial.JoinErrors([]error{trial.TookOver(res), labelCleared(res, budget), recovered(res, r.Target.ActiveService, budget), trial.Ended(res)})
 		})
 	})
 	return err
@@ -84,7 +84,7 @@ func labelCleared(res trial.Result, budget time.Duration) error {
 	}
 	until := reelectedAt(res)
 	for _, s := range labelled(res.Events, res.Active, res.At, until) {
-		if stale := s.to.Sub(res.Felt()); stale > budget {
+		if stale := s.to.Sub(res.ImpactTime()); stale > budget {
 			return fmt.Errorf("pod %s was labeled %s=true from %s to %s, until %s after %s (%s); want the label cleared within %s",
 				res.Active, trial.ActiveLabel(res.Vault), trial.Clock(s.from), trial.Clock(s.to), trial.Round(stale), res.ID, res.Kind, budget)
 		}
@@ -95,14 +95,14 @@ func labelCleared(res trial.Result, budget time.Duration) error {
 // recovered checks that, within the budget, the Service permanently dropped the faulted pod and routed to its
 // successor.
 func recovered(res trial.Result, service string, budget time.Duration) error {
-	if err := notListed(res, service, res.Felt().Add(budget), reelectedAt(res)); err != nil {
+	if err := notListed(res, service, res.ImpactTime().Add(budget), reelectedAt(res)); err != nil {
 		return err
 	}
 	routed := res.Routed()
-	if routed.IsZero() || routed.Sub(res.Felt()) > budget {
+	if routed.IsZero() || routed.Sub(res.ImpactTime()) > budget {
 		when := "never"
 		if !routed.IsZero() {
-			when = trial.Round(routed.Sub(res.Felt())).String() + " after " + res.ID
+			when = trial.Round(routed.Sub(res.ImpactTime())).String() + " after " + res.ID
 		}
 		return fmt.Errorf("Service %s switched to only the new active pod: %s (%s of %s), want within %s", service, when, res.Kind, res.Target, budget)
 	}
@@ -117,5 +117,5 @@ func notListed(res trial.Result, service string, from, until time.Time) error {
 	}
 	first := spans[0]
 	return fmt.Errorf("the EndpointSlices of Service %s list pod %s as ready %s after %s (%s), until %s; want it permanently removed by %s",
-		service, res.Active, trial.Round(first.from.Sub(res.Felt())), res.ID, res.Kind, trial.Clock(first.to), trial.Clock(from))
+		service, res.Active, trial.Round(first.from.Sub(res.ImpactTime())), res.ID, res.Kind, trial.Clock(first.to), trial.Clock(from))
 }

@@ -45,16 +45,16 @@ var _ = conformance.It(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		if err := wasListed(r, res); err != nil {
 			return err
 		}
-		dead := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, res.At, reelectedAt(res)), res.Felt()).Sub(res.Felt())
+		dead := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, res.At, reelectedAt(res)), res.ImpactTime()).Sub(res.ImpactTime())
 		r.Measure(trial.Name(r, n, "dead_endpoint_ms"), math.Round(float64(dead.Milliseconds())))
 		if r.MeasuresOnly() {
-			return trial.Weigh([]error{trial.TookOver(res), trial.Ended(res)})
+			return trial.JoinErrors([]error{trial.TookOver(res), trial.Ended(res)})
 		}
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-			return trial.Weigh([]error{trial.TookOver(res), endpointRemoved(res, r.Target.ActiveService, budget), trial.Ended(res)})
+			return trial.JoinErrors([]error{trial.TookOver(res), endpointRemoved(res, r.Target.ActiveService, budget), trial.Ended(res)})
 		})
 	})
-	return trial.Weigh([]error{runErr, err})
+	return trial.JoinErrors([]error{runErr, err})
 })
 
 // wasListed verifies that the Service routed to the faulted pod before the fault. Otherwise its absence afterward
@@ -71,5 +71,5 @@ func endpointRemoved(res trial.Result, service string, budget time.Duration) err
 	if budget <= 0 {
 		return errors.New("no budget is set for the dead endpoint")
 	}
-	return notListed(res, service, res.Felt().Add(budget), reelectedAt(res))
+	return notListed(res, service, res.ImpactTime().Add(budget), reelectedAt(res))
 }

@@ -62,14 +62,14 @@ var _ = conformance.It(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			return isolation(ctx, r, states, active)
 		},
-		Hold: func(ctx context.Context, hit trial.Struck) error {
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), isolationElection))
 			defer cancel()
 			trial.AwaitSuccessor(election, r.Target, hit.Active) // trial.TookOver reports a missing successor
 			return trial.FlowUntil(ctx, r, time.Now().Add(isolationAfter))
 		},
 	}, func(res trial.Result) error {
-		if err := trial.Weigh([]error{trial.TookOver(res), wasListed(r, res)}); err != nil {
+		if err := trial.JoinErrors([]error{trial.TookOver(res), wasListed(r, res)}); err != nil {
 			return err
 		}
 		cut, err := newCutOff(res)
@@ -80,9 +80,9 @@ var _ = conformance.It(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		r.Measure("stale_endpoint_ms", math.Round(float64(last.Sub(cut.labelled).Milliseconds())))
 		if r.MeasuresOnly() {
 			trial.RemarkIfNotBypassed(r, []trial.Result{res})
-			return trial.Weigh([]error{cut.noSuccess(r, r.Traffic.Operations()), trial.Ended(res)})
+			return trial.JoinErrors([]error{cut.noSuccess(r, r.Traffic.Operations()), trial.Ended(res)})
 		}
-		return trial.Weigh([]error{cut.endpoints(r.Target.ActiveService, r.Budget), cut.answers(r, r.Traffic.Operations(), r.Budget), trial.Ended(res)})
+		return trial.JoinErrors([]error{cut.endpoints(r.Target.ActiveService, r.Budget), cut.answers(r, r.Traffic.Operations(), r.Budget), trial.Ended(res)})
 	})
 	return err
 })
@@ -162,7 +162,7 @@ func (c cutOff) answers(r *conformance.Case, ops []probe.Operation, budget time.
 
 // noSuccess checks that the pod served no request after its successor took over.
 func (c cutOff) noSuccess(r *conformance.Case, ops []probe.Operation) error {
-	own, judged := c.res.Alone(c.labelled, c.until.Add(-1)).Own(ops)
+	own, judged := c.res.Isolation(c.labelled, c.until.Add(-1)).Own(ops)
 	for _, op := range own {
 		if called := time.Unix(0, op.Call); !c.res.Vault.StandbyReads || op.Kind != history.Read {
 			return fmt.Errorf("the partitioned pod %s served a request (%s) at %s, %s after its successor %s was labeled; it must not serve any (hashicorp/vault#18117)",

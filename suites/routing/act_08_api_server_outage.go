@@ -56,7 +56,7 @@ var _ = conformance.It(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	o := &apiOut{r: r}
 	res, err := trial.Run(ctx, r, 1, trial.Plan{Make: o.start, Hold: o.hold})
 	if endErr := o.end(ctx); endErr != nil {
-		return trial.Weigh([]error{err, endErr})
+		return trial.JoinErrors([]error{err, endErr})
 	}
 	if err != nil {
 		return err
@@ -66,21 +66,21 @@ var _ = conformance.It(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			r.Measure(name, math.Round(float64(at.Sub(from).Milliseconds())))
 		}
 	}
-	measured("activation_ms", res.Elected(), res.Felt())
+	measured("activation_ms", res.Elected(), res.ImpactTime())
 	measured("labels_after_api_ms", labelsRight(res), o.back)
 	if r.MeasuresOnly() {
 		trial.RemarkIfNotBypassed(r, []trial.Result{res})
 		return trial.Ended(res)
 	}
 	return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-		return trial.Weigh([]error{activated(res, o.back, budget), o.served(res), converged(res, o.back), trial.Ended(res)})
+		return trial.JoinErrors([]error{activated(res, o.back, budget), o.served(res), converged(res, o.back), trial.Ended(res)})
 	})
 })
 
 // apiOut partitions only the Vault pods from the API server while the active Vault is killed.
 type apiOut struct {
 	r   *conformance.Case
-	cut interface { // a trial.Blow
+	cut interface { // a trial.Injection
 		Witness(ctx context.Context) error
 		Undo(ctx context.Context) error
 		Report(ctx context.Context)
@@ -104,7 +104,7 @@ func (o *apiOut) start(ctx context.Context, states []target.PodState, active tar
 	for _, s := range states {
 		cut.Pods = append(cut.Pods, s.Pod.Name)
 	}
-	blow, err := trial.Strike(ctx, o.r, 2, cut)
+	blow, err := trial.Inject(ctx, o.r, 2, cut)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (o *apiOut) start(ctx context.Context, states []target.PodState, active tar
 }
 
 // hold waits for a new active pod, writes to it, finds the partition's witness and undoes the partition.
-func (o *apiOut) hold(ctx context.Context, hit trial.Struck) error {
+func (o *apiOut) hold(ctx context.Context, hit trial.ActiveFault) error {
 	defer o.cut.Report(ctx)
 	end := hit.At.Add(apiOutage)
 	outage, cancel := context.WithDeadline(ctx, end)
@@ -171,10 +171,10 @@ func activated(res trial.Result, back time.Time, budget time.Duration) error {
 		return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s", res.ID, apiOutage, budget)
 	case elected.After(back):
 		return fmt.Errorf("no pod became active for %s after %s (%s of %s), until the API server was reachable again; want an active pod within %s: activation waits for a label that cannot be set",
-			trial.Round(elected.Sub(res.Felt())), res.ID, res.Kind, res.Target, budget)
-	case elected.Sub(res.Felt()) > budget:
+			trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
+	case elected.Sub(res.ImpactTime()) > budget:
 		return fmt.Errorf("a pod became active %s after %s (%s of %s), while the API server was unreachable; want an active pod within %s",
-			trial.Round(elected.Sub(res.Felt())), res.ID, res.Kind, res.Target, budget)
+			trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
 	}
 	return nil
 }

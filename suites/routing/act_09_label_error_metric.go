@@ -75,7 +75,7 @@ var _ = conformance.It(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	}
 	r.Measure("label_errors_total", after-before)
 	// Restore the permission first, so that the sidecar can correct the label itself.
-	for _, b := range []*trial.Blow{cut, wrong} {
+	for _, b := range []*trial.Injection{cut, wrong} {
 		if err := b.Undo(ctx); err != nil {
 			return err
 		}
@@ -84,8 +84,8 @@ var _ = conformance.It(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 })
 
 // strike injects a fault and waits for its witness.
-func strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*trial.Blow, error) {
-	b, err := trial.Strike(ctx, r, n, f)
+func strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*trial.Injection, error) {
+	b, err := trial.Inject(ctx, r, n, f)
 	if err != nil {
 		return nil, err
 	}

@@ -51,7 +51,7 @@ var _ = conformance.It(act10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			return &fault.LabelTamper{Env: r.Faults, Pod: standby.Name, Label: trial.ActiveLabel(trial.TraitsOf(ctx, r))}, nil
 		},
-		Hold: func(ctx context.Context, hit trial.Struck) error {
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			return trial.FlowUntil(ctx, r, hit.At.Add(r.Budget+settle))
 		},
 	}, func(res trial.Result) error {

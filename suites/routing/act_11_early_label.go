@@ -49,10 +49,10 @@ var _ = conformance.It(act11, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		if !p.serves.IsZero() {
 			worst = max(worst, p.serves.Sub(p.at))
 		}
-		errs = append(errs, trial.Crowded(r, events, p.at, p.over(), p.early(r.Budget)))
+		errs = append(errs, trial.InconclusiveIfBusy(r, events, p.at, p.over(), p.early(r.Budget)))
 	}
 	r.Measure("label_before_service_ms", math.Round(float64(worst.Milliseconds())))
-	return trial.Weigh(errs)
+	return trial.JoinErrors(errs)
 })
 
 // publication is a period in which a pod was labeled active.

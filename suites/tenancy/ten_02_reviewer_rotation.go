@@ -90,7 +90,7 @@ var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("logins_total", float64(len(outcomes)))
 	r.Measure("logins_per_second", math.Round(float64(len(outcomes))/lasted.Seconds()))
 	r.Measure("slowest_login_ms", float64(slowest(outcomes).Milliseconds()))
-	return trial.Weigh([]error{r.ObservationError(turn.restored(ctx)), judgeLogins(r, outcomes, lasted, overloadBy(pings.end()))})
+	return trial.JoinErrors([]error{r.ObservationError(turn.restored(ctx)), judgeLogins(r, outcomes, lasted, overloadBy(pings.end()))})
 })
 
 // judgeLogins fails for every login that got an error response. A timeout on an overloaded machine, or too few

@@ -85,7 +85,7 @@ var _ = conformance.It(ten03, conformance.Conformance, func(ctx ginkgo.SpecConte
 		wg.Go(func() { verdicts[i] = env.outlives(ctx, r, role, owner) })
 	}
 	wg.Wait()
-	return trial.Weigh(verdicts)
+	return trial.JoinErrors(verdicts)
 })
 
 // owner is the object that a token is bound to, with a function that deletes it.

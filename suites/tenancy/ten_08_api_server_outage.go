@@ -70,7 +70,7 @@ var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return r.ObservationError(err)
 	}
 	defer apiOutage.end()
-	var hit trial.Struck
+	var hit trial.ActiveFault
 	res, err := trial.Run(ctx, r, 1, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 			cut := &fault.TenantPartition{Env: r.Faults, Server: env.Cluster.APIServer, Duration: partitionDuration + outMargin}
@@ -79,7 +79,7 @@ var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			return cut, nil
 		},
-		Hold: func(ctx context.Context, h trial.Struck) error {
+		Hold: func(ctx context.Context, h trial.ActiveFault) error {
 			hit = h
 			apiOutage.closed = time.Now() // the witness has been found
 			defer func() { apiOutage.lifting = time.Now() }()
@@ -98,7 +98,7 @@ var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	apiOutage.end()
 	apiOutage.measure(r)
 	overloaded := overloadIn(r, res.Events)
-	return trial.Weigh([]error{apiOutage.judge(r, overloaded), unaffected(r, res, overloaded)})
+	return trial.JoinErrors([]error{apiOutage.judge(r, overloaded), unaffected(r, res, overloaded)})
 })
 
 // apiOutage records the tenants' requests while their API server was unreachable.

@@ -118,7 +118,7 @@ func (f *tenantLoad) plan(s schedule.Step) trial.Plan {
 			}
 			return cut, nil
 		}
-		p.Hold = func(ctx context.Context, hit trial.Struck) error {
+		p.Hold = func(ctx context.Context, hit trial.ActiveFault) error {
 			return trial.FlowUntil(ctx, f.r, hit.At.Add(cutFor))
 		}
 	}
@@ -153,5 +153,5 @@ func (f *tenantLoad) judge(ctx context.Context, s schedule.Step, res trial.Resul
 			errs = append(errs, fmt.Errorf("%s: %w", one.what, err))
 		}
 	}
-	return trial.Weigh(append(errs, f.running(ctx), again))
+	return trial.JoinErrors(append(errs, f.running(ctx), again))
 }

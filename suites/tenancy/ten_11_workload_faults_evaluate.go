@@ -121,7 +121,7 @@ func (s series) judge(r *conformance.Case, res trial.Result, moments []moment) e
 			errs = append(errs, fmt.Errorf("want failures only within %s of %s at %s: %w", m.budget, m.what, trial.Clock(m.at), err))
 		}
 	}
-	return trial.Weigh(errs)
+	return trial.JoinErrors(errs)
 }
 
 // prompt returns the operations except those that succeeded late. These are not failures, because a busy machine
@@ -153,7 +153,7 @@ func (s series) untouched(r *conformance.Case, machine []timeline.Event) error {
 		err := fmt.Errorf("an operation scheduled for %s failed at %s: %s; want no failures, because the credentials outlive a Vault outage",
 			trial.Clock(e.At), trial.Clock(e.End()), e.Detail)
 		if strings.Contains(e.Detail, context.DeadlineExceeded.Error()) {
-			err = trial.Crowded(r, machine, e.At, e.End(), err)
+			err = trial.InconclusiveIfBusy(r, machine, e.At, e.End(), err)
 		}
 		if conformance.IsFailure(err) {
 			return err

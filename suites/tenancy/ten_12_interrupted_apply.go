@@ -145,7 +145,7 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 	if err := r.Traffic.Flow(ctx, after); err != nil {
 		return <-done, false, r.ObservationError(err)
 	}
-	blow, err := trial.Strike(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: active.Pod.Name})
+	blow, err := trial.Inject(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: active.Pod.Name})
 	if err != nil {
 		return <-done, false, err
 	}

@@ -99,7 +99,7 @@ var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err := trial.NoneFailed(r, ops); err != nil {
 		return fmt.Errorf("during certificate renewal, %w", err)
 	}
-	return r.ObservationError(trial.Crowded(r, r.Log.Since(span.Start), span.Fault, span.End, enough(ops, span, r.Traffic.Rate())))
+	return r.ObservationError(trial.InconclusiveIfBusy(r, r.Log.Since(span.Start), span.Fault, span.End, enough(ops, span, r.Traffic.Rate())))
 })
 
 // installedByUs reports whether vaultproof deployed this Vault.

@@ -21,11 +21,11 @@ import (
 // Types of pkg/trial.
 type (
 	Blackout = trial.Blackout
-	Blow     = trial.Blow
+	Blow     = trial.Injection
 	Followed = trial.Followed
 	Plan     = trial.Plan
 	Result   = trial.Result
-	Struck   = trial.Struck
+	Struck   = trial.ActiveFault
 )
 
 // Constants of pkg/trial.
@@ -52,9 +52,9 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 // Clock is trial.Clock.
 func Clock(t time.Time) string { return trial.Clock(t) }
 
-// Crowded is trial.Crowded.
+// Crowded is trial.InconclusiveIfBusy.
 func Crowded(r *conformance.Case, events []timeline.Event, from, to time.Time, broken error) error {
-	return trial.Crowded(r, events, from, to, broken)
+	return trial.InconclusiveIfBusy(r, events, from, to, broken)
 }
 
 // Each is trial.Each.
@@ -73,9 +73,9 @@ func Follow(ctx context.Context, r *conformance.Case, steps []schedule.Step, pla
 	return trial.Follow(ctx, r, steps, plan, judge)
 }
 
-// Freshen is trial.Freshen.
+// Freshen is trial.ResetBackoff.
 func Freshen(ctx context.Context, r *conformance.Case, last Result) error {
-	return trial.Freshen(ctx, r, last)
+	return trial.ResetBackoff(ctx, r, last)
 }
 
 // HeldToBudget is trial.HeldToBudget.
@@ -133,9 +133,9 @@ func Standby(r *conformance.Case, states []target.PodState) (corev1.Pod, error) 
 	return trial.Standby(r, states)
 }
 
-// Strike is trial.Strike.
+// Strike is trial.Inject.
 func Strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*Blow, error) {
-	return trial.Strike(ctx, r, n, f)
+	return trial.Inject(ctx, r, n, f)
 }
 
 // TookOver is trial.TookOver.
@@ -146,8 +146,8 @@ func Undo(r *conformance.Case, injected fault.Injected) func(context.Context) er
 	return trial.Undo(r, injected)
 }
 
-// Weigh is trial.Weigh.
-func Weigh(errs []error) error { return trial.Weigh(errs) }
+// Weigh is trial.JoinErrors.
+func Weigh(errs []error) error { return trial.JoinErrors(errs) }
 
 // WithinBudget is trial.WithinBudget.
 func WithinBudget(results []Result, budget time.Duration) error {
