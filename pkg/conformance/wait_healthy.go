@@ -24,8 +24,8 @@ const (
 type recoveringVault interface {
 	State(context.Context) ([]target.PodState, error)
 	Nodes(context.Context) ([]corev1.Node, error)
-	Whole([]target.PodState) error
-	AwaitWhole(context.Context) ([]target.PodState, error)
+	Healthy([]target.PodState) error
+	WaitHealthy(context.Context) ([]target.PodState, error)
 }
 
 // waitForRecovery waits until Vault is healthy, so that this run does not report damage from an earlier one. If
@@ -33,7 +33,7 @@ type recoveringVault interface {
 func waitForRecovery(ctx context.Context, undone fault.Recovered, vault recoveringVault) {
 	states, err := vault.State(ctx)
 	if err == nil {
-		err = vault.Whole(states)
+		err = vault.Healthy(states)
 	}
 	if err == nil {
 		return
@@ -46,7 +46,7 @@ func waitForRecovery(ctx context.Context, undone fault.Recovered, vault recoveri
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	slog.Info("waiting for Vault to become healthy", "timeout", timeout.Round(time.Second).String(), "revertedFaults", len(undone.Removed), "reason", err.Error())
-	if _, err := vault.AwaitWhole(ctx); err != nil {
+	if _, err := vault.WaitHealthy(ctx); err != nil {
 		slog.Warn("Vault is not healthy, so the checks run against its current state", "reason", err.Error())
 	}
 }

@@ -23,8 +23,8 @@ type slowVault struct {
 
 func (v *slowVault) State(context.Context) ([]target.PodState, error) { return v.states, nil }
 func (v *slowVault) Nodes(context.Context) ([]corev1.Node, error)     { return v.nodes, nil }
-func (v *slowVault) Whole([]target.PodState) error                    { return v.whole }
-func (v *slowVault) AwaitWhole(ctx context.Context) ([]target.PodState, error) {
+func (v *slowVault) Healthy([]target.PodState) error                  { return v.whole }
+func (v *slowVault) WaitHealthy(ctx context.Context) ([]target.PodState, error) {
 	end, _ := ctx.Deadline()
 	v.waited = time.Until(end).Round(10 * time.Second)
 	return v.states, v.whole // an error must not stop the run

@@ -97,7 +97,7 @@ func (l *Load) look(ctx context.Context) (State, error) {
 func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
 	defer cancel()
-	pods, err := l.vault.AwaitWhole(ctx)
+	pods, err := l.vault.WaitHealthy(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("waiting for Vault to become healthy: %w", err)
 	}

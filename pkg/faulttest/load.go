@@ -67,7 +67,7 @@ type Load struct {
 // vault is the part of target.Target that a load uses.
 type vault interface {
 	datasafe.Vault
-	AwaitWhole(context.Context) ([]target.PodState, error)
+	WaitHealthy(context.Context) ([]target.PodState, error)
 	Traits(context.Context) (target.Traits, error)
 	Unsealer(context.Context) (string, error)
 }

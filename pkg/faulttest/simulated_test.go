@@ -87,7 +87,7 @@ func (s *simulated) Pods(context.Context) ([]corev1.Pod, error) {
 	return []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}}}, nil
 }
 
-func (s *simulated) DataEnds(context.Context, target.Traits, []corev1.Pod) (string, error) {
+func (s *simulated) DataLossReason(context.Context, target.Traits, []corev1.Pod) (string, error) {
 	return s.dataEnds, nil
 }
 
@@ -107,7 +107,7 @@ func (s *simulated) Final(ctx context.Context) (history.Final, error) {
 	return history.Final{Registers: map[string]history.State{"k": state}}, ctx.Err()
 }
 
-func (s *simulated) AwaitWhole(ctx context.Context) ([]target.PodState, error) {
+func (s *simulated) WaitHealthy(ctx context.Context) ([]target.PodState, error) {
 	for !s.served(time.Now()) {
 		select {
 		case <-time.After(100 * time.Millisecond):

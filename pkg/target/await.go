@@ -11,20 +11,20 @@ import (
 )
 
 const (
-	// awaitEvery is the polling interval of AwaitWhole.
+	// awaitEvery is the polling interval of WaitHealthy.
 	awaitEvery = 500 * time.Millisecond
 	// askUnreadyEvery is the interval for querying Vault while Kubernetes reports a missing or unready pod. Each query
 	// needs a port-forward, which takes CPU time from the pod that is starting.
 	askUnreadyEvery = 5 * time.Second
 )
 
-// AwaitWhole waits until [Target.Whole] reports a healthy Vault, and returns the pod states. If the context ends
+// WaitHealthy waits until [Target.Healthy] reports a healthy Vault, and returns the pod states. If the context ends
 // first, it returns the last states and an error that describes what was unhealthy.
-func (t *Target) AwaitWhole(ctx context.Context) ([]PodState, error) {
+func (t *Target) WaitHealthy(ctx context.Context) ([]PodState, error) {
 	return awaitWhole(ctx, t.unready, func(ctx context.Context) ([]PodState, error) {
 		states, err := t.State(ctx)
 		if err == nil {
-			err = t.Whole(states)
+			err = t.Healthy(states)
 		}
 		return states, err
 	})

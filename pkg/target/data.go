@@ -33,9 +33,9 @@ func inFolder(storage string) bool {
 	return storage == raftStorage || storage == "file" || storage == "file_transactional"
 }
 
-// DataEnds explains why deleting these pods would lose Vault's data. It returns an empty string if the data is on
+// DataLossReason explains why deleting these pods would lose Vault's data. It returns an empty string if the data is on
 // persistent volumes or in external storage. traits must be those of this Vault.
-func (t *Target) DataEnds(ctx context.Context, traits Traits, pods []corev1.Pod) (why string, err error) {
+func (t *Target) DataLossReason(ctx context.Context, traits Traits, pods []corev1.Pod) (why string, err error) {
 	if !traits.DataInPods() {
 		return "", nil
 	}
@@ -53,7 +53,7 @@ func (t *Target) DataEnds(ctx context.Context, traits Traits, pods []corev1.Pod)
 	return dataEnds(traits, files, pods, t.Container)
 }
 
-// TrustTemplates lets DataEnds take the data path from a ConfigMap of an init container, which writes Vault's
+// TrustTemplates lets DataLossReason take the data path from a ConfigMap of an init container, which writes Vault's
 // configuration from it. That permits faults which are refused otherwise, so it is opt-in. Call it before the Target is
 // shared between goroutines.
 func (t *Target) TrustTemplates() { t.templates = true }

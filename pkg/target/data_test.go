@@ -107,11 +107,11 @@ func TestConfigurationInTheTemplateOfAnInitContainer(t *testing.T) {
 			t.Errorf("performance_multiplier is %d (%s, %v), want the default from the template", n, how, err)
 		}
 		traits, pods := Traits{Storage: "raft"}, []corev1.Pod{{Spec: spec}}
-		if _, err := vault.DataEnds(t.Context(), traits, pods); !errors.Is(err, ErrDataUnseen) {
+		if _, err := vault.DataLossReason(t.Context(), traits, pods); !errors.Is(err, ErrDataUnseen) {
 			t.Errorf("%s, before TrustTemplates: %v, want ErrDataUnseen", path, err)
 		}
 		vault.TrustTemplates()
-		if got, err := vault.DataEnds(t.Context(), traits, pods); err != nil || (got == "") != (want == "") || !strings.Contains(got, want) {
+		if got, err := vault.DataLossReason(t.Context(), traits, pods); err != nil || (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%s: %q (%v), want %q", path, got, err, want)
 		}
 	}

@@ -197,9 +197,9 @@ func OnlyActive(states []PodState) (PodState, error) {
 	return PodState{}, err
 }
 
-// Whole returns nil if Vault is healthy: all replicas exist and are Ready and unsealed, and exactly one is active.
+// Healthy returns nil if Vault is healthy: all replicas exist and are Ready and unsealed, and exactly one is active.
 // Otherwise the error describes the first problem.
-func (t *Target) Whole(states []PodState) error {
+func (t *Target) Healthy(states []PodState) error {
 	if len(states) != t.Replicas {
 		return fmt.Errorf("%d of %d Vault pods exist", len(states), t.Replicas)
 	}

@@ -12,8 +12,8 @@ import (
 // sealStatusTimeout limits one sys/seal-status request, which blocks while Vault joins a Raft cluster.
 const sealStatusTimeout = 2 * time.Second
 
-// SealLook is one observation of a pod's seal status.
-type SealLook struct {
+// SealObservation is one observation of a pod's seal status.
+type SealObservation struct {
 	At time.Time
 	// Status is nil if the pod did not respond; Err then has the reason.
 	Status *api.SealStatusResponse
@@ -21,13 +21,15 @@ type SealLook struct {
 }
 
 // Sealed reports whether the pod responded, is initialized and is sealed.
-func (l SealLook) Sealed() bool { return l.Err == nil && l.Status.Initialized && l.Status.Sealed }
+func (l SealObservation) Sealed() bool {
+	return l.Err == nil && l.Status.Initialized && l.Status.Sealed
+}
 
 // Open reports whether the pod responded and is unsealed.
-func (l SealLook) Open() bool { return l.Err == nil && l.Status.Initialized && !l.Status.Sealed }
+func (l SealObservation) Open() bool { return l.Err == nil && l.Status.Initialized && !l.Status.Sealed }
 
 // String describes the observation, for messages.
-func (l SealLook) String() string {
+func (l SealObservation) String() string {
 	at := l.At.UTC().Format("15:04:05.000")
 	if l.Err != nil {
 		return fmt.Sprintf("at %s it did not respond: %v", at, l.Err)
@@ -38,7 +40,7 @@ func (l SealLook) String() string {
 // WatchSeal polls sys/seal-status on a pod until done returns true or the context ends, and returns all observations.
 // A pod that does not respond is not an error, and broken connections are reopened. If the context ends first, the
 // error includes the last observation.
-func (t *Target) WatchSeal(ctx context.Context, pod string, every time.Duration, done func(SealLook) bool) ([]SealLook, error) {
+func (t *Target) WatchSeal(ctx context.Context, pod string, every time.Duration, done func(SealObservation) bool) ([]SealObservation, error) {
 	client, closeClient, err := t.Pod(ctx, pod)
 	if err != nil {
 		return nil, err
@@ -49,8 +51,8 @@ func (t *Target) WatchSeal(ctx context.Context, pod string, every time.Duration,
 	}, done)
 }
 
-func watchSeal(ctx context.Context, every time.Duration, ask func(context.Context) (*api.SealStatusResponse, error), done func(SealLook) bool) ([]SealLook, error) {
-	var looks []SealLook
+func watchSeal(ctx context.Context, every time.Duration, ask func(context.Context) (*api.SealStatusResponse, error), done func(SealObservation) bool) ([]SealObservation, error) {
+	var looks []SealObservation
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
@@ -60,7 +62,7 @@ func watchSeal(ctx context.Context, every time.Duration, ask func(context.Contex
 		if err == nil && status == nil {
 			err = errors.New("the response was empty")
 		}
-		look := SealLook{At: time.Now(), Status: status, Err: err}
+		look := SealObservation{At: time.Now(), Status: status, Err: err}
 		// An error caused by the end of the context is not an observation of the pod.
 		if err == nil || ctx.Err() == nil {
 			looks = append(looks, look)

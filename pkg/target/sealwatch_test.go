@@ -23,13 +23,13 @@ func TestWatchSeal(t *testing.T) {
 			}
 			return &api.SealStatusResponse{Initialized: true}, nil
 		}
-		looks, err := watchSeal(t.Context(), time.Second, ask, SealLook.Open)
+		looks, err := watchSeal(t.Context(), time.Second, ask, SealObservation.Open)
 		if err != nil || len(looks) != 6 || !looks[4].Sealed() || looks[1].Sealed() || looks[1].Open() {
 			t.Errorf("%d observations %v (%v), want 6: two refused, three sealed, one unsealed", len(looks), looks, err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		looks, err = watchSeal(ctx, time.Second, ask, func(SealLook) bool { return false })
+		looks, err = watchSeal(ctx, time.Second, ask, func(SealObservation) bool { return false })
 		if err == nil || len(looks) == 0 || !strings.Contains(err.Error(), "sealed=false") {
 			t.Errorf("after the timeout: %d observations, error %v; want the last observation in it", len(looks), err)
 		}
@@ -43,7 +43,7 @@ func TestWatchSealOfAPodThatHangs(t *testing.T) {
 		looks, err := watchSeal(ctx, time.Second, func(ctx context.Context) (*api.SealStatusResponse, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
-		}, SealLook.Open)
+		}, SealObservation.Open)
 		if !errors.Is(err, context.DeadlineExceeded) || len(looks) != 2 || looks[0].Err == nil {
 			t.Errorf("%d observations, error %v; want two without a response", len(looks), err)
 		}
@@ -51,7 +51,7 @@ func TestWatchSealOfAPodThatHangs(t *testing.T) {
 }
 
 func TestAnUninitializedVaultIsNeitherSealedNorUnsealed(t *testing.T) {
-	empty := SealLook{Status: &api.SealStatusResponse{Sealed: true}} // a Vault without data
+	empty := SealObservation{Status: &api.SealStatusResponse{Sealed: true}} // a Vault without data
 	if empty.Sealed() || empty.Open() {
 		t.Error("an uninitialized Vault counts as sealed or unsealed")
 	}

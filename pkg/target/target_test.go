@@ -153,15 +153,15 @@ func TestWhole(t *testing.T) {
 		"terminating":  {func(s *PodState) { s.Pod.DeletionTimestamp = &deleting }, "not Ready"},
 		"two active":   {active, "is_self on 2 of 3"},
 	} {
-		err := target.Whole([]PodState{state("vault-0", active), state("vault-1", nil), state("vault-2", c.third)})
+		err := target.Healthy([]PodState{state("vault-0", active), state("vault-1", nil), state("vault-2", c.third)})
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want one with %q", name, err, c.want)
 		}
 	}
-	if err := target.Whole([]PodState{state("vault-0", active)}); err == nil {
+	if err := target.Healthy([]PodState{state("vault-0", active)}); err == nil {
 		t.Error("one pod of three counts as healthy")
 	}
-	if err := target.Whole([]PodState{state("vault-0", nil), state("vault-1", nil), state("vault-2", nil)}); !errors.Is(err, ErrNoActive) {
+	if err := target.Healthy([]PodState{state("vault-0", nil), state("vault-1", nil), state("vault-2", nil)}); !errors.Is(err, ErrNoActive) {
 		t.Errorf("without an active pod: %v", err)
 	}
 }

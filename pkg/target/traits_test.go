@@ -190,7 +190,7 @@ func TestAStandaloneVaultIsActive(t *testing.T) {
 	}
 	states, err := target.State(t.Context())
 	if err == nil {
-		err = target.Whole(states)
+		err = target.Healthy(states)
 	}
 	if err != nil {
 		t.Errorf("a healthy standalone Vault: %v", err)

@@ -40,7 +40,7 @@ func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, 
 			return nil, nil, err
 		}
 	}
-	sender := OwnWord(explained{transport, t.listens.host})
+	sender := NoRedirects(explained{transport, t.listens.host})
 	if t.readsOnly {
 		sender = readOnlyTransport{sender, readsVault}
 	}
@@ -64,10 +64,12 @@ func (t *Target) podClient(pod string, idleTimeout time.Duration) (*api.Client, 
 	return client, transport.CloseIdleConnections, nil
 }
 
-// OwnWord wraps a transport so that a redirect is returned as an [*Elsewhere] error. A standby that cannot forward a
+// NoRedirects wraps a transport so that a redirect is returned as a [*RedirectError]. A standby that cannot forward a
 // request redirects the client to the pod that it considers active. Vault's client follows one redirect, which
 // reaches the same pod if the transport has a fixed destination, and treats a second redirect as success.
-func OwnWord(transport http.RoundTripper) http.RoundTripper { return noRedirectTransport{transport} }
+func NoRedirects(transport http.RoundTripper) http.RoundTripper {
+	return noRedirectTransport{transport}
+}
 
 type noRedirectTransport struct{ http.RoundTripper }
 
@@ -78,18 +80,18 @@ func (w noRedirectTransport) RoundTrip(request *http.Request) (*http.Response, e
 	}
 	_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // so that the connection is reused
 	_ = response.Body.Close()
-	elsewhere := &Elsewhere{Code: response.StatusCode}
+	elsewhere := &RedirectError{Code: response.StatusCode}
 	elsewhere.URL, _ = response.Location() // URL stays nil without a valid Location
 	return nil, elsewhere
 }
 
-// Elsewhere is the error for a request that Vault redirected.
-type Elsewhere struct {
+// RedirectError is the error for a request that Vault redirected.
+type RedirectError struct {
 	Code int      // the HTTP status, 300 to 399
 	URL  *url.URL // the Location header; nil if there is none
 }
 
-func (e *Elsewhere) Error() string {
+func (e *RedirectError) Error() string {
 	where := "an unspecified location"
 	if e.URL != nil {
 		where = e.URL.Redacted()

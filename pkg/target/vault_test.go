@@ -25,8 +25,8 @@ func TestARedirectIsNotAnAcknowledgment(t *testing.T) {
 		transport http.RoundTripper
 		refused   bool
 	}{
-		"Vault's client alone": {roundTrip(toIt), false}, // if this fails, OwnWord is no longer needed
-		"with OwnWord":         {OwnWord(roundTrip(toIt)), true},
+		"Vault's client alone": {roundTrip(toIt), false}, // if this fails, NoRedirects is no longer needed
+		"with NoRedirects":     {NoRedirects(roundTrip(toIt)), true},
 	} {
 		client, err := api.NewClient(&api.Config{Address: "https://vault-1:8200", HttpClient: &http.Client{
 			Transport: c.transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

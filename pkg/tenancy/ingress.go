@@ -95,7 +95,7 @@ func (d *Door) prepare(config *tls.Config) error {
 	}
 	client, err := api.NewClient(&api.Config{
 		Address:    d.Address,
-		HttpClient: &http.Client{Transport: target.OwnWord(d.transport)},
+		HttpClient: &http.Client{Transport: target.NoRedirects(d.transport)},
 		Timeout:    clientTimeout,
 		MaxRetries: 0,
 	})

@@ -189,7 +189,7 @@ func WaitHealthy(ctx context.Context, t *target.Target) ([]target.PodState, erro
 func waitHealthy(ctx context.Context, t *target.Target, within time.Duration) ([]target.PodState, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	return t.AwaitWhole(ctx)
+	return t.WaitHealthy(ctx)
 }
 
 // measure adds a trial's measurements to the report.

@@ -71,7 +71,7 @@ func BeSealed() types.GomegaMatcher {
 // active.
 func BeWhole(vault *target.Target) types.GomegaMatcher {
 	return podsMatcher("BeWhole", func(states []target.PodState) string {
-		if err := vault.Whole(states); err != nil {
+		if err := vault.Healthy(states); err != nil {
 			return fmt.Sprintf("%v, want all %d Vault pods Ready and unsealed and one of them active: %s", err, vault.Replicas, describePods(states))
 		}
 		return ""

@@ -147,7 +147,7 @@ func watchInit(ctx context.Context, r *conformance.Case, pod string, query func(
 func (tw *twin) waitUnsealed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, firstStart)
 	defer cancel()
-	_, err := tw.target.WatchSeal(ctx, tw.pod.Name, pollInterval, target.SealLook.Open)
+	_, err := tw.target.WatchSeal(ctx, tw.pod.Name, pollInterval, target.SealObservation.Open)
 	if err != nil {
 		return fmt.Errorf("%s after the key store recovered, Vault in pod %s is not initialized and unsealed: %w", firstStart, tw.pod.Name, err)
 	}

@@ -71,7 +71,7 @@ var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecCont
 	restored := time.Now()
 	again, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
-	states, err := r.Target.AwaitWhole(again)
+	states, err := r.Target.WaitHealthy(again)
 	if err != nil {
 		return fmt.Errorf("%s after the unseal keys were readable again: %w", recoveryTimeout, err)
 	}
@@ -96,7 +96,7 @@ func lossFor(ctx context.Context, r *conformance.Case, pod string) (*fault.Custo
 	if err != nil {
 		return nil, r.ObservationError(err)
 	}
-	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, target.SealLook.Open)
+	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, target.SealObservation.Open)
 	if err != nil {
 		return nil, r.ObservationError(err)
 	}

@@ -120,7 +120,7 @@ func put(ctx context.Context, client *api.Client, d endpoint) (answer, error) {
 		defer response.Body.Close()
 	}
 	var refusal *api.ResponseError
-	var elsewhere *target.Elsewhere
+	var elsewhere *target.RedirectError
 	switch {
 	case errors.As(err, &elsewhere):
 		return answer{path: d.path, status: elsewhere.Code}, nil

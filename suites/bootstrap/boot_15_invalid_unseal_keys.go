@@ -86,7 +86,7 @@ type disturbance struct {
 	pod string
 	// from is the earliest time that unsealing could start. If zero, the first sealed response is used.
 	from         time.Time
-	observations []target.SealLook
+	observations []target.SealObservation
 	posts        []post
 }
 
@@ -125,7 +125,7 @@ func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (distu
 		hit.Store(true) // also if the witness failed
 		witnessed <- err
 	}()
-	observations, watchErr := r.Target.WatchSeal(watched, pod, fastPollInterval, func(l target.SealLook) bool { return hit.Load() && l.Open() })
+	observations, watchErr := r.Target.WatchSeal(watched, pod, fastPollInterval, func(l target.SealObservation) bool { return hit.Load() && l.Open() })
 	d.observations = observations
 	endPosts()
 	d.posts = <-posts

@@ -65,7 +65,7 @@ func disturbHeld(ctx context.Context, r *conformance.Case, n int) (disturbance, 
 	if err := seal.Undo(ctx); err != nil {
 		return d, err
 	}
-	observations, watchErr := r.Target.WatchSeal(watched, d.pod, fastPollInterval, target.SealLook.Open)
+	observations, watchErr := r.Target.WatchSeal(watched, d.pod, fastPollInterval, target.SealObservation.Open)
 	endPosts()
 	d.observations, d.posts = observations, <-posts
 	if ctx.Err() != nil {

@@ -15,23 +15,23 @@ import (
 
 func TestUnsealedDespiteInvalidKeys(t *testing.T) {
 	start := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	at := func(l target.SealLook, ms int) target.SealLook {
+	at := func(l target.SealObservation, ms int) target.SealObservation {
 		l.At = start.Add(time.Duration(ms) * time.Millisecond)
 		return l
 	}
 	hit := func(ms int) post { return post{at: start.Add(time.Duration(ms) * time.Millisecond), sealed: true} }
-	quick := []target.SealLook{at(obsUnsealed, 0), at(obsNoResponse, 100), at(obsSealed, 2000), at(obsUnsealed, 2300)}
+	quick := []target.SealObservation{at(obsUnsealed, 0), at(obsNoResponse, 100), at(obsSealed, 2000), at(obsUnsealed, 2300)}
 	for name, c := range map[string]struct {
-		observations []target.SealLook
+		observations []target.SealObservation
 		posts        []post
 		want         string
 		took         time.Duration
 	}{
 		"at once":               {quick, []post{hit(2100)}, "", 300 * time.Millisecond},
 		"seen by a share first": {quick, []post{hit(1900)}, "", 400 * time.Millisecond},
-		"too late":              {[]target.SealLook{at(obsSealed, 0), at(obsSealed, 5000), at(obsUnsealed, 5100)}, []post{hit(10)}, "took 5.1s", 0},
-		"wedged":                {[]target.SealLook{at(obsUnsealed, 0), at(obsSealed, 1000), at(obsSealed, 60000)}, []post{hit(1000)}, "was not unsealed", 0},
-		"only open before":      {[]target.SealLook{at(obsUnsealed, 0)}, []post{hit(500)}, "was not unsealed", 0},
+		"too late":              {[]target.SealObservation{at(obsSealed, 0), at(obsSealed, 5000), at(obsUnsealed, 5100)}, []post{hit(10)}, "took 5.1s", 0},
+		"wedged":                {[]target.SealObservation{at(obsUnsealed, 0), at(obsSealed, 1000), at(obsSealed, 60000)}, []post{hit(1000)}, "was not unsealed", 0},
+		"only open before":      {[]target.SealObservation{at(obsUnsealed, 0)}, []post{hit(500)}, "was not unsealed", 0},
 		"no share in time":      {quick, []post{{at: start}}, "none of 1 invalid unseal keys reached", 0},
 	} {
 		took, err := disturbance{pod: "vault-1", observations: c.observations, posts: c.posts}.unsealed()
@@ -41,7 +41,7 @@ func TestUnsealedDespiteInvalidKeys(t *testing.T) {
 	}
 	// The pod is sealed for three seconds, but only the time after the hold is removed counts.
 	held := disturbance{pod: "vault-1", from: start.Add(2 * time.Second), posts: []post{hit(500), hit(2050)}}
-	held.observations = []target.SealLook{at(obsSealed, 0), at(obsSealed, 1000), at(obsUnsealed, 2900)}
+	held.observations = []target.SealObservation{at(obsSealed, 0), at(obsSealed, 1000), at(obsUnsealed, 2900)}
 	if took, err := held.unsealed(); err != nil || took != 900*time.Millisecond {
 		t.Errorf("held before: %s, %v; want 900ms", took, err)
 	}

@@ -114,7 +114,7 @@ func unsealsAfterRelease(ctx context.Context, r *conformance.Case, pod string) e
 	released := time.Now()
 	watched, cancel := context.WithTimeout(ctx, trial.WholeTimeout)
 	defer cancel()
-	observations, err := r.Target.WatchSeal(watched, pod, fastPollInterval, target.SealLook.Open)
+	observations, err := r.Target.WatchSeal(watched, pod, fastPollInterval, target.SealObservation.Open)
 	if err != nil {
 		return fmt.Errorf("pod %s is still sealed %s after its hold was removed: %w", pod, trial.WholeTimeout, err)
 	}

@@ -64,7 +64,7 @@ func replacePod(ctx context.Context, r *conformance.Case, pod string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	_, err = r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealLook) bool { return l.Sealed() || l.Open() })
+	_, err = r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return l.Sealed() || l.Open() })
 	if err != nil {
 		return r.Inconclusive("Vault in the restarted pod %s did not respond within %s: %w", pod, responseTimeout, err)
 	}
@@ -72,17 +72,17 @@ func replacePod(ctx context.Context, r *conformance.Case, pod string) error {
 }
 
 // stay polls a pod's seal status for d.
-func stay(ctx context.Context, r *conformance.Case, pod string, d time.Duration) ([]target.SealLook, error) {
+func stay(ctx context.Context, r *conformance.Case, pod string, d time.Duration) ([]target.SealObservation, error) {
 	end := time.Now().Add(d)
-	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealLook) bool { return !l.At.Before(end) })
+	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return !l.At.Before(end) })
 	return observations, r.ObservationError(err)
 }
 
 // staysSealed verifies that a pod was initialized and sealed in every observation. It returns errNoEvidence unless the
 // pod responded to most requests.
-func staysSealed(pod string, observations []target.SealLook) error {
+func staysSealed(pod string, observations []target.SealObservation) error {
 	silent := 0
-	var last target.SealLook
+	var last target.SealObservation
 	for _, l := range observations {
 		switch {
 		case l.Err != nil:

@@ -11,23 +11,23 @@ import (
 )
 
 var (
-	obsSealed        = target.SealLook{Status: &api.SealStatusResponse{Initialized: true, Sealed: true}}
-	obsUnsealed      = target.SealLook{Status: &api.SealStatusResponse{Initialized: true}}
-	obsUninitialized = target.SealLook{Status: &api.SealStatusResponse{Sealed: true}}
-	obsNoResponse    = target.SealLook{Err: errors.New("connection refused")}
+	obsSealed        = target.SealObservation{Status: &api.SealStatusResponse{Initialized: true, Sealed: true}}
+	obsUnsealed      = target.SealObservation{Status: &api.SealStatusResponse{Initialized: true}}
+	obsUninitialized = target.SealObservation{Status: &api.SealStatusResponse{Sealed: true}}
+	obsNoResponse    = target.SealObservation{Err: errors.New("connection refused")}
 )
 
 func TestStaysSealed(t *testing.T) {
 	for name, c := range map[string]struct {
-		observations []target.SealLook
+		observations []target.SealObservation
 		want         string
 	}{
-		"always sealed":   {[]target.SealLook{obsSealed, obsSealed}, ""},
-		"a gap":           {[]target.SealLook{obsSealed, obsNoResponse, obsSealed}, ""},
-		"unsealed once":   {[]target.SealLook{obsSealed, obsUnsealed, obsSealed}, "was unsealed"},
-		"its data gone":   {[]target.SealLook{obsSealed, obsUninitialized}, "lost its data"},
-		"mostly silent":   {[]target.SealLook{obsSealed, obsNoResponse, obsNoResponse}, "1 of 3"},
-		"never answered":  {[]target.SealLook{obsNoResponse}, "0 of 1"},
+		"always sealed":   {[]target.SealObservation{obsSealed, obsSealed}, ""},
+		"a gap":           {[]target.SealObservation{obsSealed, obsNoResponse, obsSealed}, ""},
+		"unsealed once":   {[]target.SealObservation{obsSealed, obsUnsealed, obsSealed}, "was unsealed"},
+		"its data gone":   {[]target.SealObservation{obsSealed, obsUninitialized}, "lost its data"},
+		"mostly silent":   {[]target.SealObservation{obsSealed, obsNoResponse, obsNoResponse}, "1 of 3"},
+		"never answered":  {[]target.SealObservation{obsNoResponse}, "0 of 1"},
 		"no observations": {nil, "0 of 0"},
 	} {
 		err := staysSealed("vault-1", c.observations)

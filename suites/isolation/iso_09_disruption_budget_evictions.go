@@ -86,7 +86,7 @@ func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most 
 func healthyStandbys(ctx context.Context, t *target.Target) ([]target.PodState, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
 	defer cancel()
-	states, err := t.AwaitWhole(ctx)
+	states, err := t.WaitHealthy(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func healthyStandbys(ctx context.Context, t *target.Target) ([]target.PodState, 
 func waitSealed(ctx context.Context, t *target.Target, pod string) error {
 	ctx, cancel := context.WithTimeout(ctx, sealedWithin)
 	defer cancel()
-	if _, err := t.WatchSeal(ctx, pod, 500*time.Millisecond, target.SealLook.Sealed); err != nil {
+	if _, err := t.WatchSeal(ctx, pod, 500*time.Millisecond, target.SealObservation.Sealed); err != nil {
 		return fmt.Errorf("Vault in the held pod %s did not report that it is sealed: %w", pod, err)
 	}
 	return nil

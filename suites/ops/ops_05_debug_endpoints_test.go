@@ -66,7 +66,7 @@ func twoPods(t *testing.T, active, standby http.HandlerFunc) *requester {
 	a := &requester{clients: map[string]*api.Client{}, reach: func(_ context.Context, pod string) (*api.Client, func(), error) {
 		server := httptest.NewServer(map[string]http.HandlerFunc{"vault-0": active, "vault-1": standby}[pod])
 		t.Cleanup(server.Close)
-		client, err := api.NewClient(&api.Config{Address: server.URL, HttpClient: &http.Client{Transport: target.OwnWord(server.Client().Transport)}})
+		client, err := api.NewClient(&api.Config{Address: server.URL, HttpClient: &http.Client{Transport: target.NoRedirects(server.Client().Transport)}})
 		return client, func() {}, err
 	}}
 	for _, name := range []string{"vault-0", "vault-1"} {

@@ -31,7 +31,7 @@ func checkPersistence(ctx context.Context, r *conformance.Case) error {
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	why, err := r.Target.DataEnds(ctx, r.Traits, pods)
+	why, err := r.Target.DataLossReason(ctx, r.Traits, pods)
 	switch {
 	case errors.Is(err, target.ErrDataUnseen):
 		return r.Undecidable("%v", err)

@@ -152,7 +152,7 @@ func restartInto(ctx context.Context, r *conformance.Case, pod string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, restartTimeout)
 	defer cancel()
-	if _, err := r.Target.WatchSeal(ctx, pod, sealPollInterval, func(l target.SealLook) bool { return l.Err == nil }); err != nil {
+	if _, err := r.Target.WatchSeal(ctx, pod, sealPollInterval, func(l target.SealObservation) bool { return l.Err == nil }); err != nil {
 		return r.Inconclusive("Vault in the restarted pod %s did not respond within %s: %w", pod, restartTimeout, err)
 	}
 	return nil
@@ -161,7 +161,7 @@ func restartInto(ctx context.Context, r *conformance.Case, pod string) error {
 // outageObservation records a pod's behavior during the key store outage.
 type outageObservation struct {
 	pod, mode string
-	samples   []target.SealLook
+	samples   []target.SealObservation
 	// ready is true if the pod was ever Ready.
 	ready bool
 	calls int
@@ -175,7 +175,7 @@ func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mod
 	w := outageObservation{pod: pod.Name, mode: mode, pods: r.Target.Replicas}
 	began := time.Now()
 	var unread error
-	samples, err := r.Target.WatchSeal(ctx, pod.Name, sealPollInterval, func(target.SealLook) bool {
+	samples, err := r.Target.WatchSeal(ctx, pod.Name, sealPollInterval, func(target.SealObservation) bool {
 		now, err := r.Target.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
 		if err != nil {
 			unread = fmt.Errorf("reading pod %s/%s: %w", pod.Namespace, pod.Name, err)
@@ -242,7 +242,7 @@ func awaitUnseal(ctx context.Context, r *conformance.Case, pod, mode string) err
 	healed := time.Now()
 	watched, cancel := context.WithTimeout(ctx, trial.WholeTimeout)
 	defer cancel()
-	samples, err := r.Target.WatchSeal(watched, pod, sealPollInterval, target.SealLook.Open)
+	samples, err := r.Target.WatchSeal(watched, pod, sealPollInterval, target.SealObservation.Open)
 	if err != nil && ctx.Err() != nil {
 		return r.ObservationError(err)
 	}

@@ -12,12 +12,12 @@ import (
 )
 
 func TestCheckOutageBehavior(t *testing.T) {
-	sealed := target.SealLook{Status: &api.SealStatusResponse{Initialized: true, Sealed: true}}
-	open := target.SealLook{Status: &api.SealStatusResponse{Initialized: true}}
-	empty := target.SealLook{Status: &api.SealStatusResponse{Sealed: true}}
-	silent := target.SealLook{Err: errors.New("refused")}
+	sealed := target.SealObservation{Status: &api.SealStatusResponse{Initialized: true, Sealed: true}}
+	open := target.SealObservation{Status: &api.SealStatusResponse{Initialized: true}}
+	empty := target.SealObservation{Status: &api.SealStatusResponse{Sealed: true}}
+	silent := target.SealObservation{Err: errors.New("refused")}
 	good := func(edit func(*outageObservation)) outageObservation {
-		w := outageObservation{pod: "vault-1", mode: "deny", samples: []target.SealLook{sealed, silent, sealed}, calls: 40, pods: 3, span: 15 * time.Second}
+		w := outageObservation{pod: "vault-1", mode: "deny", samples: []target.SealObservation{sealed, silent, sealed}, calls: 40, pods: 3, span: 15 * time.Second}
 		edit(&w)
 		return w
 	}
@@ -39,7 +39,7 @@ func TestCheckOutageBehavior(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if n := (outageObservation{samples: []target.SealLook{silent}}).answers(); n != 0 {
+	if n := (outageObservation{samples: []target.SealObservation{silent}}).answers(); n != 0 {
 		t.Errorf("silence counts as %d answers", n)
 	}
 }

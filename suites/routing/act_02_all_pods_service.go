@@ -63,7 +63,7 @@ func addressesOf(s target.PodState) []string {
 // client error, or redirected it to the active pod's address.
 func unserved(err error) error {
 	var answer *api.ResponseError
-	var elsewhere *target.Elsewhere
+	var elsewhere *target.RedirectError
 	switch {
 	case errors.As(err, &answer) && answer.StatusCode < http.StatusInternalServerError:
 		return nil

@@ -38,8 +38,8 @@ func TestUnserved(t *testing.T) {
 		"refused without a token":     {&api.ResponseError{StatusCode: 403}, true},
 		"sealed":                      {&api.ResponseError{StatusCode: 503}, false},
 		"no active pod to forward to": {&api.ResponseError{StatusCode: 500, Errors: []string{"local node not active but active cluster node not found"}}, false},
-		"sent to the active pod":      {&target.Elsewhere{Code: 307, URL: &url.URL{Scheme: "https", Host: "vault-0.vault-internal:8200"}}, true},
-		"sent nowhere":                {&target.Elsewhere{Code: 307}, false},
+		"sent to the active pod":      {&target.RedirectError{Code: 307, URL: &url.URL{Scheme: "https", Host: "vault-0.vault-internal:8200"}}, true},
+		"sent nowhere":                {&target.RedirectError{Code: 307}, false},
 		"no answer":                   {errors.New("connection refused"), false},
 	} {
 		if got := unserved(c.err) == nil; got != c.served {

@@ -17,7 +17,7 @@ import (
 // Vault is the subset of target.Target that this package needs.
 type Vault interface {
 	Pods(ctx context.Context) ([]corev1.Pod, error)
-	DataEnds(ctx context.Context, traits target.Traits, pods []corev1.Pod) (why string, err error)
+	DataLossReason(ctx context.Context, traits target.Traits, pods []corev1.Pod) (why string, err error)
 }
 
 // Check verifies that Vault's data survives a fault. If the fault leaves no majority of pods running and the data
@@ -40,7 +40,7 @@ func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Tr
 	if err != nil {
 		return err
 	}
-	why, err := v.DataEnds(ctx, known, pods)
+	why, err := v.DataLossReason(ctx, known, pods)
 	if errors.Is(err, target.ErrDataUnseen) {
 		why = err.Error()
 	} else if err != nil {

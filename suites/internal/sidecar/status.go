@@ -53,7 +53,7 @@ func Read(ctx context.Context, t *target.Target) (status Status, err error) {
 	if err != nil {
 		return status, err
 	}
-	client := &http.Client{Timeout: statusTimeout, Transport: target.OwnWord(&http.Transport{
+	client := &http.Client{Timeout: statusTimeout, Transport: target.NoRedirects(&http.Transport{
 		TLSClientConfig: config, DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return t.DialPod(ctx, pod, port) },
 	})}

@@ -67,7 +67,7 @@ func back(ctx context.Context, t *target.Target, k *sealTimer, within, left time
 			return err
 		}
 		k.look(time.Now(), states)
-		missing := t.Whole(states)
+		missing := t.Healthy(states)
 		if missing == nil {
 			return Connected(ctx, t, states)
 		}

@@ -124,7 +124,7 @@ func TestEgressAfterANodeRestart(t *testing.T) {
 		off := power.Off(ctx, node)
 		must(t, power.On(context.WithoutCancel(ctx), node))
 		must(t, off)
-		_, err = vault.AwaitWhole(ctx)
+		_, err = vault.WaitHealthy(ctx)
 		must(t, err)
 		l.requireUnreachable(t, vault)
 	})

@@ -65,7 +65,7 @@ func followRunbook(t *testing.T, vault *target.Target, steps []runbook.Step) {
 	}
 	begin := time.Now()
 	follow("no token", steps[2:]...)
-	if _, err := vault.AwaitWhole(t.Context()); err != nil {
+	if _, err := vault.WaitHealthy(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("Vault is back %s after the first command", time.Since(begin).Round(time.Second))

@@ -150,7 +150,7 @@ func (v installed) waitHealthy(t *testing.T) (versions []string, active string) 
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	states, err := v.found.AwaitWhole(ctx)
+	states, err := v.found.WaitHealthy(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -93,7 +93,7 @@ func requireDurableData(ctx context.Context, vault *target.Target) error {
 	if err != nil {
 		return err
 	}
-	why, err := vault.DataEnds(ctx, traits, pods)
+	why, err := vault.DataLossReason(ctx, traits, pods)
 	if why != "" {
 		return errors.New("no change can be rehearsed, because the old manifests lose Vault's data when a pod is replaced: " + why)
 	}

@@ -61,7 +61,7 @@ func (u *running) requireDurableData(ctx context.Context, traits target.Traits) 
 	if err != nil {
 		return err
 	}
-	why, err := u.vault.DataEnds(ctx, traits, pods)
+	why, err := u.vault.DataLossReason(ctx, traits, pods)
 	switch unseen := errors.Is(err, target.ErrDataUnseen); {
 	case unseen && u.opts.Force:
 		u.result.Overridden = append(u.result.Overridden, err.Error())
