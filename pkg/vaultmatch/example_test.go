@@ -34,7 +34,7 @@ func Example() {
 	successor, err := vault.Active(ctx)
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	g.Eventually(ctx, vault.ActiveEndpoints).Within(5 * time.Second).Should(vaultmatch.RouteOnlyTo(successor.Pod.Name))
-	g.Eventually(ctx, vault.State).Within(2 * time.Minute).WithPolling(time.Second).Should(vaultmatch.BeWhole(vault))
+	g.Eventually(ctx, vault.State).Within(2 * time.Minute).WithPolling(time.Second).Should(vaultmatch.BeHealthy(vault))
 }
 
 // printing is a Gomega that prints why an assertion failed, as a test would.

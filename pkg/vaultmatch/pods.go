@@ -8,7 +8,7 @@
 // The matchers work with or without Ginkgo. Each takes the result of one method of [target.Target],
 // which Eventually and Consistently poll until their timeout:
 //
-//	vault.State            HaveOneActive, HaveSuccessorOf, BeUnsealed, BeSealed, BeWhole
+//	vault.State            HaveOneActive, HaveSuccessorOf, BeUnsealed, BeSealed, BeHealthy
 //	vault.RaftServers      HaveVoters
 //	vault.ActiveEndpoints  RouteOnlyTo
 //
@@ -57,7 +57,7 @@ func HaveSuccessorOf(pod string) types.GomegaMatcher {
 }
 
 // BeUnsealed succeeds if every pod reports that it is unsealed. It does not check the number of pods;
-// BeWhole does.
+// BeHealthy does.
 func BeUnsealed() types.GomegaMatcher {
 	return allPods("BeUnsealed", "unsealed", target.PodState.Unsealed)
 }
@@ -67,10 +67,10 @@ func BeSealed() types.GomegaMatcher {
 	return allPods("BeSealed", "sealed", func(s target.PodState) bool { return s.Err == nil && s.Initialized && s.Sealed })
 }
 
-// BeWhole succeeds if Vault is healthy: all replicas exist, each is Ready and unsealed, and exactly one is
+// BeHealthy succeeds if Vault is healthy: all replicas exist, each is Ready and unsealed, and exactly one is
 // active.
-func BeWhole(vault *target.Target) types.GomegaMatcher {
-	return podsMatcher("BeWhole", func(states []target.PodState) string {
+func BeHealthy(vault *target.Target) types.GomegaMatcher {
+	return podsMatcher("BeHealthy", func(states []target.PodState) string {
 		if err := vault.Healthy(states); err != nil {
 			return fmt.Sprintf("%v, want all %d Vault pods Ready and unsealed and one of them active: %s", err, vault.Replicas, describePods(states))
 		}
