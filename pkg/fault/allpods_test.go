@@ -71,7 +71,7 @@ func TestAllPodsDelete(t *testing.T) {
 
 // The witness of a forced deletion is the start of the replacement, whose cloud disk may have to be reattached first.
 func TestForcedDeletionsAllowTimeToReattachDisks(t *testing.T) {
-	for name, hit := range map[string]Patient{"one pod": &podDeleted{fault: &PodDelete{Force: true}}, "all pods": &allDeleted{}} {
+	for name, hit := range map[string]SlowWitness{"one pod": &podDeleted{fault: &PodDelete{Force: true}}, "all pods": &allDeleted{}} {
 		if got := hit.Patience(); got < 5*time.Minute {
 			t.Errorf("%s: the next one has %s to start, want some minutes", name, got)
 		}

@@ -84,9 +84,9 @@ type Injected interface {
 	Recover(ctx context.Context) error
 }
 
-// Patient is implemented by an Injected whose witness can take long to appear, for reasons that depend on
+// SlowWitness is implemented by an Injected whose witness can take long to appear, for reasons that depend on
 // the target.
-type Patient interface {
+type SlowWitness interface {
 	// Patience returns the minimum time to wait for the witness.
 	Patience() time.Duration
 }
@@ -100,10 +100,10 @@ type Witness struct {
 // witnessTimeout is the default time to wait for a witness. Chaos Mesh needs about a second.
 const witnessTimeout = 45 * time.Second
 
-// AwaitWitness waits for proof that a fault took effect. A Patient fault can extend the default timeout.
+// AwaitWitness waits for proof that a fault took effect. A SlowWitness fault can extend the default timeout.
 func AwaitWitness(ctx context.Context, injected Injected) (Witness, error) {
 	timeout := witnessTimeout
-	if p, ok := injected.(Patient); ok {
+	if p, ok := injected.(SlowWitness); ok {
 		timeout = max(timeout, p.Patience())
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

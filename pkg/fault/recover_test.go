@@ -270,7 +270,7 @@ func TestPodDeleteWaitsForTheGracePeriod(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		patient, ok := injected.(Patient)
+		patient, ok := injected.(SlowWitness)
 		if !ok || patient.Patience() != want {
 			t.Errorf("a deleted pod with grace period %v has the witness timeout %v, want %s", seconds, patient, want)
 		}

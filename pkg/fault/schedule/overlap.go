@@ -77,7 +77,7 @@ type overlapping struct {
 func (o *overlapping) Patience() time.Duration {
 	var sum time.Duration
 	for _, one := range []fault.Injected{o.first, o.second} {
-		if p, ok := one.(fault.Patient); ok {
+		if p, ok := one.(fault.SlowWitness); ok {
 			sum += p.Patience()
 		}
 	}

@@ -69,7 +69,7 @@ func TestOverlap(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if p := injected.(fault.Patient).Patience(); w.Evidence != "kill hit; then cut hit" || p != 2*time.Minute {
+			if p := injected.(fault.SlowWitness).Patience(); w.Evidence != "kill hit; then cut hit" || p != 2*time.Minute {
 				t.Errorf("%s: evidence %q, timeout %s", name, w.Evidence, p)
 			}
 			return injected.Recover(t.Context())
