@@ -83,7 +83,7 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	names := slices.Sorted(maps.Keys(load.Pods))
 	if !s.traits.Deployment { // a Deployment's pods get new names when they are replaced
 		for _, pod := range names {
-			load.Ways = append(load.Ways, probe.Way{Route: pod, Pod: pod, Rate: podRate})
+			load.Ways = append(load.Ways, probe.DirectRoute{Route: pod, Pod: pod, Rate: podRate})
 		}
 	}
 	if t.prober, err = probe.Start(ctx, s.target.Config, load); err != nil {

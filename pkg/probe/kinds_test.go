@@ -45,7 +45,7 @@ func TestOtherKindsDoNotCountAsTraffic(t *testing.T) {
 	defer vault.Close()
 	opts := every(Options{
 		Address: vault.URL, CA: vault.CA(), ServerName: fakevault.ServerName, Token: fakevault.Token,
-		Pods: map[string]string{"vault-0": "127.0.0.1"}, Ways: []Way{{Route: "vault-0", Pod: "vault-0", Rate: 20}},
+		Pods: map[string]string{"vault-0": "127.0.0.1"}, Ways: []DirectRoute{{Route: "vault-0", Pod: "vault-0", Rate: 20}},
 	})
 	p, _ := local(t, opts, portOf(t, vault.URL))
 	if p.Rate() != 60 {

@@ -10,9 +10,9 @@ import (
 
 // strays checks which pod served each successful operation that was due in the span.
 //
-// A response is legitimate if its pod was active at some point from Blur before the operation was due until Blur
-// after the response. A pod in an unknown state gets the benefit of the doubt. A pod that was unreachable or never
-// sampled is reported only if another pod reported itself active throughout.
+// A response is legitimate if its pod was active at some point from DetectionDelay before the operation was due until
+// DetectionDelay after the response. A pod in an unknown state gets the benefit of the doubt. A pod that was
+// unreachable or never sampled is reported only if another pod reported itself active throughout.
 func (r *Routing) strays(events []timeline.Event, from, to time.Time) {
 	logs := roleLogs(events)
 	for _, e := range events {
@@ -20,7 +20,7 @@ func (r *Routing) strays(events []timeline.Event, from, to time.Time) {
 			continue
 		}
 		answered := e.End()
-		begin, end := e.At.Add(-Blur), answered.Add(Blur)
+		begin, end := e.At.Add(-DetectionDelay), answered.Add(DetectionDelay)
 		if e.Value == "" {
 			r.Unnamed++
 			if noneActive(logs, begin, end) {

@@ -43,9 +43,9 @@ type Engines struct {
 	SSH string
 }
 
-// Way is a route to Vault that bypasses the Service: to one pod, or through an ingress. It has its own registers,
-// which do not count toward outages.
-type Way struct {
+// DirectRoute is a route to Vault that bypasses the Service: to one pod, or through an ingress. It has its own
+// registers, which do not count toward outages.
+type DirectRoute struct {
 	// Route names the route in measurements.
 	Route string
 	// Pod is the destination pod, one of Options.Pods. Standbys forward requests to the active pod.

@@ -18,7 +18,7 @@ type Operation struct {
 	history.Op
 	// Due is the scheduled start time, whether or not the operation could start then.
 	Due time.Time
-	// Route is RouteService, or the name of a Way.
+	// Route is RouteService, or the name of a DirectRoute.
 	Route string
 	// Aux marks an unscheduled operation, which a client uses to learn the outcome of another one.
 	Aux bool

@@ -51,7 +51,7 @@ func TestLoadWithoutTLS(t *testing.T) {
 	log := timeline.New(nil)
 	p, _ := local(t, Options{
 		Address: pod.URL, Token: fakevault.Token, Rate: 100, Mix: Mix{Registers: 4, Journals: 1}, Log: log,
-		Pods: map[string]string{"vault-0": "127.0.0.1"}, PodDomain: "internal.ns.svc", Ways: []Way{{Route: "vault-0", Pod: "vault-0", Rate: 20}},
+		Pods: map[string]string{"vault-0": "127.0.0.1"}, PodDomain: "internal.ns.svc", Ways: []DirectRoute{{Route: "vault-0", Pod: "vault-0", Rate: 20}},
 		Ingress: &Ingress{
 			Address: "https://" + fakevault.ServerName, Via: proxy.Listener.Addr().String(),
 			CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: proxy.Certificate().Raw}),

@@ -5,7 +5,7 @@
 // Not intended for use outside vaultproof.
 //
 // Outages are measured by register operations through the Service. Other kinds of operations (Mix), other routes
-// (Way, Outside) and additional probers (Fleet) run concurrently. Operations returns all of them, and Latency
+// (DirectRoute, Outside) and additional probers (Fleet) run concurrently. Operations returns all of them, and Latency
 // measures each series separately.
 package probe
 
@@ -85,7 +85,7 @@ type Options struct {
 	// Engines are required for kinds other than registers.
 	Engines Engines
 	// Ways are additional routes, each with its own rate in addition to Rate.
-	Ways []Way
+	Ways []DirectRoute
 	// Logins also run in addition to Rate. A prober with a negative Rate and no Ways only logs in, and needs no Token.
 	Logins []Login
 	// Keys is the number of keys written in rotation; 0 means enough that no write has to wait.

@@ -10,9 +10,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Blur is the longest delay with which a change of the active pod is noticed. A longer one is
+// DetectionDelay is the longest delay with which a change of the active pod is noticed. A longer one is
 // recorded as a gap.
-const Blur = 50 * time.Millisecond
+const DetectionDelay = 50 * time.Millisecond
 
 // Routing summarizes which pods were active during a span and where clients were routed. Pod states, labels,
 // endpoints and responses all use the same clock.
@@ -42,7 +42,7 @@ func (r Routing) Measurements() map[string]float64 {
 	}
 }
 
-// Answer is a successful response from a pod that was not active at the time, nor within Blur of it.
+// Answer is a successful response from a pod that was not active at the time, nor within DetectionDelay of it.
 type Answer struct {
 	Pod       string    // empty if the response does not identify the pod
 	Operation string    // read or write
