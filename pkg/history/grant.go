@@ -37,9 +37,9 @@ func Gone(ops []Op) []Finding {
 	return sortFindings(found)
 }
 
-// Undead finds tokens and leases that survived their revocation: a Use that was called after Vault acknowledged the
-// Revoke succeeded.
-func Undead(ops []Op) []Finding {
+// SurvivedRevocation finds tokens and leases that survived their revocation: a Use that was called after Vault
+// acknowledged the Revoke succeeded.
+func SurvivedRevocation(ops []Op) []Finding {
 	var found []Finding
 	for _, g := range grants(ops) {
 		var revoke *Op // the first that was acknowledged

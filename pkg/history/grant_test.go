@@ -61,7 +61,7 @@ func TestUndead(t *testing.T) {
 		"a revoke that failed":    {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, Fail), on(Use, 10, 11, OK)}, ""},
 		"no answer after revoked": {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 10, 11, Unknown)}, ""},
 	} {
-		checkFinding(t, name, Undead(c.ops), c.want)
+		checkFinding(t, name, SurvivedRevocation(c.ops), c.want)
 	}
 }
 

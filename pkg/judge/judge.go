@@ -158,7 +158,7 @@ func (j *Judgement) grants(run Run) {
 	}, history.Gone(run.Ops))
 	j.promise(Promise{
 		ID: "undead_grants", Text: "revoked tokens and leases stay revoked", Of: "revocations", Judged: count(run.Ops, history.OK, history.Revoke),
-	}, history.Undead(run.Ops))
+	}, history.SurvivedRevocation(run.Ops))
 }
 
 // cluster evaluates the state that the pods reported, if they were sampled. Only some tokens may read the raft term.
