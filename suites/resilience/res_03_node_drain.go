@@ -144,7 +144,7 @@ func checkDrain(ctx context.Context, r *conformance.Case, s schedule.Step, res t
 	if quorum != nil {
 		quorum = unlessOnlyTimeouts(r, res, voted.majority(), quorum)
 	}
-	return trial.JoinErrors([]error{quorum, trial.UnsealedInTime(r, res, s.Target), voted.back(ctx, r), leadership})
+	return trial.JoinErrors([]error{quorum, trial.UnsealedInTime(r, res, s.Target), restartedInTime(r, res, s.Target), voted.back(ctx, r), leadership})
 }
 
 // checkNoElection returns an error if draining a standby caused an election.
