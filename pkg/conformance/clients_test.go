@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/onsi/ginkgo/v2"
@@ -79,6 +80,41 @@ func TestClientsAreVerifiedAfterADisruption(t *testing.T) {
 		}
 		if (got.Advice != nil && got.Advice.Problem == clientsAdvice.Problem) != c.clientRemediation {
 			t.Errorf("%s: got the remediation %+v", name, got.Advice)
+		}
+	}
+}
+
+func TestFailureStaysIfTheClusterIsLostWhileClientsAreVerified(t *testing.T) {
+	var lost atomic.Bool
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if lost.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		_, _ = io.WriteString(w, `{"major": "1", "minor": "34", "gitVersion": "v1.34.0"}`)
+	}))
+	defer api.Close()
+	withCatalogue(t)
+	withClientGuard(t, func(context.Context, *Case) func(context.Context, bool) error {
+		return func(context.Context, bool) error {
+			lost.Store(true)
+			return nil
+		}
+	})
+	for lostDuringCheck, want := range map[bool]report.Status{false: report.Failed, true: report.Inconclusive} {
+		lost.Store(false)
+		check := checkOf("ACT-01", Disturbs, func(ginkgo.SpecContext, *Case) error {
+			lost.Store(lostDuringCheck)
+			return errors.New("sealed")
+		})
+		check.check.Restarts = "deletes a pod"
+		s := newTestSession(t)
+		s.target = &target.Target{Config: &rest.Config{Host: api.URL}, Client: fake.NewClientset(), Selector: labels.Everything()}
+		undo := &cleanUps{ctx: t.Context()}
+		got := s.judge(parallelSpec{t.Context()}, check, s.newCase(check.check, undo.add))
+		undo.run()
+		if got.Status != want {
+			t.Errorf("the cluster is lost during the check: %t: got %s (%q), want %s", lostDuringCheck, got.Status, got.Reason, want)
 		}
 	}
 }

@@ -133,6 +133,9 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 		err = proven
 	}
 	failed := IsFailure(err)
+	if failed && clients != nil && s.target.Reach(ctx) == nil {
+		_ = r.Proven(err) // the cluster may be lost during the cleanup and the verification of the clients
+	}
 	clientErr := s.guard(func() error { return clients.run(spec, err) })
 	if IsFailure(clientErr) {
 		err = r.Proven(withClientFailure(err, clientErr))

@@ -64,6 +64,24 @@ func (t runner) keepFailure(ctx context.Context, err error) {
 	}
 }
 
+// observer is the type of Plan.Hold and Plan.Return.
+type observer = func(context.Context, ActiveFault) error
+
+// keepingFailure returns an observer whose failure is final at once, because the undo and the recovery that follow
+// can take minutes. ctx is the trial's context, which outlasts that of Plan.Return.
+func (t runner) keepingFailure(ctx context.Context, observe observer) observer {
+	if observe == nil {
+		return nil
+	}
+	return func(own context.Context, hit ActiveFault) error {
+		err := observe(own, hit)
+		if own.Err() == nil {
+			t.keepFailure(ctx, err)
+		}
+		return err
+	}
+}
+
 // keepOverrun makes an overrun of completed trials final, because a later timeout or lost cluster cannot explain it.
 func (t runner) keepOverrun(results []Result, budget time.Duration) {
 	if budget > 0 && len(results) > 0 {
@@ -269,12 +287,14 @@ func Round(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond
 func Clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
 
 // Measured is like HeldToBudget for a check that may have no budget for this Vault. Without a budget, it
-// requires only that each outage ended.
-func Measured(r *conformance.Case, results []Result) error {
-	if !r.MeasuresOnly() {
-		return HeldToBudget(r, results, r.Budget)
+// requires only that each outage ended. Its failure is final, because it evaluates only completed trials.
+func Measured(r *conformance.Case, results []Result) error { return onCluster(r).measured(results) }
+
+func (t runner) measured(results []Result) error {
+	if !t.r.MeasuresOnly() {
+		return t.proven(HeldToBudget(t.r, results, t.r.Budget))
 	}
-	return Each(results, func(_ int, res Result) error { return Ended(res) })
+	return t.proven(Each(results, func(_ int, res Result) error { return Ended(res) }))
 }
 
 // RemarkIfNotBypassed adds a remark if an outage ended only because the run undid its fault. The measured

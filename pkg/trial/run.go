@@ -23,6 +23,8 @@ import (
 func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, admissionTimeout+WholeTimeout+p.recoveryTimeout()+faultTime)
 	defer cancel()
+	t := onCluster(r)
+	p.Hold, p.Return = t.keepingFailure(ctx, p.Hold), t.keepingFailure(ctx, p.Return)
 	check := cmp.Or(p.Check, r.Check.ID)
 	res := Result{ID: r.FaultID(check, n), Vault: TraitsOf(ctx, r)}
 	// Other errors are ignored here, because the pod states report them more clearly.

@@ -94,7 +94,7 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return err
 	}
 	// Every node has to be drained, so a skipped step counts.
-	return trial.JoinErrors(append(followed.LeftOut, withinBudgetByRole(r, followed.Results)))
+	return trial.JoinErrors(append(followed.LeftOut, r.Proven(withinBudgetByRole(r, followed.Results))))
 })
 
 // podsOnSameNode returns the Vault pods on the given pod's node, including that pod.

@@ -49,7 +49,7 @@ var _ = conformance.It(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		return trial.JoinErrors([]error{trial.TookOver(b.Result), cameBack(b.Before, b.After)})
 	})
 	trial.RemarkIfNotBypassed(r, results)
-	return trial.JoinErrors([]error{runErr, r.Proven(err), r.Proven(trial.Measured(r, results))})
+	return trial.JoinErrors([]error{runErr, r.Proven(err), trial.Measured(r, results)})
 })
 
 // cameBack checks that the same pod returned on the same node.

@@ -62,6 +62,8 @@ var _ = conformance.It(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err := history.SaveFinal(filepath.Join(r.Dir, history.FinalFile), final); err != nil {
 		return r.ObservationError(err)
 	}
+	// Only recorded data is used from here on. If the cluster is already lost, the settings above may be wrong defaults.
+	reachable := r.Target.Reach(ctx) == nil
 	limited, cancel := context.WithTimeout(ctx, judgeTimeout)
 	defer cancel()
 	run := judge.Run{Ops: ops, Final: &final}
@@ -75,6 +77,9 @@ var _ = conformance.It(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	blame(r, j.Losses)
 	if _, err := j.Draw(r.Dir); err != nil {
 		r.Note("%v", err)
+	}
+	if reachable {
+		return r.Proven(verdictOf(r, j))
 	}
 	return verdictOf(r, j)
 })

@@ -96,7 +96,7 @@ func walk(ctx context.Context, r *conformance.Case) error {
 	if len(freed) == 0 {
 		return fmt.Errorf("none of the %d faults of the walk could be injected and evaluated; last error: %w", len(steps), followed.LeftOut[len(followed.LeftOut)-1])
 	}
-	if err := trial.JoinErrors([]error{err, trial.HeldToBudget(r, freed, r.Budget)}); err != nil {
+	if err := trial.JoinErrors([]error{err, r.Proven(trial.HeldToBudget(r, freed, r.Budget))}); err != nil {
 		return err
 	}
 	return r.ObservationError(checkEnoughInjected(len(steps), followed.LeftOut))

@@ -54,7 +54,7 @@ var _ = conformance.It(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return trial.JoinErrors([]error{trial.TookOver(res), endpointRemoved(res, r.Target.ActiveService, budget), trial.Ended(res)})
 		})
 	})
-	return trial.JoinErrors([]error{runErr, err})
+	return trial.JoinErrors([]error{runErr, r.Proven(err)})
 })
 
 // wasListed verifies that the Service routed to the faulted pod before the fault. Otherwise its absence afterward
