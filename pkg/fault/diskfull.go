@@ -26,7 +26,7 @@ const limitOf = `
 limit() {
   user=$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$1/status")
   group=$(sed -n 's/^Gid:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$1/status")
-  setpriv --reuid "$user" --regid "$group" --clear-groups prlimit --pid "$1" --fsize="$2:"
+  setpriv --reuid "$user" --regid "$group" --keep-groups prlimit --pid "$1" --fsize="$2:"
 }
 `
 
