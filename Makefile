@@ -58,8 +58,9 @@ PLAIN_TEST = GOGC=400 $(GO_TEST) $(TEST_FLAGS) -p 5 -ldflags='-s -w'
 # The race detector requires cgo. Go's own linker takes half the time of the C compiler's, and by
 # default each test binary would wait a second before it exits.
 RACE_TEST = CGO_ENABLED=1 GOGC=400 GORACE=atexit_sleep_ms=50 $(GO_TEST) $(TEST_FLAGS) -p 4 $(RACE) -ldflags='-s -w -linkmode=internal'
-# These tests only run Terraform, or compile and type-check code, which the race detector makes slower.
-UNRACED := ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install ./fixtures/internal/host
+# These tests only run Terraform, compile and type-check code, or repeat the checks thousands of times,
+# which the race detector makes several times slower.
+UNRACED := ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install ./fixtures/internal/host ./suites/internal/failedrequests
 RACED = $$(go list $(WAITING) ./... | grep -vF $(patsubst .%,-e %,$(UNRACED:/...=)))
 # Prefix of a command that pauses the kind cluster, if one is running: even when idle, it uses as much
 # CPU time as a compiler. Empty without Docker. The program is not rebuilt for this.
