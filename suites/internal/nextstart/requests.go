@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -37,6 +37,9 @@ func vaultFailed(request string, err error) error {
 	return requestError{fmt.Sprintf("cannot %s: %s", request, bounded.Sentence(err)), err}
 }
 
+// missingProgram matches the messages of runc and of crun, which names the program.
+var missingProgram = regexp.MustCompile(`executable file (\S+ )?not found`)
+
 // execFailed explains why a command in a pod has no usable output. An image without a shell, or a command that the image
 // does not support, is a limit of the check.
 func execFailed(r *running, err error) error {
@@ -44,7 +47,7 @@ func execFailed(r *running, err error) error {
 		return fmt.Errorf("a command in pod %s returned unexpected output", r.pod.Name)
 	}
 	text := fmt.Sprintf("cannot run a command in pod %s (pods/exec): %s", r.pod.Name, bounded.Sentence(err))
-	if errors.As(err, new(exec.CodeExitError)) || strings.Contains(text, "executable file not found") {
+	if errors.As(err, new(exec.CodeExitError)) || missingProgram.MatchString(text) {
 		return errors.New(text)
 	}
 	return requestError{text, err}

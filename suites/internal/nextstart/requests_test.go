@@ -25,6 +25,7 @@ func TestFailedRequestsDifferFromCheckLimits(t *testing.T) {
 		"exec is denied":    {running{execErr: execFailed(&running{}, errForbidden)}, "denied"},
 		"a read-only run":   {running{execErr: execFailed(&running{}, target.ErrReadOnly)}, "denied"},
 		"there is no shell": {running{execErr: execFailed(&running{}, errors.New(`exec: "sh": executable file not found in $PATH`))}, ""},
+		"no shell in crun":  {running{execErr: execFailed(&running{}, errors.New("executable file `sh` not found in $PATH"))}, ""},
 		"there is no cat":   {running{execErr: execFailed(&running{}, exec.CodeExitError{Err: errors.New("exit"), Code: 127})}, ""},
 	} {
 		got := ""
