@@ -42,19 +42,37 @@ type Assertions func(ctx ginkgo.SpecContext, g gomega.Gomega, r *Case) error
 // instead of Expect(err).NotTo(HaveOccurred()), which fails the check on an error. Errors from Skip, Inconclusive
 // and ObservationError keep their meaning, whether the body returns them or asserts on them.
 //
+// An error as the description of an assertion, such as that of [Because] or [Case.Inconclusive], becomes the result if
+// the assertion fails. So does the error of a [Matcher].
+//
 // Eventually and Consistently use the check's context by default. A failed assertion in another goroutine stops that
 // goroutine, and fails the check if the body has not returned yet.
 func Assert(check Check, kind string, body Assertions) bool {
 	return register(check, kind, body.judge)
 }
 
-// judge runs the body in a separate goroutine, so that a failed assertion can stop it without a panic, which the body
-// might recover from.
+// judge runs the body of a check.
 func (body Assertions) judge(ctx ginkgo.SpecContext, r *Case) error {
+	return r.runAssertions(ctx, func(g gomega.Gomega) error { return body(ctx, g, r) }, func(err error) {
+		if ctx.Err() == nil {
+			_ = r.Proven(err) // the body's deferred calls may outlast the check's timeout
+		}
+	})
+}
+
+// Intercept runs assertions and returns the result of the first one that fails, without ending the check. Use it in
+// a callback that returns an error, or to report several independent failures together.
+func (r *Case) Intercept(ctx context.Context, assertions func(g gomega.Gomega)) error {
+	return r.runAssertions(ctx, func(g gomega.Gomega) error { assertions(g); return nil }, func(error) {})
+}
+
+// runAssertions runs body in a separate goroutine, so that a failed assertion can stop it without a panic, which body
+// might recover from. onFailure receives the first failed assertion before the deferred calls of body run.
+func (r *Case) runAssertions(ctx context.Context, body func(gomega.Gomega) error, onFailure func(error)) error {
 	var failed atomic.Pointer[error]
 	g := newAsserter(ctx, r.Check.life(), func(err error) {
-		if failed.CompareAndSwap(nil, &err) && IsFailure(err) && ctx.Err() == nil {
-			_ = r.Proven(err) // the body's deferred calls may outlast the check's timeout
+		if failed.CompareAndSwap(nil, &err) {
+			onFailure(err)
 		}
 		runtime.Goexit()
 	})
@@ -62,13 +80,31 @@ func (body Assertions) judge(ctx ginkgo.SpecContext, r *Case) error {
 	go func() {
 		err := r.Inconclusive("the check exited without returning a result")
 		defer func() { ended <- err }()
-		err = r.session.guard(func() error { return body(ctx, g, r) })
+		err = r.session.guard(func() error { return body(g) })
 	}()
 	err := <-ended
 	if first := failed.Load(); first != nil {
 		return *first
 	}
 	return err
+}
+
+// Observe returns the result of a request. If the request failed, it ends the check or [Case.Intercept] with
+// [Case.ObservationError]:
+//
+//	pods := conformance.Observe(r.Target.Pods(ctx))
+//
+// Like Ginkgo's Fail, it does so with a panic. In a goroutine that the check starts, call it only within Intercept.
+func Observe[T any](value T, err error) T {
+	Prepare(err)
+	return value
+}
+
+// Prepare is like [Observe] for a step that returns only an error, such as the creation of a test object.
+func Prepare(err error) {
+	if err != nil {
+		panic(inconclusive{err})
+	}
 }
 
 // newAsserter returns the Gomega for a check whose timeout is life. fail receives the result of each failed

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -24,17 +25,26 @@ type observation struct {
 	unseen error           // why the latest attempt had no value to evaluate; nil if it had one
 	looked bool            // the polled function has returned at least once
 	until  context.Context // ends a Consistently assertion; nil for other assertions
+
+	mismatch error // the result of a Matcher for the latest value
+	nested   error // the result of a failed assertion in the latest call of the polled function
+	because  error // the description, if it is an error
 }
 
 // verdict converts the message of a failed assertion to the check's error.
 func (s *observation) verdict(message string) error {
+	var final violation
 	switch {
+	case errors.As(cmp.Or(s.unseen, s.nested, s.mismatch), &final):
+		return final.error
 	case s.unseen != nil:
 		return inconclusive{s.unseen}
+	case s.nested != nil, s.mismatch != nil:
+		return cmp.Or(s.nested, s.mismatch)
 	case s.until != nil && s.until.Err() != nil: // the assertion held until the context ended
 		return inconclusive{errors.New(message)}
 	}
-	return errors.New(message)
+	return cmp.Or(s.because, errors.New(message))
 }
 
 // observationErrorIn returns the error among a function's return values that prevents an evaluation: any error after
@@ -45,7 +55,7 @@ func observationErrorIn(values []any) error {
 		if !is || reflect.ValueOf(v).Kind() == reflect.Pointer && reflect.ValueOf(v).IsNil() {
 			continue
 		}
-		if i > 0 || !IsFailure(err) {
+		if i > 0 || !IsFailure(err) || errors.As(err, new(violation)) {
 			return err
 		}
 	}
@@ -69,19 +79,6 @@ func (a asserter) ExpectWithOffset(offset int, actual any, extra ...any) types.A
 	return expectation{g.ExpectWithOffset(offset, actual, extra...), s}
 }
 
-type expectation struct {
-	types.Assertion
-	observation *observation
-}
-
-// Error creates an assertion on the error, which then becomes the evaluated value.
-func (e expectation) Error() types.Assertion {
-	if IsFailure(e.observation.unseen) {
-		e.observation.unseen = nil
-	}
-	return e.Assertion.Error()
-}
-
 // Eventually creates an assertion that polls a function until its result matches.
 func (a asserter) Eventually(actualOrCtx any, args ...any) types.AsyncAssertion {
 	return a.EventuallyWithOffset(0, actualOrCtx, args...)
@@ -91,7 +88,7 @@ func (a asserter) Eventually(actualOrCtx any, args ...any) types.AsyncAssertion 
 func (a asserter) EventuallyWithOffset(offset int, actualOrCtx any, args ...any) types.AsyncAssertion {
 	s, g := a.begin(*a.WithT)
 	_, args = a.watched(s, append([]any{actualOrCtx}, args...))
-	return g.EventuallyWithOffset(offset, args[0], args[1:]...)
+	return poll{g.EventuallyWithOffset(offset, args[0], args[1:]...), s}
 }
 
 // Consistently creates an assertion that polls a function and requires every result to match.
@@ -103,7 +100,7 @@ func (a asserter) Consistently(actualOrCtx any, args ...any) types.AsyncAssertio
 func (a asserter) ConsistentlyWithOffset(offset int, actualOrCtx any, args ...any) types.AsyncAssertion {
 	s, g := a.begin(*a.WithT)
 	s.until, args = a.watched(s, append([]any{actualOrCtx}, args...))
-	return g.ConsistentlyWithOffset(offset, args[0], args[1:]...)
+	return poll{g.ConsistentlyWithOffset(offset, args[0], args[1:]...), s}
 }
 
 // watched wraps the function in args so that s records its results. It returns the context that ends the
@@ -130,11 +127,11 @@ func (a asserter) watch(s *observation, polled reflect.Value) any {
 		call = polled.CallSlice
 	}
 	return reflect.MakeFunc(polled.Type(), func(in []reflect.Value) []reflect.Value {
-		before := s.unseen
-		s.unseen = nil
+		before := *s
+		s.unseen, s.nested = nil, nil
 		defer func() { // a failed assertion inside the function panics
-			if s.looked && s.unseen != nil && (a.ctx.Err() != nil || slices.ContainsFunc(in, isOver)) {
-				s.unseen = before // the call was canceled, so keep the previous observation
+			if s.looked && s.unseen != nil && !errors.As(s.unseen, new(violation)) && (a.ctx.Err() != nil || slices.ContainsFunc(in, isCanceled)) {
+				s.unseen, s.nested = before.unseen, before.nested // the call was canceled, so keep the previous observation
 			}
 			s.looked = true
 		}()
@@ -160,11 +157,21 @@ func (a asserter) watch(s *observation, polled reflect.Value) any {
 // within returns the Gomega for a polled function that makes its own assertions. They record their input in s, the
 // observation of the polling assertion.
 func (a asserter) within(s *observation, g *gomega.WithT) gomega.Gomega {
-	return asserter{WithT: g, ctx: a.ctx, begin: func(gomega.WithT) (*observation, gomega.Gomega) { return s, g }}
+	return asserter{WithT: g, ctx: a.ctx, begin: func(settings gomega.WithT) (*observation, gomega.Gomega) {
+		inner := &observation{}
+		return inner, settings.ConfigureWithFailHandler(func(message string, skip ...int) {
+			if cause := cmp.Or(inner.unseen, inner.mismatch, inner.because); errors.As(cause, new(violation)) {
+				s.unseen = cause
+				gomega.StopTrying(cause.Error()).Now()
+			}
+			s.unseen, s.nested = inner.unseen, cmp.Or(inner.mismatch, inner.because)
+			g.Fail(message, skip...)
+		})
+	}}
 }
 
 // isCanceled reports whether an argument is a context that has ended.
-func isOver(in reflect.Value) bool {
+func isCanceled(in reflect.Value) bool {
 	ctx, is := in.Interface().(context.Context)
 	return is && ctx.Err() != nil
 }

@@ -58,11 +58,12 @@ type Case struct {
 
 	session *session
 	audit   bool                              // the run is read-only
-	later   func(func(context.Context) error) // implements Defer
+	later   func(func(context.Context) error) // implements DeferCleanup
 
 	mu           sync.Mutex
 	measurements map[string]float64
 	tries        []string // why attempts were discarded
+	steps        []string
 	warnings     []string
 	unchecked    []error
 	proven       []error
@@ -148,9 +149,16 @@ func (r *Case) Remark(format string, args ...any) {
 	r.session.remarks = append(r.session.remarks, r.Check.ID+": "+fmt.Sprintf(format, args...))
 }
 
-// Defer runs f when the check ends, whatever its result, with a timeout of one minute. An error from f is reported
-// as an infrastructure failure.
-func (r *Case) Defer(f func(context.Context) error) {
+// By names the next step of the check, like Ginkgo's By. Unlike that, it is safe in checks that run concurrently.
+func (r *Case) By(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.steps = append(r.steps, fmt.Sprintf(format, args...))
+}
+
+// DeferCleanup runs f when the check ends, whatever its result, with a timeout of one minute. An error from f is
+// reported as an infrastructure failure.
+func (r *Case) DeferCleanup(f func(context.Context) error) {
 	r.later(func(ctx context.Context) error {
 		err := f(ctx)
 		if err != nil {
@@ -180,7 +188,11 @@ func (r *Case) Scanner(ctx context.Context) (*leak.Scanner, error) {
 // not prevent the report.
 func (s *session) guard(f func() error) (err error) {
 	defer func() {
-		if p := recover(); p != nil {
+		switch p := recover().(type) {
+		case nil:
+		case inconclusive: // from Observe
+			err = p
+		default:
 			err = inconclusive{fmt.Errorf("the check panicked: %v\n%s", p, debug.Stack())}
 		}
 	}()

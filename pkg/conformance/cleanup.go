@@ -47,5 +47,5 @@ func (u *cleanUps) run() {
 func (u *cleanUps) call(f func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(u.ctx, cleanUpTimeout)
 	defer cancel()
-	_ = f(ctx) // Defer has reported the error
+	_ = f(ctx) // DeferCleanup has reported the error
 }

@@ -60,7 +60,7 @@ func TestClientsAreVerifiedAfterADisruption(t *testing.T) {
 		})
 		check := checkOf("ACT-01", Disturbs, func(_ ginkgo.SpecContext, r *Case) error {
 			steps = append(steps, "check")
-			r.Defer(func(context.Context) error {
+			r.DeferCleanup(func(context.Context) error {
 				steps = append(steps, "cleanup")
 				return nil
 			})

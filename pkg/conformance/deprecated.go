@@ -58,3 +58,8 @@ func (t *Traffic) Caught(ctx context.Context) error {
 func (t *Traffic) Thin(ctx context.Context, n int) error {
 	return t.ReduceRate(ctx, n)
 }
+
+// Defer is the former name of DeferCleanup.
+//
+// Deprecated: use DeferCleanup.
+func (r *Case) Defer(f func(context.Context) error) { r.DeferCleanup(f) }

@@ -182,7 +182,7 @@ func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 		var begun, cleaned atomic.Int32
 		body := func(ctx ginkgo.SpecContext, r *Case) error {
 			begun.Add(1)
-			r.Defer(func(ctx context.Context) error {
+			r.DeferCleanup(func(ctx context.Context) error {
 				cleaned.Add(1)
 				return ctx.Err() // must not be canceled
 			})
@@ -221,7 +221,7 @@ func TestInterruptCancelsAllParallelChecks(t *testing.T) {
 func TestCloseRespectsItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := sessionWithRunner(t, checkOf("ACT-01", ReadOnly, func(_ ginkgo.SpecContext, r *Case) error {
-			r.Defer(func(context.Context) error { time.Sleep(10 * time.Minute); return nil })
+			r.DeferCleanup(func(context.Context) error { time.Sleep(10 * time.Minute); return nil })
 			return nil
 		}))
 		s.parallel.start(ReadOnly)
@@ -278,7 +278,7 @@ func TestCaseIsSafeForManyGoroutines(t *testing.T) {
 		all.Go(func() {
 			r.Measure("x_total", float64(i))
 			r.Note("number %d", i)
-			r.Defer(func(context.Context) error { return errors.New("it is still there") })
+			r.DeferCleanup(func(context.Context) error { return errors.New("it is still there") })
 			r.Fault(report.Fault{})
 			r.sum(nil, 0)
 		})

@@ -181,7 +181,7 @@ func (r *Case) sum(err error, took time.Duration) report.Check {
 // afterSpec makes Ginkgo call f after the spec, even if the spec's body never returns.
 func afterSpec(f func(context.Context) error) {
 	ginkgo.DeferCleanup(func(ctx ginkgo.SpecContext) {
-		_ = f(ctx) // Defer has reported the error
+		_ = f(ctx) // DeferCleanup has reported the error
 	}, ginkgo.NodeTimeout(cleanUpTimeout))
 }
 

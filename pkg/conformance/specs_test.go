@@ -47,11 +47,11 @@ func TestSpecs(t *testing.T) {
 				return r.ObservationError(ctx.Err())
 			}
 		}
-		r.Defer(func(context.Context) error { note("cleaned"); return nil })
+		r.DeferCleanup(func(context.Context) error { note("cleaned"); return nil })
 		return nil
 	}
 	check("BOOT-04", Disturbs, func(_ ginkgo.SpecContext, r *Case) error {
-		r.Defer(func(context.Context) error { note("undone"); return nil })
+		r.DeferCleanup(func(context.Context) error { note("undone"); return nil })
 		note("restart")
 		return nil
 	})

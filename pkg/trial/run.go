@@ -52,7 +52,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	}
 	note("injected")
 	undo, cleanup := undoFuncs(r, res.ID, injected)
-	r.Defer(cleanup)
+	r.DeferCleanup(cleanup)
 	hit := ActiveFault{Trial: n, At: res.At, Active: res.Active}
 	verdict := func() error {
 		witness, err := Witness(ctx, injected)
@@ -173,7 +173,7 @@ func Note(r *conformance.Case, id string, f fault.Fault, state string) {
 // its result.
 func Undo(r *conformance.Case, injected fault.Injected) func(context.Context) error {
 	undo := fault.Undo(injected)
-	r.Defer(undo)
+	r.DeferCleanup(undo)
 	return undo
 }
 

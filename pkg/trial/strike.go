@@ -38,7 +38,7 @@ func Inject(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*In
 	b.hit = hit
 	var cleanup func(context.Context) error
 	b.undo, cleanup = undoFuncs(r, b.record.ID, hit)
-	r.Defer(cleanup)
+	r.DeferCleanup(cleanup)
 	return b, nil
 }
 

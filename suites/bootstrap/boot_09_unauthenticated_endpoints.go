@@ -106,7 +106,7 @@ func requestWithoutToken(ctx context.Context, r *conformance.Case, pod string) (
 		got.pod = pod
 		answers = append(answers, got)
 		if got.accepted() {
-			r.Defer(func(ctx context.Context) error { return cancelAttempt(ctx, r.Target, d, got) })
+			r.DeferCleanup(func(ctx context.Context) error { return cancelAttempt(ctx, r.Target, d, got) })
 		}
 	}
 	return answers, nil

@@ -111,7 +111,7 @@ func (c *breakGlassResult) look(ctx context.Context, r *conformance.Case, token 
 	}
 	if c.alive = err == nil; c.alive {
 		left := slices.Clone(token)
-		r.Defer(func(ctx context.Context) error { return revoke(ctx, r.Target, left) })
+		r.DeferCleanup(func(ctx context.Context) error { return revoke(ctx, r.Target, left) })
 	}
 	c.after, err = readableRoots(ctx, r.Target)
 	return err

@@ -77,7 +77,7 @@ func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSp
 	if err != nil {
 		return nil, r.Inconclusive("%w", err)
 	}
-	r.Defer(tw.remove)
+	r.DeferCleanup(tw.remove)
 	if err := tw.create(ctx, configs); err != nil {
 		return nil, r.ObservationError(err)
 	}

@@ -67,7 +67,7 @@ var _ = conformance.It(iso02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	}
 	twin := twinOf(template, pods, r.ID, r.ProberImage)
 	client := r.Target.Client.CoreV1().Pods(r.Target.Namespace)
-	r.Defer(func(ctx context.Context) error {
+	r.DeferCleanup(func(ctx context.Context) error {
 		err := client.Delete(ctx, twin.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64)})
 		if err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("deleting the test pod %s/%s: %w", r.Target.Namespace, twin.Name, err)

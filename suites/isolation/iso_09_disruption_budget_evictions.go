@@ -49,7 +49,7 @@ func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most 
 	if r.Faults != nil {
 		ev.journal = r.Faults.Journal
 	}
-	r.Defer(func(ctx context.Context) error { return ev.release(ctx, victim.Name) })
+	r.DeferCleanup(func(ctx context.Context) error { return ev.release(ctx, victim.Name) })
 	defer trial.Disturb(r, "standby "+victim.Name+" is restarted and temporarily kept sealed")()
 	closed, err := ev.restartSealed(ctx, &victim)
 	if err != nil {

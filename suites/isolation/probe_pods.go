@@ -67,7 +67,7 @@ func elsewhere(namespace string) string {
 }
 
 func newProbeSet(r *conformance.Case) *probeSet {
-	return &probeSet{client: r.Target.Client, cleanup: r.Defer, check: strings.ToLower(r.Check.ID), run: r.ID, image: r.ProberImage, away: elsewhere(r.Target.Namespace)}
+	return &probeSet{client: r.Target.Client, cleanup: r.DeferCleanup, check: strings.ToLower(r.Check.ID), run: r.ID, image: r.ProberImage, away: elsewhere(r.Target.Namespace)}
 }
 
 // requireProbePermissions skips the check if the user is not allowed to run probe pods.

@@ -54,7 +54,7 @@ func Run(ctx context.Context, r *conformance.Case, question string, flags ...str
 	if err != nil {
 		return nil, fmt.Errorf("creating the lab pod: %w", err)
 	}
-	r.Defer(func(ctx context.Context) error {
+	r.DeferCleanup(func(ctx context.Context) error {
 		if err := pods.Delete(ctx, pod.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("deleting the lab pod: %w", err)
 		}

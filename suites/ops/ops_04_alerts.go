@@ -125,7 +125,7 @@ func keepRecording(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 		stopped = true
 		return recorder.Stop(ctx)
 	}
-	r.Defer(end)
+	r.DeferCleanup(end)
 	if err := r.Traffic.Flow(ctx, baselineDuration); err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ type testObjects struct {
 }
 
 func (e *Env) testObjects(r *conformance.Case) *testObjects {
-	return &testObjects{client: e.Cluster.Client, cleanup: r.Defer, check: strings.ToLower(r.Check.ID), run: r.ID}
+	return &testObjects{client: e.Cluster.Client, cleanup: r.DeferCleanup, check: strings.ToLower(r.Check.ID), run: r.ID}
 }
 
 // namespace creates a namespace for the check.

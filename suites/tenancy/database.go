@@ -37,8 +37,8 @@ func (e *Env) openDatabase(ctx context.Context, r *conformance.Case) (*workload.
 
 // place creates a tenant's database and Vault's account in it. Both are removed when the check ends.
 func (e *Env) place(ctx context.Context, r *conformance.Case, database *workload.Database, t tenancy.Tenant) error {
-	r.Defer(func(ctx context.Context) error { return database.Leave(ctx, t) })
-	r.Defer(func(ctx context.Context) error {
+	r.DeferCleanup(func(ctx context.Context) error { return database.Leave(ctx, t) })
+	r.DeferCleanup(func(ctx context.Context) error {
 		return r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error { return workload.EndLeases(ctx, root, t) })
 	})
 	if err := e.testObjects(r).account(ctx, t.Namespace, workload.PlaceOf(t).Owner); err != nil {

@@ -27,7 +27,7 @@ func overloadIn(r *conformance.Case, events []timeline.Event) overloadFunc {
 // halveLoad halves the load until the check ends. Logins and the tenant cluster cost as much CPU time as that load, and
 // on two cores all of them together made an active Vault lose its leadership without any fault.
 func halveLoad(ctx context.Context, r *conformance.Case) error {
-	r.Defer(func(ctx context.Context) error {
+	r.DeferCleanup(func(ctx context.Context) error {
 		if err := r.Traffic.ReduceRate(ctx, 1); err != nil {
 			return err
 		}

@@ -103,7 +103,7 @@ func roleLike(ctx context.Context, r *conformance.Case, tenant tenancy.Tenant, c
 	maps.Copy(data, changes)
 	name := "vaultproof-" + strings.ToLower(r.Check.ID)
 	path := rolePath(tenant, name)
-	r.Defer(func(ctx context.Context) error {
+	r.DeferCleanup(func(ctx context.Context) error {
 		return asProvisioner(ctx, r, func(c *api.Client) error {
 			if _, err := c.Logical().DeleteWithContext(ctx, path); err != nil {
 				return fmt.Errorf("deleting %s: %w", path, err)

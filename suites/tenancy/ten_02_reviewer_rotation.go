@@ -147,7 +147,7 @@ func (e *Env) rotation(ctx context.Context, r *conformance.Case) (*rotation, err
 	if t.space, err = t.testObjects.namespace(ctx); err != nil {
 		return nil, r.ObservationError(err)
 	}
-	r.Defer(func(ctx context.Context) error { return t.configure(ctx, nil) })
+	r.DeferCleanup(func(ctx context.Context) error { return t.configure(ctx, nil) })
 	return t, nil
 }
 

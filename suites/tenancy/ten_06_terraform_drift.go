@@ -171,7 +171,7 @@ func (r round) found(at time.Time, changes []terraform.Change) error {
 func (e *Env) follow(ctx context.Context, r *conformance.Case, t tenancy.Tenant, drifts round) error {
 	at := time.Now()
 	for _, d := range drifts {
-		r.Defer(func(ctx context.Context) error { return write(ctx, r, d.path, d.undo) })
+		r.DeferCleanup(func(ctx context.Context) error { return write(ctx, r, d.path, d.undo) })
 		if err := write(ctx, r, d.path, d.change); err != nil {
 			return r.ObservationError(err)
 		}

@@ -78,7 +78,7 @@ func (e *Env) tryCrossAccess(ctx context.Context, r *conformance.Case, from, to 
 	if home.auth == nil {
 		return nil, 0, r.ObservationError(fmt.Errorf("tenant %s cannot log in at its own mount: %w", from.Name, home.err))
 	}
-	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
+	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
 	client, err := e.Door.Client(home.auth.ClientToken)
 	if err != nil {
 		return nil, 0, r.ObservationError(err)

@@ -124,13 +124,13 @@ func (e *Env) startOutageTraffic(ctx context.Context, r *conformance.Case) (*api
 	if err := admitted(inside, e.A.Policy); err != nil {
 		return nil, fmt.Errorf("before the fault: %w", err)
 	}
-	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, inside.auth) })
+	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, inside.auth) })
 	// Every login during the outage times out. With HTTP/1.1, each would then cost a port-forward and three TLS handshakes.
 	shared := *e
 	if shared.Door, err = e.Door.Multiplexed(); err != nil {
 		return nil, err
 	}
-	r.Defer(func(context.Context) error { shared.Door.Close(); return nil })
+	r.DeferCleanup(func(context.Context) error { shared.Door.Close(); return nil })
 	client, err := shared.Door.Client(inside.auth.ClientToken)
 	if err != nil {
 		return nil, err

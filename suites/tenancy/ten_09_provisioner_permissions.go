@@ -184,7 +184,7 @@ func (e *Env) keepSecret(ctx context.Context, r *conformance.Case, t tenancy.Ten
 	if home.auth == nil {
 		return home.err
 	}
-	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
+	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
 	client, err := e.Door.Client(home.auth.ClientToken)
 	if err != nil {
 		return err

@@ -81,7 +81,7 @@ func (f *tenantLoad) deployApp(ctx context.Context, t tenancy.Tenant, entrance w
 	app, err := workload.DeployApp(ctx, f.env.Cluster, t, workload.Means{Entrance: entrance, CA: f.r.Target.CA, Database: f.database, Registry: f.r.Registry})
 	if app != nil {
 		f.apps = append(f.apps, app)
-		f.r.Defer(app.Remove)
+		f.r.DeferCleanup(app.Remove)
 	}
 	return err
 }
@@ -94,7 +94,7 @@ func (f *tenantLoad) shortenTTLs(ctx context.Context, t tenancy.Tenant) error {
 	if err != nil {
 		return err
 	}
-	f.r.Defer(func(ctx context.Context) error {
+	f.r.DeferCleanup(func(ctx context.Context) error {
 		return write(ctx, f.r, path, map[string]any{"default_ttl": before["default_ttl"], "max_ttl": before["max_ttl"]})
 	})
 	return write(ctx, f.r, path, map[string]any{"default_ttl": accountTTL, "max_ttl": accountMaxTTL})

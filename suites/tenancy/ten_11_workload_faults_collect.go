@@ -27,7 +27,7 @@ func (f *tenantLoad) keepRecord() error {
 		return fmt.Errorf("opening the log of tenant operations: %w", err)
 	}
 	f.record = timeline.New(file)
-	f.r.Defer(func(context.Context) error { return f.record.Close() })
+	f.r.DeferCleanup(func(context.Context) error { return f.record.Close() })
 	return nil
 }
 

@@ -48,7 +48,7 @@ func (f *tenantLoad) startLogins(ctx context.Context, entrance workload.Entrance
 		return fmt.Errorf("starting the logins from the tenant cluster: %w", err)
 	}
 	f.logins = prober
-	f.r.Defer(prober.Stop)
+	f.r.DeferCleanup(prober.Stop)
 	return nil
 }
 

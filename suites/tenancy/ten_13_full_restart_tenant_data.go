@@ -45,7 +45,7 @@ func (e *Env) hold(ctx context.Context, r *conformance.Case, database *workload.
 		return nil, login.err
 	}
 	auth := login.auth
-	r.Defer(func(ctx context.Context) error { return e.revokeToken(ctx, auth) })
+	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, auth) })
 	client, err := e.Door.Client(auth.ClientToken)
 	if err != nil {
 		return nil, err

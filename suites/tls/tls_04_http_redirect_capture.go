@@ -65,7 +65,7 @@ func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door
 	if _, err := core.Namespaces().Create(ctx, namespace, metav1.CreateOptions{}); err != nil {
 		return nil, fmt.Errorf("creating namespace %s for the packet capture: %w", c.namespace, err)
 	}
-	r.Defer(c.remove)
+	r.DeferCleanup(c.remove)
 	for i := range vaults {
 		pod, err := core.Pods(c.namespace).Create(ctx, c.manifest(&vaults[i], doors, token), metav1.CreateOptions{})
 		if err != nil {

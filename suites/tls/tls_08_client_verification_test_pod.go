@@ -53,7 +53,7 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 	if i.pod.Labels, err = i.unselectedLabels(i.pod.Labels, services.Items); err != nil {
 		return nil, r.Inconclusive("%w", err)
 	}
-	r.Defer(i.remove)
+	r.DeferCleanup(i.remove)
 	if _, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).Create(ctx, i.pod, metav1.CreateOptions{}); err != nil {
 		return nil, r.ObservationError(fmt.Errorf("creating test pod %s/%s: %w", r.Target.Namespace, i.pod.Name, err))
 	}

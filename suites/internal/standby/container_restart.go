@@ -33,11 +33,11 @@ func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) erro
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	r.Defer(ended.Recover)
+	r.DeferCleanup(ended.Recover)
 	if _, err := trial.Witness(ctx, ended); err != nil {
 		return err
 	}
-	r.Defer(func(ctx context.Context) error { return replaceSealed(ctx, r.Target, pod) })
+	r.DeferCleanup(func(ctx context.Context) error { return replaceSealed(ctx, r.Target, pod) })
 	k := sealTimer{Wait: Wait{Pod: pod.Name}, restarts: map[string]int32{}}
 	for _, c := range pod.Status.ContainerStatuses {
 		k.restarts[c.Name] = c.RestartCount
