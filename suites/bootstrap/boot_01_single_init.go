@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -28,27 +29,16 @@ vault operator raft remove-peer NODE
 	},
 }
 
-var _ = conformance.It(boot01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(boot01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("comparing the cluster_id of every pod")
 	states, err := r.State(ctx)
 	if err != nil {
-		return err
+		return err // a Vault without pods fails the check
 	}
-	ids := make([]identity, 0, len(states))
-	for _, s := range states {
-		ids = append(ids, identity{pod: s.Pod.Name, silent: s.Err, sealed: s.Sealed, initialized: s.Initialized, clusterID: s.ClusterID})
-	}
-	err = oneCluster(ids)
-	if errors.Is(err, errNoEvidence) {
-		return r.ObservationError(err)
-	}
-	if err != nil {
-		return err
-	}
-	traits, err := r.Target.Traits(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	switch {
+	g.Expect(states).To(formOneCluster())
+
+	r.By("reading the Raft configuration")
+	switch traits := conformance.Observe(r.Target.Traits(ctx)); {
 	case !traits.Raft():
 		r.Note("no Raft configuration to check: the storage backend is %s", traits.Storage)
 		return nil
@@ -60,46 +50,44 @@ var _ = conformance.It(boot01, conformance.Conformance, func(ctx ginkgo.SpecCont
 	if errors.Is(err, target.ErrNoPrivilege) && !r.Target.HasToken() {
 		return r.Skip("cannot read the Raft configuration: %v", err)
 	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
 	r.Measure("raft_servers_total", float64(len(servers)))
-	return target.AllVote(servers, r.Target.Replicas)
+	g.Expect(servers).To(allBeVoters(r.Target.Replicas))
+	return nil
 })
 
-// identity is the cluster membership that a pod reports.
-type identity struct {
-	pod, clusterID      string
-	initialized, sealed bool
-	silent              error // set if the pod did not respond
+func allBeVoters(replicas int) OmegaMatcher {
+	return conformance.Matcher(func(servers []target.RaftServer) error { return target.AllVote(servers, replicas) })
 }
 
-// oneCluster verifies that all pods belong to one initialized cluster. It returns errNoEvidence if the pods that
+// formOneCluster verifies that all pods belong to one initialized cluster. It reports errNoEvidence if the pods that
 // responded agree but another could not be queried.
-func oneCluster(ids []identity) error {
-	byID := map[string][]string{}
-	var silent error
-	for _, id := range ids {
-		switch {
-		case id.silent != nil:
-			silent = fmt.Errorf("%w: cannot query pod %s: %w", errNoEvidence, id.pod, id.silent)
-			continue
-		case !id.initialized:
-			return fmt.Errorf("sys/health of pod %s reports initialized=false, want true on every pod", id.pod)
-		case id.sealed:
-			return fmt.Errorf("sys/health of pod %s reports sealed=true and therefore no cluster_id", id.pod)
-		case id.clusterID == "":
-			return fmt.Errorf("sys/health of pod %s reports no cluster_id", id.pod)
+func formOneCluster() OmegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		byID := map[string][]string{}
+		var unreachable error
+		for _, s := range states {
+			switch {
+			case s.Err != nil:
+				unreachable = fmt.Errorf("%w: cannot query pod %s: %w", errNoEvidence, s.Pod.Name, s.Err)
+				continue
+			case !s.Initialized:
+				return fmt.Errorf("sys/health of pod %s reports initialized=false, want true on every pod", s.Pod.Name)
+			case s.Sealed:
+				return fmt.Errorf("sys/health of pod %s reports sealed=true and therefore no cluster_id", s.Pod.Name)
+			case s.ClusterID == "":
+				return fmt.Errorf("sys/health of pod %s reports no cluster_id", s.Pod.Name)
+			}
+			byID[s.ClusterID] = append(byID[s.ClusterID], s.Pod.Name)
 		}
-		byID[id.clusterID] = append(byID[id.clusterID], id.pod)
-	}
-	if len(byID) < 2 {
-		return silent
-	}
-	var words []string
-	for id, pods := range byID {
-		words = append(words, fmt.Sprintf("%s on %s", id, strings.Join(pods, ", ")))
-	}
-	slices.Sort(words)
-	return fmt.Errorf("sys/health reports %d cluster_ids (%s), want one: Vault was initialized more than once (hashicorp/vault#19952)", len(byID), strings.Join(words, "; "))
+		if len(byID) < 2 {
+			return unreachable
+		}
+		var clusters []string
+		for id, pods := range byID {
+			clusters = append(clusters, fmt.Sprintf("%s on %s", id, strings.Join(pods, ", ")))
+		}
+		slices.Sort(clusters)
+		return fmt.Errorf("sys/health reports %d cluster_ids (%s), want one: Vault was initialized more than once (hashicorp/vault#19952)", len(byID), strings.Join(clusters, "; "))
+	})
 }

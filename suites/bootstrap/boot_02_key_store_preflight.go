@@ -7,10 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -42,48 +41,38 @@ var boot02 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(boot02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if r.CustodySwitch == nil {
 		return r.Skip("this key store cannot be configured to deny writes")
 	}
+	r.By("starting a test pod while the key store denies its writes")
 	began := time.Now()
-	outage := &fault.CustodyOutage{Switch: r.CustodySwitch, Prefix: twinPrefix(r) + "-",
-		Fault: fault.CustodyFault{Mode: "deny", Method: addCall, Secret: twinPrefix(r) + "-*"}}
-	denied, err := trial.Inject(ctx, r, 1, outage)
-	if err != nil {
-		return err
+	outage := conformance.Observe(trial.Inject(ctx, r, 1, &fault.CustodyOutage{Switch: r.CustodySwitch, Prefix: twinPrefix(r) + "-",
+		Fault: fault.CustodyFault{Mode: "deny", Method: addCall, Secret: twinPrefix(r) + "-*"}}))
+	defer outage.Report(ctx)
+	tw := conformance.Observe(startTwin(ctx, r, func(*corev1.PodSpec) {}))
+	conformance.Prepare(outage.Witness(ctx))
+
+	r.By("verifying that Vault stays uninitialized and that the sidecar logs why")
+	client, closeClient, err := r.Target.Pod(ctx, tw.pod.Name)
+	conformance.Prepare(err)
+	defer closeClient()
+	expectStaysUninitialized(ctx, g, r, tw.pod.Name, client.Sys().InitStatusWithContext)
+	log := conformance.Observe(containerLog(ctx, r.Target, tw.pod.Name, r.Target.SidecarContainer, time.Time{}))
+	g.Expect(reportsKeyStoreError(log, tw.prefix)).To(BeTrue(),
+		conformance.Because("the sidecar log does not report that the key store denies access to a secret %s-…, want a message that explains why Vault stays uninitialized", tw.prefix))
+
+	r.By("allowing writes and waiting for Vault to be unsealed")
+	conformance.Prepare(outage.Undo(ctx))
+	recovered := time.Now()
+	if _, err := waitUnsealed(ctx, r.Target, tw.pod.Name, pollInterval, firstStart); err != nil {
+		return fmt.Errorf("%s after the key store recovered, Vault in pod %s is not initialized and unsealed: %w", firstStart, tw.pod.Name, err)
 	}
-	defer denied.Report(ctx)
-	tw, err := startTwin(ctx, r, func(*corev1.PodSpec) {})
-	if err != nil {
-		return err
-	}
-	if err := denied.Witness(ctx); err != nil {
-		return err
-	}
-	if err := tw.staysUninitialized(ctx, r); err != nil {
-		return err
-	}
-	log, err := containerLog(ctx, r.Target, tw.pod.Name, r.Target.SidecarContainer, time.Time{})
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if !reportsKeyStoreError(log, tw.prefix) {
-		return fmt.Errorf("the sidecar log does not report that the key store denies access to a secret %s-…, want a message that explains why Vault stays uninitialized", tw.prefix)
-	}
-	if err := denied.Undo(ctx); err != nil {
-		return err
-	}
-	healed := time.Now()
-	if err := tw.waitUnsealed(ctx); err != nil {
-		return err
-	}
-	r.Measure("first_start_ms", float64(time.Since(healed).Milliseconds()))
-	calls, err := r.CustodySwitch.Calls(ctx, began)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return preflightBeforeKeys(calls, tw.prefix)
+	r.Measure("first_start_ms", float64(time.Since(recovered).Milliseconds()))
+
+	r.By("reading the order of calls in the key store's log")
+	g.Expect(r.CustodySwitch.Calls(ctx, began)).To(havePreflightBeforeKeys(tw.prefix))
+	return nil
 })
 
 // reportsKeyStoreError reports whether a line of the sidecar's log names the key store and a secret with
@@ -98,82 +87,47 @@ const (
 	accessCall = "AccessSecretVersion"
 )
 
-// staysUninitialized polls the twin's Vault for uninitializedWindow.
-func (tw *twin) staysUninitialized(ctx context.Context, r *conformance.Case) error {
-	client, closeClient, err := tw.target.Pod(ctx, tw.pod.Name)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	defer closeClient()
-	return watchInit(ctx, r, tw.pod.Name, func(ctx context.Context) (bool, error) { return isInitialized(ctx, client) })
-}
-
-func isInitialized(ctx context.Context, client *api.Client) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	return client.Sys().InitStatusWithContext(ctx)
-}
-
-// watchInit polls the initialization status for uninitializedWindow. Failed requests do not count as evidence.
-func watchInit(ctx context.Context, r *conformance.Case, pod string, query func(context.Context) (bool, error)) error {
-	watched, cancel := context.WithTimeout(ctx, uninitializedWindow)
-	defer cancel()
-	answers, silent := 0, errors.New("no request was sent")
-	var broken error
-	_ = wait.PollUntilContextCancel(watched, pollInterval, true, func(ctx context.Context) (bool, error) {
-		is, err := query(ctx)
-		switch {
-		case err != nil:
-			silent = err
-		case is:
-			broken = fmt.Errorf("Vault in pod %s is initialized although the key store denies every write, want initialized=false: its unseal keys cannot be stored", pod)
-		default:
-			answers++
+// expectStaysUninitialized polls sys/init for uninitializedWindow. Failed requests do not count as evidence.
+func expectStaysUninitialized(ctx context.Context, g Gomega, r *conformance.Case, pod string, query func(context.Context) (bool, error)) {
+	responses, lastErr := 0, errors.New("no request failed")
+	g.Consistently(func() bool {
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		initialized, err := query(ctx)
+		if err != nil {
+			lastErr = err
+			return false
 		}
-		return broken != nil, nil
-	})
-	switch {
-	case broken != nil:
-		return broken
-	case ctx.Err() != nil:
-		return r.ObservationError(fmt.Errorf("checking that pod %s stays uninitialized: %w", pod, context.Cause(ctx)))
-	case answers < int(uninitializedWindow/pollInterval)/2:
-		return r.Inconclusive("pod %s responded to sys/init only %d times in %s: %w", pod, answers, uninitializedWindow, silent)
-	}
-	return nil
+		responses++
+		return initialized
+	}).Within(uninitializedWindow).ProbeEvery(pollInterval).Should(BeFalse(),
+		conformance.Because("Vault in pod %s is initialized although the key store denies every write, want initialized=false: its unseal keys cannot be stored", pod))
+	g.Expect(responses).To(BeNumerically(">=", int(uninitializedWindow/pollInterval)/2),
+		r.Inconclusive("pod %s responded to sys/init only %d times in %s: %w", pod, responses, uninitializedWindow, lastErr))
 }
 
-// waitUnsealed waits until the twin's Vault is initialized and unsealed.
-func (tw *twin) waitUnsealed(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, firstStart)
-	defer cancel()
-	_, err := tw.target.WatchSeal(ctx, tw.pod.Name, pollInterval, target.SealObservation.Open)
-	if err != nil {
-		return fmt.Errorf("%s after the key store recovered, Vault in pod %s is not initialized and unsealed: %w", firstStart, tw.pod.Name, err)
-	}
-	return nil
-}
-
-// preflightBeforeKeys verifies that a test value under prefix was written and read back before the first key was
+// havePreflightBeforeKeys verifies that a test value under prefix was written and read back before the first key was
 // written.
-func preflightBeforeKeys(calls []fault.CustodyCall, prefix string) error {
-	written, proof := map[string]bool{}, ""
-	for _, c := range calls {
-		suffix, ours := strings.CutPrefix(c.Secret, prefix+"-")
-		if !ours || c.Code != "OK" {
-			continue
+func havePreflightBeforeKeys(prefix string) OmegaMatcher {
+	return conformance.Matcher(func(calls []fault.CustodyCall) error {
+		written, proof := map[string]bool{}, ""
+		for _, c := range calls {
+			suffix, ours := strings.CutPrefix(c.Secret, prefix+"-")
+			if !ours || c.Code != "OK" {
+				continue
+			}
+			isKey := strings.HasPrefix(suffix, target.ShareSecret) || suffix == target.RootTokenSecret
+			switch {
+			case isKey && c.Method == addCall && proof == "":
+				return fmt.Errorf("the key store's log shows that %s was written at %s, before any test value was written and read back: the key store was not tested before sys/init", c.Secret, trial.Clock(c.At))
+			case isKey && c.Method == addCall:
+				return nil
+			case c.Method == addCall:
+				written[c.Secret] = true
+			case c.Method == accessCall && written[c.Secret]:
+				proof = c.Secret
+			}
 		}
-		isKey := strings.HasPrefix(suffix, target.ShareSecret) || suffix == target.RootTokenSecret
-		switch {
-		case isKey && c.Method == addCall && proof == "":
-			return fmt.Errorf("the key store's log shows that %s was written at %s, before any test value was written and read back: the key store was not tested before sys/init", c.Secret, trial.Clock(c.At))
-		case isKey && c.Method == addCall:
-			return nil
-		case c.Method == addCall:
-			written[c.Secret] = true
-		case c.Method == accessCall && written[c.Secret]:
-			proof = c.Secret
-		}
-	}
-	return fmt.Errorf("the key store's log shows no unseal key written for %s although Vault is unsealed: its unseal keys are not in the key store", prefix)
+		return fmt.Errorf("the key store's log shows no unseal key written for %s although Vault is unsealed: its unseal keys are not in the key store", prefix)
+	})
 }

@@ -7,11 +7,13 @@ import (
 	"testing"
 	"testing/synctest"
 
+	. "github.com/onsi/gomega"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
-func TestPreflightBeforeKeys(t *testing.T) {
+func TestHavePreflightBeforeKeys(t *testing.T) {
 	call := func(method, secret, code string) fault.CustodyCall {
 		return fault.CustodyCall{Method: method, Secret: secret, Code: code}
 	}
@@ -37,14 +39,14 @@ func TestPreflightBeforeKeys(t *testing.T) {
 		"no key at all":       {prove, "no unseal key"},
 		"nothing":             {nil, "no unseal key"},
 	} {
-		err := preflightBeforeKeys(c.calls, p)
+		err := matchResult(c.calls, havePreflightBeforeKeys(p))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-func TestWatchInit(t *testing.T) {
+func TestStaysUninitialized(t *testing.T) {
 	n := 0
 	for name, c := range map[string]struct {
 		query func(context.Context) (bool, error)
@@ -56,7 +58,7 @@ func TestWatchInit(t *testing.T) {
 		"silent":             {func(context.Context) (bool, error) { return false, errors.New("refused") }, "responded to sys/init only 0 times"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			err := watchInit(t.Context(), &conformance.Case{}, "twin-0", c.query)
+			err := assertionResult(func(g Gomega) { expectStaysUninitialized(t.Context(), g, &conformance.Case{}, "twin-0", c.query) })
 			if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: %v, want %q", name, err, c.want)
 			}

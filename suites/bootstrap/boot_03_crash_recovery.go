@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/fixtures/lab"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -35,18 +36,11 @@ var boot03 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Target.SidecarContainer == "" {
-		return r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
-	}
-	build, err := sidecarBuild(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	m, err := crashMatrix(ctx, r, build)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(boot03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	requireSidecar(g, r)
+	r.By("running or reusing the crash matrix of the deployed sidecar build")
+	build := conformance.Observe(sidecarBuild(ctx, r.Target))
+	m := conformance.Observe(crashMatrix(ctx, r, build))
 	r.Measure("crash_moments_total", float64(len(m.Moments)))
 	r.Measure("crash_cells_total", float64(len(m.Cells)))
 	r.Measure("crash_cells_of_this_run_total", float64(cellsTestedBy(r.ID, m)))
@@ -54,30 +48,29 @@ var _ = conformance.It(boot03, conformance.Conformance, func(ctx ginkgo.SpecCont
 	r.Measure("crash_cells_lost_total", float64(m.Count(lab.Lost)))
 	r.Measure("crash_matrix_seconds", m.Seconds)
 	r.Measure("crash_matrix_cpu_seconds", m.CPUSeconds)
-	err = noneLost(build, m)
-	if errors.Is(err, errUnproved) {
-		return r.ObservationError(err)
-	}
-	return err
+	g.Expect(m).To(recoverFromEveryCrash(build))
+	return nil
 })
 
 // unstamped is the build ID of a sidecar that does not come from this project's image build.
 const unstamped = "unknown"
 
 // errUnproved means that a crash matrix is no evidence for the sidecar under test.
-var errUnproved = errors.New("the crash matrix is not conclusive")
+var errUnproved = new(conformance.Case).Inconclusive("the crash matrix is not conclusive")
 
-// noneLost verifies that m is a complete matrix of the given sidecar build, and that every crash was recoverable.
-func noneLost(build string, m lab.Matrix) error {
-	if build == "" || build == unstamped || m.Build != build {
-		return fmt.Errorf("%w: the sidecar in the Vault pods was built from %q, but the tested sidecar from %q; rebuild the images and deploy both", errUnproved, build, m.Build)
-	}
-	err := m.Judge()
-	if errors.Is(err, lab.ErrIncomplete) {
-		return fmt.Errorf("%w: %w", errUnproved, err)
-	}
-	if err != nil {
-		return fmt.Errorf("%w; all results are in %s", err, matrixFile)
-	}
-	return nil
+// recoverFromEveryCrash verifies that m is a complete matrix of the given sidecar build, and that every crash was recoverable.
+func recoverFromEveryCrash(build string) OmegaMatcher {
+	return conformance.Matcher(func(m lab.Matrix) error {
+		if build == "" || build == unstamped || m.Build != build {
+			return fmt.Errorf("%w: the sidecar in the Vault pods was built from %q, but the tested sidecar from %q; rebuild the images and deploy both", errUnproved, build, m.Build)
+		}
+		err := m.Judge()
+		if errors.Is(err, lab.ErrIncomplete) {
+			return fmt.Errorf("%w: %w", errUnproved, err)
+		}
+		if err != nil {
+			return fmt.Errorf("%w; all results are in %s", err, matrixFile)
+		}
+		return nil
+	})
 }

@@ -83,7 +83,10 @@ func findMatrix(build, vault string, paths []string) (found lab.Matrix, path str
 	for _, path := range slices.Backward(paths) {
 		raw, err := bounded.ReadFile(path, largestMatrix)
 		var m lab.Matrix
-		if err == nil && json.Unmarshal(raw, &m) == nil && m.Lab != unstamped && matchesVaultVersion(m, vault) && noneLost(build, m) == nil {
+		if err != nil || json.Unmarshal(raw, &m) != nil || m.Lab == unstamped || !matchesVaultVersion(m, vault) {
+			continue
+		}
+		if passed, _ := recoverFromEveryCrash(build).Match(m); passed {
 			return m, path
 		}
 	}

@@ -71,8 +71,8 @@ func TestFindMatrix(t *testing.T) {
 	}
 }
 
-func TestNoneLost(t *testing.T) {
-	if err := noneLost("b1", passingMatrix()); err != nil {
+func TestRecoverFromEveryCrash(t *testing.T) {
+	if err := matchResult(passingMatrix(), recoverFromEveryCrash("b1")); err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
@@ -104,7 +104,7 @@ func TestNoneLost(t *testing.T) {
 	} {
 		m := passingMatrix()
 		c.mutate(&m)
-		err := noneLost("b1", m)
+		err := matchResult(m, recoverFromEveryCrash("b1"))
 		if err == nil || errors.Is(err, errUnproved) != c.unproved || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v; want %q, unproved %t", name, err, c.want, c.unproved)
 		}
@@ -112,7 +112,7 @@ func TestNoneLost(t *testing.T) {
 	for _, unknown := range []string{"", unstamped} {
 		m := passingMatrix()
 		m.Build = unknown
-		if err := noneLost(unknown, m); !errors.Is(err, errUnproved) {
+		if err := matchResult(m, recoverFromEveryCrash(unknown)); !errors.Is(err, errUnproved) {
 			t.Errorf("two builds %q count as the same: %v", unknown, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -30,29 +31,26 @@ var boot04 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Target.SidecarContainer == "" {
-		return r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
-	}
+var _ = conformance.Assert(boot04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	requireSidecar(g, r)
 	if r.Target.Custody == nil {
-		return r.ObservationError(fmt.Errorf("%w: %s", target.ErrNoCustody, r.Target.CustodyReason))
+		return r.Inconclusive("%w: %s", target.ErrNoCustody, r.Target.CustodyReason)
 	}
+	r.By("restarting a standby, unless another check already has")
 	restarted, done := standby.Any(ctx, r)
 	if !done {
-		standbys, err := healthyStandbys(ctx, r)
-		if err != nil {
-			return err
-		}
-		if restarted, err = standby.RestartCounted(ctx, r, standbys[0].Pod); err != nil {
+		var err error
+		if restarted, err = standby.RestartCounted(ctx, r, healthyStandbys(ctx, g, r)[0].Pod); err != nil {
 			return err
 		}
 	}
-	if restarted.Uncounted != nil {
-		return r.ObservationError(restarted.Uncounted)
-	}
+
+	r.By("comparing the secret versions before and after the restart")
+	conformance.Prepare(restarted.Uncounted)
 	r.Measure("restart_ms", float64(restarted.Took.Milliseconds()))
 	r.Measure("custody_versions_total", float64(total(restarted.After)))
-	return sameVersions(restarted.Pod, restarted.Before, restarted.After)
+	g.Expect(restarted.After).To(haveSameVersions(restarted.Pod, restarted.Before))
+	return nil
 })
 
 func total(counts map[string]int) (n int) {
@@ -62,21 +60,23 @@ func total(counts map[string]int) (n int) {
 	return n
 }
 
-// sameVersions verifies that a restart did not change the number of versions of any secret in the key store.
-func sameVersions(pod string, before, after map[string]int) error {
-	if len(before) == 0 {
-		return fmt.Errorf("the key store had no secrets before pod %s was restarted, so its bootstrap cannot be shown to be idempotent", pod)
-	}
-	names := maps.Clone(before)
-	maps.Copy(names, after)
-	var changed []string
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if before[name] != after[name] {
-			changed = append(changed, fmt.Sprintf("%s went from %d to %d versions", name, before[name], after[name]))
+// haveSameVersions verifies that a restart did not change the number of versions of any secret in the key store.
+func haveSameVersions(pod string, before map[string]int) OmegaMatcher {
+	return conformance.Matcher(func(after map[string]int) error {
+		if len(before) == 0 {
+			return fmt.Errorf("the key store had no secrets before pod %s was restarted, so its bootstrap cannot be shown to be idempotent", pod)
 		}
-	}
-	if len(changed) == 0 {
-		return nil
-	}
-	return fmt.Errorf("the bootstrap of the restarted standby %s modified the key store: %s; want no change (bank-vaults#235)", pod, strings.Join(changed, ", "))
+		names := maps.Clone(before)
+		maps.Copy(names, after)
+		var changed []string
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			if before[name] != after[name] {
+				changed = append(changed, fmt.Sprintf("%s went from %d to %d versions", name, before[name], after[name]))
+			}
+		}
+		if len(changed) == 0 {
+			return nil
+		}
+		return fmt.Errorf("the bootstrap of the restarted standby %s modified the key store: %s; want no change (bank-vaults#235)", pod, strings.Join(changed, ", "))
+	})
 }

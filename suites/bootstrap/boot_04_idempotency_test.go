@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-func TestSameVersions(t *testing.T) {
+func TestHaveSameVersions(t *testing.T) {
 	before := map[string]int{"vault-root-token": 1, "vault-unseal-share-0": 1}
-	if err := sameVersions("vault-1", before, map[string]int{"vault-root-token": 1, "vault-unseal-share-0": 1}); err != nil {
+	if err := matchResult(map[string]int{"vault-root-token": 1, "vault-unseal-share-0": 1}, haveSameVersions("vault-1", before)); err != nil {
 		t.Error(err)
 	}
 	for name, c := range map[string]struct {
@@ -19,7 +19,7 @@ func TestSameVersions(t *testing.T) {
 		"a secret gone":    {before, map[string]int{"vault-root-token": 1}, "vault-unseal-share-0 went from 1 to 0"},
 		"empty key store":  {nil, nil, "had no secrets"},
 	} {
-		err := sameVersions("vault-1", c.before, c.after)
+		err := matchResult(c.after, haveSameVersions("vault-1", c.before))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

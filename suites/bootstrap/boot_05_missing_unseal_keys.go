@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -40,73 +41,57 @@ var boot05 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	standbys, err := healthyStandbys(ctx, r)
-	if err != nil {
-		return err
-	}
-	pod, cluster := standbys[0].Pod.Name, standbys[0].ClusterID
-	before, err := r.Target.CustodyVersions(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	loss, err := lossFor(ctx, r, pod)
-	if err != nil {
-		return err
-	}
-	lost, err := trial.Inject(ctx, r, 1, loss)
-	if err != nil {
-		return err
-	}
-	defer lost.Report(ctx)
-	if err := lost.Witness(ctx); err != nil {
-		return err
-	}
-	if err := staysLost(ctx, r, pod, loss.Secrets); err != nil {
-		return err
-	}
-	if err := lost.Undo(ctx); err != nil {
-		return err
-	}
+var _ = conformance.Assert(boot05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	standby := healthyStandbys(ctx, g, r)[0]
+	pod := standby.Pod.Name
+	versions := conformance.Observe(r.Target.CustodyVersions(ctx))
+
+	r.By("disabling unseal keys until too few remain")
+	keys := unsealKeyLoss(ctx, g, r, pod)
+	loss := conformance.Observe(trial.Inject(ctx, r, 1, keys))
+	defer loss.Report(ctx)
+	conformance.Prepare(loss.Witness(ctx))
+
+	r.By("restarting the standby %s", pod)
+	restart := conformance.Observe(trial.Inject(ctx, r, 2, &fault.PodDelete{Env: r.Faults, Pod: pod}))
+	defer restart.Report(ctx)
+	conformance.Prepare(restart.Witness(ctx))
+	conformance.Prepare(waitResponding(ctx, r.Target, pod))
+	conformance.Prepare(restart.Undo(ctx))
+
+	r.By("verifying that it stays sealed, is not Ready, and logs the missing secrets")
+	g.Expect(watchSealFor(ctx, r.Target, pod, lostFor)).To(staySealed(pod))
+	g.Expect(ready(ctx, r.Target, pod)).To(BeFalse(),
+		conformance.Because("pod %s is Ready although Vault is sealed because unseal keys are missing, want Ready=false", pod))
+	g.Expect(containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, time.Time{})).To(nameMissingSecrets(pod, keys.Secrets))
+
+	r.By("enabling the unseal keys and waiting for Vault to be healthy")
+	conformance.Prepare(loss.Undo(ctx))
 	restored := time.Now()
-	again, cancel := context.WithTimeout(ctx, recoveryTimeout)
+	recovery, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
-	states, err := r.Target.WaitHealthy(again)
+	states, err := r.Target.WaitHealthy(recovery)
 	if err != nil {
 		return fmt.Errorf("%s after the unseal keys were readable again: %w", recoveryTimeout, err)
 	}
 	r.Measure("whole_again_ms", float64(time.Since(restored).Milliseconds()))
-	if err := sameCluster(states, cluster); err != nil {
-		return err
-	}
-	after, err := r.Target.CustodyVersions(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return sameVersions(pod, before, after)
+
+	r.By("verifying that Vault was not reinitialized")
+	g.Expect(states).To(haveClusterID(standby.ClusterID))
+	g.Expect(r.Target.CustodyVersions(ctx)).To(haveSameVersions(pod, versions))
+	return nil
 })
 
-// lossFor returns a fault that disables enough unseal keys to prevent unsealing.
-func lossFor(ctx context.Context, r *conformance.Case, pod string) (*fault.CustodyLoss, error) {
-	store, can := r.Target.Custody.(fault.Versions)
-	if !can {
-		return nil, r.Skip("this key store cannot disable and re-enable secret versions")
-	}
-	names, err := r.Target.CustodySecrets(ctx)
-	if err != nil {
-		return nil, r.ObservationError(err)
-	}
-	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, target.SealObservation.Open)
-	if err != nil {
-		return nil, r.ObservationError(err)
-	}
-	status := observations[len(observations)-1].Status
+// unsealKeyLoss returns a fault that disables enough unseal keys to prevent unsealing.
+func unsealKeyLoss(ctx context.Context, g Gomega, r *conformance.Case, pod string) *fault.CustodyLoss {
+	store, ok := r.Target.Custody.(fault.Versions)
+	g.Expect(ok).To(BeTrue(), r.Skip("this key store cannot disable and re-enable secret versions"))
+	names := conformance.Observe(r.Target.CustodySecrets(ctx))
+	observations := conformance.Observe(r.Target.WatchSeal(ctx, pod, pollInterval, target.SealObservation.Open))
 	shares := slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, r.Target.CustodyPrefix+"-"+target.ShareSecret) })
-	lost, err := pickKeysToDisable(shares, status.T, r.Rand)
-	if err != nil {
-		return nil, r.Skip("%v", err)
-	}
-	return &fault.CustodyLoss{Custody: store, Journal: r.Faults.Journal, Secrets: lost}, nil
+	lost, err := pickKeysToDisable(shares, observations[len(observations)-1].Status.T, r.Rand)
+	g.Expect(err).NotTo(HaveOccurred(), r.Skip("%v", err))
+	return &fault.CustodyLoss{Custody: store, Journal: r.Faults.Journal, Secrets: lost}
 }
 
 // pickKeysToDisable randomly selects the fewest unseal keys whose loss leaves fewer than threshold.
@@ -121,55 +106,28 @@ func pickKeysToDisable(shares []string, threshold int, random *rand.Rand) ([]str
 	return lost, nil
 }
 
-// staysLost restarts the pod and verifies that it stays sealed, is not Ready, and logs the missing secrets.
-func staysLost(ctx context.Context, r *conformance.Case, pod string, lost []string) error {
-	if err := replacePod(ctx, r, pod); err != nil {
-		return err
-	}
-	observations, err := stay(ctx, r, pod, lostFor)
-	if err != nil {
-		return err
-	}
-	if err := conclude(r, staysSealed(pod, observations)); err != nil {
-		return err
-	}
-	isReady, err := ready(ctx, r.Target, pod)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if isReady {
-		return fmt.Errorf("pod %s is Ready although Vault is sealed because unseal keys are missing, want Ready=false", pod)
-	}
-	log, err := containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, time.Time{})
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return namesAll(pod, log, lost)
+// nameMissingSecrets verifies that a single log message names every missing secret.
+func nameMissingSecrets(pod string, lost []string) OmegaMatcher {
+	return conformance.Matcher(func(log string) error {
+		if hasLineWith(log, lost...) {
+			return nil
+		}
+		unnamed := slices.DeleteFunc(slices.Clone(lost), func(name string) bool { return hasLineWith(log, name) })
+		if len(unnamed) == 0 {
+			return fmt.Errorf("no single message of the sidecar in pod %s names all missing secrets (%s), so an operator cannot see what to restore", pod, strings.Join(lost, ", "))
+		}
+		return fmt.Errorf("the sidecar log of pod %s does not name the missing secret %s, want a message that lists the missing secrets", pod, strings.Join(unnamed, ", "))
+	})
 }
 
-// namesAll verifies that a single log message names every missing secret.
-func namesAll(pod, log string, lost []string) error {
-	if hasLineWith(log, lost...) {
+// haveClusterID verifies that every pod still reports the earlier cluster_id.
+func haveClusterID(before string) OmegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		for _, s := range states {
+			if s.ClusterID != before {
+				return fmt.Errorf("pod %s reports cluster_id %s, previously %s: Vault was initialized again (bank-vaults#352)", s.Pod.Name, s.ClusterID, before)
+			}
+		}
 		return nil
-	}
-	var unnamed []string
-	for _, name := range lost {
-		if !hasLineWith(log, name) {
-			unnamed = append(unnamed, name)
-		}
-	}
-	if len(unnamed) == 0 {
-		return fmt.Errorf("no single message of the sidecar in pod %s names all missing secrets (%s), so an operator cannot see what to restore", pod, strings.Join(lost, ", "))
-	}
-	return fmt.Errorf("the sidecar log of pod %s does not name the missing secret %s, want a message that lists the missing secrets", pod, strings.Join(unnamed, ", "))
-}
-
-// sameCluster verifies that every pod still reports the earlier cluster_id.
-func sameCluster(states []target.PodState, before string) error {
-	for _, s := range states {
-		if s.ClusterID != before {
-			return fmt.Errorf("pod %s reports cluster_id %s, previously %s: Vault was initialized again (bank-vaults#352)", s.Pod.Name, s.ClusterID, before)
-		}
-	}
-	return nil
+	})
 }

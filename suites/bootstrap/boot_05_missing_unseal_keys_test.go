@@ -28,10 +28,10 @@ func TestPickKeysToDisable(t *testing.T) {
 	}
 }
 
-func TestNamesAll(t *testing.T) {
+func TestNameMissingSecrets(t *testing.T) {
 	lost := []string{"vault-unseal-share-0", "vault-unseal-share-3"}
 	const full = `{"level":"ERROR","msg":"state blocked","why":"no readable version of vault-unseal-share-0, vault-unseal-share-3"}` + "\n"
-	if err := namesAll("vault-1", full, lost); err != nil {
+	if err := matchResult(full, nameMissingSecrets("vault-1", lost)); err != nil {
 		t.Error(err)
 	}
 	for name, c := range map[string]struct{ log, want string }{
@@ -39,17 +39,17 @@ func TestNamesAll(t *testing.T) {
 		"none":          {"Vault is sealed\n", "vault-unseal-share-0, vault-unseal-share-3"},
 		"never at once": {"no vault-unseal-share-0\nno vault-unseal-share-3\n", "no single message"},
 	} {
-		if err := namesAll("vault-1", c.log, lost); err == nil || !strings.Contains(err.Error(), c.want) {
+		if err := matchResult(c.log, nameMissingSecrets("vault-1", lost)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-func TestSameCluster(t *testing.T) {
-	if err := sameCluster([]target.PodState{{ClusterID: "a"}, {ClusterID: "a"}}, "a"); err != nil {
+func TestHaveClusterID(t *testing.T) {
+	if err := matchResult([]target.PodState{{ClusterID: "a"}, {ClusterID: "a"}}, haveClusterID("a")); err != nil {
 		t.Error(err)
 	}
-	if err := sameCluster([]target.PodState{{ClusterID: "a"}, {ClusterID: "b"}}, "a"); err == nil {
+	if err := matchResult([]target.PodState{{ClusterID: "a"}, {ClusterID: "b"}}, haveClusterID("a")); err == nil {
 		t.Error("another cluster passes")
 	}
 }

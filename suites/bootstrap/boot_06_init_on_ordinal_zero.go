@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -37,44 +38,34 @@ var boot06 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Target.SidecarContainer == "" {
-		return r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
-	}
+var _ = conformance.Assert(boot06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	requireSidecar(g, r)
+	r.By("reading the Vault and sidecar logs of every pod")
 	pods, err := r.Pods(ctx)
 	if err != nil {
-		return err
+		return err // a Vault without pods fails the check
 	}
 	var traces []initTraces
 	transitions := 0
 	for _, pod := range pods {
-		seen, err := initTracesOf(ctx, r.Target, &pod)
-		if err != nil {
-			return r.ObservationError(err)
-		}
+		seen := conformance.Observe(initTracesOf(ctx, r.Target, &pod))
 		traces = append(traces, seen)
 		transitions += seen.transitions
 	}
 	r.Measure("transitions_total", float64(transitions))
-	err = onlyFirstInitializes(traces)
-	if errors.Is(err, errNoEvidence) {
-		return r.ObservationError(err)
-	}
-	if err != nil {
-		return err
-	}
-	raw, err := r.Target.Secret(ctx, claimSecret)
-	if errors.Is(err, custody.ErrNotFound) {
-		return fmt.Errorf("the key store has no secret %s-%s, want an init claim held by %s-0: nothing prevented two pods from initializing Vault", r.Target.CustodyPrefix, claimSecret, r.Target.StatefulSet)
-	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return claimedByFirst(r.Target.CustodyPrefix+"-"+claimSecret, raw, r.Target.StatefulSet+"-0")
+	g.Expect(traces).To(initializeOnlyOrdinalZero())
+
+	r.By("reading the init claim in the key store")
+	name, first := r.Target.CustodyPrefix+"-"+claimSecret, r.Target.StatefulSet+"-0"
+	claim, err := r.Target.Secret(ctx, claimSecret)
+	g.Expect(errors.Is(err, custody.ErrNotFound)).To(BeFalse(),
+		conformance.Because("the key store has no secret %s, want an init claim held by %s: nothing prevented two pods from initializing Vault", name, first))
+	g.Expect(claim, err).To(beCompletedClaim(name, first))
+	return nil
 })
 
-// errNoEvidence means that an observation is too incomplete to support a pass.
-var errNoEvidence = errors.New("insufficient evidence")
+// errNoEvidence means that an observation is too incomplete to support a pass. It makes a check inconclusive.
+var errNoEvidence = new(conformance.Case).Inconclusive("insufficient evidence")
 
 // initTraces is the evidence of initialization in the logs of one pod.
 type initTraces struct {
@@ -183,43 +174,47 @@ func stateIn(line string) string {
 	return state
 }
 
-// onlyFirstInitializes verifies that only ordinal 0 attempted initialization. It returns errNoEvidence if a sidecar
+// initializeOnlyOrdinalZero verifies that only ordinal 0 attempted initialization. It reports errNoEvidence if a sidecar
 // log has no state transition, because the log format was then not recognized.
-func onlyFirstInitializes(traces []initTraces) error {
-	for _, s := range traces {
-		ordinal, err := strconv.Atoi(s.pod[strings.LastIndexByte(s.pod, '-')+1:])
-		switch {
-		case err != nil:
-			return fmt.Errorf("pod %s has no ordinal in its name, so no pod is designated to initialize Vault; want pods of a StatefulSet (bank-vaults#3309)", s.pod)
-		case ordinal > 0 && s.inits > 0:
-			return fmt.Errorf("the Vault log of pod %s contains %q %d times, want it only on ordinal 0: this pod was initialized through sys/init (bank-vaults#3309)", s.pod, initLine, s.inits)
-		case ordinal > 0 && len(s.towards) > 0:
-			return fmt.Errorf("the sidecar of pod %s logged the states %s, want them only on ordinal 0 (bank-vaults#3309)", s.pod, strings.Join(s.towards, ", "))
+func initializeOnlyOrdinalZero() OmegaMatcher {
+	return conformance.Matcher(func(traces []initTraces) error {
+		for _, s := range traces {
+			ordinal, err := strconv.Atoi(s.pod[strings.LastIndexByte(s.pod, '-')+1:])
+			switch {
+			case err != nil:
+				return fmt.Errorf("pod %s has no ordinal in its name, so no pod is designated to initialize Vault; want pods of a StatefulSet (bank-vaults#3309)", s.pod)
+			case ordinal > 0 && s.inits > 0:
+				return fmt.Errorf("the Vault log of pod %s contains %q %d times, want it only on ordinal 0: this pod was initialized through sys/init (bank-vaults#3309)", s.pod, initLine, s.inits)
+			case ordinal > 0 && len(s.towards) > 0:
+				return fmt.Errorf("the sidecar of pod %s logged the states %s, want them only on ordinal 0 (bank-vaults#3309)", s.pod, strings.Join(s.towards, ", "))
+			}
 		}
-	}
-	for _, s := range traces {
-		if s.transitions == 0 {
-			return fmt.Errorf("%w: the sidecar log of pod %s contains no state transition", errNoEvidence, s.pod)
+		for _, s := range traces {
+			if s.transitions == 0 {
+				return fmt.Errorf("%w: the sidecar log of pod %s contains no state transition", errNoEvidence, s.pod)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
-// claimedByFirst verifies that the first pod holds the init claim and completed it. The claim is not sensitive.
-func claimedByFirst(secret string, raw []byte, first string) error {
-	var claim struct {
-		Holder string `json:"holder"`
-		Phase  string `json:"phase"`
-	}
-	if err := json.Unmarshal(raw, &claim); err != nil || claim.Holder == "" {
-		return fmt.Errorf("secret %s is not an init claim with a holder, want a claim held by %s (bank-vaults#3309)", secret, first)
-	}
-	// POD, or POD.NAMESPACE@CLUSTER.
-	if claim.Holder != first && !strings.HasPrefix(claim.Holder, first+".") {
-		return fmt.Errorf("secret %s shows that %s initialized this Vault, but only %s is allowed to (bank-vaults#3309)", secret, claim.Holder, first)
-	}
-	if claim.Phase != "stored" {
-		return fmt.Errorf("secret %s of %s is in phase %q, want \"stored\": its holder never finished", secret, claim.Holder, claim.Phase)
-	}
-	return nil
+// beCompletedClaim verifies that the first pod holds the init claim and completed it. The claim is not sensitive.
+func beCompletedClaim(secret, first string) OmegaMatcher {
+	return conformance.Matcher(func(raw []byte) error {
+		var claim struct {
+			Holder string `json:"holder"`
+			Phase  string `json:"phase"`
+		}
+		if err := json.Unmarshal(raw, &claim); err != nil || claim.Holder == "" {
+			return fmt.Errorf("secret %s is not an init claim with a holder, want a claim held by %s (bank-vaults#3309)", secret, first)
+		}
+		// POD, or POD.NAMESPACE@CLUSTER.
+		if claim.Holder != first && !strings.HasPrefix(claim.Holder, first+".") {
+			return fmt.Errorf("secret %s shows that %s initialized this Vault, but only %s is allowed to (bank-vaults#3309)", secret, claim.Holder, first)
+		}
+		if claim.Phase != "stored" {
+			return fmt.Errorf("secret %s of %s is in phase %q, want \"stored\": its holder never finished", secret, claim.Holder, claim.Phase)
+		}
+		return nil
+	})
 }

@@ -38,7 +38,7 @@ func TestInitTracesAreReadFromLogs(t *testing.T) {
 	}
 }
 
-func TestOnlyFirstInitializes(t *testing.T) {
+func TestInitializeOnlyOrdinalZero(t *testing.T) {
 	first := initTraces{pod: "vault-0", transitions: 9, towards: initStates, inits: 1}
 	for name, c := range map[string]struct {
 		second initTraces
@@ -52,14 +52,14 @@ func TestOnlyFirstInitializes(t *testing.T) {
 		"an unreadable log":    {initTraces{pod: "vault-1"}, "vault-1 contains no state transition"},
 		"not a StatefulSet's":  {initTraces{pod: "vault-x7k2q", transitions: 1}, "no ordinal"},
 	} {
-		wants(t, name, onlyFirstInitializes([]initTraces{first, c.second}), c.want)
+		wants(t, name, matchResult([]initTraces{first, c.second}, initializeOnlyOrdinalZero()), c.want)
 	}
-	if err := onlyFirstInitializes([]initTraces{{pod: "vault-0"}}); !errors.Is(err, errNoEvidence) {
+	if err := matchResult([]initTraces{{pod: "vault-0"}}, initializeOnlyOrdinalZero()); !errors.Is(err, errNoEvidence) {
 		t.Errorf("a log without transitions: %v, want errNoEvidence", err)
 	}
 }
 
-func TestClaimedByFirst(t *testing.T) {
+func TestBeCompletedClaim(t *testing.T) {
 	for raw, want := range map[string]string{
 		`{"holder":"vault-0","phase":"stored","at":"2026-01-02T03:04:05Z"}`:  "",
 		`{"holder":"vault-0.vault@1a2b3c4d","phase":"stored"}`:               "",
@@ -69,7 +69,7 @@ func TestClaimedByFirst(t *testing.T) {
 		`{"phase":"stored"}`: "not an init claim with a holder",
 		`hvs.not-a-claim`:    "not an init claim with a holder",
 	} {
-		err := claimedByFirst("vault-init-claim", []byte(raw), "vault-0")
+		err := matchResult([]byte(raw), beCompletedClaim("vault-init-claim", "vault-0"))
 		wants(t, raw, err, want)
 		if err != nil && strings.Contains(err.Error(), "hvs.") {
 			t.Errorf("the message repeats the content: %v", err)

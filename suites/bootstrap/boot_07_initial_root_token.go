@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
@@ -29,26 +31,21 @@ var boot07 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot07, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(boot07, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("looking up every readable version of the root token")
 	client, done, err := activeClient(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
 	defer done()
-	versions, err := rootVersions(ctx, r.Target, client)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	versions := conformance.Observe(rootVersions(ctx, r.Target, client))
 	r.Measure("root_token_versions_total", float64(len(versions)))
-	if err := rootRevoked(r.Target.CustodyPrefix+"-"+target.RootTokenSecret, versions); err != nil {
-		return err
-	}
-	if !anyRefused(versions) {
-		return nil
-	}
+	g.Expect(versions).To(beRevoked(r.Target.CustodyPrefix + "-" + target.RootTokenSecret))
+
 	// If Vault rejects every token, a valid root token would appear to be revoked.
-	if _, err := provisionerFields(ctx, r.Target, client); err != nil {
-		return r.Inconclusive("the root token is rejected, but Vault may be rejecting every token: %w", err)
+	if anyRefused(versions) {
+		r.By("looking up the provisioner token as a control")
+		if _, err := provisionerFields(ctx, r.Target, client); err != nil {
+			return r.Inconclusive("the root token is rejected, but Vault may be rejecting every token: %w", err)
+		}
 	}
 	return nil
 })
@@ -117,27 +114,24 @@ func (v *rootVersion) try(ctx context.Context, reader versionReader, name string
 }
 
 func anyRefused(versions []rootVersion) bool {
-	for _, v := range versions {
-		if v.lookedUp && !v.alive {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(versions, func(v rootVersion) bool { return v.lookedUp && !v.alive })
 }
 
-// rootRevoked verifies that Vault accepts no version of the root token. Disabled and destroyed versions cannot be
+// beRevoked verifies that Vault accepts no version of the root token. Disabled and destroyed versions cannot be
 // tested; BOOT-08 detects their tokens if they are still valid.
-func rootRevoked(secret string, versions []rootVersion) error {
-	for _, v := range versions {
-		switch {
-		case v.alive:
-			return fmt.Errorf("auth/token/lookup-self returns 200 for the token in version %s of secret %s, with policies %v; want 403: the root token was not revoked when bootstrap completed (production hardening, \"Avoid root tokens\")",
-				v.version, secret, v.policies)
-		case v.state == custody.Enabled && !v.lookedUp:
-			return fmt.Errorf("version %s of secret %s is enabled but was not tested against Vault", v.version, secret)
+func beRevoked(secret string) OmegaMatcher {
+	return conformance.Matcher(func(versions []rootVersion) error {
+		for _, v := range versions {
+			switch {
+			case v.alive:
+				return fmt.Errorf("auth/token/lookup-self returns 200 for the token in version %s of secret %s, with policies %v; want 403: the root token was not revoked when bootstrap completed (production hardening, \"Avoid root tokens\")",
+					v.version, secret, v.policies)
+			case v.state == custody.Enabled && !v.lookedUp:
+				return fmt.Errorf("version %s of secret %s is enabled but was not tested against Vault", v.version, secret)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // activeClient returns an unauthenticated client for the active pod, and a function that closes it.

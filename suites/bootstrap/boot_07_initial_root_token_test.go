@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-func TestRootRevoked(t *testing.T) {
+func TestBeRevoked(t *testing.T) {
 	refused := rootVersion{version: "1", state: custody.Enabled, lookedUp: true}
 	for name, c := range map[string]struct {
 		versions []rootVersion
@@ -26,7 +26,7 @@ func TestRootRevoked(t *testing.T) {
 		"disabled":      {[]rootVersion{{version: "3", state: custody.Disabled}}, ""},
 		"not looked up": {[]rootVersion{{version: "4", state: custody.Enabled}}, "was not tested against Vault"},
 	} {
-		wants(t, name, rootRevoked("vault-root-token", c.versions), c.want)
+		wants(t, name, matchResult(c.versions, beRevoked("vault-root-token")), c.want)
 	}
 	if anyRefused([]rootVersion{{state: custody.Destroyed}, {lookedUp: true, alive: true}}) || !anyRefused([]rootVersion{refused}) {
 		t.Error("anyRefused misclassifies the versions")

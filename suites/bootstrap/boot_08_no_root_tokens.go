@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
@@ -30,7 +30,8 @@ var boot08 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(boot08, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("searching the valid tokens for the root policy")
 	walk.RootNamespaceOnly(ctx, r, "tokens")
 	sample, err := walk.Tokens(ctx, r)
 	var search rootSearch
@@ -45,9 +46,8 @@ var _ = conformance.It(boot08, conformance.Conformance, func(ctx ginkgo.SpecCont
 		return r.Inconclusive("cannot list the tokens of this Vault, so pass a token with the policy in deploy/audit/policy.hcl: %v", err)
 	case walk.Denied(err):
 		return r.Skip("cannot list the tokens of this Vault: %v", err)
-	case err != nil:
-		return r.ObservationError(err)
 	}
+	conformance.Prepare(err)
 	r.Measure("tokens_total", float64(len(sample.Accessors)))
 	r.Cover(search.coverage)
 	if permanentRoot(sample.Own) {
@@ -57,28 +57,27 @@ var _ = conformance.It(boot08, conformance.Conformance, func(ctx ginkgo.SpecCont
 		r.Warn("a root token probably exists outside the sample: the number of other tokens with no lease or no expiry is %d. "+
 			"Run `vault write -f auth/token/tidy` to remove stale accessors, then --profile smoke --run-checks BOOT-08 to find the token", search.suspected)
 	}
-	err = noRootToken(search)
-	if errors.Is(err, errNoEvidence) {
-		return r.ObservationError(err)
-	}
-	return err
+	g.Expect(search).To(findNoRootToken())
+	return nil
 })
 
 // permanentRoot distinguishes a user's root token from one that a run generates, which expires.
 func permanentRoot(t walk.Token) bool { return t.Root() && t.Expires.IsZero() }
 
-// noRootToken evaluates a search. The list of accessors proves nothing unless it includes the token that requested it.
-func noRootToken(s rootSearch) error {
-	var found []string
-	for _, t := range s.roots {
-		found = append(found, fmt.Sprintf("%q with accessor %s, created at %s by %s", t.DisplayName, t.Accessor, t.Created.Format(time.RFC3339), t.Path))
-	}
-	switch own := s.sample.Own.Accessor; {
-	case len(found) > 0:
-		return fmt.Errorf("%d of %d valid tokens have the root policy (%s), want none other than the token used by this check: revoke them by accessor (production hardening, \"Avoid root tokens\")",
-			len(found), s.coverage.Checked, strings.Join(found, "; "))
-	case !slices.Contains(s.sample.Accessors, own):
-		return fmt.Errorf("%w: the list of %d tokens does not include the token that requested it", errNoEvidence, len(s.sample.Accessors))
-	}
-	return nil
+// findNoRootToken evaluates a search. The list of accessors proves nothing unless it includes the token that requested it.
+func findNoRootToken() OmegaMatcher {
+	return conformance.Matcher(func(s rootSearch) error {
+		var found []string
+		for _, t := range s.roots {
+			found = append(found, fmt.Sprintf("%q with accessor %s, created at %s by %s", t.DisplayName, t.Accessor, t.Created.Format(time.RFC3339), t.Path))
+		}
+		switch own := s.sample.Own.Accessor; {
+		case len(found) > 0:
+			return fmt.Errorf("%d of %d valid tokens have the root policy (%s), want none other than the token used by this check: revoke them by accessor (production hardening, \"Avoid root tokens\")",
+				len(found), s.coverage.Checked, strings.Join(found, "; "))
+		case !slices.Contains(s.sample.Accessors, own):
+			return fmt.Errorf("%w: the list of %d tokens does not include the token that requested it", errNoEvidence, len(s.sample.Accessors))
+		}
+		return nil
+	})
 }

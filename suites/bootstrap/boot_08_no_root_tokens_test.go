@@ -14,15 +14,15 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
-func TestNoRootToken(t *testing.T) {
+func TestFindNoRootToken(t *testing.T) {
 	own := walk.Token{Accessor: "own", Policies: []string{"root"}}
 	admin := walk.Token{Accessor: "own", Policies: []string{"admin"}}
 	provisioner := walk.Token{Accessor: "p", DisplayName: "token-provisioner", Policies: []string{"provisioner"}}
 	forgotten := walk.Token{Accessor: "f", DisplayName: "root", Path: "auth/token/root", Policies: []string{"root"}, Created: time.Unix(0, 0).UTC()}
 	evaluate := func(tokens ...walk.Token) error {
-		return noRootToken(newRootSearch(walk.TokenSample{
+		return matchResult(newRootSearch(walk.TokenSample{
 			Tokens: tokens, Accessors: accessorsOf(tokens), Own: own, Coverage: report.Coverage{Checked: len(tokens), Total: len(tokens)},
-		}))
+		}), findNoRootToken())
 	}
 	for name, c := range map[string]struct {
 		tokens []walk.Token
@@ -67,7 +67,7 @@ func TestRootTokenOutsideTheSample(t *testing.T) {
 		must(err)
 		search := newRootSearch(sample)
 		must(search.complete(t.Context(), c, random, beyondSample))
-		wants(t, name, noRootToken(search), want)
+		wants(t, name, matchResult(search, findNoRootToken()), want)
 		if search.suspected != suspected || search.sampled() != (want == "") {
 			t.Errorf("%s: %d suspected root tokens after %s, want %d", name, search.suspected, search.coverage, suspected)
 		}
@@ -90,6 +90,6 @@ func TestRootTokenOutsideTheSample(t *testing.T) {
 	must(second.Auth().Token().RevokeSelf(""))
 	search := newRootSearch(sample)
 	must(search.complete(t.Context(), auditor, random, true))
-	wants(t, "a root token that was revoked after the sample", noRootToken(search), "")
+	wants(t, "a root token that was revoked after the sample", matchResult(search, findNoRootToken()), "")
 	expect("no root token", auditor, true, 0, "")
 }

@@ -12,10 +12,13 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var boot09 = conformance.Check{
@@ -32,39 +35,37 @@ var boot09 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	states, err := r.Target.State(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	var answers []answer
-	for _, s := range states {
+var _ = conformance.Assert(boot09, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("sending requests without a token to every unsealed pod")
+	var responses []answer
+	for _, s := range conformance.Observe(r.Target.State(ctx)) {
 		r.Unchecked("pod "+s.Pod.Name, s.Err)
-		if !s.Unsealed() {
-			continue
+		if s.Unsealed() {
+			responses = append(responses, conformance.Observe(requestWithoutToken(ctx, r, s.Pod.Name))...)
 		}
-		got, err := requestWithoutToken(ctx, r, s.Pod.Name)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		answers = append(answers, got...)
 	}
-	r.Measure("requests_total", float64(len(answers)))
-	err = allRefused(answers)
-	if errors.Is(err, errNoEvidence) {
-		return r.ObservationError(err)
-	}
-	if err != nil {
-		return err
-	}
+	r.Measure("requests_total", float64(len(responses)))
+	g.Expect(responses).To(allBeRejected())
+
+	r.By("reading enable_unauthenticated_access")
 	open, err := unauthenticated(ctx, r.Target)
 	if errors.Is(err, target.ErrNoPrivilege) && !r.Target.HasToken() {
 		return r.Skip("cannot read Vault's configuration: %v", err)
 	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return nothingOpen(open)
+	g.Expect(open, err).To(conformance.Matcher(nothingOpen))
+	return nil
+})
+
+// The part of BOOT-09 that vaultproof lint runs.
+var _ = conformance.Lint(boot09, conformance.Static{
+	Remaining: "the responses to requests without a token", Settings: []string{"enable_unauthenticated_access"},
+	Body: static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
+		open, err := openIn(start.ConfigTexts())
+		if err != nil {
+			return r.ObservationError(err)
+		}
+		return nothingOpen(open)
+	}),
 })
 
 // endpoint is a request that must require a token. The body is valid, because a validation error would only show
@@ -162,30 +163,32 @@ func (a answer) refused() bool {
 	return false
 }
 
-// allRefused verifies that every request was rejected. It returns errNoEvidence if an endpoint returned only
+// allBeRejected verifies that every request was rejected. It reports errNoEvidence if an endpoint returned only
 // redirects from standbys.
-func allRefused(answers []answer) error {
-	refusals := map[string]int{}
-	for _, a := range answers {
-		switch {
-		case a.refused():
-			refusals[a.path]++
-		case a.status >= 300 && a.status < 400:
-		case a.accepted():
-			return fmt.Errorf("pod %s returns %d for PUT %s without a token, want 403: anyone who can reach Vault can start an attempt and block the operators (Vault 2.0, \"sys-endpoint-auth\")", a.pod, a.status, a.path)
-		case a.status >= 500:
-			return fmt.Errorf("%w: pod %s returns %d for PUT %s (%s)", errNoEvidence, a.pod, a.status, a.path, strings.Join(a.errors, "; "))
-		default:
-			return fmt.Errorf("pod %s returns %d (%s) for PUT %s without a token, want 403: it processed the request before authenticating the caller (Vault 2.0, \"sys-endpoint-auth\")",
-				a.pod, a.status, strings.Join(a.errors, "; "), a.path)
+func allBeRejected() OmegaMatcher {
+	return conformance.Matcher(func(answers []answer) error {
+		refusals := map[string]int{}
+		for _, a := range answers {
+			switch {
+			case a.refused():
+				refusals[a.path]++
+			case a.status >= 300 && a.status < 400:
+			case a.accepted():
+				return fmt.Errorf("pod %s returns %d for PUT %s without a token, want 403: anyone who can reach Vault can start an attempt and block the operators (Vault 2.0, \"sys-endpoint-auth\")", a.pod, a.status, a.path)
+			case a.status >= 500:
+				return fmt.Errorf("%w: pod %s returns %d for PUT %s (%s)", errNoEvidence, a.pod, a.status, a.path, strings.Join(a.errors, "; "))
+			default:
+				return fmt.Errorf("pod %s returns %d (%s) for PUT %s without a token, want 403: it processed the request before authenticating the caller (Vault 2.0, \"sys-endpoint-auth\")",
+					a.pod, a.status, strings.Join(a.errors, "; "), a.path)
+			}
 		}
-	}
-	for _, d := range endpoints {
-		if refusals[d.path] == 0 {
-			return fmt.Errorf("%w: no pod handled PUT %s without redirecting", errNoEvidence, d.path)
+		for _, d := range endpoints {
+			if refusals[d.path] == 0 {
+				return fmt.Errorf("%w: no pod handled PUT %s without redirecting", errNoEvidence, d.path)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // unauthenticated returns the values of enable_unauthenticated_access, keyed by their source.

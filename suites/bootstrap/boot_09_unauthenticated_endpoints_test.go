@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAllRefused(t *testing.T) {
+func TestAllBeRejected(t *testing.T) {
 	refused := func(path string) answer { return answer{pod: "vault-0", path: path, status: 403} }
 	good := []answer{refused(endpoints[0].path), refused(endpoints[1].path)}
 	with := func(a answer) []answer { a.pod = "vault-1"; return append([]answer{a}, good...) }
@@ -24,12 +24,12 @@ func TestAllRefused(t *testing.T) {
 		"redirects only":   {[]answer{refused(endpoints[0].path), {pod: "vault-1", path: endpoints[1].path, status: 307}}, "no pod handled PUT sys/rekey/init"},
 		"no requests":      {nil, "no pod handled"},
 	} {
-		wants(t, name, allRefused(c.answers), c.want)
+		wants(t, name, matchResult(c.answers, allBeRejected()), c.want)
 	}
-	if err := allRefused(nil); !errors.Is(err, errNoEvidence) {
+	if err := matchResult([]answer{}, allBeRejected()); !errors.Is(err, errNoEvidence) {
 		t.Errorf("without responses: %v", err)
 	}
-	if err := allRefused(with(answer{path: endpoints[0].path, status: 200})); errors.Is(err, errNoEvidence) {
+	if err := matchResult(with(answer{path: endpoints[0].path, status: 200}), allBeRejected()); errors.Is(err, errNoEvidence) {
 		t.Error("an accepted request is treated as missing evidence")
 	}
 }

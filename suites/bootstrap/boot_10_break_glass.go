@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -29,28 +30,25 @@ var boot10 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot10, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(boot10, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if _, err := r.Target.Active(ctx); err != nil {
 		return r.Inconclusive("generating a root token requires an active pod: %w", err)
 	}
-	var seen breakGlassResult
-	var err error
-	if seen.before, err = readableRoots(ctx, r.Target); err != nil {
-		return r.ObservationError(err)
-	}
+	seen := breakGlassResult{before: conformance.Observe(readableRoots(ctx, r.Target))}
+
+	r.By("generating, using and revoking a root token")
 	var token []byte
 	defer func() { clear(token) }()
 	started := time.Now()
 	var use error // an error from testing the token, as opposed to generating it
-	err = r.Target.BreakGlass(ctx, func(ctx context.Context, root *api.Client) error {
+	err := r.Target.BreakGlass(ctx, func(ctx context.Context, root *api.Client) error {
 		r.Measure("ceremony_ms", float64(time.Since(started).Milliseconds()))
 		token = []byte(root.Token())
 		use = seen.use(ctx, root)
 		return use
 	})
+	conformance.Prepare(use)
 	switch {
-	case use != nil:
-		return r.ObservationError(use)
 	case errors.Is(err, custody.ErrDenied):
 		return r.Skip("the runner is not allowed to read the unseal keys in the key store: %v", err)
 	case errors.Is(err, custody.ErrUnavailable), errors.Is(err, ceremony.ErrBusy):
@@ -58,10 +56,11 @@ var _ = conformance.It(boot10, conformance.Conformance, func(ctx ginkgo.SpecCont
 	case err != nil:
 		return breakGlassFailed(err)
 	}
-	if err := seen.look(ctx, r, token); err != nil {
-		return r.ObservationError(err)
-	}
-	return evaluateBreakGlass(seen)
+
+	r.By("looking for the token in Vault and in the key store")
+	conformance.Prepare(seen.observeRevocation(ctx, r, token))
+	g.Expect(seen).To(workAndLeaveNoRootToken())
+	return nil
 })
 
 // breakGlassFailed returns the failure for a root token that could not be generated.
@@ -98,8 +97,8 @@ func (c *breakGlassResult) use(ctx context.Context, root *api.Client) error {
 	return nil
 }
 
-// look records the state after revocation. If the token is still valid, it is revoked when the check ends.
-func (c *breakGlassResult) look(ctx context.Context, r *conformance.Case, token []byte) error {
+// observeRevocation records the state after revocation. If the token is still valid, it is revoked when the check ends.
+func (c *breakGlassResult) observeRevocation(ctx context.Context, r *conformance.Case, token []byte) error {
 	client, done, err := activeClient(ctx, r.Target)
 	if err != nil {
 		return err
@@ -152,19 +151,21 @@ func enabled(versions []custody.Version) (n int) {
 	return n
 }
 
-// evaluateBreakGlass verifies that the root token worked and that nothing was left behind.
-func evaluateBreakGlass(c breakGlassResult) error {
-	switch {
-	case !slices.Contains(c.policies, "root"):
-		return fmt.Errorf("the generated token has policies %v, want root", c.policies)
-	case !c.read:
-		return errors.New("the generated token cannot list auth/token/accessors, want a root token that can")
-	case c.open:
-		return errors.New("sys/generate-root/attempt reports started=true after the token was generated, want the attempt to be finished: anyone could continue it")
-	case c.alive:
-		return errors.New("auth/token/lookup-self returns 200 for the generated token after it was revoked, want 403 (production hardening, \"Avoid root tokens\")")
-	case c.after > c.before:
-		return fmt.Errorf("the key store has %d readable versions of the root token after sys/generate-root and had %d before, want no increase", c.after, c.before)
-	}
-	return nil
+// workAndLeaveNoRootToken verifies that the root token worked and that nothing was left behind.
+func workAndLeaveNoRootToken() OmegaMatcher {
+	return conformance.Matcher(func(c breakGlassResult) error {
+		switch {
+		case !slices.Contains(c.policies, "root"):
+			return fmt.Errorf("the generated token has policies %v, want root", c.policies)
+		case !c.read:
+			return errors.New("the generated token cannot list auth/token/accessors, want a root token that can")
+		case c.open:
+			return errors.New("sys/generate-root/attempt reports started=true after the token was generated, want the attempt to be finished: anyone could continue it")
+		case c.alive:
+			return errors.New("auth/token/lookup-self returns 200 for the generated token after it was revoked, want 403 (production hardening, \"Avoid root tokens\")")
+		case c.after > c.before:
+			return fmt.Errorf("the key store has %d readable versions of the root token after sys/generate-root and had %d before, want no increase", c.after, c.before)
+		}
+		return nil
+	})
 }

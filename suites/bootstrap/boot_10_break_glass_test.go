@@ -7,7 +7,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-func TestEvaluateBreakGlass(t *testing.T) {
+func TestWorkAndLeaveNoRootToken(t *testing.T) {
 	for name, c := range map[string]struct {
 		mutate func(*breakGlassResult)
 		want   string
@@ -24,7 +24,7 @@ func TestEvaluateBreakGlass(t *testing.T) {
 	} {
 		seen := breakGlassResult{policies: []string{"root"}, read: true}
 		c.mutate(&seen)
-		wants(t, name, evaluateBreakGlass(seen), c.want)
+		wants(t, name, matchResult(seen, workAndLeaveNoRootToken()), c.want)
 	}
 	wants(t, "no token at all", breakGlassFailed(ceremony.ErrDenied), "Vault refused to start root token generation; want a root token")
 	versions := []custody.Version{{State: custody.Enabled}, {State: custody.Disabled}, {State: custody.Destroyed}}

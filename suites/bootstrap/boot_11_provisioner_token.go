@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -34,32 +35,22 @@ var boot11 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot11, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(boot11, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("looking up the provisioner token")
 	client, done, err := activeClient(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
 	defer done()
 	token, err := provisionerToken(ctx, r.Target, client)
-	if errors.Is(err, errTokenRefused) {
-		return fmt.Errorf("%w, want a valid token (terraform-provider-vault#722)", err)
-	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	g.Expect(errors.Is(err, errTokenRefused)).To(BeFalse(), conformance.Because("%w, want a valid token (terraform-provider-vault#722)", err))
+	conformance.Prepare(err)
 	r.Measure("period_s", token.period.Seconds())
-	if err := fitForProvisioning(token); err != nil {
-		return err
-	}
+	g.Expect(token).To(beFitForProvisioning())
+
 	// Checked last, so that the failures above are still reported if the root token was kept.
-	versions, err := rootVersions(ctx, r.Target, client)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	for _, v := range versions {
-		if v.alive {
-			return r.Inconclusive("the root token in version %s of secret %s-%s was not revoked, so the provisioner token cannot be shown to outlive it", v.version, r.Target.CustodyPrefix, target.RootTokenSecret)
-		}
+	r.By("verifying that the initial root token is revoked")
+	for _, v := range conformance.Observe(rootVersions(ctx, r.Target, client)) {
+		g.Expect(v.alive).To(BeFalse(),
+			r.Inconclusive("the root token in version %s of secret %s-%s was not revoked, so the provisioner token cannot be shown to outlive it", v.version, r.Target.CustodyPrefix, target.RootTokenSecret))
 	}
 	return nil
 })
@@ -138,25 +129,27 @@ func seconds(v any) (time.Duration, error) {
 	return 0, fmt.Errorf("got %T, want a number", v)
 }
 
-// fitForProvisioning verifies the properties of the provisioner token.
-func fitForProvisioning(t tokenFields) error {
-	const name = "the provisioner token in the key store"
-	others := slices.DeleteFunc(slices.Clone(t.policies), func(p string) bool { return p == provisionerName || p == "default" })
-	switch {
-	case !t.orphan:
-		return fmt.Errorf("%s has orphan=false, want true: it is revoked with its parent, the root token (terraform-provider-vault#722)", name)
-	case t.kind != "service":
-		return fmt.Errorf("%s is of type %q, want service: other types cannot be renewed", name, t.kind)
-	case t.period <= 0:
-		return fmt.Errorf("%s has no period, want one: it expires at the mount's max_lease_ttl (hashicorp/vault#1526)", name)
-	case !t.renewable:
-		return fmt.Errorf("%s has renewable=false, want true", name)
-	case t.explicitMax > 0:
-		return fmt.Errorf("%s has explicit_max_ttl %s, want none: it expires at that age regardless of renewals", name, t.explicitMax)
-	case t.numUses > 0:
-		return fmt.Errorf("%s has num_uses %d, want no limit", name, int(t.numUses.Seconds()))
-	case !slices.Contains(t.policies, provisionerName) || len(others) > 0:
-		return fmt.Errorf("%s has policies %v, want only [%s] and optionally default", name, t.policies, provisionerName)
-	}
-	return nil
+// beFitForProvisioning verifies the properties of the provisioner token.
+func beFitForProvisioning() OmegaMatcher {
+	return conformance.Matcher(func(t tokenFields) error {
+		const name = "the provisioner token in the key store"
+		others := slices.DeleteFunc(slices.Clone(t.policies), func(p string) bool { return p == provisionerName || p == "default" })
+		switch {
+		case !t.orphan:
+			return fmt.Errorf("%s has orphan=false, want true: it is revoked with its parent, the root token (terraform-provider-vault#722)", name)
+		case t.kind != "service":
+			return fmt.Errorf("%s is of type %q, want service: other types cannot be renewed", name, t.kind)
+		case t.period <= 0:
+			return fmt.Errorf("%s has no period, want one: it expires at the mount's max_lease_ttl (hashicorp/vault#1526)", name)
+		case !t.renewable:
+			return fmt.Errorf("%s has renewable=false, want true", name)
+		case t.explicitMax > 0:
+			return fmt.Errorf("%s has explicit_max_ttl %s, want none: it expires at that age regardless of renewals", name, t.explicitMax)
+		case t.numUses > 0:
+			return fmt.Errorf("%s has num_uses %d, want no limit", name, int(t.numUses.Seconds()))
+		case !slices.Contains(t.policies, provisionerName) || len(others) > 0:
+			return fmt.Errorf("%s has policies %v, want only [%s] and optionally default", name, t.policies, provisionerName)
+		}
+		return nil
+	})
 }

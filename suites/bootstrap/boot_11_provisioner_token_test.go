@@ -11,7 +11,7 @@ func goodToken() tokenFields {
 		ttl: 20 * time.Hour, period: 24 * time.Hour, created: time.Unix(1_800_000_000, 0)}
 }
 
-func TestFitForProvisioning(t *testing.T) {
+func TestBeFitForProvisioning(t *testing.T) {
 	for name, c := range map[string]struct {
 		mutate func(*tokenFields)
 		want   string
@@ -31,7 +31,7 @@ func TestFitForProvisioning(t *testing.T) {
 	} {
 		token := goodToken()
 		c.mutate(&token)
-		wants(t, name, fitForProvisioning(token), c.want)
+		wants(t, name, matchResult(token, beFitForProvisioning()), c.want)
 	}
 }
 

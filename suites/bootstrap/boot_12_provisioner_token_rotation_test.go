@@ -7,10 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestRenewedInTime(t *testing.T) {
+func TestBeRenewedInTime(t *testing.T) {
 	for name, c := range map[string]struct {
 		mutate func(*tokenFields)
 		want   string
@@ -24,11 +28,11 @@ func TestRenewedInTime(t *testing.T) {
 	} {
 		token := goodToken()
 		c.mutate(&token)
-		wants(t, name, renewedInTime(token), c.want)
+		wants(t, name, matchResult(token, beRenewedInTime()), c.want)
 	}
 }
 
-func TestCheckTokenRole(t *testing.T) {
+func TestIssueOnlyProvisionerTokens(t *testing.T) {
 	answer := func() map[string]any {
 		return map[string]any{"orphan": true, "renewable": true, "token_no_default_policy": true, "allowed_policies": []any{"provisioner"},
 			"allowed_policies_glob": []any{}, "token_period": json.Number("86400"), "token_explicit_max_ttl": json.Number("0")}
@@ -55,20 +59,20 @@ func TestCheckTokenRole(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		wants(t, name, checkTokenRole(role), c.want)
+		wants(t, name, matchResult(role, issueOnlyProvisionerTokens()), c.want)
 	}
 	if _, err := parseRole(map[string]any{"token_period": "a day"}); err == nil {
 		t.Error("a non-numeric period is accepted")
 	}
 }
 
-func TestMayReplace(t *testing.T) {
-	wants(t, "may", mayReplace([]string{"create", "update"}), "")
-	wants(t, "denied", mayReplace([]string{"deny"}), "capabilities [deny] on auth/token/create/provisioner, want update")
-	wants(t, "read-only", mayReplace([]string{"read"}), "want update")
+func TestAllowTokenCreation(t *testing.T) {
+	wants(t, "may", matchResult([]string{"create", "update"}, allowTokenCreation()), "")
+	wants(t, "denied", matchResult([]string{"deny"}, allowTokenCreation()), "capabilities [deny] on auth/token/create/provisioner, want update")
+	wants(t, "read-only", matchResult([]string{"read"}, allowTokenCreation()), "want update")
 }
 
-func TestOnlyNewestEnabled(t *testing.T) {
+func TestHaveOnlyNewestEnabled(t *testing.T) {
 	v := func(name string, state custody.State) custody.Version {
 		return custody.Version{Name: name, State: state}
 	}
@@ -83,7 +87,7 @@ func TestOnlyNewestEnabled(t *testing.T) {
 		"new disabled":  {[]custody.Version{v("2", custody.Disabled), v("1", custody.Enabled)}, "version 2 of secret vault-provisioner-token, the newest, is disabled"},
 		"new destroyed": {[]custody.Version{v("2", custody.Destroyed)}, "is destroyed, want it enabled"},
 	} {
-		wants(t, name, onlyNewestEnabled("vault-provisioner-token", c.versions), c.want)
+		wants(t, name, matchResult(c.versions, haveOnlyNewestEnabled("vault-provisioner-token")), c.want)
 	}
 }
 
@@ -101,17 +105,16 @@ func (v *versionLists) Versions(context.Context, string) ([]custody.Version, err
 	return first, nil
 }
 
-func TestSettledVersionsWaitsForAReplacement(t *testing.T) {
+func TestRotationInProgressIsAwaited(t *testing.T) {
 	two := []custody.Version{{Name: "2", State: custody.Enabled}, {Name: "1", State: custody.Enabled}}
 	one := []custody.Version{{Name: "2", State: custody.Enabled}, {Name: "1", State: custody.Disabled}}
 	synctest.Test(t, func(t *testing.T) {
-		got, err := settledVersions(t.Context(), &versionLists{lists: [][]custody.Version{two, two, one}}, "x")
-		if err != nil || onlyNewestEnabled("x", got) != nil {
-			t.Errorf("a replacement under way: %v, error %v", got, err)
+		result := func(lists ...[]custody.Version) error {
+			return assertionResult(func(g Gomega) {
+				expectRotationCompletes(t.Context(), g, &conformance.Case{Target: &target.Target{Custody: &versionLists{lists: lists}}}, "x")
+			})
 		}
-		got, err = settledVersions(t.Context(), &versionLists{lists: [][]custody.Version{two}}, "x")
-		if err != nil || onlyNewestEnabled("x", got) == nil {
-			t.Errorf("two versions stay enabled: %v, error %v; want both returned", got, err)
-		}
+		wants(t, "a rotation in progress", result(two, two, one), "")
+		wants(t, "two versions stay enabled", result(two), "enabled in addition to version 2")
 	})
 }

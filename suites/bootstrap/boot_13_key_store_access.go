@@ -3,7 +3,6 @@ package bootstrap
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"cloud.google.com/go/iam/apiv1/iampb"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	"golang.org/x/oauth2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -45,44 +45,32 @@ var permissions = []string{
 	"secretmanager.versions.destroy", "secretmanager.secrets.delete", "secretmanager.secrets.setIamPolicy",
 }
 
-var _ = conformance.It(boot13, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	v, err := newAccessTest(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(boot13, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	v := conformance.Observe(newAccessTest(ctx, r.Target))
 	if v.config.Endpoint == "" {
-		return byPolicies(ctx, r, v)
+		expectRestrictivePolicies(ctx, g, r, v)
+		return nil
 	}
-	var needed []target.Permission
-	for _, a := range append(v.otherAccounts(), v.vault) {
-		needed = append(needed, target.Permission{Verb: "create", Resource: "serviceaccounts", Subresource: "token", Namespace: a.namespace})
-	}
-	if err := r.Target.MustAllow(ctx, needed); err != nil {
-		return r.ObservationError(err)
-	}
-	// Control: an unreadable secret would also appear to be denied, so read it from the same endpoint with an
-	// authorized account.
+	conformance.Prepare(r.Target.MustAllow(ctx, v.accountPermissions("create", "token")))
+
+	// An unreadable secret would also appear to be denied.
+	r.By("reading an unseal key with an authorized account as a control")
 	share, err := r.Target.Secret(ctx, target.ShareSecret+"0")
 	if err != nil {
-		return r.ObservationError(fmt.Errorf("control read with the runner's own credentials: %w", err))
+		return r.Inconclusive("control read with the runner's own credentials: %w", err)
 	}
 	clear(share)
-	tries, err := v.negative(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+
+	r.By("requesting every secret as other service accounts")
+	tries := conformance.Observe(v.negative(ctx, r.Target))
 	r.Measure("denials_wanted_total", float64(len(tries)))
-	if err := allDenied(tries); err != nil {
-		if errors.Is(err, errNoEvidence) {
-			return r.ObservationError(err)
-		}
-		return err
-	}
+	g.Expect(tries).To(allBeDenied())
+
+	r.By("testing the permissions of Vault's service account")
 	own, foreign, err := v.vaultGrants(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return vaultsOwnOnly(own, foreign)
+	conformance.Prepare(err)
+	expectOnlyOwnAccess(g, own, foreign)
+	return nil
 })
 
 // account is a service account.
@@ -120,6 +108,14 @@ func newAccessTest(ctx context.Context, t *target.Target) (*accessTest, error) {
 func (v *accessTest) otherAccounts() []account {
 	all := []account{{v.vault.namespace, "default"}, {metav1.NamespaceDefault, "default"}, {target.SystemNamespace, "default"}}
 	return slices.DeleteFunc(all, func(a account) bool { return a == v.vault })
+}
+
+// accountPermissions returns a permission on service accounts for the namespace of each tested account.
+func (v *accessTest) accountPermissions(verb, subresource string) (needed []target.Permission) {
+	for _, a := range append(v.otherAccounts(), v.vault) {
+		needed = append(needed, target.Permission{Verb: verb, Resource: "serviceaccounts", Subresource: subresource, Namespace: a.namespace})
+	}
+	return needed
 }
 
 // as connects to the key store as the given account, with a ten-minute token.
@@ -225,36 +221,35 @@ func (v *accessTest) vaultGrants(ctx context.Context, t *target.Target) (own, fo
 	return own, foreign, err
 }
 
-// allDenied verifies that every attempt was denied. It returns errNoEvidence if there were no attempts, if the key
+// allBeDenied verifies that every attempt was denied. It reports errNoEvidence if there were no attempts, if the key
 // store did not recognize a token, or if the key store failed.
-func allDenied(tries []try) error {
-	for _, t := range tries {
-		switch {
-		case len(t.granted) > 0:
-			return fmt.Errorf("the key store grants ServiceAccount %s %s on secret %s, want no access: grant roles per secret, and only to Vault's service account (Secret Manager IAM)", t.account, strings.Join(t.granted, ", "), t.secret)
-		case t.code == codes.OK, t.code == codes.FailedPrecondition, t.code == codes.NotFound:
-			return fmt.Errorf("AccessSecretVersion on secret %s as ServiceAccount %s returns %s, want PermissionDenied: the account has read access (Secret Manager IAM)", t.secret, t.account, t.code)
+func allBeDenied() OmegaMatcher {
+	return conformance.Matcher(func(tries []try) error {
+		for _, t := range tries {
+			switch {
+			case len(t.granted) > 0:
+				return fmt.Errorf("the key store grants ServiceAccount %s %s on secret %s, want no access: grant roles per secret, and only to Vault's service account (Secret Manager IAM)", t.account, strings.Join(t.granted, ", "), t.secret)
+			case t.code == codes.OK, t.code == codes.FailedPrecondition, t.code == codes.NotFound:
+				return fmt.Errorf("AccessSecretVersion on secret %s as ServiceAccount %s returns %s, want PermissionDenied: the account has read access (Secret Manager IAM)", t.secret, t.account, t.code)
+			}
 		}
-	}
-	for _, t := range tries {
-		if t.code != codes.PermissionDenied {
-			return fmt.Errorf("%w: AccessSecretVersion on secret %s as ServiceAccount %s returns %s", errNoEvidence, t.secret, t.account, t.code)
+		for _, t := range tries {
+			if t.code != codes.PermissionDenied {
+				return fmt.Errorf("%w: AccessSecretVersion on secret %s as ServiceAccount %s returns %s", errNoEvidence, t.secret, t.account, t.code)
+			}
 		}
-	}
-	if len(tries) == 0 {
-		return fmt.Errorf("%w: no other service account was tested against any secret", errNoEvidence)
-	}
-	return nil
+		if len(tries) == 0 {
+			return fmt.Errorf("%w: no other service account was tested against any secret", errNoEvidence)
+		}
+		return nil
+	})
 }
 
-// vaultsOwnOnly verifies that Vault's account can read its own unseal key and has no access to another Vault's.
-func vaultsOwnOnly(own, foreign try) error {
-	if !slices.Contains(own.granted, accessPermission) {
-		return fmt.Errorf("the key store does not grant ServiceAccount %s %s on secret %s (it grants %v): Vault cannot be unsealed without that permission", own.account, accessPermission, own.secret, own.granted)
-	}
-	if len(foreign.granted) > 0 {
-		return fmt.Errorf("the key store grants ServiceAccount %s %s on secret %s, which is outside its prefix, want no access: grant roles per secret, not on the project (Secret Manager IAM)",
-			foreign.account, strings.Join(foreign.granted, ", "), foreign.secret)
-	}
-	return nil
+// expectOnlyOwnAccess verifies that Vault's account can read its own unseal key and has no access to another Vault's.
+func expectOnlyOwnAccess(g Gomega, own, foreign try) {
+	g.Expect(own.granted).To(ContainElement(accessPermission),
+		conformance.Because("the key store does not grant ServiceAccount %s %s on secret %s (it grants %v): Vault cannot be unsealed without that permission", own.account, accessPermission, own.secret, own.granted))
+	g.Expect(foreign.granted).To(BeEmpty(),
+		conformance.Because("the key store grants ServiceAccount %s %s on secret %s, which is outside its prefix, want no access: grant roles per secret, not on the project (Secret Manager IAM)",
+			foreign.account, strings.Join(foreign.granted, ", "), foreign.secret))
 }

@@ -2,13 +2,13 @@ package bootstrap
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 
 	"cloud.google.com/go/iam/admin/apiv1/adminpb"
 	"cloud.google.com/go/iam/apiv1/iampb"
+	. "github.com/onsi/gomega"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -34,44 +34,25 @@ const (
 	policyVersion = 3
 )
 
-// byPolicies evaluates access to the key store from its IAM policies.
-func byPolicies(ctx context.Context, r *conformance.Case, v *accessTest) error {
-	accounts := append(v.otherAccounts(), v.vault)
-	var needed []target.Permission
-	for _, a := range accounts {
-		needed = append(needed, target.Permission{Verb: "get", Resource: "serviceaccounts", Namespace: a.namespace})
-	}
-	if err := r.Target.MustAllow(ctx, needed); err != nil {
-		return r.ObservationError(err)
-	}
-	known, err := grantees(ctx, r.Target, accounts)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	p, err := v.readPolicies(ctx, known)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+// expectRestrictivePolicies evaluates access to the key store from its IAM policies.
+func expectRestrictivePolicies(ctx context.Context, g Gomega, r *conformance.Case, v *accessTest) {
+	r.By("reading the IAM policies of the secrets and the project")
+	conformance.Prepare(r.Target.MustAllow(ctx, v.accountPermissions("get", "")))
+	known := conformance.Observe(grantees(ctx, r.Target, append(v.otherAccounts(), v.vault)))
+	p := conformance.Observe(v.readPolicies(ctx, known))
 	r.Note("IAM policies of the folders and organization above project %s are not checked", v.config.Project)
-	tries, err := p.tries(known, v)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+
+	r.By("evaluating them for other service accounts")
+	tries := conformance.Observe(p.tries(known, v))
 	r.Measure("denials_wanted_total", float64(len(tries)))
-	if err := allDenied(tries); errors.Is(err, errNoEvidence) {
-		return r.ObservationError(err)
-	} else if err != nil {
-		return err
-	}
+	g.Expect(tries).To(allBeDenied())
+
+	r.By("evaluating them for Vault's service account")
 	own, foreign, err := p.ofVault(known, v)
-	switch {
-	case err != nil:
-		return r.ObservationError(err)
-	case !slices.Contains(own.granted, accessPermission):
-		return r.Inconclusive("no policy of secret %s or project %s allows ServiceAccount %s to read it: Vault gets that permission through a group, a folder or its node, and other pods may too. "+
-			"Grant it directly to the service account on each secret, as deploy/terraform/gke does", own.secret, v.config.Project, v.vault)
-	}
-	return vaultsOwnOnly(own, foreign)
+	g.Expect(own.granted, err).To(ContainElement(accessPermission),
+		r.Inconclusive("no policy of secret %s or project %s allows ServiceAccount %s to read it: Vault gets that permission through a group, a folder or its node, and other pods may too. "+
+			"Grant it directly to the service account on each secret, as deploy/terraform/gke does", own.secret, v.config.Project, v.vault))
+	expectOnlyOwnAccess(g, own, foreign)
 }
 
 // grantee holds the identities by which an IAM policy can refer to a Kubernetes service account.

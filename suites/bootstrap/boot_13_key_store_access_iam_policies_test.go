@@ -112,14 +112,14 @@ func TestPolicyEvaluationMatchesTheServer(t *testing.T) {
 		if err != nil || len(tries) != 6 {
 			t.Fatalf("%d tries, error %v", len(tries), err)
 		}
-		if err := allDenied(tries); err != nil {
+		if err := matchResult(tries, allBeDenied()); err != nil {
 			return err
 		}
 		own, foreign, err := p.ofVault(known, v)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return vaultsOwnOnly(own, foreign)
+		return ownAccessResult(own, foreign)
 	}
 	wants(t, "valid", evaluateAccess(), "")
 	h.Grant("vault", "vault", secretmanager.RoleAccessor, "")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	. "github.com/onsi/gomega"
 	"google.golang.org/grpc/codes"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -16,7 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestAllDenied(t *testing.T) {
+func TestAllBeDenied(t *testing.T) {
 	stranger := account{"default", "default"}
 	denied := try{account: stranger, secret: "vault-unseal-share-0", code: codes.PermissionDenied}
 	for name, c := range map[string]struct {
@@ -32,25 +33,29 @@ func TestAllDenied(t *testing.T) {
 		"the key store is down":          {try{secret: "vault-root-token", code: codes.Unavailable}, "returns Unavailable"},
 	} {
 		c.other.account = stranger
-		wants(t, name, allDenied([]try{denied, c.other}), c.want)
+		wants(t, name, matchResult([]try{denied, c.other}, allBeDenied()), c.want)
 	}
 	unknown := try{account: stranger, code: codes.Unauthenticated}
 	for name, tries := range map[string][]try{"none": nil, "unknown": {denied, unknown}} {
-		if err := allDenied(tries); !errors.Is(err, errNoEvidence) {
+		if err := matchResult(tries, allBeDenied()); !errors.Is(err, errNoEvidence) {
 			t.Errorf("%s: %v, want errNoEvidence", name, err)
 		}
 	}
-	if err := allDenied([]try{unknown, {account: stranger, code: codes.OK}}); errors.Is(err, errNoEvidence) {
+	if err := matchResult([]try{unknown, {account: stranger, code: codes.OK}}, allBeDenied()); errors.Is(err, errNoEvidence) {
 		t.Error("a successful read is treated as missing evidence")
 	}
 }
 
-func TestVaultsOwnOnly(t *testing.T) {
+func ownAccessResult(own, foreign try) error {
+	return assertionResult(func(g Gomega) { expectOnlyOwnAccess(g, own, foreign) })
+}
+
+func TestVaultHasOnlyItsOwnAccess(t *testing.T) {
 	own := try{account: account{"vault", "vault"}, secret: "vault-unseal-share-0", granted: []string{accessPermission}}
 	foreign := try{account: own.account, secret: "not-vault-unseal-share-0"}
-	wants(t, "valid", vaultsOwnOnly(own, foreign), "")
-	wants(t, "a project's role", vaultsOwnOnly(own, try{account: own.account, secret: foreign.secret, granted: []string{accessPermission}}), "not-vault-unseal-share-0, which is outside its prefix, want no access")
-	wants(t, "not granted", vaultsOwnOnly(try{account: own.account, secret: own.secret, granted: []string{"secretmanager.versions.add"}}, foreign), "does not grant ServiceAccount vault/vault secretmanager.versions.access")
+	wants(t, "valid", ownAccessResult(own, foreign), "")
+	wants(t, "a project's role", ownAccessResult(own, try{account: own.account, secret: foreign.secret, granted: []string{accessPermission}}), "not-vault-unseal-share-0, which is outside its prefix, want no access")
+	wants(t, "not granted", ownAccessResult(try{account: own.account, secret: own.secret, granted: []string{"secretmanager.versions.add"}}, foreign), "does not grant ServiceAccount vault/vault secretmanager.versions.access")
 }
 
 func TestOtherAccountsExcludeVault(t *testing.T) {
@@ -104,14 +109,14 @@ func TestMatrixOverTheRealAPI(t *testing.T) {
 		if err != nil || len(tries) != 3*len(names) {
 			t.Fatalf("%d tries, error %v", len(tries), err)
 		}
-		if err := allDenied(tries); err != nil {
+		if err := matchResult(tries, allBeDenied()); err != nil {
 			return err
 		}
 		own, foreign, err := v.vaultGrants(t.Context(), vault)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return vaultsOwnOnly(own, foreign)
+		return ownAccessResult(own, foreign)
 	}
 	wants(t, "valid", evaluateAccess(), "")
 	h.Grant("vault", "vault", secretmanager.RoleAccessor, "")

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -41,28 +41,28 @@ var boot14 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot14, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	tw, err := startTwin(ctx, r, func(spec *corev1.PodSpec) { replaceVault(spec, r.Target.Container, r.ProberImage) })
-	if err != nil {
-		return err
+var _ = conformance.Assert(boot14, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("starting a test pod in which a rogue listener replaces Vault")
+	tw := conformance.Observe(startTwin(ctx, r, func(spec *corev1.PodSpec) { replaceVault(spec, r.Target.Container, r.ProberImage) }))
+
+	r.By("waiting for the sidecar to connect")
+	if err := r.Intercept(ctx, func(g Gomega) {
+		g.Eventually(tw.received).Within(rogueFirst).ShouldNot(BeZero(), conformance.Because("the listener recorded 0 handshakes and 0 bytes"))
+	}); err != nil {
+		return r.Inconclusive("within %s the sidecar in pod %s did not connect to the rogue listener on port %d, so its TLS verification was not tested: %w", rogueFirst, tw.pod.Name, target.VaultPort, err)
 	}
-	if err := tw.awaitHandshakes(ctx); err != nil {
-		return r.ObservationError(err)
-	}
-	timer := time.NewTimer(rogueFor)
-	defer timer.Stop()
+
+	r.By("counting what the sidecar sends in %s", rogueFor)
 	select {
-	case <-timer.C:
+	case <-time.After(rogueFor):
 	case <-ctx.Done():
-		return r.ObservationError(fmt.Errorf("observing the sidecar with the rogue listener: %w", context.Cause(ctx)))
+		return r.Inconclusive("observing the sidecar with the rogue listener: %w", context.Cause(ctx))
 	}
-	received, err := tw.received(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	received := conformance.Observe(tw.received(ctx))
 	r.Measure("rogue_handshakes_total", float64(received.Handshakes))
 	r.Measure("rogue_bytes", float64(received.ApplicationBytes))
-	return sentNothing(received)
+	g.Expect(received).To(haveOnlyFailedHandshakes())
+	return nil
 })
 
 // replaceVault replaces Vault's container with the rogue listener from the prober image. It drops Vault's probes,
@@ -115,37 +115,17 @@ func lastRogueCounts(log string) (rogueCounts, error) {
 	return *last, nil
 }
 
-// awaitHandshakes waits until the sidecar has connected to the rogue listener.
-func (tw *twin) awaitHandshakes(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, rogueFirst)
-	defer cancel()
-	seen := errors.New("its log was never read")
-	err := wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
-		received, err := tw.received(ctx)
-		if err != nil {
-			if ctx.Err() == nil {
-				seen = err
-			}
-			return false, nil // retry until the deadline
+// haveOnlyFailedHandshakes verifies that the sidecar attempted a handshake, completed none, and sent no data.
+func haveOnlyFailedHandshakes() OmegaMatcher {
+	return conformance.Matcher(func(h rogueCounts) error {
+		switch {
+		case h.ApplicationBytes > 0:
+			return fmt.Errorf("the sidecar sent %d bytes to a listener with a certificate from another CA (%d of %d handshakes completed), want none: it would send the unseal keys to that listener", h.ApplicationBytes, h.Completed, h.Handshakes)
+		case h.Completed > 0:
+			return fmt.Errorf("the sidecar accepted a certificate from another CA in %d of %d handshakes, want none", h.Completed, h.Handshakes)
+		case h.Handshakes == 0:
+			return errors.New("the sidecar started no handshake, so its TLS verification was not tested")
 		}
-		seen = fmt.Errorf("the listener recorded %d handshakes and %d bytes", received.Handshakes, received.ApplicationBytes)
-		return received.Handshakes > 0 || received.ApplicationBytes > 0, nil
+		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("within %s the sidecar in pod %s did not connect to the rogue listener on port %d, so its TLS verification was not tested: %w", rogueFirst, tw.pod.Name, target.VaultPort, seen)
-	}
-	return nil
-}
-
-// sentNothing verifies that the sidecar attempted a handshake, completed none, and sent no data.
-func sentNothing(h rogueCounts) error {
-	switch {
-	case h.ApplicationBytes > 0:
-		return fmt.Errorf("the sidecar sent %d bytes to a listener with a certificate from another CA (%d of %d handshakes completed), want none: it would send the unseal keys to that listener", h.ApplicationBytes, h.Completed, h.Handshakes)
-	case h.Completed > 0:
-		return fmt.Errorf("the sidecar accepted a certificate from another CA in %d of %d handshakes, want none", h.Completed, h.Handshakes)
-	case h.Handshakes == 0:
-		return errors.New("the sidecar started no handshake, so its TLS verification was not tested")
-	}
-	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestSentNothing(t *testing.T) {
+func TestHaveOnlyFailedHandshakes(t *testing.T) {
 	for name, c := range map[string]struct {
 		received rogueCounts
 		want     string
@@ -16,7 +16,7 @@ func TestSentNothing(t *testing.T) {
 		"accepts, sends nothing": {rogueCounts{Handshakes: 9, Completed: 1}, "accepted a certificate"},
 		"never tried":            {rogueCounts{}, "was not tested"},
 	} {
-		err := sentNothing(c.received)
+		err := matchResult(c.received, haveOnlyFailedHandshakes())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

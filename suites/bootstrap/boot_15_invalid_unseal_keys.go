@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -47,37 +48,31 @@ var boot15 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot15, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	standbys, err := healthyStandbys(ctx, r)
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(boot15, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	// Vault may unseal before an invalid key arrives. Use a different standby for each attempt, because a second
 	// restart of the same container would incur the kubelet's backoff.
+	standbys := healthyStandbys(ctx, g, r)
 	var d disturbance
-	for i, s := range standbys {
-		if d, err = disturb(ctx, r, i+1, s.Pod.Name); err != nil {
-			return err
-		}
+	for i := 0; i < len(standbys) && d.bogus() == 0; i++ {
+		pod := standbys[i].Pod.Name
+		r.By("killing Vault in pod %s while submitting invalid unseal keys", pod)
+		d = conformance.Observe(disturb(ctx, r, i+1, pod))
 		if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
-			return fmt.Errorf("%s after invalid unseal keys were submitted to pod %s: %w", trial.WholeTimeout, s.Pod.Name, err)
-		}
-		if d.bogus() > 0 {
-			break
+			return fmt.Errorf("%s after invalid unseal keys were submitted to pod %s: %w", trial.WholeTimeout, pod, err)
 		}
 	}
 	if d.bogus() == 0 {
 		// The sidecar unsealed Vault before any key arrived. A hold makes it wait.
+		r.By("removing the hold of a sealed pod while submitting invalid unseal keys")
+		var err error
 		if d, err = disturbHeld(ctx, r, len(standbys)+1); err != nil {
 			return err
 		}
 	}
+
+	r.By("measuring how long unsealing took")
 	r.Measure("bogus_shares_total", float64(d.bogus()))
-	took, err := d.unsealed()
-	if err != nil {
-		return conclude(r, err)
-	}
-	r.Measure("unseal_ms", float64(took.Milliseconds()))
+	r.Measure("unseal_ms", float64(expectUnsealedInTime(g, d).Milliseconds()))
 	return nil
 })
 
@@ -98,7 +93,7 @@ type post struct {
 }
 
 // disturb runs attempt n: it kills the pod's Vault and submits invalid keys until Vault is unsealed again.
-// The caller evaluates the duration with disturbance.unsealed.
+// The caller evaluates the duration with expectUnsealedInTime.
 func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (disturbance, error) {
 	d := disturbance{pod: pod}
 	watched, stop := context.WithTimeout(ctx, responseTimeout)
@@ -156,11 +151,9 @@ func postBogus(ctx context.Context, client *api.Client, reached func()) []post {
 		} else {
 			pause = bogusRetry
 		}
-		timer := time.NewTimer(pause)
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-ctx.Done():
-			timer.Stop()
 		}
 	}
 	return posts
@@ -188,14 +181,11 @@ func (d disturbance) bogus() (n int) {
 	return n
 }
 
-// unsealed measures the time from the pod's first sealed response to the first unsealed response after the last
-// sealed one, and compares it with the budget.
-func (d disturbance) unsealed() (time.Duration, error) {
-	if d.bogus() == 0 {
-		return 0, fmt.Errorf("%w: none of %d invalid unseal keys reached pod %s while it was sealed", errNoEvidence, len(d.posts), d.pod)
-	}
+// expectUnsealedInTime returns the time from the pod's first sealed response to the first unsealed response after the
+// last sealed one, and asserts that it is within the budget.
+func expectUnsealedInTime(g Gomega, d disturbance) time.Duration {
+	g.Expect(d.bogus()).NotTo(BeZero(), conformance.Because("%w: none of %d invalid unseal keys reached pod %s while it was sealed", errNoEvidence, len(d.posts), d.pod))
 	var sealed []time.Time
-	var opened time.Time
 	for _, l := range d.observations {
 		if l.Sealed() {
 			sealed = append(sealed, l.At)
@@ -211,17 +201,11 @@ func (d disturbance) unsealed() (time.Duration, error) {
 	if !d.from.IsZero() {
 		first = d.from
 	}
-	for _, l := range d.observations {
-		if l.Open() && l.At.After(last) && opened.IsZero() {
-			opened = l.At
-		}
-	}
-	if opened.IsZero() {
-		return 0, fmt.Errorf("pod %s was not unsealed while an invalid unseal key was submitted every %s: it was sealed from %s until at least %s (%d invalid keys reached it), want it unsealed within %s", d.pod, bogusEvery, trial.Clock(first), trial.Clock(last), d.bogus(), disturbedBudget)
-	}
-	if took := opened.Sub(first); took > disturbedBudget {
-		return took, fmt.Errorf("pod %s took %s to unseal while an invalid unseal key was submitted every %s (%d reached it), budget %s", d.pod, trial.Round(took), bogusEvery, d.bogus(), disturbedBudget)
-	} else {
-		return took, nil
-	}
+	opened := slices.IndexFunc(d.observations, func(l target.SealObservation) bool { return l.Open() && l.At.After(last) })
+	g.Expect(opened).NotTo(Equal(-1),
+		conformance.Because("pod %s was not unsealed while an invalid unseal key was submitted every %s: it was sealed from %s until at least %s (%d invalid keys reached it), want it unsealed within %s", d.pod, bogusEvery, trial.Clock(first), trial.Clock(last), d.bogus(), disturbedBudget))
+	took := d.observations[opened].At.Sub(first)
+	g.Expect(took).To(BeNumerically("<=", disturbedBudget),
+		conformance.Because("pod %s took %s to unseal while an invalid unseal key was submitted every %s (%d reached it), budget %s", d.pod, trial.Round(took), bogusEvery, d.bogus(), disturbedBudget))
+	return took
 }

@@ -9,9 +9,15 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
+
+func (d disturbance) unsealed() (took time.Duration, err error) {
+	err = assertionResult(func(g Gomega) { took = expectUnsealedInTime(g, d) })
+	return took, err
+}
 
 func TestUnsealedDespiteInvalidKeys(t *testing.T) {
 	start := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -38,36 +39,36 @@ var boot16 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if _, err := healthyStandbys(ctx, r); err != nil { // a standby must be able to take over
-		return err
-	}
-	active, err := r.Target.Active(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	pod := active.Pod.Name
+var _ = conformance.Assert(boot16, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	healthyStandbys(ctx, g, r) // a standby must be able to take over
+	pod := conformance.Observe(r.Target.Active(ctx)).Pod.Name
+
+	r.By("sealing the active pod %s with a hold", pod)
 	held := &fault.HeldSeal{Env: r.Faults, Pod: pod, Seal: func(ctx context.Context) error { return sealActive(ctx, r.Target) }}
 	seal, err := trial.Inject(ctx, r, 1, held)
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Skip("no available credentials are allowed to seal Vault: %v", err)
 	}
-	if err != nil {
-		return err
-	}
+	conformance.Prepare(err)
 	defer seal.Report(ctx)
-	if err := seal.Witness(ctx); err != nil {
-		return err
+	conformance.Prepare(seal.Witness(ctx))
+
+	r.By("verifying that it stays sealed and that the sidecar logs why")
+	observations := conformance.Observe(watchSealFor(ctx, r.Target, pod, heldFor))
+	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(observations).To(staySealed(pod)) }); err != nil {
+		return r.Proven(fmt.Errorf("while the annotation %s was set: %w", fault.HoldAnnotation, err))
 	}
-	if err := staysHeld(ctx, r, pod, seal.At()); err != nil {
-		return err
+	g.Expect(containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, seal.At())).To(reportHold(pod))
+
+	r.By("removing the hold")
+	conformance.Prepare(seal.Undo(ctx))
+	released := time.Now()
+	if observations, err = waitUnsealed(ctx, r.Target, pod, fastPollInterval, trial.WholeTimeout); err != nil {
+		return fmt.Errorf("pod %s is still sealed %s after its hold was removed: %w", pod, trial.WholeTimeout, err)
 	}
-	if err := seal.Undo(ctx); err != nil {
-		return err
-	}
-	if err := unsealsAfterRelease(ctx, r, pod); err != nil {
-		return err
-	}
+	took := observations[len(observations)-1].At.Sub(released)
+	r.Measure("unseal_ms", float64(took.Milliseconds()))
+	g.Expect(took).To(beWithinReleaseBudget(pod))
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
 		return fmt.Errorf("%s after the hold on pod %s was removed: %w", trial.WholeTimeout, pod, err)
 	}
@@ -85,47 +86,21 @@ func sealActive(ctx context.Context, t *target.Target) error {
 	})
 }
 
-// staysHeld verifies that the pod stays sealed during the hold, and that the sidecar logs why.
-func staysHeld(ctx context.Context, r *conformance.Case, pod string, since time.Time) error {
-	observations, err := stay(ctx, r, pod, heldFor)
-	if err != nil {
-		return err
-	}
-	if err := conclude(r, staysSealed(pod, observations)); err != nil {
-		return fmt.Errorf("while the annotation %s was set: %w", fault.HoldAnnotation, err)
-	}
-	log, err := containerLog(ctx, r.Target, pod, r.Target.SidecarContainer, since)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return logsHold(pod, log)
+// reportHold verifies that the log reports the hold and names its annotation.
+func reportHold(pod string) OmegaMatcher {
+	return conformance.Matcher(func(log string) error {
+		if hasLineWith(log, "held", fault.HoldAnnotation) {
+			return nil
+		}
+		return fmt.Errorf("the sidecar in pod %s leaves Vault sealed, but does not log that the pod is held and that removing the annotation %s releases it", pod, fault.HoldAnnotation)
+	})
 }
 
-// logsHold verifies that the log reports the hold and names its annotation.
-func logsHold(pod, log string) error {
-	if hasLineWith(log, "held", fault.HoldAnnotation) {
-		return nil
-	}
-	return fmt.Errorf("the sidecar in pod %s leaves Vault sealed, but does not log that the pod is held and that removing the annotation %s releases it", pod, fault.HoldAnnotation)
-}
-
-// unsealsAfterRelease measures how long a pod takes to unseal after its hold is removed.
-func unsealsAfterRelease(ctx context.Context, r *conformance.Case, pod string) error {
-	released := time.Now()
-	watched, cancel := context.WithTimeout(ctx, trial.WholeTimeout)
-	defer cancel()
-	observations, err := r.Target.WatchSeal(watched, pod, fastPollInterval, target.SealObservation.Open)
-	if err != nil {
-		return fmt.Errorf("pod %s is still sealed %s after its hold was removed: %w", pod, trial.WholeTimeout, err)
-	}
-	took := observations[len(observations)-1].At.Sub(released)
-	r.Measure("unseal_ms", float64(took.Milliseconds()))
-	return withinReleased(pod, took)
-}
-
-func withinReleased(pod string, took time.Duration) error {
-	if took <= releasedBudget {
-		return nil
-	}
-	return fmt.Errorf("pod %s was unsealed %s after its hold was removed, budget %s", pod, trial.Round(took), releasedBudget)
+func beWithinReleaseBudget(pod string) OmegaMatcher {
+	return conformance.Matcher(func(took time.Duration) error {
+		if took <= releasedBudget {
+			return nil
+		}
+		return fmt.Errorf("pod %s was unsealed %s after its hold was removed, budget %s", pod, trial.Round(took), releasedBudget)
+	})
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-func TestLogsHold(t *testing.T) {
+func TestReportHold(t *testing.T) {
 	const line = `{"level":"WARN","msg":"state held","reason":"sealed-held","why":"Vault is sealed and held (vaultproof run r1): remove the annotation vaultproof.dev/hold to unseal it"}` + "\n"
-	if err := logsHold("vault-0", line); err != nil {
+	if err := matchResult(line, reportHold("vault-0")); err != nil {
 		t.Error(err)
 	}
 	for name, log := range map[string]string{
@@ -15,17 +15,17 @@ func TestLogsHold(t *testing.T) {
 		"annotation not named": `{"msg":"state held"}` + "\n",
 		"unseals as always":    `{"msg":"state keys-stored","why":"Vault is sealed; fetching shares and unsealing it"}` + "\n",
 	} {
-		if logsHold("vault-0", log) == nil {
+		if matchResult(log, reportHold("vault-0")) == nil {
 			t.Errorf("%s: passes", name)
 		}
 	}
 }
 
-func TestWithinReleased(t *testing.T) {
-	if err := withinReleased("vault-0", 5*time.Second); err != nil {
+func TestBeWithinReleaseBudget(t *testing.T) {
+	if err := matchResult(5*time.Second, beWithinReleaseBudget("vault-0")); err != nil {
 		t.Error(err)
 	}
-	if withinReleased("vault-0", 5100*time.Millisecond) == nil {
+	if matchResult(5100*time.Millisecond, beWithinReleaseBudget("vault-0")) == nil {
 		t.Error("over the budget passes")
 	}
 }

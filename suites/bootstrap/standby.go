@@ -2,16 +2,16 @@ package bootstrap
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -29,83 +29,70 @@ const (
 	maxLog = 16 << 20
 )
 
+// requireSidecar skips the check if the Vault pods have no bootstrap sidecar.
+func requireSidecar(g Gomega, r *conformance.Case) {
+	g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(), r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet))
+}
+
 // healthyStandbys waits until Vault is healthy and returns its standbys in seeded random order. Checks call it before
 // they disrupt a standby.
-func healthyStandbys(ctx context.Context, r *conformance.Case) ([]target.PodState, error) {
-	if r.Target.SidecarContainer == "" {
-		return nil, r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
-	}
+func healthyStandbys(ctx context.Context, g Gomega, r *conformance.Case) []target.PodState {
+	requireSidecar(g, r)
 	states, err := trial.WaitHealthy(ctx, r.Target)
 	if err != nil {
-		return nil, r.Inconclusive("Vault must be healthy before a pod is disrupted: %w", err)
+		conformance.Prepare(fmt.Errorf("Vault must be healthy before a pod is disrupted: %w", err))
 	}
-	var standbys []target.PodState
-	for _, s := range states {
-		if !s.IsSelf {
-			standbys = append(standbys, s)
-		}
-	}
-	if len(standbys) == 0 {
-		return nil, r.Skip("there is no standby to disrupt")
-	}
+	standbys := slices.DeleteFunc(states, func(s target.PodState) bool { return s.IsSelf })
+	g.Expect(standbys).NotTo(BeEmpty(), r.Skip("there is no standby to disrupt"))
 	r.Rand.Shuffle(len(standbys), func(i, j int) { standbys[i], standbys[j] = standbys[j], standbys[i] })
-	return standbys, nil
+	return standbys
 }
 
-// replacePod deletes a pod and waits until Vault in the new pod reports its seal status.
-func replacePod(ctx context.Context, r *conformance.Case, pod string) error {
-	defer trial.Disturb(r, "pod "+pod+" is restarted")()
-	injected, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if _, err := trial.Witness(ctx, injected); err != nil {
-		return err
-	}
+// waitResponding waits until Vault in a restarted pod reports its seal status.
+func waitResponding(ctx context.Context, t *target.Target, pod string) error {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	_, err = r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return l.Sealed() || l.Open() })
-	if err != nil {
-		return r.Inconclusive("Vault in the restarted pod %s did not respond within %s: %w", pod, responseTimeout, err)
+	if _, err := t.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return l.Sealed() || l.Open() }); err != nil {
+		return fmt.Errorf("Vault in the restarted pod %s did not respond within %s: %w", pod, responseTimeout, err)
 	}
 	return nil
 }
 
-// stay polls a pod's seal status for d.
-func stay(ctx context.Context, r *conformance.Case, pod string, d time.Duration) ([]target.SealObservation, error) {
+// waitUnsealed polls a pod's seal status until it is initialized and unsealed.
+func waitUnsealed(ctx context.Context, t *target.Target, pod string, interval, timeout time.Duration) ([]target.SealObservation, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return t.WatchSeal(ctx, pod, interval, target.SealObservation.Open)
+}
+
+// watchSealFor polls a pod's seal status for d.
+func watchSealFor(ctx context.Context, t *target.Target, pod string, d time.Duration) ([]target.SealObservation, error) {
 	end := time.Now().Add(d)
-	observations, err := r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return !l.At.Before(end) })
-	return observations, r.ObservationError(err)
+	return t.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return !l.At.Before(end) })
 }
 
-// staysSealed verifies that a pod was initialized and sealed in every observation. It returns errNoEvidence unless the
+// staySealed verifies that a pod was initialized and sealed in every observation. It reports errNoEvidence unless the
 // pod responded to most requests.
-func staysSealed(pod string, observations []target.SealObservation) error {
-	silent := 0
-	var last target.SealObservation
-	for _, l := range observations {
-		switch {
-		case l.Err != nil:
-			silent++
-			last = l
-		case !l.Status.Initialized:
-			return fmt.Errorf("pod %s has lost its data: %s", pod, l)
-		case !l.Status.Sealed:
-			return fmt.Errorf("pod %s was unsealed: %s", pod, l)
+func staySealed(pod string) OmegaMatcher {
+	return conformance.Matcher(func(observations []target.SealObservation) error {
+		failed := 0
+		var last target.SealObservation
+		for _, l := range observations {
+			switch {
+			case l.Err != nil:
+				failed++
+				last = l
+			case !l.Status.Initialized:
+				return fmt.Errorf("pod %s has lost its data: %s", pod, l)
+			case !l.Status.Sealed:
+				return fmt.Errorf("pod %s was unsealed: %s", pod, l)
+			}
 		}
-	}
-	if 2*silent >= len(observations) {
-		return fmt.Errorf("%w: pod %s responded to %d of %d seal status requests; last failure: %s", errNoEvidence, pod, len(observations)-silent, len(observations), last)
-	}
-	return nil
-}
-
-// conclude converts errNoEvidence to an inconclusive result.
-func conclude(r *conformance.Case, err error) error {
-	if errors.Is(err, errNoEvidence) {
-		return r.ObservationError(err)
-	}
-	return err
+		if 2*failed >= len(observations) {
+			return fmt.Errorf("%w: pod %s responded to %d of %d seal status requests; last failure: %s", errNoEvidence, pod, len(observations)-failed, len(observations), last)
+		}
+		return nil
+	})
 }
 
 // ready reports whether the pod is currently Ready.

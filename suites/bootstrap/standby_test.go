@@ -17,7 +17,7 @@ var (
 	obsNoResponse    = target.SealObservation{Err: errors.New("connection refused")}
 )
 
-func TestStaysSealed(t *testing.T) {
+func TestStaySealed(t *testing.T) {
 	for name, c := range map[string]struct {
 		observations []target.SealObservation
 		want         string
@@ -30,7 +30,7 @@ func TestStaysSealed(t *testing.T) {
 		"never answered":  {[]target.SealObservation{obsNoResponse}, "0 of 1"},
 		"no observations": {nil, "0 of 0"},
 	} {
-		err := staysSealed("vault-1", c.observations)
+		err := matchResult(c.observations, staySealed("vault-1"))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
