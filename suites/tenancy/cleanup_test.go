@@ -55,7 +55,7 @@ func TestTenantObjectsAreCreatedAndDeleted(t *testing.T) {
 	if err != nil || len(bindings.Items) != 2 {
 		t.Fatalf("%d bindings (%v), want one for each tenant", len(bindings.Items), err)
 	}
-	if err := delegated(bindings.Items, e.both()); err != nil {
+	if err := matchResult(bindings.Items, delegateOnlyTo(e.both())); err != nil {
 		t.Errorf("the bindings created by the setup: %v", err)
 	}
 	if err := e.deleteTenantObjects(t.Context()); err != nil {

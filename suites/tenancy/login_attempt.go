@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
 
@@ -27,11 +29,11 @@ const (
 func isDefinite(status int) bool { return status != 0 && status < http.StatusInternalServerError }
 
 // untilDefinite repeats a request until its status is definite or responseTimeout passes, and returns the last status.
-func untilDefinite(ctx context.Context, ask func(context.Context) int) (status int) {
+func untilDefinite(ctx context.Context, send func(context.Context) int) (status int) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	_ = wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {
-		status = ask(ctx)
+		status = send(ctx)
 		return isDefinite(status), nil
 	})
 	return status
@@ -96,6 +98,36 @@ func (e *Env) tryOnce(ctx context.Context, a attempt) (outcome, error) {
 	return o, e.revokeToken(ctx, o.auth)
 }
 
+// loginAs returns a login with a new token of the tenant's service account, at its own mount.
+func (e *Env) loginAs(ctx context.Context, t tenancy.Tenant) (attempt, error) {
+	jwt, err := e.Cluster.Token(ctx, t.Namespace, t.ServiceAccount, "", tenancy.ShortestToken)
+	return attempt{what: "the service account of tenant " + t.Name, mount: t.Mount, role: t.Role, jwt: jwt}, err
+}
+
+// tenantClient logs in as a tenant, and returns a client and its policies. The token is revoked when the check ends.
+func (e *Env) tenantClient(ctx context.Context, g Gomega, r *conformance.Case, t tenancy.Tenant) (*api.Client, []string) {
+	login := e.loginWithRetry(ctx, conformance.Observe(e.loginAs(ctx, t)))
+	g.Expect(login.auth != nil).To(BeTrue(), r.Inconclusive("tenant %s cannot log in at its own mount: %w", t.Name, login.err))
+	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, login.auth) })
+	return conformance.Observe(e.Door.Client(login.auth.ClientToken)), login.auth.Policies
+}
+
+// tryUnauthorized tries logins that Vault must reject. It returns an error unless each got a definite response. A
+// wrong response fails the check at once, because a later request may fail or be canceled.
+func (e *Env) tryUnauthorized(ctx context.Context, r *conformance.Case, attempts ...attempt) (outcomes []outcome, err error) {
+	for _, a := range attempts {
+		o, err := e.tryOnce(ctx, a)
+		if isDefinite(o.status()) {
+			_ = r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect([]outcome{o}).To(allBeForbidden()) }))
+		}
+		if err != nil {
+			return nil, err
+		}
+		outcomes = append(outcomes, o)
+	}
+	return outcomes, requireDefinite(outcomes)
+}
+
 // revokeToken revokes a Vault token, and retries while Vault has no active pod.
 func (e *Env) revokeToken(ctx context.Context, auth *api.SecretAuth) error {
 	client, err := e.Door.Client(auth.ClientToken)
@@ -115,23 +147,25 @@ func (e *Env) revokeToken(ctx context.Context, auth *api.SecretAuth) error {
 	return nil
 }
 
-// refused checks that Vault rejected every attempt with 403.
-func refused(outcomes []outcome) error {
-	var wrong []string
-	for _, o := range outcomes {
-		if o.status() == http.StatusForbidden {
-			continue
+// allBeForbidden checks that Vault rejected every attempt with 403.
+func allBeForbidden() OmegaMatcher {
+	return conformance.Matcher(func(outcomes []outcome) error {
+		var wrong []string
+		for _, o := range outcomes {
+			if o.status() == http.StatusForbidden {
+				continue
+			}
+			got := fmt.Sprintf("got status %d (%v)", o.status(), o.err)
+			if o.auth != nil {
+				got = fmt.Sprintf("got a token with policies %v", o.auth.Policies)
+			}
+			wrong = append(wrong, fmt.Sprintf("%s %s at auth/%s with role %s at %s", o.what, got, o.mount, o.role, o.began.UTC().Format(time.RFC3339)))
 		}
-		got := fmt.Sprintf("got status %d (%v)", o.status(), o.err)
-		if o.auth != nil {
-			got = fmt.Sprintf("got a token with policies %v", o.auth.Policies)
+		if len(wrong) == 0 {
+			return nil
 		}
-		wrong = append(wrong, fmt.Sprintf("%s %s at auth/%s with role %s at %s", o.what, got, o.mount, o.role, o.began.UTC().Format(time.RFC3339)))
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("want status 403 for each of these logins: %s", strings.Join(wrong, "; "))
+		return fmt.Errorf("want status 403 for each of these logins: %s", strings.Join(wrong, "; "))
+	})
 }
 
 // requireDefinite returns an error for an attempt without a definite response, which proves nothing about access.
@@ -142,6 +176,10 @@ func requireDefinite(outcomes []outcome) error {
 		}
 	}
 	return nil
+}
+
+func haveTokenWithOnly(policy string) OmegaMatcher {
+	return conformance.Matcher(func(o outcome) error { return admitted(o, policy) })
 }
 
 // admitted checks that an attempt got an expiring token with only its role's policy.

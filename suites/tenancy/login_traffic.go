@@ -3,6 +3,7 @@ package tenancy
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"time"
 )
@@ -31,7 +32,7 @@ func startLimitedFlow(ctx context.Context, every time.Duration, most int, login 
 		ticker := time.NewTicker(every)
 		defer ticker.Stop()
 		for begun := 0; ; {
-			if begun-f.answered() < most {
+			if begun-len(f.completed()) < most {
 				begun++
 				f.ended.Go(func() { f.take(login(each)) })
 			}
@@ -45,11 +46,11 @@ func startLimitedFlow(ctx context.Context, every time.Duration, most int, login 
 	return f
 }
 
-// answered counts the logins that have ended.
-func (f *flow) answered() int {
+// completed returns the outcomes of the logins that have ended.
+func (f *flow) completed() []outcome {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.outcomes)
+	return slices.Clip(f.outcomes)
 }
 
 func (f *flow) take(o outcome) {
@@ -62,9 +63,7 @@ func (f *flow) take(o outcome) {
 func (f *flow) end() []outcome {
 	f.stop()
 	f.ended.Wait()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.outcomes
+	return f.completed()
 }
 
 // pause waits for d, or returns the context's error if that ends first.

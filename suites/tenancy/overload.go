@@ -92,15 +92,15 @@ func sortLoad(res trial.Result, overloaded overloadFunc) sortedLoad {
 	return load
 }
 
-// judge evaluates a trial that is over budget. It fails if the outage is too long even without the delayed requests.
+// result evaluates a trial that is over budget. It fails if the outage is too long even without the delayed requests.
 // Otherwise it is inconclusive, because a Vault that hangs delays requests too.
-func (l sortedLoad) judge(r *conformance.Case, res trial.Result) error {
-	whole := res.Outage
+func (l sortedLoad) result(r *conformance.Case, res trial.Result) error {
+	total := res.Outage
 	res.Outage = l.outage
 	if err := trial.HeldToBudget(r, []trial.Result{res}, r.Budget); err != nil {
 		return err
 	}
-	return r.Overloaded("after %s, an outage lasted %s, budget %s; but %s: rerun with less load on it", res.ID, trial.Round(whole.Length()), r.Budget, l)
+	return r.Overloaded("after %s, an outage lasted %s, budget %s; but %s: rerun with less load on it", res.ID, trial.Round(total.Length()), r.Budget, l)
 }
 
 func (l sortedLoad) String() string {
@@ -113,7 +113,7 @@ func unaffected(r *conformance.Case, res trial.Result, overloaded overloadFunc) 
 		return nil
 	}
 	load := sortLoad(res, overloaded)
-	err := load.judge(r, res)
+	err := load.result(r, res)
 	if load.slow+load.timedOut == 0 || conformance.IsFailure(err) {
 		return err
 	}

@@ -66,7 +66,7 @@ func TestOverloadExcusesOnlySlowRequests(t *testing.T) {
 			e.Kind, e.At = timeline.Operation, start.Add(time.Duration(n)*100*time.Millisecond)
 			res.Events = append(res.Events, e)
 		}
-		err := sortLoad(res, c.overloaded).judge(&conformance.Case{Budget: time.Second}, res)
+		err := sortLoad(res, c.overloaded).result(&conformance.Case{Budget: time.Second}, res)
 		if got := verdictOf(err); got != c.want {
 			t.Errorf("%s: %s (%v), want %s", name, got, err, c.want)
 		}
@@ -89,7 +89,7 @@ func TestSettingSlowRequestsAsideDoesNotReopenAnOutage(t *testing.T) {
 	}
 	for open, want := range map[bool]string{false: "overloaded", true: "failed"} {
 		res.Outage.Open = open
-		if err := sortLoad(res, always).judge(&conformance.Case{Budget: time.Second}, res); verdictOf(err) != want {
+		if err := sortLoad(res, always).result(&conformance.Case{Budget: time.Second}, res); verdictOf(err) != want {
 			t.Errorf("the trial's outage has open=%t: %s (%v), want %s", open, verdictOf(err), err, want)
 		}
 	}
@@ -117,7 +117,7 @@ func TestOverloadExcusesOnlyLoginsThatTimeOut(t *testing.T) {
 		"connection refused":         {leastLoginRate, []outcome{{err: errors.New("connection refused")}}, always, "failed"},
 	} {
 		logins := append(slices.Repeat([]outcome{accepted("p")}, c.good), c.bad...)
-		if err := judgeLogins(&conformance.Case{}, logins, time.Second, c.overloaded); verdictOf(err) != c.want {
+		if err := matchResult(logins, haveNoFailedLogin(&conformance.Case{}, time.Second, c.overloaded)); verdictOf(err) != c.want {
 			t.Errorf("%s: %s (%v), want %s", name, verdictOf(err), err, c.want)
 		}
 	}

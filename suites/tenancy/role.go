@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
@@ -60,27 +61,29 @@ func roleIn(data map[string]any) (boundRole, error) {
 	return role, nil
 }
 
-// bound checks that a tenant's role is bound only to its service account, namespace and audience.
-func (b boundRole) bound(tenant tenancy.Tenant) error {
-	path := rolePath(tenant, tenant.Role)
-	for what, is := range map[string]struct {
-		have []string
-		want string
-	}{
-		"bound_service_account_names":      {b.Accounts, tenant.ServiceAccount},
-		"bound_service_account_namespaces": {b.Namespaces, tenant.Namespace},
-	} {
-		if !slices.Equal(is.have, []string{is.want}) {
-			return fmt.Errorf("%s has %s %v, want only %s", path, what, is.have, is.want)
+// beBoundOnlyTo checks that a tenant's role is bound only to its service account, namespace and audience.
+func beBoundOnlyTo(tenant tenancy.Tenant) OmegaMatcher {
+	return conformance.Matcher(func(b boundRole) error {
+		path := rolePath(tenant, tenant.Role)
+		for what, is := range map[string]struct {
+			have []string
+			want string
+		}{
+			"bound_service_account_names":      {b.Accounts, tenant.ServiceAccount},
+			"bound_service_account_namespaces": {b.Namespaces, tenant.Namespace},
+		} {
+			if !slices.Equal(is.have, []string{is.want}) {
+				return fmt.Errorf("%s has %s %v, want only %s", path, what, is.have, is.want)
+			}
 		}
-	}
-	if b.Selector != "" {
-		return fmt.Errorf("%s accepts every namespace with the labels %q, want only %s", path, b.Selector, tenant.Namespace)
-	}
-	if b.Audience != tenant.Audience {
-		return fmt.Errorf("%s has audience %q, want %q: otherwise a token issued for another service is accepted (Vault 1.21 and later warn about a role without an audience, and this is planned to become an error)", path, b.Audience, tenant.Audience)
-	}
-	return nil
+		if b.Selector != "" {
+			return fmt.Errorf("%s accepts every namespace with the labels %q, want only %s", path, b.Selector, tenant.Namespace)
+		}
+		if b.Audience != tenant.Audience {
+			return fmt.Errorf("%s has audience %q, want %q: otherwise a token issued for another service is accepted (Vault 1.21 and later warn about a role without an audience, and this is planned to become an error)", path, b.Audience, tenant.Audience)
+		}
+		return nil
+	})
 }
 
 // roleBoundTo creates a copy of the tenant's role that is bound to the given service accounts of a namespace. The role

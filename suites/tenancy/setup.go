@@ -123,6 +123,20 @@ func plan(ctx context.Context, w *terraform.Workspace) (changes []terraform.Chan
 	return changes, err
 }
 
+// planTenant returns the changes in the plan of a tenant's workspace.
+func (e *Env) planTenant(ctx context.Context, t tenancy.Tenant) ([]terraform.Change, error) {
+	changes, err := plan(ctx, e.Terraform(t))
+	return changes, withPrefix("tenant "+t.Name, err)
+}
+
+// withPrefix adds context to an error. It returns nil if err is nil.
+func withPrefix(prefix string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", prefix, err)
+}
+
 func (e *Env) both() []tenancy.Tenant { return []tenancy.Tenant{e.A, e.B} }
 
 // workspace returns the Terraform workspace that provisions a tenant. It connects through the tenants' ingress, and

@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
-	"k8s.io/apimachinery/pkg/util/wait"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
@@ -40,157 +41,85 @@ var ten01 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
+var _ = conformance.Assert(ten01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	r.By("reading the bindings of the tenant's role")
+	role := conformance.Observe(readMap(ctx, r, rolePath(env.A, env.A.Role)))
+	g.Expect(roleIn(role)).To(beBoundOnlyTo(env.A))
+
+	r.By("logging in with the bound service account")
+	authorized, unauthorized := env.loginAttempts(ctx, g, r)
+	login, err := env.tryOnce(ctx, authorized)
+	if !isDefinite(login.status()) {
+		return admitted(login, env.A.Policy) // not a final failure, because the cluster may have been lost
 	}
-	data, err := readMap(ctx, r, rolePath(env.A, env.A.Role))
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	role, err := roleIn(data)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := role.bound(env.A); err != nil {
-		return err
-	}
-	right, unauthorized, err := env.matrix(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	let, err := env.tryOnce(ctx, right)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := admitted(let, env.A.Policy); err != nil {
-		return err
-	}
-	var outcomes []outcome
-	for _, stranger := range unauthorized {
-		o, err := env.tryOnce(ctx, stranger)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		outcomes = append(outcomes, o)
-	}
+	g.Expect(login).To(haveTokenWithOnly(env.A.Policy))
+	conformance.Prepare(err)
+
+	r.By("logging in with tokens that must be rejected")
+	outcomes := conformance.Observe(env.tryUnauthorized(ctx, r, unauthorized...))
 	r.Measure("refused_logins_total", float64(len(outcomes)))
-	if err := requireDefinite(outcomes); err != nil {
-		return r.ObservationError(err)
-	}
-	if err := refused(outcomes); err != nil {
-		return err
-	}
-	return env.expires(ctx, r)
+	g.Expect(outcomes).To(allBeForbidden())
+
+	// In a long run the token expired long ago, and one definite response is enough.
+	r.By("waiting for Vault to reject the token that was issued during setup")
+	x := &expiry{ends: env.short.ends}
+	g.Eventually(func() (bool, error) { return env.expiredTokenRejected(ctx, r, x) }).
+		Within(max(0, time.Until(x.ends.Add(leeway)))+time.Minute).ProbeEvery(expiryPollInterval).
+		Should(BeTrue(), r.Inconclusive("the check ended before the token expired"))
+	r.Measure("good_after_its_end_ms", float64(max(0, x.good.Sub(x.ends)).Milliseconds()))
+	return nil
 })
 
-// matrix returns the one attempt that must succeed and the attempts that must be rejected.
-func (e *Env) matrix(ctx context.Context, r *conformance.Case) (right attempt, unauthorized []attempt, err error) {
-	ask := func(what, namespace, account, audience string) attempt {
-		if err != nil {
-			return attempt{}
-		}
-		var token string
-		token, err = e.Cluster.Token(ctx, namespace, account, audience, tenancy.ShortestToken)
-		return attempt{what: what, mount: e.A.Mount, role: e.A.Role, jwt: token}
+// loginAttempts returns the one attempt that must succeed and the attempts that must be rejected.
+func (e *Env) loginAttempts(ctx context.Context, g Gomega, r *conformance.Case) (authorized attempt, unauthorized []attempt) {
+	token := func(namespace, account, audience string) string {
+		return conformance.Observe(e.Cluster.Token(ctx, namespace, account, audience, tenancy.ShortestToken))
 	}
-	own, other, gone := e.A.Namespace, "vaultproof-other", "vaultproof-gone"
-	g := e.testObjects(r)
-	elsewhere, err := g.namespace(ctx)
-	for _, account := range []struct{ namespace, name string }{{elsewhere, e.A.ServiceAccount}, {own, other}, {elsewhere, gone}} {
-		if err == nil {
-			err = g.account(ctx, account.namespace, account.name)
-		}
+	login := func(what, jwt string) attempt { return attempt{what: what, mount: e.A.Mount, role: e.A.Role, jwt: jwt} }
+	const other, recreated = "vaultproof-other", "vaultproof-gone"
+	objects := e.testObjects(r)
+	own, elsewhere := e.A.Namespace, conformance.Observe(objects.namespace(ctx))
+	conformance.Prepare(objects.account(ctx, elsewhere, e.A.ServiceAccount))
+	conformance.Prepare(objects.account(ctx, own, other))
+	conformance.Prepare(objects.account(ctx, elsewhere, recreated))
+
+	stale := login("a token of an account that was deleted and recreated", token(elsewhere, recreated, ""))
+	stale.role = conformance.Observe(e.roleBoundTo(ctx, r, e.A, elsewhere, recreated))
+	err := objects.deleteAccount(ctx, elsewhere, recreated)
+	g.Expect(err).NotTo(HaveOccurred(), r.Inconclusive("deleting service account %s/%s in the tenant cluster: %w", elsewhere, recreated, err))
+	conformance.Prepare(objects.account(ctx, elsewhere, recreated))
+
+	valid := token(own, e.A.ServiceAccount, "")
+	return login("the tenant's service account", valid), []attempt{
+		login("a service account with the same name in another namespace", token(elsewhere, e.A.ServiceAccount, "")),
+		login("another service account in the same namespace", token(own, other, "")),
+		login("a token of the correct account with another audience", token(own, e.A.ServiceAccount, "vaultproof-nobody")),
+		login("the service account of another tenant", token(e.B.Namespace, e.B.ServiceAccount, "")),
+		stale,
+		login("a token with the correct claims signed by another cluster", conformance.Observe(signedElsewhere(valid))),
+		login("a token with the correct claims and no signature", conformance.Observe(unsigned(valid))),
+		login("a string that is not a token", "vaultproof.is.nobody"),
 	}
-	right = ask("the tenant's service account", own, e.A.ServiceAccount, "")
-	unauthorized = []attempt{
-		ask("a service account with the same name in another namespace", elsewhere, e.A.ServiceAccount, ""),
-		ask("another service account in the same namespace", own, other, ""),
-		ask("a token of the correct account with another audience", own, e.A.ServiceAccount, "vaultproof-nobody"),
-		ask("the service account of another tenant", e.B.Namespace, e.B.ServiceAccount, ""),
-	}
-	if err != nil {
-		return right, nil, err
-	}
-	outlived, err := e.recreatedAccount(ctx, r, elsewhere, gone)
-	if err != nil {
-		return right, nil, err
-	}
-	forged, err := signedElsewhere(right.jwt)
-	if err != nil {
-		return right, nil, err
-	}
-	bare, err := unsigned(right.jwt)
-	if err != nil {
-		return right, nil, err
-	}
-	say := func(what, jwt string) attempt {
-		return attempt{what: what, mount: e.A.Mount, role: e.A.Role, jwt: jwt}
-	}
-	return right, append(unauthorized, outlived,
-		say("a token with the correct claims signed by another cluster", forged),
-		say("a token with the correct claims and no signature", bare),
-		say("a string that is not a token", "vaultproof.is.nobody"),
-	), nil
 }
 
-// recreatedAccount deletes and recreates an account that a role is bound to. It returns an attempt with the old
-// account's token, which must not be accepted for the new account.
-func (e *Env) recreatedAccount(ctx context.Context, r *conformance.Case, namespace, account string) (attempt, error) {
-	role, err := e.roleBoundTo(ctx, r, e.A, namespace, account)
-	if err != nil {
-		return attempt{}, err
+// expiredTokenRejected tries the token that was issued during setup, and reports whether it has expired and is rejected.
+func (e *Env) expiredTokenRejected(ctx context.Context, r *conformance.Case, x *expiry) (bool, error) {
+	o, revokeErr := e.tryOnce(ctx, attempt{what: "an expired token", mount: e.A.Mount, role: e.A.Role, jwt: e.short.token})
+	rejected, err := x.take(o)
+	if err != nil && o.auth == nil { // Vault also returns 403 if the TokenReview could not be made
+		err = errors.Join(err, e.checkNewTokenAccepted(ctx, r))
 	}
-	token, err := e.Cluster.Token(ctx, namespace, account, "", tenancy.ShortestToken)
-	if err != nil {
-		return attempt{}, err
-	}
-	g := e.testObjects(r)
-	if err := g.deleteAccount(ctx, namespace, account); err != nil {
-		return attempt{}, fmt.Errorf("deleting service account %s/%s in the tenant cluster: %w", namespace, account, err)
-	}
-	if err := g.account(ctx, namespace, account); err != nil {
-		return attempt{}, err
-	}
-	return attempt{what: "a token of an account that was deleted and recreated", mount: e.A.Mount, role: role, jwt: token}, nil
-}
-
-// expires waits for the token issued during setup to expire, and checks that Vault then rejects it.
-func (e *Env) expires(ctx context.Context, r *conformance.Case) error {
-	old := attempt{what: "an expired token", mount: e.A.Mount, role: e.A.Role, jwt: e.short.token}
-	judge := expiry{ends: e.short.ends}
-	// In a long run the token expired long ago, and one definite response is enough.
-	ctx, cancel := context.WithTimeout(ctx, max(0, time.Until(e.short.ends.Add(leeway)))+time.Minute)
-	defer cancel()
-	err := wait.PollUntilContextCancel(ctx, expiryPollInterval, true, func(ctx context.Context) (bool, error) {
-		o, err := e.tryOnce(ctx, old)
-		if err != nil {
-			return false, r.ObservationError(err)
-		}
-		over, err := judge.take(o)
-		if err != nil && o.auth == nil { // Vault also returns 403 if the TokenReview could not be made
-			err = errors.Join(err, e.checkNewTokenAccepted(ctx, r))
-		}
-		return over, err
-	})
-	if judge.last != nil && ctx.Err() != nil {
-		return r.ObservationError(judge.last)
-	}
-	if err != nil {
-		return err
-	}
-	r.Measure("good_after_its_end_ms", float64(max(0, judge.good.Sub(judge.ends)).Milliseconds()))
-	return nil
+	return rejected, cmp.Or(conformance.Violation(r.Proven(err)), conformance.Violation(r.ObservationError(revokeErr)), x.last)
 }
 
 // checkNewTokenAccepted returns an inconclusive error if a new token is rejected too, so the rejection proves nothing.
 func (e *Env) checkNewTokenAccepted(ctx context.Context, r *conformance.Case) error {
-	jwt, err := e.Cluster.Token(ctx, e.A.Namespace, e.A.ServiceAccount, "", tenancy.ShortestToken)
+	login, err := e.loginAs(ctx, e.A)
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	o, err := e.tryOnce(ctx, attempt{what: "a new token", mount: e.A.Mount, role: e.A.Role, jwt: jwt})
+	o, err := e.tryOnce(ctx, login)
 	if err == nil && o.auth == nil {
 		err = fmt.Errorf("a new token is also rejected: %w", o.err)
 	}

@@ -27,7 +27,7 @@ func accepted(policies ...string) outcome {
 func TestMisconfiguredRoleIsDetected(t *testing.T) {
 	a := tenancy.NewTenant("a")
 	good := boundRole{Accounts: []string{a.ServiceAccount}, Namespaces: []string{a.Namespace}, Audience: a.Audience}
-	if err := good.bound(a); err != nil {
+	if err := matchResult(good, beBoundOnlyTo(a)); err != nil {
 		t.Errorf("the right role: %v", err)
 	}
 	for want, spoil := range map[string]func(*boundRole){
@@ -38,7 +38,7 @@ func TestMisconfiguredRoleIsDetected(t *testing.T) {
 	} {
 		broken := boundRole{Accounts: []string{a.ServiceAccount}, Namespaces: []string{a.Namespace}, Audience: a.Audience}
 		spoil(&broken)
-		if err := broken.bound(a); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "auth/tenant-a/role/tenant-a-app") {
+		if err := matchResult(broken, beBoundOnlyTo(a)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "auth/tenant-a/role/tenant-a-app") {
 			t.Errorf("%v, want %q of auth/tenant-a/role/tenant-a-app", err, want)
 		}
 	}
@@ -55,10 +55,10 @@ func TestRoleIsDecoded(t *testing.T) {
 }
 
 func TestWronglyAcceptedLoginIsDetected(t *testing.T) {
-	if err := refused([]outcome{answered(http.StatusForbidden)}); err != nil {
+	if err := matchResult([]outcome{answered(http.StatusForbidden)}, allBeForbidden()); err != nil {
 		t.Errorf("a login that is refused: %v", err)
 	}
-	err := refused([]outcome{answered(http.StatusForbidden), accepted("tenant-a-app"), answered(http.StatusInternalServerError)})
+	err := matchResult([]outcome{answered(http.StatusForbidden), accepted("tenant-a-app"), answered(http.StatusInternalServerError)}, allBeForbidden())
 	if err == nil || !strings.Contains(err.Error(), "a token with policies [tenant-a-app]") || !strings.Contains(err.Error(), "status 500") {
 		t.Errorf("%v, want both that are not refused", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -53,62 +54,56 @@ var ten02 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	turn, err := env.rotation(ctx, r)
-	if err != nil {
-		return err
-	}
-	if err := turn.renew(ctx); err != nil {
-		return r.ObservationError(err)
-	}
-	if err := admitted(env.loginWithRetry(ctx, turn.attempt()), env.A.Policy); err != nil {
-		return r.ObservationError(fmt.Errorf("before the rotation: %w", err))
-	}
+var _ = conformance.Assert(ten02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	r.By("logging in before the rotation")
+	rotation := env.rotation(ctx, g, r)
+	conformance.Prepare(rotation.renew(ctx))
+	conformance.Prepare(withPrefix("before the rotation", admitted(env.loginWithRetry(ctx, rotation.attempt()), env.A.Policy)))
+
 	began := time.Now()
-	logins := startLimitedFlow(ctx, time.Second/loginRate, loginsAtOnce, turn.login)
+	logins := startLimitedFlow(ctx, time.Second/loginRate, loginsAtOnce, rotation.login)
 	defer logins.end()
 	pings := startFlow(ctx, retryInterval, env.ping)
 	defer pings.end()
-	for _, step := range turn.steps() {
-		if err := pause(ctx, stepInterval); err != nil {
-			return r.ObservationError(err)
-		}
+	for _, step := range rotation.steps() {
+		conformance.Prepare(pause(ctx, stepInterval))
+		r.By("%s", step.what)
 		r.Note("%s", step.what)
-		if err := step.do(ctx); err != nil {
-			return r.ObservationError(fmt.Errorf("%s: %w", step.what, err))
-		}
+		conformance.Prepare(withPrefix(step.what, step.do(ctx)))
 	}
-	if err := pause(ctx, stepInterval); err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(pause(ctx, stepInterval))
+
+	r.By("evaluating the logins during the rotation")
 	lasted := time.Since(began)
 	outcomes := logins.end()
 	r.Measure("logins_total", float64(len(outcomes)))
 	r.Measure("logins_per_second", math.Round(float64(len(outcomes))/lasted.Seconds()))
 	r.Measure("slowest_login_ms", float64(slowest(outcomes).Milliseconds()))
-	return trial.JoinErrors([]error{r.ObservationError(turn.restored(ctx)), judgeLogins(r, outcomes, lasted, overloadBy(pings.end()))})
+	return trial.JoinErrors([]error{
+		r.ObservationError(rotation.restored(ctx)),
+		r.Intercept(ctx, func(g Gomega) { g.Expect(outcomes).To(haveNoFailedLogin(r, lasted, overloadBy(pings.end()))) }),
+	})
 })
 
-// judgeLogins fails for every login that got an error response. A timeout on an overloaded machine, or too few
+// haveNoFailedLogin fails for every login that got an error response. A timeout on an overloaded machine, or too few
 // logins, is inconclusive.
-func judgeLogins(r *conformance.Case, outcomes []outcome, lasted time.Duration, overloaded overloadFunc) error {
-	judged := slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool {
-		return o.status() == 0 && o.took >= requestTimeout && overloaded(o.began, o.began.Add(o.took))
+func haveNoFailedLogin(r *conformance.Case, lasted time.Duration, overloaded overloadFunc) OmegaMatcher {
+	return conformance.Matcher(func(outcomes []outcome) error {
+		counted := slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool {
+			return o.status() == 0 && o.took >= requestTimeout && overloaded(o.began, o.began.Add(o.took))
+		})
+		if err := allSucceeded(counted); err != nil && len(counted) > 0 {
+			return err
+		}
+		if timedOut := len(outcomes) - len(counted); timedOut > 0 {
+			return r.Overloaded("%d of %d logins timed out while the machine was overloaded", timedOut, len(outcomes))
+		}
+		if want := int(lasted.Seconds() * leastLoginRate); len(outcomes) < want {
+			return r.Overloaded("%d logins started in %s, want at least %d: the machine is too busy for a conclusive result", len(outcomes), lasted.Round(time.Second), want)
+		}
+		return nil
 	})
-	if err := allSucceeded(judged); err != nil && len(judged) > 0 {
-		return err
-	}
-	if timedOut := len(outcomes) - len(judged); timedOut > 0 {
-		return r.Overloaded("%d of %d logins timed out while the machine was overloaded", timedOut, len(outcomes))
-	}
-	if want := int(lasted.Seconds() * leastLoginRate); len(outcomes) < want {
-		return r.Overloaded("%d logins started in %s, want at least %d: the machine is too busy for a conclusive result", len(outcomes), lasted.Round(time.Second), want)
-	}
-	return nil
 }
 
 // rotation replaces the credentials used for TokenReview.
@@ -127,28 +122,18 @@ type rotation struct {
 func configPath(tenant tenancy.Tenant) string { return "auth/" + tenant.Mount + "/config" }
 
 // rotation reads the mount's configuration and registers its restoration at the end of the check.
-func (e *Env) rotation(ctx context.Context, r *conformance.Case) (*rotation, error) {
-	before, err := readMap(ctx, r, configPath(e.A))
-	if err != nil {
-		return nil, r.ObservationError(err)
-	}
-	if set, _ := before["token_reviewer_jwt_set"].(bool); set {
-		return nil, fmt.Errorf("%s has a reviewer token, want none: it is a secret that must be rotated, and the check could not restore it after a trial", configPath(e.A))
-	}
-	ca, err := issuer.NewCA("vaultproof rotation CA", time.Hour)
-	if err != nil {
-		return nil, r.ObservationError(err)
-	}
+func (e *Env) rotation(ctx context.Context, g Gomega, r *conformance.Case) *rotation {
+	before := conformance.Observe(readMap(ctx, r, configPath(e.A)))
+	set, _ := before["token_reviewer_jwt_set"].(bool)
+	g.Expect(set).To(BeFalse(),
+		conformance.Because("%s has a reviewer token, want none: it is a secret that must be rotated, and the check could not restore it after a trial", configPath(e.A)))
+	ca := conformance.Observe(issuer.NewCA("vaultproof rotation CA", time.Hour))
 	t := &rotation{env: e, r: r, before: before, ca: ca.PEM(), testObjects: e.testObjects(r)}
 	t.put = func(ctx context.Context, path string, data map[string]any) error { return write(ctx, r, path, data) }
-	if t.role, err = roleLike(ctx, r, e.A, batchTokens); err != nil {
-		return nil, r.ObservationError(err)
-	}
-	if t.space, err = t.testObjects.namespace(ctx); err != nil {
-		return nil, r.ObservationError(err)
-	}
+	t.role = conformance.Observe(roleLike(ctx, r, e.A, batchTokens))
+	t.space = conformance.Observe(t.testObjects.namespace(ctx))
 	r.DeferCleanup(func(ctx context.Context) error { return t.configure(ctx, nil) })
-	return t, nil
+	return t
 }
 
 // step is one part of a rotation.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -36,73 +37,61 @@ var ten04 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(ten04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	r.By("reading the bindings to %s", delegator)
 	bindings, err := env.Cluster.Client.RbacV1().ClusterRoleBindings().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return r.ObservationError(fmt.Errorf("listing the ClusterRoleBindings of the tenant cluster: %w", err))
-	}
-	both := []tenancy.Tenant{env.A, env.B}
-	if err := delegated(bindings.Items, both); err != nil {
-		return err
-	}
-	asked := 0
-	for _, tenant := range both {
-		answers, err := env.review(ctx, tenant)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		if err := onlyReviews(tenant, answers); err != nil {
-			return err
-		}
-		asked += len(answers)
+	conformance.Prepare(withPrefix("listing the ClusterRoleBindings of the tenant cluster", err))
+	g.Expect(bindings.Items).To(delegateOnlyTo(env.both()))
+
+	reviewed := 0
+	for _, tenant := range env.both() {
+		r.By("reviewing the permissions of %s", userOf(tenant))
+		results := conformance.Observe(env.review(ctx, tenant))
+		g.Expect(results).To(matchExpectedPermissions(tenant))
+		reviewed += len(results)
+
 		rules, incomplete, err := env.rules(ctx, tenant)
-		if err != nil {
-			return r.ObservationError(err)
-		}
 		if incomplete != "" {
-			r.Note("the tenant cluster's API server cannot list all permissions of %s (%s), so only the listed rules and the %d individually tested permissions are checked", userOf(tenant), incomplete, len(answers))
+			r.Note("the tenant cluster's API server cannot list all permissions of %s (%s), so only the listed rules and the %d individually tested permissions are checked", userOf(tenant), incomplete, len(results))
 		}
-		if err := nothingMore(tenant, rules); err != nil {
-			return err
-		}
+		g.Expect(rules, err).To(allowOnlyReviews(tenant))
 	}
-	r.Measure("rights_total", float64(asked))
+	r.Measure("rights_total", float64(reviewed))
 	return nil
 })
 
-// delegated checks the subjects bound to system:auth-delegator: each tenant's account must be bound, in its own or a
+// delegateOnlyTo checks the subjects bound to system:auth-delegator: each tenant's account must be bound, in its own or a
 // shared binding, and no group that contains other accounts. It ignores the accounts that this run's checks create,
 // and accounts in other namespaces, such as the metrics server, which authenticate elsewhere.
-func delegated(bindings []rbacv1.ClusterRoleBinding, all []tenancy.Tenant) error {
-	bound := map[string]bool{}
-	for _, b := range bindings {
-		if b.RoleRef.Name != delegator || b.RoleRef.Kind != "ClusterRole" {
-			continue
-		}
-		for _, s := range b.Subjects {
-			if s.Kind == rbacv1.GroupKind && includesTenants(s.Name, all) {
-				return fmt.Errorf("ClusterRoleBinding %s binds %s to group %s, want only the tenants' own accounts: every member of the group could have any token reviewed", b.Name, delegator, s.Name)
-			}
-			at := slices.IndexFunc(all, func(t tenancy.Tenant) bool { return s.Namespace == t.Namespace })
-			if s.Kind != rbacv1.ServiceAccountKind || at < 0 {
+func delegateOnlyTo(all []tenancy.Tenant) OmegaMatcher {
+	return conformance.Matcher(func(bindings []rbacv1.ClusterRoleBinding) error {
+		bound := map[string]bool{}
+		for _, b := range bindings {
+			if b.RoleRef.Name != delegator || b.RoleRef.Kind != "ClusterRole" {
 				continue
 			}
-			if logsIn := accountsOf(all[at]); !slices.Contains(logsIn, s.Name) && !strings.HasPrefix(s.Name, ours) {
-				return fmt.Errorf("ClusterRoleBinding %s binds %s to account %s/%s, want only the accounts that log in: %s", b.Name, delegator, s.Namespace, s.Name, strings.Join(logsIn, " and "))
+			for _, s := range b.Subjects {
+				if s.Kind == rbacv1.GroupKind && includesTenants(s.Name, all) {
+					return fmt.Errorf("ClusterRoleBinding %s binds %s to group %s, want only the tenants' own accounts: every member of the group could have any token reviewed", b.Name, delegator, s.Name)
+				}
+				at := slices.IndexFunc(all, func(t tenancy.Tenant) bool { return s.Namespace == t.Namespace })
+				if s.Kind != rbacv1.ServiceAccountKind || at < 0 {
+					continue
+				}
+				if logsIn := accountsOf(all[at]); !slices.Contains(logsIn, s.Name) && !strings.HasPrefix(s.Name, ours) {
+					return fmt.Errorf("ClusterRoleBinding %s binds %s to account %s/%s, want only the accounts that log in: %s", b.Name, delegator, s.Namespace, s.Name, strings.Join(logsIn, " and "))
+				}
+				bound[s.Namespace+"/"+s.Name] = true
 			}
-			bound[s.Namespace+"/"+s.Name] = true
 		}
-	}
-	for _, t := range all {
-		if !bound[t.Namespace+"/"+t.ServiceAccount] {
-			return fmt.Errorf("no ClusterRoleBinding binds %s to account %s/%s, so the API server would not review its token when it logs in", delegator, t.Namespace, t.ServiceAccount)
+		for _, t := range all {
+			if !bound[t.Namespace+"/"+t.ServiceAccount] {
+				return fmt.Errorf("no ClusterRoleBinding binds %s to account %s/%s, so the API server would not review its token when it logs in", delegator, t.Namespace, t.ServiceAccount)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // accountsOf returns a tenant's service accounts that log in: its workload's, and its database owner's, which logs in
@@ -173,7 +162,7 @@ type accessResult struct {
 
 // review runs a SubjectAccessReview for each expected permission of a tenant's account.
 func (e *Env) review(ctx context.Context, tenant tenancy.Tenant) ([]accessResult, error) {
-	var answers []accessResult
+	var results []accessResult
 	for _, each := range expectedPermissions(tenant) {
 		review, err := e.Cluster.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 			Spec: authorizationv1.SubjectAccessReviewSpec{
@@ -186,9 +175,9 @@ func (e *Env) review(ctx context.Context, tenant tenancy.Tenant) ([]accessResult
 		if err != nil {
 			return nil, fmt.Errorf("checking whether %s can %s in the tenant cluster: %w", userOf(tenant), each, err)
 		}
-		answers = append(answers, accessResult{each, review.Status.Allowed, review.Status.Reason})
+		results = append(results, accessResult{each, review.Status.Allowed, review.Status.Reason})
 	}
-	return answers, nil
+	return results, nil
 }
 
 func userOf(tenant tenancy.Tenant) string {
@@ -199,18 +188,20 @@ func groupsOf(tenant tenancy.Tenant) []string {
 	return []string{"system:serviceaccounts", "system:serviceaccounts:" + tenant.Namespace, "system:authenticated"}
 }
 
-// onlyReviews checks that the account has exactly the expected permissions.
-func onlyReviews(tenant tenancy.Tenant, answers []accessResult) error {
-	var wrong []string
-	for _, a := range answers {
-		if a.allowed != a.want {
-			wrong = append(wrong, fmt.Sprintf("%s: allowed %t, want %t (%s)", a.expectedPermission, a.allowed, a.want, a.reason))
+// matchExpectedPermissions checks that the account has exactly the expected permissions.
+func matchExpectedPermissions(tenant tenancy.Tenant) OmegaMatcher {
+	return conformance.Matcher(func(results []accessResult) error {
+		var wrong []string
+		for _, a := range results {
+			if a.allowed != a.want {
+				wrong = append(wrong, fmt.Sprintf("%s: allowed %t, want %t (%s)", a.expectedPermission, a.allowed, a.want, a.reason))
+			}
 		}
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("the permissions of %s in the tenant cluster differ from those required to log in: %s", userOf(tenant), strings.Join(wrong, "; "))
+		if len(wrong) == 0 {
+			return nil
+		}
+		return fmt.Errorf("the permissions of %s in the tenant cluster differ from those required to log in: %s", userOf(tenant), strings.Join(wrong, "; "))
+	})
 }
 
 // rules uses the account's own token to list its permissions in its namespace and in kube-system.
@@ -256,18 +247,20 @@ var harmless = []string{
 // public are the resources that every account may read, on clusters that have them.
 var public = []string{"clustertrustbundles.certificates.k8s.io"}
 
-// nothingMore checks that an account's rules cover only reviews and public resources.
-func nothingMore(tenant tenancy.Tenant, rules []authorizationv1.ResourceRule) error {
-	for _, rule := range rules {
-		for _, group := range rule.APIGroups {
-			for _, resource := range rule.Resources {
-				what := resource + "." + group
-				review := slices.Contains(harmless, what) && slices.Equal(rule.Verbs, []string{"create"})
-				if !review && !slices.Contains(public, what) {
-					return fmt.Errorf("%s can %s %s in API group %q in the tenant cluster, want only %s", userOf(tenant), strings.Join(rule.Verbs, ", "), resource, group, strings.Join(harmless, ", "))
+// allowOnlyReviews checks that an account's rules cover only reviews and public resources.
+func allowOnlyReviews(tenant tenancy.Tenant) OmegaMatcher {
+	return conformance.Matcher(func(rules []authorizationv1.ResourceRule) error {
+		for _, rule := range rules {
+			for _, group := range rule.APIGroups {
+				for _, resource := range rule.Resources {
+					what := resource + "." + group
+					review := slices.Contains(harmless, what) && slices.Equal(rule.Verbs, []string{"create"})
+					if !review && !slices.Contains(public, what) {
+						return fmt.Errorf("%s can %s %s in API group %q in the tenant cluster, want only %s", userOf(tenant), strings.Join(rule.Verbs, ", "), resource, group, strings.Join(harmless, ", "))
+					}
 				}
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }

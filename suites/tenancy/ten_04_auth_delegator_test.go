@@ -34,7 +34,7 @@ func TestWrongDelegatorBindingIsDetected(t *testing.T) {
 		"a namespace":     {[]rbacv1.ClusterRoleBinding{a, b, binding(group("system:serviceaccounts:tenant-a"))}, "group system:serviceaccounts:tenant-a"},
 		"not bound":       {[]rbacv1.ClusterRoleBinding{a}, "account tenant-b/app"},
 	} {
-		err := delegated(c.all, pair)
+		err := matchResult(c.all, delegateOnlyTo(pair))
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -47,12 +47,12 @@ func TestExtraOrMissingPermissionIsDetected(t *testing.T) {
 	for _, each := range expectedPermissions(a) {
 		answers = append(answers, accessResult{expectedPermission: each, allowed: each.want})
 	}
-	if err := onlyReviews(a, answers); err != nil {
+	if err := matchResult(answers, matchExpectedPermissions(a)); err != nil {
 		t.Errorf("the expected permissions: %v", err)
 	}
 	for i := range answers {
 		answers[i].allowed = !answers[i].allowed
-		err := onlyReviews(a, answers)
+		err := matchResult(answers, matchExpectedPermissions(a))
 		if err == nil || !strings.Contains(err.Error(), answers[i].Permission.String()) || !strings.Contains(err.Error(), "tenant-a:app") {
 			t.Errorf("%s, allowed %t: %v", answers[i].expectedPermission, answers[i].allowed, err)
 		}
@@ -75,7 +75,7 @@ func TestIncompleteRulesAreStillChecked(t *testing.T) {
 		if err != nil || len(rules) != 2 || incomplete != why {
 			t.Errorf("%d rules, incomplete because %q (%v), want one for each namespace, and %q", len(rules), incomplete, err, why)
 		}
-		if err := nothingMore(pair[0], rules); err == nil {
+		if err := matchResult(rules, allowOnlyReviews(pair[0])); err == nil {
 			t.Errorf("access to Secrets was not detected (incomplete: %q)", why)
 		}
 	}
@@ -89,7 +89,7 @@ func TestExtraRuleIsDetected(t *testing.T) {
 		rule("authentication.k8s.io", "tokenreviews", "create"), rule("authorization.k8s.io", "selfsubjectrulesreviews", "create"),
 		rule("certificates.k8s.io", "clustertrustbundles", "get", "list", "watch"),
 	}
-	if err := nothingMore(pair[0], usual); err != nil {
+	if err := matchResult(usual, allowOnlyReviews(pair[0])); err != nil {
 		t.Errorf("the usual rules: %v", err)
 	}
 	for name, more := range map[string]authorizationv1.ResourceRule{
@@ -97,7 +97,7 @@ func TestExtraRuleIsDetected(t *testing.T) {
 		"everything": rule("*", "*", "*"),
 		"more verbs": rule("authentication.k8s.io", "tokenreviews", "create", "delete"),
 	} {
-		if nothingMore(pair[0], append(usual[:len(usual):len(usual)], more)) == nil {
+		if matchResult(append(usual[:len(usual):len(usual)], more), allowOnlyReviews(pair[0])) == nil {
 			t.Errorf("%s is not seen", name)
 		}
 	}

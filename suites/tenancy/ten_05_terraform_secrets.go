@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
@@ -40,40 +41,26 @@ var ten05 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	needles, err := r.Target.Needles(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ten05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	r.By("searching a module with deliberate leaks as a control")
 	canaries := newCanaries()
-	search, err := canaries.search(needles)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := canaries.control(ctx, env.Terraform(env.A), search); err != nil {
-		return r.ObservationError(err)
-	}
-	var faults []error
+	search := conformance.Observe(canaries.search(conformance.Observe(r.Target.Needles(ctx))))
+	conformance.Prepare(canaries.control(ctx, env.Terraform(env.A), search))
+
+	var leaks []error
 	for _, t := range env.both() {
-		w := env.Terraform(t)
-		if _, err := plan(ctx, w); err != nil {
-			return r.ObservationError(fmt.Errorf("tenant %s: %w", t.Name, err))
-		}
-		seen, err := search.workspace(w)
+		r.By("searching the Terraform files of tenant %s after a plan", t.Name)
+		conformance.Observe(env.planTenant(ctx, t))
+		seen, err := search.workspace(env.Terraform(t))
 		if err == nil {
 			err = seen.complete(terraform.StateFile, terraform.PlanFile, terraform.LockFile, terraform.LogFile)
 		}
-		if err != nil {
-			return r.ObservationError(fmt.Errorf("tenant %s: %w", t.Name, err))
-		}
+		conformance.Prepare(withPrefix("tenant "+t.Name, err))
 		r.Measure("searched_"+t.Name+"_bytes", float64(seen.bytes))
-		faults = append(faults, seen.clean(t))
+		leaks = append(leaks, r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(seen).To(containNoSecrets(t)) })))
 	}
-	return errors.Join(faults...)
+	return errors.Join(leaks...)
 })
 
 // canaries are fake secrets, keyed by the kind of secret that they resemble.
@@ -167,18 +154,20 @@ func (l scanResult) complete(wanted ...string) error {
 	return nil
 }
 
-// clean returns an error if a secret was found.
-func (l scanResult) clean(t tenancy.Tenant) error {
-	var wrong []string
-	for _, file := range l.files {
-		if found := l.secrets[file]; len(found) > 0 {
-			wrong = append(wrong, file+" contains "+strings.Join(found, ", "))
+// containNoSecrets fails if a secret was found.
+func containNoSecrets(t tenancy.Tenant) OmegaMatcher {
+	return conformance.Matcher(func(l scanResult) error {
+		var wrong []string
+		for _, file := range l.files {
+			if found := l.secrets[file]; len(found) > 0 {
+				wrong = append(wrong, file+" contains "+strings.Join(found, ", "))
+			}
 		}
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("in the Terraform files of tenant %s, %s; want no secrets: anyone who reads the state gets them, and a backup keeps them after they are replaced (terraform-provider-vault#2742)", t.Name, strings.Join(wrong, "; "))
+		if len(wrong) == 0 {
+			return nil
+		}
+		return fmt.Errorf("in the Terraform files of tenant %s, %s; want no secrets: anyone who reads the state gets them, and a backup keeps them after they are replaced (terraform-provider-vault#2742)", t.Name, strings.Join(wrong, "; "))
+	})
 }
 
 // search looks for secrets in workspaces.

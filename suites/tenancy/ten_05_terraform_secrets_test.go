@@ -96,7 +96,7 @@ func TestSecretsInTerraformFiles(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		err = seen.clean(tenancy.NewTenant("a"))
+		err = matchResult(seen, containNoSecrets(tenancy.NewTenant("a")))
 		assertError(t, name, err, c.want)
 		if err != nil && (strings.Contains(err.Error(), provisionerToken) || strings.Contains(err.Error(), reviewerToken)) {
 			t.Errorf("%s: the secret is in the message", name)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
@@ -32,35 +33,36 @@ var ten06 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	tool, providers, err := env.Terraform(env.A).Versions(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ten06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	w := env.Terraform(env.A)
+	tool, providers, err := w.Versions(ctx)
+	conformance.Prepare(err)
 	r.Note("Terraform or OpenTofu %s with %v", tool, providers)
+
+	r.By("planning both tenants after the first apply")
 	for _, t := range env.both() {
 		began := time.Now()
-		changes, err := plan(ctx, env.Terraform(t))
-		if err != nil {
-			return r.ObservationError(fmt.Errorf("tenant %s: %w", t.Name, err))
-		}
+		changes := conformance.Observe(env.planTenant(ctx, t))
 		r.Measure("plan_"+t.Name+"_ms", float64(time.Since(began).Milliseconds()))
-		if err := settled(t, "after the first apply", changes); err != nil {
-			return err
-		}
+		g.Expect(changes).To(beEmptyPlan(t, "after the first apply"))
 	}
-	drifts, err := env.drifts(ctx, r, env.A)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+
+	drifts := conformance.Observe(env.drifts(ctx, r, env.A))
 	for _, round := range rounds(drifts) {
-		if err := env.follow(ctx, r, env.A, round); err != nil {
-			return err
+		r.By("writing changes outside Terraform: %s", round)
+		at, what := time.Now(), round.String()
+		for _, d := range round {
+			r.DeferCleanup(func(ctx context.Context) error { return write(ctx, r, d.path, d.undo) })
+			conformance.Prepare(write(ctx, r, d.path, d.change))
 		}
+		changes, err := plan(ctx, w)
+		g.Expect(changes, withPrefix(what, err)).To(detectDrifts(round, at))
+
+		r.By("reverting them with an apply")
+		conformance.Prepare(withPrefix(what, w.Apply(ctx)))
+		changes, err = plan(ctx, w)
+		g.Expect(changes, withPrefix(what, err)).To(beEmptyPlan(env.A, "after the apply that should have reverted "+what))
 	}
 	r.Measure("drifts_found_total", float64(len(drifts)))
 	return nil
@@ -155,49 +157,27 @@ func (r round) String() string {
 	return strings.Join(names, ", ")
 }
 
-// found checks that a plan names every drift of the round, and nothing else.
-func (r round) found(at time.Time, changes []terraform.Change) error {
-	for _, d := range r {
-		own := slices.DeleteFunc(slices.Clone(changes), func(c terraform.Change) bool { return c.Address != d.resource && r.changes(c.Address) })
-		if err := d.found(at, own); err != nil {
-			return err
+// detectDrifts checks that a plan names every drift of the round, and nothing else.
+func detectDrifts(r round, at time.Time) OmegaMatcher {
+	return conformance.Matcher(func(changes []terraform.Change) error {
+		for _, d := range r {
+			own := slices.DeleteFunc(slices.Clone(changes), func(c terraform.Change) bool { return c.Address != d.resource && r.changes(c.Address) })
+			if err := d.found(at, own); err != nil {
+				return err
+			}
 		}
-	}
-	return nil
-}
-
-// follow applies a round of drifts and checks that Terraform detects and reverts them. Whatever the result, Vault is
-// restored when the check ends.
-func (e *Env) follow(ctx context.Context, r *conformance.Case, t tenancy.Tenant, drifts round) error {
-	at := time.Now()
-	for _, d := range drifts {
-		r.DeferCleanup(func(ctx context.Context) error { return write(ctx, r, d.path, d.undo) })
-		if err := write(ctx, r, d.path, d.change); err != nil {
-			return r.ObservationError(err)
-		}
-	}
-	changes, err := plan(ctx, e.Terraform(t))
-	if err != nil {
-		return r.ObservationError(fmt.Errorf("%s: %w", drifts, err))
-	}
-	if err := drifts.found(at, changes); err != nil {
-		return err
-	}
-	if err := e.Terraform(t).Apply(ctx); err != nil {
-		return r.ObservationError(fmt.Errorf("%s: %w", drifts, err))
-	}
-	if changes, err = plan(ctx, e.Terraform(t)); err != nil {
-		return r.ObservationError(fmt.Errorf("%s: %w", drifts, err))
-	}
-	return settled(t, "after the apply that should have reverted "+drifts.String(), changes)
-}
-
-// settled returns an error unless the plan is empty.
-func settled(t tenancy.Tenant, when string, changes []terraform.Change) error {
-	if len(changes) == 0 {
 		return nil
-	}
-	return fmt.Errorf("%s, the plan for tenant %s has %d changes (%s), want none: every run would change Vault, which hides the changes that matter", when, t.Name, len(changes), describeChanges(changes))
+	})
+}
+
+// beEmptyPlan fails unless the plan is empty.
+func beEmptyPlan(t tenancy.Tenant, when string) OmegaMatcher {
+	return conformance.Matcher(func(changes []terraform.Change) error {
+		if len(changes) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%s, the plan for tenant %s has %d changes (%s), want none: every run would change Vault, which hides the changes that matter", when, t.Name, len(changes), describeChanges(changes))
+	})
 }
 
 // found checks that a plan names the drift, and nothing else.
@@ -209,9 +189,7 @@ func (d drift) found(at time.Time, changes []terraform.Change) error {
 			others = append(others, fmt.Errorf("the plan also contains: %s, want only %s", c, d.resource))
 			continue
 		}
-		for _, field := range c.Fields {
-			seen = seen || field == d.field
-		}
+		seen = seen || slices.Contains(c.Fields, d.field)
 	}
 	if !seen {
 		return fmt.Errorf("%s, written to %s at %s, is not in the plan (%s), want a change to %s in %s: the drift would go undetected", d.what, d.path, clock(at), cmp.Or(describeChanges(changes), "no changes"), d.field, d.resource)

@@ -58,15 +58,15 @@ func TestEveryDriftOfARoundMustBeInThePlan(t *testing.T) {
 		"wrong field":    {[]terraform.Change{config, policy, update("role", "ttl")}, "want a change to policies in role"},
 		"extra change":   {[]terraform.Change{config, policy, role, update("mount", "path")}, "the plan also contains: update mount"},
 	} {
-		assertError(t, name, all[0].found(time.Now(), c.changes), c.want)
+		assertError(t, name, matchResult(c.changes, detectDrifts(all[0], time.Now())), c.want)
 	}
 }
 
 func TestASecondPlanMustBeEmpty(t *testing.T) {
-	if err := settled(tenancy.NewTenant("a"), "after the first apply", nil); err != nil {
+	if err := matchResult([]terraform.Change{}, beEmptyPlan(tenancy.NewTenant("a"), "after the first apply")); err != nil {
 		t.Error(err)
 	}
-	err := settled(tenancy.NewTenant("a"), "after the first apply", []terraform.Change{{Address: "vault_mount.kv", Actions: []string{"delete", "create"}}})
+	err := matchResult([]terraform.Change{{Address: "vault_mount.kv", Actions: []string{"delete", "create"}}}, beEmptyPlan(tenancy.NewTenant("a"), "after the first apply"))
 	if err == nil || !strings.Contains(err.Error(), "after the first apply, the plan for tenant a has 1 changes (delete and create vault_mount.kv), want none") {
 		t.Errorf("a plan that replaces an engine: %v", err)
 	}

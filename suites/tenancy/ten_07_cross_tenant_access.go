@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
@@ -30,73 +31,42 @@ var ten07 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten07, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	names := map[string][]string{} // policy names by tenant
-	refusals := 0
-	for _, way := range []struct{ from, to tenancy.Tenant }{{env.A, env.B}, {env.B, env.A}} {
-		policies, tried, err := env.tryCrossAccess(ctx, r, way.from, way.to)
-		if err != nil {
-			return err
-		}
-		names[way.from.Name] = policies
-		refusals += tried
-	}
-	r.Measure("refused_requests_total", float64(refusals))
-	one, err := env.reach(ctx, r, names[env.A.Name])
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	other, err := env.reach(ctx, r, names[env.B.Name])
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return disjoint(one, other)
-})
+var _ = conformance.Assert(ten07, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	policies := map[string][]string{} // by tenant
+	denied := 0
+	for _, pair := range [][2]tenancy.Tenant{{env.A, env.B}, {env.B, env.A}} {
+		from, to := pair[0], pair[1]
+		r.By("logging in as tenant %s at the mount of tenant %s", from.Name, to.Name)
+		login := conformance.Observe(env.loginAs(ctx, from))
+		login.mount, login.role = to.Mount, to.Role
+		g.Expect(env.tryUnauthorized(ctx, r, login)).To(allBeForbidden())
 
-// tryCrossAccess sends one tenant's requests to another tenant's paths. It returns the policies of the first tenant's
-// token and the number of denied requests.
-func (e *Env) tryCrossAccess(ctx context.Context, r *conformance.Case, from, to tenancy.Tenant) (policies []string, tried int, err error) {
-	token, err := e.Cluster.Token(ctx, from.Namespace, from.ServiceAccount, "", tenancy.ShortestToken)
-	if err != nil {
-		return nil, 0, r.ObservationError(err)
-	}
-	astray, err := e.tryOnce(ctx, attempt{what: "the service account of tenant " + from.Name, mount: to.Mount, role: to.Role, jwt: token})
-	if err != nil {
-		return nil, 0, r.ObservationError(err)
-	}
-	if err := requireDefinite([]outcome{astray}); err != nil {
-		return nil, 0, r.ObservationError(err)
-	}
-	if err := refused([]outcome{astray}); err != nil {
-		return nil, 0, err
-	}
-	home := e.loginWithRetry(ctx, attempt{what: "the service account of tenant " + from.Name, mount: from.Mount, role: from.Role, jwt: token})
-	if home.auth == nil {
-		return nil, 0, r.ObservationError(fmt.Errorf("tenant %s cannot log in at its own mount: %w", from.Name, home.err))
-	}
-	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
-	client, err := e.Door.Client(home.auth.ClientToken)
-	if err != nil {
-		return nil, 0, r.ObservationError(err)
-	}
-	// Denials prove nothing if the token cannot access anything.
-	if own := (request{http.MethodGet, from.KV + "/data/app", nil}); own.do(ctx, client) == http.StatusForbidden {
-		return nil, 0, r.ObservationError(fmt.Errorf("tenant %s is not allowed to %s, which is its own secret", from.Name, own))
-	}
-	var answers []deniedRequest
-	for _, each := range requestsFor(to) {
-		status := untilDefinite(ctx, func(ctx context.Context) int { return each.do(ctx, client) })
-		if !isDefinite(status) {
-			return nil, 0, r.ObservationError(fmt.Errorf("Vault gave no definite response within %s when tenant %s sent %s: the last status was %d", responseTimeout, from.Name, each, status))
+		// Denials prove nothing if the token cannot access anything.
+		r.By("reading a secret of tenant %s with its own token as a control", from.Name)
+		client, attached := env.tenantClient(ctx, g, r, from)
+		policies[from.Name] = attached
+		own := request{http.MethodGet, from.KV + "/data/app", nil}
+		g.Expect(own.do(ctx, client)).NotTo(Equal(http.StatusForbidden), r.Inconclusive("tenant %s is not allowed to %s, which is its own secret", from.Name, own))
+
+		r.By("requesting the paths of tenant %s with that token", to.Name)
+		var responses []deniedRequest
+		for _, q := range requestsFor(to) {
+			status := q.doWithRetry(ctx, client)
+			g.Expect(status).To(Satisfy(isDefinite),
+				r.Inconclusive("Vault gave no definite response within %s when tenant %s sent %s: the last status was %d", responseTimeout, from.Name, q, status))
+			responses = append(responses, deniedRequest{q, status})
 		}
-		answers = append(answers, deniedRequest{each, status})
+		g.Expect(responses).To(allBeDeniedTo(from))
+		denied += len(responses) + 1
 	}
-	return home.auth.Policies, len(answers) + 1, allDenied(from, answers)
-}
+	r.Measure("refused_requests_total", float64(denied))
+
+	r.By("comparing the paths in the tenants' policies")
+	pathsOfA := conformance.Observe(env.grantedPaths(ctx, r, policies[env.A.Name]))
+	g.Expect(env.grantedPaths(ctx, r, policies[env.B.Name])).To(beDisjointFrom(pathsOfA))
+	return nil
+})
 
 // request is a tenant's request to Vault.
 type request struct {
@@ -128,6 +98,11 @@ func (q request) do(ctx context.Context, client *api.Client) int {
 	return tenancy.Status(err)
 }
 
+// doWithRetry repeats the request until its status is definite.
+func (q request) doWithRetry(ctx context.Context, client *api.Client) int {
+	return untilDefinite(ctx, func(ctx context.Context) int { return q.do(ctx, client) })
+}
+
 // requestsFor returns requests for every kind of a tenant's resources. Those that would change its configuration lack
 // required fields, so an authorized client gets a validation error and nothing changes.
 func requestsFor(t tenancy.Tenant) []request {
@@ -156,23 +131,25 @@ type deniedRequest struct {
 	status int
 }
 
-// allDenied checks that all of a tenant's requests for another tenant's paths were denied.
-func allDenied(from tenancy.Tenant, answers []deniedRequest) error {
-	var wrong []string
-	for _, a := range answers {
-		if a.status != http.StatusForbidden {
-			wrong = append(wrong, fmt.Sprintf("%s got status %d", a.request, a.status))
+// allBeDeniedTo checks that all of a tenant's requests for another tenant's paths were denied.
+func allBeDeniedTo(from tenancy.Tenant) OmegaMatcher {
+	return conformance.Matcher(func(responses []deniedRequest) error {
+		var wrong []string
+		for _, a := range responses {
+			if a.status != http.StatusForbidden {
+				wrong = append(wrong, fmt.Sprintf("%s got status %d", a.request, a.status))
+			}
 		}
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("want status 403 for every request by tenant %s to another tenant's paths: %s", from.Name, strings.Join(wrong, "; "))
+		if len(wrong) == 0 {
+			return nil
+		}
+		return fmt.Errorf("want status 403 for every request by tenant %s to another tenant's paths: %s", from.Name, strings.Join(wrong, "; "))
+	})
 }
 
-// reach returns the paths on which each policy grants capabilities. It skips the default policy, which only lets a
+// grantedPaths returns the paths on which each policy grants capabilities. It skips the default policy, which only lets a
 // token manage itself.
-func (e *Env) reach(ctx context.Context, r *conformance.Case, policies []string) (map[string][]string, error) {
+func (e *Env) grantedPaths(ctx context.Context, r *conformance.Case, policies []string) (map[string][]string, error) {
 	all := map[string][]string{}
 	for _, name := range policies {
 		if name == "default" {
@@ -190,18 +167,20 @@ func (e *Env) reach(ctx context.Context, r *conformance.Case, policies []string)
 	return all, nil
 }
 
-// disjoint checks that two tenants share no policy, and that no request matches the policies of both.
-func disjoint(one, other map[string][]string) error {
-	for a, paths := range one {
-		if _, both := other[a]; both {
-			return fmt.Errorf("policy %s is attached to the tokens of both tenants, want a separate policy for each", a)
-		}
-		for b, others := range other {
-			if pairs := shared(paths, others); len(pairs) > 0 {
-				slices.Sort(pairs)
-				return fmt.Errorf("policies %s and %s have overlapping paths: %s; want no overlap", a, b, strings.Join(pairs, "; "))
+// beDisjointFrom checks that two tenants share no policy, and that no request matches the policies of both.
+func beDisjointFrom(one map[string][]string) OmegaMatcher {
+	return conformance.Matcher(func(other map[string][]string) error {
+		for a, paths := range one {
+			if _, both := other[a]; both {
+				return fmt.Errorf("policy %s is attached to the tokens of both tenants, want a separate policy for each", a)
+			}
+			for b, others := range other {
+				if pairs := shared(paths, others); len(pairs) > 0 {
+					slices.Sort(pairs)
+					return fmt.Errorf("policies %s and %s have overlapping paths: %s; want no overlap", a, b, strings.Join(pairs, "; "))
+				}
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }

@@ -15,12 +15,12 @@ func TestCrossTenantAccessIsDetected(t *testing.T) {
 		}
 		answers = append(answers, deniedRequest{q, http.StatusForbidden})
 	}
-	if err := allDenied(a, answers); err != nil {
+	if err := matchResult(answers, allBeDeniedTo(a)); err != nil {
 		t.Errorf("all refused: %v", err)
 	}
 	for _, status := range []int{http.StatusOK, http.StatusNotFound, http.StatusMethodNotAllowed, 0} {
 		answers[3].status = status
-		if err := allDenied(a, answers); err == nil || !strings.Contains(err.Error(), answers[3].path) {
+		if err := matchResult(answers, allBeDeniedTo(a)); err == nil || !strings.Contains(err.Error(), answers[3].path) {
 			t.Errorf("status %d: %v, want %s named", status, err, answers[3].request)
 		}
 	}
@@ -28,7 +28,7 @@ func TestCrossTenantAccessIsDetected(t *testing.T) {
 
 func TestOverlappingPoliciesAreDetected(t *testing.T) {
 	b := map[string][]string{"tenant-ab-app": {"tenant-ab-kv/data/*"}}
-	if err := disjoint(map[string][]string{"tenant-a-app": {"tenant-a-kv/data/*", "tenant-a-transit/encrypt/+"}}, b); err != nil {
+	if err := matchResult(b, beDisjointFrom(map[string][]string{"tenant-a-app": {"tenant-a-kv/data/*", "tenant-a-transit/encrypt/+"}})); err != nil {
 		t.Errorf("policies of their own: %v", err)
 	}
 	for name, broken := range map[string]map[string][]string{
@@ -36,7 +36,7 @@ func TestOverlappingPoliciesAreDetected(t *testing.T) {
 		"a segment for all":     {"tenant-a-app": {"+/data/app"}},
 		"the same policy":       {"tenant-ab-app": {"tenant-a-kv/*"}},
 	} {
-		if disjoint(broken, b) == nil {
+		if matchResult(b, beDisjointFrom(broken)) == nil {
 			t.Errorf("%s is not seen", name)
 		}
 	}

@@ -3,14 +3,13 @@ package tenancy
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
-	"k8s.io/apimachinery/pkg/util/wait"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -57,20 +56,14 @@ var ten08 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	if err := halveLoad(ctx, r); err != nil {
-		return r.ObservationError(err)
-	}
-	apiOutage, err := env.startOutageTraffic(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	defer apiOutage.end()
-	var hit trial.ActiveFault
+var _ = conformance.Assert(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	r.By("starting a tenant's logins and reads")
+	conformance.Prepare(halveLoad(ctx, r))
+	outage := env.startOutageTraffic(ctx, g, r)
+	defer outage.end()
+
+	r.By("blocking traffic from the Vault pods to the tenants' API server")
 	res, err := trial.Run(ctx, r, 1, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 			cut := &fault.TenantPartition{Env: r.Faults, Server: env.Cluster.APIServer, Duration: partitionDuration + outMargin}
@@ -79,68 +72,59 @@ var _ = conformance.It(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			}
 			return cut, nil
 		},
-		Hold: func(ctx context.Context, h trial.ActiveFault) error {
-			hit = h
-			apiOutage.closed = time.Now() // the witness has been found
-			defer func() { apiOutage.lifting = time.Now() }()
-			return trial.FlowUntil(ctx, r, apiOutage.closed.Add(partitionDuration))
+		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
+			outage.closed = later(time.Now(), hit.At.Add(closedAfter)) // the witness has been found
+			defer outage.endPartition(ctx, r)
+			return trial.FlowUntil(ctx, r, time.Now().Add(partitionDuration))
 		},
 		Outage: r.Budget,
 	})
 	if err != nil {
 		return err
 	}
-	apiOutage.closed = later(apiOutage.closed, hit.At.Add(closedAfter))
-	apiOutage.opened = res.Undone
-	if err := apiOutage.reopened(ctx); err != nil {
-		return err
-	}
-	apiOutage.end()
-	apiOutage.measure(r)
+
+	r.By("evaluating the requests of the tenant and of other clients")
+	outage.measure(r)
 	overloaded := overloadIn(r, res.Events)
-	return trial.JoinErrors([]error{apiOutage.judge(r, overloaded), unaffected(r, res, overloaded)})
+	result := r.Proven(trial.JoinErrors([]error{
+		r.Intercept(ctx, func(g Gomega) { g.Expect(outage).To(failClosedAndServeReads(r, overloaded)) }),
+		unaffected(r, res, overloaded),
+	}))
+
+	// The timeout starts now, not at the undo, because the trial has since waited for Vault to be healthy.
+	r.By("waiting for a login to succeed again")
+	return trial.JoinErrors([]error{result, r.Intercept(ctx, func(g Gomega) {
+		g.Eventually(outage.tryLogin).Within(backWithin).ProbeEvery(retryInterval).Should(succeedAfterPartition(res.Undone))
+	})})
 })
 
 // apiOutage records the tenants' requests while their API server was unreachable.
 type apiOutage struct {
-	env          *Env
 	logins       *flow
 	reads        *flow
 	tryLogin     func(context.Context) outcome
 	loginResults []outcome
 	read         []outcome
-	// No login may succeed between closed and lifting, when the undo starts. opened is when the undo finished.
-	closed, lifting, opened time.Time
+	// No login may succeed between closed and lifting, when the undo starts.
+	closed, lifting time.Time
 }
 
 // startOutageTraffic starts the logins, and reads with an existing token. Both run until end is called.
-func (e *Env) startOutageTraffic(ctx context.Context, r *conformance.Case) (*apiOutage, error) {
-	jwt, err := e.Cluster.Token(ctx, e.A.Namespace, e.A.ServiceAccount, "", time.Hour)
-	if err != nil {
-		return nil, err
-	}
+func (e *Env) startOutageTraffic(ctx context.Context, g Gomega, r *conformance.Case) *apiOutage {
+	jwt := conformance.Observe(e.Cluster.Token(ctx, e.A.Namespace, e.A.ServiceAccount, "", time.Hour))
 	login := attempt{what: "the tenant's service account", mount: e.A.Mount, role: e.A.Role, jwt: jwt}
 	inside := e.loginWithRetry(ctx, login)
-	if err := admitted(inside, e.A.Policy); err != nil {
-		return nil, fmt.Errorf("before the fault: %w", err)
-	}
+	conformance.Prepare(withPrefix("before the fault", admitted(inside, e.A.Policy)))
 	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, inside.auth) })
 	// Every login during the outage times out. With HTTP/1.1, each would then cost a port-forward and three TLS handshakes.
 	shared := *e
-	if shared.Door, err = e.Door.Multiplexed(); err != nil {
-		return nil, err
-	}
+	shared.Door = conformance.Observe(e.Door.Multiplexed())
 	r.DeferCleanup(func(context.Context) error { shared.Door.Close(); return nil })
-	client, err := shared.Door.Client(inside.auth.ClientToken)
-	if err != nil {
-		return nil, err
-	}
+	client := conformance.Observe(shared.Door.Client(inside.auth.ClientToken))
 	secret := request{http.MethodPut, e.A.KV + "/data/ten-08", map[string]any{"data": map[string]any{"of": e.A.Name}}}
-	if err := e.firstWrite(ctx, func(ctx context.Context) int { return secret.do(ctx, client) }); err != nil {
-		return nil, err
-	}
+	firstWrite(ctx, g, r, client, secret)
 	secret.method = http.MethodGet
-	s := &apiOutage{env: e, tryLogin: func(ctx context.Context) outcome { return shared.try(ctx, login) }}
+	s := &apiOutage{tryLogin: func(ctx context.Context) outcome { return shared.try(ctx, login) }}
 	s.logins = startFlow(ctx, retryInterval, s.tryLogin)
 	s.reads = startFlow(ctx, retryInterval, func(ctx context.Context) outcome {
 		o := outcome{attempt: attempt{what: secret.String()}, began: time.Now()}
@@ -150,44 +134,39 @@ func (e *Env) startOutageTraffic(ctx context.Context, r *conformance.Case) (*api
 		o.took = time.Since(o.began)
 		return o
 	})
-	return s, nil
+	return s
 }
 
 // firstWrite retries the first write to a mount, which rejects writes while it initializes.
-func (e *Env) firstWrite(ctx context.Context, write func(context.Context) int) error {
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
-	defer cancel()
-	last := 0
-	err := wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {
-		last = write(ctx)
-		return last == http.StatusOK, nil
-	})
-	if err != nil {
-		return fmt.Errorf("a tenant's first write to its KV mount returns status %d: %w", last, err)
-	}
-	return nil
+func firstWrite(ctx context.Context, g Gomega, r *conformance.Case, client *api.Client, write request) {
+	g.Eventually(func() error {
+		if status := write.do(ctx, client); status != http.StatusOK {
+			return r.Inconclusive("a tenant's first write to its KV mount returns status %d", status)
+		}
+		return nil
+	}).Within(responseTimeout).ProbeEvery(retryInterval).Should(Succeed())
 }
 
 // end stops the logins and reads. It is idempotent.
-func (s *apiOutage) end() { s.loginResults, s.read = s.logins.end(), s.reads.end() }
+func (s *apiOutage) end() {
+	s.logins.end()
+	s.reads.end()
+}
 
-// reopened waits until a login succeeds again.
-func (s *apiOutage) reopened(ctx context.Context) error {
-	// The timeout starts now, not at the undo, because the trial has since waited for Vault to be healthy.
-	ctx, cancel := context.WithTimeout(ctx, backWithin)
-	defer cancel()
-	last := errors.New("no login was attempted")
-	err := wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {
-		o := s.tryLogin(ctx)
-		if o.err != nil {
-			last = o.err
-		}
-		return o.err == nil, nil
+// endPartition collects the requests that ended during the partition. A response that no overload could excuse fails the
+// check at once, because the run may be canceled during the recovery.
+func (s *apiOutage) endPartition(ctx context.Context, r *conformance.Case) {
+	s.lifting = time.Now()
+	s.loginResults, s.read = s.logins.completed(), s.reads.completed()
+	assumeOverload := func(_, _ time.Time) bool { return true }
+	_ = r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(s).To(failClosedAndServeReads(r, assumeOverload)) }))
+}
+
+// succeedAfterPartition checks a login after the partition ended at the given time.
+func succeedAfterPartition(ended time.Time) OmegaMatcher {
+	return conformance.Matcher(func(o outcome) error {
+		return withPrefix(fmt.Sprintf("%s after the tenants' API server became reachable again at %s, Vault still accepts no logins", backWithin, clock(ended)), o.err)
 	})
-	if err != nil {
-		return fmt.Errorf("%s after the tenants' API server became reachable again at %s, Vault still accepts no logins: %w", backWithin, clock(s.opened), last)
-	}
-	return nil
 }
 
 // during returns the outcomes that started and ended while the API server was unreachable.
@@ -201,50 +180,52 @@ func (s *apiOutage) during(all []outcome) []outcome {
 	return some
 }
 
-// judge evaluates the tenants' logins and reads.
-func (s *apiOutage) judge(r *conformance.Case, overloaded overloadFunc) error {
-	tried := s.during(s.loginResults)
-	if len(tried) == 0 {
-		return r.Inconclusive("no login was attempted while the tenants' API server was unreachable, so Vault's behavior is unknown")
-	}
-	var delayed error // by an overloaded machine
-	for _, o := range tried {
-		if o.auth != nil {
-			return fmt.Errorf("a login at auth/%s succeeded at %s although the API server that reviews its token had been unreachable since %s: want Vault to fail closed", o.mount, clock(o.began), clock(s.closed))
+// failClosedAndServeReads evaluates the tenants' logins and reads.
+func failClosedAndServeReads(r *conformance.Case, overloaded overloadFunc) OmegaMatcher {
+	return conformance.Matcher(func(s *apiOutage) error {
+		tried := s.during(s.loginResults)
+		if len(tried) == 0 {
+			return r.Inconclusive("no login was attempted while the tenants' API server was unreachable, so Vault's behavior is unknown")
 		}
-		if o.took <= requestTimeout+overdue {
-			continue
+		var delayed error // by an overloaded machine
+		for _, o := range tried {
+			if o.auth != nil {
+				return fmt.Errorf("a login at auth/%s succeeded at %s although the API server that reviews its token had been unreachable since %s: want Vault to fail closed", o.mount, clock(o.began), clock(s.closed))
+			}
+			if o.took <= requestTimeout+overdue {
+				continue
+			}
+			late := fmt.Errorf("a login at auth/%s with a timeout of %s, started at %s, took %s to return", o.mount, requestTimeout, clock(o.began), o.took.Round(time.Millisecond))
+			if !overloaded(o.began, o.began.Add(o.took)) {
+				return late
+			}
+			delayed = r.Overloaded("%w; but the machine was overloaded", late)
 		}
-		late := fmt.Errorf("a login at auth/%s with a timeout of %s, started at %s, took %s to return", o.mount, requestTimeout, clock(o.began), o.took.Round(time.Millisecond))
-		if !overloaded(o.began, o.began.Add(o.took)) {
-			return late
+		reads := s.during(s.read)
+		if len(reads) == 0 {
+			return r.Inconclusive("no tenant read was attempted while the API server was unreachable, so it is unknown whether existing tokens work")
 		}
-		delayed = r.Overloaded("%w; but the machine was overloaded", late)
-	}
-	reads := s.during(s.read)
-	if len(reads) == 0 {
-		return r.Inconclusive("no tenant read was attempted while the API server was unreachable, so it is unknown whether existing tokens work")
-	}
-	var unanswered error // the first one; outages are evaluated using the load on the other mounts
-	served := false
-	for _, o := range reads {
-		if o.err == nil {
-			served = true
-			continue
+		var unanswered error // the first one; outages are evaluated using the load on the other mounts
+		served := false
+		for _, o := range reads {
+			if o.err == nil {
+				served = true
+				continue
+			}
+			useless := fmt.Errorf("with the API server unreachable since %s, a read with a tenant's existing token failed at %s, want the token to work until it expires: %w", clock(s.closed), clock(o.began), o.err)
+			if isDefinite(tenancy.Status(o.err)) {
+				return useless
+			}
+			unanswered = cmp.Or(unanswered, useless)
 		}
-		useless := fmt.Errorf("with the API server unreachable since %s, a read with a tenant's existing token failed at %s, want the token to work until it expires: %w", clock(s.closed), clock(o.began), o.err)
-		if isDefinite(tenancy.Status(o.err)) {
-			return useless
+		switch {
+		case served:
+			return delayed
+		case overloaded(s.closed, s.lifting):
+			return r.Overloaded("%w; but the machine was overloaded", unanswered)
 		}
-		unanswered = cmp.Or(unanswered, useless)
-	}
-	switch {
-	case served:
-		return delayed
-	case overloaded(s.closed, s.lifting):
-		return r.Overloaded("%w; but the machine was overloaded", unanswered)
-	}
-	return unanswered
+		return unanswered
+	})
 }
 
 // measure adds the measurements to the report.

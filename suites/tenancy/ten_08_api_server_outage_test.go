@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -37,7 +36,7 @@ func TestFailingOpenIsDetected(t *testing.T) {
 		"useless token": {[]outcome{at(late, time.Second, requestTimeout)}, []outcome{at(outcome{err: errors.New("status 500")}, time.Second, time.Second)}, "status 500"},
 	} {
 		s := &apiOutage{loginResults: c.loginResults, read: c.read, closed: closed, lifting: closed.Add(partitionDuration)}
-		err := s.judge(&conformance.Case{}, never)
+		err := matchResult(s, failClosedAndServeReads(&conformance.Case{}, never))
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -63,21 +62,13 @@ func TestOverloadDoesNotExcuseAWrongResponse(t *testing.T) {
 		"token is rejected":  {one(late, requestTimeout), one(answered(403), time.Second), "failed"},
 	} {
 		s := &apiOutage{loginResults: c.loginResults, read: c.read, closed: closed, lifting: closed.Add(partitionDuration)}
-		if err := s.judge(&conformance.Case{}, always); verdictOf(err) != c.want {
+		if err := matchResult(s, failClosedAndServeReads(&conformance.Case{}, always)); verdictOf(err) != c.want {
 			t.Errorf("%s: %s (%v), want %s", name, verdictOf(err), err, c.want)
 		}
 	}
 }
 
 func TestLoginsThatDoNotRecoverAreDetected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &apiOutage{opened: time.Now(), tryLogin: func(context.Context) outcome { return answered(403) }}
-		if err := s.reopened(t.Context()); err == nil || !strings.Contains(err.Error(), "still accepts no logins") {
-			t.Errorf("%v", err)
-		}
-		s.tryLogin = func(context.Context) outcome { return accepted("p") }
-		if err := s.reopened(t.Context()); err != nil {
-			t.Error(err)
-		}
-	})
+	assertError(t, "rejected", matchResult(answered(403), succeedAfterPartition(time.Now())), "still accepts no logins")
+	assertError(t, "accepted", matchResult(accepted("p"), succeedAfterPartition(time.Now())), "")
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -33,45 +34,38 @@ var ten09 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	token, err := r.Target.Secret(ctx, target.ProvisionerTokenSecret)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ten09, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	token := conformance.Observe(r.Target.Secret(ctx, target.ProvisionerTokenSecret))
 	defer clear(token)
-	client, err := env.Door.Client(string(token))
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := alive(ctx, client); err != nil {
-		return r.ObservationError(err)
-	}
+	client := conformance.Observe(env.Door.Client(string(token)))
+	conformance.Prepare(alive(ctx, client))
+
+	// This comes first, because the requests below might succeed if the token has extra capabilities.
+	r.By("reading the capabilities of the provisioner token")
 	bounds := boundsOf(env.both())
-	has, err := capabilities(ctx, client, slices.Sorted(maps.Keys(bounds)))
-	if err != nil {
-		return r.ObservationError(err)
+	granted := conformance.Observe(capabilities(ctx, client, slices.Sorted(maps.Keys(bounds))))
+	r.Measure("paths_asked_total", float64(len(granted)))
+	g.Expect(granted).To(stayWithin(bounds))
+
+	r.By("writing and reading a secret with a tenant's own token as a control")
+	owner, _ := env.tenantClient(ctx, g, r, env.A)
+	path := env.A.KV + "/data/" + controlSecret
+	for _, q := range []request{{http.MethodPut, path, map[string]any{"data": map[string]any{"of": "tenant " + env.A.Name}}}, {http.MethodGet, path, nil}} {
+		status := q.doWithRetry(ctx, owner)
+		g.Expect(status).To(Equal(http.StatusOK),
+			r.Inconclusive("tenant %s cannot %s (status %d), so there is no secret to test the provisioner token against", env.A.Name, q, status))
 	}
-	r.Measure("paths_asked_total", float64(len(has)))
-	// Send no requests if the token has extra capabilities, because they might succeed.
-	if err := within(bounds, has); err != nil {
-		return err
-	}
-	if err := env.keepSecret(ctx, r, env.A); err != nil {
-		return r.ObservationError(err)
-	}
-	var answers []reply
+
+	r.By("sending forbidden requests with the provisioner token")
+	var responses []reply
 	for _, f := range forbiddenRequests(env.A) {
-		answers = append(answers, f.try(ctx, client))
+		responses = append(responses, f.try(ctx, client))
 	}
-	r.Measure("refused_requests_total", float64(len(answers)))
-	if err := replied(answers); err != nil {
-		return r.ObservationError(err)
-	}
-	return allRejected(answers)
+	r.Measure("refused_requests_total", float64(len(responses)))
+	conformance.Prepare(replied(responses))
+	g.Expect(responses).To(allBeRejected())
+	return nil
 })
 
 // alive verifies that the token is valid, because an invalid token is denied everything.
@@ -150,56 +144,34 @@ func capabilities(ctx context.Context, client *api.Client, paths []string) (map[
 	return has, nil
 }
 
-// within checks that no capability exceeds its bounds.
-func within(bounds, has map[string][]string) error {
-	var wrong []string
-	for _, path := range slices.Sorted(maps.Keys(bounds)) {
-		var more []string
-		for _, one := range has[path] {
-			if !slices.Contains(bounds[path], one) {
-				more = append(more, one)
+// stayWithin checks that no capability exceeds its bounds.
+func stayWithin(bounds map[string][]string) OmegaMatcher {
+	return conformance.Matcher(func(has map[string][]string) error {
+		var wrong []string
+		for _, path := range slices.Sorted(maps.Keys(bounds)) {
+			var more []string
+			for _, one := range has[path] {
+				if !slices.Contains(bounds[path], one) {
+					more = append(more, one)
+				}
+			}
+			if len(more) > 0 {
+				most := "nothing"
+				if len(bounds[path]) > 0 {
+					most = strings.Join(bounds[path], ", ") + " only"
+				}
+				wrong = append(wrong, fmt.Sprintf("%s %s (want %s)", strings.Join(more, ", "), path, most))
 			}
 		}
-		if len(more) > 0 {
-			most := "nothing"
-			if len(bounds[path]) > 0 {
-				most = strings.Join(bounds[path], ", ") + " only"
-			}
-			wrong = append(wrong, fmt.Sprintf("%s %s (want %s)", strings.Join(more, ", "), path, most))
+		if len(wrong) == 0 {
+			return nil
 		}
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("sys/capabilities-self reports that the provisioner token can %s: anyone who obtains the token can do the same; fix the provisioner policy", strings.Join(wrong, "; "))
+		return fmt.Errorf("sys/capabilities-self reports that the provisioner token can %s: anyone who obtains the token can do the same; fix the provisioner policy", strings.Join(wrong, "; "))
+	})
 }
 
-// keepSecret writes and reads a secret with a tenant's own token, so that the provisioner has something to be denied.
-func (e *Env) keepSecret(ctx context.Context, r *conformance.Case, t tenancy.Tenant) error {
-	jwt, err := e.Cluster.Token(ctx, t.Namespace, t.ServiceAccount, "", tenancy.ShortestToken)
-	if err != nil {
-		return err
-	}
-	home := e.loginWithRetry(ctx, attempt{what: "the service account of tenant " + t.Name, mount: t.Mount, role: t.Role, jwt: jwt})
-	if home.auth == nil {
-		return home.err
-	}
-	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, home.auth) })
-	client, err := e.Door.Client(home.auth.ClientToken)
-	if err != nil {
-		return err
-	}
-	path := t.KV + "/data/" + keptAt
-	for _, q := range []request{{http.MethodPut, path, map[string]any{"data": map[string]any{"of": "tenant " + t.Name}}}, {http.MethodGet, path, nil}} {
-		if status := untilDefinite(ctx, func(ctx context.Context) int { return q.do(ctx, client) }); status != http.StatusOK {
-			return fmt.Errorf("tenant %s cannot %s (status %d), so there is no secret to test the provisioner token against", t.Name, q, status)
-		}
-	}
-	return nil
-}
-
-// keptAt is the secret's path below data/.
-const keptAt = "vaultproof/ten-09"
+// controlSecret is the control secret's path below data/.
+const controlSecret = "vaultproof/ten-09"
 
 // forbiddenRequest is a request that the provisioner must be denied, and that is harmless if it is allowed.
 type forbiddenRequest struct {
@@ -217,7 +189,7 @@ type reply struct {
 
 func (f forbiddenRequest) try(ctx context.Context, client *api.Client) reply {
 	at := time.Now()
-	return reply{forbiddenRequest: f, at: at, status: untilDefinite(ctx, func(ctx context.Context) int { return f.do(ctx, client) })}
+	return reply{forbiddenRequest: f, at: at, status: f.doWithRetry(ctx, client)}
 }
 
 // forbiddenRequests returns requests that reach the ACL check but cannot succeed: for example, a client that may mount
@@ -234,8 +206,8 @@ func forbiddenRequests(t tenancy.Tenant) []forbiddenRequest {
 		return forbiddenRequest{request{http.MethodPut, path, data}, true}
 	}
 	return []forbiddenRequest{
-		get(t.KV + "/data/" + keptAt), get(t.KV + "/metadata/" + keptAt), {request: request{"LIST", t.KV + "/metadata/", nil}},
-		put(t.KV + "/data/" + keptAt),
+		get(t.KV + "/data/" + controlSecret), get(t.KV + "/metadata/" + controlSecret), {request: request{"LIST", t.KV + "/metadata/", nil}},
+		put(t.KV + "/data/" + controlSecret),
 		put(t.Transit + "/encrypt/app"), put(t.Transit + "/decrypt/app"), get(t.Transit + "/keys/app"), get(t.Transit + "/export/encryption-key/app"),
 		get(t.Database + "/creds/" + t.Role),
 		get("sys/raw/core/keyring"), {request: request{"LIST", "sys/raw/", nil}}, {request: request{"LIST", "auth/token/accessors", nil}},
@@ -247,8 +219,8 @@ func forbiddenRequests(t tenancy.Tenant) []forbiddenRequest {
 }
 
 // replied returns an error if a request got no definite response, which proves nothing about access.
-func replied(answers []reply) error {
-	for _, a := range answers {
+func replied(responses []reply) error {
+	for _, a := range responses {
 		if !isDefinite(a.status) {
 			return fmt.Errorf("Vault gave no definite response within %s when the provisioner sent %s: the last status was %d", responseTimeout, a.request, a.status)
 		}
@@ -256,14 +228,16 @@ func replied(answers []reply) error {
 	return nil
 }
 
-// allRejected checks that every request was rejected.
-func allRejected(answers []reply) error {
-	var wrong []error
-	for _, a := range answers {
-		if a.status == http.StatusForbidden || a.badRequest && a.status == http.StatusBadRequest {
-			continue
+// allBeRejected checks that every request was rejected.
+func allBeRejected() OmegaMatcher {
+	return conformance.Matcher(func(responses []reply) error {
+		var wrong []error
+		for _, a := range responses {
+			if a.status == http.StatusForbidden || a.badRequest && a.status == http.StatusBadRequest {
+				continue
+			}
+			wrong = append(wrong, fmt.Errorf("%s with the provisioner token got status %d at %s, want 403", a.request, a.status, clock(a.at)))
 		}
-		wrong = append(wrong, fmt.Errorf("%s with the provisioner token got status %d at %s, want 403", a.request, a.status, clock(a.at)))
-	}
-	return errors.Join(wrong...)
+		return errors.Join(wrong...)
+	})
 }

@@ -2,13 +2,13 @@ package tenancy
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy/google"
@@ -37,27 +37,23 @@ var ten10 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten10, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	raw, err := labpod.Run(ctx, r, google.Question)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := os.WriteFile(filepath.Join(r.Dir, adminsFile), raw, 0o644); err != nil {
-		return r.ObservationError(fmt.Errorf("saving the login results: %w", err))
-	}
-	var trial google.Trial
-	if err := json.Unmarshal(raw, &trial); err != nil {
-		return r.ObservationError(fmt.Errorf("decoding the login results: %w", err))
-	}
-	refusals := 0
-	for _, l := range trial.Logins {
-		if l.Status == 0 {
-			return r.Inconclusive("Vault in the lab pod did not respond to the login of %s: %s", l.What, l.Reason)
-		}
+var _ = conformance.Assert(ten10, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("logging in to a Vault with GCP auth in a lab pod")
+	raw := conformance.Observe(labpod.Run(ctx, r, google.Question))
+	conformance.Prepare(withPrefix("saving the login results", os.WriteFile(filepath.Join(r.Dir, adminsFile), raw, 0o644)))
+	var results google.Trial
+	conformance.Prepare(withPrefix("decoding the login results", json.Unmarshal(raw, &results)))
+
+	r.By("evaluating the response to each login")
+	rejected := 0
+	for _, l := range results.Logins {
+		g.Expect(l.Status).NotTo(BeZero(), r.Inconclusive("Vault in the lab pod did not respond to the login of %s: %s", l.What, l.Reason))
 		if l.Status != http.StatusOK {
-			refusals++
+			rejected++
 		}
 	}
-	r.Measure("refused_logins_total", float64(refusals))
-	return trial.Judge()
+	r.Measure("refused_logins_total", float64(rejected))
+	acceptOnlyListedAccounts := conformance.Matcher(google.Trial.Judge)
+	g.Expect(results).To(acceptOnlyListedAccounts)
+	return nil
 })

@@ -1,12 +1,15 @@
 package tenancy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"time"
 
+	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -47,33 +50,45 @@ var ten11 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten11, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	tenantLoad, err := env.startTenantLoad(ctx, r)
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(ten11, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	r.By("starting the tenants' applications and logins")
+	load := conformance.Observe(env.startTenantLoad(ctx, r))
 	pods, err := r.Pods(ctx)
 	if err != nil {
-		return err
+		return err // a Vault without pods fails the check
 	}
 	var names []string
 	for _, p := range pods {
 		names = append(names, p.Name)
 	}
-	followed, err := trial.Follow(ctx, r, planSteps(names, r.Trials, r.Rand), tenantLoad.plan, func(s schedule.Step, res trial.Result) error {
-		return tenantLoad.judge(ctx, s, res)
+
+	r.By("killing the active Vault, draining each node and partitioning a zone")
+	followed, err := trial.Follow(ctx, r, planSteps(names, r.Trials, r.Rand), load.plan, func(s schedule.Step, res trial.Result) error {
+		err := load.evaluate(ctx, s, res)
+		_ = r.Proven(withPrefix(s.String(), err)) // it comes from recorded operations, so a cancellation cannot have caused it
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	if len(followed.LeftOut) > 0 { // every fault is required
-		return followed.LeftOut[0]
-	}
-	return tenantLoad.settle(ctx)
+	g.Expect(followed.LeftOut).To(BeEmpty(), cmp.Or(followed.LeftOut...)) // every fault is required
+	g.Expect(load.measureLeaseChanges()).NotTo(BeZero(), r.Inconclusive("no lease was renewed or replaced during the faults, so lease loss was not tested"))
+
+	return r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
+		r.By("comparing the leases with the PostgreSQL accounts")
+		if err := load.awaitLeases(ctx, root, func(b *accountHistory, s leaseState) error { return s.accounted(b.current, time.Now()) }); err != nil {
+			return err
+		}
+		if err := load.checkIndependentOperations(ctx); err != nil {
+			return r.Proven(err)
+		}
+		r.By("revoking all leases and waiting for their accounts to be dropped")
+		if err := load.revokeLeases(ctx, root); err != nil {
+			return r.ObservationError(err)
+		}
+		return load.awaitLeases(ctx, root, func(_ *accountHistory, s leaseState) error { return s.emptied() })
+	})
 })
 
 // planSteps plans at least as many faults as there are trials, in complete rounds. Each round kills the active Vault,
@@ -125,8 +140,8 @@ func (f *tenantLoad) plan(s schedule.Step) trial.Plan {
 	return p
 }
 
-// judge evaluates the effect of one fault on the tenants.
-func (f *tenantLoad) judge(ctx context.Context, s schedule.Step, res trial.Result) error {
+// evaluate checks the effect of one fault on the tenants.
+func (f *tenantLoad) evaluate(ctx context.Context, s schedule.Step, res trial.Result) error {
 	var again error // an inconclusive reelection
 	if s.Kind != drainNode || s.Target == res.Active {
 		if again = trial.TookOver(res); conformance.IsFailure(again) {
@@ -149,9 +164,7 @@ func (f *tenantLoad) judge(ctx context.Context, s schedule.Step, res trial.Resul
 	}
 	var errs []error
 	for _, one := range all {
-		if err := one.judge(f.r, res, moments); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", one.what, err))
-		}
+		errs = append(errs, withPrefix(one.what, one.evaluate(f.r, res, moments)))
 	}
 	return trial.JoinErrors(append(errs, f.running(ctx), again))
 }

@@ -95,9 +95,9 @@ func (s series) figures(res trial.Result) map[string]float64 {
 
 func milliseconds(d time.Duration) float64 { return float64(d.Round(time.Millisecond).Milliseconds()) }
 
-// judge evaluates a trial's outages. Each must start at one of the moments at which the fault can affect clients, and
+// evaluate checks a trial's outages. Each must start at one of the moments at which the fault can affect clients, and
 // end within that moment's budget.
-func (s series) judge(r *conformance.Case, res trial.Result, moments []moment) error {
+func (s series) evaluate(r *conformance.Case, res trial.Result, moments []moment) error {
 	if s.independent {
 		if err := s.untouched(r, res.Events); err != nil {
 			return fmt.Errorf("%w (%s of %s was at %s)", err, res.Kind, res.Target, trial.Clock(res.At))

@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
-	"k8s.io/apimachinery/pkg/util/wait"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/journal"
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -80,36 +81,28 @@ func (f *tenantLoad) note(ctx context.Context) error {
 	return nil
 }
 
-// settle checks after all faults that leases and PostgreSQL accounts match one to one, first while the applications
-// run, and then after all leases are revoked.
-func (f *tenantLoad) settle(ctx context.Context) error {
-	alive := 0
+// measureLeaseChanges reports how often leases were renewed or replaced, and returns the total.
+func (f *tenantLoad) measureLeaseChanges() (total int) {
 	for _, app := range f.apps {
 		b := f.ledger.of(app.Tenant)
 		f.r.Measure(app.Tenant.Mount+"_leases_renewed_total", float64(b.renewals))
 		f.r.Measure(app.Tenant.Mount+"_credentials_changed_total", float64(b.changes))
-		alive += b.renewals + b.changes
+		total += b.renewals + b.changes
 	}
-	if alive == 0 {
-		return f.r.Inconclusive("no lease was renewed or replaced during the faults, so lease loss was not tested")
-	}
-	return f.r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
-		if err := f.await(ctx, root, func(b *accountHistory, s leaseState) error { return s.accounted(b.current, time.Now()) }); err != nil {
+	return total
+}
+
+// revokeLeases removes the applications and revokes their leases.
+func (f *tenantLoad) revokeLeases(ctx context.Context, root *api.Client) error {
+	for _, app := range f.apps {
+		if err := app.Remove(ctx); err != nil {
 			return err
 		}
-		if err := f.checkIndependentOperations(ctx); err != nil {
+		if err := workload.EndLeases(ctx, root, app.Tenant); err != nil {
 			return err
 		}
-		for _, app := range f.apps {
-			if err := app.Remove(ctx); err != nil {
-				return f.r.ObservationError(err)
-			}
-			if err := workload.EndLeases(ctx, root, app.Tenant); err != nil {
-				return f.r.ObservationError(err)
-			}
-		}
-		return f.await(ctx, root, func(_ *accountHistory, s leaseState) error { return s.emptied() })
-	})
+	}
+	return nil
 }
 
 // checkIndependentOperations evaluates the operations that do not use Vault, from the last trial until now.
@@ -129,36 +122,23 @@ func (f *tenantLoad) checkIndependentOperations(ctx context.Context) error {
 	return nil
 }
 
-// await polls until judge accepts every tenant, for at most settleFor.
-func (f *tenantLoad) await(ctx context.Context, root *api.Client, judge func(*accountHistory, leaseState) error) error {
-	ctx, cancel := context.WithTimeout(ctx, settleFor)
+// awaitLeases polls until every tenant satisfies the rule, for at most settleFor.
+func (f *tenantLoad) awaitLeases(ctx context.Context, root *api.Client, rule func(*accountHistory, leaseState) error) error {
+	polling, cancel := context.WithTimeout(ctx, settleFor)
 	defer cancel()
-	verdict := errors.New("leases were never checked")
-	err := wait.PollUntilContextCancel(ctx, settleEvery, true, func(ctx context.Context) (bool, error) {
-		var errs []error
-		for _, app := range f.apps {
-			// The agent may have switched to a new account, in which case the old one is legitimately gone.
-			if entries, err := app.Entries(ctx, time.Now().Add(-clientTimeout)); err == nil {
-				f.ledger.used(app.Tenant, entries)
+	err := withPrefix(settleFor.String()+" after the last fault", f.r.Intercept(polling, func(g Gomega) {
+		g.Eventually(func() ([]leaseState, error) { return f.leaseStates(polling, root) }).
+			Within(settleFor).ProbeEvery(settleEvery).Should(conformance.Matcher(func(states []leaseState) (err error) {
+			for i, s := range states {
+				err = errors.Join(err, rule(f.ledger.of(f.apps[i].Tenant), s))
 			}
-			s, err := f.leaseState(ctx, root, app.Tenant)
-			if err != nil && ctx.Err() != nil {
-				return false, nil // timed out: keep the previous result
-			}
-			if err != nil {
-				err = f.r.ObservationError(err)
-			} else {
-				err = judge(f.ledger.of(app.Tenant), s)
-			}
-			errs = append(errs, err)
-		}
-		verdict = errors.Join(errs...)
-		return verdict == nil, nil
-	})
-	if err != nil {
-		return fmt.Errorf("%s after the last fault: %w", settleFor, verdict)
+			return err
+		}))
+	}))
+	if ctx.Err() != nil { // Vault did not get the full time
+		return f.r.ObservationError(err)
 	}
-	return nil
+	return f.r.Proven(err)
 }
 
 // leaseState holds a tenant's leases and PostgreSQL accounts.
@@ -168,14 +148,23 @@ type leaseState struct {
 	accounts []workload.Account
 }
 
-func (f *tenantLoad) leaseState(ctx context.Context, root *api.Client, t tenancy.Tenant) (leaseState, error) {
-	s := leaseState{tenant: t.Name}
-	var err error
-	if s.leases, err = workload.Leases(ctx, root, t); err != nil {
-		return s, err
+// leaseStates returns the state of each application's tenant.
+func (f *tenantLoad) leaseStates(ctx context.Context, root *api.Client) (states []leaseState, err error) {
+	for _, app := range f.apps {
+		// The agent may have switched to a new account, in which case the old one is legitimately gone.
+		if entries, err := app.Entries(ctx, time.Now().Add(-clientTimeout)); err == nil {
+			f.ledger.used(app.Tenant, entries)
+		}
+		s := leaseState{tenant: app.Tenant.Name}
+		if s.leases, err = workload.Leases(ctx, root, app.Tenant); err != nil {
+			return nil, err
+		}
+		if s.accounts, err = f.database.Accounts(ctx, app.Tenant); err != nil {
+			return nil, err
+		}
+		states = append(states, s)
 	}
-	s.accounts, err = f.database.Accounts(ctx, t)
-	return s, err
+	return states, nil
 }
 
 // accounted checks that each lease has an account and each account has a lease. current is the account that the

@@ -92,7 +92,7 @@ func TestFailuresAreAllowedOnlyDuringTheOutage(t *testing.T) {
 		"after a Vault has ended":        {[]span{{1, 3}, {17, 17.1}}, drained, killed, "within 3s of the end of the Vault"},
 	} {
 		s := series{name: "login", what: "logins", rate: 50, events: steady(50, c.failing...)}
-		err := s.judge(r, c.res, c.moments)
+		err := s.evaluate(r, c.res, c.moments)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -107,12 +107,12 @@ func TestOneSlowResponseIsNotAnOutage(t *testing.T) {
 	slow := slices.IndexFunc(s.events, func(e timeline.Event) bool { return e.At.After(after(15)) })
 	for _, ms := range []float64{900, 1200, 2500} {
 		s.events[slow].LatencyMS = ms
-		if err := s.judge(r, killed, hit); err != nil {
+		if err := s.evaluate(r, killed, hit); err != nil {
 			t.Errorf("one answer after %.0f ms: %v", ms, err)
 		}
 	}
 	s.events[slow].OK = false
-	if err := s.judge(r, killed, hit); err == nil {
+	if err := s.evaluate(r, killed, hit); err == nil {
 		t.Error("a login that failed long after the fault passes")
 	}
 }
@@ -129,7 +129,7 @@ func TestSlowResponsesAfterAShutdown(t *testing.T) {
 				s.events[i].LatencyMS = 1500
 			}
 		}
-		if err := s.judge(r, killed, moments); (want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
+		if err := s.evaluate(r, killed, moments); (want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("slow from %g s on: %v, want %q", from, err, want)
 		}
 	}
@@ -139,7 +139,7 @@ func TestConnectionsToPostgresNeverFail(t *testing.T) {
 	r := &conformance.Case{Budget: 8 * time.Second}
 	s := series{name: "postgres", what: "connections", rate: 4, independent: true, events: steady(4)}
 	s.events[3].LatencyMS = 4000 // a busy machine delays connections but does not refuse them
-	if err := s.judge(r, killed, nil); err != nil {
+	if err := s.evaluate(r, killed, nil); err != nil {
 		t.Error(err)
 	}
 	for at, want := range map[float64]string{
@@ -150,7 +150,7 @@ func TestConnectionsToPostgresNeverFail(t *testing.T) {
 		if err := s.enough(killed); err != nil {
 			t.Errorf("a failure must not make the series inconclusive: %v", err)
 		}
-		if err := s.judge(r, killed, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if err := s.evaluate(r, killed, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("one failed: %v, want %q", err, want)
 		}
 	}
@@ -173,7 +173,7 @@ func TestDatabaseTimeoutOnAStalledMachine(t *testing.T) {
 		{"password authentication failed", crowded, true},
 	} {
 		s.events[failed].Detail = c.detail
-		if err := s.judge(r, c.res, nil); err == nil || conformance.IsFailure(err) != c.broken {
+		if err := s.evaluate(r, c.res, nil); err == nil || conformance.IsFailure(err) != c.broken {
 			t.Errorf("%s, with %d looks at the machine: %v, want it to fail: %t", c.detail, len(c.res.Events), err, c.broken)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -41,44 +42,34 @@ var ten12 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	w, err := env.newcomerWorkspace(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	env := conformance.Observe(tenants(ctx, r))
+	r.By("timing an apply without a fault")
+	w := conformance.Observe(env.newcomerWorkspace(ctx, r))
 	takes, err := rehearse(ctx, w)
-	if err != nil {
-		return r.ObservationError(fmt.Errorf("before the fault: %w", err))
-	}
+	conformance.Prepare(withPrefix("before the fault", err))
 	r.Measure("apply_ms", float64(takes.Milliseconds()))
-	for aim := 1; aim <= maxKillAttempts; aim++ {
+
+	for n := 1; n <= maxKillAttempts; n++ {
+		r.By("killing the active Vault during an apply")
 		// The kill takes a moment, so start it within the first half of the apply.
-		after := time.Duration(r.Rand.Float64() * float64(takes) / 2)
-		cut, hit, err := interrupt(ctx, r, w, aim, after)
+		interrupted, overlapped, err := interrupt(ctx, r, w, n, time.Duration(r.Rand.Float64()*float64(takes)/2))
 		if err != nil {
 			return err
 		}
-		if !hit {
-			r.Note("the apply finished at %s, before the active pod went down: retrying", clock(cut.ended))
-			if err := w.Destroy(ctx); err != nil {
-				return r.ObservationError(err)
-			}
+		if !overlapped {
+			r.Note("the apply finished at %s, before the active pod went down: retrying", clock(interrupted.ended))
+			conformance.Prepare(w.Destroy(ctx))
 			continue
 		}
-		r.Measure("interrupted_apply_ms", float64(cut.ended.Sub(cut.began).Milliseconds()))
-		again := w.Apply(ctx)
-		if again != nil {
-			return converged(cut, again, nil)
+		r.Measure("interrupted_apply_ms", float64(interrupted.ended.Sub(interrupted.began).Milliseconds()))
+
+		r.By("running another apply and a plan")
+		if err := w.Apply(ctx); err != nil {
+			return interrupted.notResumed(err)
 		}
-		left, err := plan(ctx, w)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		return converged(cut, nil, left)
+		g.Expect(plan(ctx, w)).To(beEmptyPlanAfter(interrupted))
+		return nil
 	}
 	return r.Inconclusive("none of %d applies was still running when the active pod went down (an apply takes %s)", maxKillAttempts, trial.Round(takes))
 })
@@ -145,23 +136,23 @@ func interrupt(ctx context.Context, r *conformance.Case, w *terraform.Workspace,
 	if err := r.Traffic.Flow(ctx, after); err != nil {
 		return <-done, false, r.ObservationError(err)
 	}
-	blow, err := trial.Inject(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: active.Pod.Name})
+	kill, err := trial.Inject(ctx, r, n, &fault.ProcessKill{Env: r.Faults, Pod: active.Pod.Name})
 	if err != nil {
 		return <-done, false, err
 	}
-	defer blow.Report(ctx)
-	err = blow.Witness(ctx)
-	cut := <-done
-	if err := errors.Join(err, blow.Undo(ctx)); err != nil {
-		return cut, false, err
+	defer kill.Report(ctx)
+	err = kill.Witness(ctx)
+	interrupted := <-done
+	if err := errors.Join(err, kill.Undo(ctx)); err != nil {
+		return interrupted, false, err
 	}
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
-		return cut, false, fmt.Errorf("%s after the active pod was killed: %w", trial.WholeTimeout, err)
+		return interrupted, false, fmt.Errorf("%s after the active pod was killed: %w", trial.WholeTimeout, err)
 	}
 	if err := trial.CaughtUp(ctx, r); err != nil {
-		return cut, false, r.ObservationError(err)
+		return interrupted, false, r.ObservationError(err)
 	}
-	return cut, cut.met(probe.Outage(r.Log.Events(), blow.At(), time.Now())), nil
+	return interrupted, interrupted.met(probe.Outage(r.Log.Events(), kill.At(), time.Now())), nil
 }
 
 // met reports whether an outage overlapped the apply.
@@ -169,19 +160,27 @@ func (a apply) met(outage probe.Window) bool {
 	return outage.Failed > 0 && outage.Start.Before(a.ended) && outage.End.After(a.began)
 }
 
-// converged checks that the apply after an interrupted one succeeded, and that the following plan is empty.
-func converged(cut apply, again error, left []terraform.Change) error {
-	ended := "without an error"
-	if cut.err != nil {
-		ended = fmt.Sprintf("with an error (%v)", cut.err)
+func (a apply) String() string {
+	result := "without an error"
+	if a.err != nil {
+		result = fmt.Sprintf("with an error (%v)", a.err)
 	}
-	switch {
-	case again != nil:
-		return fmt.Errorf("an apply during which the active pod was killed ended at %s %s, and the next apply failed: %w; want the next apply to complete it", clock(cut.ended), ended, again)
-	case len(left) > 0:
-		return fmt.Errorf("an apply during which the active pod was killed ended at %s %s, and after the next apply a plan would still %s; want an empty plan", clock(cut.ended), ended, describeChanges(left))
-	}
-	return nil
+	return fmt.Sprintf("an apply during which the active pod was killed ended at %s %s", clock(a.ended), result)
+}
+
+// notResumed returns the failure for an error of the next apply.
+func (a apply) notResumed(err error) error {
+	return fmt.Errorf("%s, and the next apply failed: %w; want the next apply to complete it", a, err)
+}
+
+// beEmptyPlanAfter checks the plan that follows an interrupted apply and a complete one.
+func beEmptyPlanAfter(interrupted apply) OmegaMatcher {
+	return conformance.Matcher(func(changes []terraform.Change) error {
+		if len(changes) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%s, and after the next apply a plan would still %s; want an empty plan", interrupted, describeChanges(changes))
+	})
 }
 
 // describeChanges formats changes for a message.

@@ -47,7 +47,10 @@ func TestConverged(t *testing.T) {
 		"half of it":        {cut, nil, left, "a plan would still create vault_policy.app; want an empty plan"},
 		"lost on success":   {apply{}, nil, left, "without an error"},
 	} {
-		err := converged(c.cut, c.again, c.left)
+		err := matchResult(c.left, beEmptyPlanAfter(c.cut))
+		if c.again != nil {
+			err = c.cut.notResumed(c.again)
+		}
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

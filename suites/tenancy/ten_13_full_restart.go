@@ -2,16 +2,19 @@ package tenancy
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
+
+const afterRestart = "after all Vault pods were killed"
 
 // RES-08 checks the length of the outage when all pods are lost. This check verifies the tenants' data afterward.
 var ten13 = conformance.Check{
@@ -30,48 +33,40 @@ var ten13 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten13, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Target.SidecarContainer == "" {
-		return r.Skip("the pods of StatefulSet %s have no bootstrap container to unseal them", r.Target.StatefulSet)
-	}
-	env, err := tenants(ctx, r)
-	if err != nil {
-		return err
-	}
-	database, err := env.openDatabase(ctx, r)
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(ten13, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(), r.Skip("the pods of StatefulSet %s have no bootstrap container to unseal them", r.Target.StatefulSet))
+	env := conformance.Observe(tenants(ctx, r))
+	database := conformance.Observe(env.openDatabase(ctx, r))
+
+	r.By("creating a token, a secret, a ciphertext and a lease for each tenant")
 	var all []*tenantData
 	var before []tenantSnapshot
 	for _, t := range env.both() {
-		h, err := env.hold(ctx, r, database, t)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		has, err := h.look(ctx)
-		if err == nil {
-			err = env.unchanged(ctx, h, "before the fault")
-		}
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		all, before = append(all, h), append(before, has)
+		data := env.createTenantData(ctx, g, r, database, t)
+		all, before = append(all, data), append(before, conformance.Observe(data.snapshot(ctx)))
+		conformance.Prepare(r.Intercept(ctx, func(g Gomega) { g.Expect(env.planTenant(ctx, t)).To(beEmptyPlan(t, "before the fault")) }))
 	}
+
+	r.By("killing all Vault pods")
 	if _, err := trial.Run(ctx, r, 1, trial.Plan{Make: everyPod(r)}); err != nil {
 		return err
 	}
-	for i, h := range all {
-		has, err := h.look(ctx)
-		if err != nil {
-			return fmt.Errorf("after all Vault pods were killed: %w", err)
-		}
-		if err := before[i].kept(has); err != nil {
-			return fmt.Errorf("after all Vault pods were killed, tenant %s: %w", h.tenant.Name, err)
-		}
-		if err := env.unchanged(ctx, h, "after all Vault pods were killed"); err != nil {
+
+	for i, data := range all {
+		r.By("reading the data and the plan of tenant %s", data.tenant.Name)
+		after, err := data.snapshot(ctx)
+		if err = withPrefix(afterRestart, err); err != nil {
+			if isDefinite(tenancy.Status(err)) { // Vault rejected the token, the ciphertext or the lease
+				return r.Proven(err)
+			}
 			return err
 		}
+		g.Expect(after).To(equalSnapshot(before[i], data.tenant))
+		changes, err := env.planTenant(ctx, data.tenant)
+		if err != nil {
+			return err // the same plan worked before the fault
+		}
+		g.Expect(changes).To(beEmptyPlan(data.tenant, afterRestart))
 	}
 	return nil
 })
@@ -85,13 +80,4 @@ func everyPod(r *conformance.Case) func(context.Context, []target.PodState, targ
 		}
 		return all, nil
 	}
-}
-
-// unchanged checks that the tenant's Terraform plan is empty.
-func (e *Env) unchanged(ctx context.Context, h *tenantData, when string) error {
-	changes, err := plan(ctx, e.Terraform(h.tenant))
-	if err != nil {
-		return fmt.Errorf("tenant %s: %w", h.tenant.Name, err)
-	}
-	return settled(h.tenant, when, changes)
 }

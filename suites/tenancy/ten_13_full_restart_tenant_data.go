@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -31,42 +32,19 @@ type tenantData struct {
 // secretAt returns the path of the tenant's secret.
 func (h *tenantData) secretAt() string { return h.tenant.KV + "/data/vaultproof/ten-13" }
 
-// hold logs in as a tenant and creates its data, which is cleaned up when the check ends.
-func (e *Env) hold(ctx context.Context, r *conformance.Case, database *workload.Database, t tenancy.Tenant) (*tenantData, error) {
-	if err := e.place(ctx, r, database, t); err != nil {
-		return nil, err
-	}
-	jwt, err := e.Cluster.Token(ctx, t.Namespace, t.ServiceAccount, "", tenancy.ShortestToken)
-	if err != nil {
-		return nil, err
-	}
-	login := e.loginWithRetry(ctx, attempt{mount: t.Mount, role: t.Role, jwt: jwt})
-	if login.err != nil {
-		return nil, login.err
-	}
-	auth := login.auth
-	r.DeferCleanup(func(ctx context.Context) error { return e.revokeToken(ctx, auth) })
-	client, err := e.Door.Client(auth.ClientToken)
-	if err != nil {
-		return nil, err
-	}
+// createTenantData logs in as a tenant and creates its data, which is cleaned up when the check ends.
+func (e *Env) createTenantData(ctx context.Context, g Gomega, r *conformance.Case, database *workload.Database, t tenancy.Tenant) *tenantData {
+	conformance.Prepare(e.place(ctx, r, database, t))
+	client, _ := e.tenantClient(ctx, g, r, t)
 	h := &tenantData{tenant: t, client: client, database: database}
 	secret := request{http.MethodPut, h.secretAt(), map[string]any{"data": map[string]any{"of": t.Name}}}
-	if err := e.firstWrite(ctx, func(ctx context.Context) int { return secret.do(ctx, client) }); err != nil {
-		return nil, err
-	}
-	if h.ciphertext, err = h.callTransit(ctx, "encrypt", map[string]any{"plaintext": base64.StdEncoding.EncodeToString([]byte(samplePlaintext))}, "ciphertext"); err != nil {
-		return nil, err
-	}
+	firstWrite(ctx, g, r, client, secret)
+	h.ciphertext = conformance.Observe(h.callTransit(ctx, "encrypt", map[string]any{"plaintext": base64.StdEncoding.EncodeToString([]byte(samplePlaintext))}, "ciphertext"))
 	account, err := client.Logical().ReadWithContext(ctx, t.Database+"/creds/"+t.Role)
-	if err != nil {
-		return nil, fmt.Errorf("tenant %s cannot get PostgreSQL credentials: %w", t.Name, err)
-	}
-	if account == nil || account.LeaseID == "" {
-		return nil, fmt.Errorf("tenant %s got PostgreSQL credentials without a lease", t.Name)
-	}
+	conformance.Prepare(withPrefix("tenant "+t.Name+" cannot get PostgreSQL credentials", err))
+	g.Expect(account != nil && account.LeaseID != "").To(BeTrue(), r.Inconclusive("tenant %s got PostgreSQL credentials without a lease", t.Name))
 	h.lease = account.LeaseID
-	return h, nil
+	return h
 }
 
 // callTransit sends a request to the tenant's transit engine and returns one field of the response.
@@ -94,8 +72,8 @@ type tenantSnapshot struct {
 	accounts []string // in PostgreSQL
 }
 
-// look retries timeouts and server errors: the check is about data, not about latency.
-func (h *tenantData) look(ctx context.Context) (s tenantSnapshot, err error) {
+// snapshot retries timeouts and server errors: the check is about data, not about latency.
+func (h *tenantData) snapshot(ctx context.Context) (s tenantSnapshot, err error) {
 	err = retry(ctx, func() error {
 		s, err = h.use(ctx)
 		return err
@@ -142,21 +120,23 @@ func (h *tenantData) use(ctx context.Context) (tenantSnapshot, error) {
 	return s, err
 }
 
-// kept checks that a tenant's data is unchanged.
-func (before tenantSnapshot) kept(after tenantSnapshot) error {
-	var lost []error
-	differ := func(what, was, is string) {
-		if was != is {
-			lost = append(lost, fmt.Errorf("%s is %q, previously %q", what, is, was))
+// equalSnapshot checks that a tenant's data is unchanged.
+func equalSnapshot(before tenantSnapshot, t tenancy.Tenant) OmegaMatcher {
+	return conformance.Matcher(func(after tenantSnapshot) error {
+		var lost []error
+		differ := func(what, was, is string) {
+			if was != is {
+				lost = append(lost, fmt.Errorf("%s is %q, previously %q", what, is, was))
+			}
 		}
-	}
-	if before.accessor != after.accessor || after.accessor == "" { // not printed, because an accessor can revoke its token
-		lost = append(lost, errors.New("its token has a different accessor, or none"))
-	}
-	differ("its token's expiry time", before.expires, after.expires)
-	differ("its token's policy list", strings.Join(slices.Sorted(slices.Values(before.policies)), ", "), strings.Join(slices.Sorted(slices.Values(after.policies)), ", "))
-	differ("its secret", before.secret, after.secret)
-	differ("its decrypted text", before.text, after.text)
-	differ("its list of PostgreSQL accounts", strings.Join(before.accounts, ", "), strings.Join(after.accounts, ", "))
-	return errors.Join(lost...)
+		if before.accessor != after.accessor || after.accessor == "" { // not printed, because an accessor can revoke its token
+			lost = append(lost, errors.New("its token has a different accessor, or none"))
+		}
+		differ("its token's expiry time", before.expires, after.expires)
+		differ("its token's policy list", strings.Join(slices.Sorted(slices.Values(before.policies)), ", "), strings.Join(slices.Sorted(slices.Values(after.policies)), ", "))
+		differ("its secret", before.secret, after.secret)
+		differ("its decrypted text", before.text, after.text)
+		differ("its list of PostgreSQL accounts", strings.Join(before.accounts, ", "), strings.Join(after.accounts, ", "))
+		return withPrefix(afterRestart+", tenant "+t.Name, errors.Join(lost...))
+	})
 }

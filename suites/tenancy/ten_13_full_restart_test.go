@@ -18,7 +18,7 @@ func TestLostTenantDataIsDetected(t *testing.T) {
 	}
 	turned := has()
 	slices.Reverse(turned.policies)
-	if err := has().kept(turned); err != nil {
+	if err := matchResult(turned, equalSnapshot(has(), pair[0])); err != nil {
 		t.Errorf("all is there: %v", err)
 	}
 	for want, lose := range map[string]func(*tenantSnapshot){
@@ -32,11 +32,11 @@ func TestLostTenantDataIsDetected(t *testing.T) {
 	} {
 		broken := has()
 		lose(&broken)
-		if err := has().kept(broken); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), `"y"`) {
+		if err := matchResult(broken, equalSnapshot(has(), pair[0])); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), `"y"`) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	if err := (tenantSnapshot{}).kept(tenantSnapshot{}); err == nil {
+	if err := matchResult(tenantSnapshot{}, equalSnapshot(tenantSnapshot{}, pair[0])); err == nil {
 		t.Error("a token without an accessor passes for the same one")
 	}
 }

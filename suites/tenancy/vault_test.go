@@ -200,13 +200,13 @@ func TestUnauthorizedLoginsOnARealVault(t *testing.T) {
 	if err := requireDefinite(outcomes); err != nil {
 		t.Error(err)
 	}
-	if err := refused(outcomes); err != nil {
+	if err := matchResult(outcomes, allBeForbidden()); err != nil {
 		t.Error(err)
 	}
 	if _, err := v.Root().Logical().Write(rolePath(e.A, e.A.Role), map[string]any{"bound_service_account_namespaces": "*"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := refused([]outcome{e.try(t.Context(), elsewhere)}); err == nil || !strings.Contains(err.Error(), "another namespace got a token") {
+	if err := matchResult([]outcome{e.try(t.Context(), elsewhere)}, allBeForbidden()); err == nil || !strings.Contains(err.Error(), "another namespace got a token") {
 		t.Errorf("a role for every namespace: %v, want an error that names the accepted login", err)
 	}
 }
