@@ -94,12 +94,18 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 		}
 	}
 	r.AtEnd(func(ctx context.Context) error { defer door.Close(); return e.deleteTenantObjects(ctx) })
-	workspaces := map[string]*terraform.Workspace{}
-	e.Terraform = func(t tenancy.Tenant) *terraform.Workspace { return workspaces[t.Name] }
 	for _, t := range e.both() {
 		if err := e.createTenantObjects(ctx, t); err != nil {
 			return nil, err
 		}
+	}
+	// TEN-01 waits for this token to expire, so issue it before the slow Terraform runs.
+	if e.short, err = shortest(ctx, cluster, e.A); err != nil {
+		return nil, err
+	}
+	workspaces := map[string]*terraform.Workspace{}
+	e.Terraform = func(t tenancy.Tenant) *terraform.Workspace { return workspaces[t.Name] }
+	for _, t := range e.both() {
 		w, err := e.workspace(ctx, r, t)
 		if err != nil {
 			return nil, err
@@ -110,8 +116,7 @@ func setUp(ctx context.Context, r *conformance.Case, tool terraform.Tool) (*Env,
 			return nil, fmt.Errorf("tenant %s: %w", t.Name, err)
 		}
 	}
-	e.short, err = shortest(ctx, cluster, e.A)
-	return e, err
+	return e, nil
 }
 
 // plan retries a Terraform plan that fails, as it does while Vault has no active pod.
