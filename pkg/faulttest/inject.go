@@ -8,6 +8,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/internal/datasafe"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -46,7 +47,7 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 	if l.ended {
 		return Injection{}, errors.New("the load was stopped, so the fault's effect cannot be measured: start a new load")
 	}
-	state, err := l.look(ctx)
+	state, err := l.healthyState(ctx)
 	if err != nil {
 		return Injection{}, err
 	}
@@ -62,14 +63,17 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 	if err := l.clients.Flow(ctx, around); err != nil {
 		return i, err
 	}
-	span.Fault = time.Now()
-	injected, err := chosen.Inject(ctx)
-	if err != nil {
+	steps := inject.Sequence{Fault: chosen, UndoTimeout: undoTimeout}
+	if err := steps.Start(ctx); err != nil {
 		return i, fmt.Errorf("injecting %s of %s: %w", i.Kind, i.Target, err)
 	}
-	i.At = span.Fault
-	i.Witness, err = l.hold(ctx, injected, during)
-	err = errors.Join(err, l.recovered(ctx, &span))
+	l.later(steps.Undo) // in case the test ends first
+	errs := steps.Hold(ctx, during...)
+	if errs.Undo != nil {
+		errs.Undo = fmt.Errorf("cannot undo the fault: %w", errs.Undo)
+	}
+	span.Fault, i.At, i.Witness = steps.At, steps.At, steps.Witness
+	err = errors.Join(errs.Witness, errs.During, errs.Undo, l.recovered(ctx, &span))
 	i.measure(l, span)
 	l.mu.Lock()
 	l.injections = append(l.injections, i)
@@ -80,8 +84,8 @@ func (l *Load) Inject(ctx context.Context, choose Choose, during ...func(context
 	return i, nil
 }
 
-// look checks that Vault is healthy and can recover from a fault, and returns its state.
-func (l *Load) look(ctx context.Context) (State, error) {
+// healthyState checks that Vault is healthy and can recover from a fault, and returns its state.
+func (l *Load) healthyState(ctx context.Context) (State, error) {
 	// Other errors are ignored here, because the pods' states explain them better.
 	if _, err := l.vault.Unsealer(ctx); errors.Is(err, target.ErrNoUnsealer) {
 		return State{}, fmt.Errorf("%w: it could leave Vault sealed: %w", fault.ErrUnavailable, err)
@@ -102,28 +106,6 @@ func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {
 		return nil, fmt.Errorf("waiting for Vault to become healthy: %w", err)
 	}
 	return pods, nil
-}
-
-// hold waits for the fault's witness, runs during, and undoes the fault, even if during panics or ctx has ended.
-func (l *Load) hold(ctx context.Context, injected fault.Injected, during []func(context.Context) error) (witness fault.Witness, err error) {
-	undo := fault.Undo(injected)
-	l.later(undo) // in case the test ends first
-	defer func() {
-		undoing, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
-		defer cancel()
-		if undoErr := undo(undoing); undoErr != nil {
-			err = errors.Join(err, fmt.Errorf("cannot undo the fault: %w", undoErr))
-		}
-	}()
-	if witness, err = fault.AwaitWitness(ctx, injected); err != nil {
-		return witness, err
-	}
-	for _, f := range during {
-		if err := f(ctx); err != nil {
-			return witness, err
-		}
-	}
-	return witness, nil
 }
 
 // recovered waits until Vault is healthy and clients are served, and records the times in span. It fails if there was

@@ -83,14 +83,10 @@ func TestFaultIsUndoneOnEveryExitPath(t *testing.T) {
 // A canceled test may end while the fault is still in effect.
 func TestCleanupUndoesAnActiveFault(t *testing.T) {
 	under(t, func(t *testing.T, l *Load, s *simulated) {
-		injected, err := (&downtime{simulated: s}).Inject(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
 		held, release := make(chan struct{}), make(chan struct{})
 		over := make(chan error)
 		go func() {
-			_, err := l.hold(t.Context(), injected, []func(context.Context) error{func(context.Context) error { close(held); <-release; return nil }})
+			_, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose, func(context.Context) error { close(held); <-release; return nil })
 			over <- err
 		}()
 		<-held

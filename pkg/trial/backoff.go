@@ -59,8 +59,8 @@ func replace(ctx context.Context, r *conformance.Case, pod corev1.Pod) (replaced
 	if !inBackoff(pod, r.Target.Container, time.Now()) {
 		return false, nil
 	}
-	fresh := &fault.PodDelete{Env: r.Faults, Pod: pod.Name}
-	if err := checkDataSafety(ctx, r, fresh); errors.Is(err, fault.ErrUnavailable) {
+	deletion := &fault.PodDelete{Env: r.Faults, Pod: pod.Name}
+	if err := checkDataSafety(ctx, r, deletion); errors.Is(err, fault.ErrUnavailable) {
 		return false, nil // a slow start is better than data loss
 	} else if err != nil {
 		return false, err
@@ -69,11 +69,7 @@ func replace(ctx context.Context, r *conformance.Case, pod corev1.Pod) (replaced
 		return false, nil
 	}
 	defer Disturb(r, "pod "+pod.Name+" is replaced between two trials")()
-	deleted, err := fresh.Inject(ctx)
-	if err != nil {
-		return false, err
-	}
-	if _, err := Witness(ctx, deleted); err != nil {
+	if err := Apply(ctx, r, deletion); err != nil {
 		return false, fmt.Errorf("replacing pod %s between two trials: %w", pod.Name, err)
 	}
 	if _, err := WaitHealthy(ctx, r.Target); err != nil {

@@ -128,38 +128,38 @@ func excused(r *conformance.Case, results []Result, overrun error) error {
 	return overrun
 }
 
-// InTime calls judge to check a trial against a budget and any other requirements. An error is
-// inconclusive if an overloaded machine may have caused it, that is, if judge accepts the trial with a budget
+// InTime calls evaluate to check a trial against a budget and any other requirements. An error is
+// inconclusive if an overloaded machine may have caused it, that is, if evaluate accepts the trial with a budget
 // extended for the machine's load.
-func InTime(r *conformance.Case, res Result, budget time.Duration, judge func(budget time.Duration) error) error {
-	return inTime(r, res, budget, func(budget time.Duration) error { return res.explained(judge(budget)) })
+func InTime(r *conformance.Case, res Result, budget time.Duration, evaluate func(budget time.Duration) error) error {
+	return inTime(r, res, budget, func(budget time.Duration) error { return res.explained(evaluate(budget)) })
 }
 
-func inTime(r *conformance.Case, res Result, budget time.Duration, judge func(budget time.Duration) error) error {
-	err := judge(budget)
+func inTime(r *conformance.Case, res Result, budget time.Duration, evaluate func(budget time.Duration) error) error {
+	err := evaluate(budget)
 	if err == nil {
 		return nil
 	}
-	if longest := res.atWorst(budget); judge(longest) != nil {
-		return unsure(r, err, judge(longest+r.Unsure))
+	if longest := res.atWorst(budget); evaluate(longest) != nil {
+		return unsure(r, err, evaluate(longest+r.Unsure))
 	}
-	if r.Unsure > 0 && res.Overload() == "" && judge(budget+r.Unsure) == nil {
+	if r.Unsure > 0 && res.Overload() == "" && evaluate(budget+r.Unsure) == nil {
 		return unsure(r, err, nil)
 	}
 	return excused(r, []Result{res}, err)
 }
 
-// InconclusiveIfBusy makes the error broken inconclusive if the machine was overloaded between from and to, because a
-// stalled machine can reorder events. It returns nil if broken is nil.
-func InconclusiveIfBusy(r *conformance.Case, events []timeline.Event, from, to time.Time, broken error) error {
-	if broken == nil {
+// InconclusiveIfBusy makes a failure inconclusive if the machine was overloaded between from and to, because a
+// stalled machine can reorder events. It returns nil if failure is nil.
+func InconclusiveIfBusy(r *conformance.Case, events []timeline.Event, from, to time.Time, failure error) error {
+	if failure == nil {
 		return nil
 	}
 	// The prober takes two samples per second, and whatever delayed Vault began earlier.
 	if why := r.Traffic.Machine(events, from.Add(-time.Second), to.Add(time.Second)).Overload(); why != "" {
-		return r.Overloaded("%w; but the machine was overloaded: %s; rerun with less load on it", broken, why)
+		return r.Overloaded("%w; but the machine was overloaded: %s; rerun with less load on it", failure, why)
 	}
-	return broken
+	return failure
 }
 
 // unjudged returns why the outage of a trial is inconclusive: an incomplete load, or an overrun that an overloaded

@@ -115,3 +115,27 @@ func TestFailedStepIsProvenUnlessAnInterruptionExplainsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestNoRecoveryStaysAFailureAfterALaterInterruption(t *testing.T) {
+	for name, c := range map[string]struct{ canceled, lost, failure, proven bool }{
+		"interrupted after the wait":   {failure: true, proven: true},
+		"canceled during the wait":     {canceled: true},
+		"cluster lost during the wait": {lost: true, failure: true},
+	} {
+		trials := simulatedRunner(simulatedCase(1), nil)
+		proven := recordProven(&trials)
+		ctx, cancel := context.WithCancel(t.Context())
+		trials.reach = func(context.Context) error { return ctx.Err() }
+		if c.lost {
+			trials.reach = clusterLost
+		}
+		if c.canceled {
+			cancel()
+		}
+		recovery := trials.recoveryResult(ctx, Plan{}, nil, errors.New("no pod is active"))
+		cancel()
+		if err := recovery(Result{}); err == nil || conformance.IsFailure(err) != c.failure || *proven != c.proven {
+			t.Errorf("%s: got %v with proven=%t, want failure=%t and proven=%t", name, err, *proven, c.failure, c.proven)
+		}
+	}
+}

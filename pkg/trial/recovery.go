@@ -27,25 +27,47 @@ func (p Plan) watchReturn(ctx context.Context, hit ActiveFault) func() error {
 	}
 }
 
+// recoveryResult is called as soon as the wait for a healthy Vault has ended with err, and returns a function that
+// evaluates that wait once the trial is measured. A cancellation or a lost cluster in between does not change the
+// result.
+func (t runner) recoveryResult(ctx context.Context, p Plan, states []target.PodState, err error) func(Result) error {
+	if err == nil {
+		return func(Result) error { return nil }
+	}
+	if ctx.Err() != nil {
+		return func(res Result) error {
+			return t.r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, err)
+		}
+	}
+	reachable, hint := t.reach(context.WithoutCancel(ctx)) == nil, stillSealed(ctx, t.r, states)
+	return func(res Result) error {
+		result := unhealthyResult(t.r, res, states, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.recoveryTimeout(), res.Kind, res.Target, err, hint))
+		if !reachable {
+			return result
+		}
+		return t.proven(result)
+	}
+}
+
 // unhealthyResult evaluates a Vault that did not become healthy in time. On an overloaded machine, status requests
 // may merely be slow, so the result is inconclusive if all pods are Ready and the outage has ended. If all pods did
 // respond, the problem is with the active pod, and the check fails.
-func unhealthyResult(r *conformance.Case, res Result, left []target.PodState, wrong error) error {
+func unhealthyResult(r *conformance.Case, res Result, left []target.PodState, failure error) error {
 	why := res.Overload()
 	if why == "" || res.Outage.Open || left != nil && len(left) != r.Target.Replicas {
-		return wrong
+		return failure
 	}
 	silent := left == nil // the API server did not respond
 	for _, s := range left {
 		if !s.Ready() || s.Err == nil && !s.Unsealed() {
-			return wrong
+			return failure
 		}
 		silent = silent || s.Err != nil
 	}
 	if !silent {
-		return wrong
+		return failure
 	}
-	return r.Overloaded("%w; but %s", wrong, why)
+	return r.Overloaded("%w; but %s", failure, why)
 }
 
 // stillSealed returns a message suffix that names the unsealer responsible for a sealed pod, or "" if there is none.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -34,57 +33,38 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	if err := r.Traffic.Expired(time.Now()); err != nil {
 		return res, r.ObservationError(err)
 	}
-	broken, span, err := p.ready(ctx, r, &res)
+	r.By("%s: waiting until Vault is healthy and serves the load", res.ID)
+	chosen, span, err := p.ready(ctx, r, &res)
 	if err != nil {
 		return res, err
 	}
-	note := func(state string) { Note(r, res.ID, broken, state) }
-	note("injecting")
-	span.Fault = time.Now()
-	res.At = span.Fault
-	record := report.Fault{
-		ID: res.ID, Check: check, Kind: res.Kind, Target: res.Target, InjectedAt: res.At,
-		BudgetMS: float64(p.Outage.Milliseconds()),
-	}
-	injected, err := broken.Inject(ctx)
+	in, err := start(ctx, r, chosen, report.Fault{ID: res.ID, Check: check, BudgetMS: float64(p.Outage.Milliseconds())})
 	if err != nil {
-		return res, notInjected(ctx, r, record, note, err)
+		return res, err
 	}
-	note("injected")
-	undo, cleanup := undoFuncs(r, res.ID, injected)
-	r.DeferCleanup(cleanup)
+	record := &in.record
+	span.Fault, res.At = in.At(), in.At()
 	hit := ActiveFault{Trial: n, At: res.At, Active: res.Active}
-	verdict := func() error {
-		witness, err := Witness(ctx, injected)
-		if err != nil {
-			note("no-witness")
-			return timedOutSince(ctx, r, res.At, err)
-		}
-		note("witnessed")
-		record.Witness, record.WitnessedAt = witness.Evidence, witness.At
-		if p.Hold == nil {
-			return nil
-		}
-		return p.Hold(ctx, hit)
-	}()
-	record.EndingAt = time.Now()
-	if err := undo(ctx); err != nil {
+	verdict, err := in.hold(ctx, p.Hold, hit)
+	if err != nil {
 		record.Unjudged = "the fault could not be undone"
-		r.Fault(record)
+		r.Fault(*record)
 		return res, undoFailed(r, res.ID, verdict, err)
 	}
 	if p.Hold != nil {
-		note("recovered")
-		record.RecoveredAt = time.Now()
+		in.Over()
 	}
+	r.By("%s: waiting for Vault to recover", res.ID)
 	seen := p.watchReturn(ctx, hit)
 	left, healthErr := waitHealthy(ctx, r.Target, p.recoveryTimeout())
 	span.Recovered = time.Now()
+	recovery := t.recoveryResult(ctx, p, left, healthErr)
 	returnErr := seen()
 	if p.Hold == nil && healthErr == nil {
-		note("recovered")
+		in.note("recovered")
 		record.RecoveredAt = span.Recovered
 	}
+	r.By("%s: measuring the outage", res.ID)
 	flow := func(d time.Duration) error { return r.Traffic.Flow(ctx, d) }
 	flowErr := errors.Join(flow(minBaseline), probe.Settle(func() (open bool, err error) {
 		span.End = time.Now()
@@ -105,7 +85,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	expired := r.Traffic.Expired(span.End)
 	slowErr := onlySlow(res, func(from time.Time) string { return Overload(r, from, span.End) })
 	record.Unjudged = unjudged(errors.Join(expired, flowErr, trafficErr, slowErr), res, p.Outage, r.Unsure)
-	r.Fault(record)
+	r.Fault(*record)
 	measure(r, n, res, probe.Measure(res.Events, span.Fault, span.End))
 	for _, a := range r.Traffic.Latencies(span) {
 		if a.During.Count > 0 {
@@ -115,16 +95,10 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	for what, value := range probe.Route(res.Events, r.Target.ActiveService, res.At, res.End).Measurements() {
 		r.Measure(Name(r, n, what), value)
 	}
-	switch {
-	case healthErr != nil && ctx.Err() != nil:
-		healthErr = r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, healthErr)
-	case healthErr != nil:
-		healthErr = unhealthyResult(r, res, left, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.recoveryTimeout(), res.Kind, res.Target, healthErr, stillSealed(ctx, r, left)))
-	}
 	if slowErr != nil {
 		slowErr = r.Overloaded("%w", slowErr)
 	}
-	err = firstFailure(r.ObservationError(expired), verdict, returnErr, healthErr, r.ObservationError(flowErr), slowErr, InconclusiveIfBusy(r, res.Events, span.Start, span.End, r.ObservationError(trafficErr)))
+	err = firstFailure(r.ObservationError(expired), verdict, returnErr, recovery(res), r.ObservationError(flowErr), slowErr, InconclusiveIfBusy(r, res.Events, span.Start, span.End, r.ObservationError(trafficErr)))
 	if err == nil || !record.Witnessed() {
 		return res, err
 	}
@@ -162,36 +136,6 @@ func provenOutage(res Result, rate float64, expired func(by time.Time) error) pr
 		outages[i].End, outages[i].Open = w.Start.Add(min(w.Length(), covered)), false
 	}
 	return probe.Longest(outages)
-}
-
-// Note records a state change of a fault in the timeline.
-func Note(r *conformance.Case, id string, f fault.Fault, state string) {
-	r.Log.Append(timeline.Event{Kind: timeline.Fault, Subject: id, Value: state, Detail: f.Kind() + " of " + f.Target()})
-}
-
-// Undo returns a function that undoes a fault once. The fault is also undone when the check ends, whatever
-// its result.
-func Undo(r *conformance.Case, injected fault.Injected) func(context.Context) error {
-	undo := fault.Undo(injected)
-	r.DeferCleanup(undo)
-	return undo
-}
-
-// Witness waits for proof that a fault took effect, using the fault's own timeout.
-func Witness(ctx context.Context, injected fault.Injected) (fault.Witness, error) {
-	return fault.AwaitWitness(ctx, injected)
-}
-
-// WaitHealthy waits up to WholeTimeout until all pods are Ready and unsealed and exactly one is active,
-// and returns their states.
-func WaitHealthy(ctx context.Context, t *target.Target) ([]target.PodState, error) {
-	return waitHealthy(ctx, t, WholeTimeout)
-}
-
-func waitHealthy(ctx context.Context, t *target.Target, within time.Duration) ([]target.PodState, error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	return t.WaitHealthy(ctx)
 }
 
 // measure adds a trial's measurements to the report.

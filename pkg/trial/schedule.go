@@ -20,16 +20,16 @@ type Followed struct {
 // Follow runs and evaluates one trial for each step of a schedule, and adds the median and 95th percentile
 // of their times to the report. Each step starts only when Vault is healthy again.
 //
-// Neither a trial that judge rejects nor a fault that the cluster does not support stops the schedule. A
+// Neither a trial that evaluate rejects nor a fault that the cluster does not support stops the schedule. A
 // trial from which Vault does not recover does. A step is skipped if the machine stays overloaded before its
 // injection.
-func Follow(ctx context.Context, r *conformance.Case, steps []schedule.Step, plan func(schedule.Step) Plan, judge func(schedule.Step, Result) error) (Followed, error) {
+func Follow(ctx context.Context, r *conformance.Case, steps []schedule.Step, plan func(schedule.Step) Plan, evaluate func(schedule.Step, Result) error) (Followed, error) {
 	t := onCluster(r)
 	t.resetBackoff = func(ctx context.Context, _ Result) error { return resetAllBackoffs(ctx, r) }
-	return t.follow(ctx, steps, plan, judge)
+	return t.follow(ctx, steps, plan, evaluate)
 }
 
-func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(schedule.Step) Plan, judge func(schedule.Step, Result) error) (Followed, error) {
+func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(schedule.Step) Plan, evaluate func(schedule.Step, Result) error) (Followed, error) {
 	t.r.Trials = len(steps) // each step is reported as a trial
 	var f Followed
 	var bad []error
@@ -45,7 +45,7 @@ func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(sch
 		case err != nil:
 			return err
 		default:
-			if err := judge(s, res); err != nil {
+			if err := evaluate(s, res); err != nil {
 				err = fmt.Errorf("%s: %w", s, err)
 				bad = append(bad, err)
 				t.keepFailure(ctx, err)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -55,8 +57,11 @@ func TestDisturb(t *testing.T) {
 // fakeInjected is an injected fault whose Recover returns err.
 type fakeInjected struct{ err error }
 
-func (fakeInjected) Witness(context.Context) (fault.Witness, error) { return fault.Witness{}, nil }
-func (b fakeInjected) Recover(context.Context) error                { return b.err }
+func (fakeInjected) Kind() string                                     { return "fake" }
+func (fakeInjected) Target() string                                   { return "vault-0" }
+func (b fakeInjected) Inject(context.Context) (fault.Injected, error) { return b, nil }
+func (fakeInjected) Witness(context.Context) (fault.Witness, error)   { return fault.Witness{}, nil }
+func (b fakeInjected) Recover(context.Context) error                  { return b.err }
 
 // Outages count against Vault again after a check that returned during its fault has been cleaned up.
 func TestDeferredUndoEndsTheDisruption(t *testing.T) {
@@ -70,8 +75,11 @@ func TestDeferredUndoEndsTheDisruption(t *testing.T) {
 		r := &conformance.Case{Log: timeline.New(nil)}
 		began := time.Now()
 		r.Log.Append(timeline.Event{At: began.Add(time.Nanosecond), Kind: timeline.Fault, Subject: "RES-09#1", Value: "injecting"})
-		_, cleanup := undoFuncs(r, "RES-09#1", c.hit)
-		if err := cleanup(t.Context()); !errors.Is(err, c.hit.err) {
+		in := &Injection{r: r, record: report.Fault{ID: "RES-09#1"}, steps: inject.Sequence{Fault: c.hit}}
+		if err := in.steps.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := in.cleanUp(t.Context()); !errors.Is(err, c.hit.err) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if got := Lulls(r.Log.Events(), began, began.Add(time.Hour)); len(got) != c.want {

@@ -46,11 +46,11 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 			return nil, span, r.ObservationError(err)
 		}
 		res.Active = active.Pod.Name
-		broken, err := p.choose(ctx, r, states, active)
+		chosen, err := p.choose(ctx, r, states, active)
 		if err != nil {
 			return nil, span, err
 		}
-		res.Kind, res.Target = broken.Kind(), broken.Target()
+		res.Kind, res.Target = chosen.Kind(), chosen.Target()
 
 		now := time.Now()
 		// Exclude the previous attempt, which ended at span.Fault.
@@ -68,7 +68,7 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 		span.Fault = time.Now()
 		why := checkStable(r.Log.Since(span.Start), span, res.Active)
 		if why == nil {
-			return broken, span, nil
+			return chosen, span, nil
 		}
 		if unstable++; unstable == maxUnstableAttempts {
 			return nil, span, r.Inconclusive("Vault was not stable before the fault, %d times in a row: %w", maxUnstableAttempts, why)
@@ -79,18 +79,18 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 
 // checkStable returns an error if the leader changed or too many operations failed in a span before its fault.
 func checkStable(events []timeline.Event, span probe.Span, active string) error {
-	says := map[string]string{}
-	leads := ""
+	roles := map[string]string{}
+	leader := ""
 	for _, e := range events {
 		if e.Kind != timeline.Leader {
 			continue
 		}
-		if says[e.Subject] = e.Value; e.Value == "active" {
-			leads = e.Subject
+		if roles[e.Subject] = e.Value; e.Value == "active" {
+			leader = e.Subject
 		}
 	}
-	if leads != "" && leads != active && says[active] != "active" {
-		return fmt.Errorf("pod %s became active instead of %s", leads, active)
+	if leader != "" && leader != active && roles[active] != "active" {
+		return fmt.Errorf("pod %s became active instead of %s", leader, active)
 	}
 	if seen := probe.Measure(events, span.Start, span.Fault); seen.Total > 0 && seen.Ratio < calmRatio {
 		return fmt.Errorf("only %.1f %% of the operations succeeded in %s, want at least %.0f %%", 100*seen.Ratio, Round(span.Fault.Sub(span.Start)), 100*calmRatio)

@@ -2,13 +2,14 @@ package trial
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/internal/inject"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -32,32 +33,21 @@ func noteDisruptionEnd(r *conformance.Case, subject string, at time.Time) {
 	r.Log.Append(timeline.Event{At: at, Kind: timeline.Note, Subject: subject, Value: disruptionEnded})
 }
 
-// undoFuncs returns one function that undoes a fault and one for the check to defer. The second also records the end
-// of the fault. Otherwise, if a check returned during its fault, all later outages would be attributed to that fault.
-func undoFuncs(r *conformance.Case, id string, injected fault.Injected) (now, cleanup func(context.Context) error) {
-	undo := fault.Undo(injected)
-	var undone atomic.Bool
-	now = func(ctx context.Context) error {
-		err := undo(ctx)
-		undone.Store(err == nil)
-		return err
+// Apply injects a fault that is only a step of a check, such as the restart of a standby, waits for its witness and
+// undoes it. The fault is not reported, so call it within [Disturb]. An error is never a failure.
+func Apply(ctx context.Context, r *conformance.Case, f fault.Fault) error {
+	steps := inject.Sequence{Fault: f, UndoTimeout: time.Minute}
+	if err := steps.Start(ctx); err != nil {
+		return r.ObservationError(err)
 	}
-	return now, func(ctx context.Context) error {
-		if undone.Load() {
-			return nil
-		}
-		err := undo(ctx)
-		if err == nil {
-			noteDisruptionEnd(r, id, time.Now())
-		}
-		return err
-	}
+	errs := steps.Hold(ctx)
+	return r.ObservationError(errors.Join(errs.Witness, errs.Undo))
 }
 
 // QuietPeriod is a period in which no check disrupted Vault.
 type QuietPeriod struct{ From, To time.Time }
 
-// Lulls returns the lulls between from and to, given events in time order. A disruption that was never
+// Lulls returns the quiet periods between from and to, given events in time order. A disruption that was never
 // undone lasts until the end.
 func Lulls(events []timeline.Event, from, to time.Time) []QuietPeriod {
 	var disruptions []QuietPeriod
@@ -73,15 +63,15 @@ func Lulls(events []timeline.Event, from, to time.Time) []QuietPeriod {
 			disruptions[i].To = e.At // a trial has two such events; the second one counts
 		}
 	}
-	var lulls []QuietPeriod
+	var quiet []QuietPeriod
 	for _, d := range disruptions {
 		if d.From.After(from) {
-			lulls = append(lulls, QuietPeriod{From: from, To: d.From})
+			quiet = append(quiet, QuietPeriod{From: from, To: d.From})
 		}
 		if d.To.After(from) {
 			from = d.To
 		}
 	}
-	lulls = append(lulls, QuietPeriod{From: from, To: to})
-	return slices.DeleteFunc(lulls, func(l QuietPeriod) bool { return !l.From.Before(l.To) || l.From.After(to) })
+	quiet = append(quiet, QuietPeriod{From: from, To: to})
+	return slices.DeleteFunc(quiet, func(l QuietPeriod) bool { return !l.From.Before(l.To) || l.From.After(to) })
 }

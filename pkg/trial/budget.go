@@ -1,0 +1,137 @@
+package trial
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// HeldToBudget is like WithinBudget, but the result is inconclusive if the budget is exceeded only because
+// the machine was overloaded. It also checks the median, if the check has a budget for it.
+func HeldToBudget(r *conformance.Case, results []Result, budget time.Duration) error {
+	return heldToBudget(r, results, budget, r.Usual)
+}
+
+func heldToBudget(r *conformance.Case, results []Result, budget, median time.Duration) error {
+	evaluate := func(results []Result, budget time.Duration) error {
+		return errors.Join(WithinBudget(results, budget), checkMedian(results, median))
+	}
+	err := evaluate(results, budget)
+	if err == nil {
+		return nil
+	}
+	if own := evaluate(atBest(results), budget); own != nil {
+		return unsure(r, own, evaluate(atBest(results), budget+r.Unsure))
+	}
+	if r.Unsure > 0 && evaluate(results, budget+r.Unsure) == nil {
+		return unsure(r, err, nil)
+	}
+	return excused(r, results, err)
+}
+
+// checkMedian checks the median outage. It needs at least three trials, because one may be an outlier. Raft can
+// transfer leadership to a pod that gets no votes, as often as one time in five after many faults, and only our
+// sidecar detects that quickly. Without the sidecar, one fast transfer in five is enough to show that transfers work.
+func checkMedian(results []Result, usual time.Duration) error {
+	if usual <= 0 || len(results) < 3 {
+		return nil
+	}
+	part, rank := "half", 0.5
+	if v := results[0].Vault; HasTraits(v) && !v.Fence && v.Lock() == (target.Lock{}) {
+		part, rank = "four fifths", 0.2
+	}
+	one := report.Rank(byOutage(results), rank)
+	if one.Outage.Length() <= usual {
+		return nil
+	}
+	return fmt.Errorf("%s of %d outages lasted %s (%s of %s, %s) or longer, want at most %s%s%s",
+		part, len(results), one.lasted(), one.Kind, one.Target, one.ID, usual, describeMilestones(one.Phases), one.slowRecoveryHint())
+}
+
+// WithinBudget checks the 95th percentile of the outages against budget. With fewer than twenty trials,
+// that is the longest outage.
+func WithinBudget(results []Result, budget time.Duration) error {
+	if len(results) == 0 {
+		return errors.New("no trial was run")
+	}
+	if budget <= 0 {
+		return errors.New("no budget is set for the outage")
+	}
+	for _, res := range results {
+		if err := Ended(res); err != nil {
+			return err
+		}
+	}
+	worst := report.Rank(byOutage(results), 0.95)
+	if worst.Outage.Length() <= budget {
+		return nil
+	}
+	return fmt.Errorf("after %s (%s of %s), an outage began at %s and lasted %s, budget %s; %d operations failed, first error: %s%s%s",
+		worst.ID, worst.Kind, worst.Target, Clock(worst.Outage.Start), worst.lasted(), budget,
+		worst.Outage.Failed, worst.Outage.FirstError, describeMilestones(worst.Phases), worst.slowRecoveryHint())
+}
+
+// Ended returns an error if requests were still failing at the end of the trial.
+func Ended(res Result) error {
+	if !res.Outage.Open {
+		return nil
+	}
+	return fmt.Errorf("after %s (%s of %s), requests were still failing when the check ended, %s after the first failure at %s (%s)",
+		res.ID, res.Kind, res.Target, Round(res.Outage.Length()), Clock(res.Outage.Start), res.Outage.FirstError)
+}
+
+func byOutage(results []Result) []Result {
+	return slices.SortedFunc(slices.Values(results), func(a, b Result) int { return int(a.Outage.Length() - b.Outage.Length()) })
+}
+
+// milestoneText turns the name of a milestone, which is part of metric names, into words for a message.
+var milestoneText = strings.NewReplacer("_", " ", "labelled", "labeled")
+
+// describeMilestones lists when each milestone of the recovery was reached, as the end of a message.
+func describeMilestones(p report.Phases) string {
+	text := ""
+	for _, m := range milestones {
+		name, at := milestoneText.Replace(m.name), m.at(p)
+		if at == nil {
+			text += ", " + name + " not observed"
+			continue
+		}
+		text += fmt.Sprintf(", %s at %.0f ms", name, *at)
+	}
+	return "; after the injection:" + text[1:]
+}
+
+// Round rounds a duration for use in a message.
+func Round(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond) }
+
+// Clock formats a time for use in a message.
+func Clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
+
+// Measured is like HeldToBudget for a check that may have no budget for this Vault. Without a budget, it
+// requires only that each outage ended. Its failure is final, because it evaluates only completed trials.
+func Measured(r *conformance.Case, results []Result) error { return onCluster(r).measured(results) }
+
+func (t runner) measured(results []Result) error {
+	if !t.r.MeasuresOnly() {
+		return t.proven(HeldToBudget(t.r, results, t.r.Budget))
+	}
+	return t.proven(Each(results, func(_ int, res Result) error { return Ended(res) }))
+}
+
+// RemarkIfNotBypassed adds a remark if an outage ended only because the run undid its fault. The measured
+// time is then a lower bound.
+func RemarkIfNotBypassed(r *conformance.Case, results []Result) {
+	for _, res := range slices.Backward(byOutage(results)) {
+		if res.Outage.Failed > 0 && res.Outage.Start.Before(res.Ending) && !res.Outage.End.Before(res.Ending) {
+			r.Remark("requests were still failing when the run ended the fault after %s, so the outage of %s is a lower bound",
+				res.Ending.Sub(res.At).Round(time.Second), Round(res.Outage.Length()))
+			return
+		}
+	}
+}
