@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -37,13 +38,20 @@ var res02 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res02, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return trial.Outages(ctx, r, trial.Plan{
+var _ = conformance.Assert(res02, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("killing the active Vault under load")
+	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 			return &fault.ProcessKill{Env: r.Faults, Pod: active.Pod.Name}, nil
 		},
 		Outage: r.Budget,
-	}, func(res trial.Result) error {
-		return trial.JoinErrors([]error{trial.TookOver(res), trial.UnsealedInTime(r, res, res.Active)})
-	})
+	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
+		g.Expect(res).To(satisfyEach(failOverToStandby(), unsealInTime(r, res.Active)))
+	}))
+	if err != nil {
+		return err
+	}
+	r.By("comparing the outages with the budget")
+	g.Expect(results).To(stayWithin(r, r.Budget))
+	return nil
 })

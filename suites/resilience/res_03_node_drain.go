@@ -7,20 +7,16 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/fault/schedule"
-	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
-
-// unresponsiveTolerance is how long an unresponsive pod still counts as unsealed. Vault delays responses while it
-// changes role, for more than a second on a busy machine. Two pods that are really down stay down much longer,
-// because startup itself takes this long.
-const unresponsiveTolerance = 3 * time.Second
 
 var res03 = conformance.Check{
 	ID: "RES-03", Area: area, Level: conformance.Must,
@@ -42,24 +38,55 @@ var res03 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := trial.InRaft(ctx, r); err != nil {
 		return err
 	}
-	voted, err := readVoters(ctx, r, trial.TraitsOf(ctx, r))
+	r.By("reading the raft voters")
+	voters, err := readVoters(ctx, r, trial.TraitsOf(ctx, r))
 	if err != nil {
 		return err
 	}
-	pods, err := r.Target.Pods(ctx)
+	pods := conformance.Observe(r.Target.Pods(ctx))
+	g.Expect(pods).NotTo(BeEmpty(), r.Inconclusive("no Vault pods found"))
+	g.Expect(voters).To(tolerateLosingOneOf(len(pods)))
+
+	r.By("draining each node under load, and trying to evict the other pods until the drained pod is back")
+	var evicted []string
+	drains, err := trial.Follow(ctx, r, conformance.Observe(drainOrder(ctx, r, pods)), func(s schedule.Step) trial.Plan {
+		pod := drainedPod{name: s.Target, majority: voters.majority(), readStates: r.Target.State}
+		return trial.Plan{
+			Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
+				evicted = podsOnSameNode(s.Target, states)
+				return drainOf(r, s.Target, states)
+			},
+			Hold: func(ctx context.Context, _ trial.ActiveFault) error {
+				_, err := pod.checkEvictions(ctx, r)
+				return err
+			},
+			Return: func(ctx context.Context, _ trial.ActiveFault) error { return pod.watchReturn(ctx, r) },
+			Outage: r.Budget,
+		}
+	}, func(s schedule.Step, res trial.Result) error {
+		return trial.JoinErrors([]error{r.Intercept(ctx, func(g Gomega) {
+			g.Expect(res).To(satisfyEach(
+				failOverOnlyIfActiveIsEvicted(r, s.Target, evicted),
+				keepQuorum(r, s.N, voters.majority()),
+				unsealInTime(r, s.Target),
+				restartInTime(r, s.Target),
+			))
+		}), voters.awaitRestored(ctx, r)})
+	})
 	if err != nil {
-		return r.ObservationError(err)
-	}
-	if len(pods) == 0 {
-		return r.Inconclusive("no Vault pods found")
-	}
-	if err := voted.checkDrainable(len(pods)); err != nil {
 		return err
 	}
+	r.By("comparing the outages with the budget")
+	overrun := r.Intercept(ctx, func(g Gomega) { g.Expect(drains.Results).To(stayWithinBudgetByRole(r)) })
+	return trial.JoinErrors(append(drains.LeftOut, r.Proven(overrun))) // every node has to be drained
+})
+
+// drainOrder returns one step for each trial, and at least one for each pod's node.
+func drainOrder(ctx context.Context, r *conformance.Case, pods []corev1.Pod) ([]schedule.Step, error) {
 	var names []string
 	for _, p := range pods {
 		names = append(names, p.Name)
@@ -67,35 +94,14 @@ var _ = conformance.It(res03, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if r.SingleTrial() {
 		active, err := r.Target.Active(ctx)
 		if err != nil {
-			return r.ObservationError(err)
+			return nil, err
 		}
 		names = []string{active.Pod.Name}
 		r.Note("only the node of the active pod %s was drained, because the profile injects each fault once", active.Pod.Name)
 	}
-	drains := max(r.Trials, len(names)) // at least one per node
-	steps := schedule.Rounds((&fault.NodeDrain{}).Kind(), names, (drains+len(names)-1)/len(names), r.Rand)[:drains]
-	var drained []string // the pods on the node of the step
-	followed, err := trial.Follow(ctx, r, steps, func(s schedule.Step) trial.Plan {
-		out := drainedPod{name: s.Target, majority: voted.majority(), look: r.Target.State}
-		return trial.Plan{
-			Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
-				drained = podsOnSameNode(s.Target, states)
-				return drainOf(r, s.Target, states)
-			},
-			Hold: func(ctx context.Context, _ trial.ActiveFault) error {
-				_, err := out.checkEvictions(ctx, r)
-				return err
-			},
-			Return: func(ctx context.Context, _ trial.ActiveFault) error { return out.watchReturn(ctx, r) },
-			Outage: r.Budget,
-		}
-	}, func(s schedule.Step, res trial.Result) error { return checkDrain(ctx, r, s, res, drained, voted) })
-	if err != nil {
-		return err
-	}
-	// Every node has to be drained, so a skipped step counts.
-	return trial.JoinErrors(append(followed.LeftOut, r.Proven(withinBudgetByRole(r, followed.Results))))
-})
+	drains := max(r.Trials, len(names))
+	return schedule.Rounds((&fault.NodeDrain{}).Kind(), names, (drains+len(names)-1)/len(names), r.Rand)[:drains], nil
+}
 
 // podsOnSameNode returns the Vault pods on the given pod's node, including that pod.
 func podsOnSameNode(pod string, states []target.PodState) []string {
@@ -124,27 +130,15 @@ func drainOf(r *conformance.Case, pod string, states []target.PodState) (fault.F
 	return nil, r.Inconclusive("pod %s no longer exists", pod)
 }
 
-// checkDrain evaluates one drain after Vault is healthy again.
-func checkDrain(ctx context.Context, r *conformance.Case, s schedule.Step, res trial.Result, drained []string, voted votes) error {
-	var leadership error
-	if slices.Contains(drained, res.Active) {
-		leadership = trial.TookOver(res)
-	} else {
-		leadership = trial.InconclusiveIfBusy(r, res.Events, res.At, res.Elected(), checkNoElection(s.Target, res))
-	}
-	if conformance.IsFailure(leadership) {
-		return leadership
-	}
-	without, observed := withoutQuorum(res.Events, voted.majority(), res.At, res.End)
-	if !observed {
-		return r.Inconclusive("cannot verify that quorum was kept: no seal status was recorded")
-	}
-	r.Measure(trial.Name(r, s.N, "without_quorum_ms"), float64(without.Milliseconds()))
-	quorum := keptQuorum(without, voted.majority(), r.Target.Replicas, res)
-	if quorum != nil {
-		quorum = unlessOnlyTimeouts(r, res, voted.majority(), quorum)
-	}
-	return trial.JoinErrors([]error{quorum, trial.UnsealedInTime(r, res, s.Target), restartedInTime(r, res, s.Target), voted.back(ctx, r), leadership})
+// failOverOnlyIfActiveIsEvicted requires a failover if the drain of the pod's node evicted the active pod, and no
+// election otherwise.
+func failOverOnlyIfActiveIsEvicted(r *conformance.Case, pod string, evicted []string) types.GomegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		if slices.Contains(evicted, res.Active) {
+			return trial.TookOver(res)
+		}
+		return trial.InconclusiveIfBusy(r, res.Events, res.At, res.Elected(), checkNoElection(pod, res))
+	})
 }
 
 // checkNoElection returns an error if draining a standby caused an election.
@@ -156,87 +150,24 @@ func checkNoElection(standby string, res trial.Result) error {
 		standby, res.Kind, res.Target, res.ID, res.Active, trial.Round(res.Elected().Sub(res.At)))
 }
 
-// keptQuorum checks the longest period in which no majority was unsealed.
-func keptQuorum(without time.Duration, majority, replicas int, res trial.Result) error {
-	if without <= unresponsiveTolerance {
-		return nil
-	}
-	return fmt.Errorf("quorum was lost for %s during %s (%s of %s): fewer than %d of %d pods reported that they were unsealed (up to %s without a response is tolerated)",
-		trial.Round(without), res.ID, res.Kind, res.Target, majority, replicas, unresponsiveTolerance)
-}
-
-// unlessOnlyTimeouts makes a lost quorum inconclusive if its only evidence is status requests that timed out on an
-// overloaded machine.
-func unlessOnlyTimeouts(r *conformance.Case, res trial.Result, majority int, lost error) error {
-	responses := slices.DeleteFunc(slices.Clone(res.Events), func(e timeline.Event) bool {
-		return e.Kind == timeline.Seal && e.Detail == probe.NoResponse
-	})
-	if without, _ := withoutQuorum(responses, majority, res.At, res.End); without > unresponsiveTolerance || res.Overload() == "" {
-		return lost
-	}
-	return r.Overloaded("%w; but the status requests only timed out, and %s", lost, res.Overload())
-}
-
-// withoutQuorum returns the longest period between from and until in which fewer than a majority of the pods
-// reported being unsealed. observed is false if no seal status was recorded. Events must be in time order.
-func withoutQuorum(events []timeline.Event, majority int, from, until time.Time) (longest time.Duration, observed bool) {
-	unsealed := map[string]bool{}
-	var since time.Time // when the majority was lost; zero while there is one
-	look := func(at time.Time) {
-		n := 0
-		for _, is := range unsealed {
-			if is {
-				n++
+// stayWithinBudgetByRole evaluates drains of the active pod separately from drains of standbys. The latter need not
+// cause an outage, so combining them would hide the tail.
+func stayWithinBudgetByRole(r *conformance.Case) types.GomegaMatcher {
+	return conformance.Matcher(func(results []trial.Result) error {
+		var active, standby []trial.Result
+		for _, res := range results {
+			if res.Phases.Elected != nil {
+				active = append(active, res)
+			} else {
+				standby = append(standby, res)
 			}
 		}
-		switch lost := n < majority; {
-		case !lost && !since.IsZero():
-			longest = max(longest, at.Sub(since))
-			since = time.Time{}
-		case lost && since.IsZero():
-			since = at
+		var errs []error
+		for _, some := range [][]trial.Result{active, standby} {
+			if len(some) > 0 {
+				errs = append(errs, trial.HeldToBudget(r, some, r.Budget))
+			}
 		}
-	}
-	began := false
-	for _, e := range events {
-		if e.Kind != timeline.Seal || e.At.After(until) {
-			continue
-		}
-		if !began && e.At.After(from) {
-			began = true
-			look(from)
-		}
-		observed = true
-		unsealed[e.Subject] = e.Value == "unsealed"
-		if began {
-			look(e.At)
-		}
-	}
-	if !began {
-		look(from)
-	}
-	if !since.IsZero() {
-		longest = max(longest, until.Sub(since))
-	}
-	return longest, observed
-}
-
-// withinBudgetByRole evaluates drains of the active pod separately from drains of standbys. The latter need not
-// cause an outage, so combining them would hide the tail.
-func withinBudgetByRole(r *conformance.Case, results []trial.Result) error {
-	var active, standby []trial.Result
-	for _, res := range results {
-		if res.Phases.Elected != nil {
-			active = append(active, res)
-		} else {
-			standby = append(standby, res)
-		}
-	}
-	var errs []error
-	for _, some := range [][]trial.Result{active, standby} {
-		if len(some) > 0 {
-			errs = append(errs, trial.HeldToBudget(r, some, r.Budget))
-		}
-	}
-	return trial.JoinErrors(errs)
+		return trial.JoinErrors(errs)
+	})
 }

@@ -21,9 +21,9 @@ const evictionInterval = time.Second
 
 // drainedPod is an evicted pod, and the number of Vault pods required for quorum.
 type drainedPod struct {
-	name     string
-	majority int
-	look     func(context.Context) ([]target.PodState, error) // returns the state of all pods
+	name       string
+	majority   int
+	readStates func(context.Context) ([]target.PodState, error) // returns the state of all pods
 }
 
 // checkEvictions tries a dry-run eviction of each other pod while this one is down. An eviction that would lose
@@ -71,7 +71,7 @@ func (d drainedPod) tryEvictions(ctx context.Context, r *conformance.Case) (done
 		if serving-more >= d.majority {
 			continue
 		}
-		states, err := d.look(ctx) // read after the eviction: the pod may have just started on another node
+		states, err := d.readStates(ctx) // read after the eviction: the pod may have just started on another node
 		if err != nil {
 			return false, r.ObservationError(err)
 		}

@@ -73,7 +73,7 @@ func TestOnlyEvictionsThatLoseQuorumMustBeRefused(t *testing.T) {
 		"six of whom half vote": {6, 2, 1, ""},
 	} {
 		r := withBudget(t, c.pods, c.room)
-		_, err := drainedPod{name: "vault-0", majority: c.majority, look: gone}.checkEvictions(t.Context(), r)
+		_, err := drainedPod{name: "vault-0", majority: c.majority, readStates: gone}.checkEvictions(t.Context(), r)
 		if (c.want == "") != (err == nil) || err != nil && (!conformance.IsFailure(err) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -91,7 +91,7 @@ func TestBrieflyAdmittedEvictionIsNotAFailure(t *testing.T) {
 		}
 		return []target.PodState{s}, nil
 	}
-	done, err := drainedPod{name: "vault-0", majority: 2, look: back}.checkEvictions(t.Context(), withBudget(t, 3, 1))
+	done, err := drainedPod{name: "vault-0", majority: 2, readStates: back}.checkEvictions(t.Context(), withBudget(t, 3, 1))
 	if !done || err != nil || samples != 2 {
 		t.Errorf("done %t after %d looks, %v; want the pod found back by the second", done, samples, err)
 	}
@@ -124,7 +124,7 @@ func TestAnEvictionMustWaitUntilTheFirstPodIsUnsealed(t *testing.T) {
 }
 
 func TestWatchReturnDetectsALaterEviction(t *testing.T) {
-	d := drainedPod{name: "vault-0", majority: 2, look: gone}
+	d := drainedPod{name: "vault-0", majority: 2, readStates: gone}
 	if err := d.watchReturn(t.Context(), withBudget(t, 3, 1)); !conformance.IsFailure(err) {
 		t.Errorf("%v, want the admitted eviction found", err)
 	}

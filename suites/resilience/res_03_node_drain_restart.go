@@ -5,28 +5,32 @@ import (
 	"slices"
 	"time"
 
+	"github.com/onsi/gomega/types"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// restartedInTime holds the drained pod to the budget of RES-08 in a profile that drains once and never restarts all
+// restartInTime holds the drained pod to the budget of RES-08 in a profile that drains once and never restarts all
 // pods. A slow start causes no outage while the other pods serve, but all pods cannot restart faster than one.
-func restartedInTime(r *conformance.Case, res trial.Result, pod string) error {
-	if !r.SingleTrial() {
-		return nil
-	}
-	took, observed := restartTime(res, pod)
-	if !observed {
-		return r.Inconclusive("cannot measure the restart of pod %s: it was not observed to become unsealed after the drain", pod)
-	}
-	r.Measure("restart_ms", float64(took.Milliseconds()))
-	return trial.InTime(r, res, r.BudgetOf(res08.ID), func(budget time.Duration) error {
-		if took <= budget {
+func restartInTime(r *conformance.Case, pod string) types.GomegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		if !r.SingleTrial() {
 			return nil
 		}
-		return fmt.Errorf("pod %s took %s from the end of the drain until it was unsealed, so a restart of all pods would exceed the budget of %s, %s",
-			pod, trial.Round(took), res08.ID, budget)
+		took, observed := restartTime(res, pod)
+		if !observed {
+			return r.Inconclusive("cannot measure the restart of pod %s: it was not observed to become unsealed after the drain", pod)
+		}
+		r.Measure("restart_ms", float64(took.Milliseconds()))
+		return trial.InTime(r, res, r.BudgetOf(res08.ID), func(budget time.Duration) error {
+			if took <= budget {
+				return nil
+			}
+			return fmt.Errorf("pod %s took %s from the end of the drain until it was unsealed, so a restart of all pods would exceed the budget of %s, %s",
+				pod, trial.Round(took), res08.ID, budget)
+		})
 	})
 }
 

@@ -126,13 +126,13 @@ func TestDrainsOfTheActivePodAreEvaluatedSeparately(t *testing.T) {
 		results = append(results, took(false, 0))
 	}
 	r := &conformance.Case{Budget: 2 * time.Second}
-	if err := withinBudgetByRole(r, append(results[:40:40], took(true, time.Second))); err != nil {
+	if err := mismatch(append(results[:40:40], took(true, time.Second)), stayWithinBudgetByRole(r)); err != nil {
 		t.Error(err)
 	}
-	if err := withinBudgetByRole(r, append(results[:40:40], took(true, 9*time.Second))); err == nil || !strings.Contains(err.Error(), "lasted 9s") {
+	if err := mismatch(append(results[:40:40], took(true, 9*time.Second)), stayWithinBudgetByRole(r)); err == nil || !strings.Contains(err.Error(), "lasted 9s") {
 		t.Errorf("one drain of the active took 9 s: %v", err)
 	}
-	if err := withinBudgetByRole(r, []trial.Result{took(true, 0), took(false, 3*time.Second)}); err == nil {
+	if err := mismatch([]trial.Result{took(true, 0), took(false, 3*time.Second)}, stayWithinBudgetByRole(r)); err == nil {
 		t.Error("the drain of a standby took 3 s and passes")
 	}
 }

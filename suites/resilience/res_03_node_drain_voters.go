@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/onsi/gomega/types"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
@@ -41,18 +43,20 @@ func readVoters(ctx context.Context, r *conformance.Case, traits target.Traits) 
 	return v, err
 }
 
-// checkDrainable returns an error if removing any one pod would lose quorum, as it does with two pods or with dead
-// servers in the raft configuration.
-func (v votes) checkDrainable(pods int) error {
-	if pods-1 >= v.majority() {
-		return nil
-	}
-	return fmt.Errorf("raft has %d voters (%s) and there are %d Vault pods, so losing any pod leaves fewer than the quorum of %d; no node was drained: add pods, or remove dead servers (vault operator raft remove-peer)",
-		len(target.Voters(v.servers)), idsOf(target.Voters(v.servers)), pods, v.majority())
+// tolerateLosingOneOf requires that the voters keep quorum without any one pod. They do not with two pods, or with
+// dead servers in the raft configuration.
+func tolerateLosingOneOf(pods int) types.GomegaMatcher {
+	return conformance.Matcher(func(v votes) error {
+		if pods-1 >= v.majority() {
+			return nil
+		}
+		return fmt.Errorf("raft has %d voters (%s) and there are %d Vault pods, so losing any pod leaves fewer than the quorum of %d; no node was drained: add pods, or remove dead servers (vault operator raft remove-peer)",
+			len(target.Voters(v.servers)), idsOf(target.Voters(v.servers)), pods, v.majority())
+	})
 }
 
-// back checks the raft configuration after a drain.
-func (v votes) back(ctx context.Context, r *conformance.Case) error {
+// awaitRestored checks the raft configuration after a drain.
+func (v votes) awaitRestored(ctx context.Context, r *conformance.Case) error {
 	if v.spares {
 		_, err := standby.AwaitVotes(ctx, r, v.asBefore)
 		return err

@@ -52,7 +52,7 @@ func TestDrainThatWouldLoseQuorumIsRefused(t *testing.T) {
 		"scaled down, and five vote": {5, 0, 3, "raft has 5 voters (a, b, c, d, e) and there are 3 Vault pods"},
 		"two":                        {2, 0, 2, "no node was drained"},
 	} {
-		err := votes{servers: servers(c.vote, c.spare)}.checkDrainable(c.pods)
+		err := mismatch(votes{servers: servers(c.vote, c.spare)}, tolerateLosingOneOf(c.pods))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

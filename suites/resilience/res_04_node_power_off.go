@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -38,7 +40,8 @@ var res04 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("powering the node of the active pod off and on under load")
 	blackouts, runErr := trial.Blackouts(ctx, r)
 	if len(blackouts) == 0 {
 		return runErr
@@ -46,21 +49,28 @@ var _ = conformance.It(res04, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	var results []trial.Result
 	err := trial.Each(blackouts, func(_ int, b trial.Blackout) error {
 		results = append(results, b.Result)
-		return trial.JoinErrors([]error{trial.TookOver(b.Result), cameBack(b.Before, b.After)})
+		return trial.JoinErrors([]error{
+			r.Intercept(ctx, func(g Gomega) { g.Expect(b.Result).To(failOverToStandby()) }),
+			r.Intercept(ctx, func(g Gomega) { g.Expect(b.After).To(beSamePodAs(b.Before)) }),
+		})
 	})
+	r.By("comparing the outages with the budget")
 	trial.RemarkIfNotBypassed(r, results)
-	return trial.JoinErrors([]error{runErr, r.Proven(err), trial.Measured(r, results)})
+	overrun := r.Intercept(ctx, func(g Gomega) { g.Expect(results).To(stayWithinOptionalBudget(r)) })
+	return trial.JoinErrors([]error{runErr, r.Proven(err), overrun})
 })
 
-// cameBack checks that the same pod returned on the same node.
-func cameBack(before, after corev1.Pod) error {
-	if after.Spec.NodeName != before.Spec.NodeName {
-		return fmt.Errorf("pod %s was recreated on node %s while its node %s was powered off; it must wait for its node, because Kubernetes cannot confirm that the old pod has stopped (kubernetes/kubernetes#96090)",
-			before.Name, after.Spec.NodeName, before.Spec.NodeName)
-	}
-	if after.UID != before.UID {
-		return fmt.Errorf("pod %s was recreated (UID %s, previously %s); the same pod must return with its node, and nothing may delete pods without the kubelet's confirmation",
-			before.Name, after.UID, before.UID)
-	}
-	return nil
+// beSamePodAs requires that the same pod returned on the same node.
+func beSamePodAs(before corev1.Pod) types.GomegaMatcher {
+	return conformance.Matcher(func(after corev1.Pod) error {
+		if after.Spec.NodeName != before.Spec.NodeName {
+			return fmt.Errorf("pod %s was recreated on node %s while its node %s was powered off; it must wait for its node, because Kubernetes cannot confirm that the old pod has stopped (kubernetes/kubernetes#96090)",
+				before.Name, after.Spec.NodeName, before.Spec.NodeName)
+		}
+		if after.UID != before.UID {
+			return fmt.Errorf("pod %s was recreated (UID %s, previously %s); the same pod must return with its node, and nothing may delete pods without the kubelet's confirmation",
+				before.Name, after.UID, before.UID)
+		}
+		return nil
+	})
 }

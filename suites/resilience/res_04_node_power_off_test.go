@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-func TestCameBack(t *testing.T) {
+func TestPodReturnsWithItsNode(t *testing.T) {
 	pod := func(uid types.UID, node string) corev1.Pod {
 		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0", UID: uid}, Spec: corev1.PodSpec{NodeName: node}}
 	}
@@ -25,7 +25,7 @@ func TestCameBack(t *testing.T) {
 		"elsewhere":    {pod("b", "n2"), "was recreated on node n2 while its node n1 was powered off"},
 		"force-delete": {pod("b", "n1"), "was recreated (UID"},
 	} {
-		err := cameBack(pod("a", "n1"), c.after)
+		err := mismatch(c.after, beSamePodAs(pod("a", "n1")))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

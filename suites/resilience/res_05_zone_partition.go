@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -51,59 +53,59 @@ var res05 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res05, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res05, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := trial.InRaft(ctx, r); err != nil {
 		return err
 	}
-	var direct []attempt
-	return trial.Outages(ctx, r, trial.Plan{
+	r.By("partitioning the zone of the active pod under load")
+	var directWrites []attempt
+	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-			p, err := trial.CutOff(r, states, active, partitionLife)
-			if err != nil {
-				return nil, err // not p: a nil pointer would be a non-nil interface
-			}
-			return p, nil
+			return trial.CutOff(r, states, active, partitionLife)
 		},
-		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			var err error
-			direct, err = holdPartition(ctx, r, hit)
-			return err
+		Hold: func(ctx context.Context, hit trial.ActiveFault) (err error) {
+			directWrites = nil
+			if electionTimedOut(ctx, r, hit) {
+				return nil // failOverToStandby reports it
+			}
+			r.By("writing directly to the partitioned pod %s", hit.Active)
+			for end := time.Now().Add(afterElection); err == nil && time.Now().Before(end); {
+				key := fmt.Sprintf("cut-off/%d-%d", hit.Trial, time.Now().UnixMilli())
+				directWrites = append(directWrites, tryWrite(ctx, r, hit.Active, key, refusalTimeout)...)
+				err = r.Traffic.Flow(ctx, 500*time.Millisecond)
+			}
+			return r.ObservationError(err)
 		},
 		Outage: r.Budget,
-	}, func(res trial.Result) error {
-		if err := trial.TookOver(res); err != nil {
-			return err
-		}
-		elected := res.Elected()
-		if err := refusedWrites(r, res.Active, elected, direct); err != nil {
-			return err
-		}
-		return noneAcknowledged(r, res, r.Traffic.Operations())
-	})
+	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
+		g.Expect(res).To(failOverToStandby())
+		g.Expect(directWrites).To(beRejectedAfterElection(r, res.Active, res.Elected()))
+		g.Expect(r.Traffic.Operations()).To(haveNoneServedByOldLeader(r, res))
+	}))
+	if err != nil {
+		return err
+	}
+	r.By("comparing the outages with the budget")
+	g.Expect(results).To(stayWithin(r, r.Budget))
+	return nil
 })
 
-// holdPartition keeps the partition until shortly after another pod is active, and sends writes to the isolated pod
-// during that time.
-func holdPartition(ctx context.Context, r *conformance.Case, hit trial.ActiveFault) ([]attempt, error) {
+// electionTimedOut waits until another pod is active, and reports whether none was within electionTimeout.
+func electionTimedOut(ctx context.Context, r *conformance.Case, hit trial.ActiveFault) bool {
 	election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), electionTimeout))
 	defer cancel()
-	if trial.AwaitSuccessor(election, r.Target, hit.Active) == "" && ctx.Err() == nil {
-		return nil, nil // trial.TookOver reports the missing takeover
+	return trial.AwaitSuccessor(election, r.Target, hit.Active) == "" && ctx.Err() == nil
+}
+
+// tryWrite writes directly to a pod. It returns no attempt if the request could not be sent.
+func tryWrite(ctx context.Context, r *conformance.Case, pod, key string, timeout time.Duration) []attempt {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	a := attempt{at: time.Now()}
+	if a.err = r.Traffic.WriteTo(ctx, pod, key); errors.Is(a.err, conformance.ErrNotSent) {
+		return nil
 	}
-	var attempts []attempt
-	for end := time.Now().Add(afterElection); time.Now().Before(end); {
-		a := attempt{at: time.Now()}
-		write, cancel := context.WithTimeout(ctx, refusalTimeout)
-		a.err = r.Traffic.WriteTo(write, hit.Active, fmt.Sprintf("cut-off/%d-%d", hit.Trial, a.at.UnixMilli()))
-		cancel()
-		if !errors.Is(a.err, conformance.ErrNotSent) {
-			attempts = append(attempts, a)
-		}
-		if err := r.Traffic.Flow(ctx, 500*time.Millisecond); err != nil {
-			return attempts, r.ObservationError(err)
-		}
-	}
-	return attempts, nil
+	return []attempt{a}
 }
 
 // reelected returns when the isolated pod legitimately became active again, or the end of the trial if it did not.
@@ -122,40 +124,44 @@ type attempt struct {
 	err error
 }
 
-// refusedWrites checks that the isolated pod rejected all direct writes after the election.
-func refusedWrites(r *conformance.Case, cutOff string, elected time.Time, attempts []attempt) error {
-	tried := 0
-	for _, a := range attempts {
-		if a.at.Before(elected) {
-			continue
+// beRejectedAfterElection requires that the isolated pod rejected all direct writes after the election.
+func beRejectedAfterElection(r *conformance.Case, cutOff string, elected time.Time) types.GomegaMatcher {
+	return conformance.Matcher(func(attempts []attempt) error {
+		tried := 0
+		for _, a := range attempts {
+			if a.at.Before(elected) {
+				continue
+			}
+			tried++
+			if a.err == nil {
+				return fmt.Errorf("pod %s, isolated from the majority, acknowledged a write at %s, %s after another pod was elected; it must reject writes (hashicorp/vault#22063)",
+					cutOff, trial.Clock(a.at), trial.Round(a.at.Sub(elected)))
+			}
 		}
-		tried++
-		if a.err == nil {
-			return fmt.Errorf("pod %s, isolated from the majority, acknowledged a write at %s, %s after another pod was elected; it must reject writes (hashicorp/vault#22063)",
-				cutOff, trial.Clock(a.at), trial.Round(a.at.Sub(elected)))
+		if tried == 0 {
+			return r.Inconclusive("cannot verify that pod %s rejects writes: no write reached it after the election at %s", cutOff, trial.Clock(elected))
 		}
-	}
-	if tried == 0 {
-		return r.Inconclusive("cannot verify that pod %s rejects writes: no write reached it after the election at %s", cutOff, trial.Clock(elected))
-	}
-	return nil
+		return nil
+	})
 }
 
-// noneAcknowledged checks that the faulted pod acknowledged no request between another pod's election and its own
-// reelection. Reads count too, because they would be stale, unless standbys serve reads by design.
-func noneAcknowledged(r *conformance.Case, res trial.Result, ops []probe.Operation) error {
-	elected := res.Elected()
-	own, judged := res.Isolation(elected, reelected(res, elected)).Own(ops)
-	for _, op := range own {
-		if op.Kind == history.Read && res.Vault.StandbyReads {
-			continue
+// haveNoneServedByOldLeader requires that the faulted pod acknowledged no request between another pod's election and
+// its own reelection. Reads count too, because they would be stale, unless standbys serve reads by design.
+func haveNoneServedByOldLeader(r *conformance.Case, res trial.Result) types.GomegaMatcher {
+	return conformance.Matcher(func(ops []probe.Operation) error {
+		elected := res.Elected()
+		own, evaluated := res.Isolation(elected, reelected(res, elected)).Own(ops)
+		for _, op := range own {
+			if op.Kind == history.Read && res.Vault.StandbyReads {
+				continue
+			}
+			called := time.Unix(0, op.Call)
+			return fmt.Errorf("pod %s, isolated from the majority, acknowledged a request (%s) at %s, %s after another pod was elected; it must not acknowledge any (hashicorp/vault#22063)",
+				res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(elected)))
 		}
-		called := time.Unix(0, op.Call)
-		return fmt.Errorf("pod %s, isolated from the majority, acknowledged a request (%s) at %s, %s after another pod was elected; it must not acknowledge any (hashicorp/vault#22063)",
-			res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(elected)))
-	}
-	if judged == 0 {
-		return r.Inconclusive("no response after the election at %s names the pod that served it, and no request went directly to pod %s, so it is unknown whether that pod acknowledged any", trial.Clock(elected), res.Active)
-	}
-	return nil
+		if evaluated == 0 {
+			return r.Inconclusive("no response after the election at %s names the pod that served it, and no request went directly to pod %s, so it is unknown whether that pod acknowledged any", trial.Clock(elected), res.Active)
+		}
+		return nil
+	})
 }

@@ -31,7 +31,7 @@ func TestRefusedWrites(t *testing.T) {
 		"nothing tried":   {nil, "cannot verify"},
 		"tried before it": {[]attempt{{elected.Add(-time.Second), refusal}}, "cannot verify"},
 	} {
-		err := refusedWrites(&conformance.Case{}, "vault-0", elected, c.attempts)
+		err := mismatch(c.attempts, beRejectedAfterElection(&conformance.Case{}, "vault-0", elected))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -53,33 +53,33 @@ func TestNoneAcknowledged(t *testing.T) {
 		op(service, "vault-0", time.Second, history.Fail), op(service, "vault-0", time.Second, history.Unknown), op(service, "vault-0", time.Minute, history.OK),
 	}
 	r := &conformance.Case{}
-	if err := noneAcknowledged(r, res, fine); err != nil {
+	if err := mismatch(fine, haveNoneServedByOldLeader(r, res)); err != nil {
 		t.Error(err)
 	}
 	split := op(service, "vault-0", 1200*time.Millisecond, history.OK)
-	err := noneAcknowledged(r, res, append(fine[:5:5], split))
+	err := mismatch(append(fine[:5:5], split), haveNoneServedByOldLeader(r, res))
 	if err == nil || !strings.Contains(err.Error(), "acknowledged a request (write) at 12:00:01.200, 1.2s after") {
 		t.Errorf("a split brain: %v", err)
 	}
 	// By default, responses do not name their pod, so they prove nothing about it.
 	unnamed := []probe.Operation{op(service, "", time.Second, history.OK)}
-	if err := noneAcknowledged(r, res, unnamed); err == nil || conformance.IsFailure(err) {
+	if err := mismatch(unnamed, haveNoneServedByOldLeader(r, res)); err == nil || conformance.IsFailure(err) {
 		t.Errorf("responses without a pod name: %v, want inconclusive", err)
 	}
-	if err := noneAcknowledged(r, res, append(unnamed, op("vault-0", "", time.Second, history.Unknown))); err != nil {
+	if err := mismatch(append(unnamed, op("vault-0", "", time.Second, history.Unknown)), haveNoneServedByOldLeader(r, res)); err != nil {
 		t.Errorf("a direct request got no response: %v", err)
 	}
-	if err := noneAcknowledged(r, res, append(unnamed, op("vault-0", "", time.Second, history.OK))); !conformance.IsFailure(err) {
+	if err := mismatch(append(unnamed, op("vault-0", "", time.Second, history.OK)), haveNoneServedByOldLeader(r, res)); !conformance.IsFailure(err) {
 		t.Errorf("a direct write was acknowledged: %v", err)
 	}
 	// Standbys may serve reads by design, but not writes.
 	res.Vault.StandbyReads = true
 	read := split
 	read.Kind = history.Read
-	if err := noneAcknowledged(r, res, append(fine[:5:5], read)); err != nil {
+	if err := mismatch(append(fine[:5:5], read), haveNoneServedByOldLeader(r, res)); err != nil {
 		t.Errorf("a read by a standby that serves them: %v", err)
 	}
-	if err := noneAcknowledged(r, res, append(fine[:5:5], split)); !conformance.IsFailure(err) {
+	if err := mismatch(append(fine[:5:5], split), haveNoneServedByOldLeader(r, res)); !conformance.IsFailure(err) {
 		t.Errorf("a write by a standby that serves reads: %v", err)
 	}
 }

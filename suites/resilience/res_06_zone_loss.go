@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -48,7 +50,8 @@ var res06 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("disconnecting the zone of the active pod under load")
 	var lost *fault.ZonePartition // lists the pods inside and outside the zone
 	var samples []zoneSample
 	results, err := trial.Repeat(ctx, r, trial.Plan{
@@ -67,23 +70,18 @@ var _ = conformance.It(res06, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(longestStop)) // wait for the readiness probe to fail
 		},
 		Outage: r.Budget,
-	}, func(res trial.Result) error {
-		if err := trial.TookOver(res); err != nil {
-			return err
-		}
-		if len(samples) == 0 {
-			return r.Inconclusive("cannot verify that pods %s kept quorum: they were not queried while zone %s was down", strings.Join(lost.Outside, ", "), lost.Zone)
-		}
-		if err := quorumKept(lost.Zone, lost.Outside, samples); err != nil {
-			return err
-		}
-		return noneAcknowledged(r, res, r.Traffic.Operations())
-	})
+	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
+		g.Expect(res).To(failOverToStandby())
+		g.Expect(samples).To(keepQuorumOutside(r, lost.Zone, lost.Outside))
+		g.Expect(r.Traffic.Operations()).To(haveNoneServedByOldLeader(r, res))
+	}))
 	if err != nil {
 		return err
 	}
+	r.By("comparing the outages with the budget")
 	trial.RemarkIfNotBypassed(r, results)
-	return trial.Measured(r, results)
+	g.Expect(results).To(stayWithinOptionalBudget(r))
+	return nil
 })
 
 // zoneSample is the state that all pods reported at one time.
@@ -94,10 +92,8 @@ type zoneSample struct {
 
 // watchSurvivors waits for the election and then samples the pods for a while.
 func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.ActiveFault) ([]zoneSample, error) {
-	election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), electionTimeout))
-	defer cancel()
-	if trial.AwaitSuccessor(election, r.Target, hit.Active) == "" && ctx.Err() == nil {
-		return nil, nil // trial.TookOver reports the missing takeover
+	if electionTimedOut(ctx, r, hit) {
+		return nil, nil // failOverToStandby reports it
 	}
 	var samples []zoneSample
 	for end := time.Now().Add(zoneAfter); time.Now().Before(end); {
@@ -114,44 +110,46 @@ func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.ActiveFa
 	return samples, nil
 }
 
-// quorumKept checks that the pods outside the lost zone are all unsealed and that one is active. It uses only the
-// samples in which all of them responded: a busy machine can cause a missed response, and the load shows whether
+// keepQuorumOutside requires that the pods outside the lost zone are all unsealed and that one is active. It uses only
+// the samples in which all of them responded: a busy machine can cause a missed response, and the load shows whether
 // Vault is serving.
-func quorumKept(zone string, outside []string, samples []zoneSample) error {
-	if len(samples) == 0 {
-		return fmt.Errorf("cannot verify that pods %s kept quorum: they were not queried while zone %s was down", strings.Join(outside, ", "), zone)
-	}
-	answered := slices.DeleteFunc(slices.Clone(samples), func(l zoneSample) bool { return unanswered(zone, outside, l) != nil })
-	if len(answered) == 0 {
-		return unanswered(zone, outside, samples[len(samples)-1])
-	}
-	for _, look := range answered {
-		var active []string
-		for _, s := range look.states {
-			if !slices.Contains(outside, s.Pod.Name) {
-				continue
+func keepQuorumOutside(r *conformance.Case, zone string, outside []string) types.GomegaMatcher {
+	return conformance.Matcher(func(samples []zoneSample) error {
+		if len(samples) == 0 {
+			return r.Inconclusive("cannot verify that pods %s kept quorum: they were not queried while zone %s was down", strings.Join(outside, ", "), zone)
+		}
+		complete := slices.DeleteFunc(slices.Clone(samples), func(l zoneSample) bool { return missingResponse(zone, outside, l) != nil })
+		if len(complete) == 0 {
+			return missingResponse(zone, outside, samples[len(samples)-1])
+		}
+		for _, sample := range complete {
+			var active []string
+			for _, s := range sample.states {
+				if !slices.Contains(outside, s.Pod.Name) {
+					continue
+				}
+				if !s.Unsealed() {
+					return fmt.Errorf("at %s, pod %s reported initialized=%t, sealed=%t while another zone (%s) was down; it must stay unsealed, because two of three voters are a quorum",
+						trial.Clock(sample.at), s.Pod.Name, s.Initialized, s.Sealed, zone)
+				}
+				if s.IsSelf {
+					active = append(active, s.Pod.Name)
+				}
 			}
-			if !s.Unsealed() {
-				return fmt.Errorf("at %s, pod %s reported initialized=%t, sealed=%t while another zone (%s) was down; it must stay unsealed, because two of three voters are a quorum",
-					trial.Clock(look.at), s.Pod.Name, s.Initialized, s.Sealed, zone)
-			}
-			if s.IsSelf {
-				active = append(active, s.Pod.Name)
+			if len(active) != 1 {
+				return fmt.Errorf("at %s, while zone %s was down, sys/leader reported is_self on %d of the remaining pods %s (active: %v); want exactly one active pod at all times",
+					trial.Clock(sample.at), zone, len(active), strings.Join(outside, ", "), active)
 			}
 		}
-		if len(active) != 1 {
-			return fmt.Errorf("at %s, while zone %s was down, sys/leader reported is_self on %d of the remaining pods %s (active: %v); want exactly one active pod at all times",
-				trial.Clock(look.at), zone, len(active), strings.Join(outside, ", "), active)
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
-// unanswered returns an error that names a pod outside the lost zone that did not respond, if there is one.
-func unanswered(zone string, outside []string, look zoneSample) error {
-	for _, s := range look.states {
+// missingResponse returns an error that names a pod outside the lost zone that did not respond, if there is one.
+func missingResponse(zone string, outside []string, sample zoneSample) error {
+	for _, s := range sample.states {
 		if s.Err != nil && slices.Contains(outside, s.Pod.Name) {
-			return fmt.Errorf("at %s, pod %s did not respond while another zone (%s) was down, and the remaining pods never all responded at once: %w", trial.Clock(look.at), s.Pod.Name, zone, s.Err)
+			return fmt.Errorf("at %s, pod %s did not respond while another zone (%s) was down, and the remaining pods never all responded at once: %w", trial.Clock(sample.at), s.Pod.Name, zone, s.Err)
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -35,7 +36,7 @@ func TestQuorumKept(t *testing.T) {
 		"none active": {[]zoneSample{look(pod("vault-0", active), pod("vault-1", well), pod("vault-2", well))}, "is_self on 0 of the remaining pods vault-1, vault-2"},
 		"two active":  {[]zoneSample{look(pod("vault-1", active), pod("vault-2", active))}, "is_self on 2 of the remaining pods"},
 	} {
-		err := quorumKept("a", []string{"vault-1", "vault-2"}, c.samples)
+		err := mismatch(c.samples, keepQuorumOutside(&conformance.Case{}, "a", []string{"vault-1", "vault-2"}))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -2,12 +2,13 @@ package resilience
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -49,42 +50,33 @@ var res07 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res07, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := trial.InRaft(ctx, r); err != nil {
 		return err
 	}
+	r.By("partitioning all pods from each other under load, and writing directly to each")
 	var loss quorumLoss
 	var returned []trial.Result // measured from when quorum is restored
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
-			loss = quorumLoss{}
-			for _, s := range states {
-				loss.pods = append(loss.pods, s.Pod.Name)
-			}
+			loss = quorumLoss{pods: namesOf(states)}
 			return &fault.QuorumLoss{Env: r.Faults, Pods: loss.pods, Duration: quorumLossLife}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error { return loss.hold(ctx, r, hit.Trial) },
-	}, func(res trial.Result) error {
+	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
 		late := outageAfter(res, loss.until)
 		r.Measure(trial.Name(r, len(returned)+1, "return_ms"), late.Outage.MS())
 		returned = append(returned, late)
-		if err := loss.refused(r); err != nil {
-			return err
-		}
-		if err := loss.unacknowledged(r.Traffic.Operations()); err != nil {
-			return err
-		}
-		read, err := loss.readAgain(r.Traffic.Ops(), res.Vault.StandbyReads)
-		r.Measure(trial.Name(r, len(returned), "keys_read_again_total"), float64(read))
-		if err == nil && read == 0 {
-			return r.Inconclusive("cannot verify that no write was lost: no key written before %s was read afterward", res.ID)
-		}
-		return err
-	})
+		g.Expect(loss).To(rejectDirectWrites(r))
+		g.Expect(r.Traffic.Operations()).To(acknowledgeNoWriteDuring(loss))
+		g.Expect(r.Traffic.Ops()).To(keepWritesFromBefore(r, loss, len(returned), res))
+	}))
 	if len(returned) == 0 {
 		return err
 	}
-	return trial.JoinErrors([]error{err, r.Proven(trial.HeldToBudget(r, returned, r.Budget))})
+	r.By("comparing the recovery times with the budget")
+	overrun := r.Intercept(ctx, func(g Gomega) { g.Expect(returned).To(stayWithin(r, r.Budget)) })
+	return trial.JoinErrors([]error{err, overrun})
 })
 
 // quorumLoss records the period without quorum and the writes attempted in it.
@@ -100,13 +92,7 @@ func (l *quorumLoss) hold(ctx context.Context, r *conformance.Case, n int) error
 	defer func() { l.until = time.Now() }()
 	for tried := 0; time.Since(l.from) < quorumOutFor; tried++ {
 		pod := l.pods[tried%len(l.pods)]
-		a := attempt{at: time.Now()}
-		write, cancel := context.WithTimeout(ctx, lostWriteTimeout)
-		a.err = r.Traffic.WriteTo(write, pod, fmt.Sprintf("no-quorum/%d-%d", n, tried))
-		cancel()
-		if !errors.Is(a.err, conformance.ErrNotSent) {
-			l.attempts[pod] = append(l.attempts[pod], a)
-		}
+		l.attempts[pod] = append(l.attempts[pod], tryWrite(ctx, r, pod, fmt.Sprintf("no-quorum/%d-%d", n, tried), lostWriteTimeout)...)
 		if err := r.Traffic.Flow(ctx, 250*time.Millisecond); err != nil {
 			return r.ObservationError(err)
 		}
@@ -114,36 +100,52 @@ func (l *quorumLoss) hold(ctx context.Context, r *conformance.Case, n int) error
 	return nil
 }
 
-// refused checks that every direct write was rejected.
-func (l *quorumLoss) refused(r *conformance.Case) error {
-	for _, pod := range l.pods {
-		for _, a := range l.attempts[pod] {
-			if a.err == nil {
-				return fmt.Errorf("pod %s acknowledged a write at %s, %s after all pods were partitioned from each other; it must reject writes that it cannot replicate to a majority (hashicorp/vault#22063)",
-					pod, trial.Clock(a.at), trial.Round(a.at.Sub(l.from)))
+// rejectDirectWrites requires that every direct write was rejected.
+func rejectDirectWrites(r *conformance.Case) types.GomegaMatcher {
+	return conformance.Matcher(func(l quorumLoss) error {
+		for _, pod := range l.pods {
+			for _, a := range l.attempts[pod] {
+				if a.err == nil {
+					return fmt.Errorf("pod %s acknowledged a write at %s, %s after all pods were partitioned from each other; it must reject writes that it cannot replicate to a majority (hashicorp/vault#22063)",
+						pod, trial.Clock(a.at), trial.Round(a.at.Sub(l.from)))
+				}
+			}
+			if len(l.attempts[pod]) == 0 {
+				return r.Inconclusive("cannot verify that pod %s rejects writes: no write reached it while quorum was lost", pod)
 			}
 		}
-		if len(l.attempts[pod]) == 0 {
-			return r.Inconclusive("cannot verify that pod %s rejects writes: no write reached it while quorum was lost", pod)
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
-// unacknowledged checks that no write that was sent and completed without quorum was acknowledged.
-func (l *quorumLoss) unacknowledged(ops []probe.Operation) error {
-	for _, op := range ops {
-		if op.Kind != history.Write && op.Kind != history.Append || op.Outcome != history.OK {
-			continue
+// acknowledgeNoWriteDuring requires that no write that was sent and completed without quorum was acknowledged.
+func acknowledgeNoWriteDuring(l quorumLoss) types.GomegaMatcher {
+	return conformance.Matcher(func(ops []probe.Operation) error {
+		for _, op := range ops {
+			if op.Kind != history.Write && op.Kind != history.Append || op.Outcome != history.OK {
+				continue
+			}
+			sent, completed := time.Unix(0, op.Call), time.Unix(0, op.Return)
+			if sent.Before(l.from) || completed.After(l.until) {
+				continue
+			}
+			return fmt.Errorf("pod %s acknowledged a write to %s that was sent at %s, %s after all pods were partitioned from each other; it must reject writes that it cannot replicate to a majority (hashicorp/vault#22063)",
+				op.Pod, op.Key, trial.Clock(sent), trial.Round(sent.Sub(l.from)))
 		}
-		asked, answered := time.Unix(0, op.Call), time.Unix(0, op.Return)
-		if asked.Before(l.from) || answered.After(l.until) {
-			continue
+		return nil
+	})
+}
+
+// keepWritesFromBefore requires that the n-th trial read at least one key again, and that none had lost a write.
+func keepWritesFromBefore(r *conformance.Case, l quorumLoss, n int, res trial.Result) types.GomegaMatcher {
+	return conformance.Matcher(func(ops []history.Op) error {
+		read, err := l.readAgain(ops, res.Vault.StandbyReads)
+		r.Measure(trial.Name(r, n, "keys_read_again_total"), float64(read))
+		if err == nil && read == 0 {
+			return r.Inconclusive("cannot verify that no write was lost: no key written before %s was read afterward", res.ID)
 		}
-		return fmt.Errorf("pod %s acknowledged a write to %s that was sent at %s, %s after all pods were partitioned from each other; it must reject writes that it cannot replicate to a majority (hashicorp/vault#22063)",
-			op.Pod, op.Key, trial.Clock(asked), trial.Round(asked.Sub(l.from)))
-	}
-	return nil
+		return err
+	})
 }
 
 // readAgain checks that no read after recovery returns a version older than the last one acknowledged before the

@@ -31,7 +31,7 @@ func aLoss() quorumLoss {
 
 func TestNoPodTakesAWriteWithoutQuorum(t *testing.T) {
 	good := aLoss()
-	if err := good.refused(&conformance.Case{}); err != nil {
+	if err := mismatch(good, rejectDirectWrites(&conformance.Case{})); err != nil {
 		t.Error(err)
 	}
 	took, untried := aLoss(), aLoss()
@@ -41,17 +41,17 @@ func TestNoPodTakesAWriteWithoutQuorum(t *testing.T) {
 		"pod vault-0 acknowledged a write at 12:00:02.000, 2s after": took,
 		"pod vault-1 rejects writes: no write reached it":            untried,
 	} {
-		if err := l.refused(&conformance.Case{}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := mismatch(l, rejectDirectWrites(&conformance.Case{})); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
 }
 
 // anOp returns an operation on key a, with its call and return times relative to the loss of quorum.
-func anOp(kind history.Kind, version int, asked, answered time.Duration) history.Op {
+func anOp(kind history.Kind, version int, sent, completed time.Duration) history.Op {
 	return history.Op{
 		Kind: kind, Key: "a", Version: version, Outcome: history.OK, Pod: "vault-1",
-		Call: lostFrom.Add(asked).UnixNano(), Return: lostFrom.Add(answered).UnixNano(),
+		Call: lostFrom.Add(sent).UnixNano(), Return: lostFrom.Add(completed).UnixNano(),
 	}
 }
 
@@ -64,11 +64,11 @@ func TestNoWriteIsAcknowledgedWithoutQuorum(t *testing.T) {
 		{Op: anOp(history.Write, 4, 19*time.Second, 21*time.Second)}, // completed after recovery
 		{Op: anOp(history.Read, 3, time.Second, 2*time.Second)}, {Op: refused},
 	}
-	if err := l.unacknowledged(fine); err != nil {
+	if err := mismatch(fine, acknowledgeNoWriteDuring(l)); err != nil {
 		t.Error(err)
 	}
 	for _, kind := range []history.Kind{history.Write, history.Append} {
-		err := l.unacknowledged(append(fine, probe.Operation{Op: anOp(kind, 4, 4*time.Second, 5*time.Second)}))
+		err := mismatch(append(fine, probe.Operation{Op: anOp(kind, 4, 4*time.Second, 5*time.Second)}), acknowledgeNoWriteDuring(l))
 		if err == nil || !strings.Contains(err.Error(), "at 12:00:04.000, 4s after") {
 			t.Errorf("an acknowledged %s: %v", kind, err)
 		}

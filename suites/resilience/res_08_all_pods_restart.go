@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -38,9 +40,10 @@ var res08 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res08, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res08, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("force-deleting all pods at once under load")
 	var before cluster
-	err := trial.Outages(ctx, r, trial.Plan{
+	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
 			var err error
 			if before, err = clusterOf(ctx, r, states); err != nil {
@@ -49,14 +52,17 @@ var _ = conformance.It(res08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			if slices.Contains(slices.Collect(maps.Values(before.ids)), "") {
 				return nil, r.Inconclusive("cannot verify that the same cluster recovers: a pod reports no cluster_id: %v", before.ids)
 			}
-			all := &fault.AllPodsDelete{Env: r.Faults}
-			for _, s := range states {
-				all.Pods = append(all.Pods, s.Pod.Name)
-			}
-			return all, nil
+			return &fault.AllPodsDelete{Env: r.Faults, Pods: namesOf(states)}, nil
 		},
 		Outage: r.Budget,
-	}, func(trial.Result) error { return stillTheSame(ctx, r, before) })
+	}, afterEachTrial(ctx, r, func(g Gomega, _ trial.Result) {
+		states := conformance.Observe(r.Target.State(ctx))
+		g.Expect(clusterOf(ctx, r, states)).To(beSameClusterAs(before))
+	}))
+	if err == nil {
+		r.By("comparing the outages with the budget")
+		err = r.Intercept(ctx, func(g Gomega) { g.Expect(results).To(stayWithin(r, r.Budget)) })
+	}
 	if !conformance.IsFailure(err) || r.Traits.Deployment {
 		return err
 	}
@@ -110,32 +116,21 @@ func clusterOf(ctx context.Context, r *conformance.Case, states []target.PodStat
 	return c, nil
 }
 
-// stillTheSame checks that the running Vault is the same cluster as before the fault.
-func stillTheSame(ctx context.Context, r *conformance.Case, before cluster) error {
-	states, err := r.Target.State(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	after, err := clusterOf(ctx, r, states)
-	if err != nil {
-		return err
-	}
-	return sameCluster(before, after)
-}
-
-// sameCluster returns an error if a cluster ID or an unseal key changed.
-func sameCluster(before, after cluster) error {
-	for _, pod := range slices.Sorted(maps.Keys(before.ids)) {
-		if after.ids[pod] != before.ids[pod] {
-			return fmt.Errorf("pod %s reports cluster_id %q after all pods were killed, previously %q: this is a different cluster", pod, after.ids[pod], before.ids[pod])
+// beSameClusterAs requires that no cluster ID and no unseal key changed.
+func beSameClusterAs(before cluster) types.GomegaMatcher {
+	return conformance.Matcher(func(after cluster) error {
+		for _, pod := range slices.Sorted(maps.Keys(before.ids)) {
+			if after.ids[pod] != before.ids[pod] {
+				return fmt.Errorf("pod %s reports cluster_id %q after all pods were killed, previously %q: this is a different cluster", pod, after.ids[pod], before.ids[pod])
+			}
 		}
-	}
-	names := maps.Clone(before.versions)
-	maps.Copy(names, after.versions)
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if before.versions[name] != after.versions[name] {
-			return fmt.Errorf("%s went from %d to %d versions in the key store when all pods were killed; the unseal keys must not be regenerated", name, before.versions[name], after.versions[name])
+		names := maps.Clone(before.versions)
+		maps.Copy(names, after.versions)
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			if before.versions[name] != after.versions[name] {
+				return fmt.Errorf("%s went from %d to %d versions in the key store when all pods were killed; the unseal keys must not be regenerated", name, before.versions[name], after.versions[name])
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }

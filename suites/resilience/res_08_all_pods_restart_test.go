@@ -9,7 +9,7 @@ import (
 
 func TestSameCluster(t *testing.T) {
 	before := cluster{ids: map[string]string{"vault-0": "a", "vault-1": "a"}, versions: map[string]int{"vault-unseal-share-0": 1}}
-	if err := sameCluster(before, before); err != nil {
+	if err := mismatch(before, beSameClusterAs(before)); err != nil {
 		t.Error(err)
 	}
 	for name, c := range map[string]struct {
@@ -21,7 +21,7 @@ func TestSameCluster(t *testing.T) {
 		"a new share":     {cluster{ids: before.ids, versions: map[string]int{"vault-unseal-share-0": 2}}, "from 1 to 2 versions"},
 		"more shares":     {cluster{ids: before.ids, versions: map[string]int{"vault-unseal-share-0": 1, "vault-unseal-share-1": 1}}, "vault-unseal-share-1 went from 0 to 1"},
 	} {
-		if err := sameCluster(before, c.after); err == nil || !strings.Contains(err.Error(), c.want) {
+		if err := mismatch(c.after, beSameClusterAs(before)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}

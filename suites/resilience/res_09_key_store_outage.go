@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -55,7 +57,7 @@ var res09 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res09, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res09, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if r.CustodySwitch == nil {
 		return r.Skip("this key store does not support fault injection")
 	}
@@ -70,84 +72,75 @@ var _ = conformance.It(res09, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 	if err != nil {
 		return err
 	}
-	s := &sealedStandby{pod: pod}
+	budget := cmp.Or(r.Budget, recoverWithin)
+	var restarted time.Time
+	inMode := func(n int, mode string) error {
+		outage, err := trial.Inject(ctx, r, n, &fault.CustodyOutage{
+			Switch: r.CustodySwitch, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod),
+		})
+		if err != nil {
+			return err
+		}
+		defer outage.Report(ctx)
+		if n == 1 {
+			r.By("restarting standby %s", pod.Name)
+			conformance.Prepare(restartStandby(ctx, r, pod.Name))
+			restarted = time.Now()
+		}
+		conformance.Prepare(outage.Witness(ctx))
+		if retried := time.Since(outage.At()); n > 1 {
+			r.Measure(mode+"_asked_again_ms", float64(retried.Milliseconds()))
+			g.Expect(retried).To(retryWithin(pod.Name, mode, budget))
+		}
+		r.By("watching the pod while the key store fails (%s)", mode)
+		last, watch := n == len(outages), failureModeDuration
+		if last {
+			watch = max(watch, sealedFor-time.Since(restarted))
+		}
+		g.Expect(observeOutage(ctx, r, pod, mode, watch)).To(staySealedWithinQuota())
+		if !last {
+			outage.Over()
+			return nil
+		}
+		r.By("restoring the key store")
+		conformance.Prepare(outage.Undo(ctx))
+		took, err := awaitUnseal(ctx, r, pod.Name, mode)
+		if err != nil {
+			return err
+		}
+		r.Measure(mode+"_unseal_ms", float64(took.Milliseconds()))
+		g.Expect(took).To(unsealWithin(pod.Name, mode, budget))
+		if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
+			return fmt.Errorf("Vault is not healthy %s after the key store outage (%s) ended: %w", trial.WholeTimeout, mode, err)
+		}
+		return nil
+	}
 	for n, i := range r.Rand.Perm(len(outages)) {
-		if err := s.runMode(ctx, r, n, outages[i]); err != nil {
+		if err := inMode(n+1, outages[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 })
 
-// sealedStandby is the pod that restarts during the outage.
-type sealedStandby struct {
-	pod       corev1.Pod
-	restarted time.Time
-}
-
-// runMode evaluates the standby during the n-th failure mode, counting from 0. The pod is restarted during the first
-// mode, and the key store recovers after the last.
-func (s *sealedStandby) runMode(ctx context.Context, r *conformance.Case, n int, mode string) error {
-	pod := s.pod
-	down, err := trial.Inject(ctx, r, n+1, &fault.CustodyOutage{
-		Switch: r.CustodySwitch, Fault: fault.CustodyFault{Mode: mode}, Principal: principal(&pod),
-	})
-	if err != nil {
-		return err
-	}
-	defer down.Report(ctx)
-	if n == 0 {
-		if err := restartInto(ctx, r, pod.Name); err != nil {
-			return err
-		}
-		s.restarted = time.Now()
-	}
-	if err := down.Witness(ctx); err != nil {
-		return err
-	}
-	if asked := time.Since(down.At()); n > 0 {
-		r.Measure(mode+"_asked_again_ms", float64(asked.Milliseconds()))
-		if err := checkRetry(pod.Name, mode, asked, cmp.Or(r.Budget, recoverWithin)); err != nil {
-			return err
-		}
-	}
-	last, watch := n == len(outages)-1, failureModeDuration
-	if last {
-		watch = max(watch, sealedFor-time.Since(s.restarted))
-	}
-	if err := observeOutage(ctx, r, pod, mode, watch); err != nil {
-		return err
-	}
-	if !last {
-		down.Over()
-		return nil
-	}
-	if err := down.Undo(ctx); err != nil {
-		return err
-	}
-	return awaitUnseal(ctx, r, pod.Name, mode)
-}
-
-// checkRetry checks how soon the sidecar retried after the failure mode changed. If the key store had recovered
+// retryWithin limits how late the sidecar retried after the failure mode changed. If the key store had recovered
 // instead, the pod would have stayed sealed until that retry.
-func checkRetry(pod, mode string, asked, budget time.Duration) error {
-	if asked <= budget {
-		return nil
-	}
-	return fmt.Errorf("the sidecar of pod %s retried %s after the key store's failure mode changed to %s; want a retry within %s", pod, trial.Round(asked), mode, budget)
+func retryWithin(pod, mode string, budget time.Duration) types.GomegaMatcher {
+	return conformance.Matcher(func(retried time.Duration) error {
+		if retried <= budget {
+			return nil
+		}
+		return fmt.Errorf("the sidecar of pod %s retried %s after the key store's failure mode changed to %s; want a retry within %s", pod, trial.Round(retried), mode, budget)
+	})
 }
 
 // principal returns the sidecar's identity in the key store.
 func principal(pod *corev1.Pod) string { return pod.Namespace + "/" + pod.Spec.ServiceAccountName }
 
-// restartInto deletes the pod and waits until Vault responds in its replacement.
-func restartInto(ctx context.Context, r *conformance.Case, pod string) error {
+// restartStandby deletes the pod and waits until Vault responds in its replacement.
+func restartStandby(ctx context.Context, r *conformance.Case, pod string) error {
 	defer trial.Disturb(r, "standby "+pod+" is restarted")()
-	deleted, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if _, err := trial.Witness(ctx, deleted); err != nil {
+	if err := trial.Apply(ctx, r, &fault.PodDelete{Env: r.Faults, Pod: pod}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, restartTimeout)
@@ -170,8 +163,8 @@ type outageObservation struct {
 	span time.Duration
 }
 
-// observeOutage watches the pod for the given time and evaluates its behavior.
-func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode string, watch time.Duration) error {
+// observeOutage watches the pod for the given time.
+func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mode string, watch time.Duration) (outageObservation, error) {
 	w := outageObservation{pod: pod.Name, mode: mode, pods: r.Target.Replicas}
 	began := time.Now()
 	var unread error
@@ -184,16 +177,13 @@ func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mod
 		}
 		return time.Since(began) >= watch
 	})
-	if err == nil {
-		err = unread
-	}
-	if err != nil {
-		return r.ObservationError(err)
+	if err := cmp.Or(err, unread); err != nil {
+		return w, err
 	}
 	w.samples, w.span = samples, time.Since(began)
 	calls, err := r.CustodySwitch.Calls(ctx, began)
 	if err != nil {
-		return r.ObservationError(err)
+		return w, err
 	}
 	for _, c := range calls {
 		if c.Principal == principal(&pod) {
@@ -201,16 +191,16 @@ func observeOutage(ctx context.Context, r *conformance.Case, pod corev1.Pod, mod
 		}
 	}
 	r.Measure(mode+"_calls_per_minute", w.rate())
-	if w.answers() == 0 {
-		return r.Inconclusive("cannot verify that pod %s stayed sealed: it never responded during the key store outage (%s)", pod.Name, mode)
+	if w.responses() == 0 {
+		return w, r.Inconclusive("cannot verify that pod %s stayed sealed: it never responded during the key store outage (%s)", pod.Name, mode)
 	}
-	return checkOutageBehavior(w)
+	return w, nil
 }
 
 // rate returns the key store calls per minute.
 func (w outageObservation) rate() float64 { return float64(w.calls) / w.span.Minutes() }
 
-func (w outageObservation) answers() (n int) {
+func (w outageObservation) responses() (n int) {
 	for _, l := range w.samples {
 		if l.Err == nil {
 			n++
@@ -219,50 +209,46 @@ func (w outageObservation) answers() (n int) {
 	return n
 }
 
-// checkOutageBehavior checks that the pod stayed sealed, not Ready and within its part of the quota.
-func checkOutageBehavior(w outageObservation) error {
-	for _, l := range w.samples {
-		if l.Err == nil && !l.Sealed() {
-			return fmt.Errorf("during the key store outage (%s), the restarted pod %s did not stay initialized and sealed: %s", w.mode, w.pod, l)
+// staySealedWithinQuota requires that the pod stayed sealed, not Ready and within its part of the quota.
+func staySealedWithinQuota() types.GomegaMatcher {
+	return conformance.Matcher(func(w outageObservation) error {
+		for _, l := range w.samples {
+			if l.Err == nil && !l.Sealed() {
+				return fmt.Errorf("during the key store outage (%s), the restarted pod %s did not stay initialized and sealed: %s", w.mode, w.pod, l)
+			}
 		}
-	}
-	if w.ready {
-		return fmt.Errorf("during the key store outage (%s), the restarted pod %s was Ready although sealed", w.mode, w.pod)
-	}
-	share := float64(quotaPerMinute) / float64(w.pods)
-	if w.rate() > share {
-		return fmt.Errorf("during the key store outage (%s), the sidecar of pod %s made %d calls in %s (%.0f per minute); want at most %.0f, because %d pods share a quota of %d",
-			w.mode, w.pod, w.calls, trial.Round(w.span), w.rate(), share, w.pods, quotaPerMinute)
-	}
-	return nil
+		if w.ready {
+			return fmt.Errorf("during the key store outage (%s), the restarted pod %s was Ready although sealed", w.mode, w.pod)
+		}
+		share := float64(quotaPerMinute) / float64(w.pods)
+		if w.rate() > share {
+			return fmt.Errorf("during the key store outage (%s), the sidecar of pod %s made %d calls in %s (%.0f per minute); want at most %.0f, because %d pods share a quota of %d",
+				w.mode, w.pod, w.calls, trial.Round(w.span), w.rate(), share, w.pods, quotaPerMinute)
+		}
+		return nil
+	})
 }
 
 // awaitUnseal measures how long the pod takes to unseal after the key store recovers.
-func awaitUnseal(ctx context.Context, r *conformance.Case, pod, mode string) error {
+func awaitUnseal(ctx context.Context, r *conformance.Case, pod, mode string) (time.Duration, error) {
 	healed := time.Now()
 	watched, cancel := context.WithTimeout(ctx, trial.WholeTimeout)
 	defer cancel()
 	samples, err := r.Target.WatchSeal(watched, pod, sealPollInterval, target.SealObservation.Open)
 	if err != nil && ctx.Err() != nil {
-		return r.ObservationError(err)
+		return 0, r.ObservationError(err)
 	}
 	if err != nil {
-		return fmt.Errorf("pod %s is still sealed %s after the key store outage (%s) ended: %w", pod, trial.WholeTimeout, mode, err)
+		return 0, fmt.Errorf("pod %s is still sealed %s after the key store outage (%s) ended: %w", pod, trial.WholeTimeout, mode, err)
 	}
-	took := samples[len(samples)-1].At.Sub(healed)
-	r.Measure(mode+"_unseal_ms", float64(took.Milliseconds()))
-	if err := recovered(pod, mode, took, cmp.Or(r.Budget, recoverWithin)); err != nil {
-		return err
-	}
-	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
-		return fmt.Errorf("Vault is not healthy %s after the key store outage (%s) ended: %w", trial.WholeTimeout, mode, err)
-	}
-	return nil
+	return samples[len(samples)-1].At.Sub(healed), nil
 }
 
-func recovered(pod, mode string, took, budget time.Duration) error {
-	if took <= budget {
-		return nil
-	}
-	return fmt.Errorf("pod %s was unsealed %s after the key store outage (%s) ended, budget %s", pod, trial.Round(took), mode, budget)
+func unsealWithin(pod, mode string, budget time.Duration) types.GomegaMatcher {
+	return conformance.Matcher(func(took time.Duration) error {
+		if took <= budget {
+			return nil
+		}
+		return fmt.Errorf("pod %s was unsealed %s after the key store outage (%s) ended, budget %s", pod, trial.Round(took), mode, budget)
+	})
 }

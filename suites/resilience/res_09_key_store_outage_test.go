@@ -34,30 +34,30 @@ func TestCheckOutageBehavior(t *testing.T) {
 		"lost its data":              {good(func(w *outageObservation) { w.samples = append(w.samples, empty) }), "initialized=false"},
 		"Ready all the same":         {good(func(w *outageObservation) { w.ready = true }), "was Ready although sealed"},
 	} {
-		err := checkOutageBehavior(c.w)
+		err := mismatch(c.w, staySealedWithinQuota())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if n := (outageObservation{samples: []target.SealObservation{silent}}).answers(); n != 0 {
-		t.Errorf("silence counts as %d answers", n)
+	if n := (outageObservation{samples: []target.SealObservation{silent}}).responses(); n != 0 {
+		t.Errorf("silence counts as %d responses", n)
 	}
 }
 
 func TestRecovered(t *testing.T) {
-	if err := recovered("vault-1", "deny", 11*time.Second, 11*time.Second); err != nil {
+	if err := mismatch(11*time.Second, unsealWithin("vault-1", "deny", 11*time.Second)); err != nil {
 		t.Error(err)
 	}
-	if recovered("vault-1", "deny", 11001*time.Millisecond, 11*time.Second) == nil {
+	if mismatch(11001*time.Millisecond, unsealWithin("vault-1", "deny", 11*time.Second)) == nil {
 		t.Error("over the budget passes")
 	}
 }
 
 func TestCheckRetry(t *testing.T) {
-	if err := checkRetry("vault-1", "quota", 10*time.Second, 11*time.Second); err != nil {
+	if err := mismatch(10*time.Second, retryWithin("vault-1", "quota", 11*time.Second)); err != nil {
 		t.Error(err)
 	}
-	if err := checkRetry("vault-1", "quota", 12*time.Second, 11*time.Second); err == nil || !strings.Contains(err.Error(), "retried 12s after") {
+	if err := mismatch(12*time.Second, retryWithin("vault-1", "quota", 11*time.Second)); err == nil || !strings.Contains(err.Error(), "retried 12s after") {
 		t.Errorf("a sidecar that gave up for a while: %v", err)
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
@@ -21,9 +23,9 @@ import (
 const (
 	// finalTimeout is how long reading every key may take.
 	finalTimeout = time.Minute
-	// judgeTimeout is how long the evaluation may take. It needs a minute per million operations, and an overnight run
+	// evaluationTimeout is how long the evaluation may take. It needs a minute per million operations, and an overnight run
 	// has several million.
-	judgeTimeout = 15 * time.Minute
+	evaluationTimeout = 15 * time.Minute
 )
 
 var res10 = conformance.Check{
@@ -32,7 +34,7 @@ var res10 = conformance.Check{
 	Source:    "raft: an acknowledged write is stored on a majority of servers",
 	Observe: "history of all client operations, saved before it is evaluated; final state of every key and journal; linearizability check (Porcupine); " +
 		"cluster_id, raft index and term of each pod",
-	Timeout:  finalTimeout + judgeTimeout + trial.WholeTimeout + time.Minute,
+	Timeout:  finalTimeout + evaluationTimeout + trial.WholeTimeout + time.Minute,
 	Last:     true,
 	Duration: 7 * time.Second,
 	Remediation: conformance.Remediation{
@@ -43,28 +45,27 @@ var res10 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the final state of every key")
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
 		return r.Inconclusive("cannot read the final state of the keys, because Vault is not healthy: %w", err)
 	}
 	finalCtx, cancel := context.WithTimeout(ctx, finalTimeout)
 	defer cancel()
 	ops, final, err := r.Traffic.Final(finalCtx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
 	// The history is already saved. Saving the final state too allows the run to be evaluated again.
 	final.Rate = r.Traffic.Rate()
 	final.OldReads = oldReads(ctx, r)
 	if final.Storage, err = trial.StorageOf(ctx, r); err != nil {
 		r.Note("cannot determine Vault's storage backend, assuming raft: %v", err)
 	}
-	if err := history.SaveFinal(filepath.Join(r.Dir, history.FinalFile), final); err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(history.SaveFinal(filepath.Join(r.Dir, history.FinalFile), final))
+
+	r.By("evaluating the history of all client operations")
 	// Only recorded data is used from here on. If the cluster is already lost, the settings above may be wrong defaults.
 	reachable := r.Target.Reach(ctx) == nil
-	limited, cancel := context.WithTimeout(ctx, judgeTimeout)
+	limited, cancel := context.WithTimeout(ctx, evaluationTimeout)
 	defer cancel()
 	run := judge.Run{Ops: ops, Final: &final}
 	run.Tell(r.Log.Events())
@@ -74,14 +75,15 @@ var _ = conformance.It(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		r.Measure(p.ID+"_total", float64(len(p.Broken)))
 		r.Measure(p.ID+"_judged_total", float64(p.Judged))
 	}
-	blame(r, j.Losses)
+	attributeLosses(r, j.Losses)
 	if _, err := j.Draw(r.Dir); err != nil {
 		r.Note("%v", err)
 	}
+	err = r.Intercept(ctx, func(g Gomega) { g.Expect(j).To(keepEveryGuarantee(r)) })
 	if reachable {
-		return r.Proven(verdictOf(r, j))
+		return r.Proven(err)
 	}
-	return verdictOf(r, j)
+	return err
 })
 
 // oldReads returns which pods may serve stale reads by design.
@@ -111,23 +113,25 @@ func staleReadScope(health *api.HealthResponse, err error) history.OldReads {
 	return history.OfStandbys
 }
 
-// verdictOf converts the evaluation to the check's result.
-func verdictOf(r *conformance.Case, j judge.Judgement) error {
-	var broken []error
-	for _, p := range j.Broken() {
-		broken = append(broken, errors.New(p.Sentence()))
-	}
-	if len(broken) > 0 {
-		return errors.Join(broken...)
-	}
-	if len(j.Gaps) > 0 {
-		return r.Inconclusive("%s", strings.Join(j.Gaps, "; "))
-	}
-	return nil
+// keepEveryGuarantee requires a history without violations. A gap in the history is inconclusive.
+func keepEveryGuarantee(r *conformance.Case) types.GomegaMatcher {
+	return conformance.Matcher(func(j judge.Judgement) error {
+		var violations []error
+		for _, p := range j.Broken() {
+			violations = append(violations, errors.New(p.Sentence()))
+		}
+		if len(violations) > 0 {
+			return errors.Join(violations...)
+		}
+		if len(j.Gaps) > 0 {
+			return r.Inconclusive("%s", strings.Join(j.Gaps, "; "))
+		}
+		return nil
+	})
 }
 
-// blame attributes each lost write to the first fault after its acknowledgement, or to the last fault.
-func blame(r *conformance.Case, losses []history.Loss) {
+// attributeLosses attributes each lost write to the first fault after its acknowledgement, or to the last fault.
+func attributeLosses(r *conformance.Case, losses []history.Loss) {
 	if len(losses) == 0 {
 		return
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/judge"
 )
 
-func TestVerdictOf(t *testing.T) {
+func TestKeepEveryGuarantee(t *testing.T) {
 	broken := judge.Promise{Text: "acknowledged writes are not lost", Judged: 10, Of: "acknowledged writes", Broken: []string{"key a, version 3: it is at version 2"}}
 	for name, c := range map[string]struct {
 		judgement judge.Judgement
@@ -24,7 +24,7 @@ func TestVerdictOf(t *testing.T) {
 		"a gap":            {judge.Judgement{Gaps: []string{"RES-01#1: too little traffic"}}, "too little traffic"},
 		"a loss and a gap": {judge.Judgement{Promises: []judge.Promise{broken}, Gaps: []string{"too little traffic"}}, "was violated"},
 	} {
-		err := verdictOf(&conformance.Case{}, c.judgement)
+		err := mismatch(c.judgement, keepEveryGuarantee(&conformance.Case{}))
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -50,47 +52,48 @@ var res11 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res11, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return once(ctx, r, trial.Plan{
+var _ = conformance.Assert(res11, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("freezing the active Vault under load, and resuming it")
+	return runOnceWithinBudget(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: stopOf(trial.TraitsOf(ctx, r)) + stopMargin}, nil
+			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: freezeDuration(trial.TraitsOf(ctx, r)) + stopMargin}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(stopOf(trial.TraitsOf(ctx, r))))
+			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(freezeDuration(trial.TraitsOf(ctx, r))))
 		},
 		Outage: r.Budget,
-	}, func(res trial.Result) error {
-		if err := trial.TookOver(res); err != nil {
-			return err
-		}
+	}, func(g Gomega, res trial.Result) {
+		g.Expect(res).To(failOverToStandby())
 		if r.MeasuresOnly() {
 			trial.RemarkIfNotBypassed(r, []trial.Result{res})
-		} else if err := bypassed(res); err != nil {
-			return err
+		} else {
+			g.Expect(res).To(bypassFrozenPod())
 		}
 		ops := r.Traffic.Operations()
 		if !slices.ContainsFunc(ops, func(op probe.Operation) bool { return op.Pod != "" }) {
 			r.Warn("responses do not name their pod, so it is unknown whether the resumed pod served or forwarded them; RES-10 still detects stale reads and lost writes. To check this, set enable_response_header_hostname = true")
 		}
-		return noneAcknowledged(r, res, ops)
+		g.Expect(ops).To(haveNoneServedByOldLeader(r, res))
 	})
 })
 
-// stopOf returns how long to freeze the active pod of a Vault with these traits.
-func stopOf(t target.Traits) time.Duration {
+// freezeDuration returns how long to freeze the active pod of a Vault with these traits.
+func freezeDuration(t target.Traits) time.Duration {
 	return min(trial.ElectionTime(t, stoppedFor), longestStop)
 }
 
-// bypassed checks that service was restored before the process resumed, and not because it resumed.
-func bypassed(res trial.Result) error {
-	routed := res.Routed()
-	if routed.IsZero() || routed.After(res.Undone) {
-		return fmt.Errorf("the Service did not switch away from pod %s between its freeze at %s and its resumption at %s; a pod that hangs must be detected and bypassed",
-			res.Active, trial.Clock(res.At), trial.Clock(res.Undone))
-	}
-	if res.Outage.Failed > 0 && !res.Outage.End.Before(res.Undone) {
-		return fmt.Errorf("operations failed until %s, and pod %s was frozen from %s to %s; another pod must serve clients before the frozen one resumes (first error: %s)",
-			trial.Clock(res.Outage.End), res.Active, trial.Clock(res.At), trial.Clock(res.Undone), res.Outage.FirstError)
-	}
-	return nil
+// bypassFrozenPod requires that service was restored before the process resumed, and not because it resumed.
+func bypassFrozenPod() types.GomegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		routed := res.Routed()
+		if routed.IsZero() || routed.After(res.Undone) {
+			return fmt.Errorf("the Service did not switch away from pod %s between its freeze at %s and its resumption at %s; a pod that hangs must be detected and bypassed",
+				res.Active, trial.Clock(res.At), trial.Clock(res.Undone))
+		}
+		if res.Outage.Failed > 0 && !res.Outage.End.Before(res.Undone) {
+			return fmt.Errorf("operations failed until %s, and pod %s was frozen from %s to %s; another pod must serve clients before the frozen one resumes (first error: %s)",
+				trial.Clock(res.Outage.End), res.Active, trial.Clock(res.At), trial.Clock(res.Undone), res.Outage.FirstError)
+		}
+		return nil
+	})
 }

@@ -30,7 +30,7 @@ func TestBypassed(t *testing.T) {
 		"woken up":     {result(report.MS(16000), 5*time.Second), "did not switch away from pod vault-0"},
 		"clients hung": {result(report.MS(2500), 16*time.Second), "operations failed until 12:00:16.000"},
 	} {
-		err := bypassed(c.res)
+		err := mismatch(c.res, bypassFrozenPod())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

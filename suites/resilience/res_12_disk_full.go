@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -51,13 +53,11 @@ var res12 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	rules, err := alert.Stock()
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	rules := conformance.Observe(alert.Stock())
+	r.By("filling the disks of the active Vault under load")
 	var full time.Time // when the disk was confirmed full
-	return once(ctx, r, trial.Plan{
+	return runOnceWithinBudget(ctx, r, trial.Plan{
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
 			return &fault.DiskFull{Env: r.Faults, Pod: active.Pod.Name, Duration: fullFor + fullMargin}, nil
 		},
@@ -66,46 +66,41 @@ var _ = conformance.It(res12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return trial.FlowUntil(ctx, r, hit.At.Add(fullFor))
 		},
 		Outage: r.Budget,
-	}, func(res trial.Result) error {
-		if err := trial.TookOver(res); err != nil {
-			return err
-		}
-		if err := failedClosed(r, res, full, reelected(res, res.Elected()), r.Traffic.Ops()); err != nil {
-			return err
-		}
-		if r.Target.SidecarContainer == "" {
-			return r.Skip("Vault survived a full disk, but alerts cannot be tested: the pods of StatefulSet %s have no sidecar that exports metrics", r.Target.StatefulSet)
-		}
-		fired, err := wouldFire(ctx, r, rules, res)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		return checkAlerted(res, fired)
+	}, func(g Gomega, res trial.Result) {
+		g.Expect(res).To(failOverToStandby())
+		g.Expect(r.Traffic.Ops()).To(failClosed(r, res, full, reelected(res, res.Elected())))
+
+		r.By("replaying the alert rules on the recorded metrics")
+		g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(),
+			r.Skip("Vault survived a full disk, but alerts cannot be tested: the pods of StatefulSet %s have no sidecar that exports metrics", r.Target.StatefulSet))
+		g.Expect(wouldFire(ctx, r, rules, res)).To(includeDiskAlert(res))
 	})
 })
 
-// failedClosed checks that the pod acknowledged no write sent while its disk was full, until it was legitimately
+// failClosed requires that the pod acknowledged no write sent while its disk was full, until it was legitimately
 // reelected. A response that names no pod is attributed to it if it arrived before another pod was active.
-func failedClosed(r *conformance.Case, res trial.Result, full, until time.Time, ops []history.Op) error {
-	asked := 0
-	for _, op := range ops {
-		called, answered := time.Unix(0, op.Call), time.Unix(0, op.Return)
-		changes := op.Kind == history.Write || op.Kind == history.Append
-		if !changes || called.Before(full) || called.After(res.Undone) || called.After(until) {
-			continue
+func failClosed(r *conformance.Case, res trial.Result, full, until time.Time) types.GomegaMatcher {
+	return conformance.Matcher(func(ops []history.Op) error {
+		sent := 0
+		for _, op := range ops {
+			called, completed := time.Unix(0, op.Call), time.Unix(0, op.Return)
+			changes := op.Kind == history.Write || op.Kind == history.Append
+			if !changes || called.Before(full) || called.After(res.Undone) || called.After(until) {
+				continue
+			}
+			sent++
+			own := op.Pod == res.Active || op.Pod == "" && completed.Before(res.Elected())
+			if op.Outcome != history.OK || !own {
+				continue
+			}
+			return fmt.Errorf("pod %s acknowledged a change (%s) at %s, %s after its disk was confirmed full; it must not acknowledge changes that it cannot store (hashicorp/vault#3725)",
+				res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(full)))
 		}
-		asked++
-		own := op.Pod == res.Active || op.Pod == "" && answered.Before(res.Elected())
-		if op.Outcome != history.OK || !own {
-			continue
+		if sent == 0 {
+			return r.Inconclusive("cannot verify that pod %s rejects changes: none was requested while its disk was full", res.Active)
 		}
-		return fmt.Errorf("pod %s acknowledged a change (%s) at %s, %s after its disk was confirmed full; it must not acknowledge changes that it cannot store (hashicorp/vault#3725)",
-			res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(full)))
-	}
-	if asked == 0 {
-		return r.Inconclusive("cannot verify that pod %s rejects changes: none was requested while its disk was full", res.Active)
-	}
-	return nil
+		return nil
+	})
 }
 
 // wouldFire replays the alert rules on the metrics recorded during the fault. It ignores their `for` durations,
@@ -125,16 +120,18 @@ func wouldFire(ctx context.Context, r *conformance.Case, rules alert.Rules, res 
 	return alert.Replay(ctx, rules, recording.Series, alert.Span{From: res.At.Add(-2 * alert.Every), To: res.Undone, Every: alert.Every})
 }
 
-// checkAlerted checks that one of diskAlerts began to fire during the fault.
-func checkAlerted(res trial.Result, fired []alert.Firing) error {
-	var others []string
-	for _, f := range fired {
-		if !slices.Contains(diskAlerts, f.Alert) || f.At.Before(res.At) {
-			others = append(others, f.Alert)
-			continue
+// includeDiskAlert requires that one of diskAlerts began to fire during the fault.
+func includeDiskAlert(res trial.Result) types.GomegaMatcher {
+	return conformance.Matcher(func(fired []alert.Firing) error {
+		var others []string
+		for _, f := range fired {
+			if !slices.Contains(diskAlerts, f.Alert) || f.At.Before(res.At) {
+				others = append(others, f.Alert)
+				continue
+			}
+			return nil
 		}
-		return nil
-	}
-	return fmt.Errorf("no alert reported that the disk of pod %s was full from %s to %s (rules that matched: [%s]); want one of %s",
-		res.Active, trial.Clock(res.At), trial.Clock(res.Undone), strings.Join(others, ", "), strings.Join(diskAlerts, ", "))
+		return fmt.Errorf("no alert reported that the disk of pod %s was full from %s to %s (rules that matched: [%s]); want one of %s",
+			res.Active, trial.Clock(res.At), trial.Clock(res.Undone), strings.Join(others, ", "), strings.Join(diskAlerts, ", "))
+	})
 }

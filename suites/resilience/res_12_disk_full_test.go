@@ -38,17 +38,17 @@ func TestFailedClosed(t *testing.T) {
 		"unnamed, before the election": {op(history.Write, "", 1500*time.Millisecond, history.OK), "vault-0 acknowledged a change (write)"},
 		"by the successor":             {op(history.Write, "", 6*time.Second, history.OK), ""},
 	} {
-		err := failedClosed(r, fullDisk, full, fullDisk.Undone.Add(time.Minute), []history.Op{refused, c.op})
+		err := mismatch([]history.Op{refused, c.op}, failClosed(r, fullDisk, full, fullDisk.Undone.Add(time.Minute)))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 	// A container restart removed the limit, and the pod was legitimately reelected.
 	late := []history.Op{op(history.Write, "vault-0", 10*time.Second, history.OK)}
-	if err := failedClosed(r, fullDisk, full, full.Add(5*time.Second), append(late, refused)); err != nil {
+	if err := mismatch(append(late, refused), failClosed(r, fullDisk, full, full.Add(5*time.Second))); err != nil {
 		t.Error(err)
 	}
-	if err := failedClosed(r, fullDisk, full, full.Add(5*time.Second), late); err == nil || conformance.IsFailure(err) {
+	if err := mismatch(late, failClosed(r, fullDisk, full, full.Add(5*time.Second))); err == nil || conformance.IsFailure(err) {
 		t.Errorf("no write was sent while the disk was full: %v, want inconclusive", err)
 	}
 }
@@ -66,7 +66,7 @@ func TestCheckAlerted(t *testing.T) {
 		"of other things": {[]alert.Firing{firing("VaultNoActive", 5*time.Second)}, "rules that matched: [VaultNoActive]"},
 		"since before":    {[]alert.Firing{firing("VaultDiskFilling", -5*time.Second)}, "no alert reported"},
 	} {
-		err := checkAlerted(fullDisk, c.fired)
+		err := mismatch(c.fired, includeDiskAlert(fullDisk))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

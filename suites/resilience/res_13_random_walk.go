@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -44,26 +45,17 @@ var res13 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res13, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return walk(ctx, r)
-})
-
-func walk(ctx context.Context, r *conformance.Case) error {
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
+var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("planning the walk")
+	walk := schedule.Walk{Kinds: kindsOf(walkFaults), Faults: int(r.Walk / walkPace), Length: r.Walk}
+	for _, p := range conformance.Observe(r.Target.Pods(ctx)) {
+		walk.Targets = append(walk.Targets, p.Name)
 	}
-	way := schedule.Walk{Kinds: kindsOf(walkFaults), Faults: int(r.Walk / walkPace), Length: r.Walk}
-	for _, p := range pods {
-		way.Targets = append(way.Targets, p.Name)
-	}
-	steps, err := way.Plan(r.Rand)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	steps := conformance.Observe(walk.Plan(r.Rand))
 	for _, s := range steps {
 		r.Note("planned: %s", s)
 	}
+	r.By("injecting %d faults under load", len(steps))
 	var released time.Time   // when the undo of the step's fault started, if it is held
 	var freed []trial.Result // outages measured from that time
 	followed, err := trial.Follow(ctx, r, steps, func(s schedule.Step) trial.Plan {
@@ -96,11 +88,13 @@ func walk(ctx context.Context, r *conformance.Case) error {
 	if len(freed) == 0 {
 		return fmt.Errorf("none of the %d faults of the walk could be injected and evaluated; last error: %w", len(steps), followed.LeftOut[len(followed.LeftOut)-1])
 	}
-	if err := trial.JoinErrors([]error{err, r.Proven(trial.HeldToBudget(r, freed, r.Budget))}); err != nil {
+	r.By("comparing the outages with the budget")
+	overrun := r.Intercept(ctx, func(g Gomega) { g.Expect(freed).To(stayWithin(r, r.Budget)) })
+	if err := trial.JoinErrors([]error{err, overrun}); err != nil {
 		return err
 	}
 	return r.ObservationError(checkEnoughInjected(len(steps), followed.LeftOut))
-}
+})
 
 // checkEnoughInjected returns an error if more than half of the planned faults were skipped. Not every cluster
 // supports every fault, but that many skips mean that fault injection is broken.

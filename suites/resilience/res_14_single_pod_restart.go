@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -12,7 +13,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// RES-14 has no built-in budget: the outage is the pod's shutdown and startup, which depend on the cluster and not on Vault.
+// RES-14 has no built-in budget: the outage is the pod's shutdown and startup, which depend on the cluster and not on
+// Vault.
 var res14 = conformance.Check{
 	ID: "RES-14", Area: area, Level: conformance.Must,
 	Assertion: "after a graceful restart, a single-pod Vault is unsealed, has its data and serves clients again",
@@ -33,10 +35,11 @@ var res14 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res14, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res14, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if r.Traits.Deployment && r.Traits.DataInFolder() {
 		r.Remark("%s starts a new pod while the old one is still stopping, so two Vault servers can use the same data directory after a delete or an eviction; a StatefulSet prevents that", r.Target.Workload())
 	}
+	r.By("deleting the only pod under load")
 	var before cluster
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (_ fault.Fault, err error) {
@@ -46,9 +49,14 @@ var _ = conformance.It(res14, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return &fault.PodDelete{Env: r.Faults, Pod: active.Pod.Name}, nil
 		},
 		Outage: r.Budget,
-	}, func(trial.Result) error { return stillTheSame(ctx, r, before) })
+	}, afterEachTrial(ctx, r, func(g Gomega, _ trial.Result) {
+		states := conformance.Observe(r.Target.State(ctx))
+		g.Expect(clusterOf(ctx, r, states)).To(beSameClusterAs(before))
+	}))
 	if err != nil {
 		return err
 	}
-	return trial.Measured(r, results)
+	r.By("comparing the outages with the budget")
+	g.Expect(results).To(stayWithinOptionalBudget(r))
+	return nil
 })

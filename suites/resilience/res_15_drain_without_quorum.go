@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -48,8 +48,9 @@ var res15 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res15, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	alone := r.Target.Replicas == 1
+var _ = conformance.Assert(res15, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	onePod := r.Target.Replicas == 1
+	r.By("draining the node of the active pod under load")
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			if err := mayBeEvicted(ctx, r, r.Target.Client, &active.Pod, budgetCatchUp); err != nil {
@@ -61,27 +62,30 @@ var _ = conformance.It(res15, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return trial.FlowUntil(ctx, r, time.Now().Add(schedulerTime))
 		},
 		Outage: r.Budget,
-	}, func(res trial.Result) error {
-		if alone {
-			return nil
+	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
+		if !onePod {
+			g.Expect(res).To(failOverToStandby())
 		}
-		return trial.TookOver(res)
-	})
+	}))
 	if err != nil {
 		return err
 	}
-	if pods, err := r.Target.Pods(ctx); err == nil && alone && len(pods) == 1 && pods[0].Spec.NodeName == results[len(results)-1].Target {
+	if pods, err := r.Target.Pods(ctx); err == nil && onePod && len(pods) == 1 && pods[0].Spec.NodeName == results[len(results)-1].Target {
 		r.Remark("the pod could not move to another node, and started again when node %s was uncordoned; in a real drain the outage lasts as long as the node's maintenance", pods[0].Spec.NodeName)
 	}
-	return trial.Measured(r, results)
+	r.By("comparing the outages with the budget")
+	g.Expect(results).To(stayWithinOptionalBudget(r))
+	return nil
 })
 
 // mayBeEvicted checks that the pod of a healthy Vault becomes evictable within the given time.
 func mayBeEvicted(ctx context.Context, r *conformance.Case, client kubernetes.Interface, pod *corev1.Pod, within time.Duration) error {
 	var refusal string
-	err := wait.PollUntilContextTimeout(ctx, time.Second, within, true, func(context.Context) (allowed bool, err error) {
-		refusal, err = kube.TryEviction(ctx, client, pod)
-		return refusal == "", err
+	err := r.Intercept(ctx, func(g Gomega) {
+		g.Eventually(func() (_ string, err error) {
+			refusal, err = kube.TryEviction(ctx, client, pod)
+			return refusal, conformance.Violation(err)
+		}).Within(within).ProbeEvery(time.Second).Should(BeEmpty(), conformance.Because("pod %s was not yet evictable", pod.Name))
 	})
 	switch {
 	case apierrors.IsForbidden(err):

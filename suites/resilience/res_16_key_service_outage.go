@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -44,14 +46,13 @@ var res16 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	host, addresses, err := r.Target.KeyService(ctx, r.Traits.Seal)
 	if errors.Is(err, target.ErrKeyServiceUnknown) {
 		return r.NotApplicable("%v", err)
 	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
+	r.By("restarting a pod under load while it cannot reach %s", host)
 	var pod string
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
@@ -65,33 +66,32 @@ var _ = conformance.It(res16, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			if err := trial.FlowUntil(ctx, r, time.Now().Add(keyServiceDown)); err != nil {
 				return err
 			}
-			states, err := r.Target.State(ctx)
-			if err != nil {
-				return r.ObservationError(err)
-			}
-			return withoutKeyService(r, pod, host, states)
+			return r.Intercept(ctx, func(g Gomega) { g.Expect(r.Target.State(ctx)).To(sealOnlyBlockedPod(r, pod, host)) })
 		},
-	}, func(res trial.Result) error {
-		if pod == res.Active {
-			return nil
+	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
+		if pod != res.Active {
+			g.Expect([]trial.Result{res}).To(stayWithin(r, r.BudgetOf(standbyOutage)))
 		}
-		return trial.HeldToBudget(r, []trial.Result{res}, r.BudgetOf(standbyOutage))
-	})
+	}))
 	if err != nil {
 		return err
 	}
-	return trial.Measured(r, results)
+	r.By("comparing the outages with the budget")
+	g.Expect(results).To(stayWithinOptionalBudget(r))
+	return nil
 })
 
-// withoutKeyService checks the pods while one of them cannot reach the key service.
-func withoutKeyService(r *conformance.Case, pod, host string, states []target.PodState) error {
-	for _, s := range states {
-		switch {
-		case s.Pod.Name == pod && s.Unsealed():
-			return r.Inconclusive("pod %s unsealed while it could not reach %s, so its seal must have another key service", pod, host)
-		case s.Pod.Name != pod && s.Err == nil && s.Sealed:
-			return fmt.Errorf("pod %s was sealed while only pod %s was blocked from the key service %s; the other pods must keep serving", s.Pod.Name, pod, host)
+// sealOnlyBlockedPod requires that the other pods stay unsealed while one cannot reach the key service.
+func sealOnlyBlockedPod(r *conformance.Case, pod, host string) types.GomegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		for _, s := range states {
+			switch {
+			case s.Pod.Name == pod && s.Unsealed():
+				return r.Inconclusive("pod %s unsealed while it could not reach %s, so its seal must have another key service", pod, host)
+			case s.Pod.Name != pod && s.Err == nil && s.Sealed:
+				return fmt.Errorf("pod %s was sealed while only pod %s was blocked from the key service %s; the other pods must keep serving", s.Pod.Name, pod, host)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }

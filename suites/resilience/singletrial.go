@@ -3,18 +3,20 @@ package resilience
 import (
 	"context"
 
+	. "github.com/onsi/gomega"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// once runs and evaluates a single trial, including its outage. Repeated trials are slow, so they are reserved for
-// Must checks.
-func once(ctx context.Context, r *conformance.Case, p trial.Plan, judge func(trial.Result) error) error {
+// runOnceWithinBudget runs and evaluates a single trial, including its outage. Repeated trials are slow, so they are
+// reserved for Must checks.
+func runOnceWithinBudget(ctx context.Context, r *conformance.Case, p trial.Plan, assertions func(Gomega, trial.Result)) error {
 	res, err := trial.Run(ctx, r, 1, p)
 	if err != nil {
 		return err
 	}
-	err = judge(res)
+	err = afterEachTrial(ctx, r, assertions)(res)
 	if conformance.IsFailure(err) {
 		return err
 	}

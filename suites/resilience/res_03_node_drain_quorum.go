@@ -1,0 +1,99 @@
+package resilience
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/onsi/gomega/types"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+	"github.com/vaultproof/vaultproof/pkg/trial"
+)
+
+// unresponsiveTolerance is how long an unresponsive pod still counts as unsealed. Vault delays responses while it
+// changes role, for more than a second on a busy machine. Two pods that are really down stay down much longer,
+// because startup itself takes this long.
+const unresponsiveTolerance = 3 * time.Second
+
+// keepQuorum requires that a majority of the pods stayed unsealed during the n-th drain.
+func keepQuorum(r *conformance.Case, n, majority int) types.GomegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		without, observed := withoutQuorum(res.Events, majority, res.At, res.End)
+		if !observed {
+			return r.Inconclusive("cannot verify that quorum was kept: no seal status was recorded")
+		}
+		r.Measure(trial.Name(r, n, "without_quorum_ms"), float64(without.Milliseconds()))
+		if lost := keptQuorum(without, majority, r.Target.Replicas, res); lost != nil {
+			return unlessOnlyTimeouts(r, res, majority, lost)
+		}
+		return nil
+	})
+}
+
+// keptQuorum checks the longest period in which no majority was unsealed.
+func keptQuorum(without time.Duration, majority, replicas int, res trial.Result) error {
+	if without <= unresponsiveTolerance {
+		return nil
+	}
+	return fmt.Errorf("quorum was lost for %s during %s (%s of %s): fewer than %d of %d pods reported that they were unsealed (up to %s without a response is tolerated)",
+		trial.Round(without), res.ID, res.Kind, res.Target, majority, replicas, unresponsiveTolerance)
+}
+
+// unlessOnlyTimeouts makes a lost quorum inconclusive if its only evidence is status requests that timed out on an
+// overloaded machine.
+func unlessOnlyTimeouts(r *conformance.Case, res trial.Result, majority int, lost error) error {
+	responses := slices.DeleteFunc(slices.Clone(res.Events), func(e timeline.Event) bool {
+		return e.Kind == timeline.Seal && e.Detail == probe.NoResponse
+	})
+	if without, _ := withoutQuorum(responses, majority, res.At, res.End); without > unresponsiveTolerance || res.Overload() == "" {
+		return lost
+	}
+	return r.Overloaded("%w; but the status requests only timed out, and %s", lost, res.Overload())
+}
+
+// withoutQuorum returns the longest period between from and until in which fewer than a majority of the pods
+// reported being unsealed. observed is false if no seal status was recorded. Events must be in time order.
+func withoutQuorum(events []timeline.Event, majority int, from, until time.Time) (longest time.Duration, observed bool) {
+	unsealed := map[string]bool{}
+	var since time.Time // when the majority was lost; zero while there is one
+	count := func(at time.Time) {
+		n := 0
+		for _, is := range unsealed {
+			if is {
+				n++
+			}
+		}
+		switch lost := n < majority; {
+		case !lost && !since.IsZero():
+			longest = max(longest, at.Sub(since))
+			since = time.Time{}
+		case lost && since.IsZero():
+			since = at
+		}
+	}
+	began := false
+	for _, e := range events {
+		if e.Kind != timeline.Seal || e.At.After(until) {
+			continue
+		}
+		if !began && e.At.After(from) {
+			began = true
+			count(from)
+		}
+		observed = true
+		unsealed[e.Subject] = e.Value == "unsealed"
+		if began {
+			count(e.At)
+		}
+	}
+	if !began {
+		count(from)
+	}
+	if !since.IsZero() {
+		longest = max(longest, until.Sub(since))
+	}
+	return longest, observed
+}
