@@ -19,7 +19,7 @@ func TestMovedBy(t *testing.T) {
 	for name, c := range map[string]struct {
 		by, before, now time.Duration
 		want            bool
-		says            string
+		wantText        string
 	}{
 		"forward":                {time.Minute, -time.Second, 59 * time.Second, true, "moved by 1m0s"},
 		"back":                   {-time.Minute, 0, -61 * time.Second, true, "moved back by 1m1s"},
@@ -29,8 +29,8 @@ func TestMovedBy(t *testing.T) {
 		"only a part of the way": {time.Minute, 0, 50 * time.Second, false, "moved by 50s"},
 	} {
 		evidence, got := movedBy(c.by, c.before, c.now)
-		if got != c.want || !strings.Contains(evidence, c.says) {
-			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.says)
+		if got != c.want || !strings.Contains(evidence, c.wantText) {
+			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.wantText)
 		}
 	}
 }

@@ -23,9 +23,9 @@ func TestCrashLooped(t *testing.T) {
 		return s
 	}
 	for name, c := range map[string]struct {
-		now  corev1.ContainerStatus
-		want bool
-		says string
+		now      corev1.ContainerStatus
+		want     bool
+		wantText string
 	}{
 		"two restarts":         {now(5, 137, ""), true, "reports 2 restarts"},
 		"held back":            {now(4, 137, backOff), true, backOff},
@@ -36,8 +36,8 @@ func TestCrashLooped(t *testing.T) {
 		"waiting for an image": {now(3, 137, "ImagePullBackOff"), false, "reports 0 restarts"},
 	} {
 		evidence, got := crashLooped(before, c.now)
-		if got != c.want || !strings.Contains(evidence, c.says) {
-			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.says)
+		if got != c.want || !strings.Contains(evidence, c.wantText) {
+			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.wantText)
 		}
 	}
 }

@@ -296,7 +296,7 @@ func TestCordonIsUndoneAfterALostResponse(t *testing.T) {
 		t.Errorf("%v, want the lost answer", err)
 	}
 	if readNode(t, client).Spec.Unschedulable || len(openEntries(t, path)) > 0 {
-		t.Error("the node stays cordoned, or the journal says so")
+		t.Error("the node stays cordoned, or the journal reports it")
 	}
 }
 

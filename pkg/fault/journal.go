@@ -23,7 +23,7 @@ type Ref struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
-	// Detail is what the undo of some kinds needs in addition. It never contains a secret.
+	// Detail holds additional input for the undo of some kinds. It never contains a secret.
 	Detail string `json:"detail,omitempty"`
 }
 

@@ -129,7 +129,7 @@ func holderOf(lease *coordinationv1.Lease) string {
 	return "run " + *lease.Spec.HolderIdentity
 }
 
-// Claimed returns the run that holds a claim on a Vault in the cluster, or "" if there is none. A run that
+// Claimed returns the run that holds a claim on a Vault in the cluster, or "" if none exists. A run that
 // died recently still counts.
 func Claimed(ctx context.Context, client kubernetes.Interface) (run string, err error) {
 	list, err := client.CoordinationV1().Leases("").List(ctx, metav1.ListOptions{LabelSelector: leftovers})

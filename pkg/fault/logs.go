@@ -13,7 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
-// lastLogged returns the time of the last log line of Vault's container in a pod, or zero if there is none. The time
+// lastLogged returns the time of the last log line of Vault's container in a pod, or zero if none exists. The time
 // is from the node's clock, which may differ from the local one.
 func (e *Env) lastLogged(ctx context.Context, pod string) (time.Time, error) {
 	one := int64(1)

@@ -109,7 +109,7 @@ func (f *ZonePartition) Inject(ctx context.Context) (Injected, error) {
 	return cut, nil
 }
 
-// cutOff returns an object that partitions pods from addresses, or from everything if there are none, in both
+// cutOff returns an object that partitions pods from addresses, or from everything if none are given, in both
 // directions. what becomes part of the object's name.
 func (e *Env) cutOff(what string, pods, addresses []string, lasting time.Duration) *v1alpha1.NetworkChaos {
 	duration := lasting.Truncate(time.Second).String()

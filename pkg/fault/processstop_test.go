@@ -7,9 +7,9 @@ import (
 
 func TestAllStopped(t *testing.T) {
 	for name, c := range map[string]struct {
-		stats string
-		want  bool
-		says  string
+		stats    string
+		want     bool
+		wantText string
 	}{
 		"stopped":              {"1 (vault) T 0 1 1\n23 (sh) T 1 1 1\n", true, "1 vault, 23 sh"},
 		"a dead child":         {"1 (vault) T 0 1 1\n23 (sleep) Z 1 1 1\n", true, "process 1 vault in state T"},
@@ -20,8 +20,8 @@ func TestAllStopped(t *testing.T) {
 		"a name with brackets": {"1 (a) T (b) S 0 1 1\n", false, "state S"},
 	} {
 		evidence, got := allStopped(c.stats)
-		if got != c.want || !strings.Contains(evidence, c.says) {
-			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.says)
+		if got != c.want || !strings.Contains(evidence, c.wantText) {
+			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.wantText)
 		}
 	}
 }

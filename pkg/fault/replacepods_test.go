@@ -111,24 +111,24 @@ func TestPodsReplacedForAStuckPartition(t *testing.T) {
 			}
 		}
 		for name, c := range map[string]struct {
-			rules func(string, kube.Command) (string, error)
-			edit  func(*corev1.Pod)
-			ready corev1.ConditionStatus
-			want  []string // deleted pods
-			says  string   // part of the error; with ErrStripped the object is gone
-			other bool     // Chaos Mesh has undone the side of the first pod
-			away  bool     // the data is stored outside the pods
+			rules    func(string, kube.Command) (string, error)
+			edit     func(*corev1.Pod)
+			ready    corev1.ConditionStatus
+			want     []string // deleted pods
+			wantText string   // part of the error; with ErrStripped the object is gone
+			other    bool     // Chaos Mesh has undone the side of the first pod
+			away     bool     // the data is stored outside the pods
 		}{
-			"cut off":                      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
-			"the node cannot be queried":   {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error()},
-			"connected again":              {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error()},
-			"undone on one side only":      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), other: true},
-			"on neither":                   {rules: none, ready: corev1.ConditionTrue, says: ErrStripped.Error(), other: true},
-			"the replacement is not Ready": {rules: hooked, ready: corev1.ConditionFalse, want: []string{"vault-0"}, says: "not Ready yet"},
-			"another pod is not Ready":     {rules: hooked, edit: justReplaced("vault-1"), ready: corev1.ConditionTrue, says: "until vault/vault-1 is Ready"},
-			"data in the pod":              {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, says: "has no PVC"},
-			"data elsewhere":               {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, want: []string{"vault-0"}, says: ErrStripped.Error(), away: true},
-			"no controller":                {rules: hooked, edit: func(p *corev1.Pod) { p.OwnerReferences = nil }, ready: corev1.ConditionTrue, says: "no controller"},
+			"cut off":                      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: ErrStripped.Error()},
+			"the node cannot be queried":   {rules: func(string, kube.Command) (string, error) { return "", errors.New("no daemon") }, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: ErrStripped.Error()},
+			"connected again":              {rules: none, ready: corev1.ConditionTrue, wantText: ErrStripped.Error()},
+			"undone on one side only":      {rules: hooked, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: ErrStripped.Error(), other: true},
+			"on neither":                   {rules: none, ready: corev1.ConditionTrue, wantText: ErrStripped.Error(), other: true},
+			"the replacement is not Ready": {rules: hooked, ready: corev1.ConditionFalse, want: []string{"vault-0"}, wantText: "not Ready yet"},
+			"another pod is not Ready":     {rules: hooked, edit: justReplaced("vault-1"), ready: corev1.ConditionTrue, wantText: "until vault/vault-1 is Ready"},
+			"data in the pod":              {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, wantText: "has no PVC"},
+			"data elsewhere":               {rules: hooked, edit: noVolume, ready: corev1.ConditionTrue, want: []string{"vault-0"}, wantText: ErrStripped.Error(), away: true},
+			"no controller":                {rules: hooked, edit: func(p *corev1.Pod) { p.OwnerReferences = nil }, ready: corev1.ConditionTrue, wantText: "no controller"},
 		} {
 			env, cut := aCluster(t, c.rules, runningVault("vault-1"), runningVault("vault-2")), partitionOf("cut", "vault-0", "vault-1", "vault-2")
 			env.DataElsewhere = c.away
@@ -146,8 +146,8 @@ func TestPodsReplacedForAStuckPartition(t *testing.T) {
 			}
 			env.Chaos = ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(objects...).WithInterceptorFuncs(replacing(c.ready, &deleted)).Build()
 			err := env.remove(t.Context(), cut, refOf(cut))
-			if err == nil || !strings.Contains(err.Error(), c.says) || !slices.Equal(deleted, c.want) {
-				t.Errorf("%s: %v with %v replaced, want %q with %v", name, err, deleted, c.says, c.want)
+			if err == nil || !strings.Contains(err.Error(), c.wantText) || !slices.Equal(deleted, c.want) {
+				t.Errorf("%s: %v with %v replaced, want %q with %v", name, err, deleted, c.wantText, c.want)
 			}
 			left := env.Chaos.Get(t.Context(), ctrl.ObjectKeyFromObject(cut), cut)
 			if errors.Is(err, ErrStripped) != apierrors.IsNotFound(left) {

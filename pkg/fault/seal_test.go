@@ -119,14 +119,14 @@ func TestAVaultThatHangsAsItSeals(t *testing.T) {
 		started = "2001-01-01T00:00:15.000000000Z ==> " + startedMessage + "\n"
 	)
 	for name, c := range map[string]struct {
-		logs    string
-		witness bool
-		says    string
+		logs     string
+		witness  bool
+		wantText string
 	}{
-		"is ended and starts again":    {logs: began + ended + started, witness: true, says: endedMessage},
-		"is ended and does not return": {logs: began + ended, says: "does not contain: " + startedMessage},
-		"is not ended":                 {logs: began, says: "hangs while sealing"},
-		"never began":                  {says: "with a hold: no answer"},
+		"is ended and starts again":    {logs: began + ended + started, witness: true, wantText: endedMessage},
+		"is ended and does not return": {logs: began + ended, wantText: "does not contain: " + startedMessage},
+		"is not ended":                 {logs: began, wantText: "hangs while sealing"},
+		"never began":                  {wantText: "with a hold: no answer"},
 	} {
 		env, _, _ := heldEnv(t, nil)
 		// The same was logged before, and proves nothing.
@@ -142,8 +142,8 @@ func TestAVaultThatHangsAsItSeals(t *testing.T) {
 			witness, err = injected.Witness(ctx)
 			cancel()
 		}
-		if output := fmt.Sprint(witness.Evidence, err); (err == nil) != c.witness || !strings.Contains(output, c.says) {
-			t.Errorf("a Vault that %s: %q; want a witness: %t, and %q", name, output, c.witness, c.says)
+		if output := fmt.Sprint(witness.Evidence, err); (err == nil) != c.witness || !strings.Contains(output, c.wantText) {
+			t.Errorf("a Vault that %s: %q; want a witness: %t, and %q", name, output, c.witness, c.wantText)
 		}
 	}
 }

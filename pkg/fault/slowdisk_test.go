@@ -37,7 +37,7 @@ func TestAtTheLimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		first, now writes
 		want       bool
-		says       string
+		wantText   string
 	}{
 		"at the limit":   {first, look(3*time.Second, 10, 130), true, "10.0 writes per second under a limit of 10"},
 		"little to do":   {first, look(3*time.Second, 10, 103), false, "1.0 writes per second"},
@@ -46,8 +46,8 @@ func TestAtTheLimit(t *testing.T) {
 		"looked at once": {writes{}, first, false, "counted only once"},
 	} {
 		evidence, got := atTheLimit(c.first, c.now, 10)
-		if got != c.want || !strings.Contains(evidence, c.says) {
-			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.says)
+		if got != c.want || !strings.Contains(evidence, c.wantText) {
+			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.wantText)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestHeldBack(t *testing.T) {
 		first, now scheduler
 		kind       string
 		want       bool
-		says       string
+		wantText   string
 	}{
 		"limited":             {reading(10, 5), reading(90, 40), schedulerRate, true, "from 5 to 40 throttled packets"},
 		"nothing had to wait": {reading(10, 5), reading(90, 5), schedulerRate, false, "from 5 to 5"},
@@ -44,8 +44,8 @@ func TestHeldBack(t *testing.T) {
 		"it is not there":     {scheduler{}, scheduler{}, schedulerRate, false, "there is no packet scheduler tbf"},
 	} {
 		evidence, got := heldBack(c.first, c.now, c.kind)
-		if got != c.want || !strings.Contains(evidence, c.says) {
-			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.says)
+		if got != c.want || !strings.Contains(evidence, c.wantText) {
+			t.Errorf("%s: witness %v (%s), want %v with %q", name, got, evidence, c.want, c.wantText)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestAFaultIsProvedAndUndoneAndMeasured(t *testing.T) {
 			t.Errorf("the load saw %+v (%v), want that outage and no write lost", result, err)
 		}
 		if messages := result.String(); !strings.HasPrefix(messages, "downtime of vault-0; an outage of 7") || !strings.Contains(messages, "0 of ") {
-			t.Errorf("it says %q", messages)
+			t.Errorf("it reports %q", messages)
 		}
 		if _, err := l.Inject(t.Context(), (&downtime{simulated: s}).choose); err == nil || !strings.Contains(err.Error(), "start a new load") {
 			t.Errorf("a fault without load: %v, want it refused", err)

@@ -78,7 +78,7 @@ func TestALoadThatCannotStartLeavesNothing(t *testing.T) {
 			f()
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || len(test.messages) > 0 {
-			t.Errorf("left are %v (%v), and the end of the test says %q", left, err, test.messages)
+			t.Errorf("left are %v (%v), and the end of the test reports %q", left, err, test.messages)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
-// Result is what clients observed during a load.
+// Result records what clients observed during a load.
 type Result struct {
 	From, To time.Time
 	// Outages lists the periods without service, in order. A period of more than a second in which no request

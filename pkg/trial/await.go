@@ -43,7 +43,7 @@ func FlowUntil(ctx context.Context, r *conformance.Case, at time.Time) error {
 	return r.ObservationError(r.Traffic.Flow(ctx, left))
 }
 
-// Standby picks a standby using the run's seed. It skips the check if there is none.
+// Standby picks a standby using the run's seed. It skips the check if Vault has no standby.
 func Standby(r *conformance.Case, states []target.PodState) (corev1.Pod, error) {
 	var standbys []corev1.Pod
 	for _, s := range states {

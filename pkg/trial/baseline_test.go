@@ -32,8 +32,8 @@ func TestCalmSince(t *testing.T) {
 // A fault injected during an election hits a standby, or is blamed for an earlier outage.
 func TestCheckStable(t *testing.T) {
 	at := func(s float64) time.Time { return time.Unix(0, 0).Add(time.Duration(s * float64(time.Second))) }
-	leader := func(pod, says string, s float64) timeline.Event {
-		return timeline.Event{Kind: timeline.Leader, Subject: pod, Value: says, At: at(s)}
+	leader := func(pod, role string, s float64) timeline.Event {
+		return timeline.Event{Kind: timeline.Leader, Subject: pod, Value: role, At: at(s)}
 	}
 	before := []timeline.Event{leader("vault-0", "standby", -60), leader("vault-1", "active", -60)}
 	for name, c := range map[string]struct {

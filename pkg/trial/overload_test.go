@@ -66,7 +66,7 @@ func TestStallExplainsOnlyABoundedDelay(t *testing.T) {
 		inTime := InTime(r, res, budget, func(budget time.Duration) error { return WithinBudget([]Result{res}, budget) })
 		for by, err := range map[string]error{"HeldToBudget": HeldToBudget(r, []Result{res}, budget), "InTime": inTime} {
 			if err == nil || conformance.IsFailure(err) == c.excused {
-				t.Errorf("%s: %s says %v, want it excused: %t", name, by, err, c.excused)
+				t.Errorf("%s: %s reports %v, want it excused: %t", name, by, err, c.excused)
 			}
 		}
 		if text := unjudged(nil, res, budget, 0); (text != "") != c.excused {
@@ -111,7 +111,7 @@ func TestContentionExplainsOnlyABoundedDelay(t *testing.T) {
 				got = ""
 			}
 			if got != c.want {
-				t.Errorf("%s: %s says %q (%v), want %q", name, by, got, err, c.want)
+				t.Errorf("%s: %s reports %q (%v), want %q", name, by, got, err, c.want)
 			}
 		}
 		if unsure := unjudged(nil, res, budget, 0) != ""; unsure != (c.want == "unsure") {
@@ -133,7 +133,7 @@ func TestFailureOnOverloadedMachineReportsTheFullOutage(t *testing.T) {
 		res := Result{ID: "RES-08#1", Contention: c.contention, Outage: probe.Window{Start: time.Unix(0, 0), End: time.Unix(52, 0)}}
 		err := HeldToBudget(&conformance.Case{Usual: c.usual}, []Result{res, res, res}, c.budget)
 		if !conformance.IsFailure(err) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want a failure that says %q", err, want)
+			t.Errorf("%v, want a failure that reports %q", err, want)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func unhealthyResult(r *conformance.Case, res Result, left []target.PodState, fa
 	return r.Overloaded("%w; but %s", failure, why)
 }
 
-// stillSealed returns a message suffix that names the unsealer responsible for a sealed pod, or "" if there is none.
+// stillSealed returns a message suffix that names the unsealer responsible for a sealed pod, or "" if none exists.
 func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodState) string {
 	for _, s := range states {
 		if s.Err != nil || !s.Initialized || !s.Sealed {

@@ -116,7 +116,7 @@ func undoFailed(r *conformance.Case, id string, verdict, err error) error {
 	return stuck
 }
 
-// firstFailure returns the first error that fails a check or, if there is none, the first error.
+// firstFailure returns the first error that fails a check or, failing that, the first error.
 func firstFailure(errs ...error) error {
 	if i := slices.IndexFunc(errs, conformance.IsFailure); i >= 0 {
 		return errs[i]

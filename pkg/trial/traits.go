@@ -26,7 +26,7 @@ func HasTraits(t target.Traits) bool { return t.Product != "" }
 // LeadsToActive reports whether a Service routes only to the active pod.
 func LeadsToActive(t target.Traits) bool { return !HasTraits(t) || t.ActiveRoute }
 
-// ActiveLabel returns the label that the active Service selects on, or "" if there is none.
+// ActiveLabel returns the label that the active Service selects on, or "" if none exists.
 func ActiveLabel(t target.Traits) string {
 	switch {
 	case !HasTraits(t):
@@ -46,7 +46,7 @@ func ElectionTime(t target.Traits, least time.Duration) time.Duration {
 }
 
 // Setting describes the setting that slows down this Vault's elections, as a suffix for a message. It
-// returns "" if there is none.
+// returns "" if none exists.
 func Setting(t target.Traits) string {
 	if life := t.Lock().Life; life > 0 {
 		return fmt.Sprintf("; the HA lock is stored in %s, where a dead pod's lock lasts up to %s: raft would elect a new leader sooner", t.HAStorage, life)

@@ -42,7 +42,7 @@ func TestUnknownMultiplierIsInconclusive(t *testing.T) {
 				got = ""
 			}
 			if got != c.want || got == "unsure" && !strings.Contains(err.Error(), "is unknown (Secret vault-raw-config may not be read)") {
-				t.Errorf("%s: %s says %q (%v), want %q", name, by, got, err, c.want)
+				t.Errorf("%s: %s reports %q (%v), want %q", name, by, got, err, c.want)
 			}
 		}
 		if why := unjudged(nil, res, budget, c.r.Unsure); (why != "") != (c.want == "unsure") {

@@ -117,7 +117,7 @@ func (d drainedPod) admittedInTime(admitted string, left int, states []target.Po
 }
 
 // evictable returns how many pods, including this one, the API server would evict now: as many as the
-// PodDisruptionBudget allows, or all serving pods if there is none.
+// PodDisruptionBudget allows, or all serving pods if none exists.
 func evictable(ctx context.Context, r *conformance.Case, pod *corev1.Pod, serving int) (int, error) {
 	budgets, err := r.Target.Client.PolicyV1().PodDisruptionBudgets(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {

@@ -101,7 +101,7 @@ func TestSlowDiskTargetsTheDataVolume(t *testing.T) {
 		m.states[i].Pod.Spec.Volumes = nil // in memory, or on the node
 	}
 	if _, err := faultForStep(t.Context(), schedule.Step{Kind: "slow-disk", Target: "vault-1"}, m); !errors.Is(err, fault.ErrUnavailable) || !strings.Contains(err.Error(), "no PVC volume named data") {
-		t.Errorf("without a volume: %v, want ErrUnavailable that says so", err)
+		t.Errorf("without a volume: %v, want ErrUnavailable that reports it", err)
 	}
 }
 

@@ -105,7 +105,7 @@ func RecoverWithin(limit time.Duration) types.GomegaMatcher {
 	}
 }
 
-// longestOf returns the longest outage, whether or not it was over; the zero Window if there is none.
+// longestOf returns the longest outage, whether or not it was over; the zero Window if none exists.
 func longestOf(outages []probe.Window) probe.Window {
 	if len(outages) == 0 {
 		return probe.Window{}
