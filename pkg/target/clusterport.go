@@ -1,6 +1,6 @@
 package target
 
-import "fmt"
+import "github.com/vaultproof/vaultproof/pkg/vaulthcl"
 
 // ClusterPort returns the port for Raft and request forwarding: the one in Vault's configuration, otherwise the one
 // in the addresses of the Raft servers, otherwise the API port plus one.
@@ -19,15 +19,10 @@ func (t *Target) ClusterPort(servers []RaftServer) int {
 // clusterPorts maps the API port of each listener with a cluster_address to its cluster port.
 func (s settings) clusterPorts() map[int]int {
 	ports := map[int]int{}
-	for _, l := range s.listeners {
-		if l.kind != "tcp" || l.values["cluster_address"] == nil {
-			continue
+	for _, l := range vaulthcl.TCPListeners(s.Listeners) {
+		if l.Has("cluster_address") {
+			ports[l.Port] = l.ClusterPort
 		}
-		api := VaultPort
-		if address, set := l.values["address"]; set {
-			api = portIn(fmt.Sprint(address))
-		}
-		ports[api] = portIn(fmt.Sprint(l.values["cluster_address"]))
 	}
 	return ports
 }

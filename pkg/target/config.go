@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // Template returns the pod template of Vault's StatefulSet or Deployment.
@@ -164,7 +166,7 @@ func (t *Target) addSecretFiles(ctx context.Context, spec corev1.PodSpec, files 
 func configures(text string) bool {
 	var s settings
 	err := s.read("", text)
-	return err == nil && (!strings.HasPrefix(strings.TrimSpace(text), "{") || len(s.listeners)+len(s.storage)+len(s.haStorage) > 0)
+	return err == nil && (!vaulthcl.IsJSON(text) || len(s.Listeners)+len(s.Storage)+len(s.HAStorage) > 0)
 }
 
 // Mounted returns the volumes that a container mounts.

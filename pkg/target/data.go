@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/hcl/hcl/ast"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
@@ -82,34 +81,18 @@ func dataEnds(traits Traits, files map[string]string, pods []corev1.Pod, contain
 // DataPath returns the data directory of a Vault container, given the result of [Target.ConfigFiles]. It returns an
 // empty string if the directory is unknown or the storage has none.
 func DataPath(files map[string]string, spec corev1.PodSpec, container string) string {
-	var storage stanza
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if !isConfiguration(name) {
-			continue
-		}
-		// Ignore invalid files: whether a pod can restart with them is not relevant here.
-		_ = vaulthcl.Read(files[name], func(root *ast.ObjectList) error {
-			for _, word := range []string{"backend", "storage"} {
-				found, err := stanzas(nil, root.Filter(word), name)
-				if err != nil {
-					return err
-				}
-				if len(found) > 0 {
-					storage = found[len(found)-1]
-				}
-			}
-			return nil
-		})
-	}
-	if storage.kind == "" || storage.kind == raftStorage {
+	files = maps.Clone(files)
+	maps.DeleteFunc(files, func(name, _ string) bool { return !isConfiguration(name) })
+	storage, _ := vaulthcl.Load(files).Storage.Last()
+	if storage.Type == "" || storage.Type == raftStorage {
 		for _, name := range []string{"VAULT_RAFT_PATH", "BAO_RAFT_PATH"} { // takes precedence over the file
 			if at := variable(spec, container, name); at != "" {
 				return at
 			}
 		}
 	}
-	if at, is := storage.values["path"].(string); is && inFolder(storage.kind) {
-		return expandVariables(at, spec, container)
+	if inFolder(storage.Type) {
+		return expandVariables(storage.Attributes["path"], spec, container)
 	}
 	return ""
 }

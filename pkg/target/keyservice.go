@@ -56,20 +56,13 @@ func (t *Target) KeyService(ctx context.Context, seal string) (host string, addr
 
 // keyServiceHost reads the host from the seal stanza or from the container's environment; empty if neither has it.
 func keyServiceHost(seal string, s settings, spec corev1.PodSpec, container string) string {
-	configured := func(key string) (value string) {
-		for _, one := range s.seals {
-			if one.kind == seal {
-				value, _ = one.values[key].(string)
-			}
-		}
-		return value
-	}
+	stanza, _ := s.Seals.OfType(seal).Last()
 	var address string
 	switch seal {
 	case "transit":
-		address = cmp.Or(configured("address"), variable(spec, container, "VAULT_ADDR"))
+		address = cmp.Or(stanza.Attributes["address"], variable(spec, container, "VAULT_ADDR"))
 	case "awskms":
-		address = cmp.Or(variable(spec, container, "AWS_KMS_ENDPOINT"), configured("endpoint"))
+		address = cmp.Or(variable(spec, container, "AWS_KMS_ENDPOINT"), stanza.Attributes["endpoint"])
 	}
 	u, err := url.Parse(address)
 	if err != nil {

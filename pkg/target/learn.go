@@ -76,24 +76,24 @@ func (t *Target) learnStorage(to *Traits, e evidence) {
 			return
 		}
 	}
-	switch kind := kindOf(e.settings.storage); {
+	switch kind := kindOf(e.settings.Storage); {
 	case t.explicit.Storage != "":
 		to.Storage = t.explicit.Storage
 		to.from(TraitStorage, "the target file")
 	case kind != "":
 		to.Storage = kind
-		to.from(TraitStorage, "%s", e.settings.storage[0].file)
+		to.from(TraitStorage, "%s", e.settings.Storage[0].File.Name)
 	default:
 		to.notKnown(TraitStorage, e.settings.lacks("exactly one storage stanza")+"; set storage in a target file")
 	}
 }
 
 func (t *Target) learnAvailability(to *Traits, e evidence) {
-	own := cmp.Or(e.running.haStorage, kindOf(e.settings.haStorage))
+	own := cmp.Or(e.running.haStorage, kindOf(e.settings.HAStorage))
 	switch {
 	case own != "":
 		to.HAStorage = own
-	case e.running.known, to.Storage == raftStorage, len(e.settings.storage) > 0 && len(e.settings.haStorage) == 0:
+	case e.running.known, to.Storage == raftStorage, len(e.settings.Storage) > 0 && len(e.settings.HAStorage) == 0:
 		to.HAStorage = to.Storage // cleared below if high availability is disabled
 	}
 	for _, a := range e.answers {
@@ -238,10 +238,10 @@ func (t *Target) learnReads(to *Traits, e evidence) {
 	case t.explicit.StandbyReads != nil:
 		to.StandbyReads = *t.explicit.StandbyReads
 		to.from(TraitStandbyReads, "the target file")
-	case e.settings.standbyReads != nil:
-		to.StandbyReads = *e.settings.standbyReads
+	case e.settings.Has("disable_standby_reads"):
+		to.StandbyReads = !e.settings.Enabled("disable_standby_reads")
 		to.from(TraitStandbyReads, "disable_standby_reads in its configuration")
-	case len(e.settings.storage) > 0:
+	case len(e.settings.Storage) > 0:
 		to.StandbyReads = true
 		to.from(TraitStandbyReads, "the default: its configuration does not set disable_standby_reads")
 	default:

@@ -1,7 +1,6 @@
 package target
 
 import (
-	"fmt"
 	"strings"
 	"time"
 )
@@ -55,15 +54,13 @@ func (t Traits) Lock() Lock {
 // learnLock reads the TTL of the HA lock from the configuration. It is configurable only for Consul and etcd.
 func learnLock(to *Traits, s settings) {
 	setting := map[string]string{consulStorage: "session_ttl", "etcd": "lock_timeout"}[to.HAStorage]
-	stanzas := s.haStorage
+	stanzas := s.HAStorage
 	if len(stanzas) == 0 {
-		stanzas = s.storage
+		stanzas = s.Storage
 	}
-	for _, one := range stanzas {
-		if value, set := one.values[setting]; set && one.kind == to.HAStorage {
-			if ttl, err := time.ParseDuration(strings.TrimSpace(fmt.Sprint(value))); err == nil && ttl > 0 {
-				to.LockTTL = ttl
-			}
+	for _, one := range stanzas.OfType(to.HAStorage) {
+		if ttl, err := time.ParseDuration(strings.TrimSpace(one.Attributes[setting])); err == nil && ttl > 0 {
+			to.LockTTL = ttl
 		}
 	}
 }

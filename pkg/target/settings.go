@@ -11,31 +11,17 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hashicorp/hcl"
-	"github.com/hashicorp/hcl/hcl/ast"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// stanza is a block of Vault's configuration, such as storage "raft".
-type stanza struct {
-	kind   string // raft
-	values map[string]any
-	file   string // the file that contains it
-}
-
-// settings holds the parts of Vault's configuration that describe a target.
+// settings is the readable part of a target's Vault configuration.
 type settings struct {
-	files                         []string // the files that were read
-	listeners, storage, haStorage []stanza
-	seals                         []stanza
+	vaulthcl.Config
 	// templated is the storage in the templates of init containers, if no file has any. It only decides budgets.
-	templated []stanza
-	// headers is whether responses include the host name, and standbyReads whether OpenBao standbys serve reads
-	// locally. Each is nil if no file sets it.
-	headers, standbyReads *bool
+	templated vaulthcl.Blocks
 	// problems are the reasons why possible configuration files were not read.
 	problems []string
 }
@@ -55,20 +41,20 @@ func (t *Target) settingsOf(ctx context.Context, spec corev1.PodSpec) settings {
 			s.problems = append(s.problems, err.Error())
 		}
 	}
-	if len(s.storage) == 0 {
+	if len(s.Storage) == 0 {
 		s.templated = t.templatedStorage(ctx, spec)
 	}
 	return s
 }
 
 // templatedStorage returns the storage blocks in the templates that can be read. Without them, a trait is unknown.
-func (t *Target) templatedStorage(ctx context.Context, spec corev1.PodSpec) []stanza {
+func (t *Target) templatedStorage(ctx context.Context, spec corev1.PodSpec) vaulthcl.Blocks {
 	var s settings
 	templates, _ := t.configTemplates(ctx, spec)
 	for _, name := range slices.Sorted(maps.Keys(templates)) {
 		_ = s.read(strings.TrimSuffix(name, ".hcl"), templates[name])
 	}
-	return slices.Concat(s.storage, s.haStorage)
+	return slices.Concat(s.Storage, s.HAStorage)
 }
 
 // isConfiguration reports whether Vault reads a file with this name from a -config directory.
@@ -78,93 +64,30 @@ func isConfiguration(name string) bool {
 
 // read adds the settings of an HCL or JSON file.
 func (s *settings) read(file, text string) error {
-	if err := vaulthcl.Read(text, func(list *ast.ObjectList) error { return s.readList(file, list) }); err != nil {
+	root, err := vaulthcl.Parse(vaulthcl.File{Name: file}, text)
+	if err != nil {
 		return fmt.Errorf("%s cannot be read: %s", file, bounded.Sentence(err))
 	}
+	for _, name := range []string{"listener", "storage", "backend", "ha_storage", "ha_backend", "seal"} {
+		if _, scalar := root.Attributes[name]; scalar {
+			return fmt.Errorf("%s cannot be read: %s is not a block", file, name)
+		}
+	}
+	for _, name := range []string{"enable_response_header_hostname", "disable_standby_reads"} {
+		if _, err := strconv.ParseBool(root.Attributes[name]); err != nil && root.Has(name) {
+			return fmt.Errorf("%s cannot be read: %s is neither true nor false", file, name)
+		}
+	}
+	s.Add(root)
 	return nil
-}
-
-func (s *settings) readList(file string, list *ast.ObjectList) (err error) {
-	var found settings
-	for into, names := range map[*[]stanza][]string{
-		&found.listeners: {"listener"}, &found.storage: {"storage", "backend"}, &found.haStorage: {"ha_storage", "ha_backend"},
-		&found.seals: {"seal"},
-	} {
-		for _, name := range names {
-			if *into, err = stanzas(*into, list.Filter(name), file); err != nil {
-				return err
-			}
-		}
-	}
-	if found.headers, err = choice(list, "enable_response_header_hostname"); err != nil {
-		return err
-	}
-	disabled, err := choice(list, "disable_standby_reads")
-	if err != nil {
-		return err
-	}
-	if disabled != nil {
-		reads := !*disabled
-		found.standbyReads = &reads
-	}
-	s.add(file, found)
-	return nil
-}
-
-// add merges the settings of another file. As in Vault, the later file takes precedence.
-func (s *settings) add(file string, more settings) {
-	s.files = append(s.files, file)
-	s.listeners = append(s.listeners, more.listeners...)
-	s.storage = append(s.storage, more.storage...)
-	s.haStorage = append(s.haStorage, more.haStorage...)
-	s.seals = append(s.seals, more.seals...)
-	if more.headers != nil {
-		s.headers = more.headers
-	}
-	if more.standbyReads != nil {
-		s.standbyReads = more.standbyReads
-	}
-}
-
-// stanzas appends the blocks of list, whose first key is their kind.
-func stanzas(all []stanza, list *ast.ObjectList, file string) ([]stanza, error) {
-	for _, item := range list.Items {
-		one := stanza{file: file, values: map[string]any{}}
-		if len(item.Keys) > 0 {
-			kind, _ := item.Keys[0].Token.Value().(string)
-			one.kind = strings.ToLower(kind)
-		}
-		if err := hcl.DecodeObject(&one.values, item.Val); err != nil {
-			return nil, fmt.Errorf("a block is invalid: %w", err)
-		}
-		all = append(all, one)
-	}
-	return all, nil
-}
-
-// choice returns the value of a boolean setting, or nil if it is not set.
-func choice(list *ast.ObjectList, name string) (*bool, error) {
-	items := list.Filter(name).Items
-	if len(items) == 0 {
-		return nil, nil
-	}
-	var value any
-	if err := hcl.DecodeObject(&value, items[len(items)-1].Val); err != nil {
-		return nil, fmt.Errorf("%s is invalid: %w", name, err)
-	}
-	on, err := strconv.ParseBool(fmt.Sprint(value))
-	if err != nil {
-		return nil, fmt.Errorf("%s is neither true nor false", name)
-	}
-	return &on, nil
 }
 
 // kindOf returns the common kind of the stanzas, or "" if there are none or they differ.
-func kindOf(all []stanza) string {
-	if len(all) == 0 || slices.ContainsFunc(all, func(s stanza) bool { return s.kind != all[0].kind }) {
+func kindOf(all vaulthcl.Blocks) string {
+	if len(all) == 0 || len(all.OfType(all[0].Type)) < len(all) {
 		return ""
 	}
-	return all[0].kind
+	return all[0].Type
 }
 
 // defaultMultiplier is the value that Raft uses if performance_multiplier is unset or 0.
@@ -172,21 +95,18 @@ const defaultMultiplier = 5
 
 // multiplier returns Raft's performance multiplier and its source, or an error that explains why it is unknown.
 func (s settings) multiplier() (n int, how string, err error) {
-	for _, one := range slices.Concat(s.storage, s.haStorage, s.templated) {
-		if one.kind != raftStorage {
-			continue
-		}
-		own, specified := 0, fmt.Sprintf("performance_multiplier in %s", one.file)
-		if value, set := one.values["performance_multiplier"]; set {
-			if own, err = strconv.Atoi(fmt.Sprint(value)); err != nil || own < 0 {
-				return 0, "", fmt.Errorf("%s has a performance_multiplier that is not a non-negative integer", one.file)
+	for _, one := range slices.Concat(s.Storage, s.HAStorage, s.templated).OfType(raftStorage) {
+		own, specified := 0, fmt.Sprintf("performance_multiplier in %s", one.File.Name)
+		if value, set := one.Attributes["performance_multiplier"]; set {
+			if own, err = strconv.Atoi(value); err != nil || own < 0 {
+				return 0, "", fmt.Errorf("%s has a performance_multiplier that is not a non-negative integer", one.File.Name)
 			}
 		}
 		if own == 0 {
-			own, specified = defaultMultiplier, fmt.Sprintf("the default: %s sets no performance_multiplier", one.file)
+			own, specified = defaultMultiplier, fmt.Sprintf("the default: %s sets no performance_multiplier", one.File.Name)
 		}
 		if n != 0 && n != own {
-			return 0, "", fmt.Errorf("two files disagree on raft's performance_multiplier; one of them is %s", one.file)
+			return 0, "", fmt.Errorf("two files disagree on raft's performance_multiplier; one of them is %s", one.File.Name)
 		}
 		n, how = own, specified
 	}
@@ -207,33 +127,24 @@ func (s settings) lacks(what string) string {
 
 // ports returns the API ports of the TCP listeners, starting with those that other pods can reach.
 func (s settings) ports() []declaredPort {
-	var near, far []declaredPort
-	for _, l := range s.listeners {
-		if l.kind != "tcp" {
-			continue
+	var local, reachable []declaredPort
+	for _, l := range vaulthcl.TCPListeners(s.Listeners) {
+		one := declaredPort{port: portIn(l.Address), how: "the listener in " + l.File.Name}
+		switch {
+		case one.port == 0:
+		case l.Loopback:
+			local = append(local, one)
+		default:
+			if !net.ParseIP(l.Host).IsUnspecified() {
+				one.host = l.Host
+			}
+			reachable = append(reachable, one)
 		}
-		address := "127.0.0.1:8200" // Vault's default
-		if value, set := l.values["address"]; set {
-			address = fmt.Sprint(value)
-		}
-		one := declaredPort{port: portIn(address), how: "the listener in " + l.file}
-		if one.port == 0 {
-			continue
-		}
-		host := strings.Trim(address[:strings.LastIndexByte(address, ':')], "[]")
-		switch ip := net.ParseIP(host); {
-		case host == "localhost", ip.IsLoopback():
-			near = append(near, one)
-			continue
-		case host != "" && !ip.IsUnspecified():
-			one.host = host
-		}
-		far = append(far, one)
 	}
-	return append(far, near...)
+	return append(reachable, local...)
 }
 
-// portIn returns the port at the end of an address, or 0 if there is none.
+// portIn returns the port at the end of an address, or 0 if it has no valid port.
 func portIn(address string) int {
 	at := strings.LastIndexByte(address, ':')
 	n, err := strconv.ParseUint(strings.TrimRight(address[at+1:], "/"), 10, 16)

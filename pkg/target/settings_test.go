@@ -42,8 +42,8 @@ listener "tcp" { address = "0.0.0.0" }`}, "", 0, `has a storage "raft" stanza`, 
 			}
 		}
 		n, _, err := s.multiplier()
-		if kindOf(s.storage) != c.storage || n != c.multiplier || (err != nil) != (c.wrong != "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
-			t.Errorf("%s: storage %q with multiplier %d (%v), want %q and %d (%s)", name, kindOf(s.storage), n, err, c.storage, c.multiplier, c.wrong)
+		if kindOf(s.Storage) != c.storage || n != c.multiplier || (err != nil) != (c.wrong != "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
+			t.Errorf("%s: storage %q with multiplier %d (%v), want %q and %d (%s)", name, kindOf(s.Storage), n, err, c.storage, c.multiplier, c.wrong)
 		}
 		var ports []int
 		for _, p := range s.ports() {

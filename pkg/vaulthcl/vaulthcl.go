@@ -1,4 +1,5 @@
-// Package vaulthcl parses Vault's configuration and policies, in HCL or JSON.
+// Package vaulthcl parses and edits Vault's configuration and policies. HCL and JSON give the same model: [Parse]
+// returns a file as a [Block], and [Config] merges the files of a server.
 // Not intended for use outside vaultproof.
 package vaulthcl
 

@@ -12,15 +12,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func answer(err error) func(*deployment) {
+func dryRunReturns(err error) func(*deployment) {
 	return func(d *deployment) { d.cluster.dryRun = func(corev1.Pod) error { return err } }
 }
 
 func forbid(message string) func(*deployment) {
-	return answer(apierrors.NewForbidden(corev1.Resource("pods"), "vault-0", errors.New(message)))
+	return dryRunReturns(apierrors.NewForbidden(corev1.Resource("pods"), "vault-0", errors.New(message)))
 }
 
-// withMemory runs the pods with 1Gi each, and sets the template's limit and the API server's answer.
+// withMemory runs the pods with 1Gi each, and sets the template's limit and the API server's response.
 func withMemory(next, used, hard string) func(*deployment) {
 	return func(d *deployment) {
 		d.Spec.Containers[0].Resources.Limits = parseResources("memory=1Gi")
@@ -33,14 +33,14 @@ func withMemory(next, used, hard string) func(*deployment) {
 func TestCheckAdmission(t *testing.T) {
 	cases{
 		"admitted":        {func(*deployment) {}, nil},
-		"the pod exists":  {answer(apierrors.NewAlreadyExists(corev1.Resource("pods"), "vault-0")), nil},
+		"the pod exists":  {dryRunReturns(apierrors.NewAlreadyExists(corev1.Resource("pods"), "vault-0")), nil},
 		"Pod Security":    {forbid(`violates PodSecurity "restricted:latest"`), []string{"fail StatefulSet vault/vault: the API server would reject a new pod"}},
-		"a webhook fails": {answer(apierrors.NewInternalError(errors.New(`failed calling webhook "policy"`))), []string{"fail failed calling webhook"}},
+		"a webhook fails": {dryRunReturns(apierrors.NewInternalError(errors.New(`failed calling webhook "policy"`))), []string{"fail failed calling webhook"}},
 		"no account":      {forbid(`error looking up service account vault/vault: serviceaccount "vault" not found`), []string{"fail (service account)"}},
 		"no permission":   {forbid(`User "audit" cannot create resource "pods" in API group ""`), []string{"gap lacks permission"}},
-		"a read-only run": {answer(target.ErrReadOnly), []string{"gap read-only"}},
-		"no dry run":      {answer(apierrors.NewBadRequest(`admission webhook "old" does not support dry run`)), []string{"gap does not support dry run"}},
-		"a timeout":       {answer(context.DeadlineExceeded), []string{"gap cannot send a dry run"}},
+		"a read-only run": {dryRunReturns(target.ErrReadOnly), []string{"gap read-only"}},
+		"no dry run":      {dryRunReturns(apierrors.NewBadRequest(`admission webhook "old" does not support dry run`)), []string{"gap does not support dry run"}},
+		"a timeout":       {dryRunReturns(context.DeadlineExceeded), []string{"gap cannot send a dry run"}},
 
 		"a full quota of pods":     {forbid("exceeded quota: team, requested: pods=1, used: pods=3, limited: pods=3"), nil},
 		"an exceeded quota":        {forbid("exceeded quota: team, requested: pods=1, used: pods=3, limited: pods=2"), []string{"fail ResourceQuota vault/team: limits pods to 2, but replacing the pods needs 3"}},

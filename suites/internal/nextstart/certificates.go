@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // parseChain returns the certificates of a PEM file, up to the first invalid one.
@@ -56,12 +57,11 @@ func verifyChain(chain []*x509.Certificate, ca []byte, now time.Time) error {
 
 // nextChain returns the certificates that the listener on a port would serve; none if they are not known.
 func (s *Start) nextChain(next stanzas, port int) ([]*x509.Certificate, File) {
-	all, _ := tcpListeners(next.listeners)
-	l, found := listenerOn(all, port)
-	if !found || l.plain {
+	l, found := listenerOn(vaulthcl.TCPListeners(next.Listeners), port)
+	if !found || l.Plaintext {
 		return nil, File{}
 	}
-	f, _ := s.open(l.block[listenerTLS.cert]) // checkTLS reports the error
+	f, _ := s.open(l.Attributes[listenerTLS.cert]) // checkTLS reports the error
 	return parseChain(f.Data), f
 }
 
@@ -76,10 +76,10 @@ func (s *Start) checkReplacement(r *Report, next stanzas, live *Running, now tim
 	authorities := map[string][]byte{"the CA that clients use": live.clientCA}
 	names := append(s.localNames(), live.serverName)
 	for _, join := range joinsOf(next) {
-		if ca, err := s.open(join[joinTLS.ca]); err == nil {
+		if ca, err := s.open(join.Attributes[joinTLS.ca]); err == nil {
 			authorities[joinTLS.ca+" ("+ca.Name()+")"] = ca.Data
 		}
-		if u, err := url.Parse(join[joinAddress]); err == nil {
+		if u, err := url.Parse(join.LeaderAddress); err == nil {
 			names = append(names, joinServerName(join, u))
 		}
 	}
@@ -89,15 +89,15 @@ func (s *Start) checkReplacement(r *Report, next stanzas, live *Running, now tim
 			break
 		}
 	}
-	lost := func(names []string) string {
+	uncovered := func(names []string) string {
 		names = slices.DeleteFunc(names, func(name string) bool {
 			return served[0].VerifyHostname(name) != nil || chain[0].VerifyHostname(name) == nil
 		})
 		return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")
 	}
-	if used := lost(names); used != "" {
+	if used := uncovered(names); used != "" {
 		r.fail(TLS, f.Name(), "the certificate is not valid for %s, unlike the one that pod %s serves, so clients and peers would reject a restarted pod", used, live.pods[i].pod.Name)
-	} else if other := lost(slices.Clone(served[0].DNSNames)); other != "" {
+	} else if other := uncovered(slices.Clone(served[0].DNSNames)); other != "" {
 		r.warn("%s: the certificate is not valid for %s, unlike the one that pod %s serves; clients that use such a name would reject a restarted pod", f.Name(), other, live.pods[i].pod.Name)
 	}
 	if issuer := chain[0].Issuer.String(); len(r.Defects) == defects && issuer != served[0].Issuer.String() {
@@ -140,14 +140,13 @@ func (s *Start) CheckReload(ctx context.Context, live *Running, now time.Time) R
 	const what = "the certificate that Vault would load"
 	var r Report
 	next := s.Config().stanzas()
-	all, _ := tcpListeners(next.listeners)
-	l, found := listenerOn(all, live.traits.Port)
+	l, found := listenerOn(vaulthcl.TCPListeners(next.Listeners), live.traits.Port)
 	switch {
 	case len(live.pods) == 0:
 		r.skip(TLS, what, errNotRunning)
 	case !found && next.incomplete != nil:
 		r.skip(TLS, what, next.incomplete)
-	case !found || l.plain:
+	case !found || l.Plaintext:
 		r.skip(TLS, what, fmt.Errorf("the configuration has no TLS listener on port %d", live.traits.Port))
 	}
 	if len(r.Gaps) > 0 {
@@ -162,7 +161,7 @@ func (s *Start) CheckReload(ctx context.Context, live *Running, now time.Time) R
 			r.skip(TLS, "the certificate of pod "+pod.pod.Name, pod.chainErr)
 			continue
 		}
-		file, err := s.certificateOf(ctx, pod, l.block[listenerTLS.cert])
+		file, err := s.certificateOf(ctx, pod, l.Attributes[listenerTLS.cert])
 		if err != nil {
 			r.skip(TLS, what, err)
 			continue
@@ -204,7 +203,7 @@ func (s *Start) certificateOf(ctx context.Context, pod *running, name string) (o
 	return file, nil
 }
 
-func (s *Start) reportStale(r *Report, l listener, pods []*running, file onDisk, now time.Time) {
+func (s *Start) reportStale(r *Report, l vaulthcl.Listener, pods []*running, file onDisk, now time.Time) {
 	var names []string
 	for _, pod := range pods {
 		names = append(names, pod.pod.Name)
@@ -226,10 +225,10 @@ func (s *Start) reportStale(r *Report, l listener, pods []*running, file onDisk,
 	}
 }
 
-func (s *Start) howToReload(l listener, pod *running) string {
-	name := l.block[listenerTLS.cert]
+func (s *Start) howToReload(l vaulthcl.Listener, pod *running) string {
+	name := l.Attributes[listenerTLS.cert]
 	cert, certErr := s.open(name)
-	key, keyErr := s.open(l.block[listenerTLS.key])
+	key, keyErr := s.open(l.Attributes[listenerTLS.key])
 	if _, err := tls.X509KeyPair(cert.Data, key.Data); certErr == nil && keyErr == nil && err != nil {
 		return "Vault cannot load it with the current private key, so fix that first (OPS-23), and then send SIGHUP to Vault in each pod"
 	}

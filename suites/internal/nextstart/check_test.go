@@ -230,17 +230,17 @@ func TestCheck(t *testing.T) {
 			s.files, s.current.raftPath = nil, "/vault/data"
 			s.edit("/vault/data", "/vault/data/new")
 		}, []string{"runs with /vault/data", unknownKey}},
-		"no exec and no token":  {func(s *scenario) { s.files = nil; s.edit("/vault/data", "/vault/data/new") }, []string{"gap storage", unknownKey}},
-		"another PVC":           {func(s *scenario) { s.Spec.Volumes = append(s.Spec.Volumes, claim("data", "new")) }, []string{"on PVC new, but"}},
-		"the mount moved alone": {func(s *scenario) { s.Spec.Containers[0].VolumeMounts[2].MountPath = "/data" }, []string{"on the container's file system"}},
+		"no exec and no token": {func(s *scenario) { s.files = nil; s.edit("/vault/data", "/vault/data/new") }, []string{"gap storage", unknownKey}},
+		"another PVC":          {func(s *scenario) { s.Spec.Volumes = append(s.Spec.Volumes, claim("data", "new")) }, []string{"on PVC new, but"}},
+		"only the mount moved": {func(s *scenario) { s.Spec.Containers[0].VolumeMounts[2].MountPath = "/data" }, []string{"on the container's file system"}},
 		"the mount and the path moved": {func(s *scenario) {
 			s.loadDirectly()
 			s.Spec.Containers[0].VolumeMounts[2].MountPath = "/data"
 			s.edit("/vault/data", "/data/")
 		}, []string{unknownKey}},
 		"an emptyDir with peers":    {func(s *scenario) { s.useEmptyDir() }, nil},
-		"an emptyDir alone":         {func(s *scenario) { s.useEmptyDir(); s.current.onlyCopy = true }, []string{"on an emptyDir, and vault-0 is the only pod"}},
-		"a PVC alone":               {func(s *scenario) { s.current.onlyCopy = true }, nil},
+		"one pod on an emptyDir":    {func(s *scenario) { s.useEmptyDir(); s.current.onlyCopy = true }, []string{"on an emptyDir, and vault-0 is the only pod"}},
+		"one pod on a PVC":          {func(s *scenario) { s.current.onlyCopy = true }, nil},
 		"a path with a placeholder": {func(s *scenario) { s.edit("/vault/data", "/vault/data/HOSTNAME") }, []string{"gap storage"}},
 		"another table": {func(s *scenario) {
 			s.current.status.StorageType, s.files["/tmp/copy.hcl"] = "postgresql", "storage \"postgresql\" {}\n"+transitSeal
@@ -316,7 +316,7 @@ func TestCheck(t *testing.T) {
 }
 
 // The operator of bank-vaults renders a JSON template on one line in an init container.
-func TestCheckOfGeneratedConfiguration(t *testing.T) {
+func TestCheckGeneratedConfiguration(t *testing.T) {
 	const pod = `
 initContainers:
 - name: render

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 var (
@@ -29,17 +31,13 @@ type Config struct {
 	Files []File
 	// Generated is true if a script or an init container processes some of them.
 	Generated bool
-	// Incomplete explains why there may be settings that Files lacks; nil if there are none.
+	// Incomplete explains why Files may lack settings; nil if it is complete.
 	Incomplete error
 }
 
 // IsConfig reports whether a file looks like the configuration of a Vault server, whatever its name.
 func (f File) IsConfig() bool {
-	if serverSettings.Match(f.Data) {
-		return !strings.HasPrefix(string(f.Data), "#!")
-	}
-	all := Config{Files: []File{f}}.stanzas() // such as JSON on one line
-	return len(all.listeners)+len(all.storage)+len(all.seals) > 0
+	return vaulthcl.IsServerConfig(string(f.Data)) && !strings.HasPrefix(string(f.Data), "#!")
 }
 
 // script returns the command of a container, followed by the mounted scripts that it names.

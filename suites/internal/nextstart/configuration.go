@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const entireConfig = "the entire configuration"
@@ -45,7 +46,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 		if len(live.pods) > 0 {
 			r.skip(Settings, "the differences from the running configuration", current.err)
 		}
-		if next.incomplete == nil && len(next.storage) == 0 && !s.devMode() {
+		if next.incomplete == nil && len(next.Storage) == 0 && !s.devMode() {
 			r.fail(Storage, "Vault's configuration", "has no storage stanza, so Vault would not start")
 		}
 	} else {
@@ -127,22 +128,22 @@ var (
 
 // checkValues reports settings that are valid HCL, but that Vault rejects.
 func checkValues(r *Report, next stanzas) {
-	for _, one := range slices.Concat(next.others, next.listeners) {
-		for _, name := range sortedNames(one.block) {
-			value, valid := one.block[name], validValues[name]
-			unused := strings.HasPrefix(name, "tls_") && (one.enabled("tls_disable") || !literal(one.block["tls_disable"]))
-			if valid != nil && (one.name == "" || one.name == "listener") && !unused && value != "" && literal(value) && !valid.MatchString(value) {
-				r.fail(Settings, one.file.Name(), "%q is not a valid value for %s, so Vault would not start", value, name)
+	for _, one := range slices.Concat(next.Files, next.Listeners) {
+		for _, name := range sortedNames(one.Attributes) {
+			value, valid := one.Attributes[name], validValues[name]
+			unused := strings.HasPrefix(name, "tls_") && (one.Enabled("tls_disable") || !literal(one.Attributes["tls_disable"]))
+			if valid != nil && !unused && value != "" && literal(value) && !valid.MatchString(value) {
+				r.fail(Settings, one.File.Name, "%q is not a valid value for %s, so Vault would not start", value, name)
 			}
 		}
 	}
-	all, known := tcpListeners(next.listeners)
+	all, known := tcpListeners(next.Listeners)
 	for i, l := range all {
-		if known && !l.plain && (l.block["tls_cert_file"] == "" || l.block["tls_key_file"] == "") && l.block["tls_acme_ca_directory"] == "" && l.block["tls_acme_domains"] == "" {
-			r.fail(Settings, l.file.Name(), "the listener on %s has neither tls_disable nor tls_cert_file and tls_key_file, so Vault would not start", l.address)
+		if known && !l.Plaintext && (l.Attributes["tls_cert_file"] == "" || l.Attributes["tls_key_file"] == "") && l.Attributes["tls_acme_ca_directory"] == "" && l.Attributes["tls_acme_domains"] == "" {
+			r.fail(Settings, l.File.Name, "the listener on %s has neither tls_disable nor tls_cert_file and tls_key_file, so Vault would not start", l.Address)
 		}
-		if known && slices.ContainsFunc(all[:i], func(other listener) bool { return other.address == l.address }) {
-			r.fail(Settings, l.file.Name(), "has a second listener on %s, so Vault would not start", l.address)
+		if known && slices.ContainsFunc(all[:i], func(other vaulthcl.Listener) bool { return other.Address == l.Address }) {
+			r.fail(Settings, l.File.Name, "has a second listener on %s, so Vault would not start", l.Address)
 		}
 	}
 }
@@ -156,11 +157,11 @@ func (s *Start) checkMlock(r *Report, next stanzas, live *Running) {
 	if err != nil || have.LessThan(requiresMlockSetting) || live.traits.Product == target.ProductOpenBao || s.Vault().Image != current.vault.Image {
 		return
 	}
-	storage, only := next.onlyStorage()
-	value, _ := next.top("disable_mlock")
+	storage, only := next.OnlyStorage()
+	value, _ := next.Setting("disable_mlock")
 	override := s.variable("VAULT_DISABLE_MLOCK")
-	if only && storage.kind == raft && value == "" && next.incomplete == nil && override.Name == "" && override.Err == nil && !s.scriptsMention("disable_mlock") {
-		r.fail(Settings, storage.file.Name(), "does not set disable_mlock, which Vault %s requires with storage %q, so it would not start", current.status.Version, raft)
+	if only && storage.Type == raft && value == "" && next.incomplete == nil && override.Name == "" && override.Err == nil && !s.scriptsMention("disable_mlock") {
+		r.fail(Settings, storage.File.Name, "does not set disable_mlock, which Vault %s requires with storage %q, so it would not start", current.status.Version, raft)
 	}
 }
 
@@ -177,18 +178,18 @@ func (s *Start) scriptsMention(text string) bool {
 // checkHighAvailability reports a next start that would not take part in elections, or not announce that it has won.
 func (s *Start) checkHighAvailability(r *Report, next stanzas, live *Running) {
 	current := live.current()
-	storage, only := next.onlyStorage()
+	storage, only := next.OnlyStorage()
 	if !only || next.incomplete != nil || s.workload.replicas < 2 || live.traits.Standalone {
 		return
 	}
-	value := storage.block["ha_enabled"]
+	value := storage.Attributes["ha_enabled"]
 	byVariable := slices.ContainsFunc(s.Variables(s.Vault()), func(v Variable) bool { return v.Err != nil && v.Name == "" || strings.HasSuffix(v.Name, "_HA_ENABLED") })
-	if optional := []string{"postgresql", "mysql", "dynamodb", "gcs", "spanner", "etcd", "oci"}; slices.Contains(optional, storage.kind) &&
-		storage.kind == current.status.StorageType && !storage.enabled("ha_enabled") && literal(value) && !byVariable && !next.has("ha_storage") && !next.has("ha_backend") {
-		r.fail(Storage, storage.file.Name(), "ha_enabled of storage %q is false, but the pods run with high availability, so a restarted pod would become a second active pod", storage.kind)
+	if optional := []string{"postgresql", "mysql", "dynamodb", "gcs", "spanner", "etcd", "oci"}; slices.Contains(optional, storage.Type) &&
+		storage.Type == current.status.StorageType && !storage.Enabled("ha_enabled") && literal(value) && !byVariable && len(next.HAStorage) == 0 {
+		r.fail(Storage, storage.File.Name, "ha_enabled of storage %q is false, but the pods run with high availability, so a restarted pod would become a second active pod", storage.Type)
 	}
-	registered := current.config.has("service_registration") || !current.hasConfig() && current.pod.Labels[live.traits.Product+"-version"] != ""
-	if registered && live.traits.ActiveRoute && !next.has("service_registration") {
-		r.fail(Settings, storage.file.Name(), "has no service_registration, but the pods run with it, so a restarted pod would not get the label %s and clients of the active Service could not reach it", live.traits.ActiveLabel)
+	registered := current.config.Has("service_registration") || !current.hasConfig() && current.pod.Labels[live.traits.Product+"-version"] != ""
+	if registered && live.traits.ActiveRoute && !next.Has("service_registration") {
+		r.fail(Settings, storage.File.Name, "has no service_registration, but the pods run with it, so a restarted pod would not get the label %s and clients of the active Service could not reach it", live.traits.ActiveLabel)
 	}
 }

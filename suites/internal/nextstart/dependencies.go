@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // CheckFiles verifies that a restarted pod would get its objects, files and volumes, and that its certificate would be
@@ -44,11 +46,11 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, cur
 	if current.err != nil || s.Vault().Image != current.vault.Image {
 		return
 	}
-	all, _ := tcpListeners(next.listeners)
+	all := vaulthcl.TCPListeners(next.Listeners)
 	for _, l := range all {
 		for _, setting := range []string{listenerTLS.cert, listenerTLS.key} {
-			name := l.block[setting]
-			if mount, _ := MountOf(s.Vault(), name); l.plain || mount != nil || !path.IsAbs(name) || !literal(name) || s.scriptsMention(path.Dir(name)) {
+			name := l.Attributes[setting]
+			if mount, _ := MountOf(s.Vault(), name); l.Plaintext || mount != nil || !path.IsAbs(name) || !literal(name) || s.scriptsMention(path.Dir(name)) {
 				continue
 			}
 			if mount, _ := MountOf(current.vault, name); mount != nil {
@@ -58,7 +60,7 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, cur
 			} else if found, err := current.shell(ctx, fileExists, name); err != nil {
 				r.skip(TLS, tlsFiles, execFailed(current, err))
 			} else if strings.TrimSpace(found) == "no" && s.upToDate(current.pod) {
-				r.fail(TLS, l.file.Name(), "%s is %s, which is on no volume and does not exist in pod %s", setting, name, current.pod.Name)
+				r.fail(TLS, l.File.Name, "%s is %s, which is on no volume and does not exist in pod %s", setting, name, current.pod.Name)
 			}
 		}
 	}
@@ -73,22 +75,22 @@ func (s *Start) checkOtherFiles(r *Report, next stanzas) {
 	}
 	if license := s.variable("VAULT_LICENSE", "VAULT_LICENSE_PATH"); license.Name == "VAULT_LICENSE_PATH" {
 		require(license.Value, license.origin())
-	} else if name, _ := next.top("license_path"); license.Name == "" && license.Err == nil {
+	} else if name, _ := next.Setting("license_path"); license.Name == "" && license.Err == nil {
 		require(name, "license_path")
 	}
-	for _, one := range slices.Concat(next.effectiveStorage(), next.seals) {
-		switch one.kind {
+	for _, one := range slices.Concat(next.EffectiveStorage(), next.Seals) {
+		switch one.Type {
 		case "gcpckms", "gcs", "spanner":
-			if name := one.block["credentials"]; name != "" {
+			if name := one.Attributes["credentials"]; name != "" {
 				require(name, "the setting credentials")
 			} else if v := s.variable("GOOGLE_APPLICATION_CREDENTIALS"); v.Err == nil {
 				require(v.Value, v.origin())
 			}
 		case "consul", "etcd", "mysql":
-			if one.kind != "consul" || one.block["scheme"] == "https" || strings.HasPrefix(one.block["address"], "https://") {
+			if one.Type != "consul" || one.Attributes["scheme"] == "https" || strings.HasPrefix(one.Attributes["address"], "https://") {
 				names := tlsSettings{"tls_cert_file", "tls_key_file", "tls_ca_file"}
-				s.checkPair(r, one.block, names)
-				s.checkCA(r, one.block, names)
+				s.checkPair(r, one.Attributes, names)
+				s.checkCA(r, one.Attributes, names)
 			}
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // maxDifferences limits the settings that one warning lists.
@@ -56,20 +58,21 @@ func (s *Start) checkVariableDrift(r *Report, current *running) {
 	}
 }
 
-func sortedNames(b block) []string { return slices.Sorted(maps.Keys(b)) }
+func sortedNames(b vaulthcl.Attributes) []string { return slices.Sorted(maps.Keys(b)) }
 
-// flatten returns all settings under names such as `listener "tcp".address`. It omits nested blocks.
-func flatten(all stanzas) block {
-	flat, seen := block{}, map[string]int{}
-	for _, one := range slices.Concat(all.others, all.listeners, all.storage, all.seals) {
-		prefix := one.name
-		if one.kind != "" {
-			prefix += fmt.Sprintf(" %q", one.kind)
+// flatten returns all settings under names such as `listener "tcp".address`. It omits nested blocks and disabled
+// seals.
+func flatten(all stanzas) vaulthcl.Attributes {
+	flat, seen := vaulthcl.Attributes{}, map[string]int{}
+	for _, one := range slices.Concat(all.Files, all.Stanzas) {
+		if one.Enabled("disabled") && len(all.DeclaredSeals.Named(one.Name)) > 0 {
+			continue
 		}
-		if seen[prefix]++; one.name == "listener" && seen[prefix] > 1 {
+		prefix := one.String()
+		if seen[prefix]++; one.Name == "listener" && seen[prefix] > 1 {
 			prefix += fmt.Sprintf(" #%d", seen[prefix])
 		}
-		for name, value := range one.block {
+		for name, value := range one.Attributes {
 			flat[strings.TrimPrefix(prefix+"."+name, ".")] = value
 		}
 	}
@@ -82,8 +85,8 @@ var harmlessValue = regexp.MustCompile(`^(\w+|listener .*|storage "raft"\.\w+)$`
 var credentialName = regexp.MustCompile(`token|secret|password|passphrase|pin$|key$|license$|retry_join`)
 
 // differences lists the settings whose next value is not the running one, except those that are filled in at startup.
-func differences(before, next block) []string {
-	names := block{}
+func differences(before, next vaulthcl.Attributes) []string {
+	names := vaulthcl.Attributes{}
 	maps.Copy(names, before)
 	maps.Copy(names, next)
 	var found []string

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // Vault's variables that override a setting of the configuration. OpenBao also reads them with the prefix BAO_.
@@ -68,7 +70,7 @@ func spellings(variable string) []string {
 }
 
 // nextValue returns what a pod would get for a variable, or else for the setting that a file has.
-func (s *Start) nextValue(pod corev1.Pod, current *running, variable, inFile string, file File) effective {
+func (s *Start) nextValue(pod corev1.Pod, current *running, variable, inFile string, file vaulthcl.File) effective {
 	v := s.variable(spellings(variable)...)
 	if v.Err != nil || strings.Contains(s.script(s.Vault()), strings.TrimPrefix(variable, "VAULT")+"=") {
 		return effective{}
@@ -90,7 +92,7 @@ func (s *Start) nextValue(pod corev1.Pod, current *running, variable, inFile str
 	if inFile == "" {
 		return effective{where: "Vault's configuration", known: true}
 	}
-	return effective{inFile, file.Name(), literal(inFile)}
+	return effective{inFile, file.Name, literal(inFile)}
 }
 
 // value returns what the pod started with for a variable, or else for the setting that its configuration has.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // endpoints are the settings with the address of a storage or a seal, by its kind. Their values may contain a password.
@@ -21,21 +23,21 @@ var endpoints = map[string]setting{
 // PostgreSQL database. Any other new address may lead to the same data.
 func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running) {
 	current := live.current()
-	for _, one := range slices.Concat(next.effectiveStorage(), next.seals) {
-		e, has := endpoints[one.kind]
+	for _, one := range slices.Concat(next.EffectiveStorage(), next.Seals) {
+		e, has := endpoints[one.Type]
 		if !has {
 			continue
 		}
-		loaded, _ := ofKind(slices.Concat(current.config.storage, current.config.seals), one.kind)
-		now := effective{one.block[e.name], one.file.Name(), literal(one.block[e.name]) || e.name == "connection_url"}
-		before, known := loaded.block[e.name], current.hasConfig()
+		loaded, _ := slices.Concat(current.config.Storage, current.config.Seals).OfType(one.Type).Last()
+		now := effective{one.Attributes[e.name], one.File.Name, literal(one.Attributes[e.name]) || e.name == "connection_url"}
+		before, known := loaded.Attributes[e.name], current.hasConfig()
 		// The variable of PostgreSQL overrides the file, and the others are only defaults.
-		if e.variable != "" && (one.kind == "postgresql" || now.value == "") {
-			if v := s.nextValue(corev1.Pod{}, current, e.variable, "", File{}); v.value != "" || !v.known {
+		if e.variable != "" && (one.Type == "postgresql" || now.value == "") {
+			if v := s.nextValue(corev1.Pod{}, current, e.variable, "", vaulthcl.File{}); v.value != "" || !v.known {
 				now = v
 			}
 		}
-		if e.variable != "" && (one.kind == "postgresql" || before == "" && known) {
+		if e.variable != "" && (one.Type == "postgresql" || before == "" && known) {
 			before, known = current.value(e.variable, before)
 		}
 		to, from := parseEndpoint(now.value), parseEndpoint(before)
@@ -44,14 +46,14 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 		}
 		_, _, err := s.serviceOf(c, live, to.Hostname())
 		switch changed := known && from != nil; {
-		case changed && one.kind == "postgresql" && from.Path != to.Path:
+		case changed && one.Type == "postgresql" && from.Path != to.Path:
 			r.fail(Storage, now.where, "the database in %s is %q, but the pods run with %q, so a restarted pod would not find Vault's data", e.name, strings.TrimPrefix(to.Path, "/"), strings.TrimPrefix(from.Path, "/"))
 		case changed && err != nil && !errors.Is(err, errUnknown):
-			r.fail(Settings, now.where, "%s of %s %q names host %s, but the pods run with %s, and %v", e.name, one.name, one.kind, to.Host, from.Host, err)
+			r.fail(Settings, now.where, "%s of %s names host %s, but the pods run with %s, and %v", e.name, one, to.Host, from.Host, err)
 		case changed:
-			r.warn("%s: %s of %s %q names host %s, but the pods run with %s; confirm that it leads to the same data before a pod restarts", now.where, e.name, one.name, one.kind, to.Host, from.Host)
+			r.warn("%s: %s of %s names host %s, but the pods run with %s; confirm that it leads to the same data before a pod restarts", now.where, e.name, one, to.Host, from.Host)
 		case err != nil && !errors.Is(err, errUnknown):
-			r.warn("%s: %s of %s %q names host %s, but %v", now.where, e.name, one.name, one.kind, to.Host, err)
+			r.warn("%s: %s of %s names host %s, but %v", now.where, e.name, one, to.Host, err)
 		}
 	}
 }

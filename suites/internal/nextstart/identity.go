@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // setting is a setting of a stanza, with the variable that overrides it and its default.
@@ -24,11 +26,11 @@ var identities = map[string][]setting{
 }
 
 // checkIdentity reports a storage or seal of the same kind that refers to other data or another key.
-func (s *Start) checkIdentity(r *Report, topic Topic, next stanza, current running, loaded []stanza) {
-	what := fmt.Sprintf("the settings of %s %q", topic, next.kind)
-	for _, one := range identities[next.kind] {
-		value, where := next.block[one.name], next.file.Name()
-		before, known := current.setting(loaded, next.kind, one)
+func (s *Start) checkIdentity(r *Report, topic Topic, next vaulthcl.Block, current running, loaded vaulthcl.Blocks) {
+	what := fmt.Sprintf("the settings of %s %q", topic, next.Type)
+	for _, one := range identities[next.Type] {
+		value, where := next.Attributes[one.name], next.File.Name
+		before, known := current.setting(loaded, next.Type, one)
 		if one.variable != "" {
 			if v := s.variable(one.variable); v.Err != nil {
 				r.skip(topic, what, v.Err)
@@ -47,7 +49,7 @@ func (s *Start) checkIdentity(r *Report, topic Topic, next stanza, current runni
 		case !literal(value):
 			r.skip(topic, what, fmt.Errorf("%s may be filled in at startup", one.name))
 		default:
-			r.fail(topic, where, "%s of %s %q is %q, but the pods run with %q", one.name, topic, next.kind, value, before)
+			r.fail(topic, where, "%s of %s %q is %q, but the pods run with %q", one.name, topic, next.Type, value, before)
 		}
 	}
 }

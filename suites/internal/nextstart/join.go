@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const (
@@ -25,21 +26,15 @@ const (
 	autoJoin    = "auto_join"
 )
 
-// joinsOf returns the retry_join blocks.
-func joinsOf(next stanzas) []block {
-	var all []block
-	for _, storage := range next.effectiveStorage() {
-		for _, b := range storage.nested {
-			if b[joinAddress] != "" || b[autoJoin] != "" {
-				all = append(all, b)
-			}
-		}
-	}
-	return all
+// joinsOf returns the retry_join blocks that have a destination.
+func joinsOf(next stanzas) []vaulthcl.RetryJoin {
+	return slices.DeleteFunc(vaulthcl.RetryJoins(next.EffectiveStorage()...), func(join vaulthcl.RetryJoin) bool {
+		return join.LeaderAddress == "" && join.AutoJoin == ""
+	})
 }
 
-func joinServerName(join block, u *url.URL) string {
-	return cmp.Or(join["leader_tls_servername"], u.Hostname())
+func joinServerName(join vaulthcl.RetryJoin, u *url.URL) string {
+	return cmp.Or(join.ServerName, u.Hostname())
 }
 
 // CheckJoin verifies that a pod that has lost its PVC would get a new one and join the Raft cluster.
@@ -48,21 +43,21 @@ func (s *Start) CheckJoin(c Cluster, live *Running, now time.Time) Report {
 	c = c.reporting(&r)
 	s.checkStorageClasses(&r, c)
 	next := s.Config().stanzas()
-	storage, only := next.onlyStorage()
+	storage, only := next.OnlyStorage()
 	joins := joinsOf(next)
 	switch {
 	case len(joins) == 0 && next.incomplete != nil:
 		r.skip(Join, "retry_join", next.incomplete)
-	case !only || storage.kind != raft:
+	case !only || storage.Type != raft:
 		r.skip(Join, "retry_join", errors.New("the configuration does not have exactly one Raft storage stanza"))
-	case storage.block["retry_join"] != "":
+	case storage.Attributes["retry_join"] != "":
 		r.skip(Join, "retry_join", errors.New("it is a string instead of a block"))
 	case len(joins) == 0 && s.joinsByScript():
 		r.skip(Join, "the join", errors.New("a container of the pod appears to run it instead of retry_join"))
 	case len(joins) == 0:
-		r.warn("%s has no retry_join, so a pod with an empty volume stays uninitialized until an operator runs `vault operator raft join`; add a retry_join block for each pod", storage.file.Name())
+		r.warn("%s has no retry_join, so a pod with an empty volume stays uninitialized until an operator runs `vault operator raft join`; add a retry_join block for each pod", storage.File.Name)
 	default:
-		s.checkJoins(&r, c, next, live, storage.file.Name(), now)
+		s.checkJoins(&r, c, next, live, storage.File.Name, now)
 	}
 	return r
 }
@@ -79,7 +74,7 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 	certain := next.incomplete == nil && !s.joinsByScript()
 	for _, join := range joinsOf(next) {
 		name := "retry_join with auto_join" // whose value may contain a credential
-		if u, err := url.Parse(join[joinAddress]); err == nil && join[joinAddress] != "" {
+		if u, err := url.Parse(join.LeaderAddress); err == nil && join.LeaderAddress != "" {
 			name = "retry_join " + u.Redacted()
 		} else if err != nil {
 			name = "retry_join"
@@ -113,29 +108,29 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 }
 
 // tryJoin returns the pods that a retry_join block can connect to.
-func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join block, now time.Time) ([]string, error) {
+func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.RetryJoin, now time.Time) ([]string, error) {
 	u, to, err := s.joinDestination(c, live, join)
 	if err != nil {
 		return nil, err
 	}
 	// The peers are the running pods, or else pods of the same template.
-	listeners, known := tcpListeners(next.listeners)
+	listeners, known := tcpListeners(next.Listeners)
 	l, found := listenerOn(listeners, to.port)
 	if live.current().err == nil && to.port == live.traits.Port {
-		l.plain, l.loopback, found, known = live.traits.Plaintext, false, true, true
+		l.Plaintext, l.Loopback, found, known = live.traits.Plaintext, false, true, true
 	}
 	switch {
 	case !known || !found && next.incomplete != nil:
 		return nil, fmt.Errorf("%w: the listeners are configured at startup", errUnknown)
 	case !found:
 		return nil, fmt.Errorf("Vault has no listener on port %d", to.port)
-	case l.loopback && live.traits.Mesh == "":
+	case l.Loopback && live.traits.Mesh == "":
 		return nil, fmt.Errorf("the listener on port %d accepts only local connections", to.port)
-	case l.plain && u.Scheme == "https":
+	case l.Plaintext && u.Scheme == "https":
 		return nil, fmt.Errorf("the scheme is https, but the listener on port %d has TLS disabled", to.port)
-	case !l.plain && u.Scheme == "http":
+	case !l.Plaintext && u.Scheme == "http":
 		return nil, fmt.Errorf("the scheme is http, but the listener on port %d uses TLS", to.port)
-	case l.plain:
+	case l.Plaintext:
 		return to.pods, nil
 	}
 	chain, _ := s.nextChain(next, to.port)
@@ -157,18 +152,18 @@ func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join block, now 
 
 var autoJoinArgument = regexp.MustCompile(`(\w+)=("[^"]*"|\S+)`)
 
-func (s *Start) joinDestination(c Cluster, live *Running, join block) (*url.URL, destination, error) {
-	if join[joinAddress] == "" {
+func (s *Start) joinDestination(c Cluster, live *Running, join vaulthcl.RetryJoin) (*url.URL, destination, error) {
+	if join.LeaderAddress == "" {
 		return s.autoJoinDestination(join)
 	}
-	if !literal(join[joinAddress]) {
+	if !literal(join.LeaderAddress) {
 		return nil, destination{}, fmt.Errorf("%w: the address is filled in at startup", errUnknown)
 	}
-	u, err := url.Parse(join[joinAddress])
+	u, err := url.Parse(join.LeaderAddress)
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, destination{}, errors.New("the address is not an http or https URL")
 	}
-	if isLoopback(u.Hostname()) {
+	if vaulthcl.IsLoopback(u.Hostname()) {
 		return nil, destination{}, errors.New("it is a loopback address")
 	}
 	port, _ := strconv.Atoi(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
@@ -177,17 +172,17 @@ func (s *Start) joinDestination(c Cluster, live *Running, join block) (*url.URL,
 }
 
 // autoJoinDestination evaluates the Kubernetes provider, which connects to the IP addresses of the selected pods.
-func (s *Start) autoJoinDestination(join block) (*url.URL, destination, error) {
+func (s *Start) autoJoinDestination(join vaulthcl.RetryJoin) (*url.URL, destination, error) {
 	arguments := map[string]string{}
-	for _, match := range autoJoinArgument.FindAllStringSubmatch(join[autoJoin], -1) {
+	for _, match := range autoJoinArgument.FindAllStringSubmatch(join.AutoJoin, -1) {
 		arguments[match[1]] = strings.Trim(match[2], `"`)
 	}
 	selector, err := labels.ConvertSelectorToLabelsMap(arguments["label_selector"])
-	if arguments["provider"] != "k8s" || err != nil || !literal(join[autoJoin]) || arguments["kubeconfig"] != "" || cmp.Or(arguments["namespace"], "default") != s.Namespace {
+	if arguments["provider"] != "k8s" || err != nil || !literal(join.AutoJoin) || arguments["kubeconfig"] != "" || cmp.Or(arguments["namespace"], "default") != s.Namespace {
 		return nil, destination{}, fmt.Errorf("%w: only a label selector in Vault's namespace is evaluated", errUnknown)
 	}
 	var to destination
-	to.port, _ = strconv.Atoi(cmp.Or(join["auto_join_port"], "8200"))
+	to.port, _ = strconv.Atoi(cmp.Or(join.Attributes["auto_join_port"], "8200"))
 	for _, pod := range s.pods() {
 		if selects(selector, pod) {
 			to.pods = append(to.pods, pod.Name)
@@ -196,14 +191,14 @@ func (s *Start) autoJoinDestination(join block) (*url.URL, destination, error) {
 	if len(to.pods) == 0 {
 		return nil, to, fmt.Errorf("label_selector %q selects no Vault pod", arguments["label_selector"])
 	}
-	return &url.URL{Scheme: cmp.Or(join["auto_join_scheme"], "https"), Host: podIP}, to, nil
+	return &url.URL{Scheme: cmp.Or(join.Attributes["auto_join_scheme"], "https"), Host: podIP}, to, nil
 }
 
 // stockImage matches the images that are known to trust only public CAs.
 var stockImage = regexp.MustCompile(`^((docker\.io/)?hashicorp/vault(-enterprise)?|(quay\.io/|ghcr\.io/|docker\.io/)?openbao/openbao)[:@]`)
 
 // verifyPeer verifies a peer's certificate as a joining pod does.
-func (s *Start) verifyPeer(chain []*x509.Certificate, join block, name string, now time.Time) error {
+func (s *Start) verifyPeer(chain []*x509.Certificate, join vaulthcl.RetryJoin, name string, now time.Time) error {
 	switch {
 	case len(chain) == 0:
 		return fmt.Errorf("%w: the listener's certificate cannot be read", errUnknown)
@@ -214,11 +209,11 @@ func (s *Start) verifyPeer(chain []*x509.Certificate, join block, name string, n
 	case chain[0].VerifyHostname(name) != nil:
 		return fmt.Errorf("the certificate is not valid for %s; add that name to it, or set leader_tls_servername", name)
 	}
-	ca, source := []byte(join["leader_ca_cert"]), "leader_ca_cert"
-	if join[joinTLS.ca] != "" {
-		f, err := s.open(join[joinTLS.ca])
+	ca, source := []byte(join.Attributes["leader_ca_cert"]), "leader_ca_cert"
+	if join.Attributes[joinTLS.ca] != "" {
+		f, err := s.open(join.Attributes[joinTLS.ca])
 		if err != nil || len(parseChain(f.Data)) == 0 { // CheckFiles reports a missing or invalid file
-			return fmt.Errorf("%w: %s cannot be read", errUnknown, join[joinTLS.ca])
+			return fmt.Errorf("%w: %s cannot be read", errUnknown, join.Attributes[joinTLS.ca])
 		}
 		ca, source = f.Data, f.Name()
 	} else if len(ca) > 0 && len(parseChain(ca)) == 0 {

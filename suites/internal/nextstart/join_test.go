@@ -30,7 +30,7 @@ func TestCheckJoin(t *testing.T) {
 		"the active Service": {func(d *deployment) {
 			d.joinWith(`leader_api_addr = "https://vault-active.vault.svc.cluster.local:8200"` + serverName)
 		}, nil},
-		"a port that it lacks":       {func(d *deployment) { d.joinWith(`leader_api_addr = "https://vault-active"` + serverName) }, []string{"fail Service vault-active has no port 443"}},
+		"an unknown Service port":    {func(d *deployment) { d.joinWith(`leader_api_addr = "https://vault-active"` + serverName) }, []string{"fail Service vault-active has no port 443"}},
 		"an external address":        {func(d *deployment) { d.joinWith(`leader_api_addr = "https://vault.example.com"`) }, []string{"warn cannot be verified"}},
 		"a missing Service":          {func(d *deployment) { d.replace("vault-internal", "peers") }, []string{"fail vault-0, vault-1, vault-2 could not join the Raft cluster: retry_join https://vault-0.peers:8200: Service vault/peers does not exist"}},
 		"another namespace":          {func(d *deployment) { d.replace("vault-internal", "vault-internal.old.svc") }, []string{"fail Service old/vault-internal does not exist"}},
@@ -40,19 +40,19 @@ func TestCheckJoin(t *testing.T) {
 		"more blocks than pods": {func(d *deployment) {
 			d.edit("retry_join", "retry_join { leader_api_addr = \"https://vault-4.vault-internal:8200\" }\nretry_join")
 		}, []string{"warn 1 of 3 retry_join blocks cannot work"}},
-		"http":              {func(d *deployment) { d.replace("https://", "http://") }, []string{"fail the scheme is http"}},
-		"https without TLS": {func(d *deployment) { d.manifestsOnly(); d.replace("tls_key_file", "tls_disable = 1\ntls_key_file") }, []string{"fail the scheme is https"}},
-		"the cluster port":  {func(d *deployment) { d.replace("internal:8200", "internal:8201") }, []string{"fail no listener on port 8201"}},
-		"a wrong name":      {func(d *deployment) { d.replace(ca, ca+"\nleader_tls_servername = \"vault\"") }, []string{"fail not valid for vault;"}},
-		"a wrong CA":        {func(d *deployment) { d.Contents[tlsObject].Data["ca.crt"] = d.otherCA().PEM() }, []string{"fail the CA in Secret vault/tls, key ca.crt rejects"}},
-		"no CA":             {func(d *deployment) { d.replace(ca, ""); d.Spec.Containers[0].Image = "hashicorp/vault:1.21.4" }, []string{"fail not from a public CA"}},
-		"no CA, own image":  {func(d *deployment) { d.replace(ca, "") }, []string{"warn the image must trust", "warn the image must trust"}},
-		"auto_join":         {func(d *deployment) { d.joinWith(discovery + serverName) }, nil},
-		"auto_join by IP":   {func(d *deployment) { d.joinWith(discovery) }, []string{"fail set leader_tls_servername"}},
-		"auto_join in AWS":  {func(d *deployment) { d.joinWith(`auto_join = "provider=aws secret_access_key=s3cr3t"`) }, []string{"warn cannot be verified"}},
-		"no default class":  {func(d *deployment) { d.classes = nil }, []string{"fail the cluster has no default"}},
-		"a deleted class":   {func(d *deployment) { d.workload.claims[0].Spec.StorageClassName = new("fast") }, []string{"fail StorageClass fast, which does not exist"}},
-		"static volumes":    {func(d *deployment) { d.classes, d.claims["data-vault-0"].Annotations = nil, nil }, []string{"warn until an administrator creates"}},
+		"http":                {func(d *deployment) { d.replace("https://", "http://") }, []string{"fail the scheme is http"}},
+		"https without TLS":   {func(d *deployment) { d.manifestsOnly(); d.replace("tls_key_file", "tls_disable = 1\ntls_key_file") }, []string{"fail the scheme is https"}},
+		"the cluster port":    {func(d *deployment) { d.replace("internal:8200", "internal:8201") }, []string{"fail no listener on port 8201"}},
+		"a wrong name":        {func(d *deployment) { d.replace(ca, ca+"\nleader_tls_servername = \"vault\"") }, []string{"fail not valid for vault;"}},
+		"a wrong CA":          {func(d *deployment) { d.Contents[tlsObject].Data["ca.crt"] = d.otherCA().PEM() }, []string{"fail the CA in Secret vault/tls, key ca.crt rejects"}},
+		"no CA":               {func(d *deployment) { d.replace(ca, ""); d.Spec.Containers[0].Image = "hashicorp/vault:1.21.4" }, []string{"fail not from a public CA"}},
+		"no CA, custom image": {func(d *deployment) { d.replace(ca, "") }, []string{"warn the image must trust", "warn the image must trust"}},
+		"auto_join":           {func(d *deployment) { d.joinWith(discovery + serverName) }, nil},
+		"auto_join by IP":     {func(d *deployment) { d.joinWith(discovery) }, []string{"fail set leader_tls_servername"}},
+		"auto_join in AWS":    {func(d *deployment) { d.joinWith(`auto_join = "provider=aws secret_access_key=s3cr3t"`) }, []string{"warn cannot be verified"}},
+		"no default class":    {func(d *deployment) { d.classes = nil }, []string{"fail the cluster has no default"}},
+		"a deleted class":     {func(d *deployment) { d.workload.claims[0].Spec.StorageClassName = new("fast") }, []string{"fail StorageClass fast, which does not exist"}},
+		"static volumes":      {func(d *deployment) { d.classes, d.claims["data-vault-0"].Annotations = nil, nil }, []string{"warn until an administrator creates"}},
 		"classes are hidden": {func(d *deployment) {
 			d.cluster.storageClasses = func() ([]storagev1.StorageClass, error) { return nil, errForbidden }
 		}, []string{"gap lacks permission"}},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // ErrNotInManifests is the [Content.Err] of an object that the manifests do not contain.
@@ -48,14 +48,14 @@ func (s *Start) DevMode() bool { return devServer.MatchString(" " + s.script(s.V
 func (s *Start) Declared(port int) target.Declared {
 	var d target.Declared
 	all := s.Config().stanzas()
-	if storage := all.effectiveStorage(); len(storage) > 0 && literal(storage[0].kind) {
-		d.Storage = storage[len(storage)-1].kind
+	if storage := all.EffectiveStorage(); len(storage) > 0 && literal(storage[0].Type) {
+		d.Storage = storage[len(storage)-1].Type
 	} else if s.DevMode() {
 		d.Storage = "inmem"
 	}
 	d.Standalone = (d.Storage == "file" || d.Storage == "inmem") && !s.Configures("ha_storage")
 	if listener := s.APIListener(port); listener != nil && literal(listener["tls_disable"]) {
-		d.Plaintext = new(block(listener).enabled("tls_disable"))
+		d.Plaintext = new(vaulthcl.Attributes(listener).Enabled("tls_disable"))
 	} else if s.DevMode() {
 		d.Plaintext = new(!strings.Contains(s.script(s.Vault()), "-dev-tls"))
 	}
@@ -67,8 +67,8 @@ func (s *Start) Declared(port int) target.Declared {
 func (s *Start) DeclaredSeal() (string, error) {
 	all, override := s.Config().stanzas(), s.variable("VAULT_SEAL_TYPE", "BAO_SEAL_TYPE")
 	kind := override.Value
-	if len(all.seals) > 0 {
-		kind = cmp.Or(kind, all.seals[0].kind)
+	if len(all.Seals) > 0 {
+		kind = cmp.Or(kind, all.Seals[0].Type)
 	}
 	switch {
 	case !literal(kind), kind == "" && s.ScriptsStorageOrSeal(s.Vault()):
@@ -87,24 +87,22 @@ func (s *Start) DeclaredSeal() (string, error) {
 // configuration has none. A listener that other pods can reach takes precedence over one on loopback.
 func (s *Start) APIListener(port int) map[string]string {
 	var found map[string]string
-	for _, l := range s.Config().stanzas().listeners {
-		address := cmp.Or(l.block["address"], "127.0.0.1:8200")
-		if l.kind != "tcp" || !strings.HasSuffix(address, fmt.Sprintf(":%d", port)) || found != nil && strings.HasPrefix(address, "127.") {
+	for _, l := range vaulthcl.TCPListeners(s.Config().stanzas().Listeners) {
+		if l.Port != port || found != nil && l.Loopback {
 			continue
 		}
 		found = map[string]string{}
-		for _, nested := range l.nested {
-			maps.Copy(found, nested)
+		for _, nested := range l.Blocks {
+			maps.Copy(found, nested.Attributes)
 		}
-		maps.Copy(found, l.block)
+		maps.Copy(found, l.Attributes)
 	}
 	return found
 }
 
 // Configures reports whether the configuration has a top-level stanza with this name.
-func (s *Start) Configures(stanza string) bool {
-	named := regexp.MustCompile(`(?m)^[^#/\n]*\b` + stanza + `\b`)
-	return slices.ContainsFunc(s.Config().Files, func(f File) bool { return named.Match(f.Data) })
+func (s *Start) Configures(name string) bool {
+	return slices.ContainsFunc(s.Config().Files, func(f File) bool { return vaulthcl.Declares(string(f.Data), name) })
 }
 
 // filledAtStartup matches a line of a template whose value is not known yet.
@@ -132,10 +130,10 @@ func (s *Start) ConfigTexts() map[string]string {
 // CompareManifests reports a storage or a seal that differs from that of the previous manifests, whose pods are given.
 func (s *Start) CompareManifests(ctx context.Context, previous *Start, pods []corev1.Pod) Report {
 	var r Report
-	was, next := previous.Declared(target.VaultPort), s.Config().stanzas()
+	old, next := previous.Declared(target.VaultPort), s.Config().stanzas()
 	current := running{
 		pod: pods[0], vault: previous.Vault(), onlyCopy: len(pods) == 1, config: previous.Config().stanzas(),
-		status: api.SealStatusResponse{StorageType: was.Storage, Type: was.Seal, RecoverySeal: target.Traits{Seal: was.Seal}.AutoUnseal()},
+		status: api.SealStatusResponse{StorageType: old.Storage, Type: old.Seal, RecoverySeal: target.Traits{Seal: old.Seal}.AutoUnseal()},
 		shell:  func(context.Context, string, ...string) (string, error) { return "", target.ErrNotRunning },
 	}
 	current.vault.Env = nil
@@ -146,14 +144,14 @@ func (s *Start) CompareManifests(ctx context.Context, previous *Start, pods []co
 		current.vault.Env = append(current.vault.Env, v.EnvVar)
 	}
 	switch {
-	case was.Storage == "":
+	case old.Storage == "":
 		r.skip(Storage, "the storage", errors.New("the previous manifests do not show it"))
-	case was.Storage != "inmem" && s.Declared(target.VaultPort).Storage == "inmem":
-		r.fail(Storage, "Vault's command", "starts dev mode, but the pods run on storage %q", was.Storage)
+	case old.Storage != "inmem" && s.Declared(target.VaultPort).Storage == "inmem":
+		r.fail(Storage, "Vault's command", "starts dev mode, but the pods run on storage %q", old.Storage)
 	default:
 		s.checkStorage(ctx, &r, next, current)
 	}
-	if was.Seal == "" {
+	if old.Seal == "" {
 		r.skip(Seal, "the seal", errors.New("the previous manifests do not show it"))
 	} else {
 		s.checkSeal(&r, next, current)

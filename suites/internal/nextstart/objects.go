@@ -75,12 +75,12 @@ func volumeReferences(v corev1.Volume, namespace string) []reference {
 func variableReferences(c corev1.Container, namespace string) []reference {
 	var all []reference
 	for _, e := range c.EnvFrom {
-		if r, is := envFromReference(e, namespace); is {
+		if r, ok := envFromReference(e, namespace); ok {
 			all = append(all, r)
 		}
 	}
 	for _, e := range c.Env {
-		if r, is := envReference(e, namespace); is {
+		if r, ok := envReference(e, namespace); ok {
 			all = append(all, r)
 		}
 	}
@@ -154,10 +154,10 @@ func NewLookup(ctx context.Context, config *rest.Config) (Lookup, error) {
 }
 
 // Missing names the objects that do not exist. Its error has the lookups that failed.
-func Missing(objects []Object, look Lookup) (missing []string, _ error) {
+func Missing(objects []Object, lookup Lookup) (missing []string, _ error) {
 	var errs []error
 	for _, o := range objects {
-		switch err := look(o); {
+		switch err := lookup(o); {
 		case err == nil:
 		case apierrors.IsNotFound(err):
 			missing = append(missing, o.String())

@@ -28,10 +28,10 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 	needed := Required(spec, "vault")
 	want := []Object{{Secret, "vault", "vault-tls"}, {ConfigMap, "vault", "vault-config"}, {Secret, "vault", "seal-token"}, {Secret, "keys", "vault-unseal-keys"}}
 	if !slices.Equal(needed, want) {
-		t.Fatalf("needed are %v, want %v", needed, want)
+		t.Fatalf("required objects: %v, want %v", needed, want)
 	}
 	secrets := schema.GroupResource{Resource: "secrets"}
-	lost, err := Missing(needed, func(o Object) error {
+	unavailable, err := Missing(needed, func(o Object) error {
 		switch o.Name {
 		case "vault-unseal-keys":
 			return apierrors.NewNotFound(secrets, o.Name)
@@ -40,8 +40,8 @@ func TestSecretsThatAPodNeeds(t *testing.T) {
 		}
 		return nil
 	})
-	if !slices.Equal(lost, []string{"Secret keys/vault-unseal-keys"}) || !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "Secret vault/vault-tls") {
-		t.Errorf("lost %v (%v), want one missing and one forbidden Secret", lost, err)
+	if !slices.Equal(unavailable, []string{"Secret keys/vault-unseal-keys"}) || !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "Secret vault/vault-tls") {
+		t.Errorf("unavailable objects: %v (%v), want one missing and one forbidden Secret", unavailable, err)
 	}
 	if _, err := Missing(needed, func(Object) error { return errors.New("timeout") }); err == nil {
 		t.Error("an API server timeout returned no error")

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // Running is the state of the running pods. Its zero value is a Vault that does not run, such as one that exists only as
@@ -26,7 +27,7 @@ type Running struct {
 	clientCA   []byte
 	serverName string
 	// listeners are from sys/config/state/sanitized, if the active pod has no copy of its configuration.
-	listeners []stanza
+	listeners vaulthcl.Blocks
 	// stateErr and serversErr are the failed requests for that state and for the Raft configuration.
 	stateErr, serversErr error
 }
@@ -50,7 +51,7 @@ func (s *Start) Observe(ctx context.Context, t *target.Target, traits target.Tra
 	for _, pod := range responding {
 		pod.onlyCopy = len(responding) == 1
 	}
-	if current := live.current(); current.active && len(current.config.listeners) == 0 {
+	if current := live.current(); current.active && len(current.config.Listeners) == 0 {
 		err := read(func(c *api.Client) error {
 			state, err := c.Logical().ReadWithContext(ctx, "sys/config/state/sanitized")
 			if err == nil && state != nil {
@@ -109,7 +110,7 @@ func servedChain(ctx context.Context, t *target.Target, pod string) ([]*x509.Cer
 	return conn.ConnectionState().PeerCertificates, nil
 }
 
-func parseSanitized(state map[string]any) (raftPath string, listeners []stanza) {
+func parseSanitized(state map[string]any) (raftPath string, listeners vaulthcl.Blocks) {
 	storage, _ := state["storage"].(map[string]any)
 	settings, _ := storage[raft].(map[string]any)
 	raftPath, _ = settings["path"].(string)
@@ -117,9 +118,9 @@ func parseSanitized(state map[string]any) (raftPath string, listeners []stanza) 
 	for _, entry := range entries {
 		fields, _ := entry.(map[string]any)
 		config, _ := fields["config"].(map[string]any)
-		one := stanza{block: block{}, name: "listener", kind: fmt.Sprint(fields["type"])}
+		one := vaulthcl.Block{Attributes: vaulthcl.Attributes{}, Name: "listener", Type: fmt.Sprint(fields["type"])}
 		for name, value := range config {
-			one.block[name] = fmt.Sprint(value)
+			one.Attributes[name] = fmt.Sprint(value)
 		}
 		listeners = append(listeners, one)
 	}
@@ -207,5 +208,5 @@ func (r *running) started() time.Time {
 
 // hasConfig reports whether config is the pod's entire configuration.
 func (r *running) hasConfig() bool {
-	return len(r.mounted) == 0 && r.config.incomplete == nil && len(r.config.storage) > 0
+	return len(r.mounted) == 0 && r.config.incomplete == nil && len(r.config.Storage) > 0
 }

@@ -43,8 +43,8 @@ func (c Catalog) Transient() bool {
 func (s *Start) ReadCatalog(ctx context.Context, live *Running, read Reader) Catalog {
 	var c Catalog
 	current := live.current()
-	next, _ := s.Config().stanzas().top("plugin_directory")
-	before, _ := current.config.top("plugin_directory")
+	next, _ := s.Config().stanzas().Setting("plugin_directory")
+	before, _ := current.config.Setting("plugin_directory")
 	if current.err != nil || next == "" && before == "" && current.hasConfig() {
 		return c
 	}
@@ -135,7 +135,7 @@ func (s *Start) checkPluginDirectory(ctx context.Context, r *Report, next stanza
 		return
 	}
 	problems := make([]string, len(c.plugins))
-	dir, _ := next.top("plugin_directory")
+	dir, _ := next.Setting("plugin_directory")
 	mount, _ := MountOf(s.Vault(), dir)
 	ephemeral := mount != nil && volumeNamed(s.Spec, mount.Name).EmptyDir != nil
 	switch {

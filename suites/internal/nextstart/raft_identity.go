@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // generatedID matches a node ID that Vault may have generated and stored in its data directory.
@@ -18,8 +19,8 @@ var generatedID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}
 
 // checkRaftIdentity verifies that each pod would return as the Raft server that it is now.
 func (s *Start) checkRaftIdentity(r *Report, c Cluster, next stanzas, live *Running) {
-	storage, only := next.onlyStorage()
-	if kind := live.current().status.StorageType; !only || storage.kind != raft || kind != "" && kind != raft || next.incomplete != nil {
+	storage, only := next.OnlyStorage()
+	if kind := live.current().status.StorageType; !only || storage.Type != raft || kind != "" && kind != raft || next.incomplete != nil {
 		return
 	}
 	// The pods share the template, so one pod per problem is enough.
@@ -29,8 +30,8 @@ func (s *Start) checkRaftIdentity(r *Report, c Cluster, next stanzas, live *Runn
 		if s.workload.kind != statefulSet {
 			current = live.current()
 		}
-		id := s.nextValue(pod, current, nodeIDVariable, storage.block["node_id"], storage.file)
-		id.known = id.known && !s.scriptsMention("node_id") && (id.where != storage.file.Name() || !s.scriptsMention(id.value))
+		id := s.nextValue(pod, current, nodeIDVariable, storage.Attributes["node_id"], storage.File)
+		id.known = id.known && !s.scriptsMention("node_id") && (id.where != storage.File.Name || !s.scriptsMention(id.value))
 		if other, taken := owners[id.value]; taken && id.known && id.value != "" && id.value != podIP {
 			r.fail(Settings, id.where, "node_id is %q for both %s and %s, but each Raft server needs its own", id.value, other, pod.Name)
 		} else if id.known && current.err == nil {
@@ -44,8 +45,8 @@ func (s *Start) checkRaftIdentity(r *Report, c Cluster, next stanzas, live *Runn
 }
 
 func checkNodeID(r *Report, id effective, current *running, servers []target.RaftServer) {
-	loaded, _ := ofKind(current.config.storage, raft)
-	before, known := current.value(nodeIDVariable, loaded.block["node_id"])
+	loaded, _ := current.config.Storage.OfType(raft).Last()
+	before, known := current.value(nodeIDVariable, loaded.Attributes["node_id"])
 	if server, found := serverOf(current, servers); found && (!known || before == "") {
 		before, known = server.ID, true
 	}
@@ -65,7 +66,7 @@ func checkNodeID(r *Report, id effective, current *running, servers []target.Raf
 // serverOf finds a pod in the Raft configuration by its name or its address.
 func serverOf(r *running, servers []target.RaftServer) (target.RaftServer, bool) {
 	for _, server := range servers {
-		host, _ := splitAddress(server.Address)
+		host, _ := vaulthcl.SplitAddress(server.Address)
 		if server.ID == r.pod.Name || host == r.pod.Status.PodIP && host != "" || strings.HasPrefix(host+".", r.pod.Name+".") {
 			return server, true
 		}
@@ -75,7 +76,7 @@ func serverOf(r *running, servers []target.RaftServer) (target.RaftServer, bool)
 
 // checkClusterAddress verifies that the other pods could reach a pod at the cluster_addr that it would advertise.
 func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Running, pod corev1.Pod, current *running) {
-	inFile, file := next.top("cluster_addr")
+	inFile, file := next.Setting("cluster_addr")
 	address := s.nextValue(pod, current, clusterAddrVariable, inFile, file)
 	if !address.known || s.scriptsMention("cluster_addr") {
 		return
@@ -88,7 +89,7 @@ func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Ru
 	if err != nil || u.Port() == "" || current.err != nil || s.workload.replicas < 2 {
 		return // OPS-17 reports the syntax, and OPS-11 the addresses in use
 	}
-	loaded, _ := current.config.top("cluster_addr")
+	loaded, _ := current.config.Setting("cluster_addr")
 	before, known := current.value(clusterAddrVariable, loaded)
 	if server, found := serverOf(current, live.traits.Servers); found && !known {
 		before, known = "https://"+server.Address, true
@@ -97,7 +98,7 @@ func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Ru
 	if u.Hostname() != podIP && known && before != address.value {
 		to, err := s.resolve(c, live, u.Hostname(), port)
 		switch {
-		case isLoopback(u.Hostname()):
+		case vaulthcl.IsLoopback(u.Hostname()):
 			err = errors.New("it is a loopback address")
 		case err == nil && !slices.Contains(to.pods, pod.Name):
 			err = errors.New("it leads to pod " + to.pods[0])
@@ -111,11 +112,11 @@ func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Ru
 		}
 	}
 	// A Service may map the advertised port to another, so only a port that matches now is compared.
-	all, listenersKnown := tcpListeners(next.listeners)
+	all, listenersKnown := tcpListeners(next.Listeners)
 	l, found := listenerOn(all, live.traits.Port)
-	was, hadListener := listenerOn(live.runningListeners(), live.traits.Port)
-	if _, advertised := splitAddress(before); listenersKnown && found && l.clusterPort != 0 && hadListener && known && advertised == was.clusterPort &&
-		!slices.ContainsFunc(all, func(l listener) bool { return l.clusterPort == port }) {
-		r.fail(Settings, l.file.Name(), "the listener's cluster_address has port %d and cluster_addr has port %d, but the pods run with %d for both, so the other pods could not reach a restarted pod", l.clusterPort, port, advertised)
+	old, hadListener := listenerOn(live.runningListeners(), live.traits.Port)
+	if _, advertised := vaulthcl.SplitAddress(before); listenersKnown && found && l.ClusterPort != 0 && hadListener && known && advertised == old.ClusterPort &&
+		!slices.ContainsFunc(all, func(l vaulthcl.Listener) bool { return l.ClusterPort == port }) {
+		r.fail(Settings, l.File.Name, "the listener's cluster_address has port %d and cluster_addr has port %d, but the pods run with %d for both, so the other pods could not reach a restarted pod", l.ClusterPort, port, advertised)
 	}
 }

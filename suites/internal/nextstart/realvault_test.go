@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // TestCheckAgreesWithARestart restarts a real Vault after each change. It must find its data if and only if the check
@@ -99,9 +100,9 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		name      string
-		edit      func(*scenario)
-		comesBack bool
+		name     string
+		edit     func(*scenario)
+		recovers bool
 	}{
 		{"a renewed certificate", func(*scenario) {}, true},
 		{"an unused client CA is missing", func(s *scenario) { s.edit("tls_key_file", "tls_client_ca_file = \""+root+"/tls/none\"\ntls_key_file") }, true},
@@ -119,8 +120,8 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		c.edit(s)
 		r := s.check(t.Context(), s.current, time.Now())
 		after := run(s, func() {})
-		if cameBack := after != nil && after.Initialized; cameBack != c.comesBack || (len(r.Defects) == 0) != cameBack || len(r.Gaps) > 0 {
-			t.Errorf("%s: Vault came back: %t, want %t; report: %+v", c.name, cameBack, c.comesBack, r)
+		if recovered := after != nil && after.Initialized; recovered != c.recovers || (len(r.Defects) == 0) != recovered || len(r.Gaps) > 0 {
+			t.Errorf("%s: Vault recovered: %t, want %t; report: %+v", c.name, recovered, c.recovers, r)
 		}
 	}
 
@@ -142,7 +143,7 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		s.current.status = *status
 		s.edit(c.old, c.replacement)
 		live := &Running{pods: []running{s.current}}
-		_, live.traits.Port = splitAddress(address)
+		_, live.traits.Port = vaulthcl.SplitAddress(address)
 		r := s.CheckConfig(t.Context(), Cluster{}, live, true)
 		if started := run(s, func() {}) != nil; started != (len(r.Defects) == 0) {
 			t.Errorf("%q instead of %q: Vault started: %t; report: %+v", c.replacement, c.old, started, r)

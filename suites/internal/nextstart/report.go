@@ -107,8 +107,8 @@ func (s *Start) check(ctx context.Context, current running, now time.Time) Repor
 }
 
 func checkRepeated(r *Report, next stanzas) {
-	for _, one := range next.repeated {
-		r.fail(ConfigFiles, one.file.Name(), "has more than one %s stanza, but Vault permits only one per file and would not start", one.kind)
+	for _, one := range next.Repeated {
+		r.fail(ConfigFiles, one.File.Name, "has more than one %s stanza, but Vault permits only one per file and would not start", one.Name)
 	}
 }
 

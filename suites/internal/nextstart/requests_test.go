@@ -19,14 +19,14 @@ func TestFailedRequestsDifferFromCheckLimits(t *testing.T) {
 		pod  running
 		want string
 	}{
-		"a pod times out":   {running{err: podFailed(&running{}, timeout)}, "transient"},
-		"a pod is Pending":  {running{err: podFailed(&waiting, timeout)}, ""},
-		"exec times out":    {running{execErr: execFailed(&running{}, timeout)}, "transient"},
-		"exec is denied":    {running{execErr: execFailed(&running{}, errForbidden)}, "denied"},
-		"a read-only run":   {running{execErr: execFailed(&running{}, target.ErrReadOnly)}, "denied"},
-		"there is no shell": {running{execErr: execFailed(&running{}, errors.New(`exec: "sh": executable file not found in $PATH`))}, ""},
-		"no shell in crun":  {running{execErr: execFailed(&running{}, errors.New("executable file `sh` not found in $PATH"))}, ""},
-		"there is no cat":   {running{execErr: execFailed(&running{}, exec.CodeExitError{Err: errors.New("exit"), Code: 127})}, ""},
+		"a pod times out":  {running{err: podFailed(&running{}, timeout)}, "transient"},
+		"a pod is Pending": {running{err: podFailed(&waiting, timeout)}, ""},
+		"exec times out":   {running{execErr: execFailed(&running{}, timeout)}, "transient"},
+		"exec is denied":   {running{execErr: execFailed(&running{}, errForbidden)}, "denied"},
+		"a read-only run":  {running{execErr: execFailed(&running{}, target.ErrReadOnly)}, "denied"},
+		"no shell":         {running{execErr: execFailed(&running{}, errors.New(`exec: "sh": executable file not found in $PATH`))}, ""},
+		"no shell in crun": {running{execErr: execFailed(&running{}, errors.New("executable file `sh` not found in $PATH"))}, ""},
+		"no cat":           {running{execErr: execFailed(&running{}, exec.CodeExitError{Err: errors.New("exit"), Code: 127})}, ""},
 	} {
 		got := ""
 		for _, gap := range (&Start{}).FailedRequests(&Running{pods: []running{c.pod}}) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // execTimeout limits a command in a running pod.
@@ -42,7 +43,7 @@ type running struct {
 	// Only [Start.Observe] sets the following fields.
 
 	active bool
-	// chain has the certificates that the pod serves, and chainErr the reason if there are none.
+	// chain has the certificates that the pod serves, and chainErr explains why it is empty.
 	chain    []*x509.Certificate
 	chainErr error
 	// environment has the values that the container started with, for the variables that come from objects.
@@ -62,7 +63,7 @@ func readRunning(ctx context.Context, t *target.Target) running {
 	pod := states[max(0, slices.IndexFunc(states, func(s target.PodState) bool { return s.IsSelf }))].Pod
 	r := readPod(ctx, t, pod)
 	r.onlyCopy = len(states) == 1
-	if _, known := ofKind(r.config.storage, raft); !known && r.status.StorageType == raft {
+	if _, known := r.config.Storage.OfType(raft).Last(); !known && r.status.StorageType == raft {
 		if state, err := t.ReadPrivilegedOn(ctx, pod.Name, "sys/config/state/sanitized"); err == nil {
 			r.raftPath, _ = parseSanitized(state.Data)
 		}
@@ -130,7 +131,7 @@ func (r *running) readConfig(ctx context.Context) {
 }
 
 // setting returns the running value of a setting that a variable overrides. It returns false if that is unknown.
-func (r *running) setting(all []stanza, kind string, s setting) (string, bool) {
+func (r *running) setting(all vaulthcl.Blocks, kind string, s setting) (string, bool) {
 	if value := r.environment[s.variable]; value != "" {
 		return value, true
 	}
@@ -139,6 +140,6 @@ func (r *running) setting(all []stanza, kind string, s setting) (string, bool) {
 			return e.Value, e.ValueFrom == nil && literal(e.Value)
 		}
 	}
-	one, known := ofKind(all, kind)
-	return one.block[s.name], known
+	one, known := all.OfType(kind).Last()
+	return one.Attributes[s.name], known
 }

@@ -3,6 +3,8 @@ package nextstart
 import (
 	"errors"
 	"slices"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const shamir = "shamir"
@@ -10,15 +12,15 @@ const shamir = "shamir"
 // checkSeal reports a next start with another seal, which leaves Vault sealed until an operator migrates it.
 func (s *Start) checkSeal(r *Report, next stanzas, current running) {
 	override := s.variable("VAULT_SEAL_TYPE", "BAO_SEAL_TYPE")
-	seals := slices.Clone(next.seals)
+	seals := slices.Clone(next.Seals)
 	if len(seals) == 0 {
-		seals = []stanza{{kind: shamir}}
+		seals = vaulthcl.Blocks{{Type: shamir}}
 	}
 	where := "Vault's configuration"
 	if override.Value != "" {
-		seals[0].kind, where = override.Value, "variable "+override.Name
-	} else if len(next.seals) > 0 {
-		where = seals[0].file.Name()
+		seals[0].Type, where = override.Value, "variable "+override.Name
+	} else if len(next.Seals) > 0 {
+		where = seals[0].File.Name
 	}
 	kind, automatic := current.status.Type, current.status.RecoverySeal
 	if kind == "hsm-auto" {
@@ -26,23 +28,23 @@ func (s *Start) checkSeal(r *Report, next stanzas, current running) {
 	}
 	// Older versions report the type of the recovery seal, and Seal HA reports none of its seals.
 	unnamed := automatic && (kind == shamir || kind == "multiseal")
-	seal, same := ofKind(seals, kind)
+	seal, same := seals.OfType(kind).Last()
 	switch {
 	case current.status.Migration:
 		r.skip(Seal, "the seal", errors.New("a seal migration is in progress"))
 	case override.Err != nil:
 		r.skip(Seal, "the seal", override.Err)
-	case unnamed && seals[0].kind != shamir:
+	case unnamed && seals[0].Type != shamir:
 		r.skip(Seal, "the seal", errors.New("Vault does not report which auto-unseal it uses"))
 	case same && !unnamed && (kind != shamir || next.incomplete == nil):
-		s.checkIdentity(r, Seal, seal, current, current.config.seals)
-	case next.incomplete != nil && (automatic || seals[0].kind == shamir):
+		s.checkIdentity(r, Seal, seal, current, current.config.Seals)
+	case next.incomplete != nil && (automatic || seals[0].Type == shamir):
 		r.skip(Seal, "the seal", next.incomplete)
-	case s.ScriptsStorageOrSeal(s.Vault()) || !literal(seals[0].kind) || !literal(seals[0].block["disabled"]):
+	case s.ScriptsStorageOrSeal(s.Vault()) || !literal(seals[0].Type) || !literal(seals[0].Attributes["disabled"]):
 		r.skip(Seal, "the seal", errors.New("it is configured at startup"))
-	case seals[0].kind == shamir:
+	case seals[0].Type == shamir:
 		r.fail(Seal, where, "has no auto-unseal, but the pods run with it (seal type %q), so a restarted pod would not unseal", current.status.Type)
 	default:
-		r.fail(Seal, where, "configures seal %q, but the pods run with seal %q, so a restarted pod would not unseal without a seal migration", seals[0].kind, kind)
+		r.fail(Seal, where, "configures seal %q, but the pods run with seal %q, so a restarted pod would not unseal without a seal migration", seals[0].Type, kind)
 	}
 }

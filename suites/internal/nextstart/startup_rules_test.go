@@ -28,7 +28,7 @@ func TestStartupRulesOfReplacedStanzas(t *testing.T) {
 		"only disabled seals":      {with(disabled, func(d *deployment) { d.edit("key_name", "disabled = true\nkey_name") }), []string{"fail disables all of them"}},
 		"disabled at startup":      {with("seal \"awskms\" { disabled = \"${MIGRATE}\" }\n"), nil},
 		"Seal HA":                  {with(second+multiseal, enterprise), nil},
-		"Seal HA in own image":     {with(second+multiseal, func(d *deployment) { d.setEnv("VAULT_LICENSE_PATH", "/license") }), nil},
+		"Seal HA in custom image":  {with(second+multiseal, func(d *deployment) { d.setEnv("VAULT_LICENSE_PATH", "/license") }), nil},
 		"Seal HA in Community":     {with(second + multiseal), []string{twoSeals}},
 		"Enterprise, no Seal HA":   {with(second, enterprise), []string{twoSeals}},
 		"ha_storage with Raft":     {with("ha_storage \"consul\" {}\n"), []string{"fail combines storage"}},

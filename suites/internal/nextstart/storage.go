@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const (
@@ -22,11 +23,11 @@ var raftPathVariables = []string{"VAULT_RAFT_PATH", "BAO_RAFT_PATH"}
 
 // checkStorage reports a next start that would not find the data of the running Vault.
 func (s *Start) checkStorage(ctx context.Context, r *Report, next stanzas, current running) {
-	kind, candidates := current.status.StorageType, next.effectiveStorage()
+	kind, candidates := current.status.StorageType, next.EffectiveStorage()
 	switch {
 	case kind == "":
 		r.skip(Storage, "the storage", errors.New("this version of Vault does not report its storage type"))
-	case len(next.repeated) > 0: // Vault exits before it opens any storage
+	case len(next.Repeated) > 0: // Vault exits before it opens any storage
 	case len(candidates) > 0:
 		s.checkCandidates(ctx, r, candidates, next.incomplete, current)
 	case next.incomplete != nil:
@@ -37,14 +38,14 @@ func (s *Start) checkStorage(ctx context.Context, r *Report, next stanzas, curre
 }
 
 // checkCandidates checks each storage stanza that Vault may use. A defect is proven only if all of them have one.
-func (s *Start) checkCandidates(ctx context.Context, r *Report, candidates []stanza, incomplete error, current running) {
+func (s *Start) checkCandidates(ctx context.Context, r *Report, candidates vaulthcl.Blocks, incomplete error, current running) {
 	var defects []Defect
 	var files []string
 	proven := true
 	for _, storage := range candidates {
 		one := Report{Gaps: r.Gaps}
 		s.checkStanza(ctx, &one, storage, incomplete, current)
-		r.Gaps, defects, files = one.Gaps, append(defects, one.Defects...), append(files, storage.file.Name())
+		r.Gaps, defects, files = one.Gaps, append(defects, one.Defects...), append(files, storage.File.Name)
 		proven = proven && len(one.Defects) > 0
 	}
 	for _, d := range defects {
@@ -58,32 +59,32 @@ func (s *Start) checkCandidates(ctx context.Context, r *Report, candidates []sta
 	}
 }
 
-func (s *Start) checkStanza(ctx context.Context, r *Report, storage stanza, incomplete error, current running) {
-	if at := storage.file.Path; slices.Contains(current.mounted, at) || slices.Contains(current.mounted, path.Dir(at)) {
-		current.config.storage = nil // this file may have overridden those stanzas in the running pod too
+func (s *Start) checkStanza(ctx context.Context, r *Report, storage vaulthcl.Block, incomplete error, current running) {
+	if at := storage.File.Path; slices.Contains(current.mounted, at) || slices.Contains(current.mounted, path.Dir(at)) {
+		current.config.Storage = nil // this file may have overridden those stanzas in the running pod too
 	}
 	switch kind := current.status.StorageType; {
-	case storage.kind == kind && (target.Traits{Storage: kind}).DataInFolder():
+	case storage.Type == kind && (target.Traits{Storage: kind}).DataInFolder():
 		s.checkDataPath(ctx, r, storage, current)
-	case storage.kind == kind:
-		s.checkIdentity(r, Storage, storage, current, current.config.storage)
+	case storage.Type == kind:
+		s.checkIdentity(r, Storage, storage, current, current.config.Storage)
 	case incomplete != nil:
 		r.skip(Storage, "the storage", incomplete)
 	default:
-		r.fail(Storage, storage.file.Name(), "configures storage %q, but the pods run on storage %q, so a restarted pod would not find Vault's data", storage.kind, kind)
+		r.fail(Storage, storage.File.Name, "configures storage %q, but the pods run on storage %q, so a restarted pod would not find Vault's data", storage.Type, kind)
 	}
 }
 
 // DataPath returns the data directory of the next start. It is empty if that is unknown or the storage has none.
 func (s *Start) DataPath() string {
-	all := s.Config().stanzas().storage
-	if len(all) == 0 {
+	storage, found := s.Config().stanzas().Storage.Last()
+	if !found {
 		return ""
 	}
-	return s.dataPath(all[len(all)-1])
+	return s.dataPath(storage)
 }
 
-func (s *Start) dataPath(storage stanza) string {
+func (s *Start) dataPath(storage vaulthcl.Block) string {
 	vault := corev1.Container{Name: s.Container}
 	for _, v := range s.Variables(s.Vault()) {
 		vault.Env = append([]corev1.EnvVar{v.EnvVar}, vault.Env...) // target.DataPath takes the first
@@ -91,8 +92,9 @@ func (s *Start) dataPath(storage stanza) string {
 	return dataPathOf(storage, vault)
 }
 
-func dataPathOf(storage stanza, vault corev1.Container) string {
-	at := target.DataPath(map[string]string{"storage.hcl": string(storage.file.Data)}, corev1.PodSpec{Containers: []corev1.Container{vault}}, vault.Name)
+func dataPathOf(storage vaulthcl.Block, vault corev1.Container) string {
+	text := fmt.Sprintf("storage %q { path = %q }", storage.Type, storage.Attributes["path"])
+	at := target.DataPath(map[string]string{"storage.hcl": text}, corev1.PodSpec{Containers: []corev1.Container{vault}}, vault.Name)
 	if !path.IsAbs(at) || !literal(at) {
 		return ""
 	}
@@ -130,7 +132,7 @@ func locate(spec corev1.PodSpec, vault corev1.Container, pod, at string) locatio
 const hasData = `if [ -e "$1/vault.db" ] || [ -d "$1/core" ]; then echo yes; else echo no; fi`
 
 // checkDataPath compares the data directory with the running one. If that is unknown, it looks for Vault's data there.
-func (s *Start) checkDataPath(ctx context.Context, r *Report, storage stanza, current running) {
+func (s *Start) checkDataPath(ctx context.Context, r *Report, storage vaulthcl.Block, current running) {
 	at, override := s.dataPath(storage), s.variable(raftPathVariables...)
 	switch {
 	case override.Err != nil:
@@ -140,8 +142,8 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage stanza, cu
 		r.skip(Storage, storagePath, errors.New("it is relative, or filled in at startup"))
 		return
 	}
-	where, pod := storage.file.Name(), current.pod
-	if override.Value != "" && storage.kind == raft {
+	where, pod := storage.File.Name, current.pod
+	if override.Value != "" && storage.Type == raft {
 		where = "variable " + override.Name
 	}
 	next := locate(s.Spec, s.Vault(), pod.Name, at)
@@ -149,9 +151,9 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage stanza, cu
 		r.fail(Storage, where, "the storage path is %s on %s, and %s is the only pod, so a recreated pod would start without Vault's data", at, next.volume, pod.Name)
 		return
 	}
-	if before := current.dataPath(storage.kind); before != "" && override.Source.Name == "" {
-		if was := locate(pod.Spec, current.vault, pod.Name, before); was != next {
-			r.fail(Storage, where, "the storage path is %s on %s, but pod %s runs with %s on %s, so a restarted pod would not find Vault's data", at, next.volume, pod.Name, before, was.volume)
+	if before := current.dataPath(storage.Type); before != "" && override.Source.Name == "" {
+		if old := locate(pod.Spec, current.vault, pod.Name, before); old != next {
+			r.fail(Storage, where, "the storage path is %s on %s, but pod %s runs with %s on %s, so a restarted pod would not find Vault's data", at, next.volume, pod.Name, before, old.volume)
 		}
 		return
 	}
@@ -170,9 +172,9 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage stanza, cu
 
 // dataPath returns the running data directory; empty if it is unknown.
 func (r *running) dataPath(kind string) string {
-	storage, known := ofKind(r.config.storage, kind)
+	storage, known := r.config.Storage.OfType(kind).Last()
 	if !known && r.raftPath != "" {
-		storage.file.Data = fmt.Appendf(nil, "storage %q { path = %q }", raft, r.raftPath)
+		storage = vaulthcl.Block{Type: raft, Attributes: vaulthcl.Attributes{"path": r.raftPath}}
 	}
 	return dataPathOf(storage, r.vault)
 }

@@ -3,7 +3,6 @@ package nextstart
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,13 +13,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
-// serverSettings matches settings that only a Vault server configuration has. ConfigMaps also hold policies and agent
-// templates.
-var serverSettings = regexp.MustCompile(`(?m)^[ \t{]*"?(listener|storage|ha_storage|seal|service_registration|api_addr|cluster_addr|disable_mlock)"?[ \t]*["{=:]`)
-
 // IsServers reports whether a file of a ConfigMap, by its name and text, configures a Vault server.
 func IsServers(name, text string) bool {
-	return (strings.HasSuffix(name, ".hcl") || strings.HasSuffix(name, ".json")) && serverSettings.MatchString(text)
+	return (strings.HasSuffix(name, ".hcl") || strings.HasSuffix(name, ".json")) && vaulthcl.IsServerConfig(text)
 }
 
 // ErrRepeated means that a setting occurs twice in the same block. [Start.RejectsDuplicates] reports whether Vault

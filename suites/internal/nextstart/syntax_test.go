@@ -59,9 +59,10 @@ func TestIsServers(t *testing.T) {
 	}{
 		"HCL":          {"vault-config/vault.hcl", asHCL, true},
 		"JSON":         {"vault-config/vault.json", asJSON, true},
+		"one line":     {"vault-config/vault.json", `{"ui": true, "storage": {"raft": {}}}`, true},
 		"broken":       {"vault-config/vault.hcl", `storage "raft" {`, true},
 		"a policy":     {"policies/app.hcl", `path "kv/data/app" { capabilities = ["read"] }`, false},
-		"an agent's":   {"agent/agent.hcl", "auto_auth {\n  method \"kubernetes\" {}\n}", false},
+		"Vault Agent":  {"agent/agent.hcl", "auto_auth {\n  method \"kubernetes\" {}\n}", false},
 		"a dashboard":  {"grafana/vault.json", `{"panels": [{"title": "storage"}]}`, false},
 		"another name": {"vault-config/README", asHCL, false},
 	} {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // promotedWithin is how long after its start a pod may be a non-voter: it has to copy the data, and to stay healthy for
@@ -79,12 +81,12 @@ func (s *Start) pluginProblemsOf(ctx context.Context, r *Report, pod *running, c
 	if len(c.plugins) == 0 {
 		return nil
 	}
-	dir, _ := pod.config.top("plugin_directory")
+	dir, _ := pod.config.Setting("plugin_directory")
 	if dir == "" && pod.hasConfig() {
 		return slices.Repeat([]string{"it runs without a plugin_directory"}, len(c.plugins))
 	}
 	if dir == "" {
-		dir, _ = s.Config().stanzas().top("plugin_directory")
+		dir, _ = s.Config().stanzas().Setting("plugin_directory")
 	}
 	if !path.IsAbs(dir) || !literal(dir) {
 		r.skip(Plugins, "the plugin binaries", errors.New("the running plugin_directory is not known"))
@@ -191,7 +193,7 @@ func compareWithActive(r *Report, standby, active *running) {
 }
 
 // sharedSettings returns the pod's settings without its own name and addresses.
-func (r *running) sharedSettings() block {
+func (r *running) sharedSettings() vaulthcl.Attributes {
 	settings := flatten(r.config)
 	maps.DeleteFunc(settings, func(name, value string) bool {
 		return strings.HasSuffix(name, "node_id") || strings.HasSuffix(name, "_addr") ||

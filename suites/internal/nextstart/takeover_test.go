@@ -75,7 +75,7 @@ func TestCheckTakeover(t *testing.T) {
 		"a newer standby":  {func(d *deployment) { d.live.pods[1].status.Version = "2.0.1" }, []string{"warn upgrades Vault"}},
 		"another seal":     {func(d *deployment) { d.live.pods[1].status.Type = "awskms" }, []string{`fail seal "awskms"`}},
 		"a sealed standby": {func(d *deployment) { d.live.pods[1].status.Sealed = true }, []string{"warn is sealed"}},
-		"other settings":   {func(d *deployment) { d.live.pods[1].config.others[0].block["ui"] = "true" }, []string{`warn a failover to pod vault-1 changes settings: ui from unset to "true"`}},
+		"other settings":   {func(d *deployment) { d.live.pods[1].config.Files[0].Attributes["ui"] = "true" }, []string{`warn a failover to pod vault-1 changes settings: ui from unset to "true"`}},
 		"a non-voter":      {func(d *deployment) { d.live.traits.Servers[2].Voter = false }, []string{"fail pod vault-2: is not a Raft voter"}},
 		"a new non-voter": {func(d *deployment) {
 			d.live.traits.Servers[2].Voter, d.now = false, d.live.pods[2].started()
@@ -111,7 +111,7 @@ func TestCheckPluginDirectory(t *testing.T) {
 		"a deleted binary": {remove, []string{"fail plugin custom: could not start in a restarted pod: /vault/plugins/custom does not exist"}},
 		"an unused plugin": {func(d *deployment) { remove(d); catalog.plugins[0].mounted = false }, []string{"warn which no mount uses"}},
 		"no directory":     {func(d *deployment) { d.replace("plugin_directory", "unknown") }, []string{"fail has no plugin_directory"}},
-		"copied by hand":   {onEmptyDir, []string{"fail no container fills"}},
+		"copied manually":  {onEmptyDir, []string{"fail no container fills"}},
 		"copied by an init container": {func(d *deployment) {
 			onEmptyDir(d)
 			d.Spec.InitContainers = []corev1.Container{{Name: "download", VolumeMounts: []corev1.VolumeMount{{Name: "plugins", MountPath: "/out"}}}}

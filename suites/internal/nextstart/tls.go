@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // tlsSettings are the names of the settings for a certificate, its key and a CA in one kind of block.
@@ -26,31 +28,29 @@ func (s *Start) checkTLS(r *Report, next stanzas, now time.Time) {
 	if next.incomplete != nil {
 		r.skip(TLS, tlsFiles, next.incomplete)
 	}
-	for _, l := range next.listeners {
-		if l.kind != "tcp" || l.enabled("tls_disable") || !literal(l.block["tls_disable"]) {
+	for _, l := range vaulthcl.TCPListeners(next.Listeners) {
+		if l.Plaintext || !literal(l.Attributes["tls_disable"]) {
 			continue
 		}
-		if leaf, f := s.checkPair(r, l.block, listenerTLS); leaf != nil {
+		if leaf, f := s.checkPair(r, l.Attributes, listenerTLS); leaf != nil {
 			checkValidity(r, f, leaf, now)
 		}
-		if l.enabled("tls_require_and_verify_client_cert") { // otherwise Vault does not read the file
-			s.checkCA(r, l.block, listenerTLS)
+		if l.Enabled("tls_require_and_verify_client_cert") { // otherwise Vault does not read the file
+			s.checkCA(r, l.Attributes, listenerTLS)
 		}
 	}
-	for _, storage := range next.storage {
-		for _, join := range storage.nested {
-			s.checkPair(r, join, joinTLS)
-			s.checkCA(r, join, joinTLS)
-		}
+	for _, join := range vaulthcl.RetryJoins(next.Storage...) {
+		s.checkPair(r, join.Attributes, joinTLS)
+		s.checkCA(r, join.Attributes, joinTLS)
 	}
-	if transit, is := ofKind(next.seals, "transit"); is {
-		s.checkPair(r, transit.block, transitTLS)
-		s.checkCA(r, transit.block, transitTLS)
+	if transit, ok := next.Seals.OfType("transit").Last(); ok {
+		s.checkPair(r, transit.Attributes, transitTLS)
+		s.checkCA(r, transit.Attributes, transitTLS)
 	}
 }
 
 // load returns the file that a setting names, and reports it if it is missing or cannot be read.
-func (s *Start) load(r *Report, b block, setting string) (File, bool) {
+func (s *Start) load(r *Report, b vaulthcl.Attributes, setting string) (File, bool) {
 	if b[setting] == "" {
 		return File{}, false
 	}
@@ -64,7 +64,7 @@ func (s *Start) load(r *Report, b block, setting string) (File, bool) {
 }
 
 // checkPair verifies that a certificate and its key match. It returns the certificate if that can be parsed.
-func (s *Start) checkPair(r *Report, b block, names tlsSettings) (*x509.Certificate, File) {
+func (s *Start) checkPair(r *Report, b vaulthcl.Attributes, names tlsSettings) (*x509.Certificate, File) {
 	cert, hasCert := s.load(r, b, names.cert)
 	key, hasKey := s.load(r, b, names.key)
 	if !hasCert {
@@ -88,7 +88,7 @@ func (s *Start) checkPair(r *Report, b block, names tlsSettings) (*x509.Certific
 	return leaf, cert
 }
 
-// firstCertificate returns the leaf of a chain, or nil if there is none.
+// firstCertificate returns the leaf of a chain, or nil if it has no valid certificate.
 func firstCertificate(chain []byte) *x509.Certificate {
 	if all := parseChain(chain); len(all) > 0 {
 		return all[0]
@@ -96,7 +96,7 @@ func firstCertificate(chain []byte) *x509.Certificate {
 	return nil
 }
 
-func (s *Start) checkCA(r *Report, b block, names tlsSettings) {
+func (s *Start) checkCA(r *Report, b vaulthcl.Attributes, names tlsSettings) {
 	if ca, has := s.load(r, b, names.ca); has && !x509.NewCertPool().AppendCertsFromPEM(ca.Data) {
 		r.fail(TLS, ca.Name(), "contains no valid PEM certificate, which %s requires", names.ca)
 	}

@@ -29,9 +29,9 @@ func (v Variable) origin() string {
 func (s *Start) Variables(c corev1.Container) []Variable {
 	var all []Variable
 	for _, from := range c.EnvFrom {
-		r, is := envFromReference(from, s.Namespace)
+		r, ok := envFromReference(from, s.Namespace)
 		content := s.Contents[r.Object]
-		if is && content.Err != nil && !content.missing() {
+		if ok && content.Err != nil && !content.missing() {
 			all = append(all, Variable{Source: r.Object, Err: unreadable(r.Object, content.Err)})
 		}
 		for _, key := range slices.Sorted(maps.Keys(content.Data)) {
@@ -39,8 +39,8 @@ func (s *Start) Variables(c corev1.Container) []Variable {
 		}
 	}
 	for _, e := range c.Env {
-		r, is := envReference(e, s.Namespace)
-		if !is {
+		r, ok := envReference(e, s.Namespace)
+		if !ok {
 			all = append(all, Variable{EnvVar: e})
 			continue
 		}
@@ -54,7 +54,7 @@ func (s *Start) Variables(c corev1.Container) []Variable {
 	return all
 }
 
-// variable returns the variable of Vault's container that has one of the names. It is the zero value if there is none.
+// variable returns the variable of Vault's container that has one of the names. It is the zero value if none is set.
 func (s *Start) variable(names ...string) Variable {
 	for _, v := range slices.Backward(s.Variables(s.Vault())) {
 		if slices.Contains(names, v.Name) || v.Name == "" && v.Err != nil {

@@ -95,7 +95,9 @@ func grants(c corev1.Container, capability string) bool {
 }
 
 func includes(list []corev1.Capability, capability string) bool {
-	return slices.ContainsFunc(list, func(c corev1.Capability) bool { return isNamed(string(c), []string{"ALL", capability}) })
+	return slices.ContainsFunc(list, func(c corev1.Capability) bool {
+		return strings.EqualFold(string(c), "ALL") || strings.EqualFold(string(c), capability)
+	})
 }
 
 func capabilities(c corev1.Container) corev1.Capabilities {

@@ -8,8 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/hcl/hcl/ast"
 	"github.com/hashicorp/vault/api"
+
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // wildcard is a name or a metadata value that contains + or *.
@@ -92,7 +93,7 @@ type pathTemplate struct{ policy, path, parameter string }
 var identityParameter = regexp.MustCompile(`\{\{\s*(identity\..*?)\s*\}\}`)
 
 func templates(f *facts) (found []pathTemplate) {
-	paths(f.policies, func(policy, path string, _ *ast.ObjectList) {
+	paths(f.policies, func(policy, path string, _ vaulthcl.Blocks) {
 		for _, match := range identityParameter.FindAllStringSubmatch(path, -1) {
 			found = append(found, pathTemplate{policy, path, match[1]})
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -82,9 +83,7 @@ func takenAt(archive io.Reader) (time.Time, error) {
 
 // allowRootGeneration is the setting with which Vault 2.0 and later generate a root token from the unseal keys
 // alone. Earlier versions always do, and ignore it.
-var allowRootGeneration = addition{
-	hcl: `enable_unauthenticated_access = ["generate-root"]`, key: "enable_unauthenticated_access", value: []string{"generate-root"},
-}
+var allowRootGeneration = vaulthcl.Block{Lists: map[string][]string{"enable_unauthenticated_access": {"generate-root"}}}
 
 // logIn returns a token for a restored backup, which contains none that the rehearsal created. It generates a root
 // token in the copy if it has the keys, and otherwise uses the user's token.

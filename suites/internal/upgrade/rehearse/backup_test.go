@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
 	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 // saveBackup takes a snapshot as a nightly job does.
@@ -28,11 +29,11 @@ func saveBackup(t *testing.T, root *api.Client) (path string, content []byte) {
 }
 
 // adding returns a function that adds settings to a configuration.
-func adding(t *testing.T, settings ...addition) func(string) string {
+func adding(t *testing.T, settings ...vaulthcl.Block) func(string) string {
 	return func(config string) string {
 		files := map[string]string{"certificate": "-----BEGIN CERTIFICATE-----", "config": config}
 		for _, setting := range settings {
-			must(t, setting.addTo(files))
+			must(t, addSettings(files, setting))
 		}
 		return files["config"]
 	}

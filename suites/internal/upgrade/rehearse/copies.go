@@ -59,7 +59,7 @@ func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, im
 	}
 	c := &copies{rehearsalNamespace: p, job: job, ca: pod.CA, mlock: mlockOf(pod)}
 	for _, setting := range p.additions {
-		if err := setting.addTo(pod.Files); err != nil {
+		if err := addSettings(pod.Files, setting); err != nil {
 			return nil, err
 		}
 	}
@@ -134,10 +134,8 @@ func setEnv(c *corev1.Container, variables ...corev1.EnvVar) {
 func clusterPort(files map[string]string, port int) int {
 	for _, text := range files {
 		for _, address := range vaulthcl.Settings(text, "cluster_address") {
-			if _, own, err := net.SplitHostPort(address); err == nil {
-				if n, err := strconv.Atoi(own); err == nil {
-					return n
-				}
+			if _, configured := vaulthcl.SplitAddress(address); configured != 0 {
+				return configured
 			}
 		}
 	}

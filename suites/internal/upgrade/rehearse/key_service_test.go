@@ -76,7 +76,7 @@ func TestCredentialsStayOutOfThePodSpec(t *testing.T) {
 	(&sealAccess{seal: s, service: &keyService{host: "transit.keys", ips: []netip.Addr{netip.MustParseAddr("10.96.0.5")}}}).applyTo(&spec)
 	encoded, err := json.Marshal(spec)
 	must(t, err)
-	got := string(encoded) + s.stanza().hcl
+	got := string(encoded) + s.stanza().HCL()
 	for part, want := range map[string]bool{"hvs.secret": false, "unreachable": false, `"key":"VAULT_TOKEN"`: true, `"mountPath":"` + sealDir: true, `{"ip":"10.96.0.5","hostnames":["transit.keys"]}`: true} {
 		if strings.Contains(got, part) != want {
 			t.Errorf("contains %s: want %t in %s", part, want, got)

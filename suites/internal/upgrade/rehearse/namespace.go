@@ -19,6 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
@@ -57,7 +58,7 @@ type rehearsalNamespace struct {
 	// seal is nil for a Shamir seal.
 	seal *sealAccess
 	// additions are the settings that copies have in addition to the original's.
-	additions []addition
+	additions []vaulthcl.Block
 	// unprobed explains, by address, why a probe of the isolation proved nothing.
 	unprobed map[string]string
 }

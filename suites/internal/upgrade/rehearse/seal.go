@@ -7,11 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/hashicorp/hcl"
-	"github.com/hashicorp/hcl/hcl/ast"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -128,29 +124,20 @@ func (from sealSource) read(kind string) (*seal, error) {
 
 // stanzaOf returns the settings of the enabled seal stanza; empty if the seal is configured only by variables.
 func stanzaOf(config map[string]string, kind string) (map[string]string, error) {
-	settings := map[string]string{}
+	var parsed vaulthcl.Config
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		if extension := path.Ext(name); extension != ".hcl" && extension != ".json" || !strings.Contains(config[name], kind) {
 			continue
 		}
-		err := vaulthcl.Read(config[name], func(root *ast.ObjectList) error {
-			for _, item := range root.Filter("seal", kind).Items {
-				var values map[string]any
-				if err := hcl.DecodeObject(&values, item.Val); err != nil {
-					return err
-				}
-				if disabled, _ := strconv.ParseBool(fmt.Sprint(values["disabled"])); disabled {
-					continue
-				}
-				for key, value := range values {
-					settings[key] = fmt.Sprint(value)
-				}
-			}
-			return nil
-		})
+		root, err := vaulthcl.Parse(vaulthcl.File{Name: name}, config[name])
 		if err != nil {
 			return nil, fmt.Errorf("reading the seal stanza in %s: %w", name, err)
 		}
+		parsed.Add(root)
+	}
+	settings := map[string]string{}
+	for _, seal := range parsed.Seals.OfType(kind) {
+		maps.Copy(settings, seal.Attributes)
 	}
 	return settings, nil
 }
@@ -199,12 +186,8 @@ func (s *seal) separate(from sealSource) error {
 }
 
 // stanza is the seal as a setting for the configuration of a copy.
-func (s *seal) stanza() addition {
-	var text strings.Builder
-	for _, key := range slices.Sorted(maps.Keys(s.settings)) {
-		fmt.Fprintf(&text, "  %q = %q\n", key, s.settings[key])
-	}
-	return addition{hcl: fmt.Sprintf("seal %q {\n%s}", s.kind, &text), key: "seal", value: map[string]map[string]string{s.kind: s.settings}}
+func (s *seal) stanza() vaulthcl.Block {
+	return vaulthcl.Block{Blocks: vaulthcl.Blocks{{Name: "seal", Type: s.kind, Attributes: s.settings}}}
 }
 
 // address is the URL of the key service.

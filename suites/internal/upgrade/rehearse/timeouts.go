@@ -1,12 +1,7 @@
 package rehearse
 
 import (
-	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
-
-	"github.com/hashicorp/hcl/hcl/ast"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -21,22 +16,20 @@ const (
 )
 
 var (
-	limitRevocations = addition{
-		hcl: `default_max_request_duration = "` + revocationTimeout + `"`, key: "default_max_request_duration", value: revocationTimeout,
-	}
+	limitRevocations = vaulthcl.Block{Attributes: vaulthcl.Attributes{"default_max_request_duration": revocationTimeout}}
 	// listenerTimeouts includes max_request_duration, which would otherwise default to revocationTimeout.
-	listenerTimeouts = []string{"http_read_timeout", "max_request_duration"}
+	listenerTimeouts = vaulthcl.Attributes{"http_read_timeout": listenerTimeout, "max_request_duration": listenerTimeout}
 )
 
 // setTimeouts adapts Vault's timeouts to an isolated copy, in each file that has a listener.
 func setTimeouts(files map[string]string) error {
 	for name, text := range files {
-		if len(listenerBodies(text)) == 0 {
+		if len(vaulthcl.Load(map[string]string{name: text}).Listeners) == 0 {
 			continue
 		}
-		text, err := withListenerTimeouts(text)
+		text, err := vaulthcl.WithListenerSettings(text, listenerTimeouts)
 		if err == nil {
-			text, err = limitRevocations.apply(text)
+			text, err = vaulthcl.With(text, limitRevocations)
 		}
 		if err != nil {
 			return fmt.Errorf("setting the timeouts in the configuration of a copy: %w", err)
@@ -44,64 +37,4 @@ func setTimeouts(files map[string]string) error {
 		files[name] = text
 	}
 	return nil
-}
-
-// listenerBodies returns the offset after the opening brace of each listener. The offsets are valid only for HCL.
-func listenerBodies(config string) (offsets []int) {
-	_ = vaulthcl.Read(config, func(root *ast.ObjectList) error { // certificates and scripts do not parse
-		for _, item := range root.Filter("listener").Items {
-			if body, ok := item.Val.(*ast.ObjectType); ok && len(item.Keys) > 0 {
-				offsets = append(offsets, body.Lbrace.Offset+1)
-			}
-		}
-		return nil
-	})
-	return offsets
-}
-
-func withListenerTimeouts(config string) (string, error) {
-	config, err := vaulthcl.Without(config, listenerTimeouts...)
-	if err != nil {
-		return "", err
-	}
-	if !vaulthcl.IsJSON(config) {
-		var settings strings.Builder
-		for _, key := range listenerTimeouts {
-			fmt.Fprintf(&settings, "\n  %s = %q\n", key, listenerTimeout)
-		}
-		for _, at := range slices.Backward(listenerBodies(config)) {
-			config = config[:at] + settings.String() + config[at:]
-		}
-		return config, nil
-	}
-	var all map[string]any
-	decoder := json.NewDecoder(strings.NewReader(config))
-	decoder.UseNumber()
-	if err := decoder.Decode(&all); err != nil {
-		return "", err
-	}
-	for _, byType := range jsonObjects(all["listener"]) {
-		for _, listeners := range byType {
-			for _, body := range jsonObjects(listeners) {
-				for _, key := range listenerTimeouts {
-					body[key] = listenerTimeout
-				}
-			}
-		}
-	}
-	text, err := json.Marshal(all)
-	return string(text), err
-}
-
-// jsonObjects returns the blocks in a value: in JSON, a block is an object or a list of objects.
-func jsonObjects(value any) (objects []map[string]any) {
-	switch value := value.(type) {
-	case map[string]any:
-		objects = append(objects, value)
-	case []any:
-		for _, entry := range value {
-			objects = append(objects, jsonObjects(entry)...)
-		}
-	}
-	return objects
 }

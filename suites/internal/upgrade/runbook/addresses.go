@@ -3,13 +3,10 @@ package runbook
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/hcl/hcl/ast"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
@@ -55,25 +52,18 @@ func reachesOwnPod(address string, l listener) bool {
 		return true // the name or IP address of the pod
 	}
 	parsed, err := url.Parse(address)
-	return err == nil && (parsed.Hostname() == "localhost" || net.ParseIP(parsed.Hostname()).IsLoopback())
+	return err == nil && vaulthcl.IsLoopback(parsed.Hostname())
 }
 
-func hasRetryJoin(files map[string]string) (found bool) {
-	for _, text := range files {
-		// Not every mounted file is configuration.
-		_ = vaulthcl.Read(text, func(root *ast.ObjectList) error {
-			found = found || len(vaulthcl.Find(root, "retry_join")) > 0
-			return nil
-		})
-	}
-	return found
+func hasRetryJoin(files map[string]string) bool {
+	return slices.ContainsFunc(vaulthcl.Load(files).Stanzas, func(b vaulthcl.Block) bool { return b.Has("retry_join") })
 }
 
 // certificateFile is the listener's certificate, which also verifies a pod with the same certificate or chain.
 func certificateFile(files map[string]string) string {
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if paths, err := vaulthcl.Values[string](files[name], "tls_cert_file"); err == nil && len(paths) > 0 {
-			return paths[0]
+	for _, listener := range vaulthcl.Load(files).Listeners {
+		if path := listener.Attributes["tls_cert_file"]; path != "" {
+			return path
 		}
 	}
 	return ""
