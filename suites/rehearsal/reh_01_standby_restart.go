@@ -1,11 +1,11 @@
 package rehearsal
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -28,7 +28,8 @@ var reh01 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(reh01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(reh01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("verifying that Vault can lose a standby")
 	states, err := checkPreconditions(ctx, r)
 	if err != nil {
 		return err
@@ -41,8 +42,10 @@ var _ = conformance.It(reh01, conformance.Conformance, func(ctx ginkgo.SpecConte
 			standbys = standbys[1:]
 		}
 	}
+
+	r.By("restarting each standby in turn")
 	var slowest time.Duration
-	back, err := inTurn(standbys, func(s target.PodState) (bool, error) {
+	recovered, err := inTurn(standbys, func(s target.PodState) (bool, error) {
 		restarted, err := standby.RestartCounted(ctx, r, s.Pod)
 		if restarted.Led == s.Pod.Name {
 			r.Note("%s was not restarted because it became active while another standby was restarting", s.Pod.Name)
@@ -51,30 +54,25 @@ var _ = conformance.It(reh01, conformance.Conformance, func(ctx ginkgo.SpecConte
 		slowest = max(slowest, restarted.Took)
 		return true, err
 	})
-	r.Measure("standbys_back_total", float64(back))
+	r.Measure("standbys_back_total", float64(recovered))
 	r.Measure("slowest_restart_ms", float64(slowest.Milliseconds()))
-	if errors.Is(err, errNoneRestarted) {
-		return r.ObservationError(err)
+	if err != nil {
+		return err
 	}
-	return err
+	g.Expect(recovered).NotTo(BeZero(), r.Inconclusive("no standby was restarted: each one became active before its turn"))
+	return nil
 })
 
-// errNoneRestarted means that the rehearsal produced no evidence.
-var errNoneRestarted = errors.New("no standby was restarted: each one became active before its turn")
-
 // inTurn restarts the standbys one at a time, and stops at the first that does not recover.
-func inTurn(standbys []target.PodState, restart func(target.PodState) (done bool, err error)) (back int, err error) {
+func inTurn(standbys []target.PodState, restart func(target.PodState) (done bool, err error)) (recovered int, err error) {
 	for _, s := range standbys {
 		done, err := restart(s)
 		if err != nil {
-			return back, fmt.Errorf("%w (%d of %d standbys recovered before this one)", err, back, len(standbys))
+			return recovered, fmt.Errorf("%w (%d of %d standbys recovered before this one)", err, recovered, len(standbys))
 		}
 		if done {
-			back++
+			recovered++
 		}
 	}
-	if back == 0 {
-		return 0, errNoneRestarted
-	}
-	return back, nil
+	return recovered, nil
 }

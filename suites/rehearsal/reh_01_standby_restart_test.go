@@ -43,8 +43,8 @@ func TestRestartsStopAtTheFirstFailure(t *testing.T) {
 	if back, err := inTurn(standbysOf(vault(3)), became); back != 1 || err != nil {
 		t.Errorf("%d came back (%v), want the one that was restarted", back, err)
 	}
-	if _, err := inTurn(standbysOf(vault(2)), became); !errors.Is(err, errNoneRestarted) {
-		t.Errorf("got %v, want errNoneRestarted", err)
+	if recovered, err := inTurn(standbysOf(vault(2)), became); recovered != 0 || err != nil {
+		t.Errorf("%d recovered (%v), want none", recovered, err)
 	}
 }
 

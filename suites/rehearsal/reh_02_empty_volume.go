@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -38,33 +39,28 @@ var reh02 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(reh02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(reh02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("verifying that Vault can lose a standby")
 	states, err := checkPreconditions(ctx, r)
 	if err != nil {
 		return err
 	}
 	pod := standbysOf(states)[0].Pod // avoid the first pod if possible: many sidecars initialize an empty Vault there
 	claim, why, err := replaceable(ctx, r, pod)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if why != "" {
-		return r.Skip("the volume of %s was not replaced: %s", pod.Name, why)
-	}
-	before, err := r.Target.RaftServers(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
+	g.Expect(why).To(BeEmpty(), r.Skip("the volume of %s was not replaced: %s", pod.Name, why))
+
+	r.By("restarting a standby with an empty volume")
+	before := conformance.Observe(r.Target.RaftServers(ctx))
 	began := time.Now()
 	if err := replaceVolume(ctx, r, pod, claim); err != nil {
 		return err
 	}
 	r.Measure("empty_standby_back_ms", float64(time.Since(began).Milliseconds()))
-	after, err := r.Target.RaftServers(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return checkVotersUnchanged(before, after)
+
+	r.By("comparing the Raft configuration with the earlier one")
+	g.Expect(r.Target.RaftServers(ctx)).To(keepVoters(before))
+	return nil
 })
 
 // replaceable returns the PVC with a pod's raft data, and why it must not be replaced, or "" if it may be.
@@ -203,7 +199,7 @@ func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, cla
 	if err != nil {
 		return err
 	}
-	if err := standby.Back(ctx, r.Target, pod.Name, copiedWithin); err != nil {
+	if err := standby.Back(ctx, r, pod.Name, copiedWithin); err != nil {
 		return fmt.Errorf("with an empty volume, %w; the other servers still have the data, but a pod that loses its disk cannot recover", err)
 	}
 	now, err := claims.Get(ctx, claim.Name, metav1.GetOptions{})
@@ -216,20 +212,22 @@ func replaceVolume(ctx context.Context, r *conformance.Case, pod corev1.Pod, cla
 	return nil
 }
 
-// checkVotersUnchanged compares the raft configuration before and after a server's volume was replaced.
-func checkVotersUnchanged(before, after []target.RaftServer) error {
-	var wrong []error
-	for _, s := range before {
-		i := slices.IndexFunc(after, func(now target.RaftServer) bool { return now.ID == s.ID })
-		switch {
-		case i < 0:
-			wrong = append(wrong, fmt.Errorf("Raft server %s is no longer in the Raft configuration", s.ID))
-		case s.Voter && !after[i].Voter:
-			wrong = append(wrong, fmt.Errorf("Raft server %s was a voter before its volume was replaced and is now a non-voter", s.ID))
+// keepVoters compares the raft configuration before and after a server's volume was replaced.
+func keepVoters(before []target.RaftServer) OmegaMatcher {
+	return conformance.Matcher(func(after []target.RaftServer) error {
+		var wrong []error
+		for _, s := range before {
+			i := slices.IndexFunc(after, func(now target.RaftServer) bool { return now.ID == s.ID })
+			switch {
+			case i < 0:
+				wrong = append(wrong, fmt.Errorf("Raft server %s is no longer in the Raft configuration", s.ID))
+			case s.Voter && !after[i].Voter:
+				wrong = append(wrong, fmt.Errorf("Raft server %s was a voter before its volume was replaced and is now a non-voter", s.ID))
+			}
 		}
-	}
-	if len(after) > len(before) {
-		wrong = append(wrong, fmt.Errorf("the Raft cluster has %d servers after a volume was replaced, but had %d before: the standby joined with a different node ID, and its old entry counts as a dead voter", len(after), len(before)))
-	}
-	return errors.Join(wrong...)
+		if len(after) > len(before) {
+			wrong = append(wrong, fmt.Errorf("the Raft cluster has %d servers after a volume was replaced, but had %d before: the standby joined with a different node ID, and its old entry counts as a dead voter", len(after), len(before)))
+		}
+		return errors.Join(wrong...)
+	})
 }

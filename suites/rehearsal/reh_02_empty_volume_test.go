@@ -112,7 +112,7 @@ func TestCheckVotersUnchanged(t *testing.T) {
 		"joined with a different node ID":   {{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: false}, {ID: "d", Voter: true}},
 		"a was a voter before its volume w": {{ID: "a", Voter: false}, {ID: "b", Voter: true}, {ID: "c", Voter: true}},
 	} {
-		err := checkVotersUnchanged(before, after)
+		err := mismatch(t, after, keepVoters(before))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

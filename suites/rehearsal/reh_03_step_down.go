@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -44,18 +45,16 @@ var reh03 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(reh03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(reh03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("verifying that Vault can lose a standby")
 	states, err := checkPreconditions(ctx, r)
 	if err != nil {
 		return err
 	}
-	active, err := target.OnlyActive(states)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := oneVersion(states); err != nil {
-		return r.Inconclusive("step-down was not attempted: %w", err)
-	}
+	active := conformance.Observe(target.OnlyActive(states))
+	g.Expect(states).To(runOneVersion(r))
+
+	r.By("stepping down once for each standby")
 	var slowest time.Duration
 	var last time.Time
 	led, err := round(active.Pod.Name, len(states), func(from string) (string, error) {
@@ -69,20 +68,26 @@ var _ = conformance.It(reh03, conformance.Conformance, func(ctx ginkgo.SpecConte
 	})
 	r.Measure("pods_led_total", float64(len(led)))
 	r.Measure("slowest_handover_ms", float64(slowest.Milliseconds()))
-	if err == nil && len(led) < len(states) {
+	if err != nil {
+		return err
+	}
+	g.Expect(led).To(includeSuccessor(len(states) - 1))
+	if len(led) < len(states) {
 		r.Note("only %s held leadership, so the other pods were not tested as the active pod", strings.Join(led, ", "))
 	}
-	return err
+	return nil
 })
 
-// oneVersion refuses a step-down in the middle of an upgrade, which could make an older Vault active.
-func oneVersion(states []target.PodState) error {
-	for _, s := range states {
-		if s.Version != states[0].Version {
-			return fmt.Errorf("pod %s runs Vault %s and %s runs %s, and an older Vault must not take over from a newer one: finish the upgrade", states[0].Pod.Name, states[0].Version, s.Pod.Name, s.Version)
+// runOneVersion refuses a step-down in the middle of an upgrade, which could make an older Vault active.
+func runOneVersion(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		for _, s := range states {
+			if s.Version != states[0].Version {
+				return r.Inconclusive("step-down was not attempted: pod %s runs Vault %s and %s runs %s, and an older Vault must not take over from a newer one: finish the upgrade", states[0].Pod.Name, states[0].Version, s.Pod.Name, s.Version)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // round transfers leadership once per standby, which reaches every pod if each is elected once. It returns the pods
@@ -99,18 +104,23 @@ func round(first string, pods int, move func(from string) (to string, err error)
 			led = append(led, active)
 		}
 	}
-	if pods > 1 && len(led) == 1 {
-		return led, fmt.Errorf("pod %s was asked to step down %d times, but no other pod took over: the next failure of the active pod would have caused an outage", first, pods-1)
-	}
 	return led, nil
+}
+
+// includeSuccessor succeeds if more than one pod held leadership.
+func includeSuccessor(stepDowns int) OmegaMatcher {
+	return conformance.Matcher(func(led []string) error {
+		if len(led) == 1 {
+			return fmt.Errorf("pod %s was asked to step down %d times, but no other pod took over: the next failure of the active pod would have caused an outage", led[0], stepDowns)
+		}
+		return nil
+	})
 }
 
 // pause waits for d or until the context ends.
 func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(max(d, 0))
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -141,7 +151,7 @@ func move(ctx context.Context, r *conformance.Case, from string) (to string, err
 		}
 		to = active.Pod.Name
 	}
-	if err := standby.Back(ctx, r.Target, from, settled); err != nil {
+	if err := standby.Back(ctx, r, from, settled); err != nil {
 		return to, fmt.Errorf("after leadership moved from %s to %s, %w", from, to, err)
 	}
 	return to, nil

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 func TestLeadershipRotates(t *testing.T) {
@@ -28,6 +30,9 @@ func TestLeadershipRotates(t *testing.T) {
 			}
 			return next, nil
 		})
+		if err == nil {
+			err = mismatch(t, led, includeSuccessor(moves))
+		}
 		if !slices.Equal(led, c.led) || moves != c.moves || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s: %v after %d moves (%v), want %v after %d", name, led, moves, err, c.led, c.moves)
 		}
@@ -36,11 +41,11 @@ func TestLeadershipRotates(t *testing.T) {
 
 func TestNoStepDownDuringAnUpgrade(t *testing.T) {
 	states := vault(3)
-	if err := oneVersion(states); err != nil {
+	if err := mismatch(t, states, runOneVersion(&conformance.Case{})); err != nil {
 		t.Error(err)
 	}
 	states[2].Version = "2.0.4"
-	if err := oneVersion(states); err == nil || !strings.Contains(err.Error(), "vault-2 runs 2.0.4") {
+	if err := mismatch(t, states, runOneVersion(&conformance.Case{})); err == nil || !strings.Contains(err.Error(), "vault-2 runs 2.0.4") {
 		t.Errorf("two versions: %v", err)
 	}
 }

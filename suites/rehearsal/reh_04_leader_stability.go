@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -28,9 +29,10 @@ var reh04 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(reh04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(reh04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	all := standby.All(ctx, r)
 	for len(all) == 0 || len(all) <= enough && len(withElection(all)) == 1 {
+		r.By("restarting a standby")
 		states, err := checkPreconditions(ctx, r)
 		if err != nil {
 			return err
@@ -41,9 +43,12 @@ var _ = conformance.It(reh04, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		all = append(all, one)
 	}
+
+	r.By("counting the elections that followed a restart")
 	r.Measure("restarts_total", float64(len(all)))
 	r.Measure("leaderships_lost_total", float64(len(withElection(all))))
-	return checkElections(all)
+	g.Expect(all).To(triggerAtMostOneElection())
+	return nil
 })
 
 // another returns the first standby that has not been restarted yet or, if all have, the first standby.
@@ -77,12 +82,14 @@ func won(one standby.Restarted) string {
 	return one.Leads + " took over from " + one.Led
 }
 
-// checkElections fails if two or more of the run's restarts triggered an election.
-func checkElections(all []standby.Restarted) error {
-	some := withElection(all)
-	if len(some) < 2 {
-		return nil
-	}
-	return fmt.Errorf("%d of %d standby restarts triggered a leader election (first the restart of %s, after which %s): a rolling update causes one outage per pod; "+
-		"check whether a lifecycle hook makes the active pod step down or the pod's network is shut down before Vault exits, and run Vault 1.18 or later, which uses Raft pre-vote", len(some), len(all), some[0].Pod, won(some[0]))
+// triggerAtMostOneElection fails if two or more of the run's restarts triggered an election.
+func triggerAtMostOneElection() OmegaMatcher {
+	return conformance.Matcher(func(all []standby.Restarted) error {
+		some := withElection(all)
+		if len(some) < 2 {
+			return nil
+		}
+		return fmt.Errorf("%d of %d standby restarts triggered a leader election (first the restart of %s, after which %s): a rolling update causes one outage per pod; "+
+			"check whether a lifecycle hook makes the active pod step down or the pod's network is shut down before Vault exits, and run Vault 1.18 or later, which uses Raft pre-vote", len(some), len(all), some[0].Pod, won(some[0]))
+	})
 }

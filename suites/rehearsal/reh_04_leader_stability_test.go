@@ -27,7 +27,7 @@ func TestRestartThatTriggersAnElection(t *testing.T) {
 		"kept":                        {[]standby.Restarted{kept, kept}, ""},
 		"unknown start of leadership": {[]standby.Restarted{unknownSince, unknownSince}, ""},
 	} {
-		if err := checkElections(c.all); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if err := mismatch(t, c.all, triggerAtMostOneElection()); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}

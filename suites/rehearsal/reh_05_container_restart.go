@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -29,16 +30,21 @@ var reh05 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(reh05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(reh05, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	r.By("verifying that Vault can lose a standby")
 	states, err := checkPreconditions(ctx, r)
 	if err != nil {
 		return err
 	}
+
+	r.By("terminating Vault in a standby and waiting until it is unsealed")
 	pod := leastRestarted(standbysOf(states), r.Target.Container)
 	err = standby.RestartVault(ctx, r, pod)
 	if !errors.Is(err, standby.ErrLeft) {
 		return err
 	}
+
+	r.By("recreating the pod that stayed sealed")
 	who, _ := r.Target.Unsealer(ctx)
 	return leftSealed(err, who, standby.Restart(ctx, r, pod))
 })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
@@ -32,8 +33,9 @@ var reh06 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(reh06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(reh06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if len(standby.Waits(ctx, r)) == 0 {
+		r.By("restarting a standby")
 		states, err := checkPreconditions(ctx, r)
 		if err != nil {
 			return err
@@ -42,21 +44,33 @@ var _ = conformance.It(reh06, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return err
 		}
 	}
+
+	r.By("checking how long the restarted pods stayed sealed")
 	who, _ := r.Target.Unsealer(ctx)
-	slowest, err := unsealedSoon(standby.Waits(ctx, r), r.BaseBudgetOf(allPodsCheck), who)
-	r.Measure("slowest_unseal_ms", float64(slowest.Milliseconds()))
-	return err
+	worst := longestWait(standby.Waits(ctx, r))
+	r.Measure("slowest_unseal_ms", float64(worst.For.Milliseconds()))
+	g.Expect(worst).To(beUnsealedWithin(r.BaseBudgetOf(allPodsCheck), who))
+	return nil
 })
 
-// unsealedSoon checks how long restarted pods stayed sealed.
-func unsealedSoon(waits []standby.Wait, budget time.Duration, unsealer string) (slowest time.Duration, err error) {
+// longestWait returns the zero value if no standby was restarted.
+func longestWait(waits []standby.Wait) standby.Wait {
 	if len(waits) == 0 {
-		return 0, errors.New("no standby was restarted")
+		return standby.Wait{}
 	}
-	worst := slices.MaxFunc(waits, func(a, b standby.Wait) int { return cmp.Compare(a.For, b.For) })
-	if worst.For <= budget {
-		return worst.For, nil
-	}
-	return worst.For, fmt.Errorf("standby %s stayed sealed for %s before %s unsealed it, expected at most %s, as after a restart of all pods (%s); until then, one more pod failure can cause a loss of quorum: the unsealer must poll every few seconds and retry failed attempts",
-		worst.Pod, worst.For.Round(time.Second), cmp.Or(unsealer, "the unsealer"), budget, allPodsCheck)
+	return slices.MaxFunc(waits, func(a, b standby.Wait) int { return cmp.Compare(a.For, b.For) })
+}
+
+// beUnsealedWithin checks how long a restarted pod stayed sealed.
+func beUnsealedWithin(budget time.Duration, unsealer string) OmegaMatcher {
+	return conformance.Matcher(func(worst standby.Wait) error {
+		switch {
+		case worst.Pod == "":
+			return errors.New("no standby was restarted")
+		case worst.For <= budget:
+			return nil
+		}
+		return fmt.Errorf("standby %s stayed sealed for %s before %s unsealed it, expected at most %s, as after a restart of all pods (%s); until then, one more pod failure can cause a loss of quorum: the unsealer must poll every few seconds and retry failed attempts",
+			worst.Pod, worst.For.Round(time.Second), cmp.Or(unsealer, "the unsealer"), budget, allPodsCheck)
+	})
 }

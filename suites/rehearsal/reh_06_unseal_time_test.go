@@ -19,7 +19,7 @@ func TestUnsealedSoon(t *testing.T) {
 		"a minute late":  {[]standby.Wait{{Pod: "vault-2", For: 58 * time.Second}, {Pod: "vault-1", For: time.Second}}, 58 * time.Second, "standby vault-2 stayed sealed for 58s before its owner unsealed it, expected at most 20s"},
 		"nothing to see": {nil, 0, "no standby was restarted"},
 	} {
-		slowest, err := unsealedSoon(c.waits, budget, "its owner")
+		slowest, err := longestWait(c.waits).For, mismatch(t, longestWait(c.waits), beUnsealedWithin(budget, "its owner"))
 		if slowest != c.slowest || (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %s (%v), want %s and %q", name, slowest, err, c.slowest, c.want)
 		}

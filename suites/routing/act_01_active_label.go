@@ -1,14 +1,19 @@
 package routing
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 var act01 = conformance.Check{
@@ -26,71 +31,88 @@ var act01 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	states, err := r.Target.State(ctx)
+var _ = conformance.Assert(act01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the label and sys/leader of every pod")
+	states := conformance.Observe(r.Target.State(ctx))
+	label := trial.ActiveLabel(trial.TraitsOf(ctx, r)) // "" if no Service selects on a label
+
+	r.By("comparing the labeled pods with the active pods")
+	g.Expect(states).To(haveOneLeader(r, label))
+	if label != "" {
+		g.Expect(states).To(labelOnlyLeader(label))
+	}
+	return nil
+})
+
+var _ = conformance.Lint(act01, conformance.Static{Body: staticLabel, Remaining: "the labels of the running pods", Settings: []string{"selector"}})
+
+// staticLabel finds a Service that selects a label which nothing sets.
+func staticLabel(ctx context.Context, r *conformance.Case) error {
+	start, err := nextstart.ReadManifests(ctx, r.Target)
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	label := trial.ActiveLabel(trial.TraitsOf(ctx, r))
-	var claims []claim
-	for _, s := range states {
-		c := claim{pod: s.Pod.Name, label: s.Pod.Labels[label], isSelf: s.IsSelf}
-		if s.Err != nil {
-			c.silent = s.Err.Error()
-		}
-		claims = append(claims, c)
+	if !r.Traits.ActiveRoute || r.Traits.ActiveLabel == "" || start.Configures("service_registration") {
+		return nil
 	}
-	err = oneActive(label, claims)
-	if errors.Is(err, errNoResponse) {
-		return r.ObservationError(err)
+	if hidden := start.Config().Incomplete; hidden != nil {
+		return r.Skip("%v", hidden)
 	}
-	return err
-})
-
-// errNoResponse means that a pod did not respond or is unreachable.
-var errNoResponse = errors.New("no response")
-
-// claim holds a pod's label and the leadership status that the pod reports.
-type claim struct {
-	pod    string
-	label  string // value of the active label, or "" if absent
-	isSelf bool
-	silent string // why the pod did not respond
+	finding := fmt.Errorf(`Service %s selects the label %s=true, but Vault's configuration has no service_registration "kubernetes" stanza, so Vault does not set that label and the Service has no endpoints`,
+		r.Target.ActiveService, r.Traits.ActiveLabel)
+	if len(start.Spec.Containers) > 1 {
+		r.Warn("%v, unless a sidecar sets it", finding)
+		return nil
+	}
+	return finding
 }
 
-// oneActive compares the labels with the status that the pods report. label is "" if no Service selects on one, in
-// which case labels do not affect routing.
-func oneActive(label string, claims []claim) error {
-	var labelled, active []string
-	var silent error
-	for _, c := range claims {
-		if c.label == "true" && label != "" {
-			labelled = append(labelled, c.pod)
+// labeledAndActive returns the pods that have the active label, and those that report is_self.
+func labeledAndActive(states []target.PodState, label string) (labeled, active []string) {
+	for _, s := range states {
+		if s.Pod.Labels[label] == "true" {
+			labeled = append(labeled, s.Pod.Name)
 		}
-		if c.isSelf {
-			active = append(active, c.pod)
-		}
-		if c.silent != "" {
-			silent = fmt.Errorf("cannot query sys/leader on pod %s: %w: %s", c.pod, errNoResponse, c.silent)
+		if s.IsSelf {
+			active = append(active, s.Pod.Name)
 		}
 	}
-	switch {
-	case len(claims) == 0:
-		return errors.New("no Vault pods found")
-	case silent != nil && len(labelled) < 2 && len(active) < 2: // the missing response could make the state valid
-		return silent
-	case len(labelled) > 1 && len(active) == 0:
-		return fmt.Errorf("found %s with the label %s=true; only the active pod must have it (hashicorp/vault#18117)", names(labelled), label)
-	case len(active) != 1:
-		return fmt.Errorf("sys/leader reports is_self on %s, want exactly one pod", names(active))
-	case label == "":
+	return labeled, active
+}
+
+// haveOneLeader succeeds if exactly one pod reports is_self. It is inconclusive if a pod does not respond, unless the
+// state is invalid regardless of that response.
+func haveOneLeader(r *conformance.Case, label string) OmegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		labeled, active := labeledAndActive(states, label)
+		for _, s := range slices.Backward(states) {
+			if s.Err != nil && len(labeled) < 2 && len(active) < 2 {
+				return r.Inconclusive("cannot query sys/leader on pod %s: no response: %v", s.Pod.Name, s.Err)
+			}
+		}
+		switch {
+		case len(states) == 0:
+			return errors.New("no Vault pods found")
+		case len(labeled) > 1 && len(active) == 0:
+			return fmt.Errorf("found %s with the label %s=true; only the active pod must have it (hashicorp/vault#18117)", names(labeled), label)
+		case len(active) != 1:
+			return fmt.Errorf("sys/leader reports is_self on %s, want exactly one pod", names(active))
+		}
 		return nil
-	case len(labelled) != 1:
-		return fmt.Errorf("found %s with the label %s=true while %s is active; exactly that pod must have it (hashicorp/vault#18117)", names(labelled), label, active[0])
-	case labelled[0] != active[0]:
-		return fmt.Errorf("pod %s is labeled %s=true, but sys/leader reports is_self on %s", labelled[0], label, active[0])
-	}
-	return nil
+	})
+}
+
+// labelOnlyLeader succeeds if only the active pod has the label. The states must already match haveOneLeader.
+func labelOnlyLeader(label string) OmegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		switch labeled, active := labeledAndActive(states, label); {
+		case len(labeled) != 1:
+			return fmt.Errorf("found %s with the label %s=true while %s is active; exactly that pod must have it (hashicorp/vault#18117)", names(labeled), label, active[0])
+		case labeled[0] != active[0]:
+			return fmt.Errorf("pod %s is labeled %s=true, but sys/leader reports is_self on %s", labeled[0], label, active[0])
+		}
+		return nil
+	})
 }
 
 func names(pods []string) string {

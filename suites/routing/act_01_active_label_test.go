@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 func TestOneActive(t *testing.T) {
@@ -12,23 +15,23 @@ func TestOneActive(t *testing.T) {
 		claims []claim
 		want   string
 	}{
-		"right":       {[]claim{{pod: "vault-0", label: "true", isSelf: true}, standby}, ""},
-		"two labels":  {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", label: "true"}}, "2 pods (vault-0, vault-1) with the label"},
-		"no label":    {[]claim{{pod: "vault-0", isSelf: true}, standby}, "no pod with the label"},
-		"wrong label": {[]claim{{pod: "vault-0", label: "false", isSelf: true}, {pod: "vault-1", label: "true"}}, "pod vault-1 is labeled vault-active=true, but sys/leader reports is_self on vault-0"},
-		"no active":   {[]claim{{pod: "vault-0", label: "true"}, standby}, "is_self on no pod"},
-		"two active":  {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", isSelf: true}}, "is_self on 2 pods"},
-		"a silent":    {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", silent: "connection refused"}}, "cannot query sys/leader on pod vault-1"},
-		"none":        {nil, "no Vault pod"},
+		"right":        {[]claim{{pod: "vault-0", label: "true", isSelf: true}, standby}, ""},
+		"two labels":   {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", label: "true"}}, "2 pods (vault-0, vault-1) with the label"},
+		"no label":     {[]claim{{pod: "vault-0", isSelf: true}, standby}, "no pod with the label"},
+		"wrong label":  {[]claim{{pod: "vault-0", label: "false", isSelf: true}, {pod: "vault-1", label: "true"}}, "pod vault-1 is labeled vault-active=true, but sys/leader reports is_self on vault-0"},
+		"no active":    {[]claim{{pod: "vault-0", label: "true"}, standby}, "is_self on no pod"},
+		"two active":   {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", isSelf: true}}, "is_self on 2 pods"},
+		"unresponsive": {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", err: "connection refused"}}, "cannot query sys/leader on pod vault-1"},
+		"none":         {nil, "no Vault pod"},
 
-		"two labels, one pod unresponsive": {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", label: "true", silent: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
-		"two labels and none answers":      {[]claim{{pod: "vault-0", label: "true", silent: "timeout"}, {pod: "vault-1", label: "true", silent: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
+		"two labels, one pod unresponsive": {[]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1", label: "true", err: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
+		"two labels and none answers":      {[]claim{{pod: "vault-0", label: "true", err: "timeout"}, {pod: "vault-1", label: "true", err: "timeout"}}, "2 pods (vault-0, vault-1) with the label"},
 	} {
-		err := oneActive("vault-active", c.claims)
+		err := mismatch(t, statesOf(c.claims), haveOneLeader(&conformance.Case{}, "vault-active"), labelOnlyLeader("vault-active"))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-		if (name == "a silent") != errors.Is(err, errNoResponse) {
+		if (name == "unresponsive") != (err != nil && !conformance.IsFailure(err)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -39,13 +42,31 @@ func TestOneActive(t *testing.T) {
 func TestOneActiveWithoutLabels(t *testing.T) {
 	one := []claim{{pod: "vault-0", isSelf: true}, {pod: "vault-1"}}
 	two := []claim{{pod: "vault-0", isSelf: true}, {pod: "vault-1", isSelf: true}}
-	if err := oneActive("", one); err != nil {
+	if err := mismatch(t, statesOf(one), haveOneLeader(&conformance.Case{}, "")); err != nil {
 		t.Errorf("one active pod and no label: %v", err)
 	}
-	if err := oneActive("", two); err == nil || !strings.Contains(err.Error(), "is_self on 2 pods") {
+	if err := mismatch(t, statesOf(two), haveOneLeader(&conformance.Case{}, "")); err == nil || !strings.Contains(err.Error(), "is_self on 2 pods") {
 		t.Errorf("two active pods and no label: %v", err)
 	}
-	if err := oneActive("openbao-active", one); err == nil || !strings.Contains(err.Error(), "no pod with the label openbao-active=true") {
+	if err := mismatch(t, statesOf(one), haveOneLeader(&conformance.Case{}, "openbao-active"), labelOnlyLeader("openbao-active")); err == nil || !strings.Contains(err.Error(), "no pod with the label openbao-active=true") {
 		t.Errorf("a Service selects openbao-active, which no pod has: %v", err)
 	}
+}
+
+// claim is a pod's label vault-active and its response to sys/leader.
+type claim struct {
+	pod, label, err string
+	isSelf          bool
+}
+
+func statesOf(claims []claim) (states []target.PodState) {
+	for _, c := range claims {
+		s := target.PodState{IsSelf: c.isSelf}
+		s.Pod.Name, s.Pod.Labels = c.pod, map[string]string{target.ActiveLabel: c.label}
+		if c.err != "" {
+			s.Err = errors.New(c.err)
+		}
+		states = append(states, s)
+	}
+	return states
 }

@@ -1,12 +1,17 @@
 package routing
 
 import (
+	"context"
 	"fmt"
+	"strings"
 
 	"github.com/onsi/ginkgo/v2"
-	"github.com/onsi/gomega"
+	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/pkg/vaultmatch"
@@ -29,41 +34,106 @@ var act02 = conformance.Check{
 	},
 }
 
-var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecContext, g gomega.Gomega, r *conformance.Case) error {
-	if r.Target.ActiveService == "" {
-		return noService(r.Target)
-	}
-	states, err := r.Target.State(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(r.Target.ActiveService).NotTo(BeEmpty(), noService(r.Target))
+
+	r.By("finding the active pod")
+	states := conformance.Observe(r.Target.State(ctx))
 	active, err := target.OnlyActive(states)
 	if err != nil {
 		for _, s := range states {
 			if s.Err != nil { // this pod may be the active one
-				return r.ObservationError(fmt.Errorf("%w; pod %s: %w", err, s.Pod.Name, s.Err))
+				return r.Inconclusive("%w; pod %s: %w", err, s.Pod.Name, s.Err)
 			}
 		}
 		return err
 	}
-	endpoints, err := r.Target.ActiveEndpoints(ctx)
+
+	r.By("reading the endpoints of the active Service")
+	endpoints := conformance.Observe(r.Target.ActiveEndpoints(ctx))
+	if trial.LeadsToActive(trial.TraitsOf(ctx, r)) {
+		g.Expect(endpoints).To(vaultmatch.RouteOnlyTo(active.Pod.Name))
+		return nil
+	}
+
+	// No Service selects on the active label, but clients choose a Service by its name.
+	r.By("reading the endpoints of the Services named *-active")
+	for _, s := range conformance.Observe(listServices(ctx, r.Target)) {
+		if strings.HasSuffix(s.Name, activeSuffix) {
+			g.Expect(r.Target.Endpoints(ctx, s.Name)).To(excludeStandbys(s.Name, active.Pod.Name))
+		}
+	}
+
+	// This failure is not final, because requests also fail if the connection to the cluster is lost.
+	r.By("sending a request to every endpoint")
+	return r.Intercept(ctx, func(g Gomega) {
+		g.Expect(requestEach(ctx, r.Target, states, endpoints)).To(serveRequests(r.Target.ActiveService))
+	})
+})
+
+var _ = conformance.Lint(act02, conformance.Static{Body: staticActiveService, Remaining: "the endpoints of the active Service", Settings: []string{"selector"}})
+
+func staticActiveService(ctx context.Context, r *conformance.Case) error {
+	if r.Target.ActiveService == "" {
+		return noService(r.Target)
+	}
+	if r.Traits.ActiveRoute {
+		return nil
+	}
+	pods, err := r.Pods(ctx)
+	if err != nil {
+		return err
+	}
+	services, err := listServices(ctx, r.Target)
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	if !trial.LeadsToActive(trial.TraitsOf(ctx, r)) {
-		if err := namedActive(ctx, r, active.Pod.Name); err != nil {
+	for _, s := range services {
+		if !strings.HasSuffix(s.Name, activeSuffix) {
+			continue
+		}
+		var endpoints []target.Endpoint
+		for _, pod := range pods {
+			if kube.ServiceSelects(&s, pod.Labels) {
+				endpoints = append(endpoints, target.Endpoint{Service: s.Name, Pod: pod})
+			}
+		}
+		if err := noStandby(s.Name, endpoints, pods[0].Name); err != nil {
 			return err
 		}
-		var ready []string
-		for _, e := range endpoints {
-			ready = append(ready, e.Address)
-		}
-		return allServe(ctx, r, states, ready)
 	}
-	g.Expect(endpoints).To(vaultmatch.RouteOnlyTo(active.Pod.Name))
 	return nil
-})
+}
 
 func noService(t *target.Target) error {
 	return fmt.Errorf("no Service in namespace %s selects the Vault pods; want one that routes clients to the active pod", t.Namespace)
+}
+
+// activeSuffix ends the name of the Service that the common charts create for the active pod.
+const activeSuffix = "-active"
+
+// noStandby checks that a Service routes to no standby. Endpoints of another Vault have an empty Pod.
+func noStandby(service string, endpoints []target.Endpoint, active string) error {
+	var standbys []string
+	for _, e := range endpoints {
+		if e.Pod.Name != "" && e.Pod.Name != active {
+			standbys = append(standbys, e.Pod.Name)
+		}
+	}
+	if len(standbys) == 0 {
+		return nil
+	}
+	return fmt.Errorf("Service %s routes to the standbys %s, want only the active pod %s: its selector must have %s: \"true\"", service, strings.Join(standbys, ", "), active, target.ActiveLabel)
+}
+
+func excludeStandbys(service, active string) OmegaMatcher {
+	return conformance.Matcher(func(endpoints []target.Endpoint) error { return noStandby(service, endpoints, active) })
+}
+
+func listServices(ctx context.Context, t *target.Target) ([]corev1.Service, error) {
+	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+	}
+	return list.Items, nil
 }

@@ -25,10 +25,27 @@ func TestOnlyTheActivePodIsRoutedTo(t *testing.T) {
 		"a sealed":   {[]target.Endpoint{active, endpoint("10.244.1.3", "vault-2", map[string]string{"vault-sealed": "true"})}, "routes to 10.244.1.3 (vault-2, labeled vault-sealed=true), want only vault-0"},
 		"a stranger": {[]target.Endpoint{endpoint("10.244.9.9", "", nil)}, "routes to 10.244.9.9 (no Vault pod has this address)"},
 	} {
-		judge := vaultmatch.RouteOnlyTo("vault-0")
-		right, err := judge.Match(c.ready)
-		if err != nil || right != (c.want == "") || !right && !strings.Contains(judge.FailureMessage(c.ready), c.want) {
+		matcher := vaultmatch.RouteOnlyTo("vault-0")
+		right, err := matcher.Match(c.ready)
+		if err != nil || right != (c.want == "") || !right && !strings.Contains(matcher.FailureMessage(c.ready), c.want) {
 			t.Errorf("%s: %t (%v), want %q", name, right, err, c.want)
 		}
+	}
+}
+
+func TestAServiceNamedActiveRoutesToNoStandby(t *testing.T) {
+	to := func(pods ...string) (endpoints []target.Endpoint) {
+		for _, pod := range pods {
+			var e target.Endpoint
+			e.Pod.Name = pod
+			endpoints = append(endpoints, e)
+		}
+		return endpoints
+	}
+	if err := noStandby("vault-active", to("vault-0", "vault-1"), "vault-0"); err == nil || !strings.Contains(err.Error(), "standbys vault-1,") {
+		t.Errorf("with a standby: %v", err)
+	}
+	if err := noStandby("other-active", to("vault-0", ""), "vault-0"); err != nil {
+		t.Errorf("with the active pod and a pod of another Vault: %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -24,23 +25,22 @@ type endpoint struct {
 	refused        error  // why the pod does not serve requests
 }
 
-// allServe checks a Service that routes to all pods, which is the default with bank-vaults. Every standby must be
-// able to forward requests.
-func allServe(ctx context.Context, r *conformance.Case, states []target.PodState, ready []string) error {
-	var endpoints []endpoint
-	for _, address := range ready {
-		e := endpoint{address: address}
+// requestEach sends a request to each endpoint of a Service that routes to all pods, which is the default with
+// bank-vaults. Every standby must be able to forward requests.
+func requestEach(ctx context.Context, t *target.Target, states []target.PodState, ready []target.Endpoint) (endpoints []endpoint, _ error) {
+	for _, listed := range ready {
+		e := endpoint{address: listed.Address}
 		for _, s := range states {
-			if !slices.Contains(addressesOf(s), address) {
+			if !slices.Contains(addressesOf(s), e.address) {
 				continue
 			}
 			e.owner = describePod(s)
 			if s.Err != nil {
-				return r.ObservationError(fmt.Errorf("querying pod %s, an endpoint of Service %s: %w", s.Pod.Name, r.Target.ActiveService, s.Err))
+				return nil, fmt.Errorf("querying pod %s, an endpoint of Service %s: %w", s.Pod.Name, t.ActiveService, s.Err)
 			}
-			client, closeClient, err := r.Target.Pod(ctx, s.Pod.Name)
+			client, closeClient, err := t.Pod(ctx, s.Pod.Name)
 			if err != nil {
-				return r.ObservationError(err)
+				return nil, err
 			}
 			_, err = client.Logical().ReadWithContext(ctx, forwardedPath)
 			closeClient()
@@ -48,7 +48,7 @@ func allServe(ctx context.Context, r *conformance.Case, states []target.PodState
 		}
 		endpoints = append(endpoints, e)
 	}
-	return eachServes(r.Target.ActiveService, endpoints)
+	return endpoints, nil
 }
 
 func addressesOf(s target.PodState) []string {
@@ -74,24 +74,26 @@ func unserved(err error) error {
 	}
 }
 
-// eachServes checks that every endpoint is a Vault pod that serves requests.
-func eachServes(service string, endpoints []endpoint) error {
-	if len(endpoints) == 0 {
-		return fmt.Errorf("the EndpointSlices of Service %s have no ready address; want the addresses of pods that serve clients", service)
-	}
-	var wrong []string
-	for _, e := range endpoints {
-		switch {
-		case e.owner == "":
-			wrong = append(wrong, e.address+" does not belong to a Vault pod")
-		case e.refused != nil:
-			wrong = append(wrong, fmt.Sprintf("%s (%s) does not serve requests: %s", e.address, e.owner, strings.Join(strings.Fields(e.refused.Error()), " ")))
+// serveRequests succeeds if every endpoint is a Vault pod that serves requests.
+func serveRequests(service string) OmegaMatcher {
+	return conformance.Matcher(func(endpoints []endpoint) error {
+		if len(endpoints) == 0 {
+			return fmt.Errorf("the EndpointSlices of Service %s have no ready address; want the addresses of pods that serve clients", service)
 		}
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("Service %s routes clients to %d ready addresses, of which %s; each must serve requests or forward them to the active pod", service, len(endpoints), strings.Join(wrong, ", and "))
+		var wrong []string
+		for _, e := range endpoints {
+			switch {
+			case e.owner == "":
+				wrong = append(wrong, e.address+" does not belong to a Vault pod")
+			case e.refused != nil:
+				wrong = append(wrong, fmt.Sprintf("%s (%s) does not serve requests: %s", e.address, e.owner, strings.Join(strings.Fields(e.refused.Error()), " ")))
+			}
+		}
+		if len(wrong) == 0 {
+			return nil
+		}
+		return fmt.Errorf("Service %s routes clients to %d ready addresses, of which %s; each must serve requests or forward them to the active pod", service, len(endpoints), strings.Join(wrong, ", and "))
+	})
 }
 
 func describePod(s target.PodState) string {

@@ -23,7 +23,7 @@ func TestEachEndpointServes(t *testing.T) {
 		"a stranger": {append(good[:2:2], endpoint{address: "10.0.0.9"}), "10.0.0.9 does not belong to a Vault pod"},
 		"a sealed":   {append(good[:2:2], endpoint{"10.0.0.3", "vault-2, sealed", errors.New("Vault is sealed")}), "10.0.0.3 (vault-2, sealed) does not serve requests: Vault is sealed"},
 	} {
-		err := eachServes("vault", c.endpoints)
+		err := mismatch(t, c.endpoints, serveRequests("vault"))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -31,29 +31,27 @@ var act03 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	list, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return r.ObservationError(fmt.Errorf("listing Services in namespace %s: %w", r.Target.Namespace, err))
-	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	traits, err := r.Target.Traits(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	for _, name := range uiServices(list.Items, r.Target.ClientServices) {
+var _ = conformance.Assert(act03, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	r.By("reading the Services and the pod template")
+	services := conformance.Observe(listServices(ctx, r.Target))
+	template := conformance.Observe(r.Target.Template(ctx))
+	traits := conformance.Observe(r.Target.Traits(ctx))
+	for _, name := range uiServices(services, r.Target.ClientServices) {
 		r.Note("Service %s is for the web UI, so it may route to sealed pods: operators use it to unseal them", name)
 	}
-	published := publishing(list.Items, r.Target)
-	sealed := onlyUnsealed(list.Items, template.Spec, r.Target, cmp.Or(traits.ActiveLabel, target.ActiveLabel))
+
+	r.By("checking publishNotReadyAddresses and the readiness of a sealed pod")
+	published := r.Intercept(ctx, func(g Gomega) { g.Expect(services).To(publishNotReadyOnlyToPeers(r.Target)) })
+	sealed := r.Intercept(ctx, func(g Gomega) {
+		g.Expect(services).To(excludeSealedPods(template.Spec, r.Target, cmp.Or(traits.ActiveLabel, target.ActiveLabel)))
+	})
 	if errors.Is(sealed, readiness.ErrUnclear) {
 		return cmp.Or(published, r.ObservationError(sealed))
 	}
 	return errors.Join(published, sealed)
 })
+
+var _ = conformance.Lint(act03, conformance.Static{Decisive: true, Settings: []string{"publishNotReadyAddresses", "readinessProbe"}})
 
 // uiServices returns those of the named Services that HashiCorp's chart creates for the web UI. It returns nil if
 // there are no others, because clients must then use them.
@@ -70,56 +68,60 @@ func uiServices(services []corev1.Service, names []string) []string {
 	return found
 }
 
-// onlyUnsealed returns an error if a sealed pod counts as Ready and a client Service would route to it, or
+// excludeSealedPods returns an error if a sealed pod counts as Ready and a client Service would route to it, or
 // readiness.ErrUnclear if that cannot be determined. Vault removes the active label from a sealed pod, so a Service
 // that selects on the label is safe.
-func onlyUnsealed(services []corev1.Service, spec corev1.PodSpec, t *target.Target, active string) error {
-	why, err := readiness.OfSealed(spec, t.Container, t.SidecarContainer)
-	if why == "" && err == nil {
-		return nil
-	}
-	browsers := uiServices(services, t.ClientServices)
-	for _, s := range services {
-		if slices.Contains(t.ClientServices, s.Name) && !slices.Contains(browsers, s.Name) && s.Spec.Selector[active] == "" {
-			if err != nil {
-				return fmt.Errorf("Service %s routes clients to every Ready pod, and %w", s.Name, err)
-			}
-			return fmt.Errorf("a sealed pod counts as Ready, because %s: Service %s routes clients to it", why, s.Name)
+func excludeSealedPods(spec corev1.PodSpec, t *target.Target, active string) OmegaMatcher {
+	return conformance.Matcher(func(services []corev1.Service) error {
+		why, err := readiness.OfSealed(spec, t.Container, t.SidecarContainer)
+		if why == "" && err == nil {
+			return nil
 		}
-	}
-	return nil
+		browsers := uiServices(services, t.ClientServices)
+		for _, s := range services {
+			if slices.Contains(t.ClientServices, s.Name) && !slices.Contains(browsers, s.Name) && s.Spec.Selector[active] == "" {
+				if err != nil {
+					return fmt.Errorf("Service %s routes clients to every Ready pod, and %w", s.Name, err)
+				}
+				return fmt.Errorf("a sealed pod counts as Ready, because %s: Service %s routes clients to it", why, s.Name)
+			}
+		}
+		return nil
+	})
 }
 
-// publishing checks publishNotReadyAddresses on Vault's Services.
-func publishing(services []corev1.Service, t *target.Target) error {
-	specs := map[string]corev1.ServiceSpec{}
-	for _, s := range services {
-		specs[s.Name] = s.Spec
-	}
-	if len(t.ClientServices) == 0 {
-		return errors.New("no client Service selects the Vault pods")
-	}
-	browsers := uiServices(services, t.ClientServices)
-	for _, name := range t.ClientServices {
-		spec, ok := specs[name]
-		if !ok {
-			return fmt.Errorf("Service %s no longer exists", name)
+// publishNotReadyOnlyToPeers checks publishNotReadyAddresses on Vault's Services.
+func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
+	return conformance.Matcher(func(services []corev1.Service) error {
+		specs := map[string]corev1.ServiceSpec{}
+		for _, s := range services {
+			specs[s.Name] = s.Spec
 		}
-		if spec.PublishNotReadyAddresses && !slices.Contains(browsers, name) {
-			return fmt.Errorf("Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name)
+		if len(t.ClientServices) == 0 {
+			return errors.New("no client Service selects the Vault pods")
 		}
-	}
-	if t.Deployment != "" || t.Replicas == 1 { // no peer needs to resolve a pod's name
+		browsers := uiServices(services, t.ClientServices)
+		for _, name := range t.ClientServices {
+			spec, ok := specs[name]
+			if !ok {
+				return fmt.Errorf("Service %s no longer exists", name)
+			}
+			if spec.PublishNotReadyAddresses && !slices.Contains(browsers, name) {
+				return fmt.Errorf("Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name)
+			}
+		}
+		if t.Deployment != "" || t.Replicas == 1 { // no peer needs to resolve a pod's name
+			return nil
+		}
+		spec, ok := specs[t.HeadlessService]
+		if t.HeadlessService == "" || !ok {
+			return eachPublished(services, t)
+		}
+		if !spec.PublishNotReadyAddresses {
+			return fmt.Errorf("headless Service %s has publishNotReadyAddresses=false, want true: peers cannot reach sealed pods to join them", t.HeadlessService)
+		}
 		return nil
-	}
-	spec, ok := specs[t.HeadlessService]
-	if t.HeadlessService == "" || !ok {
-		return eachPublished(services, t)
-	}
-	if !spec.PublishNotReadyAddresses {
-		return fmt.Errorf("headless Service %s has publishNotReadyAddresses=false, want true: peers cannot reach sealed pods to join them", t.HeadlessService)
-	}
-	return nil
+	})
 }
 
 // eachPublished checks the per-pod Services that peers use when there is no headless Service. bank-vaults creates one

@@ -38,12 +38,12 @@ func TestPublishing(t *testing.T) {
 		"client gone":      {[]corev1.Service{service("vault-internal", true)}, "vault-internal", "Service vault-active no longer exists"},
 	} {
 		vault := &target.Target{StatefulSet: "vault", Replicas: 2, ClientServices: []string{"vault-active"}, HeadlessService: c.headless}
-		err := publishing(c.services, vault)
+		err := mismatch(t, c.services, publishNotReadyOnlyToPeers(vault))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := publishing(nil, &target.Target{}); err == nil {
+	if err := mismatch(t, []corev1.Service{}, publishNotReadyOnlyToPeers(&target.Target{})); err == nil {
 		t.Error("no Service at all passes")
 	}
 }
@@ -54,16 +54,16 @@ func TestUIServiceMayPublishSealedPods(t *testing.T) {
 	ui.Labels = map[string]string{target.NameLabel: "vault-ui"}
 	all := []corev1.Service{service("vault-active", false), ui, service("vault-internal", true)}
 	vault := &target.Target{ClientServices: []string{"vault-active", "vault-ui"}, HeadlessService: "vault-internal"}
-	if err := publishing(all, vault); err != nil {
+	if err := mismatch(t, all, publishNotReadyOnlyToPeers(vault)); err != nil {
 		t.Errorf("with a separate client Service: %v", err)
 	}
 	vault.ClientServices = []string{"vault-ui"}
-	if err := publishing(all, vault); err == nil || !strings.Contains(err.Error(), "vault-ui has publishNotReadyAddresses=true") {
+	if err := mismatch(t, all, publishNotReadyOnlyToPeers(vault)); err == nil || !strings.Contains(err.Error(), "vault-ui has publishNotReadyAddresses=true") {
 		t.Errorf("as the only one, which clients have to use: %v", err)
 	}
 	plain := service("vault-ui", true)
 	vault.ClientServices = []string{"vault-active", "vault-ui"}
-	if err := publishing([]corev1.Service{all[0], plain, all[2]}, vault); err == nil {
+	if err := mismatch(t, []corev1.Service{all[0], plain, all[2]}, publishNotReadyOnlyToPeers(vault)); err == nil {
 		t.Error("a Service that is for browsers by its name alone passes")
 	}
 }
@@ -90,7 +90,7 @@ func TestOnlyUnsealed(t *testing.T) {
 		"an unknown path":      {[]corev1.Service{active, all}, "/ready", "Service vault routes clients to every Ready pod, and cannot determine whether the readiness probe passes while Vault is sealed"},
 		"the same, unused":     {[]corev1.Service{active}, "/ready", ""},
 	} {
-		err := onlyUnsealed(c.services, spec(c.path), vault, target.ActiveLabel)
+		err := mismatch(t, c.services, excludeSealedPods(spec(c.path), vault, target.ActiveLabel))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

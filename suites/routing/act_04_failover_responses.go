@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/history"
@@ -42,37 +43,38 @@ var act04 = conformance.Check{
 
 // A standby that forwards a request returns the active pod's headers, including X-Vault-Hostname. A response
 // therefore names the pod that executed the request, and forwarding does not look like a stale response.
-var _ = conformance.It(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if err := trial.CaughtUp(ctx, r); err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("finding the failovers of this run")
+	conformance.Prepare(trial.CaughtUp(ctx, r))
 	var faults []report.Fault
 	r.AmendFaults(func(f *report.Fault) { faults = append(faults, *f) })
 	events := r.Log.Events()
 	failovers := failoversIn(events)
 	r.Measure("failovers_total", float64(failovers))
-	if failovers == 0 {
-		return r.Inconclusive("no failover happened in this run: run this check together with checks that inject faults, such as RES-*")
-	}
+	g.Expect(failovers).NotTo(BeZero(), r.Inconclusive("no failover happened in this run: run this check together with checks that inject faults, such as RES-*"))
+
+	r.By("checking which pod served each request")
 	from, to := loadPeriod(events)
 	seen := probe.Route(events, r.Target.ActiveService, from, to)
 	r.Measure("answers_total", float64(seen.Answers))
 	for name, value := range seen.Measurements() {
 		r.Measure(name, value)
 	}
-	if seen.Answers+seen.Unnamed == 0 {
-		return r.Inconclusive("cannot determine which pods respond: no operation succeeded")
-	}
+	g.Expect(seen.Answers+seen.Unnamed).NotTo(BeZero(), r.Inconclusive("cannot determine which pods respond: no operation succeeded"))
 	traits := trial.TraitsOf(ctx, r)
-	if err := onlyActiveAnswered(withoutStandbyReads(seen.Strays, traits)); err != nil {
-		return err
-	}
+	g.Expect(withoutStandbyReads(seen.Strays, traits)).To(haveNoInactiveResponder())
 	if seen.Answers == 0 && !traits.StandbyReads {
-		if err := noneStale(history.Stale(r.Traffic.Ops(), events)); err != nil {
-			return err
-		}
+		g.Expect(history.Stale(r.Traffic.Ops(), events)).To(haveNoStaleRead())
 	}
-	return trial.JoinErrors([]error{budgetsKept(r, faults, traits), checkUnprovokedOutages(r, events, from, to, traits)})
+
+	r.By("comparing each outage with its budget")
+	outages, longest := spontaneousOutages(r, events, from, to, traits)
+	r.Measure("unprovoked_outage_ms", math.Round(longest.Outage.MS()))
+	spontaneous := expectAll(ctx, r, outages, endWithinBudget(r))
+	if spontaneous == nil && longest.Outage.Length() >= probe.Patience {
+		r.Remark("%s", attributed(longest, r.Budget))
+	}
+	return r.Proven(trial.JoinErrors([]error{expectAll(ctx, r, faults, meetTheirBudgets(r, traits)), spontaneous}))
 })
 
 // withoutStandbyReads drops the reads served by standbys if this Vault supports that. It keeps responses from a pod
@@ -84,12 +86,14 @@ func withoutStandbyReads(strays []probe.Answer, traits target.Traits) []probe.An
 	})
 }
 
-// noneStale evaluates responses that do not name their pod. An inactive pod would reveal itself by stale data.
-func noneStale(stale []history.Finding) error {
-	if len(stale) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%d reads returned stale data, which indicates a pod that is no longer active; first: %s (hashicorp/vault#21473)", len(stale), stale[0])
+// haveNoStaleRead evaluates responses that do not name their pod. An inactive pod would reveal itself by stale data.
+func haveNoStaleRead() OmegaMatcher {
+	return conformance.Matcher(func(stale []history.Finding) error {
+		if len(stale) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%d reads returned stale data, which indicates a pod that is no longer active; first: %s (hashicorp/vault#21473)", len(stale), stale[0])
+	})
 }
 
 // loadPeriod returns the period in which the load ran and the pods were polled.
@@ -121,22 +125,24 @@ func failoversIn(events []timeline.Event) (n int) {
 	return n
 }
 
-// onlyActiveAnswered returns an error if a pod served a request while it reported that it was not active.
-func onlyActiveAnswered(strays []probe.Answer) error {
-	if len(strays) == 0 {
-		return nil
-	}
-	first := strays[0]
-	if first.Pod == "" {
-		return fmt.Errorf("%d responses came from a pod that was not active; first: a request (%s) scheduled for %s succeeded at %s, while every pod reported that it was not active; only the active pod may serve requests (hashicorp/vault#21473)",
-			len(strays), first.Operation, trial.Clock(first.Due), trial.Clock(first.At))
-	}
-	status := "reported no status"
-	if len(first.Said) > 0 {
-		status = "reported " + strings.Join(first.Said, ", then ")
-	}
-	return fmt.Errorf("%d responses came from a pod that was not active; first: pod %s served a request (%s) at %s, although since %s it had %s, while %s active; only the active pod may serve requests (hashicorp/vault#21473)",
-		len(strays), first.Pod, first.Operation, trial.Clock(first.At), trial.Clock(first.Due), status, are(first.Active))
+// haveNoInactiveResponder fails if a pod served a request while it reported that it was not active.
+func haveNoInactiveResponder() OmegaMatcher {
+	return conformance.Matcher(func(strays []probe.Answer) error {
+		if len(strays) == 0 {
+			return nil
+		}
+		first := strays[0]
+		if first.Pod == "" {
+			return fmt.Errorf("%d responses came from a pod that was not active; first: a request (%s) scheduled for %s succeeded at %s, while every pod reported that it was not active; only the active pod may serve requests (hashicorp/vault#21473)",
+				len(strays), first.Operation, trial.Clock(first.Due), trial.Clock(first.At))
+		}
+		status := "reported no status"
+		if len(first.Said) > 0 {
+			status = "reported " + strings.Join(first.Said, ", then ")
+		}
+		return fmt.Errorf("%d responses came from a pod that was not active; first: pod %s served a request (%s) at %s, although since %s it had %s, while %s active; only the active pod may serve requests (hashicorp/vault#21473)",
+			len(strays), first.Pod, first.Operation, trial.Clock(first.At), trial.Clock(first.Due), status, are(first.Active))
+	})
 }
 
 // are formats pods as a subject with the matching verb, such as "a and b were".
@@ -151,22 +157,24 @@ func are(pods []string) string {
 	}
 }
 
-// budgetsKept checks the outages of each check against its budget: the 95th percentile, or the longest of fewer than
-// twenty. It is inconclusive if only faults with unreliable timing exceed the budget.
-func budgetsKept(r *conformance.Case, faults []report.Fault, traits target.Traits) error {
-	reliable := slices.Clone(faults)
-	for i, f := range reliable {
-		if f.Unjudged != "" {
-			reliable[i].OutageMS = 0
+// meetTheirBudgets checks the outages of each check against its budget: the 95th percentile, or the longest of fewer
+// than twenty. It is inconclusive if only faults with unreliable timing exceed the budget.
+func meetTheirBudgets(r *conformance.Case, traits target.Traits) OmegaMatcher {
+	return conformance.Matcher(func(faults []report.Fault) error {
+		reliable := slices.Clone(faults)
+		for i, f := range reliable {
+			if f.Unjudged != "" {
+				reliable[i].OutageMS = 0
+			}
 		}
-	}
-	if err := overruns(reliable, traits); err != nil {
-		return err
-	}
-	if err := overruns(faults, traits); err != nil {
-		return r.Inconclusive("%w; but the timing is unreliable, for the reason listed with the fault", err)
-	}
-	return nil
+		if err := overruns(reliable, traits); err != nil {
+			return err
+		}
+		if err := overruns(faults, traits); err != nil {
+			return r.Inconclusive("%w; but the timing is unreliable, for the reason listed with the fault", err)
+		}
+		return nil
+	})
 }
 
 func overruns(faults []report.Fault, traits target.Traits) error {

@@ -48,7 +48,7 @@ func TestOnlyActiveAnswered(t *testing.T) {
 	} {
 		events := append(takeover(), c.op)
 		from, to := loadPeriod(events)
-		err := onlyActiveAnswered(probe.Route(events, "vault-active", from, to).Strays)
+		err := mismatch(t, probe.Route(events, "vault-active", from, to).Strays, haveNoInactiveResponder())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -81,7 +81,7 @@ func TestBudgetsKept(t *testing.T) {
 		"no budget":                 {[]report.Fault{fault("ACT-08#1", 60000, 0)}, ""},
 		"over":                      {[]report.Fault{fault("RES-01#1", 100, 2500), fault("RES-01#2", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#2"},
 	} {
-		err := budgetsKept(&conformance.Case{}, c.faults, target.Traits{})
+		err := mismatch(t, c.faults, meetTheirBudgets(&conformance.Case{}, target.Traits{}))
 		if err != nil && conformance.IsFailure(err) == (name == "not judged") {
 			t.Errorf("%s: %v, want only an unreliable timing to be inconclusive", name, err)
 		}
@@ -105,15 +105,15 @@ func TestResponsesWithoutPodNamesAreEvaluated(t *testing.T) {
 		events := append(stepDown[:4:4], c.op)
 		from, to := loadPeriod(events)
 		seen := probe.Route(events, "vault-active", from, to)
-		err := onlyActiveAnswered(seen.Strays)
+		err := mismatch(t, seen.Strays, haveNoInactiveResponder())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || seen.Unnamed != 1 {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := noneStale(nil); err != nil {
+	if err := mismatch(t, []history.Finding{}, haveNoStaleRead()); err != nil {
 		t.Error(err)
 	}
-	if err := noneStale([]history.Finding{{Text: "a read of k1 gave version 3"}}); err == nil || !strings.Contains(err.Error(), "1 reads returned stale data") {
+	if err := mismatch(t, []history.Finding{{Text: "a read of k1 gave version 3"}}, haveNoStaleRead()); err == nil || !strings.Contains(err.Error(), "1 reads returned stale data") {
 		t.Errorf("a stale read: %v", err)
 	}
 }

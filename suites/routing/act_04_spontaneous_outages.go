@@ -2,9 +2,10 @@ package routing
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"time"
+
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/probe"
@@ -36,33 +37,21 @@ func unprovoked(events []timeline.Event, from, to time.Time) []probe.Window {
 	return found
 }
 
-// checkUnprovokedOutages checks that no outage that began without a fault exceeds the check's budget. It notes the
-// longest one in the report.
-func checkUnprovokedOutages(r *conformance.Case, events []timeline.Event, from, to time.Time, traits target.Traits) error {
-	var worst probe.Window
-	var alone []trial.Result
+// spontaneousOutages returns the outages that began without a fault, each with the state of the machine at that time.
+func spontaneousOutages(r *conformance.Case, events []timeline.Event, from, to time.Time, traits target.Traits) (all []trial.Result, longest trial.Result) {
 	for _, w := range unprovoked(events, from, to) {
 		if r.Traffic.Expired(w.End) != nil {
 			break
 		}
-		if w.Length() > worst.Length() {
-			worst = w
-		}
-		alone = append(alone, trial.Result{
+		all = append(all, trial.Result{
 			ID: "that outage", At: w.Start, End: w.End, Outage: w, Vault: traits,
 			Late: r.Traffic.Lateness(w.Start, w.End), Contention: r.Traffic.Contention(events, w.Start, w.End), Apart: r.Traffic.Apart,
 		})
-	}
-	r.Measure("unprovoked_outage_ms", math.Round(worst.MS()))
-	if err := noneTooLong(r, alone); err != nil {
-		return err
-	}
-	for _, res := range alone {
-		if w := res.Outage; w.Start.Equal(worst.Start) && w.Length() >= probe.Patience {
-			r.Remark("%s", attributed(res, r.Budget))
+		if w.Length() > longest.Outage.Length() {
+			longest = all[len(all)-1]
 		}
 	}
-	return nil
+	return all, longest
 }
 
 // attributed describes an outage that did not fail the check, with the state of the machine as evidence.
@@ -76,13 +65,15 @@ func attributed(res trial.Result, budget time.Duration) string {
 	return what + " The prober measured no overload: check Vault's logs for that period."
 }
 
-// noneTooLong fails for an outage over budget. It is inconclusive if an overloaded machine explains the length.
-func noneTooLong(r *conformance.Case, outages []trial.Result) error {
-	var wrong []error
-	for _, res := range outages {
-		wrong = append(wrong, trial.InTime(r, res, r.Budget, func(budget time.Duration) error { return checkUnprovokedOutage(res.Outage, budget) }))
-	}
-	return trial.JoinErrors(wrong)
+// endWithinBudget fails for an outage over budget. It is inconclusive if an overloaded machine explains the length.
+func endWithinBudget(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(outages []trial.Result) error {
+		var wrong []error
+		for _, res := range outages {
+			wrong = append(wrong, trial.InTime(r, res, r.Budget, func(budget time.Duration) error { return checkUnprovokedOutage(res.Outage, budget) }))
+		}
+		return trial.JoinErrors(wrong)
+	})
 }
 
 // checkUnprovokedOutage checks one such outage against the budget.

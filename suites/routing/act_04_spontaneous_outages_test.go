@@ -43,7 +43,7 @@ func TestUnprovokedOutages(t *testing.T) {
 	}
 }
 
-func TestNoneTooLong(t *testing.T) {
+func TestSpontaneousOutageBudget(t *testing.T) {
 	took := func(length, late time.Duration) trial.Result {
 		return trial.Result{ID: "that outage", Late: late, Outage: probe.Window{Start: sec(0), End: sec(0).Add(length), Failed: 9, FirstError: "read: refused"}}
 	}
@@ -65,7 +65,7 @@ func TestNoneTooLong(t *testing.T) {
 		"it was overloaded":              {busy(21), "unsure"},
 		"longer than the stall explains": {[]trial.Result{took(time.Minute, 5*time.Second)}, "failed"},
 	} {
-		err := noneTooLong(&conformance.Case{Budget: 8 * time.Second}, c.outages)
+		err := mismatch(t, c.outages, endWithinBudget(&conformance.Case{Budget: 8 * time.Second}))
 		got := map[bool]string{true: "failed", false: "unsure"}[conformance.IsFailure(err)]
 		if err == nil {
 			got = ""

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -42,7 +42,8 @@ var act05 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	r.By("crash-looping the active pod, and watching its label and the Service")
 	n := 0
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
@@ -53,60 +54,66 @@ var _ = conformance.It(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		},
 	}, func(res trial.Result) error {
 		n++
-		if err := wasLabeled(r, res); err != nil {
+		if err := expectAll(ctx, r, res, startLabeled(r)); err != nil {
 			return err
 		}
-		stale := lastEnd(labelled(res.Events, res.Active, res.At, reelectedAt(res)), res.ImpactTime()).Sub(res.ImpactTime())
-		r.Measure(trial.Name(r, n, "stale_label_ms"), math.Round(float64(stale.Milliseconds())))
+		stale := lastEnd(labeled(res.Events, res.Active, res.At, reelectedAt(res)), res.ImpactTime()).Sub(res.ImpactTime())
+		r.Measure(trial.Name(r, n, "stale_label_ms"), float64(stale.Milliseconds()))
 		if r.MeasuresOnly() {
-			return trial.JoinErrors([]error{trial.TookOver(res), trial.Ended(res)})
+			return expectAll(ctx, r, res, failOver(), endOutage())
 		}
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-			return trial.JoinErrors([]error{trial.TookOver(res), labelCleared(res, budget), recovered(res, r.Target.ActiveService, budget), trial.Ended(res)})
+			return expectAll(ctx, r, res, failOver(), clearLabel(budget), switchService(r.Target.ActiveService, budget), endOutage())
 		})
 	})
 	return err
 })
 
-// wasLabeled verifies that the faulted pod had the active label before the fault. Otherwise its absence afterward
-// would prove nothing.
-func wasLabeled(r *conformance.Case, res trial.Result) error {
-	if len(labelled(res.Events, res.Active, res.At.Add(-trial.Calm), res.At)) == 0 {
-		return r.Inconclusive("cannot verify that the label is cleared: pod %s was active but not labeled %s=true before %s", res.Active, trial.ActiveLabel(res.Vault), res.ID)
-	}
-	return nil
-}
-
-// labelCleared checks how long the faulted pod kept vault-active=true without being active.
-func labelCleared(res trial.Result, budget time.Duration) error {
-	if budget <= 0 {
-		return errors.New("no budget is set for the stale label")
-	}
-	until := reelectedAt(res)
-	for _, s := range labelled(res.Events, res.Active, res.At, until) {
-		if stale := s.to.Sub(res.ImpactTime()); stale > budget {
-			return fmt.Errorf("pod %s was labeled %s=true from %s to %s, until %s after %s (%s); want the label cleared within %s",
-				res.Active, trial.ActiveLabel(res.Vault), trial.Clock(s.from), trial.Clock(s.to), trial.Round(stale), res.ID, res.Kind, budget)
+// startLabeled succeeds if the faulted pod had the active label before the fault. Otherwise its absence afterward would
+// prove nothing.
+func startLabeled(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		if len(labeled(res.Events, res.Active, res.At.Add(-trial.Calm), res.At)) == 0 {
+			return r.Inconclusive("cannot verify that the label is cleared: pod %s was active but not labeled %s=true before %s", res.Active, trial.ActiveLabel(res.Vault), res.ID)
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
-// recovered checks that, within the budget, the Service permanently dropped the faulted pod and routed to its
+// clearLabel checks how long the faulted pod kept vault-active=true without being active.
+func clearLabel(budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		if budget <= 0 {
+			return errors.New("no budget is set for the stale label")
+		}
+		until := reelectedAt(res)
+		for _, s := range labeled(res.Events, res.Active, res.At, until) {
+			if stale := s.to.Sub(res.ImpactTime()); stale > budget {
+				return fmt.Errorf("pod %s was labeled %s=true from %s to %s, until %s after %s (%s); want the label cleared within %s",
+					res.Active, trial.ActiveLabel(res.Vault), trial.Clock(s.from), trial.Clock(s.to), trial.Round(stale), res.ID, res.Kind, budget)
+			}
+		}
+		return nil
+	})
+}
+
+// switchService succeeds if, within the budget, the Service permanently dropped the faulted pod and routed to its
 // successor.
-func recovered(res trial.Result, service string, budget time.Duration) error {
-	if err := notListed(res, service, res.ImpactTime().Add(budget), reelectedAt(res)); err != nil {
-		return err
-	}
-	routed := res.Routed()
-	if routed.IsZero() || routed.Sub(res.ImpactTime()) > budget {
-		when := "never"
-		if !routed.IsZero() {
-			when = trial.Round(routed.Sub(res.ImpactTime())).String() + " after " + res.ID
+func switchService(service string, budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		if err := notListed(res, service, res.ImpactTime().Add(budget), reelectedAt(res)); err != nil {
+			return err
 		}
-		return fmt.Errorf("Service %s switched to only the new active pod: %s (%s of %s), want within %s", service, when, res.Kind, res.Target, budget)
-	}
-	return nil
+		routed := res.Routed()
+		if routed.IsZero() || routed.Sub(res.ImpactTime()) > budget {
+			when := "never"
+			if !routed.IsZero() {
+				when = trial.Round(routed.Sub(res.ImpactTime())).String() + " after " + res.ID
+			}
+			return fmt.Errorf("Service %s switched to only the new active pod: %s (%s of %s), want within %s", service, when, res.Kind, res.Target, budget)
+		}
+		return nil
+	})
 }
 
 // notListed checks that a Service does not list the faulted pod as ready between from and until.

@@ -37,12 +37,12 @@ func TestLabelCleared(t *testing.T) {
 		"back as standby":  {crash(label("vault-0", "false", 1), leader("vault-0", "standby", 10), label("vault-0", "true", 12)), "from 12:00:12.000"},
 		"a blink of reach": {crash(leader("vault-0", "unreachable", 0.1), leader("vault-0", "active", 0.2)), "until 1m0s"},
 	} {
-		err := labelCleared(c.res, budget)
+		err := mismatch(t, c.res, clearLabel(budget))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := labelCleared(crash(label("vault-0", "false", 1)), 0); err == nil {
+	if err := mismatch(t, crash(label("vault-0", "false", 1)), clearLabel(0)); err == nil {
 		t.Error("without a budget everything passes")
 	}
 }
@@ -63,7 +63,7 @@ func TestRecovered(t *testing.T) {
 		"no endpoints":    {crash(endpoints("", 1)), "switched to only the new active pod: never"},
 		"routed too late": {routed(crash(endpoints("", 1), endpoints("vault-1", 9)), 9000), "only the new active pod: 9s after"},
 	} {
-		err := recovered(c.res, "vault-active", budget)
+		err := mismatch(t, c.res, switchService("vault-active", budget))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -73,12 +73,12 @@ func TestRecovered(t *testing.T) {
 // A missing label proves nothing if the pod never had it.
 func TestPodMustBeLabeledAndListedBeforeTheFault(t *testing.T) {
 	r := &conformance.Case{Target: &target.Target{ActiveService: "vault-active"}}
-	if err := errors.Join(wasLabeled(r, crash()), wasListed(r, crash())); err != nil {
+	if err := errors.Join(mismatch(t, crash(), startLabeled(r)), mismatch(t, crash(), startAsEndpoint(r))); err != nil {
 		t.Error(err)
 	}
 	never := crash()
 	never.Events = never.Events[:1] // keep only the leader event
-	for _, err := range []error{wasLabeled(r, never), wasListed(r, never)} {
+	for _, err := range []error{mismatch(t, never, startLabeled(r)), mismatch(t, never, startAsEndpoint(r))} {
 		if err == nil || conformance.IsFailure(err) || !strings.Contains(err.Error(), "cannot verify") {
 			t.Errorf("%v, want inconclusive", err)
 		}

@@ -2,10 +2,10 @@ package routing
 
 import (
 	"errors"
-	"math"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -35,41 +35,48 @@ var act06 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(act06, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	r.By("powering off the active pod's node")
 	blackouts, runErr := trial.Blackouts(ctx, r)
 	if len(blackouts) == 0 {
 		return runErr
 	}
+
+	r.By("checking when the Service dropped the pod")
 	err := trial.Each(blackouts, func(n int, b trial.Blackout) error {
 		res := b.Result
-		if err := wasListed(r, res); err != nil {
+		if err := expectAll(ctx, r, res, startAsEndpoint(r)); err != nil {
 			return err
 		}
 		dead := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, res.At, reelectedAt(res)), res.ImpactTime()).Sub(res.ImpactTime())
-		r.Measure(trial.Name(r, n, "dead_endpoint_ms"), math.Round(float64(dead.Milliseconds())))
+		r.Measure(trial.Name(r, n, "dead_endpoint_ms"), float64(dead.Milliseconds()))
 		if r.MeasuresOnly() {
-			return trial.JoinErrors([]error{trial.TookOver(res), trial.Ended(res)})
+			return expectAll(ctx, r, res, failOver(), endOutage())
 		}
 		return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-			return trial.JoinErrors([]error{trial.TookOver(res), endpointRemoved(res, r.Target.ActiveService, budget), trial.Ended(res)})
+			return expectAll(ctx, r, res, failOver(), removeEndpoint(r.Target.ActiveService, budget), endOutage())
 		})
 	})
 	return trial.JoinErrors([]error{runErr, r.Proven(err)})
 })
 
-// wasListed verifies that the Service routed to the faulted pod before the fault. Otherwise its absence afterward
+// startAsEndpoint succeeds if the Service routed to the faulted pod before the fault. Otherwise its absence afterward
 // would prove nothing.
-func wasListed(r *conformance.Case, res trial.Result) error {
-	if len(listed(res.Events, r.Target.ActiveService, res.Active, res.At.Add(-trial.Calm), res.At)) == 0 {
-		return r.Inconclusive("cannot verify that the endpoint is removed: the EndpointSlices of Service %s did not list pod %s as ready before %s", r.Target.ActiveService, res.Active, res.ID)
-	}
-	return nil
+func startAsEndpoint(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		if len(listed(res.Events, r.Target.ActiveService, res.Active, res.At.Add(-trial.Calm), res.At)) == 0 {
+			return r.Inconclusive("cannot verify that the endpoint is removed: the EndpointSlices of Service %s did not list pod %s as ready before %s", r.Target.ActiveService, res.Active, res.ID)
+		}
+		return nil
+	})
 }
 
-// endpointRemoved checks that the pod on the dead node stopped being a ready endpoint within the budget.
-func endpointRemoved(res trial.Result, service string, budget time.Duration) error {
-	if budget <= 0 {
-		return errors.New("no budget is set for the dead endpoint")
-	}
-	return notListed(res, service, res.ImpactTime().Add(budget), reelectedAt(res))
+// removeEndpoint succeeds if the pod on the dead node stopped being a ready endpoint within the budget.
+func removeEndpoint(service string, budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		if budget <= 0 {
+			return errors.New("no budget is set for the dead endpoint")
+		}
+		return notListed(res, service, res.ImpactTime().Add(budget), reelectedAt(res))
+	})
 }

@@ -19,12 +19,12 @@ func TestEndpointRemoved(t *testing.T) {
 		"as Kubernetes alone does it":  {crash(endpoints("vault-0,vault-1", 4), endpoints("vault-1", 48)), "list pod vault-0 as ready 5s after ACT-05#1 (crash-loop), until 12:00:48"},
 		"back with its stale label on": {crash(endpoints("vault-1", 4), endpoints("vault-0,vault-1", 50)), "as ready 50s after"},
 	} {
-		err := endpointRemoved(c.res, "vault-active", 5*time.Second)
+		err := mismatch(t, c.res, removeEndpoint("vault-active", 5*time.Second))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := endpointRemoved(crash(endpoints("vault-1", 1)), "vault-active", 0); err == nil {
+	if err := mismatch(t, crash(endpoints("vault-1", 1)), removeEndpoint("vault-active", 0)); err == nil {
 		t.Error("without a budget everything passes")
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -54,10 +54,12 @@ var act07 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	if err := trial.InRaft(ctx, r); err != nil {
 		return err
 	}
+
+	r.By("partitioning the active pod, and watching the traffic that it receives")
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			return isolation(ctx, r, states, active)
@@ -69,20 +71,20 @@ var _ = conformance.It(act07, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			return trial.FlowUntil(ctx, r, time.Now().Add(isolationAfter))
 		},
 	}, func(res trial.Result) error {
-		if err := trial.JoinErrors([]error{trial.TookOver(res), wasListed(r, res)}); err != nil {
+		if err := expectAll(ctx, r, res, failOver(), startAsEndpoint(r)); err != nil {
 			return err
 		}
 		cut, err := newCutOff(res)
 		if err != nil {
 			return err
 		}
-		last := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, cut.labelled, cut.until), cut.labelled)
-		r.Measure("stale_endpoint_ms", math.Round(float64(last.Sub(cut.labelled).Milliseconds())))
+		last := lastEnd(listed(res.Events, r.Target.ActiveService, res.Active, cut.labeled, cut.until), cut.labeled)
+		r.Measure("stale_endpoint_ms", float64(last.Sub(cut.labeled).Milliseconds()))
 		if r.MeasuresOnly() {
 			trial.RemarkIfNotBypassed(r, []trial.Result{res})
-			return trial.JoinErrors([]error{cut.noSuccess(r, r.Traffic.Operations()), trial.Ended(res)})
+			return expectAll(ctx, r, cut, serveNothing(r, r.Traffic.Operations()), endPartitionOutage())
 		}
-		return trial.JoinErrors([]error{cut.endpoints(r.Target.ActiveService, r.Budget), cut.answers(r, r.Traffic.Operations(), r.Budget), trial.Ended(res)})
+		return expectAll(ctx, r, cut, leaveService(r.Target.ActiveService, r.Budget), receiveNoTraffic(r, r.Traffic.Operations(), r.Budget), endPartitionOutage())
 	})
 	return err
 })
@@ -101,10 +103,10 @@ func isolation(ctx context.Context, r *conformance.Case, states []target.PodStat
 
 // cutOff describes a trial in which a partitioned pod was replaced by a successor.
 type cutOff struct {
-	res      trial.Result
-	pod      string    // the successor
-	labelled time.Time // when the successor was both labeled and active
-	until    time.Time // when the partitioned pod was reconnected or reelected
+	res     trial.Result
+	pod     string    // the successor
+	labeled time.Time // when the successor was both labeled and active
+	until   time.Time // when the partitioned pod was reconnected or reelected
 }
 
 // newCutOff finds the successor and the time at which it was both labeled and active.
@@ -115,62 +117,74 @@ func newCutOff(res trial.Result) (cutOff, error) {
 	}
 	pod, at := successor(res.Events, res.Active, res.At, cut.until)
 	cut.pod = pod
-	spans := labelled(res.Events, pod, res.At, cut.until)
+	spans := labeled(res.Events, pod, res.At, cut.until)
 	if len(spans) == 0 {
 		return cut, fmt.Errorf("pod %s became active at %s but was still not labeled %s=true at %s, while %s was partitioned; clients had no route to the active pod",
 			pod, trial.Clock(at), trial.ActiveLabel(res.Vault), trial.Clock(cut.until), res.Active)
 	}
-	cut.labelled = spans[0].from
-	if cut.labelled.Before(at) { // Vault sets the label while it takes over
-		cut.labelled = at
+	cut.labeled = spans[0].from
+	if cut.labeled.Before(at) { // Vault sets the label while it takes over
+		cut.labeled = at
 	}
 	return cut, nil
 }
 
-// endpoints checks that the Service drops the pod within the budget.
-func (c cutOff) endpoints(service string, budget time.Duration) error {
-	if budget <= 0 {
-		return errors.New("no budget is set for the stale endpoint")
-	}
-	spans := listed(c.res.Events, service, c.res.Active, c.labelled.Add(budget), c.until)
-	if len(spans) == 0 {
-		return nil
-	}
-	until := lastEnd(spans, c.labelled)
-	return fmt.Errorf("the EndpointSlices of Service %s list the partitioned pod %s as ready until %s, %s after its successor %s was labeled; want it removed within %s (hashicorp/vault#18117)",
-		service, c.res.Active, trial.Clock(until), trial.Round(until.Sub(c.labelled)), c.pod, budget)
+// leaveService succeeds if the Service drops the pod within the budget.
+func leaveService(service string, budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(c cutOff) error {
+		if budget <= 0 {
+			return errors.New("no budget is set for the stale endpoint")
+		}
+		spans := listed(c.res.Events, service, c.res.Active, c.labeled.Add(budget), c.until)
+		if len(spans) == 0 {
+			return nil
+		}
+		until := lastEnd(spans, c.labeled)
+		return fmt.Errorf("the EndpointSlices of Service %s list the partitioned pod %s as ready until %s, %s after its successor %s was labeled; want it removed within %s (hashicorp/vault#18117)",
+			service, c.res.Active, trial.Clock(until), trial.Round(until.Sub(c.labeled)), c.pod, budget)
+	})
 }
 
-// answers checks that the pod returned no success after its successor took over, and no response at all once clients
-// had had time to disconnect.
-func (c cutOff) answers(r *conformance.Case, ops []probe.Operation, budget time.Duration) error {
-	success := c.noSuccess(r, ops)
-	if conformance.IsFailure(success) {
-		return success
-	}
-	left := c.labelled.Add(budget + disconnectTime)
-	for _, op := range ops {
-		called := time.Unix(0, op.Call)
-		register := op.Route == probe.RouteService && (op.Kind == history.Read || op.Kind == history.Write)
-		if register && op.Pod == c.res.Active && op.Outcome != history.OK && called.After(left) && called.Before(c.until) {
-			return fmt.Errorf("a %s at %s still reached the partitioned pod %s, %s after its successor %s was labeled, and failed (%s); the Service must no longer route to it",
-				op.Kind, trial.Clock(called), c.res.Active, trial.Round(called.Sub(c.labelled)), c.pod, op.Error)
+// receiveNoTraffic succeeds if the pod returned no success after its successor took over, and no response at all once
+// clients had had time to disconnect.
+func receiveNoTraffic(r *conformance.Case, ops []probe.Operation, budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(c cutOff) error {
+		success := c.noSuccess(r, ops)
+		if conformance.IsFailure(success) {
+			return success
 		}
-	}
-	return success
+		left := c.labeled.Add(budget + disconnectTime)
+		for _, op := range ops {
+			called := time.Unix(0, op.Call)
+			register := op.Route == probe.RouteService && (op.Kind == history.Read || op.Kind == history.Write)
+			if register && op.Pod == c.res.Active && op.Outcome != history.OK && called.After(left) && called.Before(c.until) {
+				return fmt.Errorf("a %s at %s still reached the partitioned pod %s, %s after its successor %s was labeled, and failed (%s); the Service must no longer route to it",
+					op.Kind, trial.Clock(called), c.res.Active, trial.Round(called.Sub(c.labeled)), c.pod, op.Error)
+			}
+		}
+		return success
+	})
 }
 
 // noSuccess checks that the pod served no request after its successor took over.
 func (c cutOff) noSuccess(r *conformance.Case, ops []probe.Operation) error {
-	own, judged := c.res.Isolation(c.labelled, c.until.Add(-1)).Own(ops)
+	own, evaluated := c.res.Isolation(c.labeled, c.until.Add(-1)).Own(ops)
 	for _, op := range own {
 		if called := time.Unix(0, op.Call); !c.res.Vault.StandbyReads || op.Kind != history.Read {
 			return fmt.Errorf("the partitioned pod %s served a request (%s) at %s, %s after its successor %s was labeled; it must not serve any (hashicorp/vault#18117)",
-				c.res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(c.labelled)), c.pod)
+				c.res.Active, op.Kind, trial.Clock(called), trial.Round(called.Sub(c.labeled)), c.pod)
 		}
 	}
-	if judged == 0 {
+	if evaluated == 0 {
 		return r.Inconclusive("cannot verify that pod %s serves no requests: during the partition, no response named a pod and no request went directly to it", c.res.Active)
 	}
 	return nil
+}
+
+func serveNothing(r *conformance.Case, ops []probe.Operation) OmegaMatcher {
+	return conformance.Matcher(func(c cutOff) error { return c.noSuccess(r, ops) })
+}
+
+func endPartitionOutage() OmegaMatcher {
+	return conformance.Matcher(func(c cutOff) error { return trial.Ended(c.res) })
 }

@@ -30,8 +30,8 @@ func cutOffWith(t *testing.T, events ...timeline.Event) cutOff {
 
 func TestNewCutOff(t *testing.T) {
 	cut := cutOffWith(t)
-	if cut.pod != "vault-1" || !cut.labelled.Equal(sec(3.2)) || !cut.until.Equal(sec(30)) {
-		t.Errorf("successor %s from %v until %v, want vault-1 from 3.2 s to 30 s", cut.pod, cut.labelled, cut.until)
+	if cut.pod != "vault-1" || !cut.labeled.Equal(sec(3.2)) || !cut.until.Equal(sec(30)) {
+		t.Errorf("successor %s from %v until %v, want vault-1 from 3.2 s to 30 s", cut.pod, cut.labeled, cut.until)
 	}
 	_, err := newCutOff(crash(leader("vault-1", "active", 3.2)))
 	if err == nil || !strings.Contains(err.Error(), "was still not labeled") {
@@ -50,12 +50,12 @@ func TestEndpointsOfACutOffPod(t *testing.T) {
 		"kept":              {[]timeline.Event{endpoints("vault-0,vault-1", 3.3)}, "list the partitioned pod vault-0 as ready until 12:00:30.000, 26.8s after its successor vault-1 was labeled"},
 		"back while it was": {[]timeline.Event{endpoints("vault-1", 3.3), endpoints("vault-0,vault-1", 20), endpoints("vault-1", 21)}, "until 12:00:21.000"},
 	} {
-		err := cutOffWith(t, c.events...).endpoints("vault-active", time.Second)
+		err := mismatch(t, cutOffWith(t, c.events...), leaveService("vault-active", time.Second))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := cutOffWith(t, endpoints("vault-1", 3.3)).endpoints("vault-active", 0); err == nil {
+	if err := mismatch(t, cutOffWith(t, endpoints("vault-1", 3.3)), leaveService("vault-active", 0)); err == nil {
 		t.Error("without a budget everything passes")
 	}
 }
@@ -75,7 +75,7 @@ func TestResponsesOfAPartitionedPod(t *testing.T) {
 		"routed there still":   {answer("vault-0", 9, 9.1, history.Fail), "still reached the partitioned pod vault-0, 5.8s after"},
 	} {
 		served := answer("vault-1", 5, 5.1, history.OK)
-		err := cutOffWith(t).answers(r, []probe.Operation{through(probe.RouteService, served), through(probe.RouteService, c.op)}, time.Second)
+		err := mismatch(t, cutOffWith(t), receiveNoTraffic(r, []probe.Operation{through(probe.RouteService, served), through(probe.RouteService, c.op)}, time.Second))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -91,7 +91,7 @@ func TestResponsesOfAPartitionedPod(t *testing.T) {
 		"it answers":        {answer("", 6, 6.1, history.OK), "partitioned pod vault-0 served a request (read) at 12:00:06.000", false},
 		"no direct request": {answer("", 31, 31.1, history.OK), "cannot verify", true},
 	} {
-		err := cutOffWith(t).answers(r, []probe.Operation{unnamed, through("vault-0", c.op)}, time.Second)
+		err := mismatch(t, cutOffWith(t), receiveNoTraffic(r, []probe.Operation{unnamed, through("vault-0", c.op)}, time.Second))
 		if (c.want == "") != (err == nil) || err != nil && (!strings.Contains(err.Error(), c.want) || conformance.IsFailure(err) == c.unsure) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -100,11 +100,11 @@ func TestResponsesOfAPartitionedPod(t *testing.T) {
 	cut := cutOffWith(t)
 	cut.res.Vault.StandbyReads = true
 	read := answer("vault-0", 6, 6.1, history.OK)
-	if err := cut.answers(r, []probe.Operation{through(probe.RouteService, read)}, time.Second); err != nil {
+	if err := mismatch(t, cut, receiveNoTraffic(r, []probe.Operation{through(probe.RouteService, read)}, time.Second)); err != nil {
 		t.Errorf("a read by a standby that serves them: %v", err)
 	}
 	read.Kind = history.Write
-	if err := cut.answers(r, []probe.Operation{through(probe.RouteService, read)}, time.Second); !conformance.IsFailure(err) {
+	if err := mismatch(t, cut, receiveNoTraffic(r, []probe.Operation{through(probe.RouteService, read)}, time.Second)); !conformance.IsFailure(err) {
 		t.Errorf("a write by a pod that is cut off: %v, want it to fail", err)
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -52,18 +52,24 @@ var act08 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	r.By("killing the active Vault while the pods cannot reach the API server")
 	o := &apiOut{r: r}
 	res, err := trial.Run(ctx, r, 1, trial.Plan{Make: o.start, Hold: o.hold})
+	if ctx.Err() != nil && o.witnessed && !r.MeasuresOnly() { // a later cancellation does not explain a rejected write
+		_ = r.Proven(expectAll(ctx, r, res, acceptDirectWrite(o)))
+	}
 	if endErr := o.end(ctx); endErr != nil {
 		return trial.JoinErrors([]error{err, endErr})
 	}
 	if err != nil {
 		return err
 	}
+
+	r.By("checking the takeover and the labels")
 	measured := func(name string, at time.Time, from time.Time) {
 		if !at.IsZero() {
-			r.Measure(name, math.Round(float64(at.Sub(from).Milliseconds())))
+			r.Measure(name, float64(at.Sub(from).Milliseconds()))
 		}
 	}
 	measured("activation_ms", res.Elected(), res.ImpactTime())
@@ -72,9 +78,9 @@ var _ = conformance.It(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		trial.RemarkIfNotBypassed(r, []trial.Result{res})
 		return trial.Ended(res)
 	}
-	return trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
-		return trial.JoinErrors([]error{activated(res, o.back, budget), o.served(res), converged(res, o.back), trial.Ended(res)})
-	})
+	return r.Proven(trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
+		return expectAll(ctx, r, res, activateStandby(o.back, budget), acceptDirectWrite(o), correctLabels(o.back), endOutage())
+	}))
 })
 
 // apiOut partitions only the Vault pods from the API server while the active Vault is killed.
@@ -85,31 +91,32 @@ type apiOut struct {
 		Undo(ctx context.Context) error
 		Report(ctx context.Context)
 	}
-	began   time.Time
-	back    time.Time // when it was undone
-	refused error     // result of the write to the new active pod
+	began     time.Time
+	back      time.Time // when it was undone
+	refused   error     // result of the write to the new active pod
+	witnessed bool      // the write ended and the partition was confirmed before any cancellation
 }
 
 // start partitions the pods and returns the fault that kills the active Vault.
 func (o *apiOut) start(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-	dies := &fault.ProcessKill{Env: o.r.Faults, Pod: active.Pod.Name}
+	kill := &fault.ProcessKill{Env: o.r.Faults, Pod: active.Pod.Name}
 	if o.cut != nil { // an earlier attempt was discarded
 		if waited := time.Since(o.began); waited > apiOutageWait {
 			return nil, o.r.Inconclusive("the active pod was not killed, because the partition from the API server would end too soon: the trial had to wait for %s", trial.Round(waited))
 		}
-		return dies, nil
+		return kill, nil
 	}
 	o.began = time.Now()
 	cut := &fault.APIPartition{Env: o.r.Faults, Duration: apiOutageLife}
 	for _, s := range states {
 		cut.Pods = append(cut.Pods, s.Pod.Name)
 	}
-	blow, err := trial.Inject(ctx, o.r, 2, cut)
+	injection, err := trial.Inject(ctx, o.r, 2, cut)
 	if err != nil {
 		return nil, err
 	}
-	o.cut = blow
-	return dies, nil
+	o.cut = injection
+	return kill, nil
 }
 
 // hold waits for a new active pod, writes to it, finds the partition's witness and undoes the partition.
@@ -126,6 +133,7 @@ func (o *apiOut) hold(ctx context.Context, hit trial.ActiveFault) error {
 	// A pod that takes over tries to change its label, so there are dropped packets whether or not it succeeded.
 	err := o.cut.Witness(ctx)
 	if err == nil {
+		o.witnessed = ctx.Err() == nil
 		err = trial.FlowUntil(ctx, o.r, end)
 	}
 	err = errors.Join(err, o.cut.Undo(ctx))
@@ -144,39 +152,39 @@ func (o *apiOut) end(ctx context.Context) error {
 	return err
 }
 
-// served checks the direct write to the new active pod.
-func (o *apiOut) served(res trial.Result) error {
-	switch {
-	case o.refused == nil:
+// acceptDirectWrite succeeds unless the direct write to the new active pod failed.
+func acceptDirectWrite(o *apiOut) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		switch {
+		case o.refused == nil:
+			return nil
+		case errors.Is(o.refused, conformance.ErrNotSent):
+			return o.r.ObservationError(o.refused)
+		}
+		pod, _ := successor(res.Events, res.Active, res.At, res.End)
+		return fmt.Errorf("pod %s took over while the API server was unreachable, but rejected a direct write: %w", pod, o.refused)
+	})
+}
+
+// activateStandby checks how long another pod took to become active. back is when the API server was reachable again.
+func activateStandby(back time.Time, budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		if budget <= 0 {
+			return errors.New("no budget is set for the activation")
+		}
+		elected := res.Elected()
+		switch {
+		case elected.IsZero():
+			return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s", res.ID, apiOutage, budget)
+		case elected.After(back):
+			return fmt.Errorf("no pod became active for %s after %s (%s of %s), until the API server was reachable again; want an active pod within %s: activation waits for a label that cannot be set",
+				trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
+		case elected.Sub(res.ImpactTime()) > budget:
+			return fmt.Errorf("a pod became active %s after %s (%s of %s), while the API server was unreachable; want an active pod within %s",
+				trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
+		}
 		return nil
-	case errors.Is(o.refused, conformance.ErrNotSent):
-		return o.r.ObservationError(o.refused)
-	}
-	return fmt.Errorf("pod %s took over while the API server was unreachable, but rejected a direct write: %w", nameOf(res), o.refused)
-}
-
-func nameOf(res trial.Result) string {
-	pod, _ := successor(res.Events, res.Active, res.At, res.End)
-	return pod
-}
-
-// activated checks how long another pod took to become active. back is when the API server was reachable again.
-func activated(res trial.Result, back time.Time, budget time.Duration) error {
-	if budget <= 0 {
-		return errors.New("no budget is set for the activation")
-	}
-	elected := res.Elected()
-	switch {
-	case elected.IsZero():
-		return fmt.Errorf("no pod became active after %s, while the API server was unreachable for %s; want an active pod within %s", res.ID, apiOutage, budget)
-	case elected.After(back):
-		return fmt.Errorf("no pod became active for %s after %s (%s of %s), until the API server was reachable again; want an active pod within %s: activation waits for a label that cannot be set",
-			trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
-	case elected.Sub(res.ImpactTime()) > budget:
-		return fmt.Errorf("a pod became active %s after %s (%s of %s), while the API server was unreachable; want an active pod within %s",
-			trial.Round(elected.Sub(res.ImpactTime())), res.ID, res.Kind, res.Target, budget)
-	}
-	return nil
+	})
 }
 
 // labelsRight returns when only the new active pod had the label, or the zero time if that never happened.
@@ -187,15 +195,17 @@ func labelsRight(res trial.Result) time.Time {
 	return res.At.Add(time.Duration(*res.Phases.Labelled * float64(time.Millisecond)))
 }
 
-// converged checks how long the labels took to become correct after the API server was back.
-func converged(res trial.Result, back time.Time) error {
-	right := labelsRight(res)
-	switch {
-	case right.IsZero():
-		return fmt.Errorf("the label %s was still not on only the new active pod at %s, although the API server had been reachable since %s; want it corrected within %s",
-			trial.ActiveLabel(res.Vault), trial.Clock(res.End), trial.Clock(back), converge)
-	case right.Sub(back) > converge:
-		return fmt.Errorf("the label %s was corrected %s after the API server was reachable again, want within %s", trial.ActiveLabel(res.Vault), trial.Round(right.Sub(back)), converge)
-	}
-	return nil
+// correctLabels checks how long the labels took to become correct after the API server was back.
+func correctLabels(back time.Time) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		right := labelsRight(res)
+		switch {
+		case right.IsZero():
+			return fmt.Errorf("the label %s was still not on only the new active pod at %s, although the API server had been reachable since %s; want it corrected within %s",
+				trial.ActiveLabel(res.Vault), trial.Clock(res.End), trial.Clock(back), converge)
+		case right.Sub(back) > converge:
+			return fmt.Errorf("the label %s was corrected %s after the API server was reachable again, want within %s", trial.ActiveLabel(res.Vault), trial.Round(right.Sub(back)), converge)
+		}
+		return nil
+	})
 }

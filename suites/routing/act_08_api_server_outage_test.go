@@ -15,10 +15,10 @@ import (
 )
 
 // outage is a trial with the API server back 45 s after the fault.
-func outage(elected, labelled *float64) trial.Result {
+func outage(elected, labeled *float64) trial.Result {
 	res := crash()
 	res.End = sec(120)
-	res.Phases = report.Phases{Elected: elected, Labelled: labelled}
+	res.Phases = report.Phases{Elected: elected, Labelled: labeled}
 	return res
 }
 
@@ -33,12 +33,12 @@ func TestActivated(t *testing.T) {
 		"too late":          {report.MS(9000), "a pod became active 9s after"},
 		"once the API came": {report.MS(46000), "for 46s after ACT-05#1 (crash-loop of vault-0), until the API server was reachable again"},
 	} {
-		err := activated(outage(c.elected, nil), back, 5*time.Second)
+		err := mismatch(t, outage(c.elected, nil), activateStandby(back, 5*time.Second))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := activated(outage(report.MS(1), nil), back, 0); err == nil {
+	if err := mismatch(t, outage(report.MS(1), nil), activateStandby(back, 0)); err == nil {
 		t.Error("without a budget everything passes")
 	}
 }
@@ -46,15 +46,15 @@ func TestActivated(t *testing.T) {
 func TestConverged(t *testing.T) {
 	back := sec(45)
 	for name, c := range map[string]struct {
-		labelled *float64
-		want     string
+		labeled *float64
+		want    string
 	}{
 		"in time":    {report.MS(60000), ""},
 		"never":      {nil, "was still not on only the new active pod"},
 		"too late":   {report.MS(85000), "40s after the API server was reachable again"},
 		"at the end": {report.MS(80000), ""},
 	} {
-		err := converged(outage(nil, c.labelled), back)
+		err := mismatch(t, outage(nil, c.labeled), correctLabels(back))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -62,14 +62,14 @@ func TestConverged(t *testing.T) {
 }
 
 func TestServed(t *testing.T) {
-	if err := (&apiOut{}).served(crash()); err != nil {
+	if err := mismatch(t, crash(), acceptDirectWrite(&apiOut{})); err != nil {
 		t.Error(err)
 	}
-	err := (&apiOut{refused: errors.New("Vault is sealed")}).served(crash(leader("vault-1", "active", 2)))
+	err := mismatch(t, crash(leader("vault-1", "active", 2)), acceptDirectWrite(&apiOut{refused: errors.New("Vault is sealed")}))
 	if err == nil || !strings.Contains(err.Error(), "pod vault-1 took over") {
 		t.Errorf("a refused write: %v", err)
 	}
-	err = (&apiOut{r: &conformance.Case{}, refused: fmt.Errorf("%w: no port-forward", conformance.ErrNotSent)}).served(crash())
+	err = mismatch(t, crash(), acceptDirectWrite(&apiOut{r: &conformance.Case{}, refused: fmt.Errorf("%w: no port-forward", conformance.ErrNotSent)}))
 	if err == nil || conformance.IsFailure(err) {
 		t.Errorf("a write that never reached the pod: %v, want inconclusive", err)
 	}

@@ -2,12 +2,11 @@ package routing
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
-	"k8s.io/apimachinery/pkg/util/wait"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -39,118 +38,91 @@ var act09 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Target.SidecarContainer == "" {
-		return r.Skip("the pods of StatefulSet %s have no bootstrap sidecar, and Vault itself has no metric for label errors", r.Target.StatefulSet)
-	}
-	standby, err := randomStandby(ctx, r)
-	if err != nil {
-		return err
-	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	before, err := firstCount(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	denied := &fault.PatchDenied{Env: r.Faults, ServiceAccount: template.Spec.ServiceAccountName, Pod: standby}
-	cut, err := strike(ctx, r, 1, denied)
-	if err != nil {
-		return err
-	}
-	defer cut.Report(ctx)
-	// A wrong label makes the active pod's sidecar try to correct it.
-	tamper := &fault.LabelTamper{Env: r.Faults, Pod: standby, Label: trial.ActiveLabel(trial.TraitsOf(ctx, r))}
-	wrong, err := strike(ctx, r, 2, tamper)
-	if err != nil {
-		return err
-	}
-	defer wrong.Report(ctx)
-	started := time.Now()
-	after, verdict := awaitLabelErrors(ctx, r, before)
-	if verdict == nil {
-		r.Measure("alert_ms", float64(time.Since(started).Milliseconds()))
-	}
-	r.Measure("label_errors_total", after-before)
-	// Restore the permission first, so that the sidecar can correct the label itself.
-	for _, b := range []*trial.Injection{cut, wrong} {
-		if err := b.Undo(ctx); err != nil {
-			return err
-		}
-	}
-	return verdict
-})
-
-// strike injects a fault and waits for its witness.
-func strike(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*trial.Injection, error) {
-	b, err := trial.Inject(ctx, r, n, f)
-	if err != nil {
-		return nil, err
-	}
-	if err := b.Witness(ctx); err != nil {
-		b.Report(ctx)
-		return nil, err
-	}
-	return b, nil
-}
-
-// randomStandby waits until Vault is healthy and picks one of its standbys.
-func randomStandby(ctx context.Context, r *conformance.Case) (string, error) {
+var _ = conformance.Assert(act09, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(),
+		r.Skip("the pods of StatefulSet %s have no bootstrap sidecar, and Vault itself has no metric for label errors", r.Target.StatefulSet))
+	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for the alert"))
 	states, err := trial.WaitHealthy(ctx, r.Target)
 	if err != nil {
-		return "", r.Inconclusive("Vault was not healthy before the fault: %w", err)
+		return r.Inconclusive("Vault was not healthy before the fault: %w", err)
 	}
-	standby, err := trial.Standby(r, states)
-	return standby.Name, err
-}
+	standby := conformance.Observe(trial.Standby(r, states)).Name
+	account := conformance.Observe(r.Target.Template(ctx)).Spec.ServiceAccountName
 
-// firstCount reads the counters before the fault. It retries because a sidecar restarts itself a few seconds after
-// using secrets, and briefly stops listening.
-func firstCount(ctx context.Context, t *target.Target) (float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*scrapeTimeout)
-	defer cancel()
-	var n float64
-	err := errors.New("no sidecar has been queried yet")
-	_ = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
-		n, err = countLabelErrors(ctx, t)
-		return err == nil, nil // the last error is more useful than the timeout
-	})
-	return n, err
-}
+	// A sidecar restarts itself a few seconds after using secrets, and briefly stops listening.
+	r.By("reading the counters of the sidecars")
+	var before float64
+	g.Eventually(func() (err error) {
+		before, err = countLabelErrors(ctx, r.Target)
+		return r.ObservationError(err)
+	}).Within(3 * scrapeTimeout).WithPolling(time.Second).Should(Succeed())
 
-// awaitLabelErrors waits until the sum of all sidecars' counters has increased.
-func awaitLabelErrors(ctx context.Context, r *conformance.Case, before float64) (float64, error) {
-	if r.Budget <= 0 {
-		return before, errors.New("no budget is set for the alert")
-	}
-	growth, cancel := context.WithTimeout(ctx, r.Budget)
-	defer cancel()
-	after := before
-	var last error
-	_ = wait.PollUntilContextCancel(growth, 500*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		now, err := countLabelErrors(ctx, r.Target)
+	// A wrong label makes the active pod's sidecar try to correct it.
+	r.By("revoking the patch permission and mislabeling standby %s", standby)
+	var injections []*trial.Injection
+	for i, f := range []fault.Fault{
+		&fault.PatchDenied{Env: r.Faults, ServiceAccount: account, Pod: standby},
+		&fault.LabelTamper{Env: r.Faults, Pod: standby, Label: trial.ActiveLabel(trial.TraitsOf(ctx, r))},
+	} {
+		injection, err := trial.Inject(ctx, r, i+1, f)
 		if err != nil {
-			if ctx.Err() == nil {
-				last = err
-			}
-			return false, nil // retry until the deadline
+			return err
 		}
-		after = now
-		return after > before, nil
-	})
-	if after == before && last != nil {
-		return after, r.ObservationError(last)
+		defer injection.Report(ctx)
+		if err := injection.Witness(ctx); err != nil {
+			return err
+		}
+		injections = append(injections, injection)
 	}
-	return after, grew(before, after, r.Budget)
+
+	r.By("waiting for the counters to increase")
+	started, counter := time.Now(), labelErrorCounter{target: r.Target, before: before, latest: before}
+	budget, cancel := context.WithTimeout(ctx, r.Budget)
+	defer cancel()
+	result := r.Intercept(budget, func(g Gomega) {
+		g.Eventually(counter.read).Within(r.Budget).Should(increaseFrom(before, r.Budget))
+		r.Measure("alert_ms", float64(time.Since(started).Milliseconds()))
+	})
+	r.Measure("label_errors_total", counter.latest-before)
+
+	// The permission comes first, so that the sidecar can correct the label itself.
+	r.By("undoing both faults")
+	for _, injection := range injections {
+		if err := injection.Undo(ctx); err != nil {
+			return trial.JoinErrors([]error{result, err})
+		}
+	}
+	return result
+})
+
+// labelErrorCounter tracks the sum of all sidecars' counters.
+type labelErrorCounter struct {
+	target         *target.Target
+	before, latest float64
+	err            error // of the last failed scrape
 }
 
-// grew returns an error unless the counter increased.
-func grew(before, after float64, within time.Duration) error {
-	if after > before {
-		return nil
+// read returns the latest sum. An unchanged sum is not evidence once a scrape has failed, because a sidecar that
+// restarts resets its counter.
+func (c *labelErrorCounter) read(ctx context.Context) (float64, error) {
+	if sum, err := countLabelErrors(ctx, c.target); err == nil {
+		c.latest = sum
+	} else if ctx.Err() == nil {
+		c.err = err
 	}
-	return fmt.Errorf("%s of all sidecars stayed at %g for %s while the API server refused to change a wrong label; it must increase, because a log line does not trigger an alert (hashicorp/vault#10331)",
-		labelErrors, before, within)
+	if c.latest == c.before {
+		return c.latest, c.err
+	}
+	return c.latest, nil
+}
+
+// increaseFrom succeeds if the counter is greater than before.
+func increaseFrom(before float64, within time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(after float64) error {
+		if after > before {
+			return nil
+		}
+		return fmt.Errorf("%s of all sidecars stayed at %g for %s while the API server refused to change a wrong label; it must increase, because a log line does not trigger an alert (hashicorp/vault#10331)",
+			labelErrors, before, within)
+	})
 }

@@ -1,17 +1,28 @@
 package routing
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	. "github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	ktesting "k8s.io/client-go/testing"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestGrew(t *testing.T) {
-	if err := grew(2, 3, time.Second); err != nil {
+func TestCounterMustIncrease(t *testing.T) {
+	if err := mismatch(t, 3.0, increaseFrom(2, time.Second)); err != nil {
 		t.Error(err)
 	}
 	for name, after := range map[string]float64{"stands still": 2, "restarted": 0} {
-		if err := grew(2, after, 15*time.Second); err == nil || !strings.Contains(err.Error(), "stayed at 2 for 15s") {
+		if err := mismatch(t, after, increaseFrom(2, 15*time.Second)); err == nil || !strings.Contains(err.Error(), "stayed at 2 for 15s") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -40,4 +51,18 @@ vaultproof_label_repairs_total 9
 	if _, err := total(strings.NewReader("<html>not found</html>\n"), labelErrors); err == nil {
 		t.Error("a page of HTML is taken for metrics")
 	}
+}
+
+func TestFailedScrapeIsInconclusive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, lost := fake.NewClientset(), errors.New("connection lost")
+		client.PrependReactor("*", "*", func(ktesting.Action) (bool, runtime.Object, error) { return true, nil, lost })
+		counter := labelErrorCounter{target: &target.Target{Client: client, Selector: labels.Everything()}}
+		err := new(conformance.Case).Intercept(t.Context(), func(g Gomega) {
+			g.Eventually(counter.read).Should(increaseFrom(0, time.Minute))
+		})
+		if conformance.IsFailure(err) || !errors.Is(err, lost) {
+			t.Errorf("got %v, want an inconclusive result with the cause", err)
+		}
+	})
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -38,10 +38,10 @@ var act10 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act10, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Budget <= 0 {
-		return errors.New("no budget is set for the repair")
-	}
+var _ = conformance.Assert(act10, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for the repair"))
+
+	r.By("labeling a standby as active, and watching the label and the load")
 	n := 0
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
@@ -56,34 +56,38 @@ var _ = conformance.It(act10, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 		},
 	}, func(res trial.Result) error {
 		n++
-		wrong := lastEnd(labelled(res.Events, res.Target, res.At, res.Undone), res.At)
-		r.Measure(trial.Name(r, n, "repair_ms"), math.Round(float64(wrong.Sub(res.At).Milliseconds())))
+		wrong := lastEnd(labeled(res.Events, res.Target, res.At, res.Undone), res.At)
+		r.Measure(trial.Name(r, n, "repair_ms"), float64(wrong.Sub(res.At).Milliseconds()))
 		seen := probe.Measure(res.Events, res.At, wrong.Add(settle))
-		return errors.Join(repaired(res, r.Budget), unharmed(res.Target, seen))
+		return errors.Join(expectAll(ctx, r, res, revertLabel(r.Budget)), expectAll(ctx, r, seen, haveNoFailedOperation(res.Target)))
 	})
 	return err
 })
 
-// repaired checks that the wrong label was reverted within the budget.
-func repaired(res trial.Result, budget time.Duration) error {
-	spans := labelled(res.Events, res.Target, res.At.Add(budget), res.Undone)
-	if len(spans) == 0 {
-		return nil
-	}
-	still := spans[0].from
-	return fmt.Errorf("standby %s is still labeled %s=true at %s, %s after the label was set manually; want it reverted within %s",
-		res.Target, trial.ActiveLabel(res.Vault), trial.Clock(still), trial.Round(still.Sub(res.At)), budget)
+// revertLabel succeeds if the wrong label was reverted within the budget.
+func revertLabel(budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(res trial.Result) error {
+		spans := labeled(res.Events, res.Target, res.At.Add(budget), res.Undone)
+		if len(spans) == 0 {
+			return nil
+		}
+		still := spans[0].from
+		return fmt.Errorf("standby %s is still labeled %s=true at %s, %s after the label was set manually; want it reverted within %s",
+			res.Target, trial.ActiveLabel(res.Vault), trial.Clock(still), trial.Round(still.Sub(res.At)), budget)
+	})
 }
 
-// unharmed checks that no operation failed between the label change and the end of the repair.
-func unharmed(pod string, seen probe.Availability) error {
-	if seen.Total == seen.OK {
-		return nil
-	}
-	example := ""
-	for text := range seen.Errors {
-		example = ", for example: " + text
-		break
-	}
-	return fmt.Errorf("%d of %d operations failed while standby %s was labeled active%s; want none", seen.Total-seen.OK, seen.Total, pod, example)
+// haveNoFailedOperation succeeds if no operation failed between the label change and the end of the repair.
+func haveNoFailedOperation(pod string) OmegaMatcher {
+	return conformance.Matcher(func(seen probe.Availability) error {
+		if seen.Total == seen.OK {
+			return nil
+		}
+		example := ""
+		for text := range seen.Errors {
+			example = ", for example: " + text
+			break
+		}
+		return fmt.Errorf("%d of %d operations failed while standby %s was labeled active%s; want none", seen.Total-seen.OK, seen.Total, pod, example)
+	})
 }

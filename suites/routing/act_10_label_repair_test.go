@@ -24,22 +24,22 @@ func TestRepaired(t *testing.T) {
 		"by us, at last":   {tampered(label("vault-1", "true", 0.1), label("vault-1", "false", 7.1)), "is still labeled vault-active=true"},
 		"set again":        {tampered(label("vault-1", "true", 0.1), label("vault-1", "false", 1), label("vault-1", "true", 6)), "=true at 12:00:06.000"},
 	} {
-		err := repaired(c.res, 5*time.Second)
+		err := mismatch(t, c.res, revertLabel(5*time.Second))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-func TestUnharmed(t *testing.T) {
-	if err := unharmed("vault-1", probe.Availability{Total: 300, OK: 300}); err != nil {
+func TestNoOperationMayFailDuringTheRepair(t *testing.T) {
+	if err := mismatch(t, probe.Availability{Total: 300, OK: 300}, haveNoFailedOperation("vault-1")); err != nil {
 		t.Error(err)
 	}
-	err := unharmed("vault-1", probe.Availability{Total: 300, OK: 298, Errors: map[string]int{"HTTP 500": 2}})
+	err := mismatch(t, probe.Availability{Total: 300, OK: 298, Errors: map[string]int{"HTTP 500": 2}}, haveNoFailedOperation("vault-1"))
 	if err == nil || !strings.Contains(err.Error(), "2 of 300 operations failed while standby vault-1 was labeled active, for example: HTTP 500") {
 		t.Errorf("failures: %v", err)
 	}
-	err = unharmed("vault-1", probe.Availability{Total: 300, OK: 298})
+	err = mismatch(t, probe.Availability{Total: 300, OK: 298}, haveNoFailedOperation("vault-1"))
 	if err == nil || !strings.Contains(err.Error(), "2 of 300 operations failed while standby vault-1 was labeled active; want none") {
 		t.Errorf("failures without a message: %v", err)
 	}

@@ -1,12 +1,12 @@
 package routing
 
 import (
-	"errors"
 	"fmt"
-	"math"
+	"slices"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -30,29 +30,28 @@ var act11 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act11, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Budget <= 0 {
-		return errors.New("no budget is set for the early label")
-	}
-	if err := trial.CaughtUp(ctx, r); err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(act11, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for the early label"))
+
+	r.By("finding the pods that were labeled active in this run")
+	conformance.Prepare(trial.CaughtUp(ctx, r))
 	events := r.Log.Events()
 	published := publications(events)
 	r.Measure("labels_published_total", float64(len(published)))
-	if len(published) < 2 { // the first is the initial state
-		return r.Inconclusive("no pod was newly labeled active in this run: run this check together with checks that inject faults, such as RES-*")
-	}
+	g.Expect(len(published)).To(BeNumerically(">", 1), // the first is the initial state
+		r.Inconclusive("no pod was newly labeled active in this run: run this check together with checks that inject faults, such as RES-*"))
+
+	r.By("checking when each could serve requests")
 	worst := time.Duration(0)
 	var errs []error
 	for _, p := range published {
 		if !p.serves.IsZero() {
 			worst = max(worst, p.serves.Sub(p.at))
 		}
-		errs = append(errs, trial.InconclusiveIfBusy(r, events, p.at, p.over(), p.early(r.Budget)))
+		errs = append(errs, trial.InconclusiveIfBusy(r, events, p.at, p.over(), expectAll(ctx, r, p, serveWithin(r.Budget))))
 	}
-	r.Measure("label_before_service_ms", math.Round(float64(worst.Milliseconds())))
-	return trial.JoinErrors(errs)
+	r.Measure("label_before_service_ms", float64(worst.Milliseconds()))
+	return r.Proven(trial.JoinErrors(errs))
 })
 
 // publication is a period in which a pod was labeled active.
@@ -76,9 +75,9 @@ func publications(events []timeline.Event) []publication {
 			continue
 		}
 		pods[e.Subject] = true
-		byHand := tamperings(events, e.Subject, end)
-		for _, s := range labelled(events, e.Subject, begin, end) {
-			if within(byHand, s.from) {
+		tampered := tamperings(events, e.Subject, end)
+		for _, s := range labeled(events, e.Subject, begin, end) {
+			if slices.ContainsFunc(tampered, func(t span) bool { return !s.from.Before(t.from) && s.from.Before(t.to) }) {
 				continue
 			}
 			p := publication{pod: e.Subject, at: s.from, end: s.to}
@@ -103,29 +102,27 @@ func (p *publication) watch(events []timeline.Event) {
 			p.serves = e.End()
 		}
 	}
-	until := p.serves
-	if until.IsZero() {
-		until = p.end
-	}
 	for _, e := range events {
-		if e.Kind == timeline.Operation && e.Value == p.pod && !e.OK && !e.At.Before(p.at) && e.End().Before(until) {
+		if e.Kind == timeline.Operation && e.Value == p.pod && !e.OK && !e.At.Before(p.at) && e.End().Before(p.over()) {
 			p.failed = append(p.failed, e)
 		}
 	}
 }
 
-// early returns an error if the pod was labeled too long before it could serve, or an operation failed meanwhile.
-func (p publication) early(budget time.Duration) error {
-	switch {
-	case p.serves.IsZero() && p.end.Sub(p.at) > budget:
-		return fmt.Errorf("pod %s was labeled active from %s to %s but could not serve requests in that time; want it to serve within %s", p.pod, trial.Clock(p.at), trial.Clock(p.end), budget)
-	case len(p.failed) > 0:
-		return fmt.Errorf("%d operations failed on pod %s, which was labeled active at %s but could not serve yet; the first failed at %s: %s",
-			len(p.failed), p.pod, trial.Clock(p.at), trial.Clock(p.failed[0].At), p.failed[0].Detail)
-	case p.serves.Sub(p.at) > budget:
-		return fmt.Errorf("pod %s was labeled active at %s and could serve requests only %s later; want within %s", p.pod, trial.Clock(p.at), trial.Round(p.serves.Sub(p.at)), budget)
-	}
-	return nil
+// serveWithin fails if the pod was labeled too long before it could serve, or an operation failed meanwhile.
+func serveWithin(budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(p publication) error {
+		switch {
+		case p.serves.IsZero() && p.end.Sub(p.at) > budget:
+			return fmt.Errorf("pod %s was labeled active from %s to %s but could not serve requests in that time; want it to serve within %s", p.pod, trial.Clock(p.at), trial.Clock(p.end), budget)
+		case len(p.failed) > 0:
+			return fmt.Errorf("%d operations failed on pod %s, which was labeled active at %s but could not serve yet; the first failed at %s: %s",
+				len(p.failed), p.pod, trial.Clock(p.at), trial.Clock(p.failed[0].At), p.failed[0].Detail)
+		case p.serves.Sub(p.at) > budget:
+			return fmt.Errorf("pod %s was labeled active at %s and could serve requests only %s later; want within %s", p.pod, trial.Clock(p.at), trial.Round(p.serves.Sub(p.at)), budget)
+		}
+		return nil
+	})
 }
 
 // over returns when the pod could serve or, if it never could, when it lost the label.
@@ -158,13 +155,4 @@ func tamperings(events []timeline.Event, pod string, end time.Time) []span {
 		spans = append(spans, span{since, end})
 	}
 	return spans
-}
-
-func within(spans []span, at time.Time) bool {
-	for _, s := range spans {
-		if !at.Before(s.from) && at.Before(s.to) {
-			return true
-		}
-	}
-	return false
 }

@@ -39,7 +39,7 @@ func TestEarlyLabels(t *testing.T) {
 		timeline.Sort(events)
 		var errs []error
 		for _, p := range publications(events) {
-			errs = append(errs, p.early(time.Second))
+			errs = append(errs, mismatch(t, p, serveWithin(time.Second)))
 		}
 		err := errors.Join(errs...)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {

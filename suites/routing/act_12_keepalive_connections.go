@@ -3,10 +3,10 @@ package routing
 import (
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -34,13 +34,11 @@ var act12 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(act12, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Budget <= 0 {
-		return errors.New("no budget is set for keep-alive connections")
-	}
-	if err := trial.CaughtUp(ctx, r); err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(act12, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(r.Budget).To(BeNumerically(">", 0), conformance.Because("no budget is set for keep-alive connections"))
+
+	r.By("finding the power-offs that left connections hanging")
+	conformance.Prepare(trial.CaughtUp(ctx, r))
 	ops := r.Traffic.Ops()
 	var dead []staleConnections
 	r.AmendFaults(func(f *report.Fault) {
@@ -48,17 +46,17 @@ var _ = conformance.It(act12, conformance.Chaos, func(ctx ginkgo.SpecContext, r 
 			dead = append(dead, s)
 		}
 	})
-	if len(dead) == 0 {
-		return r.Skip("no node with client connections was powered off in this run; all other faults reset connections, which clients notice immediately")
-	}
+	g.Expect(dead).NotTo(BeEmpty(), r.Skip("no node with client connections was powered off in this run; all other faults reset connections, which clients notice immediately"))
+
+	r.By("checking how long requests failed after the Service switched")
 	worst := time.Duration(0)
 	var errs []error
 	for _, s := range dead {
 		worst = max(worst, s.length())
-		errs = append(errs, s.short(r.Budget))
+		errs = append(errs, expectAll(ctx, r, s, reconnectWithin(r.Budget)))
 	}
-	r.Measure("stale_connections_ms", math.Round(float64(worst.Milliseconds())))
-	return errors.Join(errs...)
+	r.Measure("stale_connections_ms", float64(worst.Milliseconds()))
+	return r.Proven(errors.Join(errs...))
 })
 
 // staleConnections describes the effect of a power-off on clients that were connected to the node.
@@ -97,11 +95,13 @@ func staleConnectionsOf(f report.Fault, ops []history.Op) (s staleConnections, o
 // length returns how long requests kept failing after the Service had switched.
 func (s staleConnections) length() time.Duration { return max(0, s.last.Sub(s.routed)) }
 
-// short checks that length against the budget.
-func (s staleConnections) short(budget time.Duration) error {
-	if s.length() <= budget {
-		return nil
-	}
-	return fmt.Errorf("after %s, which left %d operations hanging on their connections, an operation still failed at %s (%s), %s after the Service routed only to the new active pod; want no failures after %s (kubernetes/kubernetes#104098)",
-		s.fault, s.hung, trial.Clock(s.last), s.error, trial.Round(s.length()), budget)
+// reconnectWithin succeeds if requests stopped failing within the budget after the Service had switched.
+func reconnectWithin(budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(s staleConnections) error {
+		if s.length() <= budget {
+			return nil
+		}
+		return fmt.Errorf("after %s, which left %d operations hanging on their connections, an operation still failed at %s (%s), %s after the Service routed only to the new active pod; want no failures after %s (kubernetes/kubernetes#104098)",
+			s.fault, s.hung, trial.Clock(s.last), s.error, trial.Round(s.length()), budget)
+	})
 }

@@ -25,7 +25,7 @@ func TestStaleConnections(t *testing.T) {
 		if !ok {
 			t.Fatalf("%s: no stale connection was detected", name)
 		}
-		err := s.short(3 * time.Second)
+		err := mismatch(t, s, reconnectWithin(3*time.Second))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

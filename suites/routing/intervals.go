@@ -42,8 +42,8 @@ func held(events []timeline.Event, kind timeline.Kind, subject string, is func(v
 	return spans
 }
 
-// labelled returns the intervals in which a pod had vault-active=true.
-func labelled(events []timeline.Event, pod string, from, to time.Time) []span {
+// labeled returns the intervals in which a pod had vault-active=true.
+func labeled(events []timeline.Event, pod string, from, to time.Time) []span {
 	return held(events, timeline.Label, pod, func(v string) bool { return v == "true" }, from, to)
 }
 

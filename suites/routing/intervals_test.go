@@ -33,15 +33,15 @@ func TestHeld(t *testing.T) {
 	events := []timeline.Event{
 		label("a", "true", -10), label("b", "true", 1), label("a", "false", 2), label("a", "true", 4), label("a", "true", 5), label("a", "gone", 6), label("a", "true", 20),
 	}
-	got := labelled(events, "a", sec(0), sec(10))
+	got := labeled(events, "a", sec(0), sec(10))
 	want := []span{{sec(0), sec(2)}, {sec(4), sec(6)}}
 	if len(got) != 2 || !got[0].from.Equal(want[0].from) || !got[0].to.Equal(want[0].to) || !got[1].from.Equal(want[1].from) || !got[1].to.Equal(want[1].to) {
 		t.Errorf("spans %v, want %v", got, want)
 	}
-	if got := labelled(events, "a", sec(0), sec(1)); len(got) != 1 || !got[0].to.Equal(sec(1)) {
+	if got := labeled(events, "a", sec(0), sec(1)); len(got) != 1 || !got[0].to.Equal(sec(1)) {
 		t.Errorf("a state that holds on: %v, want one span to the end", got)
 	}
-	if got := labelled(events, "a", sec(7), sec(8)); len(got) != 0 {
+	if got := labeled(events, "a", sec(7), sec(8)); len(got) != 0 {
 		t.Errorf("a state that was over: %v", got)
 	}
 	if got := listed([]timeline.Event{endpoints("vault-1,vault-10", 0), endpoints("vault-10", 1)}, "vault-active", "vault-1", sec(0), sec(5)); len(got) != 1 || !got[0].to.Equal(sec(1)) {

@@ -8,12 +8,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
@@ -26,6 +27,13 @@ const requestTimeout = 10 * time.Second
 
 // dial opens a connection to the endpoint under test.
 type dial func(context.Context) (net.Conn, error)
+
+// vaultPods returns the Vault pods, and ends the check if none exist.
+func vaultPods(ctx context.Context, g Gomega, r *conformance.Case) []corev1.Pod {
+	pods := conformance.Observe(r.Target.Pods(ctx))
+	g.Expect(pods).NotTo(BeEmpty(), conformance.Because("no Vault pod was found"))
+	return pods
+}
 
 // toPod dials a port of a pod.
 func toPod(t *target.Target, pod string, port int) dial {
@@ -133,6 +141,15 @@ func certificateOf(ctx context.Context, t *target.Target) (*x509.Certificate, er
 	return leaf, nil
 }
 
+// certificateForLoadBalancers returns the certificate for passesAll, or nil if the target file has no address that could
+// be a load balancer.
+func certificateForLoadBalancers(ctx context.Context, t *target.Target) (*x509.Certificate, error) {
+	if len(t.Ingress) == 0 {
+		return nil, nil
+	}
+	return certificateOf(ctx, t)
+}
+
 // passesAll reports whether an address from the target file passes every handshake through to Vault, whose
 // certificate is own, regardless of the server name. That identifies a layer 4 load balancer, which is dedicated to
 // Vault and needs no private key. An in-cluster controller never qualifies, because it is shared.
@@ -158,152 +175,6 @@ func passesAll(ctx context.Context, d ingress.Door, own *x509.Certificate) (bool
 func fingerprint(cert *x509.Certificate) string {
 	sum := sha256.Sum256(cert.Raw)
 	return hex.EncodeToString(sum[:8])
-}
-
-// roundTrip sends a request over a connection and reads the response.
-func roundTrip(conn io.ReadWriter, request string) (response, error) {
-	if _, err := io.WriteString(conn, request); err != nil {
-		return response{}, fmt.Errorf("sending a request: %w", err)
-	}
-	return readResponse(conn)
-}
-
-// readResponse reads a response until the connection ends. A server that closes the connection without a response has
-// rejected the request. A timeout or a port without a listener shows nothing, and is an error.
-func readResponse(conn io.Reader) (response, error) {
-	got, err := io.ReadAll(io.LimitReader(conn, maxResponse))
-	if len(got) == 0 && (isRefused(err) || isTimeout(err)) {
-		return response{}, &unreachable{fmt.Errorf("no response: %w", err)}
-	}
-	return parseResponse(got), nil
-}
-
-// routesTo discovers the external routes to Vault, and records the resource types that could not be searched.
-func routesTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
-	ways, err := ingress.To(ctx, r.Target)
-	if len(r.Target.Ingress) > 0 { // the target file covers the load balancers
-		ways.Unnamed = nil
-	}
-	ways.Doors = withConfigured(ways.Doors, r.Target.Ingress)
-	for _, why := range ways.Absent {
-		r.Note("one type of ingress resource was not searched: %s", why)
-	}
-	for _, why := range ways.Hidden {
-		r.Unchecked("all routes to Vault", errors.New(why))
-	}
-	return ways, err
-}
-
-// withConfigured adds the routes from the target file. Each replaces any discovered route for the same host that has
-// no known entry point.
-func withConfigured(doors []ingress.Door, all []target.FileIngress) []ingress.Door {
-	for _, fromSpec := range all {
-		doors = slices.DeleteFunc(doors, func(d ingress.Door) bool { return len(d.Entries) == 0 && d.Serves(fromSpec.Host) })
-		doors = append(doors, ingress.Told(fromSpec.Host, fromSpec.Address))
-	}
-	return doors
-}
-
-// doorsTo returns the routes to Vault. If there are none, the error is the check's result.
-func doorsTo(ctx context.Context, r *conformance.Case) (doors, error) {
-	ways, err := routesTo(ctx, r)
-	if err != nil {
-		return doors{}, r.ObservationError(err)
-	}
-	return doorsOf(r, ways)
-}
-
-// doorsToDial is doorsTo for a check that connects to the entries.
-func doorsToDial(ctx context.Context, r *conformance.Case) (doors, error) {
-	ways, err := routesTo(ctx, r)
-	if err != nil {
-		return doors{}, r.ObservationError(err)
-	}
-	return doorsOf(r, dialable(ctx, ways, r.Target.Ingress))
-}
-
-// dialable removes the discovered addresses that must not be dialed. An address in the target file replaces them.
-func dialable(ctx context.Context, ways ingress.Ways, configured []target.FileIngress) ingress.Ways {
-	all := ingress.Dialable(ctx, ways.Doors)
-	ways.Doors = nil
-	for _, d := range all {
-		if len(d.NotDialed) > 0 && slices.ContainsFunc(configured, func(c target.FileIngress) bool { return d.Serves(c.Host) }) {
-			if d.NotDialed = nil; len(d.Entries) == 0 {
-				continue
-			}
-		}
-		ways.Doors = append(ways.Doors, d)
-	}
-	return ways
-}
-
-// doorsOf classifies the discovered routes. If there are none, the error is the check's result.
-func doorsOf(r *conformance.Case, ways ingress.Ways) (doors, error) {
-	if len(ways.Doors) == 0 && len(ways.Unnamed) > 0 {
-		return doors{}, r.ObservationError(doors{unnamed: ways.Unnamed}.all())
-	}
-	if len(ways.Doors) == 0 {
-		return doors{}, r.Skip("no Ingress, TLSRoute, HTTPRoute or Route points to a Vault Service in namespace %s (%s)", r.Target.Namespace, strings.Join(ways.Absent, "; "))
-	}
-	found := sorted(ways.Doors)
-	found.unnamed = ways.Unnamed
-	return found, nil
-}
-
-// doors are the routes to a target's Vault, grouped by whether they can be tested.
-type doors struct {
-	open []ingress.Door
-	// closed are routes without a known controller. unnamed are load balancers whose public name is not known.
-	closed, unnamed []string
-	// notDialed describes the discovered addresses that were refused.
-	notDialed []string
-}
-
-func sorted(all []ingress.Door) doors {
-	var d doors
-	for _, door := range all {
-		name := fmt.Sprintf("%s (host %q)", door.Object, door.Host)
-		for _, reason := range door.NotDialed {
-			d.notDialed = append(d.notDialed, name+" was not checked: "+reason.Error())
-		}
-		switch {
-		case len(door.Entries) > 0:
-			d.open = append(d.open, door)
-		case len(door.NotDialed) == 0:
-			d.closed = append(d.closed, name)
-		}
-	}
-	return d
-}
-
-// all returns an error that lists the routes that could not be tested, or nil if there are none. A check that found
-// no problem with the other routes is then inconclusive.
-func (d doors) all() error {
-	var missing []error
-	if len(d.closed) > 0 {
-		missing = append(missing, fmt.Errorf("%s routes to Vault, but cannot be tested because no controller pod or public address was found: add its host and address under ingress in a target file, or delete it if no controller serves it", strings.Join(d.closed, " and ")))
-	}
-	for _, why := range d.notDialed {
-		missing = append(missing, fmt.Errorf("%s; to test it, add its host and address under ingress in a target file", why))
-	}
-	for _, why := range d.unnamed {
-		missing = append(missing, fmt.Errorf("%s, but the hostname that clients use is unknown: to test it, add its public host under ingress in a target file", why))
-	}
-	return errors.Join(missing...)
-}
-
-// isExternalPassthrough reports whether a route has a controller that Vault's operators cannot inspect, and nothing
-// suggests that it holds a key: its pods are unknown, it passes TLS through, and it references no certificate.
-func isExternalPassthrough(d ingress.Door) bool {
-	return d.Foreign && len(d.Pods) == 0 && d.Passthrough && len(d.Secrets) == 0
-}
-
-// showPods explains how to make a controller's pods discoverable.
-const showPods = "grant the kubeconfig user permission to list pods, and give the controller's pods the label " + target.NameLabel + " that its chart sets"
-
-// through describes a route and one of its entry points in messages.
-func through(d ingress.Door, e ingress.Entry) string {
-	return fmt.Sprintf("%s (host %q, through %s)", d.Object, d.Host, e.Name)
 }
 
 // isUnreachable distinguishes a failed connection from a rejected handshake.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
@@ -26,64 +27,77 @@ var tls01 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	doors, err := doorsToDial(ctx, r)
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("discovering the routes to Vault")
+	doors := conformance.Observe(doorsToDial(ctx, r))
 	if err := blockedByPlaintext(r.Target, "TLS through the ingress is terminated before it reaches Vault"); err != nil {
 		if r.Traits.Mesh != "" { // TLS-05 then evaluates the mesh, so this is a separate finding
 			return errors.New(err.Error())
 		}
 		return err
 	}
-	active, err := r.Target.Active(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+
+	r.By("comparing the certificate of each route with the active pod's")
+	active := conformance.Observe(r.Target.Active(ctx))
 	vault := toPod(r.Target, active.Pod.Name, r.Target.Port())
-	looked := 0
+	entries := 0
 	for _, d := range doors.open {
 		for _, e := range d.Entries {
-			err := sameCertificate(ctx, d, e, vault)
+			certificates, err := readCertificates(ctx, d, e, vault)
 			if isUnreachable(err) {
 				return r.ObservationError(err)
 			}
 			if err != nil {
 				return err
 			}
-			looked++
+			g.Expect(certificates).To(bePassedThrough(d, e))
+			entries++
 		}
 	}
-	r.Measure("entries_total", float64(looked))
+	r.Measure("entries_total", float64(entries))
 	return r.ObservationError(doors.all())
 })
 
-// sameCertificate compares the certificate seen through a route with the pod's own. It retries once, because the two
-// can differ briefly during a rotation.
-func sameCertificate(ctx context.Context, d ingress.Door, e ingress.Entry, vault dial) error {
-	var verdict error
-	for range 2 {
-		own, err := leafOf(ctx, vault, d.Name())
-		if err != nil {
-			return fmt.Errorf("TLS handshake with the active pod for %q: %w", d.Name(), err)
-		}
-		seen, err := leafOf(ctx, e.DialTLS, d.Name())
-		if err != nil {
-			return fmt.Errorf("TLS handshake through %s: %w; expected the active pod's certificate", through(d, e), err)
-		}
-		if verdict = passedThrough(d, e, seen, own); verdict == nil {
-			return nil
-		}
+var _ = conformance.Lint(tls01, conformance.Static{
+	Body: ofIngresses(staticPassthrough), Remaining: "the certificate that the ingress presents", Settings: []string{"termination", "annotations"},
+})
+
+func staticPassthrough(r *conformance.Case, d ingress.Door) error {
+	if err := blockedByPlaintext(r.Target, "TLS through the ingress is terminated before it reaches Vault"); err != nil && r.Traits.Mesh == "" {
+		return err
 	}
-	return verdict
+	if r.Target.Plaintext || !d.Passthrough {
+		return fmt.Errorf("%s (host %q) does not pass TLS through to Vault, so the proxy can read every token and secret", d.Object, d.Host)
+	}
+	return nil
 }
 
-// passedThrough verifies that the two certificates are equal.
-func passedThrough(d ingress.Door, e ingress.Entry, seen, own *x509.Certificate) error {
-	if seen.Equal(own) {
-		return nil
+// certificatePair is the certificate that a route presents, and the one that the active pod serves.
+type certificatePair struct{ route, pod *x509.Certificate }
+
+// readCertificates retries once if the certificates differ, which they can do briefly during a rotation.
+func readCertificates(ctx context.Context, d ingress.Door, e ingress.Entry, vault dial) (c certificatePair, err error) {
+	for range 2 {
+		if c.pod, err = leafOf(ctx, vault, d.Name()); err != nil {
+			return c, fmt.Errorf("TLS handshake with the active pod for %q: %w", d.Name(), err)
+		}
+		if c.route, err = leafOf(ctx, e.DialTLS, d.Name()); err != nil {
+			return c, fmt.Errorf("TLS handshake through %s: %w; expected the active pod's certificate", through(d, e), err)
+		}
+		if c.route.Equal(c.pod) {
+			break
+		}
 	}
-	return fmt.Errorf("%s presents certificate %s for %q, but the active pod serves %s for %q: TLS is terminated before it reaches Vault, so the proxy can read every token and secret",
-		through(d, e), fingerprint(seen), seen.Subject.CommonName, fingerprint(own), own.Subject.CommonName)
+	return c, nil
+}
+
+// bePassedThrough succeeds if the two certificates are equal.
+func bePassedThrough(d ingress.Door, e ingress.Entry) OmegaMatcher {
+	return conformance.Matcher(func(c certificatePair) error {
+		if c.route.Equal(c.pod) {
+			return nil
+		}
+		return fmt.Errorf("%s presents certificate %s for %q, but the active pod serves %s for %q: TLS is terminated before it reaches Vault, so the proxy can read every token and secret",
+			through(d, e), fingerprint(c.route), c.route.Subject.CommonName, fingerprint(c.pod), c.pod.Subject.CommonName)
+	})
 }

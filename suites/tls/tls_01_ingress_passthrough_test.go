@@ -16,18 +16,18 @@ func TestSameCertificate(t *testing.T) {
 	vault, server := fakeVault(t, publicHost)
 	edge, _ := certified(t, time.Hour, publicHost)
 	d, e := doorThrough(passthrough(t, publicHost, vault))
-	expectError(t, "a route that passes TLS through", sameCertificate(t.Context(), d, e, vault), "")
+	expectError(t, "a route that passes TLS through", sameCertificate(t, d, e, vault), "")
 	d, e = doorThrough(terminating(t, edge, server))
-	expectError(t, "a route that terminates TLS, with a certificate for the same host", sameCertificate(t.Context(), d, e, vault), "TLS is terminated before it reaches Vault")
+	expectError(t, "a route that terminates TLS, with a certificate for the same host", sameCertificate(t, d, e, vault), "TLS is terminated before it reaches Vault")
 	d, e = doorThrough(passthrough(t, "other.example.org", vault))
-	expectError(t, "a route for another host", sameCertificate(t.Context(), d, e, vault), "expected the active pod's certificate")
+	expectError(t, "a route for another host", sameCertificate(t, d, e, vault), "expected the active pod's certificate")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	closed.Close()
 	d, e = doorThrough(to(closed.Addr().String()))
-	if err := sameCertificate(t.Context(), d, e, vault); !isUnreachable(err) || !strings.Contains(err.Error(), "refused") {
+	if err := sameCertificate(t, d, e, vault); !isUnreachable(err) || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("a closed port: %v, want unreachable", err)
 	}
 }
@@ -78,4 +78,12 @@ func TestTerminatingLoadBalancerIsInconclusive(t *testing.T) {
 			t.Errorf("%s: %v, want inconclusive until its hostname is configured", name, err)
 		}
 	}
+}
+
+func sameCertificate(t *testing.T, d ingress.Door, e ingress.Entry, vault dial) error {
+	certificates, err := readCertificates(t.Context(), d, e, vault)
+	if err != nil {
+		return err
+	}
+	return mismatch(t, certificates, bePassedThrough(d, e))
 }

@@ -2,13 +2,13 @@ package tls
 
 import (
 	"context"
-	"crypto/x509"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -33,33 +33,22 @@ var tls02 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	doors, err := doorsTo(ctx, r)
-	if err != nil {
-		return err
-	}
-	var own *x509.Certificate
-	if len(r.Target.Ingress) > 0 { // these may be load balancers
-		if own, err = certificateOf(ctx, r.Target); err != nil {
-			return r.ObservationError(err)
-		}
-	}
+var _ = conformance.Assert(tls02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("discovering the routes to Vault")
+	doors := conformance.Observe(doorsOf(r, conformance.Observe(routesTo(ctx, r))))
+	own := conformance.Observe(certificateForLoadBalancers(ctx, r.Target))
+
+	r.By("searching the Secrets of each route for a private key")
 	var unseen []string
 	for _, d := range doors.open {
-		if all, err := passesAll(ctx, d, own); err != nil {
-			return r.ObservationError(err)
-		} else if all {
+		if conformance.Observe(passesAll(ctx, d, own)) {
 			r.Note("%s passes TLS through for any server name, so it needs no private key", d.Object)
 			continue
 		}
-		if err := namesNoSecret(d); err != nil {
-			return err
-		}
+		g.Expect(d).To(conformance.Matcher(namesNoSecret))
 		held, err := secretsNear(ctx, r.Target, d)
 		r.Unchecked("the Secrets of the ingress", err)
-		if err := noKeyFor(d, held); err != nil {
-			return err
-		}
+		g.Expect(held).To(holdNoKeyFor(d))
 		switch {
 		case len(d.Pods) > 0:
 		case isExternalPassthrough(d):
@@ -67,21 +56,21 @@ var _ = conformance.It(tls02, conformance.Conformance, func(ctx ginkgo.SpecConte
 		default:
 			unseen = append(unseen, fmt.Sprintf("cannot check the Secrets mounted by the controller of %s because its pods were not found: %s", d.Object, showPods))
 		}
-		reads, err := mayReadKeys(ctx, r.Target, d)
-		if err != nil {
-			return r.ObservationError(err)
-		}
+		reads := conformance.Observe(mayReadKeys(ctx, r.Target, d))
 		if reads != "" {
 			r.Note("%s can list the Secrets in namespace %s, including Vault's private key: restrict the controller to its own namespace", reads, r.Target.Namespace)
 		}
 	}
-	if err := doors.all(); err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(doors.all())
 	if len(unseen) > 0 {
 		return r.Undecidable("no private key for Vault's public host was found, but some locations could not be checked: %s", strings.Join(unseen, "; "))
 	}
 	return nil
+})
+
+var _ = conformance.Lint(tls02, conformance.Static{
+	Body:      ofIngresses(func(_ *conformance.Case, d ingress.Door) error { return namesNoSecret(d) }),
+	Remaining: "the Secrets that the ingress controller mounts", Settings: []string{"secretName", "tls"},
 })
 
 // namesNoSecret verifies that the route does not reference a TLS Secret.
@@ -151,19 +140,21 @@ func claimsOf(pod corev1.Pod) []claim {
 	return all
 }
 
-// noKeyFor verifies that no Secret holds a private key and a certificate for the route's host.
-func noKeyFor(d ingress.Door, near []held) error {
-	for _, h := range near {
-		leaf, err := issuer.Leaf(h.secret.Data[corev1.TLSCertKey])
-		if err != nil || len(h.secret.Data[corev1.TLSPrivateKeyKey]) == 0 || d.Host == "" {
-			continue
+// holdNoKeyFor succeeds if no Secret holds a private key and a certificate for the route's host.
+func holdNoKeyFor(d ingress.Door) OmegaMatcher {
+	return conformance.Matcher(func(near []held) error {
+		for _, h := range near {
+			leaf, err := issuer.Leaf(h.secret.Data[corev1.TLSCertKey])
+			if err != nil || len(h.secret.Data[corev1.TLSPrivateKeyKey]) == 0 || d.Host == "" {
+				continue
+			}
+			if leaf.VerifyHostname(d.Name()) == nil {
+				return fmt.Errorf("%s Secret %s/%s, which holds a private key and a certificate (%s) for %s; remove it from the ingress, because anyone with that key can terminate TLS undetected",
+					h.by, h.secret.Namespace, h.secret.Name, fingerprint(leaf), d.Host)
+			}
 		}
-		if leaf.VerifyHostname(d.Name()) == nil {
-			return fmt.Errorf("%s Secret %s/%s, which holds a private key and a certificate (%s) for %s; remove it from the ingress, because anyone with that key can terminate TLS undetected",
-				h.by, h.secret.Namespace, h.secret.Name, fingerprint(leaf), d.Host)
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // mayReadKeys returns the controller's service account if it can list the Secrets in Vault's namespace, or else "".

@@ -54,7 +54,7 @@ func TestNoKeyAtTheIngress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		expectError(t, name, noKeyFor(d, near), c.want)
+		expectError(t, name, mismatch(t, near, holdNoKeyFor(d)), c.want)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestForbiddenSecretsAreReported(t *testing.T) {
 	if !apierrors.IsForbidden(err) {
 		t.Errorf("%v, want Forbidden", err)
 	}
-	expectError(t, "what was read", noKeyFor(d, near), "pod edge/traefik-0 mounts Secret edge/mounted")
+	expectError(t, "what was read", mismatch(t, near, holdNoKeyFor(d)), "pod edge/traefik-0 mounts Secret edge/mounted")
 }
 
 // A route from the target file has no namespace, so Vault's own Secret must not be attributed to it.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
@@ -27,43 +28,36 @@ var tls03 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	doors, err := doorsToDial(ctx, r)
-	if err != nil {
-		return err
-	}
-	own, err := certificateOf(ctx, r.Target) // nil without TLS; responses are still checked
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("discovering the routes to Vault")
+	doors := conformance.Observe(doorsToDial(ctx, r))
+	own := conformance.Observe(certificateOf(ctx, r.Target)) // nil without TLS; responses are still checked
+
+	r.By("connecting through each route with other server names")
 	refused := 0
 	for _, d := range doors.open {
-		if all, err := passesAll(ctx, d, own); err != nil {
-			return r.ObservationError(err)
-		} else if all {
+		if conformance.Observe(passesAll(ctx, d, own)) {
 			r.Note("%s passes TLS through for any server name, so it is a load balancer dedicated to Vault", d.Object)
 			continue
 		}
-		if err := hasHost(d); err != nil {
-			return err
-		}
+		g.Expect(d).To(conformance.Matcher(hasHost))
 		for _, e := range d.Entries {
 			for _, name := range unroutedNames(d, doors.open, r.Target) {
-				seen, err := requestWithSNI(ctx, e.DialTLS, name, d.Name())
-				if isUnreachable(err) {
-					return r.ObservationError(err)
-				}
+				seen := conformance.Observe(requestWithSNI(ctx, e.DialTLS, name, d.Name()))
 				if seen.leaf == nil {
 					refused++
 				}
-				if err := vaultNotExposed(name, seen, own); err != nil {
-					return fmt.Errorf("%s: %w", through(d, e), err)
-				}
+				g.Expect(seen).To(hideVault(through(d, e), name, own))
 			}
 		}
 	}
 	r.Measure("refused_handshakes_total", float64(refused))
 	return r.ObservationError(doors.all())
+})
+
+var _ = conformance.Lint(tls03, conformance.Static{
+	Body:      ofIngresses(func(_ *conformance.Case, d ingress.Door) error { return hasHost(d) }),
+	Remaining: "the responses of the ingress to other server names", Settings: []string{"rules", "defaultBackend"},
 })
 
 func hasHost(d ingress.Door) error {
@@ -103,16 +97,18 @@ func requestWithSNI(ctx context.Context, to dial, name, host string) (shown, err
 	return seen, nil
 }
 
-// vaultNotExposed verifies that neither Vault's certificate nor its API was exposed.
-func vaultNotExposed(name string, seen shown, own *x509.Certificate) error {
-	switch {
-	case seen.leaf == nil:
+// hideVault succeeds if neither Vault's certificate nor its API was exposed.
+func hideVault(route, name string, own *x509.Certificate) OmegaMatcher {
+	return conformance.Matcher(func(seen shown) error {
+		switch {
+		case seen.leaf == nil:
+			return nil
+		case seen.leaf.Equal(own):
+			return fmt.Errorf("%s: a handshake for %q returns Vault's own certificate %s, which should be served only for Vault's public host", route, name, fingerprint(own))
+		case seen.response.ofVault():
+			return fmt.Errorf("%s: after a handshake for %q, a request for Vault's host reached Vault (status %d); Vault must not be reachable behind a different certificate (%s for %q)",
+				route, name, seen.response.status, fingerprint(seen.leaf), seen.leaf.Subject.CommonName)
+		}
 		return nil
-	case seen.leaf.Equal(own):
-		return fmt.Errorf("a handshake for %q returns Vault's own certificate %s, which should be served only for Vault's public host", name, fingerprint(own))
-	case seen.response.ofVault():
-		return fmt.Errorf("after a handshake for %q, a request for Vault's host reached Vault (status %d); Vault must not be reachable behind a different certificate (%s for %q)",
-			name, seen.response.status, fingerprint(seen.leaf), seen.leaf.Subject.CommonName)
-	}
-	return nil
+	})
 }

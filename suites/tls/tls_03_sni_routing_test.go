@@ -38,7 +38,7 @@ func TestVaultIsNotExposedForOtherNames(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s, %q: %v", name, stranger, err)
 			}
-			if err := vaultNotExposed(stranger, seen, own); err != nil {
+			if err := mismatch(t, seen, hideVault("route", stranger, own)); err != nil {
 				failed = err
 			}
 		}
@@ -83,7 +83,7 @@ func TestContentIsFoundWithoutACertificateToCompare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectError(t, "Vault behind an edge", vaultNotExposed("edge.example.org", seen, nil), "reached Vault")
+	expectError(t, "Vault behind an edge", mismatch(t, seen, hideVault("route", "edge.example.org", nil)), "reached Vault")
 }
 
 // A layer 4 load balancer passes every name through and is dedicated to Vault. A controller that does the same is

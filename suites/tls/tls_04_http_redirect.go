@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
@@ -35,18 +37,13 @@ var tls04 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	ways, err := routesTo(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := noPlainRoute(ways.Plain); err != nil {
-		return err
-	}
-	doors, err := doorsOf(r, dialable(ctx, ways, r.Target.Ingress))
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(tls04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("discovering the routes to Vault")
+	ways := conformance.Observe(routesTo(ctx, r))
+	g.Expect(ways.Plain).To(conformance.Matcher(noPlainRoute))
+	doors := conformance.Observe(doorsOf(r, dialable(ctx, ways, r.Target.Ingress)))
+
+	r.By("starting a packet capture at the Vault pods")
 	canary := canaryToken(r.Rand)
 	visible := capturable(r, doors.open)
 	var watched *capture
@@ -56,6 +53,8 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 			captureErr = watched.sees(ctx, visible)
 		}
 	}
+
+	r.By("sending a fake token over plain HTTP")
 	// The responses are evaluated even if the capture failed.
 	responses, err := allRedirect(ctx, r, doors.open, canary)
 	r.Measure("plain_requests_total", float64(responses))
@@ -68,20 +67,25 @@ var _ = conformance.It(tls04, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if captureErr != nil {
 		return r.Inconclusive("plain HTTP is redirected, but cannot verify that a plaintext token does not reach a Vault pod: %w", captureErr)
 	}
+
+	r.By("searching the captured packets for the token")
 	// If the capture sees traffic sent after the token on the same routes, it would also have seen the token.
-	if err := watched.sees(ctx, visible); err != nil {
-		return r.ObservationError(err)
-	}
-	seen, err := watched.counts(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(watched.sees(ctx, visible))
+	seen := conformance.Observe(watched.counts(ctx))
 	r.Measure("captured_packets_total", float64(packets(seen)))
-	if err := tokenStayedOut(seen); err != nil {
-		return err
-	}
+	g.Expect(seen).To(containNoToken())
 	return r.ObservationError(doors.all())
 })
+
+var _ = conformance.Lint(tls04, conformance.Static{Body: staticPlainRoutes, Remaining: "the response of the ingress to plain HTTP"})
+
+func staticPlainRoutes(ctx context.Context, r *conformance.Case) error {
+	ways, err := declaredRoutes(ctx, r)
+	if err != nil {
+		return err
+	}
+	return noPlainRoute(ways.Plain)
+}
 
 // capturable returns the routes whose traffic a packet capture at the Vault pods can identify, and warns of the others.
 func capturable(r *conformance.Case, doors []ingress.Door) (visible []ingress.Door) {
@@ -125,7 +129,7 @@ func allRedirect(ctx context.Context, r *conformance.Case, doors []ingress.Door,
 					continue
 				}
 				responses++
-				if err := redirects(method, d.Name(), got); err != nil {
+				if err := r.Intercept(ctx, func(g Gomega) { g.Expect(got).To(redirectToHTTPS(method, d.Name())) }); err != nil {
 					return responses, fmt.Errorf("%s: %w%s", through(d, e), err, howToRedirect(d))
 				}
 			}
@@ -149,48 +153,43 @@ func canaryToken(random *rand.Rand) string {
 
 // sendPlain sends a plaintext request with a token. An error means that there was no response.
 func sendPlain(ctx context.Context, to dial, method, host, token string) (response, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	conn, err := to(ctx)
-	if err != nil {
-		return response{}, &unreachable{err}
-	}
-	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
-		return response{}, fmt.Errorf("setting a deadline: %w", err)
-	}
 	body := `{"a":"` + token + `"}`
-	got, err := roundTrip(conn, fmt.Sprintf("%s /v1/cubbyhole/vaultproof HTTP/1.1\r\nHost: %s\r\nX-Vault-Token: %s\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", method, host, token, len(body), body))
+	request := fmt.Sprintf("%s /v1/cubbyhole/vaultproof HTTP/1.1\r\nHost: %s\r\nX-Vault-Token: %s\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", method, host, token, len(body), body)
+	got, err := overTCP(ctx, to, func(conn net.Conn) (response, error) { return roundTrip(conn, request) })
 	if err == nil && got.status == 0 {
 		err = errors.New("the connection was closed without a response")
 	}
 	return got, err
 }
 
-// redirects verifies that the response redirects to HTTPS on the same host.
-func redirects(method, host string, got response) error {
-	if got.ofVault() {
-		return fmt.Errorf("Vault itself responded to a plaintext %s with status %d: the token crossed the network unencrypted", method, got.status)
-	}
-	if got.status/100 != 3 { // any redirect: OpenShift's router sends only 302, and Vault clients do not cache a 301
-		return fmt.Errorf("a plaintext %s returned status %d, expected a redirect to HTTPS", method, got.status)
-	}
-	location := got.header.Get("Location")
-	to, err := url.Parse(location)
-	if err != nil || to.Scheme != "https" || to.Hostname() != host || to.Port() != "" && to.Port() != "443" {
-		return fmt.Errorf("a plaintext %s was redirected to %q, expected https://%s on the default port", method, location, host)
-	}
-	return nil
+// redirectToHTTPS succeeds if the response redirects to HTTPS on the same host.
+func redirectToHTTPS(method, host string) OmegaMatcher {
+	return conformance.Matcher(func(got response) error {
+		if got.ofVault() {
+			return fmt.Errorf("Vault itself responded to a plaintext %s with status %d: the token crossed the network unencrypted", method, got.status)
+		}
+		if got.status/100 != 3 { // any redirect: OpenShift's router sends only 302, and Vault clients do not cache a 301
+			return fmt.Errorf("a plaintext %s returned status %d, expected a redirect to HTTPS", method, got.status)
+		}
+		location := got.header.Get("Location")
+		to, err := url.Parse(location)
+		if err != nil || to.Scheme != "https" || to.Hostname() != host || to.Port() != "" && to.Port() != "443" {
+			return fmt.Errorf("a plaintext %s was redirected to %q, expected https://%s on the default port", method, location, host)
+		}
+		return nil
+	})
 }
 
-// tokenStayedOut verifies that the token was not captured at any pod.
-func tokenStayedOut(seen map[string]captured) error {
-	for _, pod := range slices.Sorted(maps.Keys(seen)) {
-		if n := seen[pod].Found[findToken]; n > 0 {
-			return fmt.Errorf("a token sent in plaintext to the ingress was captured %d times at Vault pod %s (interface %q); the ingress must redirect the request without forwarding it", n, pod, seen[pod].Interface)
+// containNoToken succeeds if the token was not captured at any pod.
+func containNoToken() OmegaMatcher {
+	return conformance.Matcher(func(seen map[string]captured) error {
+		for _, pod := range slices.Sorted(maps.Keys(seen)) {
+			if n := seen[pod].Found[findToken]; n > 0 {
+				return fmt.Errorf("a token sent in plaintext to the ingress was captured %d times at Vault pod %s (interface %q); the ingress must redirect the request without forwarding it", n, pod, seen[pod].Interface)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func packets(seen map[string]captured) (total int64) {

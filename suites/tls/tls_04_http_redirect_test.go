@@ -61,7 +61,7 @@ func TestPlainHTTPIsRedirected(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			expectError(t, name, redirects(method, publicHost, got), c.want)
+			expectError(t, name, mismatch(t, got, redirectToHTTPS(method, publicHost)), c.want)
 		}
 	}
 }
@@ -111,9 +111,9 @@ func TestTheTokenIsSentInPlaintext(t *testing.T) {
 
 func TestTokenStayedOut(t *testing.T) {
 	clean := map[string]captured{"vault-0": {Found: map[string]int{findToken: 0, "hello0": 4}}, "vault-1": {Found: map[string]int{findToken: 0}}}
-	expectError(t, "a token that got no further", tokenStayedOut(clean), "")
+	expectError(t, "a token that got no further", mismatch(t, clean, containNoToken()), "")
 	clean["vault-1"] = captured{Interface: "veth1", Found: map[string]int{findToken: 1}}
-	expectError(t, "a token that arrived", tokenStayedOut(clean), "at Vault pod vault-1")
+	expectError(t, "a token that arrived", mismatch(t, clean, containNoToken()), "at Vault pod vault-1")
 	if n := total(clean, "hello0"); n != 4 {
 		t.Errorf("counted %d handshakes", n)
 	}

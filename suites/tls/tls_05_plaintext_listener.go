@@ -7,25 +7,22 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
-
-// plainTimeout limits one plaintext request. A server responds immediately or not at all.
-const plainTimeout = 10 * time.Second
-
-// maxResponse is the number of bytes of a response that are read.
-const maxResponse = 64 << 10
 
 var tls05 = conformance.Check{
 	ID: "TLS-05", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
@@ -47,146 +44,121 @@ var tls05 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
-	traits, err := r.Target.Traits(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if traits.Plaintext && traits.Mesh != "" {
-		return meshEnforcesTLS(ctx, r, traits.Mesh, pods)
-	}
-	for _, pod := range pods {
-		a, err := plainHealthRequest(ctx, r.Target, pod.Name)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		if err := refusesPlaintext(pod.Name, a); err != nil {
+var _ = conformance.Assert(tls05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	pods, port := vaultPods(ctx, g, r), r.Target.Port()
+	if traits := conformance.Observe(r.Target.Traits(ctx)); traits.Plaintext && traits.Mesh != "" {
+		r.By("sending plain HTTP to every pod from outside the service mesh")
+		proxy := target.Permission{Verb: "get", Resource: "pods", Subresource: "proxy", Namespace: r.Target.Namespace}
+		if err := r.Requires(ctx, "through the API server whether the service mesh "+traits.Mesh+" enforces TLS", proxy); err != nil {
 			return err
 		}
+		for _, pod := range pods {
+			g.Expect(proxiedHealthRequest(ctx, r.Target, pod)).To(beRejectedByMesh(r, traits.Mesh, pod.Name, port))
+		}
+		r.Note("Vault serves plain HTTP inside its pods, and the service mesh %s enforces TLS for incoming connections: tokens are unencrypted only between the mesh proxy and Vault", traits.Mesh)
+		return nil
 	}
-	files, err := r.Target.ConfigFiles(ctx)
-	if err != nil {
-		return r.ObservationError(err)
+
+	r.By("sending plain HTTP to every pod")
+	for _, pod := range pods {
+		g.Expect(plainHealthRequest(ctx, r.Target, pod.Name)).To(rejectPlaintext(pod.Name, port))
 	}
-	if err := noPlainListenerIn(files); err != nil {
-		return err
-	}
+
+	r.By("reading the listeners in the configuration files")
+	files := conformance.Observe(r.Target.ConfigFiles(ctx))
+	g.Expect(files).To(conformance.Matcher(noPlainListenerIn))
+
 	// Standbys forward this request, so the response describes only the active pod. The files above cover all pods.
-	secret, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
+	r.By("reading the listeners of the running server")
+	config, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
 	if errors.Is(err, target.ErrNoPrivilege) {
 		if !r.Target.HasToken() && mentionsListener(files) {
 			return nil
 		}
-		return r.Inconclusive("no pod serves plaintext on port %d, but the list of other listeners cannot be read: %w", target.VaultPort, err)
+		return r.Inconclusive("no pod serves plaintext on port %d, but the list of other listeners cannot be read: %w", port, err)
 	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	listeners, err := onlyTLSListeners(secret.Data)
-	r.Measure("listeners_total", float64(listeners))
-	return err
+	conformance.Prepare(err)
+	listeners, _ := config.Data["listeners"].([]any)
+	r.Measure("listeners_total", float64(len(listeners)))
+	g.Expect(listeners).To(allUseTLS())
+	return nil
 })
 
-// response is a leniently parsed HTTP response.
-type response struct {
-	status int // 0 if the connection was closed without an HTTP response
-	header http.Header
-	body   string
+var _ = conformance.Lint(tls05, conformance.Static{
+	Body: static.OfConfig(staticListeners), Remaining: "the responses of the pods to plain HTTP", Settings: []string{"tls_disable", "args"},
+})
+
+func staticListeners(r *conformance.Case, start *nextstart.Start) error {
+	if r.Target.Plaintext && r.Traits.Mesh != "" {
+		return r.Skip("Vault leaves TLS to the service mesh %s, and only a cluster shows whether the mesh enforces it", r.Traits.Mesh)
+	}
+	if err := noPlainListenerIn(start.ConfigTexts()); err != nil {
+		return err
+	}
+	switch {
+	case r.Target.Plaintext && start.DevMode():
+		return errors.New("Vault runs in dev mode, which serves plain HTTP; use a configuration with TLS on every listener")
+	case r.Target.Plaintext:
+		return fmt.Errorf("the Vault container's own address uses http://, so port %d serves plain HTTP; enable TLS on every listener", r.Target.Port())
+	}
+	return nil
 }
 
 // plainHealthRequest requests sys/health over plain HTTP from a pod's API port. A connection that is closed without a
 // response is not an error.
 func plainHealthRequest(ctx context.Context, t *target.Target, pod string) (response, error) {
-	ctx, cancel := context.WithTimeout(ctx, plainTimeout)
-	defer cancel()
-	conn, err := t.DialPod(ctx, pod, t.Port())
-	if err != nil {
-		return response{}, err
-	}
-	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(plainTimeout)); err != nil {
-		return response{}, fmt.Errorf("setting a deadline on the connection to pod %s: %w", pod, err)
-	}
-	const request = "GET /v1/sys/health HTTP/1.1\r\nHost: vault\r\nConnection: close\r\n\r\n"
-	if _, err := io.WriteString(conn, request); err != nil {
-		return response{}, fmt.Errorf("sending a plaintext request to pod %s: %w", pod, err)
-	}
-	a, err := readResponse(conn)
-	if isRefused(err) {
-		return a, fmt.Errorf("nothing is listening on port %d of pod %s: %w", t.Port(), pod, err)
-	} else if err != nil {
-		return a, fmt.Errorf("sending a plaintext request to pod %s: %w", pod, err)
-	}
-	return a, nil
-}
-
-// parseResponse parses data that may be an HTTP response, a TLS alert, or empty.
-func parseResponse(raw []byte) response {
-	head, body, _ := strings.Cut(string(raw), "\r\n\r\n")
-	lines := strings.Split(head, "\r\n")
-	a := response{body: body, header: http.Header{}}
-	if version, rest, ok := strings.Cut(lines[0], " "); ok && strings.HasPrefix(version, "HTTP/") {
-		code, _, _ := strings.Cut(rest, " ")
-		a.status, _ = strconv.Atoi(code)
-	}
-	for _, line := range lines[1:] {
-		if name, value, ok := strings.Cut(line, ":"); ok {
-			a.header.Add(name, strings.TrimSpace(value))
+	return overTCP(ctx, toPod(t, pod, t.Port()), func(conn net.Conn) (response, error) {
+		if _, err := io.WriteString(conn, healthRequest); err != nil {
+			return response{}, fmt.Errorf("sending a plaintext request to pod %s: %w", pod, err)
 		}
-	}
-	return a
-}
-
-// ofVault reports whether the response came from Vault.
-func (a response) ofVault() bool {
-	for name := range a.header {
-		if strings.HasPrefix(strings.ToLower(name), "x-vault-") {
-			return true
+		a, err := readResponse(conn)
+		if isRefused(err) {
+			return a, fmt.Errorf("nothing is listening on port %d of pod %s: %w", t.Port(), pod, err)
+		} else if err != nil {
+			return a, fmt.Errorf("sending a plaintext request to pod %s: %w", pod, err)
 		}
-	}
-	var health map[string]any
-	return json.Unmarshal([]byte(a.body), &health) == nil && (health["initialized"] != nil || health["errors"] != nil)
+		return a, nil
+	})
 }
 
-// refusesPlaintext verifies that a plaintext request was rejected. Go's TLS listener responds to one with a plaintext
-// 400, which does not come from Vault's API.
-func refusesPlaintext(pod string, a response) error {
-	switch {
-	case a.ofVault():
-		return fmt.Errorf("Vault in pod %s served sys/health in plaintext (status %d) on port %d; enable TLS on every listener", pod, a.status, target.VaultPort)
-	case a.status == 0, a.status == http.StatusBadRequest:
+// rejectPlaintext succeeds if a plaintext request was rejected. Go's TLS listener responds to one with a plaintext 400,
+// which does not come from Vault's API.
+func rejectPlaintext(pod string, port int) OmegaMatcher {
+	return conformance.Matcher(func(a response) error {
+		switch {
+		case a.ofVault():
+			return fmt.Errorf("Vault in pod %s served sys/health in plaintext (status %d) on port %d; enable TLS on every listener", pod, a.status, port)
+		case a.status == 0, a.status == http.StatusBadRequest:
+			return nil
+		default:
+			return fmt.Errorf("port %d of pod %s responded to plain HTTP with status %d, expected a TLS listener that rejects it", port, pod, a.status)
+		}
+	})
+}
+
+// allUseTLS succeeds if every listener in sys/config/state/sanitized uses TLS.
+func allUseTLS() OmegaMatcher {
+	return conformance.Matcher(func(listeners []any) error {
+		if len(listeners) == 0 {
+			return errors.New("sys/config/state/sanitized lists no listeners")
+		}
+		var plain []string
+		for _, entry := range listeners {
+			block, _ := entry.(map[string]any)
+			settings, _ := block["config"].(map[string]any)
+			if settings == nil {
+				return errors.New("a listener in sys/config/state/sanitized has no config")
+			}
+			if isTrue(settings["tls_disable"]) {
+				plain = append(plain, fmt.Sprintf("%v %v", block["type"], settings["address"]))
+			}
+		}
+		if len(plain) > 0 {
+			slices.Sort(plain)
+			return fmt.Errorf("sys/config/state/sanitized shows tls_disable on listener %s; enable TLS on every listener, including loopback", strings.Join(plain, ", "))
+		}
 		return nil
-	default:
-		return fmt.Errorf("port %d of pod %s responded to plain HTTP with status %d, expected a TLS listener that rejects it", target.VaultPort, pod, a.status)
-	}
-}
-
-// onlyTLSListeners verifies that every listener in sys/config/state/sanitized uses TLS, and returns their number.
-func onlyTLSListeners(config map[string]any) (int, error) {
-	listeners, ok := config["listeners"].([]any)
-	if !ok || len(listeners) == 0 {
-		return 0, errors.New("sys/config/state/sanitized lists no listeners")
-	}
-	var plain []string
-	for _, entry := range listeners {
-		block, _ := entry.(map[string]any)
-		settings, _ := block["config"].(map[string]any)
-		if settings == nil {
-			return 0, errors.New("a listener in sys/config/state/sanitized has no config")
-		}
-		if isTrue(settings["tls_disable"]) {
-			plain = append(plain, fmt.Sprintf("%v %v", block["type"], settings["address"]))
-		}
-	}
-	if len(plain) > 0 {
-		slices.Sort(plain)
-		return 0, fmt.Errorf("sys/config/state/sanitized shows tls_disable on listener %s; enable TLS on every listener, including loopback", strings.Join(plain, ", "))
-	}
-	return len(listeners), nil
+	})
 }
 
 var listener = regexp.MustCompile(`(?m)^[^#/\n]*\blistener\b`)
@@ -204,12 +176,7 @@ func noPlainListenerIn(files map[string]string) error {
 }
 
 func mentionsListener(files map[string]string) bool {
-	for _, text := range files {
-		if listener.MatchString(text) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(slices.Collect(maps.Values(files)), listener.MatchString)
 }
 
 // isTrue interprets a boolean in any form that Vault's configuration accepts.

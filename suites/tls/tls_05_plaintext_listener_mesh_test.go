@@ -7,6 +7,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 func TestRefusedByMesh(t *testing.T) {
@@ -24,7 +26,7 @@ func TestRefusedByMesh(t *testing.T) {
 		"timeout":                 {"error trying to reach service: dial tcp 10.0.0.2:8200: i/o timeout", away, "received no response"},
 		"another server responds": {"hello", nil, "received no response"},
 	} {
-		err := refusedByMesh("istio", "vault-0", 8200, response{body: c.body}, c.err)
+		err := mismatch(t, proxied{response{body: c.body}, c.err}, beRejectedByMesh(&conformance.Case{}, "istio", "vault-0", 8200))
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

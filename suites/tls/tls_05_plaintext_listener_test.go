@@ -14,13 +14,13 @@ func TestRefusesPlaintext(t *testing.T) {
 		"Go's TLS listener":  {"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n", ""},
 		"closed":             {"", ""},
 		"TLS alert":          {"\x15\x03\x01\x00\x02\x02\x16", ""},
-		"Vault":              {"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{\"initialized\":true,\"sealed\":false}", "served sys/health in plaintext (status 200)"},
+		"Vault":              {"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{\"initialized\":true,\"sealed\":false}", "served sys/health in plaintext (status 200) on port 8443"},
 		"a sealed Vault":     {"HTTP/1.1 503 Service Unavailable\r\n\r\n{\"initialized\":true,\"sealed\":true}", "status 503"},
 		"Vault that refuses": {"HTTP/1.1 400 Bad Request\r\n\r\n{\"errors\":[\"missing client token\"]}", "in plaintext"},
 		"Vault by header":    {"HTTP/1.1 400 Bad Request\r\nX-Vault-Hostname: vault-0\r\n\r\n", "in plaintext"},
-		"a proxy":            {"HTTP/1.1 301 Moved\r\nLocation: https://x\r\n\r\n", "responded to plain HTTP with status 301"},
+		"a proxy":            {"HTTP/1.1 301 Moved\r\nLocation: https://x\r\n\r\n", "port 8443 of pod vault-0 responded to plain HTTP with status 301"},
 	} {
-		err := refusesPlaintext("vault-0", parseResponse([]byte(c.raw)))
+		err := mismatch(t, parseResponse([]byte(c.raw)), rejectPlaintext("vault-0", 8443))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -28,16 +28,16 @@ func TestRefusesPlaintext(t *testing.T) {
 }
 
 func TestOnlyTLSListeners(t *testing.T) {
-	config := func(text string) map[string]any {
-		var data map[string]any
+	config := func(text string) []any {
+		var data struct{ Listeners []any }
 		if err := json.Unmarshal([]byte(text), &data); err != nil {
 			t.Fatal(err)
 		}
-		return data
+		return data.Listeners
 	}
 	good := `{"config":{"address":"[::]:8200","tls_cert_file":"/c"},"type":"tcp"}`
-	if n, err := onlyTLSListeners(config(`{"listeners":[` + good + `]}`)); err != nil || n != 1 {
-		t.Errorf("%d listeners (%v)", n, err)
+	if err := mismatch(t, config(`{"listeners":[`+good+`]}`), allUseTLS()); err != nil {
+		t.Error(err)
 	}
 	for name, text := range map[string]string{
 		"loopback in clear":     `{"listeners":[` + good + `,{"config":{"address":"127.0.0.1:8300","tls_disable":true},"type":"tcp"}]}`,
@@ -48,11 +48,11 @@ func TestOnlyTLSListeners(t *testing.T) {
 		"no listeners at all":   `{}`,
 		"a listener unreadable": `{"listeners":[{"type":"tcp"}]}`,
 	} {
-		if _, err := onlyTLSListeners(config(text)); err == nil {
+		if err := mismatch(t, config(text), allUseTLS()); err == nil {
 			t.Errorf("%s: passes", name)
 		}
 	}
-	if _, err := onlyTLSListeners(config(`{"listeners":[{"config":{"tls_disable":"false"},"type":"tcp"}]}`)); err != nil {
+	if err := mismatch(t, config(`{"listeners":[{"config":{"tls_disable":"false"},"type":"tcp"}]}`), allUseTLS()); err != nil {
 		t.Errorf("tls_disable=false: %v", err)
 	}
 }

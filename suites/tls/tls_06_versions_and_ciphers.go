@@ -1,14 +1,19 @@
 package tls
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var tls06 = conformance.Check{
@@ -24,25 +29,48 @@ var tls06 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(tls06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := blockedByPlaintext(r.Target, "TLS versions and ciphers cannot be checked"); err != nil {
 		return err
 	}
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
-	for _, pod := range pods {
+
+	r.By("offering each TLS version and the weak ciphers to every pod")
+	for _, pod := range vaultPods(ctx, g, r) {
 		m, err := negotiate(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
 		if err != nil {
 			return r.ObservationError(fmt.Errorf("TLS handshake with pod %s: %w", pod.Name, err))
 		}
-		if err := modern(pod.Name, m); err != nil {
-			return err
-		}
+		g.Expect(m).To(allowOnlyModernTLS(pod.Name, r.Target.Port()))
 	}
 	return nil
 })
+
+var _ = conformance.Lint(tls06, conformance.Static{
+	Body: static.OfConfig(staticVersions), Remaining: "handshakes with the pods", Settings: []string{"tls_min_version", "tls_max_version", "tls_cipher_suites"},
+})
+
+var versionsByName = map[string]uint16{"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13}
+
+// staticVersions evaluates the handshakes that the listener's settings permit.
+func staticVersions(r *conformance.Case, start *nextstart.Start) error {
+	if err := blockedByPlaintext(r.Target, "TLS versions and ciphers cannot be checked"); err != nil {
+		return err
+	}
+	listener := start.APIListener(r.Target.Port())
+	m := matrix{versions: map[uint16]bool{}}
+	oldest := cmp.Or(versionsByName[listener["tls_min_version"]], tls.VersionTLS12)
+	newest := cmp.Or(versionsByName[listener["tls_max_version"]], tls.VersionTLS13)
+	for _, version := range allVersions {
+		m.versions[version] = oldest <= version && version <= newest
+	}
+	suites := strings.FieldsFunc(listener["tls_cipher_suites"], func(r rune) bool { return r == ',' || r == ' ' })
+	for _, suite := range tls.InsecureCipherSuites() {
+		if m.versions[tls.VersionTLS12] && slices.Contains(suites, suite.Name) {
+			m.weak = suite.ID
+		}
+	}
+	return modern(static.FirstPod(r.Target), r.Target.Port(), m)
+}
 
 // matrix records the TLS versions and ciphers that a server accepted.
 type matrix struct {
@@ -82,21 +110,25 @@ func negotiate(ctx context.Context, to dial, name string) (matrix, error) {
 }
 
 // modern verifies that the server accepts TLS 1.3, nothing older than TLS 1.2, and no insecure cipher.
-func modern(pod string, m matrix) error {
+func modern(pod string, port int, m matrix) error {
 	if !m.versions[tls.VersionTLS12] && !m.versions[tls.VersionTLS13] {
-		return fmt.Errorf("pod %s supports neither TLS 1.2 nor TLS 1.3 on port %d", pod, target.VaultPort)
+		return fmt.Errorf("pod %s supports neither TLS 1.2 nor TLS 1.3 on port %d", pod, port)
 	}
 	for _, version := range allVersions {
 		old := version < tls.VersionTLS12
 		switch {
 		case old && m.versions[version]:
-			return fmt.Errorf("pod %s accepts %s on port %d; require TLS 1.2 or later (tls_min_version)", pod, tls.VersionName(version), target.VaultPort)
+			return fmt.Errorf("pod %s accepts %s on port %d; require TLS 1.2 or later (tls_min_version)", pod, tls.VersionName(version), port)
 		case version == tls.VersionTLS13 && !m.versions[version]:
-			return fmt.Errorf("pod %s rejects TLS 1.3 on port %d; enable it (tls_max_version)", pod, target.VaultPort)
+			return fmt.Errorf("pod %s rejects TLS 1.3 on port %d; enable it (tls_max_version)", pod, port)
 		}
 	}
 	if m.weak != 0 {
-		return fmt.Errorf("pod %s accepts the cipher %s on port %d; disable ciphers that lack forward secrecy or have known weaknesses (tls_cipher_suites)", pod, tls.CipherSuiteName(m.weak), target.VaultPort)
+		return fmt.Errorf("pod %s accepts the cipher %s on port %d; disable ciphers that lack forward secrecy or have known weaknesses (tls_cipher_suites)", pod, tls.CipherSuiteName(m.weak), port)
 	}
 	return nil
+}
+
+func allowOnlyModernTLS(pod string, port int) OmegaMatcher {
+	return conformance.Matcher(func(m matrix) error { return modern(pod, port, m) })
 }

@@ -50,9 +50,9 @@ func TestModernTLS(t *testing.T) {
 	}{
 		"as Vault does by default": {&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS12}, ""},
 		"1.3 only":                 {&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS13}, ""},
-		"1.0 too":                  {&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS10}, "accepts TLS 1.0"},
+		"1.0 too":                  {&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS10}, "accepts TLS 1.0 on port 8443"},
 		"1.1 too":                  {&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS11}, "accepts TLS 1.1"},
-		"no 1.3":                   {&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12}, "rejects TLS 1.3"},
+		"no 1.3":                   {&tls.Config{Certificates: []tls.Certificate{good}, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12}, "rejects TLS 1.3 on port 8443"},
 		"no forward secrecy": {&tls.Config{Certificates: []tls.Certificate{old}, MinVersion: tls.VersionTLS12,
 			CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}}, "accepts the cipher TLS_RSA_WITH_AES_128_CBC_SHA"},
 		"triple DES": {&tls.Config{Certificates: []tls.Certificate{old}, MinVersion: tls.VersionTLS12,
@@ -62,9 +62,9 @@ func TestModernTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		expectError(t, name, modern("vault-0", m), c.want)
+		expectError(t, name, mismatch(t, m, allowOnlyModernTLS("vault-0", 8443)), c.want)
 	}
-	expectError(t, "nothing at all", modern("vault-0", matrix{versions: map[uint16]bool{}}), "supports neither")
+	expectError(t, "nothing at all", mismatch(t, matrix{versions: map[uint16]bool{}}, allowOnlyModernTLS("vault-0", 8443)), "supports neither")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

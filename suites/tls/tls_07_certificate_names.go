@@ -10,10 +10,13 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var tls07 = conformance.Check{
@@ -33,36 +36,25 @@ var tls07 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(tls07, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := blockedByPlaintext(r.Target, "clients and peers cannot verify Vault's identity"); err != nil {
 		return err
 	}
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
-	ways, err := routesTo(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	files, err := r.Target.ConfigFiles(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	joins, err := joinsIn(files)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+
+	r.By("collecting the names that clients and peers use")
+	pods := vaultPods(ctx, g, r)
+	ways := conformance.Observe(routesTo(ctx, r))
+	template := conformance.Observe(r.Target.Template(ctx))
+	files := conformance.Observe(r.Target.ConfigFiles(ctx))
+	joins := conformance.Observe(joinsIn(files))
 	joined, err := peerNames(joins)
 	if err != nil {
 		return err
 	}
 	roots, _ := x509.SystemCertPool() // on error, no CA is treated as public
 	use := usage{target: r.Target, hosts: publicHosts(ways.Doors), joined: joined, local: localNames(template.Spec, r.Target.Container)}
+
+	r.By("verifying each pod's certificate for those names")
 	var names []anyForm
 	elects, active := false, false
 	for _, pod := range pods {
@@ -75,34 +67,47 @@ var _ = conformance.It(tls07, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		leaf := seen.chain[0]
 		names = use.namesOf(pod.Name, leaf, byPublicCA(seen.chain, roots))
-		if err := covers(pod.Name, leaf, names); err != nil {
-			return err
-		}
+		g.Expect(leaf).To(coverNames(pod.Name, names))
 		if seen.leader.IsSelf {
 			active = true
-			if err := checkRedirectAddress(pod.Name, seen.leader.Address, leaf, ways.Doors); err != nil {
-				return err
-			}
+			g.Expect(leaf).To(coverRedirectAddress(pod.Name, seen.leader.Address, ways.Doors))
 		}
 		elects = elects || seen.leader.Enabled
 	}
 	r.Measure("names_total", float64(len(names)))
-	if elects && !active {
-		return r.Inconclusive("no pod reports that it is active, so the address advertised to clients is unknown")
-	}
+	g.Expect(active || !elects).To(BeTrue(), r.Inconclusive("no pod reports that it is active, so the address advertised to clients is unknown"))
 	return nil
 })
 
-// covers verifies that the certificate is valid for at least one form of each name.
-func covers(pod string, leaf *x509.Certificate, names []anyForm) error {
-	for _, name := range names {
-		var err error
-		if !slices.ContainsFunc(name, func(form string) bool { err = leaf.VerifyHostname(form); return err == nil }) {
-			return fmt.Errorf("certificate %s of pod %s (valid until %s) is not valid for %s: clients that use that name must fail or skip verification, unless VAULT_TLS_SERVER_NAME or leader_tls_servername specifies another name: %w",
-				fingerprint(leaf), pod, leaf.NotAfter.UTC().Format("2006-01-02"), strings.Join(name, " or "), err)
-		}
+var _ = conformance.Lint(tls07, conformance.Static{
+	Body: static.OfConfig(staticJoins), Remaining: "the names in the certificates", Settings: []string{"leader_api_addr"},
+})
+
+func staticJoins(r *conformance.Case, start *nextstart.Start) error {
+	if err := blockedByPlaintext(r.Target, "clients and peers cannot verify Vault's identity"); err != nil {
+		return err
 	}
-	return nil
+	joins, err := joinsIn(start.ConfigTexts())
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	// A start script may replace any other address.
+	_, err = peerNames(slices.DeleteFunc(joins, func(j join) bool { return !strings.HasPrefix(j.Address, "http://") }))
+	return err
+}
+
+// coverNames succeeds if the certificate is valid for at least one form of each name.
+func coverNames(pod string, names []anyForm) OmegaMatcher {
+	return conformance.Matcher(func(leaf *x509.Certificate) error {
+		for _, name := range names {
+			var err error
+			if !slices.ContainsFunc(name, func(form string) bool { err = leaf.VerifyHostname(form); return err == nil }) {
+				return fmt.Errorf("certificate %s of pod %s (valid until %s) is not valid for %s: clients that use that name must fail or skip verification, unless VAULT_TLS_SERVER_NAME or leader_tls_servername specifies another name: %w",
+					fingerprint(leaf), pod, leaf.NotAfter.UTC().Format("2006-01-02"), strings.Join(name, " or "), err)
+			}
+		}
+		return nil
+	})
 }
 
 // join is a retry_join block in Vault's configuration.

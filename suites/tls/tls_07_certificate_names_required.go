@@ -3,7 +3,6 @@ package tls
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -12,8 +11,10 @@ import (
 	"slices"
 	"strings"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -33,38 +34,35 @@ type leader struct {
 
 // inspectPod reads a pod's certificate chain and sys/leader. Neither is sensitive, so the certificate is not verified.
 func inspectPod(ctx context.Context, to dial, name string) (podInfo, error) {
-	var got response
-	state, err := handshake(ctx, to, unverified(name), func(conn *tls.Conn) error {
-		var err error
-		got, err = roundTrip(conn, "GET /v1/sys/leader HTTP/1.0\r\nHost: vault\r\n\r\n")
-		return err
-	})
-	if len(state.PeerCertificates) == 0 {
+	got, chain, err := overTLS(ctx, to, unverified(name), "GET /v1/sys/leader HTTP/1.0\r\nHost: vault\r\n\r\n")
+	if len(chain) == 0 {
 		return podInfo{}, err
 	}
-	seen := podInfo{chain: state.PeerCertificates}
+	seen := podInfo{chain: chain}
 	_ = json.Unmarshal([]byte(got.body), &seen.leader)
 	return seen, nil
 }
 
-// checkRedirectAddress verifies that the certificate covers the address to which standbys redirect clients. A host
-// whose route terminates TLS is exempt, because clients see the route's certificate.
-func checkRedirectAddress(pod, address string, leaf *x509.Certificate, doors []ingress.Door) error {
-	if address == "" {
+// coverRedirectAddress succeeds if the certificate covers the address to which standbys redirect clients. A host whose
+// route terminates TLS is exempt, because clients see the route's certificate.
+func coverRedirectAddress(pod, address string, doors []ingress.Door) OmegaMatcher {
+	return conformance.Matcher(func(leaf *x509.Certificate) error {
+		if address == "" {
+			return nil
+		}
+		const fix = "set VAULT_API_ADDR to a name that the certificate covers (server.ha.apiAddr in HashiCorp's chart, which defaults to the pod's IP address)"
+		u, err := url.Parse(address)
+		if err != nil || u.Scheme != "https" {
+			return fmt.Errorf("the active pod %s redirects clients to %q, which is not an https address: %s", pod, address, fix)
+		}
+		if ingress.EndTLS(doors, u.Hostname()) {
+			return nil
+		}
+		if err := leaf.VerifyHostname(u.Hostname()); err != nil {
+			return fmt.Errorf("the active pod %s redirects clients to %s, which its certificate %s does not cover: a standby that cannot forward a request redirects to that address, and the client must then fail or skip verification; %s: %w", pod, address, fingerprint(leaf), fix, err)
+		}
 		return nil
-	}
-	const fix = "set VAULT_API_ADDR to a name that the certificate covers (server.ha.apiAddr in HashiCorp's chart, which defaults to the pod's IP address)"
-	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "https" {
-		return fmt.Errorf("the active pod %s redirects clients to %q, which is not an https address: %s", pod, address, fix)
-	}
-	if ingress.EndTLS(doors, u.Hostname()) {
-		return nil
-	}
-	if err := leaf.VerifyHostname(u.Hostname()); err != nil {
-		return fmt.Errorf("the active pod %s redirects clients to %s, which its certificate %s does not cover: a standby that cannot forward a request redirects to that address, and the client must then fail or skip verification; %s: %w", pod, address, fingerprint(leaf), fix, err)
-	}
-	return nil
+	})
 }
 
 // byPublicCA reports whether a publicly trusted CA issued the certificate. Public CAs do not certify IP addresses or

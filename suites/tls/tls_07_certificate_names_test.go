@@ -49,7 +49,7 @@ func TestTheCertificateIsForEveryName(t *testing.T) {
 			if missing != "" {
 				want = "is not valid for"
 			}
-			expectError(t, certificate+" without "+missing, covers("vault-2", leaf, c.use.namesOf("vault-2", leaf, false)), want)
+			expectError(t, certificate+" without "+missing, mismatch(t, leaf, coverNames("vault-2", c.use.namesOf("vault-2", leaf, false))), want)
 		}
 	}
 }
@@ -95,14 +95,14 @@ func TestACertificateOfAPublicCA(t *testing.T) {
 			t.Errorf("%s: it counts as one of a public CA", name)
 		}
 	}
-	expectError(t, "by a public CA", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "")
-	expectError(t, "by a CA of one's own", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], false)), "is not valid for")
+	expectError(t, "by a public CA", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "")
+	expectError(t, "by a CA of one's own", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], false))), "is not valid for")
 	use.joined = map[string][]string{"vault-0": {"vault-0.vault-internal"}}
-	expectError(t, "joined by a name that it is not for", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "is not valid for vault-0.vault-internal")
+	expectError(t, "joined by a name that it is not for", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "is not valid for vault-0.vault-internal")
 	use.joined = map[string][]string{"vault-0": {publicHost}} // by leader_tls_servername
-	expectError(t, "joined by its own name", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "")
+	expectError(t, "joined by its own name", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "")
 	use.hosts = []string{"other.example.org"}
-	expectError(t, "for another public host", covers("vault-0", acme[0], use.namesOf("vault-0", acme[0], true)), "is not valid for other.example.org")
+	expectError(t, "for another public host", mismatch(t, acme[0], coverNames("vault-0", use.namesOf("vault-0", acme[0], true))), "is not valid for other.example.org")
 }
 
 func TestLocalNames(t *testing.T) {
@@ -146,7 +146,7 @@ func TestCheckRedirectAddress(t *testing.T) {
 		"https://[fd00::3]:8200":              "https://[fd00::3]:8200",
 		"http://vault-0.vault-internal:8200":  "is not an https address",
 	} {
-		expectError(t, address, checkRedirectAddress("vault-0", address, leaf, []ingress.Door{ended}), want)
+		expectError(t, address, mismatch(t, leaf, coverRedirectAddress("vault-0", address, []ingress.Door{ended})), want)
 	}
 }
 

@@ -2,7 +2,6 @@ package tls
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -42,18 +42,14 @@ var tls08 = conformance.Check{
 // readinessFix is a fix that also works with a third-party chart.
 const readinessFix = "use a readiness probe that verifies the certificate: if the chart sets the probe, add a container whose readiness probe runs \"vault status\" with VAULT_CACERT (server.extraContainers in HashiCorp's chart)"
 
-var _ = conformance.It(tls08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(tls08, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	if err := blockedByPlaintext(r.Target, "probes and sidecars have no certificate to verify"); err != nil {
 		return err
 	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	environments, err := environmentsOf(ctx, r.Target, template.Spec)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+
+	r.By("reading the commands and the environment of every container")
+	template := conformance.Observe(r.Target.Template(ctx))
+	environments := conformance.Observe(environmentsOf(ctx, r.Target, template.Spec))
 	doubts, err := skipsNoVerification(template.Spec, environments)
 	if err != nil {
 		return err
@@ -66,26 +62,36 @@ var _ = conformance.It(tls08, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if !othersProbed(template.Spec, r.Target.Container) {
 		return own.evaluateAlone(r)
 	}
+
+	r.By("watching a test pod that serves a certificate from another CA")
 	i, err := startImpostor(ctx, r, template)
 	if err != nil {
 		return err
 	}
-	seen, err := i.watch(ctx)
-	if err != nil {
-		return r.ObservationError(err)
+	seen, watch := impostorResult{noSidecar: r.Target.SidecarContainer == ""}, watchFor(i.pod.Spec)
+	var readErr error
+	testPod := func() (impostorResult, error) {
+		if seen.ready.IsZero() {
+			readErr = i.look(ctx, &seen)
+		}
+		return seen, conformance.Violation(readErr)
 	}
+	err = r.Intercept(ctx, func(g Gomega) {
+		g.Eventually(testPod).Within(impostorStart + watch).Should(beProbed(r))
+		g.Consistently(testPod).Within(watch).Should(stayUnready())
+		g.Expect(seen).To(haveCertificateRejected(r))
+	})
+	conformance.Prepare(readErr)
 	r.Measure("impostor_answers_total", float64(seen.answered))
 	r.Measure("impostor_refusals_total", float64(seen.refused))
-	err = neverReady(seen)
-	switch {
-	case errors.Is(err, errNoEvidence):
-		return r.ObservationError(err)
-	case err != nil && own.command != "" && own.trust == unclear:
+	if conformance.IsFailure(err) && own.command != "" && own.trust == unclear {
 		return own.evaluateAlone(r) // the test pod lacked this probe, which might have kept it unready
-	case err != nil:
-		return err
 	}
-	return r.ObservationError(doubted(doubts))
+	return cmp.Or(err, r.ObservationError(doubted(doubts)))
+})
+
+var _ = conformance.Lint(tls08, conformance.Static{
+	Remaining: "variables from other manifests, and the probes of sidecars", Settings: append([]string{"readinessProbe", "postStart", "preStop"}, skipVariables...),
 })
 
 // errNoEvidence means that there were too few observations for a result.
@@ -103,18 +109,35 @@ type impostorResult struct {
 	noSidecar bool
 }
 
-// neverReady verifies that the pod never became Ready, and that its certificate was the cause.
-func neverReady(d impostorResult) error {
-	switch {
-	case !d.ready.IsZero():
-		return fmt.Errorf("a test pod with a certificate from another CA became Ready at %s after serving %d requests, so it would receive traffic: no readiness probe verifies the certificate (the kubelet's built-in HTTPS probes never do); %s",
-			d.ready.UTC().Format("15:04:05"), d.answered, readinessFix)
-	case d.answered == 0 && d.refused == 0:
-		return fmt.Errorf("%w: no client connected to the test pod", errNoEvidence)
-	case d.refused == 0 && !blamesCertificate(d.sidecar):
-		return fmt.Errorf("%w: the test pod never became ready, but no client rejected the certificate and the sidecar logged no certificate error", errNoEvidence)
-	}
-	return nil
+// beProbed succeeds once a client has connected to the pod, or the pod is Ready.
+func beProbed(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(d impostorResult) error {
+		if d.ready.IsZero() && d.answered+d.refused == 0 {
+			return r.Inconclusive("%w: no client connected to the test pod", errNoEvidence)
+		}
+		return nil
+	})
+}
+
+// stayUnready succeeds if the pod has never been Ready.
+func stayUnready() OmegaMatcher {
+	return conformance.Matcher(func(d impostorResult) error {
+		if !d.ready.IsZero() {
+			return fmt.Errorf("a test pod with a certificate from another CA became Ready at %s after serving %d requests, so it would receive traffic: no readiness probe verifies the certificate (the kubelet's built-in HTTPS probes never do); %s",
+				d.ready.UTC().Format("15:04:05"), d.answered, readinessFix)
+		}
+		return nil
+	})
+}
+
+// haveCertificateRejected is inconclusive unless the certificate explains why the pod is not Ready.
+func haveCertificateRejected(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(d impostorResult) error {
+		if d.refused == 0 && !blamesCertificate(d.sidecar) {
+			return r.Inconclusive("%w: the test pod never became ready, but no client rejected the certificate and the sidecar logged no certificate error", errNoEvidence)
+		}
+		return nil
+	})
 }
 
 // blamesCertificate reports whether the log contains a certificate error from crypto/tls.
@@ -140,32 +163,4 @@ func watchFor(spec corev1.PodSpec) time.Duration {
 		}
 	}
 	return longest
-}
-
-// watch waits for the first connection to the impostor, and then observes its pod for watchFor.
-func (i *impostor) watch(ctx context.Context) (impostorResult, error) {
-	watch := watchFor(i.pod.Spec)
-	ctx, cancel := context.WithTimeout(ctx, impostorStart+watch)
-	defer cancel()
-	d := impostorResult{noSidecar: i.target.SidecarContainer == ""}
-	var until time.Time
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for until.IsZero() || time.Now().Before(until) {
-		if err := i.look(ctx, &d); err != nil {
-			return d, err
-		}
-		if until.IsZero() && d.answered+d.refused > 0 {
-			until = time.Now().Add(watch)
-		}
-		if !d.ready.IsZero() {
-			return d, nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return d, nil // the caller evaluates the observations so far
-		}
-	}
-	return d, nil
 }

@@ -129,7 +129,7 @@ func TestNeverReady(t *testing.T) {
 		"no connections":                {impostorResult{}, "no client connected"},
 		"unready for some other reason": {impostorResult{answered: 9, sidecar: "custody is away"}, "no client rejected the certificate"},
 	} {
-		expectError(t, name, neverReady(c.seen), c.want)
+		expectError(t, name, mismatch(t, c.seen, beProbed(&conformance.Case{}), stayUnready(), haveCertificateRejected(&conformance.Case{})), c.want)
 	}
 }
 

@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
@@ -37,20 +39,16 @@ var tls09 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
-	stranger, err := untrustedCertificate()
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(tls09, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	pods := vaultPods(ctx, g, r)
+	untrusted := conformance.Observe(untrustedCertificate())
+
+	r.By("connecting to every pod's cluster port without valid credentials")
 	tried, port := 0, r.Target.ClusterPort(r.Traits.Servers)
 	for _, pod := range pods {
 		where := fmt.Sprintf("port %d of pod %s", port, pod.Name)
 		to := toPod(r.Target, pod.Name, port)
-		for _, attempt := range intrusions(stranger) {
+		for _, attempt := range intrusions(untrusted) {
 			got, err := attempt.try(ctx, to)
 			if isRefused(err) && r.Traits.Standalone {
 				r.Note("nothing is listening on %s, which is expected for a Vault without high availability", where)
@@ -59,9 +57,7 @@ var _ = conformance.It(tls09, conformance.Conformance, func(ctx ginkgo.SpecConte
 			if err != nil {
 				return r.ObservationError(fmt.Errorf("connecting to %s (the cluster port): %w", where, err))
 			}
-			if err := keptOut(where, attempt.what, got); err != nil {
-				return err
-			}
+			g.Expect(got).To(beRejected(where, attempt.what))
 			tried++
 		}
 	}
@@ -89,12 +85,12 @@ type intrusion struct {
 	config *tls.Config
 }
 
-func intrusions(stranger tls.Certificate) []intrusion {
+func intrusions(untrusted tls.Certificate) []intrusion {
 	speak := func(what string, client bool, protocols ...string) intrusion {
 		config := unverified("localhost")
 		config.NextProtos = protocols
 		if client {
-			config.Certificates = []tls.Certificate{stranger}
+			config.Certificates = []tls.Certificate{untrusted}
 		}
 		return intrusion{what, config}
 	}
@@ -140,29 +136,23 @@ func (i intrusion) try(ctx context.Context, to dial) (reception, error) {
 
 // plainRequest sends a plaintext request. A connection that is closed without a response is not an error.
 func plainRequest(ctx context.Context, to dial) (response, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	conn, err := to(ctx)
-	if err != nil {
-		return response{}, err
-	}
-	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
-		return response{}, fmt.Errorf("setting a deadline: %w", err)
-	}
-	if _, err := io.WriteString(conn, "GET /v1/sys/health HTTP/1.1\r\nHost: vault\r\nConnection: close\r\n\r\n"); err != nil {
-		return response{}, noListenerError(conn, err) // nil if the server closed the connection before the request was sent
-	}
-	return readResponse(conn)
+	return overTCP(ctx, to, func(conn net.Conn) (response, error) {
+		if _, err := io.WriteString(conn, healthRequest); err != nil {
+			return response{}, noListenerError(conn, err) // nil if the server closed the connection before the request was sent
+		}
+		return readResponse(conn)
+	})
 }
 
-// keptOut verifies that the server rejected an attempt.
-func keptOut(where, what string, got reception) error {
-	switch {
-	case got.accepted:
-		return fmt.Errorf("%s accepted %s; it must accept only mutual TLS from the servers of this Vault cluster", where, what)
-	case got.response.ofVault(), got.response.status != 0 && got.response.status != http.StatusBadRequest:
-		return fmt.Errorf("%s responded to %s with status %d, expected no response", where, what, got.response.status)
-	}
-	return nil
+// beRejected succeeds if the server rejected an attempt.
+func beRejected(where, what string) OmegaMatcher {
+	return conformance.Matcher(func(got reception) error {
+		switch {
+		case got.accepted:
+			return fmt.Errorf("%s accepted %s; it must accept only mutual TLS from the servers of this Vault cluster", where, what)
+		case got.response.ofVault(), got.response.status != 0 && got.response.status != http.StatusBadRequest:
+			return fmt.Errorf("%s responded to %s with status %d, expected no response", where, what, got.response.status)
+		}
+		return nil
+	})
 }

@@ -101,7 +101,7 @@ func TestIntrudersAreKeptOut(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: %v", attempt.what, err)
 				}
-				if failed = keptOut("vault-0", attempt.what, got); failed != nil {
+				if failed = mismatch(t, got, beRejected("vault-0", attempt.what)); failed != nil {
 					break
 				}
 			}

@@ -2,6 +2,7 @@ package tls
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -46,53 +48,48 @@ var tls10 = conformance.Check{
 }
 
 // No rollback is needed, because the new certificate has the same root and lifetime.
-var _ = conformance.It(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	switch own, err := installedByUs(ctx, r.Target); {
-	case err != nil:
-		return r.ObservationError(err)
-	case !own:
-		return r.Skip("StatefulSet %s/%s was not installed by vaultproof (no label %s=%s), and vaultproof renews only certificates that it manages", r.Target.Namespace, r.Target.StatefulSet, target.ManagedBy, target.ManagedByValue)
-	}
+var _ = conformance.Assert(tls10, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(installedByUs(ctx, r.Target)).To(BeTrue(),
+		r.Skip("StatefulSet %s/%s was not installed by vaultproof (no label %s=%s), and vaultproof renews only certificates that it manages", r.Target.Namespace, r.Target.StatefulSet, target.ManagedBy, target.ManagedByValue))
+
+	r.By("running the load against a healthy Vault")
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
 		return r.Inconclusive("Vault was not healthy before the renewal: %w", err)
 	}
-	before, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	before := conformance.Observe(r.Target.Pods(ctx))
 	span := probe.Span{Start: time.Now()}
-	if err := r.Traffic.Flow(ctx, trial.Calm); err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(r.Traffic.Flow(ctx, trial.Calm))
 	span.Fault = time.Now()
 	if err := trial.NoneFailed(r, during(r.Traffic.Ops(), span.Start, span.Fault)); err != nil {
 		return r.Inconclusive("requests were already failing before the certificate was renewed: %w", err)
 	}
+
+	r.By("renewing the certificate")
 	leaf, err := stack.RenewCertificate(ctx, r.Target)
 	if errors.Is(err, stack.ErrNoRenewal) {
 		return r.Skip("%v", err)
 	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
 	r.Note("the Secret now contains certificate %s, serial %s", fingerprint(leaf), leaf.SerialNumber)
-	spread, err := awaitServed(ctx, r, leaf, before)
+
+	r.By("waiting until every pod serves it")
+	rollout := certificateRollout{r: r, config: conformance.Observe(r.Target.TLS()), pods: before, start: time.Now(), served: map[string]*x509.Certificate{}}
+	limited, cancel := context.WithTimeout(ctx, servedWithin)
+	defer cancel()
+	err = r.Intercept(limited, func(g Gomega) { // not final, because a lost cluster also makes the pods unreachable
+		g.Eventually(rollout.poll).Within(servedWithin).WithPolling(100 * time.Millisecond).Should(serveEverywhere(rollout.start, leaf, before))
+	})
+	r.Measure("handshakes_total", float64(rollout.handshakes))
 	if err != nil {
 		return err
 	}
 	span.Recovered = time.Now()
-	if err := errors.Join(r.Traffic.Flow(ctx, trial.Calm), r.Traffic.Sync(ctx)); err != nil {
-		return r.ObservationError(err)
-	}
+
+	r.By("checking for restarts and failed requests")
+	conformance.Prepare(errors.Join(r.Traffic.Flow(ctx, trial.Calm), r.Traffic.Sync(ctx)))
 	span.End = time.Now()
-	r.Measure("served_everywhere_ms", float64(spread.Milliseconds()))
-	after, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := notRestarted(before, after); err != nil {
-		return err
-	}
+	r.Measure("served_everywhere_ms", float64(span.Recovered.Sub(rollout.start).Milliseconds()))
+	g.Expect(r.Target.Pods(ctx)).To(haveNoRestartSince(before))
 	ops := during(r.Traffic.Ops(), span.Fault, span.End)
 	r.Measure("operations_total", float64(len(ops)))
 	r.Measure("operations_per_second", float64(len(ops))/span.End.Sub(span.Fault).Seconds())
@@ -111,92 +108,83 @@ func installedByUs(ctx context.Context, t *target.Target) (bool, error) {
 	return set.Labels[target.ManagedBy] == target.ManagedByValue, nil
 }
 
-// awaitServed waits until every pod serves the certificate, and returns how long that took. It fails if any verified
-// handshake fails in the meantime.
-func awaitServed(ctx context.Context, r *conformance.Case, leaf *x509.Certificate, pods []corev1.Pod) (time.Duration, error) {
-	config, err := r.Target.TLS()
-	if err != nil {
-		return 0, r.ObservationError(err)
+// certificateRollout tracks which certificate each pod serves after a renewal.
+type certificateRollout struct {
+	r               *conformance.Case
+	config          *tls.Config
+	pods            []corev1.Pod
+	start, hastened time.Time
+	served          map[string]*x509.Certificate
+	handshakes      int
+}
+
+// poll returns the last certificate that each pod served. A verified handshake that fails is a violation.
+func (c *certificateRollout) poll(ctx context.Context) (map[string]*x509.Certificate, error) {
+	if time.Since(c.hastened) >= hastenEvery {
+		// Without permission for this, the kubelets refresh at their normal interval.
+		if err := stack.HastenCertificate(ctx, c.r.Target); err != nil {
+			c.r.Note("cannot trigger an early refresh of the Secret volume by the kubelets: %v", err)
+		}
+		c.hastened = time.Now()
 	}
-	start := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, servedWithin)
-	defer cancel()
-	handshakes := 0
-	defer func() { r.Measure("handshakes_total", float64(handshakes)) }()
-	var hastened time.Time
-	serials := map[string]*x509.Certificate{} // the last certificate that each pod served
-	for {
-		if time.Since(hastened) >= hastenEvery {
-			// Without permission for this, the kubelets refresh at their normal interval.
-			if err := stack.HastenCertificate(ctx, r.Target); err != nil {
-				r.Note("cannot trigger an early refresh of the Secret volume by the kubelets: %v", err)
+	for _, pod := range c.pods {
+		switch state, err := handshake(ctx, toPod(c.r.Target, pod.Name, c.r.Target.Port()), c.config, nil); {
+		case ctx.Err() != nil:
+			return c.served, nil
+		case isUnreachable(err): // a port-forward failure is not Vault's fault
+			c.r.Note("cannot reach pod %s: %v", pod.Name, err)
+		case err != nil:
+			return nil, conformance.Violation(fmt.Errorf("a verified TLS handshake with pod %s failed %s after the certificate in the Secret was renewed: %w", pod.Name, trial.Round(time.Since(c.start)), err))
+		default:
+			c.served[pod.Name] = state.PeerCertificates[0]
+			c.handshakes++
+		}
+	}
+	return c.served, nil
+}
+
+// serveEverywhere succeeds if every pod serves leaf, and otherwise lists the pods that serve another certificate.
+func serveEverywhere(start time.Time, leaf *x509.Certificate, pods []corev1.Pod) OmegaMatcher {
+	return conformance.Matcher(func(seen map[string]*x509.Certificate) error {
+		if !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !leaf.Equal(seen[p.Name]) }) {
+			return nil
+		}
+		var old []string
+		for _, p := range pods {
+			if cert := seen[p.Name]; cert != nil && !cert.Equal(leaf) {
+				old = append(old, fmt.Sprintf("%s serves serial %s, valid until %s", p.Name, cert.SerialNumber, cert.NotAfter.UTC().Format(time.RFC3339)))
 			}
-			hastened = time.Now()
 		}
-		for _, pod := range pods {
-			state, err := handshake(ctx, toPod(r.Target, pod.Name, r.Target.Port()), config, nil)
-			switch {
-			case ctx.Err() != nil:
-				return 0, late(start, leaf, serials, pods)
-			case isUnreachable(err): // a port-forward failure is not Vault's fault
-				r.Note("cannot reach pod %s: %v", pod.Name, err)
-				continue
-			case err != nil:
-				return 0, fmt.Errorf("a verified TLS handshake with pod %s failed %s after the certificate in the Secret was renewed: %w", pod.Name, trial.Round(time.Since(start)), err)
+		if len(old) == 0 {
+			old = []string{"at least one pod was never reached"}
+		}
+		return fmt.Errorf("%s after the Secret was updated to the certificate with serial %s, not every pod serves it: %s; Vault reloads certificates only on SIGHUP, so check that the signal is sent (hashicorp/vault#10442)",
+			trial.Round(time.Since(start)), leaf.SerialNumber, strings.Join(old, ", "))
+	})
+}
+
+// haveNoRestartSince succeeds if no pod was replaced and no container restarted.
+func haveNoRestartSince(before []corev1.Pod) OmegaMatcher {
+	return conformance.Matcher(func(after []corev1.Pod) error {
+		now := map[string]corev1.Pod{}
+		for _, p := range after {
+			now[p.Name] = p
+		}
+		for _, p := range before {
+			next, there := now[p.Name]
+			if !there || next.UID != p.UID {
+				return fmt.Errorf("pod %s was replaced during certificate renewal; the new certificate must be loaded without a restart", p.Name)
 			}
-			serials[pod.Name] = state.PeerCertificates[0]
-			handshakes++
-		}
-		if everywhere(leaf, serials, pods) {
-			return time.Since(start), nil
-		}
-		select {
-		case <-time.After(100 * time.Millisecond): // polling interval
-		case <-ctx.Done():
-			return 0, late(start, leaf, serials, pods)
-		}
-	}
-}
-
-func everywhere(leaf *x509.Certificate, seen map[string]*x509.Certificate, pods []corev1.Pod) bool {
-	return !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return seen[p.Name] == nil || !seen[p.Name].Equal(leaf) })
-}
-
-// late returns an error that lists the pods that still serve another certificate.
-func late(start time.Time, leaf *x509.Certificate, seen map[string]*x509.Certificate, pods []corev1.Pod) error {
-	var old []string
-	for _, p := range pods {
-		if cert := seen[p.Name]; cert != nil && !cert.Equal(leaf) {
-			old = append(old, fmt.Sprintf("%s serves serial %s, valid until %s", p.Name, cert.SerialNumber, cert.NotAfter.UTC().Format(time.RFC3339)))
-		}
-	}
-	if len(old) == 0 {
-		old = []string{"at least one pod was never reached"}
-	}
-	return fmt.Errorf("%s after the Secret was updated to the certificate with serial %s, not every pod serves it: %s; Vault reloads certificates only on SIGHUP, so check that the signal is sent (hashicorp/vault#10442)",
-		trial.Round(time.Since(start)), leaf.SerialNumber, strings.Join(old, ", "))
-}
-
-// notRestarted verifies that no pod was replaced and no container restarted.
-func notRestarted(before, after []corev1.Pod) error {
-	now := map[string]corev1.Pod{}
-	for _, p := range after {
-		now[p.Name] = p
-	}
-	for _, p := range before {
-		next, there := now[p.Name]
-		if !there || next.UID != p.UID {
-			return fmt.Errorf("pod %s was replaced during certificate renewal; the new certificate must be loaded without a restart", p.Name)
-		}
-		for _, c := range next.Status.ContainerStatuses {
-			for _, old := range p.Status.ContainerStatuses {
-				if c.Name == old.Name && c.RestartCount != old.RestartCount {
-					return fmt.Errorf("container %s of pod %s restarted during certificate renewal (restart count %d, previously %d); the new certificate must be loaded without a restart", c.Name, p.Name, c.RestartCount, old.RestartCount)
+			for _, c := range next.Status.ContainerStatuses {
+				for _, old := range p.Status.ContainerStatuses {
+					if c.Name == old.Name && c.RestartCount != old.RestartCount {
+						return fmt.Errorf("container %s of pod %s restarted during certificate renewal (restart count %d, previously %d); the new certificate must be loaded without a restart", c.Name, p.Name, c.RestartCount, old.RestartCount)
+					}
 				}
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // during returns the operations that started between from and to.

@@ -33,7 +33,7 @@ func TestNotRestarted(t *testing.T) {
 		"a pod was replaced":    {[]corev1.Pod{before[0], somePod("vault-1", "c", 0)}, "pod vault-1 was replaced"},
 		"a pod is gone":         {before[:1], "pod vault-1 was replaced"},
 	} {
-		expectError(t, name, notRestarted(before, c.after), c.want)
+		expectError(t, name, mismatch(t, c.after, haveNoRestartSince(before)), c.want)
 	}
 }
 
@@ -48,14 +48,14 @@ func TestServedEverywhere(t *testing.T) {
 	}
 	old, next := leaf(), leaf()
 	pods := []corev1.Pod{somePod("vault-0", "a", 0), somePod("vault-1", "b", 0)}
-	if !everywhere(next, map[string]*x509.Certificate{"vault-0": next, "vault-1": next}, pods) {
+	if mismatch(t, map[string]*x509.Certificate{"vault-0": next, "vault-1": next}, serveEverywhere(time.Now(), next, pods)) != nil {
 		t.Error("a certificate that all serve is not served")
 	}
 	mixed := map[string]*x509.Certificate{"vault-0": next, "vault-1": old}
-	if everywhere(next, mixed, pods) || everywhere(next, map[string]*x509.Certificate{"vault-0": next}, pods) {
+	if mismatch(t, mixed, serveEverywhere(time.Now(), next, pods)) == nil || mismatch(t, map[string]*x509.Certificate{"vault-0": next}, serveEverywhere(time.Now(), next, pods)) == nil {
 		t.Error("a certificate that one pod does not serve is served everywhere")
 	}
-	expectError(t, "one serves the old one", late(time.Now(), next, mixed, pods), "vault-1 serves serial "+old.SerialNumber.String())
+	expectError(t, "one serves the old one", mismatch(t, mixed, serveEverywhere(time.Now(), next, pods)), "vault-1 serves serial "+old.SerialNumber.String())
 }
 
 func TestInstalledByUs(t *testing.T) {

@@ -2,7 +2,6 @@ package tls
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	"github.com/prometheus/common/model"
 
 	"github.com/vaultproof/vaultproof/pkg/alert"
@@ -45,61 +45,49 @@ var tls11 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls11, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Target.Plaintext {
-		return r.Skip("Vault serves plain HTTP, so it has no certificate that could expire")
-	}
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(tls11, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	g.Expect(r.Target.Plaintext).To(BeFalse(), r.Skip("Vault serves plain HTTP, so it has no certificate that could expire"))
+
+	r.By("reading each pod's certificate")
 	leaves := map[string]*x509.Certificate{}
 	least := time.Duration(math.MaxInt64)
-	for _, pod := range pods {
+	for _, pod := range conformance.Observe(r.Target.Pods(ctx)) {
 		leaf, err := leafOf(ctx, toPod(r.Target, pod.Name, r.Target.Port()), r.Target.ServerName)
 		if err != nil {
 			return r.ObservationError(fmt.Errorf("TLS handshake with pod %s: %w", pod.Name, err))
 		}
-		if err := renewed(pod.Name, leaf, time.Now()); err != nil {
-			return err
-		}
+		g.Expect(leaf).To(beRenewedInTime(pod.Name, time.Now()))
 		leaves[pod.Name] = leaf
 		least = min(least, time.Until(leaf.NotAfter))
 	}
-	if len(leaves) == 0 {
-		return errors.New("no Vault pods found")
-	}
+	g.Expect(leaves).NotTo(BeEmpty(), conformance.Because("no Vault pods found"))
 	r.Measure("shortest_hours", math.Round(least.Hours()))
-	if r.Target.SidecarContainer == "" {
-		return r.Skip("the pods have no sidecar that exports the metrics used by vaultproof's alert rules, and other alert rules cannot be checked")
-	}
-	rules, err := alert.Stock()
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	g.Expect(r.Target.SidecarContainer).NotTo(BeEmpty(), r.Skip("the pods have no sidecar that exports the metrics used by vaultproof's alert rules, and other alert rules cannot be checked"))
+
+	r.By("evaluating the alert rule")
+	rules := conformance.Observe(alert.Stock())
 	rule, err := warns(ctx, rules)
 	if err != nil {
 		return err
 	}
+
+	r.By("comparing each sidecar's metric with the certificate")
 	for name, leaf := range leaves {
-		metrics, err := sidecarMetrics(ctx, r.Target, name)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		if err := measures(name, rule.Metrics, metrics, leaf, time.Now()); err != nil {
-			return err
-		}
+		metrics := conformance.Observe(sidecarMetrics(ctx, r.Target, name))
+		g.Expect(metrics).To(reportLifetime(name, rule.Metrics, leaf, time.Now()))
 	}
 	return nil
 })
 
-// renewed verifies that a certificate has at least a week left, or a third of its lifetime if that is shorter.
-func renewed(pod string, leaf *x509.Certificate, now time.Time) error {
-	due := min(warning, leaf.NotAfter.Sub(leaf.NotBefore)/3)
-	if left := leaf.NotAfter.Sub(now); left < due {
-		return fmt.Errorf("the certificate %s of pod %s expires at %s, in %s: its renewal is overdue", fingerprint(leaf), pod, leaf.NotAfter.UTC().Format(time.RFC3339), left.Round(time.Minute))
-	}
-	return nil
+// beRenewedInTime succeeds if a certificate has at least a week left, or a third of its lifetime if that is shorter.
+func beRenewedInTime(pod string, now time.Time) OmegaMatcher {
+	return conformance.Matcher(func(leaf *x509.Certificate) error {
+		due := min(warning, leaf.NotAfter.Sub(leaf.NotBefore)/3)
+		if left := leaf.NotAfter.Sub(now); left < due {
+			return fmt.Errorf("the certificate %s of pod %s expires at %s, in %s: its renewal is overdue", fingerprint(leaf), pod, leaf.NotAfter.UTC().Format(time.RFC3339), left.Round(time.Minute))
+		}
+		return nil
+	})
 }
 
 // ofCertificates matches the names of certificate expiry metrics.
@@ -151,12 +139,7 @@ func sidecarMetrics(ctx context.Context, t *target.Target, pod string) (string, 
 	if err != nil {
 		return "", err
 	}
-	var got response
-	_, err = handshake(ctx, toPod(t, pod, statusPort), config, func(conn *tls.Conn) error {
-		var err error
-		got, err = roundTrip(conn, "GET /metrics HTTP/1.0\r\nHost: vault\r\n\r\n")
-		return err
-	})
+	got, _, err := overTLS(ctx, toPod(t, pod, statusPort), config, "GET /metrics HTTP/1.0\r\nHost: vault\r\n\r\n")
 	if err == nil && got.status != http.StatusOK {
 		err = fmt.Errorf("status %d", got.status)
 	}
@@ -166,24 +149,26 @@ func sidecarMetrics(ctx context.Context, t *target.Target, pod string) (string, 
 	return got.body, nil
 }
 
-// measures verifies that one of the rule's metrics reports the remaining lifetime of this certificate.
-func measures(pod string, names []string, metrics string, leaf *x509.Certificate, now time.Time) error {
-	var seen []string
-	for _, name := range names {
-		value, ok := sample(metrics, name)
-		if !ok {
-			continue
+// reportLifetime succeeds if one of the rule's metrics reports the remaining lifetime of this certificate.
+func reportLifetime(pod string, names []string, leaf *x509.Certificate, now time.Time) OmegaMatcher {
+	return conformance.Matcher(func(metrics string) error {
+		var seen []string
+		for _, name := range names {
+			value, ok := sample(metrics, name)
+			if !ok {
+				continue
+			}
+			left := time.Duration(value * float64(time.Second))
+			if diff := left - leaf.NotAfter.Sub(now); diff.Abs() <= clockSlack {
+				return nil
+			}
+			seen = append(seen, fmt.Sprintf("%s reports %s", name, left.Round(time.Second)))
 		}
-		left := time.Duration(value * float64(time.Second))
-		if diff := left - leaf.NotAfter.Sub(now); diff.Abs() <= clockSlack {
-			return nil
+		if len(seen) == 0 {
+			return fmt.Errorf("the sidecar of pod %s does not export %s, which the certificate expiry alert uses, so the alert can never fire", pod, strings.Join(names, ", "))
 		}
-		seen = append(seen, fmt.Sprintf("%s reports %s", name, left.Round(time.Second)))
-	}
-	if len(seen) == 0 {
-		return fmt.Errorf("the sidecar of pod %s does not export %s, which the certificate expiry alert uses, so the alert can never fire", pod, strings.Join(names, ", "))
-	}
-	return fmt.Errorf("the certificate that pod %s serves expires in %s, but %s: the alert is not monitoring this certificate", pod, leaf.NotAfter.Sub(now).Round(time.Second), strings.Join(seen, ", "))
+		return fmt.Errorf("the certificate that pod %s serves expires in %s, but %s: the alert is not monitoring this certificate", pod, leaf.NotAfter.Sub(now).Round(time.Second), strings.Join(seen, ", "))
+	})
 }
 
 // sample reads a metric's value from the Prometheus text format.

@@ -26,7 +26,7 @@ func TestRenewedInTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		expectError(t, name, renewed("vault-0", leaf, time.Now().Add(c.in)), c.want)
+		expectError(t, name, mismatch(t, leaf, beRenewedInTime("vault-0", time.Now().Add(c.in))), c.want)
 	}
 }
 
@@ -80,6 +80,6 @@ func TestTheMetricIsOfThisCertificate(t *testing.T) {
 		"not a number":    {"vaultproof_certificate_ttl_seconds x\n", "can never fire"},
 		"nothing exports": {"", "can never fire"},
 	} {
-		expectError(t, name, measures("vault-0", names, c.metrics, leaf, time.Now()), c.want)
+		expectError(t, name, mismatch(t, c.metrics, reportLifetime("vault-0", names, leaf, time.Now())), c.want)
 	}
 }

@@ -1,8 +1,6 @@
 package tls
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -12,10 +10,14 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 // hstsAtLeast is the minimum max-age: half a year, the least that browsers' preload lists require.
@@ -40,77 +42,83 @@ var tls12 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(tls12, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(tls12, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := blockedByPlaintext(r.Target, "browsers honor Strict-Transport-Security only over TLS"); err != nil {
 		return err
 	}
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
-	for _, pod := range pods {
-		var got response
-		_, err := handshake(ctx, toPod(r.Target, pod.Name, r.Target.Port()), unverified(r.Target.ServerName), func(conn *tls.Conn) error {
-			var err error
-			got, err = roundTrip(conn, "GET /v1/sys/health?standbyok=true HTTP/1.0\r\nHost: vault\r\n\r\n")
-			return err
-		})
+
+	r.By("reading the response headers of every pod")
+	for _, pod := range vaultPods(ctx, g, r) {
+		got, _, err := overTLS(ctx, toPod(r.Target, pod.Name, r.Target.Port()), unverified(r.Target.ServerName), "GET /v1/sys/health?standbyok=true HTTP/1.0\r\nHost: vault\r\n\r\n")
 		if err != nil {
 			return r.ObservationError(fmt.Errorf("reading sys/health from pod %s: %w", pod.Name, err))
 		}
-		if err := strict(pod.Name, got.header); err != nil {
-			return err
-		}
+		g.Expect(got.header).To(enforceHSTS(pod.Name))
 	}
-	ways, err := routesTo(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	var own *x509.Certificate
-	if len(r.Target.Ingress) > 0 { // these may be load balancers
-		if own, err = certificateOf(ctx, r.Target); err != nil {
-			return r.ObservationError(err)
-		}
-	}
+
+	r.By("reading the image of each ingress controller")
+	ways := conformance.Observe(routesTo(ctx, r))
+	own := conformance.Observe(certificateForLoadBalancers(ctx, r.Target))
 	for _, d := range ways.Doors {
-		if all, err := passesAll(ctx, d, own); err != nil {
-			return r.ObservationError(err)
-		} else if all {
-			continue // there is no controller
+		if conformance.Observe(passesAll(ctx, d, own)) {
+			continue // a load balancer has no controller
 		}
-		if err := controllerOf(r, d); err != nil {
-			return err
-		}
+		g.Expect(d).To(haveMaintainedController(r))
 	}
 	return nil
 })
 
-// controllerOf verifies that a route's controller is maintained.
-func controllerOf(r *conformance.Case, d ingress.Door) error {
-	if isExternalPassthrough(d) {
-		r.Note("did not check whether the controller of %s is maintained because its pods were not found", d.Object)
-		return nil
+var _ = conformance.Lint(tls12, conformance.Static{
+	Body: static.OfConfig(staticHSTS), Remaining: "the headers of the responses, and the ingress controller's version", Settings: []string{hstsHeader},
+})
+
+const hstsHeader = "Strict-Transport-Security"
+
+// staticHSTS evaluates only a header that the configuration sets, because Vault sends a sufficient one by default.
+func staticHSTS(r *conformance.Case, start *nextstart.Start) error {
+	if err := blockedByPlaintext(r.Target, "browsers honor Strict-Transport-Security only over TLS"); err != nil {
+		return err
 	}
-	if len(d.Pods) == 0 {
-		return r.Inconclusive("cannot determine whether the controller of %s is maintained because its pods were not found: %s", d.Object, showPods)
-	}
-	for i := range d.Pods {
-		known, err := maintained(&d.Pods[i])
-		if err != nil {
-			return fmt.Errorf("%s: %w", d.Object, err)
-		}
-		if !known { // only a note, because Vault's operators do not control the image name
-			r.Note("cannot determine whether the ingress controller in pod %s/%s (%s) is maintained: unrecognized image or version", d.Pods[i].Namespace, d.Pods[i].Name, imagesOf(&d.Pods[i]))
+	for _, text := range start.ConfigTexts() {
+		if values := vaulthcl.Settings(text, hstsHeader); len(values) > 0 {
+			return strict(static.FirstPod(r.Target), http.Header{hstsHeader: {strings.Join(values, "; ")}})
 		}
 	}
 	return nil
 }
 
+// haveMaintainedController succeeds if a route's controller is maintained.
+func haveMaintainedController(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(d ingress.Door) error {
+		if isExternalPassthrough(d) {
+			r.Note("did not check whether the controller of %s is maintained because its pods were not found", d.Object)
+			return nil
+		}
+		if len(d.Pods) == 0 {
+			return r.Inconclusive("cannot determine whether the controller of %s is maintained because its pods were not found: %s", d.Object, showPods)
+		}
+		for i := range d.Pods {
+			known, err := maintained(&d.Pods[i])
+			if err != nil {
+				return fmt.Errorf("%s: %w", d.Object, err)
+			}
+			if !known { // only a note, because Vault's operators do not control the image name
+				r.Note("cannot determine whether the ingress controller in pod %s/%s (%s) is maintained: unrecognized image or version", d.Pods[i].Namespace, d.Pods[i].Name, imagesOf(&d.Pods[i]))
+			}
+		}
+		return nil
+	})
+}
+
 var maxAge = regexp.MustCompile(`(?i)max-age="?([0-9]+)"?`)
+
+func enforceHSTS(pod string) OmegaMatcher {
+	return conformance.Matcher(func(header http.Header) error { return strict(pod, header) })
+}
 
 // strict verifies the Strict-Transport-Security header of a response.
 func strict(pod string, header http.Header) error {
-	value := header.Get("Strict-Transport-Security")
+	value := header.Get(hstsHeader)
 	match := maxAge.FindStringSubmatch(value)
 	if match == nil {
 		return fmt.Errorf("pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d; set it in the listener's custom_response_headers", pod, value, int(hstsAtLeast.Seconds()))

@@ -63,7 +63,7 @@ func TestControllersThatCannotBeInspected(t *testing.T) {
 		d, _ := doorThrough(nil)
 		d.Foreign = true
 		c.edit(&d)
-		err := controllerOf(r, d)
+		err := mismatch(t, d, haveMaintainedController(r))
 		if (err == nil) != c.judged {
 			t.Errorf("%s: %v, want a pass: %t", name, err, c.judged)
 		}

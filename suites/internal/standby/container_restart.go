@@ -42,7 +42,7 @@ func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) erro
 	for _, c := range pod.Status.ContainerStatuses {
 		k.restarts[c.Name] = c.RestartCount
 	}
-	if err := back(ctx, r.Target, &k, BackWithin, unsealTimeout); err != nil {
+	if err := back(ctx, r, &k, BackWithin, unsealTimeout); err != nil {
 		return fmt.Errorf("after the Vault container restarted in the same pod, %w", err)
 	}
 	recordWait(ctx, r, k.Wait)

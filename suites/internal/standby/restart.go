@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -31,7 +31,7 @@ func Restart(ctx context.Context, r *conformance.Case, pod corev1.Pod) error {
 		return err
 	}
 	k := sealTimer{Wait: Wait{Pod: pod.Name}}
-	if err := back(ctx, r.Target, &k, BackWithin, BackWithin); err != nil {
+	if err := back(ctx, r, &k, BackWithin, BackWithin); err != nil {
 		return fmt.Errorf("after a graceful restart, %w; the next restart of this pod or its node would have caused an outage, so no other pod is restarted", err)
 	}
 	recordWait(ctx, r, k.Wait)
@@ -39,7 +39,8 @@ func Restart(ctx context.Context, r *conformance.Case, pod corev1.Pod) error {
 }
 
 // Replace deletes a pod gracefully and waits until it is gone. If meanwhile is not nil, it is called as soon as the
-// pod starts terminating.
+// pod starts terminating. It does not use trial.Inject, because a graceful restart must not appear as a fault in the
+// timeline and the report.
 func Replace(ctx context.Context, r *conformance.Case, pod string, meanwhile func() error) error {
 	deleted, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
 	if err == nil && meanwhile != nil {
@@ -54,14 +55,14 @@ func Replace(ctx context.Context, r *conformance.Case, pod string, meanwhile fun
 
 // Back waits until Vault is healthy and every standby is connected to the active pod. Its error explains why the
 // restarted pod has not recovered.
-func Back(ctx context.Context, t *target.Target, pod string, within time.Duration) error {
-	return back(ctx, t, &sealTimer{Wait: Wait{Pod: pod}}, within, within)
+func Back(ctx context.Context, r *conformance.Case, pod string, within time.Duration) error {
+	return back(ctx, r, &sealTimer{Wait: Wait{Pod: pod}}, within, within)
 }
 
 // back implements Back, and measures how long the pod stays sealed. It returns ErrLeft once that exceeds left.
-func back(ctx context.Context, t *target.Target, k *sealTimer, within, left time.Duration) error {
-	began := time.Now()
-	err := await(ctx, within, pollInterval, func(ctx context.Context) error {
+func back(ctx context.Context, r *conformance.Case, k *sealTimer, within, left time.Duration) error {
+	t, began := r.Target, time.Now()
+	err := await(ctx, r, within, pollInterval, func(ctx context.Context) error {
 		states, err := t.State(ctx)
 		if err != nil {
 			return err
@@ -109,22 +110,25 @@ func ended(ctx context.Context, t *target.Target, k *sealTimer) error {
 }
 
 // await polls until look succeeds or fails permanently. On timeout, it returns the last error of look.
-func await(ctx context.Context, within, every time.Duration, look func(context.Context) error) error {
+func await(ctx context.Context, r *conformance.Case, within, every time.Duration, look func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	missing := errors.New("timed out before the pod's state was read")
-	err := wait.PollUntilContextCancel(ctx, every, true, func(ctx context.Context) (bool, error) {
-		err := look(ctx)
-		if err != nil && ctx.Err() == nil {
-			missing = err // a context error would hide the reason
+	obstacle := func(ctx context.Context) error {
+		if err := look(ctx); err == nil || ctx.Err() == nil { // a context error would hide the reason
+			missing = err
 		}
-		if errors.Is(err, errCrashLoop) || errors.Is(err, ErrLeft) {
-			return false, err
-		}
-		return err == nil, nil
-	})
-	if err != nil {
 		return missing
 	}
-	return nil
+	return r.Intercept(ctx, func(g Gomega) { g.Eventually(obstacle).Within(within).WithPolling(every).Should(beResolved()) })
+}
+
+// beResolved succeeds once nothing prevents the recovery. Waiting resolves neither a crash loop nor ErrLeft.
+func beResolved() OmegaMatcher {
+	return conformance.Matcher(func(obstacle error) error {
+		if errors.Is(obstacle, errCrashLoop) || errors.Is(obstacle, ErrLeft) {
+			return conformance.Violation(obstacle)
+		}
+		return obstacle
+	})
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 func TestAwait(t *testing.T) {
@@ -22,15 +24,15 @@ func TestAwait(t *testing.T) {
 				return last
 			}
 		}
-		if err := await(t.Context(), time.Minute, time.Second, after(3, nil)); err != nil || looks != 4 {
+		if err := await(t.Context(), &conformance.Case{}, time.Minute, time.Second, after(3, nil)); err != nil || looks != 4 {
 			t.Errorf("%v after %d polls, want nil after 4", err, looks)
 		}
 		began := time.Now()
-		if err := await(t.Context(), time.Minute, time.Second, after(1000, nil)); !errors.Is(err, missing) || time.Since(began) != time.Minute {
+		if err := await(t.Context(), &conformance.Case{}, time.Minute, time.Second, after(1000, nil)); !errors.Is(err, missing) || time.Since(began) != time.Minute {
 			t.Errorf("%v after %s, want the last error after a minute", err, time.Since(began))
 		}
 		began = time.Now()
-		err := await(t.Context(), time.Hour, time.Second, after(5, errCrashLoop))
+		err := await(t.Context(), &conformance.Case{}, time.Hour, time.Second, after(5, errCrashLoop))
 		if !errors.Is(err, errCrashLoop) || time.Since(began) > 10*time.Second {
 			t.Errorf("%v after %s, want no waiting for a container in a crash loop", err, time.Since(began))
 		}

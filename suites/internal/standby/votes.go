@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -28,21 +28,23 @@ func awaitVotes(ctx context.Context, r *conformance.Case, read func(context.Cont
 	defer cancel()
 	var servers []target.RaftServer
 	started, confirmed := time.Now(), false
-	wrong := r.Inconclusive("timed out reading the Raft configuration")
-	_ = wait.PollUntilContextCancel(limited, time.Second, true, func(ctx context.Context) (bool, error) {
-		now, err := read(ctx)
-		switch {
+	readErr := errors.New("timed out reading the Raft configuration")
+	var finding error
+	beAccepted := conformance.Matcher(func([]target.RaftServer) error { return finding })
+	latest := func(ctx context.Context) ([]target.RaftServer, error) {
+		switch now, err := read(ctx); {
+		case err == nil:
+			servers, readErr, confirmed = now, nil, time.Since(started) >= stabilization
+			finding = evaluate(now) // once per response, because it may send requests of its own
 		case errors.Is(err, target.ErrNoPrivilege):
-			wrong = err
-			return false, err
-		case err != nil:
-			if ctx.Err() == nil && !confirmed {
-				wrong = r.ObservationError(err)
-			}
-			return false, nil
+			return nil, conformance.Violation(err)
+		case ctx.Err() == nil && !confirmed:
+			readErr = err
 		}
-		servers, wrong, confirmed = now, evaluate(now), time.Since(started) >= stabilization
-		return wrong == nil, nil
+		return servers, readErr
+	}
+	err := r.Intercept(limited, func(g Gomega) {
+		g.Eventually(latest).Within(promotion).WithPolling(time.Second).Should(beAccepted)
 	})
-	return servers, wrong
+	return servers, err
 }
