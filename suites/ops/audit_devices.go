@@ -10,6 +10,9 @@ import (
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 // device is one audit device.
@@ -63,29 +66,31 @@ func devices(ctx context.Context, root *api.Client) ([]device, error) {
 	return found, nil
 }
 
-// checkRedundancy requires two distinct destinations that log every request, so that one can fail.
-func checkRedundancy(list []device) error {
-	sinks := map[string]bool{}
-	var words []string
-	for _, d := range list {
-		word := d.String()
-		switch {
-		case d.partial():
-			word += ", which logs only some requests"
-		case d.sink() != "file discard":
-			sinks[d.sink()] = true
+// beRedundant requires two distinct destinations that log every request, so that one can fail.
+func beRedundant() OmegaMatcher {
+	return conformance.Matcher(func(list []device) error {
+		sinks := map[string]bool{}
+		var words []string
+		for _, d := range list {
+			word := d.String()
+			switch {
+			case d.partial():
+				word += ", which logs only some requests"
+			case d.sink() != "file discard":
+				sinks[d.sink()] = true
+			}
+			words = append(words, word)
 		}
-		words = append(words, word)
-	}
-	if len(sinks) >= 2 {
-		return nil
-	}
-	return fmt.Errorf("sys/audit lists %d audit devices with %d distinct destinations that log every request (%s), expected at least 2: with a single device, a full disk stops Vault (audit/index.mdx)",
-		len(list), len(sinks), strings.Join(words, ", "))
+		if len(sinks) >= 2 {
+			return nil
+		}
+		return fmt.Errorf("sys/audit lists %d audit devices with %d distinct destinations that log every request (%s), expected at least 2: with a single device, a full disk stops Vault (audit/index.mdx)",
+			len(list), len(sinks), strings.Join(words, ", "))
+	})
 }
 
-// whole returns the devices that log every request.
-func whole(list []device) []device {
+// unfiltered returns the devices that log every request.
+func unfiltered(list []device) []device {
 	return slices.DeleteFunc(slices.Clone(list), device.partial)
 }
 

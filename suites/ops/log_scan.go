@@ -34,6 +34,24 @@ type scanned struct {
 	tokens, debug int
 }
 
+// leaks describes the secrets that were found in place, without their values.
+func (s scanned) leaks(place string) (descriptions []string) {
+	for _, f := range s.found {
+		descriptions = append(descriptions, fmt.Sprintf("%s in %s", f, place))
+	}
+	if len(s.found) == 0 && s.tokens > 0 {
+		return []string{fmt.Sprintf("text that looks like a Vault token in %d lines of %s", s.tokens, place)}
+	}
+	return descriptions
+}
+
+func totalBytes(all []scanned) (total float64) {
+	for _, s := range all {
+		total += float64(s.bytes)
+	}
+	return total
+}
+
 // scanLogs scans the current and previous logs of every container of every Vault pod. A previous log may be missing
 // because the kubelet removes it with its container, for example after a node shutdown.
 func scanLogs(ctx context.Context, t *target.Target, pods []corev1.Pod, scanner *leak.Scanner) ([]scanned, error) {

@@ -3,15 +3,18 @@ package ops
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -23,18 +26,18 @@ type nextRestart struct {
 	read    nextstart.Reader
 }
 
-// checkNextRestart returns the result of a check that compares the next restart with what the pods run with.
-func checkNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) error {
-	return checkPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+// inspectNextRestart returns the defects that check finds by comparing the next restart with the running pods.
+func inspectNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) []nextstart.Defect {
+	return inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
 		found := check(next)
 		found.Gaps = append(found.Gaps, next.FailedRequests(next.live)...)
 		return found
 	})
 }
 
-// checkPartOfNextRestart is checkNextRestart for a check that reports every failed request that it depends on. These
+// inspectPartOfNextRestart is inspectNextRestart for a check that reports every failed request that it depends on. These
 // checks decide whether the run restarts any pod, so they repeat their requests once after a transient error.
-func checkPartOfNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) error {
+func inspectPartOfNextRestart(ctx context.Context, r *conformance.Case, check func(nextRestart) nextstart.Report) []nextstart.Defect {
 	read := func(do func(*api.Client) error) error { return walk.Read(ctx, r, do) }
 	observe := func(ctx context.Context) (next nextRestart, err error) {
 		if next.Start, err = nextstart.Read(ctx, r.Target); err == nil {
@@ -60,10 +63,15 @@ func checkPartOfNextRestart(ctx context.Context, r *conformance.Case, check func
 	if len(found.Defects) == 0 && anyTransient(found.Gaps) {
 		found = evaluate()
 	}
-	if err := groupGaps(found).Record(r); err != nil {
-		return err
-	}
-	return r.Proven(nextRestartFinding(found.Defects, func(id string) bool { return id != r.Check.ID && r.Runs(id) }))
+	_ = groupGaps(found).Record(r) // it has no defects
+	return found.Defects
+}
+
+// haveNoRestartDefects matches an empty list of defects.
+func haveNoRestartDefects(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(defects []nextstart.Defect) error {
+		return r.Proven(nextRestartFinding(defects, func(id string) bool { return id != r.Check.ID && r.Runs(id) }))
+	})
 }
 
 func anyTransient(gaps []nextstart.Gap) bool {
@@ -129,4 +137,26 @@ func nextRestartFinding(defects []nextstart.Defect, runs func(id string) bool) e
 		return report.BlockedError{By: cause, Reason: strings.Join(others, "; ")}
 	}
 	return nil
+}
+
+// ofNextStart evaluates the first start of a Vault that does not run yet. Gaps are no warnings, because the result
+// already states that a part requires a cluster.
+func ofNextStart(check func(context.Context, *nextstart.Start, nextstart.Cluster) nextstart.Report) func(context.Context, *conformance.Case) error {
+	return func(ctx context.Context, r *conformance.Case) error {
+		return static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
+			found := check(ctx, start, nextstart.NewCluster(ctx, r.Target.Client, r.Target.Namespace))
+			for _, warning := range found.Warnings {
+				if !strings.Contains(warning, "cannot be verified") {
+					r.Warn("%s", warning)
+				}
+			}
+			var defects []error
+			for _, d := range found.Defects {
+				if d.Topic != nextstart.ServiceAccount && d.Topic != nextstart.Volumes { // they may be created elsewhere
+					defects = append(defects, fmt.Errorf("%s: %s", d.Where, d.What))
+				}
+			}
+			return errors.Join(defects...)
+		})(ctx, r)
+	}
 }

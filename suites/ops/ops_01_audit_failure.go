@@ -10,14 +10,13 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/probe"
-	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -53,41 +52,81 @@ const (
 	restoreTimeout = 30 * time.Second
 )
 
-var _ = conformance.It(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	rules, err := alert.Stock()
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	rules := conformance.Observe(alert.Stock())
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
 		return r.Inconclusive("cannot inject an audit device failure because Vault is not healthy: %w", err)
 	}
-	watched := r.Target.SidecarContainer != ""
-	if watched {
-		stop, err := keepRecording(ctx, r, rules)
-		if err != nil {
-			return r.ObservationError(err)
-		}
+	hasMetrics := r.Target.SidecarContainer != ""
+	if hasMetrics {
+		stop := conformance.Observe(keepRecording(ctx, r, rules))
 		defer stop(ctx)
 	}
-	l := &loss{r: r}
-	err = r.Target.WithRoot(ctx, l.run)
-	if errors.Is(err, target.ErrNoPrivilege) {
+	l := &auditLoss{r: r}
+	err := r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
+		var injection *trial.Injection
+		err := r.Intercept(ctx, func(g Gomega) {
+			r.By("reading the audit devices")
+			l.root, l.pod = root, conformance.Observe(r.Target.Active(ctx)).Pod.Name
+			l.all = conformance.Observe(devices(ctx, root))
+			r.Measure("audit_devices_total", float64(len(l.all)))
+			g.Expect(l.all).To(beRedundant())
+			g.Expect(l.sendCanary(ctx, l.all)).To(l.beLogged(""))
+
+			r.By("making one audit file unwritable")
+			i := slices.IndexFunc(l.all, func(d device) bool { return d.file() != "" && !d.partial() })
+			g.Expect(i).NotTo(Equal(-1), r.Skip("cannot inject an audit device failure: no device writes to a file in the Vault container"))
+			l.lost, l.others = l.all[i], slices.Delete(slices.Clone(l.all), i, i+1)
+			for _, d := range l.others { // these are disabled later, so the token must be able to re-enable them
+				conformance.Prepare(target.Grants(ctx, root, "sys/audit/"+d.path, "update", "delete", "sudo"))
+			}
+			injection = conformance.Observe(trial.Inject(ctx, r, 1, l))
+			conformance.Prepare(injection.Witness(ctx))
+			since := time.Now()
+			g.Expect(l.sendCanary(ctx, l.others)).To(l.beLogged(fmt.Sprintf("while audit device %s of pod %s was failing: ", l.lost, l.pod)))
+			conformance.Prepare(r.Traffic.Flow(ctx, failureDuration))
+			conformance.Prepare(r.Traffic.Sync(ctx))
+			g.Expect(r.Traffic.Ops()).To(l.haveSucceededSince(since))
+
+			r.By("disabling the other audit devices")
+			l.blocked = time.Now()
+			for _, d := range l.others {
+				_ = root.Sys().DisableAuditWithContext(ctx, d.path) // the last one returns an error, because its response cannot be logged
+			}
+			g.Expect(l.request(ctx, "cubbyhole/"+canaryName())).To(beRefusedBy(l.pod))
+		})
+		if injection == nil {
+			return err
+		}
+		defer injection.Report(ctx)
+		r.By("restoring the audit devices")
+		if err = trial.JoinErrors([]error{err, l.undo(ctx, injection)}); err == nil {
+			err = r.Intercept(ctx, func(g Gomega) { g.Expect(l.sendCanary(ctx, l.all)).To(l.beLogged("")) })
+		}
+		return provenIfReachable(ctx, r, err)
+	})
+	switch {
+	case errors.Is(err, target.ErrNoPrivilege):
 		return r.Inconclusive("cannot read sys/audit: %w", err)
-	}
-	if err != nil {
+	case err != nil:
 		return err
-	}
-	if !watched {
+	case !hasMetrics:
 		return r.Skip("Vault handled the audit device failures correctly, but alerting cannot be verified: %s", noMetrics(r))
 	}
-	if err := r.Traffic.Flow(ctx, 2*alert.Every); err != nil { // lets the recorder scrape the counters after the failure
-		return r.ObservationError(err)
-	}
-	return l.paged(ctx, rules)
+	r.By("evaluating the alert rules on the recorded metrics")
+	conformance.Prepare(r.Traffic.Flow(ctx, 2*alert.Every)) // lets the recorder scrape the counters after the failure
+	recording := conformance.Observe(alert.Load(recordingOf(r), r.Target.Namespace))
+	fired := conformance.Observe(alert.Replay(ctx, rules, recording.Series, alert.Span{From: recording.From, To: recording.To, Every: alert.Every}))
+	scrapeError := recording.Refused[l.pod]
+	return expectAll(ctx, r,
+		func(g Gomega) {
+			g.Expect(fired).To(includeAlert("VaultAuditDeviceFailing", l.pod, l.from, scrapeError))
+		},
+		func(g Gomega) { g.Expect(fired).To(includeAlert("VaultAuditBlocked", l.pod, l.blocked, scrapeError)) })
 })
 
-// loss makes the active pod's audit devices fail: first one, then all.
-type loss struct {
+// auditLoss is the fault that makes the active pod's audit devices fail: first one, then all.
+type auditLoss struct {
 	r    *conformance.Case
 	pod  string
 	root *api.Client
@@ -95,112 +134,28 @@ type loss struct {
 	all    []device
 	lost   device   // the device whose file is unwritable
 	others []device // the remaining devices
+	file   *brokenFile
 
-	from, blocked, until time.Time // when one device failed, when all failed, and when they were restored
+	from, blocked time.Time // when one device failed, and when all failed
 }
 
-func (l *loss) run(ctx context.Context, root *api.Client) (err error) {
-	active, err := l.r.Target.Active(ctx)
-	if err != nil {
-		return l.r.ObservationError(err)
-	}
-	l.root, l.pod = root, active.Pod.Name
-	if l.all, err = devices(ctx, root); err != nil {
-		return l.r.ObservationError(err)
-	}
-	l.r.Measure("audit_devices_total", float64(len(l.all)))
-	if err := checkRedundancy(l.all); err != nil {
-		return err
-	}
-	if err := l.recorded(ctx, l.all); err != nil {
-		return err
-	}
-	i := slices.IndexFunc(l.all, func(d device) bool { return d.file() != "" && !d.partial() })
-	if i < 0 {
-		return l.r.Skip("cannot inject an audit device failure: no device writes to a file in the Vault container")
-	}
-	l.lost, l.others = l.all[i], slices.Delete(slices.Clone(l.all), i, i+1)
-	return l.lose(ctx)
-}
+func (*auditLoss) Kind() string     { return "audit-loss" }
+func (l *auditLoss) Target() string { return l.pod }
 
-// lose makes the audit file unwritable, evaluates the effects, and always restores the devices.
-func (l *loss) lose(ctx context.Context) (err error) {
-	for _, d := range l.others { // these are disabled later, so the token must be able to re-enable them
-		if err := target.Grants(ctx, l.root, "sys/audit/"+d.path, "update", "delete", "sudo"); err != nil {
-			return l.r.ObservationError(err)
-		}
-	}
+// Patience implements fault.SlowWitness. It allows for the last two attempts of await.
+func (*auditLoss) Patience() time.Duration { return recordedWithin + 2*attemptTimeout }
+
+// Inject makes the audit file unwritable.
+func (l *auditLoss) Inject(ctx context.Context) (_ fault.Injected, err error) {
 	l.from = time.Now()
-	l.note("injecting")
-	broken, err := breakFile(ctx, l.r.Target, l.pod, l.lost.file(), autoRestoreSeconds)
-	if err != nil {
-		return l.r.ObservationError(err)
-	}
-	l.note("injected")
-	defer func() {
-		restore, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
-		defer cancel()
-		if restoreErr := l.restore(restore, broken); restoreErr != nil {
-			err = trial.JoinErrors([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", restoreErr)})
-		}
-	}()
-	witness, err := l.witness(ctx)
-	if err != nil {
-		return err
-	}
-	if err := l.oneLost(ctx); err != nil {
-		return err
-	}
-	err = l.allLost(ctx)
-	if restoreErr := l.restore(ctx, broken); restoreErr != nil {
-		return trial.JoinErrors([]error{err, l.r.Inconclusive("cannot restore the audit devices: %w", restoreErr)})
-	}
-	l.report(ctx, witness)
-	if err != nil {
-		return err
-	}
-	return l.recorded(ctx, l.all)
+	l.file, err = breakFile(ctx, l.r.Target, l.pod, l.lost.file(), autoRestoreSeconds)
+	return l, err
 }
 
-func (l *loss) note(state string) {
-	l.r.Log.Append(timeline.Event{Kind: timeline.Fault, Subject: ops01.ID + "#1", Value: state, Detail: "audit-loss of " + l.pod})
-}
-
-// oneLost verifies that clients are not affected while one device fails.
-func (l *loss) oneLost(ctx context.Context) error {
-	since := time.Now()
-	if err := l.recorded(ctx, l.others); err != nil {
-		return fmt.Errorf("while audit device %s of pod %s was failing: %w", l.lost, l.pod, err)
-	}
-	if err := l.r.Traffic.Flow(ctx, failureDuration); err != nil {
-		return l.r.ObservationError(err)
-	}
-	if err := l.r.Traffic.Sync(ctx); err != nil {
-		return l.r.ObservationError(err)
-	}
-	return l.served(l.r.Traffic.Ops(), since)
-}
-
-// allLost disables the other devices and verifies that Vault refuses requests. The request that disables the last
-// device already returns an error, because its response cannot be logged.
-func (l *loss) allLost(ctx context.Context) error {
-	l.blocked = time.Now()
-	for _, d := range l.others {
-		_ = l.root.Sys().DisableAuditWithContext(ctx, d.path)
-	}
-	name := canaryName()
-	err := l.request(ctx, "cubbyhole/"+name)
-	return refusedUnrecorded(err, l.pod)
-}
-
-// restore restores the file and re-enables the disabled devices. It is idempotent.
-func (l *loss) restore(ctx context.Context, broken *brokenFile) error {
-	if err := broken.heal(ctx); err != nil {
+// Recover restores the file and re-enables the disabled devices. It is idempotent.
+func (l *auditLoss) Recover(ctx context.Context) error {
+	if err := l.file.heal(ctx); err != nil {
 		return err
-	}
-	if l.until.IsZero() {
-		l.until = time.Now()
-		l.note("recovered")
 	}
 	return l.await(ctx, func(ctx context.Context) (bool, error) {
 		have, err := devices(ctx, l.root)
@@ -219,13 +174,18 @@ func (l *loss) restore(ctx context.Context, broken *brokenFile) error {
 	})
 }
 
-// report adds the fault to the report, with the client outage while all devices failed.
-func (l *loss) report(ctx context.Context, witness fault.Witness) {
-	_ = l.r.Traffic.Sync(ctx) // late results only affect the measured outage
-	outage := probe.Outage(l.r.Log.Events(), l.blocked, time.Now())
-	l.r.Measure("blocked_outage_ms", math.Round(outage.MS()))
-	l.r.Fault(report.Fault{
-		ID: ops01.ID + "#1", Check: ops01.ID, Kind: "audit-loss", Target: l.pod, InjectedAt: l.from,
-		Witness: witness.Evidence, WitnessedAt: witness.At, RecoveredAt: l.until, OutageMS: outage.MS(),
-	})
+// undo ends the fault, and measures the client outage while all devices failed. It retries even if the run is
+// canceled, because a root token is revoked before the check's cleanup runs.
+func (l *auditLoss) undo(ctx context.Context, injection *trial.Injection) error {
+	err := injection.Undo(ctx)
+	if err != nil {
+		detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
+		defer cancel()
+		err = injection.Undo(detached)
+	}
+	if err == nil && !l.blocked.IsZero() {
+		_ = l.r.Traffic.Sync(ctx) // late results only affect the measured outage
+		l.r.Measure("blocked_outage_ms", math.Round(probe.Outage(l.r.Log.Events(), l.blocked, time.Now()).MS()))
+	}
+	return err
 }

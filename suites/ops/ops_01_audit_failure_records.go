@@ -12,11 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
-	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// witness waits until Vault logs that it cannot open the file.
-func (l *loss) witness(ctx context.Context) (fault.Witness, error) {
+// Witness waits until Vault logs that it cannot open the file.
+func (l *auditLoss) Witness(ctx context.Context) (fault.Witness, error) {
 	logLine := &lineMatcher{word: "unable to open file for sink"}
 	err := l.await(ctx, func(ctx context.Context) (bool, error) {
 		_ = l.request(ctx, "cubbyhole/vaultproof-audit-witness") // any audited request triggers the error
@@ -27,7 +26,6 @@ func (l *loss) witness(ctx context.Context) (fault.Witness, error) {
 	if err != nil {
 		return fault.Witness{}, l.r.ObservationError(fmt.Errorf("%w: Vault in pod %s did not log a failure to open %s: %w", fault.ErrNoWitness, l.pod, l.lost.file(), err))
 	}
-	l.note("witnessed")
 	return fault.Witness{Evidence: "Vault's log in pod " + l.pod + ": " + logLine.word + " " + l.lost.file(), At: time.Now()}, nil
 }
 
@@ -37,52 +35,58 @@ var errLogRotated = errors.New("the log was rotated after the request")
 // rotationAttempts limits the attempts when the log is rotated before it is read.
 const rotationAttempts = 3
 
-// recorded verifies that every readable, unfiltered device logs a request.
-func (l *loss) recorded(ctx context.Context, list []device) error {
-	var err error
-	for range rotationAttempts {
-		if err = l.recordedOnce(ctx, list); !errors.Is(err, errLogRotated) {
-			return err
-		}
-	}
-	return l.r.ObservationError(err)
+// canaryRequest is the outcome of a uniquely named request.
+type canaryRequest struct {
+	sent        time.Time
+	err         error
+	devices     int     // the number of working devices
+	missingFrom *device // the first device without a record of the request
 }
 
-func (l *loss) recordedOnce(ctx context.Context, list []device) error {
-	name := canaryName()
-	requested := time.Now()
-	if err := l.request(ctx, "cubbyhole/"+name); err != nil {
-		return fmt.Errorf("a request to pod %s failed although %d audit devices were working: %w", l.pod, len(list), err)
+// sendCanary sends a request and looks for it in every readable, unfiltered device.
+func (l *auditLoss) sendCanary(ctx context.Context, list []device) (c canaryRequest, err error) {
+	for range rotationAttempts {
+		if c, err = l.sendCanaryOnce(ctx, list); !errors.Is(err, errLogRotated) {
+			break
+		}
 	}
-	for _, d := range whole(list) {
+	return c, err
+}
+
+func (l *auditLoss) sendCanaryOnce(ctx context.Context, list []device) (canaryRequest, error) {
+	name, c := canaryName(), canaryRequest{sent: time.Now(), devices: len(list)}
+	if c.err = l.request(ctx, "cubbyhole/"+name); c.err != nil {
+		return c, nil
+	}
+	for _, d := range unfiltered(list) {
 		err := l.await(ctx, func(ctx context.Context) (bool, error) {
 			found := &lineMatcher{word: name}
-			err := auditReader{target: l.r.Target, pod: l.pod, since: requested.Add(-skew)}.read(ctx, d, &lineWriter{look: found.look})
+			err := auditReader{target: l.r.Target, pod: l.pod, since: c.sent.Add(-skew)}.read(ctx, d, &lineWriter{look: found.look})
 			return len(found.lines) > 0, err
 		})
 		switch {
 		case errors.Is(err, errUnreadableDevice):
 			l.r.Note("audit device %s was not checked: %v", d, err)
-		case errors.Is(err, errTimedOut) && d.stdout() && l.rotatedAfter(ctx, requested):
-			return fmt.Errorf("looking for a request in the log of pod %s: %w", l.pod, errLogRotated)
+		case errors.Is(err, errTimedOut) && d.stdout() && l.rotatedAfter(ctx, c.sent):
+			return c, fmt.Errorf("looking for a request in the log of pod %s: %w", l.pod, errLogRotated)
 		case errors.Is(err, errTimedOut):
-			return fmt.Errorf("audit device %s of pod %s has no record of a request sent at %s, even %s later; every device must log every request (vault#31718: Vault silently keeps writing to a deleted file)",
-				d, l.pod, trial.Clock(requested), recordedWithin)
+			c.missingFrom = &d
+			return c, nil
 		case err != nil:
-			return l.r.ObservationError(err)
+			return c, err
 		}
 	}
-	return nil
+	return c, nil
 }
 
 // rotatedAfter reports whether the Vault container's log starts after the given time. It returns false on error.
-func (l *loss) rotatedAfter(ctx context.Context, at time.Time) bool {
+func (l *auditLoss) rotatedAfter(ctx context.Context, at time.Time) bool {
 	begins, err := auditReader{target: l.r.Target, pod: l.pod}.begins(ctx)
 	return err == nil && begins.After(at)
 }
 
 // request writes to path, which appears unhashed in the audit log.
-func (l *loss) request(ctx context.Context, path string) error {
+func (l *auditLoss) request(ctx context.Context, path string) error {
 	_, err := l.root.Logical().WriteWithContext(ctx, path, map[string]any{"at": time.Now().UTC().Format(time.RFC3339)})
 	return err
 }
@@ -98,7 +102,7 @@ const attemptTimeout = 30 * time.Second
 
 // await polls until attempt succeeds or fails permanently. It gives up only after an attempt that started when
 // recordedWithin had elapsed, because one read of a log can take longer than that on an overloaded machine.
-func (l *loss) await(ctx context.Context, attempt func(context.Context) (bool, error)) error {
+func (l *auditLoss) await(ctx context.Context, attempt func(context.Context) (bool, error)) error {
 	deadline := time.Now().Add(recordedWithin)
 	return wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		last := !time.Now().Before(deadline)

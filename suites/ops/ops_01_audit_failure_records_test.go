@@ -3,9 +3,12 @@ package ops
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 func TestASlowReadIsNotAMissingRecord(t *testing.T) {
@@ -21,7 +24,7 @@ func TestASlowReadIsNotAMissingRecord(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			err := new(loss).await(t.Context(), func(ctx context.Context) (bool, error) {
+			err := new(auditLoss).await(t.Context(), func(ctx context.Context) (bool, error) {
 				found := time.Since(began) >= c.appearsAfter
 				select {
 				case <-time.After(c.readTakes):
@@ -34,5 +37,18 @@ func TestASlowReadIsNotAMissingRecord(t *testing.T) {
 				t.Errorf("%s: %v, want %v", name, err, c.want)
 			}
 		})
+	}
+}
+
+func TestCanaryMustBeLogged(t *testing.T) {
+	for want, c := range map[string]canaryRequest{
+		"": {devices: 2},
+		"failed although 2 audit devices were working":                     {devices: 2, err: errors.New("status 500")},
+		"audit device file (file /audit.log) of pod vault-0 has no record": {missingFrom: new(fileDevice("file", "/audit.log"))},
+	} {
+		err := match(t, c, (&auditLoss{pod: "vault-0"}).beLogged(""))
+		if conformance.IsFailure(err) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }

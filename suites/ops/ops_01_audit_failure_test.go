@@ -28,7 +28,7 @@ func fileDevice(path, file string) device {
 	return device{path: path, kind: "file", options: map[string]string{"file_path": file}}
 }
 
-func TestCheckRedundancy(t *testing.T) {
+func TestDevicesMustBeRedundant(t *testing.T) {
 	audit, out := fileDevice("file-audit", "/vault/audit/audit.log"), fileDevice("file-stdout", "stdout")
 	for name, c := range map[string]struct {
 		devices []device
@@ -42,7 +42,7 @@ func TestCheckRedundancy(t *testing.T) {
 		"one discards":        {[]device{audit, fileDevice("null", "discard")}, "2 audit devices with 1 distinct destinations"},
 		"one is filtered":     {[]device{audit, {path: "kv", kind: "file", options: map[string]string{"file_path": "/kv.log", "filter": "mount_type == kv"}}}, "which logs only some requests"},
 	} {
-		err := checkRedundancy(c.devices)
+		err := match(t, c.devices, beRedundant())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -53,7 +53,7 @@ func TestRequestsSucceedWhileOneDeviceFails(t *testing.T) {
 	op := func(at int, outcome history.Outcome) history.Op {
 		return history.Op{Kind: history.Write, Call: second(at).UnixNano(), Return: second(at).UnixNano(), Outcome: outcome, Error: "500 internal error"}
 	}
-	l := &loss{r: &conformance.Case{}, pod: "vault-0", lost: fileDevice("file-audit", "/audit.log"), others: []device{fileDevice("file-stdout", "stdout")}}
+	l := &auditLoss{r: &conformance.Case{}, pod: "vault-0", lost: fileDevice("file-audit", "/audit.log"), others: []device{fileDevice("file-stdout", "stdout")}}
 	for name, c := range map[string]struct {
 		ops  []history.Op
 		want string
@@ -64,15 +64,15 @@ func TestRequestsSucceedWhileOneDeviceFails(t *testing.T) {
 		"one is unknown":    {[]history.Op{op(2, history.Unknown)}, "requests must succeed when only one device fails"},
 		"no load":           {nil, "no test requests were sent"},
 	} {
-		err := l.served(c.ops, noon)
+		err := match(t, c.ops, l.haveSucceededSince(noon))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-func TestRefusedUnrecorded(t *testing.T) {
-	if err := refusedUnrecorded(&api.ResponseError{StatusCode: http.StatusInternalServerError}, "vault-0"); err != nil {
+func TestUnauditedRequestMustBeRefused(t *testing.T) {
+	if err := match(t, &api.ResponseError{StatusCode: http.StatusInternalServerError}, beRefusedBy("vault-0")); err != nil {
 		t.Error(err)
 	}
 	for name, c := range map[string]struct {
@@ -85,23 +85,23 @@ func TestRefusedUnrecorded(t *testing.T) {
 		"wrapped, a 500":   {fmt.Errorf("writing: %w", &api.ResponseError{StatusCode: http.StatusInternalServerError}), ""},
 		"a pod that seals": {&api.ResponseError{StatusCode: http.StatusServiceUnavailable}, ""},
 	} {
-		err := refusedUnrecorded(c.err, "vault-0")
+		err := match(t, c.err, beRefusedBy("vault-0"))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-func TestPagedSince(t *testing.T) {
+func TestAuditAlertMustFire(t *testing.T) {
 	fired := []alert.Firing{firing("VaultAuditDeviceFailing", "vault-0", 10, 10, 300), firing("VaultAuditBlocked", "vault-1", 10, 10, 0)}
-	if err := pagedSince(fired, "VaultAuditDeviceFailing", "vault-0", second(5), ""); err != nil {
+	if err := match(t, fired, includeAlert("VaultAuditDeviceFailing", "vault-0", second(5), "")); err != nil {
 		t.Error(err)
 	}
 	for name, c := range map[string]struct {
 		alert string
 		since int
 	}{"another pod's": {"VaultAuditBlocked", 5}, "over before": {"VaultAuditDeviceFailing", 301}, "never": {"VaultSealed", 5}} {
-		if err := pagedSince(fired, c.alert, "vault-0", second(c.since), "403 Forbidden"); err == nil || !strings.Contains(err.Error(), "did not fire for pod vault-0") || !strings.Contains(err.Error(), "403") {
+		if err := match(t, fired, includeAlert(c.alert, "vault-0", second(c.since), "403 Forbidden")); err == nil || !strings.Contains(err.Error(), "did not fire for pod vault-0") || !strings.Contains(err.Error(), "403") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -148,7 +148,7 @@ func TestBreakScript(t *testing.T) {
 	if err := os.WriteFile(file, []byte("record\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	whole := func(when string) {
+	expectIntact := func(when string) {
 		t.Helper()
 		if text, err := os.ReadFile(file); err != nil || string(text) != "record\n" {
 			t.Errorf("%s: the file holds %q, error %v", when, text, err)
@@ -184,7 +184,7 @@ func TestBreakScript(t *testing.T) {
 		t.Errorf("healing twice: %v", err)
 	}
 	done()
-	whole("after healing")
+	expectIntact("after healing")
 	reopened("after healing")
 
 	// The script restores the file when its timeout expires.
@@ -193,7 +193,7 @@ func TestBreakScript(t *testing.T) {
 		t.Error(err)
 	}
 	done()
-	whole("after the timeout")
+	expectIntact("after the timeout")
 	reopened("after the timeout")
 
 	// The script does not overwrite a file left by an earlier run.
@@ -205,7 +205,7 @@ func TestBreakScript(t *testing.T) {
 	if err := b.await(t.Context(), "broken"); err == nil || !strings.Contains(err.Error(), "left over from an earlier run") {
 		t.Errorf("with a leftover file: %v", err)
 	}
-	whole("with a leftover file")
+	expectIntact("with a leftover file")
 }
 
 func TestAwaitGivesUp(t *testing.T) {

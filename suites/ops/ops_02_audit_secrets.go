@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
@@ -35,13 +36,34 @@ vault audit enable -path=file file file_path=/vault/audit/audit.log    # use a d
 	},
 }
 
-var _ = conformance.It(ops02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	needles, err := r.Target.Needles(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	err = r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
-		return clearText{r: r, root: root, needles: needles}.verify(ctx)
+var _ = conformance.Assert(ops02, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	needles := conformance.Observe(r.Target.Needles(ctx))
+	err := r.Target.WithRoot(ctx, func(ctx context.Context, root *api.Client) error {
+		return expectAll(ctx, r, func(g Gomega) {
+			r.By("reading the audit settings")
+			list := conformance.Observe(devices(ctx, root))
+			g.Expect(list).To(hashSecrets())
+			g.Expect(readClearSettings(ctx, root)).To(exemptNoSecretFromHashing())
+
+			r.By("writing a canary secret and scanning the audit records")
+			c := auditScanner{r: r, root: root, needles: needles}
+			canary := conformance.Observe(c.plant(ctx))
+			found := conformance.Observe(c.search(ctx, list, canary))
+			if errors.Is(checkRecords(found.records, canary), errGap) {
+				found = conformance.Observe(c.search(ctx, list, canary)) // container logs are written with a short delay
+			}
+			var size int64
+			for _, rec := range found.records {
+				size += rec.bytes
+			}
+			r.Measure("audit_logs_total", float64(len(found.records)))
+			r.Measure("audit_logs_bytes", float64(size))
+			r.Measure("audit_logs_cut_total", float64(len(found.cut)))
+			for _, cut := range found.cut {
+				r.Note("%s", cut)
+			}
+			g.Expect(found).To(containOnlyHashedSecrets(r, canary))
+		})
 	})
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Inconclusive("cannot read sys/audit: %w", err)
@@ -49,65 +71,24 @@ var _ = conformance.It(ops02, conformance.Conformance, func(ctx ginkgo.SpecConte
 	return err
 })
 
-// clearText looks for secrets in the audit log.
-type clearText struct {
+// auditScanner looks for secrets in the audit log.
+type auditScanner struct {
 	r       *conformance.Case
 	root    *api.Client
 	needles []leak.Needle // the secrets in the key store
 }
 
-func (c clearText) verify(ctx context.Context) error {
-	list, err := devices(ctx, c.root)
-	if err != nil {
-		return c.r.ObservationError(err)
-	}
-	if err := hashed(list); err != nil {
-		return err
-	}
-	settings, err := readClearSettings(ctx, c.root)
-	if err != nil {
-		return c.r.ObservationError(err)
-	}
-	if err := settings.verify(); err != nil {
-		return err
-	}
-	mark, err := c.plant(ctx)
-	if err != nil {
-		return c.r.ObservationError(err)
-	}
-	found, err := c.search(ctx, list, mark)
-	if err == nil && errors.Is(found.verify(mark), errGap) {
-		found, err = c.search(ctx, list, mark) // container logs are written with a short delay
-	}
-	if err != nil {
-		return c.r.ObservationError(err)
-	}
-	var size int64
-	for _, rec := range found.records {
-		size += rec.bytes
-	}
-	c.r.Measure("audit_logs_total", float64(len(found.records)))
-	c.r.Measure("audit_logs_bytes", float64(size))
-	c.r.Measure("audit_logs_cut_total", float64(len(found.cut)))
-	for _, cut := range found.cut {
-		c.r.Note("%s", cut)
-	}
-	err = found.verify(mark)
-	if errors.Is(err, errUnread) {
-		return c.r.ObservationError(err)
-	}
-	return err
-}
-
-// hashed requires at least one audit device, and log_raw disabled on all of them.
-func hashed(list []device) error {
-	if len(list) == 0 {
-		return errors.New("no audit device is enabled (sys/audit is empty), so no requests are logged; enable two devices")
-	}
-	for _, d := range list {
-		if raw, err := strconv.ParseBool(cmp.Or(d.options["log_raw"], "false")); raw || err != nil {
-			return fmt.Errorf("audit device %s has log_raw=%s, so tokens and secrets are logged in plaintext; set it to false (audit/index.mdx)", d, d.options["log_raw"])
+// hashSecrets requires at least one audit device, and log_raw disabled on all of them.
+func hashSecrets() OmegaMatcher {
+	return conformance.Matcher(func(list []device) error {
+		if len(list) == 0 {
+			return errors.New("no audit device is enabled (sys/audit is empty), so no requests are logged; enable two devices")
 		}
-	}
-	return nil
+		for _, d := range list {
+			if raw, err := strconv.ParseBool(cmp.Or(d.options["log_raw"], "false")); raw || err != nil {
+				return fmt.Errorf("audit device %s has log_raw=%s, so tokens and secrets are logged in plaintext; set it to false (audit/index.mdx)", d, d.options["log_raw"])
+			}
+		}
+		return nil
+	})
 }

@@ -32,12 +32,12 @@ func TestAuditWithARealVault(t *testing.T) {
 	}
 	enable("one", map[string]string{})
 	enable("two", map[string]string{})
-	c := clearText{root: root}
+	c := auditScanner{root: root}
 	verify := func() (settings, records error) {
 		t.Helper()
 		list, err := devices(t.Context(), root)
 		must(err)
-		must(checkRedundancy(list))
+		must(match(t, list, beRedundant()))
 		s, err := readClearSettings(t.Context(), root)
 		must(err)
 		m, err := c.plant(t.Context())
@@ -55,8 +55,8 @@ func TestAuditWithARealVault(t *testing.T) {
 			rec.device, rec.pod = d.path, "vault-0"
 			all = append(all, rec)
 		}
-		if settings = s.verify(); settings == nil {
-			settings = hashed(list)
+		if settings = match(t, s, exemptNoSecretFromHashing()); settings == nil {
+			settings = match(t, list, hashSecrets())
 		}
 		return settings, checkRecords(all, m)
 	}

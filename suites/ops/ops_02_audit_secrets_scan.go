@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	. "github.com/onsi/gomega"
 	"k8s.io/client-go/util/exec"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 )
 
@@ -26,7 +28,7 @@ type mark struct {
 }
 
 // plant writes a random secret to the token's cubbyhole.
-func (c clearText) plant(ctx context.Context) (mark, error) {
+func (c auditScanner) plant(ctx context.Context) (mark, error) {
 	m := mark{name: canaryName(), secret: []byte(rand.Text()), hmac: map[string]string{}, partial: map[string]bool{}}
 	path := "cubbyhole/" + m.name
 	if _, err := c.root.Logical().WriteWithContext(ctx, path, map[string]any{"value": string(m.secret)}); err != nil {
@@ -74,28 +76,30 @@ var (
 	errGap    = errors.New("the audit log has a gap, or the scanned data is not the audit log")
 )
 
-// verify returns an error if the records contain a secret or were not fully scanned.
-func (s search) verify(m mark) error {
-	if err := checkRecords(s.records, m); err != nil {
-		return err
-	}
-	unread := slices.Clone(s.unread)
-	for _, rec := range s.records {
-		for _, f := range rec.unread {
-			unread = append(unread, fmt.Sprintf("%s in %s", f, rec.place()))
+// containOnlyHashedSecrets is inconclusive if the records contain no secret but were not fully scanned.
+func containOnlyHashedSecrets(r *conformance.Case, m mark) OmegaMatcher {
+	return conformance.Matcher(func(s search) error {
+		if err := checkRecords(s.records, m); err != nil {
+			return err
 		}
-	}
-	if len(unread) > 0 {
-		return fmt.Errorf("no secrets were found, but %w: %s", errUnread, strings.Join(unread, "; "))
-	}
-	if len(s.records) == 0 {
-		return fmt.Errorf("%w: no Vault pods found", errUnread)
-	}
-	return nil
+		unread := slices.Clone(s.unread)
+		for _, rec := range s.records {
+			for _, f := range rec.unread {
+				unread = append(unread, fmt.Sprintf("%s in %s", f, rec.place()))
+			}
+		}
+		if len(unread) > 0 {
+			return r.Inconclusive("no secrets were found, but %w: %s", errUnread, strings.Join(unread, "; "))
+		}
+		if len(s.records) == 0 {
+			return r.Inconclusive("%w: no Vault pods found", errUnread)
+		}
+		return nil
+	})
 }
 
 // search scans the records of every device on every pod for the key store's secrets, the canary and the check's token.
-func (c clearText) search(ctx context.Context, list []device, m mark) (search, error) {
+func (c auditScanner) search(ctx context.Context, list []device, m mark) (search, error) {
 	var s search
 	scanner, err := leak.New(append(slices.Clone(c.needles),
 		leak.Needle{Name: "canary", Value: m.secret}, leak.Needle{Name: "root-token of this check", Value: []byte(c.root.Token())})...)
@@ -180,13 +184,7 @@ func checkRecords(all []recordsOf, m mark) error {
 	var words []string
 	seen := map[string]bool{} // devices that logged the canary
 	for _, rec := range all {
-		place := rec.place()
-		for _, f := range rec.found {
-			words = append(words, fmt.Sprintf("%s in %s", f, place))
-		}
-		if len(rec.found) == 0 && rec.tokens > 0 {
-			words = append(words, fmt.Sprintf("text that looks like a Vault token in %d lines of %s", rec.tokens, place))
-		}
+		words = append(words, rec.leaks(rec.place())...)
 		for _, line := range rec.marked {
 			if hash := m.hmac[rec.device]; hash != "" && strings.Contains(line, hash) {
 				seen[rec.device] = true

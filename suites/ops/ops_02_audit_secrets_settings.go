@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/hashicorp/vault/api"
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 // clearSettings are the settings that make Vault log values in plaintext.
@@ -54,18 +57,20 @@ var (
 	secretKeys    = []string{"client_token", "data", "jwt", "key", "password", "private_key", "secret", "secret_id", "token", "value"}
 )
 
-func (s clearSettings) verify() error {
-	for _, name := range slices.Sorted(maps.Keys(s.headers)) {
-		if !s.headers[name] && slices.Contains(secretHeaders, strings.ToLower(name)) {
-			return fmt.Errorf("sys/config/auditing/request-headers logs header %s in plaintext, and that header carries tokens; set hmac=true or remove the header", name)
-		}
-	}
-	for _, mount := range slices.Sorted(maps.Keys(s.keys)) {
-		for _, key := range s.keys[mount] {
-			if slices.Contains(secretKeys, strings.ToLower(key)) {
-				return fmt.Errorf("mount %s lists %q in its audit_non_hmac keys, so secrets in that field are logged in plaintext; remove it from the list", mount, key)
+func exemptNoSecretFromHashing() OmegaMatcher {
+	return conformance.Matcher(func(s clearSettings) error {
+		for _, name := range slices.Sorted(maps.Keys(s.headers)) {
+			if !s.headers[name] && slices.Contains(secretHeaders, strings.ToLower(name)) {
+				return fmt.Errorf("sys/config/auditing/request-headers logs header %s in plaintext, and that header carries tokens; set hmac=true or remove the header", name)
 			}
 		}
-	}
-	return nil
+		for _, mount := range slices.Sorted(maps.Keys(s.keys)) {
+			for _, key := range s.keys[mount] {
+				if slices.Contains(secretKeys, strings.ToLower(key)) {
+					return fmt.Errorf("mount %s lists %q in its audit_non_hmac keys, so secrets in that field are logged in plaintext; remove it from the list", mount, key)
+				}
+			}
+		}
+		return nil
+	})
 }

@@ -9,10 +9,11 @@ import (
 
 	"k8s.io/client-go/util/exec"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 )
 
-func TestHashed(t *testing.T) {
+func TestDevicesMustHashSecrets(t *testing.T) {
 	with := func(raw string) device {
 		d := fileDevice("file-audit", "/audit.log")
 		if raw != "" {
@@ -31,7 +32,7 @@ func TestHashed(t *testing.T) {
 		"nonsense":      {[]device{with("maybe")}, "log_raw=maybe"},
 		"no device":     {nil, "no audit device"},
 	} {
-		err := hashed(c.devices)
+		err := match(t, c.devices, hashSecrets())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -50,7 +51,7 @@ func TestClearSettings(t *testing.T) {
 		"a login's JWT":   {clearSettings{keys: map[string][]string{"auth/kubernetes/": {"role", "jwt"}}}, `mount auth/kubernetes/ lists "jwt" in its audit_non_hmac keys`},
 		"a mount's data":  {clearSettings{keys: map[string][]string{"secret/": {"Data"}}}, `mount secret/ lists "Data"`},
 	} {
-		err := c.settings.verify()
+		err := match(t, c.settings, exemptNoSecretFromHashing())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -106,7 +107,7 @@ func TestFilteredDeviceMayOmitTheCanary(t *testing.T) {
 		d := fileDevice("some", "/audit.log")
 		key, value, _ := strings.Cut(option, "=")
 		d.options[key] = value
-		if d.partial() != want || (len(whole([]device{d})) == 1) == want {
+		if d.partial() != want || (len(unfiltered([]device{d})) == 1) == want {
 			t.Errorf("with %s a device logs only some requests: %t, want %t", option, !want, want)
 		}
 	}
@@ -130,7 +131,7 @@ func TestUnreadRecordsAreReported(t *testing.T) {
 		"a gap":                            {search{records: []recordsOf{{device: "file-audit", pod: "vault-0"}}}, errGap, "audit device file-audit"},
 		"a token and an unreadable device": {search{records: []recordsOf{good, dirty}, unread: []string{"audit device socket"}}, nil, "looks like a Vault token in 1 lines"},
 	} {
-		err := c.found.verify(m)
+		err := match(t, c.found, containOnlyHashedSecrets(new(conformance.Case), m))
 		if (c.text == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.text) ||
 			errors.Is(err, errUnread) != (c.want == errUnread) || errors.Is(err, errGap) != (c.want == errGap) {
 			t.Errorf("%s: error %v, want %v with %q", name, err, c.want, c.text)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
@@ -39,37 +40,35 @@ const (
 	access = "AccessSecretVersion"
 )
 
-var _ = conformance.It(ops03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if r.CustodySwitch == nil {
 		return r.Skip("cannot read the key store's access log: the runner has no access to it")
 	}
 	if r.Target.SidecarContainer == "" {
 		return r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)
 	}
+	r.By("reading an unseal key as a positive control")
 	requested := time.Now()
-	share, err := r.Target.Secret(ctx, target.ShareSecret+"0")
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	clear(share)
-	j, err := readJoin(ctx, r.Target, requested)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	clear(conformance.Observe(r.Target.Secret(ctx, target.ShareSecret+"0")))
+	r.By("correlating the key store's access log with the sidecar logs")
+	j := conformance.Observe(readKeyAccessLogs(ctx, r.Target, requested))
 	calls, err := r.CustodySwitch.Calls(ctx, requested.Add(-reach))
 	if err != nil {
 		return r.ObservationError(fmt.Errorf("reading the key store's access log: %w", err))
 	}
+	var seen keyReads
+	defer func() { // also after a failed assertion
+		r.Measure("share_reads_total", float64(seen.reads))
+		r.Measure("share_reads_joined_total", float64(seen.matched))
+		r.Measure("share_reads_refused_total", float64(seen.refused))
+	}()
 	j.calls = calls
-	seen, err := j.verify()
-	r.Measure("share_reads_total", float64(seen.reads))
-	r.Measure("share_reads_joined_total", float64(seen.joined))
-	r.Measure("share_reads_refused_total", float64(seen.refused))
-	return err
+	g.Expect(j).To(explainEveryKeyRead(&seen))
+	return nil
 })
 
-// join correlates the key store's access log with the sidecar logs.
-type join struct {
+// keyAccessLogs correlates the key store's access log with the sidecar logs.
+type keyAccessLogs struct {
 	prefix        string // name prefix of this Vault's secrets
 	vault, runner string // principals, namespace/account
 	requested     time.Time
@@ -78,7 +77,7 @@ type join struct {
 	drills        []span // periods in which a restore drill ran
 }
 
-func readJoin(ctx context.Context, t *target.Target, requested time.Time) (*join, error) {
+func readKeyAccessLogs(ctx context.Context, t *target.Target, requested time.Time) (*keyAccessLogs, error) {
 	template, err := t.Template(ctx)
 	if err != nil {
 		return nil, err
@@ -87,7 +86,7 @@ func readJoin(ctx context.Context, t *target.Target, requested time.Time) (*join
 	if err != nil {
 		return nil, err
 	}
-	j := &join{
+	j := &keyAccessLogs{
 		prefix: t.CustodyPrefix, requested: requested,
 		vault:  t.Namespace + "/" + cmp.Or(template.Spec.ServiceAccountName, "default"),
 		runner: target.SystemNamespace + "/" + target.RunnerAccount,
@@ -104,7 +103,7 @@ func readJoin(ctx context.Context, t *target.Target, requested time.Time) (*join
 }
 
 // known returns the time from which the logs of all pods are available. An earlier unseal may belong to a deleted pod.
-func (j *join) known() time.Time {
+func (j *keyAccessLogs) known() time.Time {
 	var latest time.Time
 	for _, p := range j.pods {
 		if p.from.IsZero() {
@@ -117,43 +116,44 @@ func (j *join) known() time.Time {
 	return latest
 }
 
-// joined counts the successful reads of unseal keys, those that match an unseal, and the denied reads.
-type joined struct{ reads, joined, refused int }
+// keyReads counts the successful reads of unseal keys, those that match an unseal, and the denied reads.
+type keyReads struct{ reads, matched, refused int }
 
-// verify correlates the logs. The runner's own read is the positive control: without it, an empty access log
-// proves nothing.
-func (j *join) verify() (joined, error) {
-	var seen joined
-	var control bool
-	known := j.known()
-	for _, call := range j.calls {
-		if call.Method != access || !strings.HasPrefix(call.Secret, j.prefix+"-"+target.ShareSecret) {
-			continue
+// explainEveryKeyRead correlates the logs, and counts the reads in seen. The runner's own read is the positive
+// control: without it, an empty access log proves nothing.
+func explainEveryKeyRead(seen *keyReads) OmegaMatcher {
+	return conformance.Matcher(func(j *keyAccessLogs) error {
+		var control bool
+		known := j.known()
+		for _, call := range j.calls {
+			if call.Method != access || !strings.HasPrefix(call.Secret, j.prefix+"-"+target.ShareSecret) {
+				continue
+			}
+			if call.Code != "OK" {
+				seen.refused++
+				continue
+			}
+			seen.reads++
+			switch who := principal(call.Principal); {
+			case who == j.runner:
+				control = control || !call.At.Before(j.requested.Add(-skew))
+			case who != j.vault:
+				return fmt.Errorf("the key store's access log shows a read of %s by %q at %s; only Vault's service account %s and the runner %s should read unseal keys", call.Secret, call.Principal, stamp(call.At), j.vault, j.runner)
+			case j.unsealing(call.At):
+				seen.matched++
+			case call.At.After(known):
+				return fmt.Errorf("the key store's access log shows a read of %s by %s at %s, when the sidecar logs show no sealed Vault pod and no restore drill was running; every read must match an unseal operation (Vault does not audit sys/unseal)", call.Secret, who, stamp(call.At))
+			}
 		}
-		if call.Code != "OK" {
-			seen.refused++
-			continue
+		if !control {
+			return fmt.Errorf("the runner read %s-%s0 at %s, but the read is missing from the key store's access log (%d entries); enable DATA_READ audit logging for Secret Manager", j.prefix, target.ShareSecret, stamp(j.requested), len(j.calls))
 		}
-		seen.reads++
-		switch who := principal(call.Principal); {
-		case who == j.runner:
-			control = control || !call.At.Before(j.requested.Add(-skew))
-		case who != j.vault:
-			return seen, fmt.Errorf("the key store's access log shows a read of %s by %q at %s; only Vault's service account %s and the runner %s should read unseal keys", call.Secret, call.Principal, stamp(call.At), j.vault, j.runner)
-		case j.unsealing(call.At):
-			seen.joined++
-		case call.At.After(known):
-			return seen, fmt.Errorf("the key store's access log shows a read of %s by %s at %s, when the sidecar logs show no sealed Vault pod and no restore drill was running; every read must match an unseal operation (Vault does not audit sys/unseal)", call.Secret, who, stamp(call.At))
-		}
-	}
-	if !control {
-		return seen, fmt.Errorf("the runner read %s-%s0 at %s, but the read is missing from the key store's access log (%d entries); enable DATA_READ audit logging for Secret Manager", j.prefix, target.ShareSecret, stamp(j.requested), len(j.calls))
-	}
-	return seen, nil
+		return nil
+	})
 }
 
 // unsealing reports whether a pod was sealed or a restore drill was running at the given time.
-func (j *join) unsealing(at time.Time) bool {
+func (j *keyAccessLogs) unsealing(at time.Time) bool {
 	if slices.ContainsFunc(j.drills, func(s span) bool { return s.holds(at) }) {
 		return true
 	}

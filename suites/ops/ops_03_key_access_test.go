@@ -54,7 +54,7 @@ func TestSealedPeriodsAreReadFromALog(t *testing.T) {
 	}
 }
 
-func TestJoin(t *testing.T) {
+func TestKeyReadsMustBeExplained(t *testing.T) {
 	requested := noon.Add(50 * time.Minute)
 	read := func(at time.Time, secret, who, code string) fault.CustodyCall {
 		return fault.CustodyCall{At: at, Method: access, Secret: secret, Principal: who, Code: code}
@@ -89,22 +89,23 @@ func TestJoin(t *testing.T) {
 		"nothing is logged":             {nil, "missing from the key store's access log (0 entries)"},
 		"the runner's read was refused": {[]fault.CustodyCall{read(requested, share, runner, "Unavailable")}, "the read is missing"},
 	} {
-		j := &join{prefix: "vault", vault: sa, runner: runner, requested: requested, calls: c.calls, pods: pods, drills: drills}
-		_, err := j.verify()
+		j := &keyAccessLogs{prefix: "vault", vault: sa, runner: runner, requested: requested, calls: c.calls, pods: pods, drills: drills}
+		err := match(t, j, explainEveryKeyRead(new(keyReads)))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
 	}
-	j := &join{prefix: "vault", vault: sa, runner: runner, requested: requested, pods: pods,
+	j := &keyAccessLogs{prefix: "vault", vault: sa, runner: runner, requested: requested, pods: pods,
 		calls: []fault.CustodyCall{read(at(10, 20), share, sa, "OK"), read(at(12, 0), share, sa, "Unavailable"), own}}
-	if seen, err := j.verify(); err != nil || seen != (joined{reads: 2, joined: 1, refused: 1}) {
+	var seen keyReads
+	if err := match(t, j, explainEveryKeyRead(&seen)); err != nil || seen != (keyReads{reads: 2, matched: 1, refused: 1}) {
 		t.Errorf("counted %+v, error %v", seen, err)
 	}
 }
 
 func TestSealedVaultExplainsReads(t *testing.T) {
 	c := readTimes(t, "vault-0", `2026-01-02T12:00:00Z {"msg":"state blocked"}`)
-	j := &join{pods: []sealedPeriods{c}}
+	j := &keyAccessLogs{pods: []sealedPeriods{c}}
 	if !j.unsealing(noon.Add(time.Hour)) || j.unsealing(noon.Add(-time.Minute)) {
 		t.Error("a blocked sidecar must explain only the reads after it was blocked")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/alert"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -50,55 +51,46 @@ const (
 	recent = 3 * alert.Every
 )
 
-var _ = conformance.It(ops04, conformance.Chaos, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	rules, err := alert.Stock()
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := proveRules(ctx, rules); err != nil {
-		return err
-	}
+var _ = conformance.Assert(ops04, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("evaluating the alert rules on synthetic series")
+	rules := conformance.Observe(alert.Stock())
+	g.Expect(rules).To(passSyntheticCases(ctx))
 	if r.Target.SidecarContainer == "" {
 		return r.Skip("the alert rules pass on synthetic series, but %s", noMetrics(r))
 	}
-	stop, err := keepRecording(ctx, r, rules)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	stop := conformance.Observe(keepRecording(ctx, r, rules))
 	defer stop(ctx)
 	conditions := observed(r.Log.Events())
 	if !slices.ContainsFunc(conditions, func(c condition) bool { return c.requiresAlert(rules) }) {
+		r.By("holding the active pod sealed")
 		own, err := sealForAlerts(ctx, r, rules)
 		if err != nil {
 			return err
 		}
 		conditions = append(observed(r.Log.Events()), own)
 	}
-	recording, err := alert.Load(recordingOf(r), r.Target.Namespace)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	fired, err := alert.Replay(ctx, rules, recording.Series, alert.Span{From: recording.From, To: recording.To, Every: alert.Every})
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	r.By("evaluating the alert rules on the recorded metrics")
+	recording := conformance.Observe(alert.Load(recordingOf(r), r.Target.Namespace))
+	fired := conformance.Observe(alert.Replay(ctx, rules, recording.Series, alert.Span{From: recording.From, To: recording.To, Every: alert.Every}))
 	r.Measure("rules_total", float64(len(rules)))
 	r.Measure("alerts_fired_total", float64(len(fired)))
 	r.Note("alerts that fired in this run: %s", strings.Join(namesOf(fired), ", "))
-	return errors.Join(
-		checkMetricsExist(recording, rules),
-		checkAlertsFired(conditions, rules, fired),
-		noFalseAlarm(conditions, watched(r.Log.Events()), fired),
-		noStandingAlarm(fired))
+	return expectAll(ctx, r,
+		func(g Gomega) { g.Expect(recording).To(haveMetricsFor(rules)) },
+		func(g Gomega) { g.Expect(fired).To(coverLastingConditions(conditions, rules)) },
+		func(g Gomega) { g.Expect(fired).To(includeNoFalseAlarm(conditions, watched(r.Log.Events()))) },
+		func(g Gomega) { g.Expect(fired).To(includeNoStandingAlert()) })
 })
 
-// proveRules runs the cases that are shipped with the rules.
-func proveRules(ctx context.Context, rules alert.Rules) error {
-	cases, err := alert.StockCases()
-	if err != nil {
-		return err
-	}
-	return alert.Prove(ctx, rules, cases)
+// passSyntheticCases runs the cases that are shipped with the rules.
+func passSyntheticCases(ctx context.Context) OmegaMatcher {
+	return conformance.Matcher(func(rules alert.Rules) error {
+		cases, err := alert.StockCases()
+		if err != nil {
+			return err
+		}
+		return alert.Prove(ctx, rules, cases)
+	})
 }
 
 // noMetrics explains why the alert rules cannot be evaluated on the target.
@@ -169,39 +161,43 @@ func sealForAlerts(ctx context.Context, r *conformance.Case, rules alert.Rules) 
 		return own, err
 	}
 	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
-		return own, fmt.Errorf("Vault did not recover within %s after the hold on pod %s was released: %w", trial.WholeTimeout, pod, err)
+		return own, provenIfReachable(ctx, r, fmt.Errorf("Vault did not recover within %s after the hold on pod %s was released: %w", trial.WholeTimeout, pod, err))
 	}
 	return own, nil
 }
 
-// checkMetricsExist verifies that every rule uses metrics that were exported.
-func checkMetricsExist(recording *alert.Recording, rules alert.Rules) error {
-	blind := recording.Blind(rules)
-	if len(blind) == 0 {
-		return nil
-	}
-	var words []string
-	for _, name := range slices.Sorted(maps.Keys(blind)) {
-		words = append(words, fmt.Sprintf("%s (%s)", name, blind[name]))
-	}
-	why := ""
-	for pod, refused := range recording.Refused {
-		why = fmt.Sprintf("; cannot read Vault's metrics from pod %s: %s", pod, refused)
-	}
-	return fmt.Errorf("these alerts can never fire because no pod exported their metric between %s and %s: %s%s; export every metric used in deploy/monitoring/rules.yaml",
-		trial.Clock(recording.From), trial.Clock(recording.To), strings.Join(words, ", "), why)
+// haveMetricsFor verifies that every rule uses metrics that were exported.
+func haveMetricsFor(rules alert.Rules) OmegaMatcher {
+	return conformance.Matcher(func(recording *alert.Recording) error {
+		blind := recording.Blind(rules)
+		if len(blind) == 0 {
+			return nil
+		}
+		var words []string
+		for _, name := range slices.Sorted(maps.Keys(blind)) {
+			words = append(words, fmt.Sprintf("%s (%s)", name, blind[name]))
+		}
+		why := ""
+		for pod, refused := range recording.Refused {
+			why = fmt.Sprintf("; cannot read Vault's metrics from pod %s: %s", pod, refused)
+		}
+		return fmt.Errorf("these alerts can never fire because no pod exported their metric between %s and %s: %s%s; export every metric used in deploy/monitoring/rules.yaml",
+			trial.Clock(recording.From), trial.Clock(recording.To), strings.Join(words, ", "), why)
+	})
 }
 
 // standing lists the alerts that no injected fault triggers, so they indicate a real problem with the target.
 var standing = []string{"VaultCertificateExpiring", "VaultTokenExpiring", "VaultDiskFilling"}
 
-func noStandingAlarm(fired []alert.Firing) error {
-	for _, f := range fired {
-		if slices.Contains(standing, f.Alert) {
-			return fmt.Errorf("alert %s fired at %s for %s and was not caused by a fault in this run: a certificate or token is about to expire, or a disk is filling up", f.Alert, trial.Clock(f.At), subjectOf(f))
+func includeNoStandingAlert() OmegaMatcher {
+	return conformance.Matcher(func(fired []alert.Firing) error {
+		for _, f := range fired {
+			if slices.Contains(standing, f.Alert) {
+				return fmt.Errorf("alert %s fired at %s for %s and was not caused by a fault in this run: a certificate or token is about to expire, or a disk is filling up", f.Alert, trial.Clock(f.At), subjectOf(f))
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func subjectOf(f alert.Firing) string {

@@ -7,7 +7,10 @@ import (
 	"strings"
 	"time"
 
+	. "github.com/onsi/gomega"
+
 	"github.com/vaultproof/vaultproof/pkg/alert"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -19,8 +22,8 @@ type condition struct {
 	// alerts lists the alerts of which one must fire if the condition lasts, for pod if that is set.
 	alerts []string
 	pod    string
-	// doubt means that the condition may have held. It permits an alert but does not require one.
-	doubt bool
+	// uncertain means that the condition may have held. It permits an alert but does not require one.
+	uncertain bool
 }
 
 // The alerts for each kind of condition.
@@ -68,9 +71,9 @@ type conditionRule struct {
 // seen returns the periods in which the condition held or may have held.
 func (m conditionRule) seen(events []timeline.Event) []condition {
 	var found []condition
-	add := func(holds func(map[string]string) bool, doubt bool) {
+	add := func(holds func(map[string]string) bool, uncertain bool) {
 		for _, s := range spans(events, m.kind, holds) {
-			found = append(found, condition{what: m.what, span: s, alerts: m.alerts, pod: m.pod, doubt: doubt})
+			found = append(found, condition{what: m.what, span: s, alerts: m.alerts, pod: m.pod, uncertain: uncertain})
 		}
 	}
 	add(m.certain, false)
@@ -164,7 +167,7 @@ func (c condition) waits(rules alert.Rules) time.Duration {
 
 // requiresAlert reports whether the condition lasted long enough that an alert must have fired.
 func (c condition) requiresAlert(rules alert.Rules) bool {
-	return !c.doubt && c.to.Sub(c.from) > c.waits(rules)+alertLatency
+	return !c.uncertain && c.to.Sub(c.from) > c.waits(rules)+alertLatency
 }
 
 // covers reports whether an alert that fired is about this condition.
@@ -173,38 +176,42 @@ func (c condition) covers(f alert.Firing) bool {
 		!f.Since.After(c.to.Add(alertLatency)) && (f.Until.IsZero() || !f.Until.Before(c.from))
 }
 
-// checkAlertsFired verifies that every lasting condition fired an alert in time, and that there was at least one.
-func checkAlertsFired(conditions []condition, rules alert.Rules, fired []alert.Firing) error {
-	var errs []error
-	alertsRequired := 0
-	for _, c := range conditions {
-		if !c.requiresAlert(rules) {
-			continue
+// coverLastingConditions verifies that every lasting condition fired an alert in time, and that there was at least one.
+func coverLastingConditions(conditions []condition, rules alert.Rules) OmegaMatcher {
+	return conformance.Matcher(func(fired []alert.Firing) error {
+		var errs []error
+		alertsRequired := 0
+		for _, c := range conditions {
+			if !c.requiresAlert(rules) {
+				continue
+			}
+			alertsRequired++
+			deadline := c.from.Add(c.waits(rules) + alertLatency)
+			if !slices.ContainsFunc(fired, func(f alert.Firing) bool { return c.covers(f) && !f.At.After(deadline) }) {
+				errs = append(errs, fmt.Errorf("%s from %s to %s, but by %s none of the alerts %s had fired on the recorded metrics; expected one within %s",
+					c.what, trial.Clock(c.from), trial.Clock(c.to), trial.Clock(deadline), strings.Join(c.alerts, ", "), deadline.Sub(c.from)))
+			}
 		}
-		alertsRequired++
-		deadline := c.from.Add(c.waits(rules) + alertLatency)
-		if !slices.ContainsFunc(fired, func(f alert.Firing) bool { return c.covers(f) && !f.At.After(deadline) }) {
-			errs = append(errs, fmt.Errorf("%s from %s to %s, but by %s none of the alerts %s had fired on the recorded metrics; expected one within %s",
-				c.what, trial.Clock(c.from), trial.Clock(c.to), trial.Clock(deadline), strings.Join(c.alerts, ", "), deadline.Sub(c.from)))
+		if alertsRequired == 0 {
+			errs = append(errs, errors.New("no condition outlasted an alert's `for` duration, so alerting was not tested"))
 		}
-	}
-	if alertsRequired == 0 {
-		errs = append(errs, errors.New("no condition outlasted an alert's `for` duration, so alerting was not tested"))
-	}
-	return errors.Join(errs...)
+		return errors.Join(errs...)
+	})
 }
 
-// noFalseAlarm verifies that seal and leader alerts fired only when the probe observed a certain or possible matching
+// includeNoFalseAlarm verifies that seal and leader alerts fired only when the probe observed a certain or possible matching
 // condition. It ignores alerts outside the watched period.
-func noFalseAlarm(conditions []condition, watched span, fired []alert.Firing) error {
-	var errs []error
-	for _, f := range fired {
-		if !slices.Contains(slices.Concat(sealAlerts, noActiveAlerts, twoActive), f.Alert) || f.Since.Before(watched.from) || f.Since.After(watched.to) {
-			continue
+func includeNoFalseAlarm(conditions []condition, watched span) OmegaMatcher {
+	return conformance.Matcher(func(fired []alert.Firing) error {
+		var errs []error
+		for _, f := range fired {
+			if !slices.Contains(slices.Concat(sealAlerts, noActiveAlerts, twoActive), f.Alert) || f.Since.Before(watched.from) || f.Since.After(watched.to) {
+				continue
+			}
+			if !slices.ContainsFunc(conditions, func(c condition) bool { return c.covers(f) }) {
+				errs = append(errs, fmt.Errorf("false alarm: alert %s fired at %s for %s, but the probe observed no matching condition at that time", f.Alert, trial.Clock(f.At), subjectOf(f)))
+			}
 		}
-		if !slices.ContainsFunc(conditions, func(c condition) bool { return c.covers(f) }) {
-			errs = append(errs, fmt.Errorf("false alarm: alert %s fired at %s for %s, but the probe observed no matching condition at that time", f.Alert, trial.Clock(f.At), subjectOf(f)))
-		}
-	}
-	return errors.Join(errs...)
+		return errors.Join(errs...)
+	})
 }

@@ -45,7 +45,7 @@ func TestObservedConditions(t *testing.T) {
 	var certain, doubtful []string
 	for _, c := range observed(sampleRun()) {
 		word := c.what + " " + c.from.Sub(noon).String() + "-" + c.to.Sub(noon).String()
-		if c.doubt {
+		if c.uncertain {
 			doubtful = append(doubtful, word)
 		} else {
 			certain = append(certain, word)
@@ -96,7 +96,7 @@ func TestCheckAlertsFired(t *testing.T) {
 		"two leaders": {[]timeline.Event{state(0, timeline.Leader, "vault-0", "active"), state(0, timeline.Leader, "vault-1", "active"), state(99, timeline.Operation, "read", "")},
 			nil, "two pods were active from 12:00:00.000"},
 	} {
-		err := checkAlertsFired(observed(c.events), rules, c.fired)
+		err := match(t, c.fired, coverLastingConditions(observed(c.events), rules))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -118,7 +118,7 @@ func TestFalseAlarms(t *testing.T) {
 		"after the probe":               {firing("VaultSealed", "vault-0", 600, 630, 0), ""},
 		"what the probe cannot see":     {firing("VaultSlowUnseal", "vault-0", 30, 60, 90), ""},
 	} {
-		err := noFalseAlarm(observed(sampleRun()), watched(sampleRun()), []alert.Firing{c.fired})
+		err := match(t, []alert.Firing{c.fired}, includeNoFalseAlarm(observed(sampleRun()), watched(sampleRun())))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -128,10 +128,10 @@ func TestFalseAlarms(t *testing.T) {
 func TestStandingAlarms(t *testing.T) {
 	token := firing("VaultTokenExpiring", "vault-0", 0, 300, 0)
 	token.Labels["token"] = "provisioner"
-	if err := noStandingAlarm([]alert.Firing{firing("VaultSealed", "vault-0", 0, 30, 60), token}); err == nil || !strings.Contains(err.Error(), "VaultTokenExpiring fired at 12:05:00.000 for pod vault-0, token provisioner") {
+	if err := match(t, []alert.Firing{firing("VaultSealed", "vault-0", 0, 30, 60), token}, includeNoStandingAlert()); err == nil || !strings.Contains(err.Error(), "VaultTokenExpiring fired at 12:05:00.000 for pod vault-0, token provisioner") {
 		t.Errorf("a token that runs out: %v", err)
 	}
-	if err := noStandingAlarm([]alert.Firing{firing("VaultSealed", "vault-0", 0, 30, 60)}); err != nil {
+	if err := match(t, []alert.Firing{firing("VaultSealed", "vault-0", 0, 30, 60)}, includeNoStandingAlert()); err != nil {
 		t.Error(err)
 	}
 }
@@ -148,7 +148,7 @@ func TestEveryRuleMustSeeItsMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = checkMetricsExist(recording, stockRules(t))
+	err = match(t, recording, haveMetricsFor(stockRules(t)))
 	for _, want := range []string{"VaultSilent (vaultproof_vault_up)", "VaultAuditBlocked (vault_audit_log_re", "cannot read Vault's metrics from pod vault-0: scraping: the answer is 403 Forbidden"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q in it", err, want)
@@ -161,7 +161,7 @@ func TestEveryRuleMustSeeItsMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := checkMetricsExist(recording, seeing); err != nil {
+	if err := match(t, recording, haveMetricsFor(seeing)); err != nil {
 		t.Error(err)
 	}
 }
@@ -175,10 +175,10 @@ func TestAlertNamesMatchRules(t *testing.T) {
 			}
 		}
 	}
-	if err := proveRules(t.Context(), rules); err != nil {
+	if err := match(t, rules, passSyntheticCases(t.Context())); err != nil {
 		t.Error(err)
 	}
-	if err := proveRules(t.Context(), rules[:3]); err == nil {
+	if err := match(t, rules[:3], passSyntheticCases(t.Context())); err == nil {
 		t.Error("cases of rules that are gone went unnoticed")
 	}
 }

@@ -4,12 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var ops05 = conformance.Check{
@@ -40,37 +44,48 @@ var guarded = []string{
 // control is a path that requires no token.
 const control = "sys/seal-status"
 
-var _ = conformance.It(ops05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("requesting the diagnostic endpoints without a token")
+	pods := conformance.Observe(r.Target.Pods(ctx))
 	a := newRequester(r.Target, pods)
 	defer a.close()
-	answers, err := a.requestAll(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	responses := conformance.Observe(a.requestAll(ctx))
 	redirects := 0
-	for _, answer := range answers {
-		if len(answer.via) > 1 {
+	for _, response := range responses {
+		if len(response.via) > 1 {
 			redirects++
 		}
 	}
-	r.Measure("questions_total", float64(len(answers)))
+	r.Measure("questions_total", float64(len(responses)))
 	r.Measure("handed_on_total", float64(redirects))
-	if err := checkDenied(answers); errors.Is(err, errNoEvidence) {
-		return r.ObservationError(err)
-	} else if err != nil {
-		return err
-	}
+	g.Expect(responses).To(beDenied(r))
+	r.By("reading raw_storage_endpoint and introspection_endpoint")
 	settings, err := endpointSettings(ctx, r.Target)
 	r.Unchecked("whether raw_storage_endpoint and introspection_endpoint are disabled", err)
-	return off(settings)
+	g.Expect(settings).To(conformance.Matcher(endpointsDisabled))
+	return nil
 })
 
-// podAnswer is the final response to an unauthenticated request.
-type podAnswer struct {
+var _ = conformance.Lint(ops05, conformance.Static{
+	Body: static.OfConfig(staticEndpoints), Remaining: "the responses to requests without a token",
+	Settings: append([]string{"raw_storage_endpoint", "introspection_endpoint"}, unauthenticatedSettings...),
+})
+
+// unauthenticatedSettings are the settings of a listener that remove the need for a token from a diagnostic endpoint.
+var unauthenticatedSettings = []string{"unauthenticated_metrics_access", "unauthenticated_pprof_access", "unauthenticated_in_flight_requests_access"}
+
+func staticEndpoints(r *conformance.Case, start *nextstart.Start) error {
+	listener := start.APIListener(r.Target.Port())
+	for _, setting := range unauthenticatedSettings {
+		if on, _ := strconv.ParseBool(listener[setting]); on {
+			return fmt.Errorf("the listener on port %d sets %s, so any client on the network can read that endpoint without a token", r.Target.Port(), setting)
+		}
+	}
+	return endpointsDisabled(configuredEndpoints(start.ConfigTexts()))
+}
+
+// podResponse is the final response to an unauthenticated request.
+type podResponse struct {
 	path string
 	// via lists the pods that received the request, in redirect order.
 	via  []string
@@ -79,8 +94,8 @@ type podAnswer struct {
 	lost string
 }
 
-// who describes the pods that received the request.
-func (a podAnswer) who() string {
+// recipients describes the pods that received the request.
+func (a podResponse) recipients() string {
 	if len(a.via) == 1 {
 		return "pod " + a.via[0]
 	}
@@ -90,33 +105,35 @@ func (a podAnswer) who() string {
 // errNoEvidence means that a pod's responses are not sufficient to evaluate it.
 var errNoEvidence = errors.New("cannot evaluate every pod")
 
-// checkDenied reports exposed endpoints first, then inconclusive responses. A sealed pod rejects everything, and a
+// beDenied reports exposed endpoints first, then inconclusive responses. A sealed pod rejects everything, and a
 // standby redirects without checking the token, so neither counts as a denial. If a standby redirects to a Service
 // (bank-vaults; server.ha.apiAddr of the official chart), the active pod's own response decides.
-func checkDenied(answers []podAnswer) error {
-	if len(answers) == 0 {
-		return fmt.Errorf("%w: no Vault pods found", errNoEvidence)
-	}
-	for _, a := range answers {
-		if a.path != control && a.code >= 200 && a.code < 300 {
-			return fmt.Errorf("%s serves %s without a token (status %d, expected 403), so any client on the network can read it; check the listener's telemetry, profiling and inflight_requests_logging settings", a.who(), a.path, a.code)
+func beDenied(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(responses []podResponse) error {
+		if len(responses) == 0 {
+			return r.Inconclusive("%w: no Vault pods found", errNoEvidence)
 		}
-	}
-	refused := map[string]bool{}
-	for _, a := range answers {
-		refused[a.path] = refused[a.path] || a.code == http.StatusForbidden
-	}
-	for _, a := range answers {
-		switch {
-		case a.path == control && a.code != http.StatusOK:
-			return fmt.Errorf("%w: %s responded to the control request %s with status %d, expected 200", errNoEvidence, a.who(), a.path, a.code)
-		case a.path == control, a.code == http.StatusForbidden, a.lost != "" && refused[a.path]:
-		case a.code == http.StatusBadRequest && refused[a.path]: // an OpenBao standby that cannot forward this request
-		case a.lost != "":
-			return fmt.Errorf("%w: %s redirects %s to %s (status %d), which is not another Vault pod, and no other pod denied the request; set VAULT_API_ADDR to each pod's own address", errNoEvidence, a.who(), a.path, a.lost, a.code)
-		default:
-			return fmt.Errorf("%w: %s responded to %s without a token with status %d, expected 403: the pod is sealed or unhealthy", errNoEvidence, a.who(), a.path, a.code)
+		for _, a := range responses {
+			if a.path != control && a.code >= 200 && a.code < 300 {
+				return fmt.Errorf("%s serves %s without a token (status %d, expected 403), so any client on the network can read it; check the listener's telemetry, profiling and inflight_requests_logging settings", a.recipients(), a.path, a.code)
+			}
 		}
-	}
-	return nil
+		refused := map[string]bool{}
+		for _, a := range responses {
+			refused[a.path] = refused[a.path] || a.code == http.StatusForbidden
+		}
+		for _, a := range responses {
+			switch {
+			case a.path == control && a.code != http.StatusOK:
+				return r.Inconclusive("%w: %s responded to the control request %s with status %d, expected 200", errNoEvidence, a.recipients(), a.path, a.code)
+			case a.path == control, a.code == http.StatusForbidden, a.lost != "" && refused[a.path]:
+			case a.code == http.StatusBadRequest && refused[a.path]: // an OpenBao standby that cannot forward this request
+			case a.lost != "":
+				return r.Inconclusive("%w: %s redirects %s to %s (status %d), which is not another Vault pod, and no other pod denied the request; set VAULT_API_ADDR to each pod's own address", errNoEvidence, a.recipients(), a.path, a.lost, a.code)
+			default:
+				return r.Inconclusive("%w: %s responded to %s without a token with status %d, expected 403: the pod is sealed or unhealthy", errNoEvidence, a.recipients(), a.path, a.code)
+			}
+		}
+		return nil
+	})
 }

@@ -44,46 +44,46 @@ func newRequester(t *target.Target, pods []corev1.Pod) *requester {
 }
 
 // requestAll requests every guarded path and the control path from every pod.
-func (a *requester) requestAll(ctx context.Context) ([]podAnswer, error) {
-	var answers []podAnswer
+func (a *requester) requestAll(ctx context.Context) ([]podResponse, error) {
+	var responses []podResponse
 	for _, pod := range a.pods {
 		for _, path := range append(slices.Clone(guarded), control) {
-			answer, err := a.ask(ctx, pod.Name, path)
+			response, err := a.request(ctx, pod.Name, path)
 			if err != nil {
 				return nil, err
 			}
-			answers = append(answers, answer)
+			responses = append(responses, response)
 		}
 	}
-	return answers, nil
+	return responses, nil
 }
 
-// ask sends a request to one pod and follows its redirects. For a path that is not forwarded, a standby responds with
+// request sends a request to one pod and follows its redirects. For a path that is not forwarded, a standby responds with
 // 307 and the active pod's address before it checks the token (http/handler.go, respondStandby). That reveals no more
 // than the public sys/leader, and does not show whether the path is protected.
-func (a *requester) ask(ctx context.Context, pod, path string) (podAnswer, error) {
-	answer := podAnswer{path: path}
+func (a *requester) request(ctx context.Context, pod, path string) (podResponse, error) {
+	response := podResponse{path: path}
 	for {
-		answer.via = append(answer.via, pod)
-		code, next, err := a.settled(ctx, pod, path)
+		response.via = append(response.via, pod)
+		code, next, err := a.retryServerErrors(ctx, pod, path)
 		if err != nil {
-			return answer, fmt.Errorf("sending %s a request for %s without a token: %w", answer.who(), path, err)
+			return response, fmt.Errorf("sending %s a request for %s without a token: %w", response.recipients(), path, err)
 		}
-		answer.code = code
+		response.code = code
 		if next == nil {
-			return answer, nil
+			return response, nil
 		}
 		found := podAt(a.pods, next.Hostname())
-		if found == "" || found == pod || len(answer.via) > maxRedirects {
-			answer.lost = next.Redacted()
-			return answer, nil
+		if found == "" || found == pod || len(response.via) > maxRedirects {
+			response.lost = next.Redacted()
+			return response, nil
 		}
 		pod, path = found, strings.TrimPrefix(next.RequestURI(), "/v1/")
 	}
 }
 
-// settled repeats a request until the status is below 500 or the retry deadline passes.
-func (a *requester) settled(ctx context.Context, pod, path string) (code int, next *url.URL, err error) {
+// retryServerErrors repeats a request until the status is below 500 or the retry deadline passes.
+func (a *requester) retryServerErrors(ctx context.Context, pod, path string) (code int, next *url.URL, err error) {
 	_ = wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		code, next, err = a.once(ctx, pod, path)
 		return err != nil || code < http.StatusInternalServerError || time.Now().After(a.until), nil

@@ -16,16 +16,11 @@ var offEndpoints = []string{"raw_storage_endpoint", "introspection_endpoint"}
 
 // endpointSettings reads the settings by place, "where: setting". With an error, it returns those that it could read.
 func endpointSettings(ctx context.Context, t *target.Target) (map[string]bool, error) {
-	settings := map[string]bool{}
 	files, err := t.ConfigFiles(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for name, text := range files {
-		for setting, on := range settingsIn(text) {
-			settings[target.SourceOf(name)+": "+setting] = on
-		}
-	}
+	settings := configuredEndpoints(files)
 	secret, err := t.ReadPrivileged(ctx, "sys/config/state/sanitized")
 	if err != nil {
 		return settings, err
@@ -36,6 +31,16 @@ func endpointSettings(ctx context.Context, t *target.Target) (map[string]bool, e
 		}
 	}
 	return settings, nil
+}
+
+func configuredEndpoints(files map[string]string) map[string]bool {
+	settings := map[string]bool{}
+	for name, text := range files {
+		for setting, on := range settingsIn(text) {
+			settings[target.SourceOf(name)+": "+setting] = on
+		}
+	}
+	return settings
 }
 
 // settingsIn returns the offEndpoints settings in an HCL or JSON configuration file. Both default to false.
@@ -50,8 +55,8 @@ func settingsIn(text string) map[string]bool {
 	return found
 }
 
-// off returns an error if any of the settings is enabled.
-func off(settings map[string]bool) error {
+// endpointsDisabled returns an error if any of the settings is enabled.
+func endpointsDisabled(settings map[string]bool) error {
 	for _, place := range slices.Sorted(maps.Keys(settings)) {
 		if settings[place] {
 			return fmt.Errorf("%s is enabled, which lets a privileged token read raw storage or Vault's internal state; disable it (audit/index.mdx)", place)

@@ -15,25 +15,26 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-func TestCheckDenied(t *testing.T) {
-	one := func(pod, path string, code int) podAnswer {
-		return podAnswer{via: []string{pod}, path: path, code: code}
+func TestRequestsMustBeDenied(t *testing.T) {
+	one := func(pod, path string, code int) podResponse {
+		return podResponse{via: []string{pod}, path: path, code: code}
 	}
-	closed := []podAnswer{one("vault-0", "sys/metrics", 403), one("vault-0", "sys/pprof/", 403), one("vault-0", control, 200)}
-	with := func(more ...podAnswer) []podAnswer { return append(more, closed...) }
-	redirects := func(code int) podAnswer {
-		return podAnswer{via: []string{"vault-1", "vault-0"}, path: "sys/metrics", code: code}
+	closed := []podResponse{one("vault-0", "sys/metrics", 403), one("vault-0", "sys/pprof/", 403), one("vault-0", control, 200)}
+	with := func(more ...podResponse) []podResponse { return append(more, closed...) }
+	redirects := func(code int) podResponse {
+		return podResponse{via: []string{"vault-1", "vault-0"}, path: "sys/metrics", code: code}
 	}
-	lost := func(path string) podAnswer {
-		return podAnswer{via: []string{"vault-1"}, path: path, code: 307, lost: "https://vault.vault:8200"}
+	lost := func(path string) podResponse {
+		return podResponse{via: []string{"vault-1"}, path: path, code: 307, lost: "https://vault.vault:8200"}
 	}
 	for name, c := range map[string]struct {
-		answers []podAnswer
-		silent  bool
-		want    string
+		responses []podResponse
+		silent    bool
+		want      string
 	}{
 		"denied":                      {closed, false, ""},
 		"open metrics":                {with(one("vault-1", "sys/metrics", 200)), false, "pod vault-1 serves sys/metrics without a token (status 200, expected 403)"},
@@ -47,13 +48,13 @@ func TestCheckDenied(t *testing.T) {
 		"redirected, and the control": {with(lost(control)), true, "control request sys/seal-status with status 307, expected 200"},
 		"redirected to nowhere":       {with(one("vault-1", "sys/pprof/", 307)), true, "with status 307, expected 403"},
 		"a standby of OpenBao":        {with(one("vault-1", "sys/metrics", 400)), false, ""},
-		"status 400 from all":         {[]podAnswer{one("vault-0", "sys/metrics", 400), one("vault-0", control, 200)}, true, "with status 400, expected 403"},
+		"status 400 from all":         {[]podResponse{one("vault-0", "sys/metrics", 400), one("vault-0", control, 200)}, true, "with status 400, expected 403"},
 		"not there":                   {with(one("vault-1", "sys/in-flight-req", 404)), true, "with status 404, expected 403"},
 		"sealed":                      {with(one("vault-1", "sys/metrics", 503)), true, "pod vault-1 responded to sys/metrics without a token with status 503"},
 		"no control":                  {with(one("vault-1", control, 403)), true, "control request sys/seal-status with status 403, expected 200"},
 		"no pods":                     {nil, true, "no Vault pods found"},
 	} {
-		err := checkDenied(c.answers)
+		err := match(t, c.responses, beDenied(new(conformance.Case)))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errNoEvidence) != c.silent {
 			t.Errorf("%s: error %v, want %q, silent %t", name, err, c.want, c.silent)
 		}
@@ -123,10 +124,10 @@ func TestRedirectsAreFollowed(t *testing.T) {
 		"the active is sealed":       {status(http.StatusServiceUnavailable), redirectsTo(toActive), true, "with status 503, expected 403"},
 		"the standby is unreachable": {refuses, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, true, "sending pod vault-1 a request for sys/metrics without a token"},
 	} {
-		answers, err := twoPods(t, c.active, c.standby).requestAll(t.Context())
+		responses, err := twoPods(t, c.active, c.standby).requestAll(t.Context())
 		failedToAsk := err != nil
 		if err == nil {
-			err = checkDenied(answers)
+			err = match(t, responses, beDenied(new(conformance.Case)))
 		}
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || (failedToAsk || errors.Is(err, errNoEvidence)) != c.silent {
 			t.Errorf("%s: error %v, want %q, silent %t", name, err, c.want, c.silent)
@@ -146,9 +147,9 @@ func TestRedirectKeepsThePath(t *testing.T) {
 	}, redirectsTo("https://vault-0:8200"))
 	for _, path := range guarded {
 		requested = nil
-		answer, err := a.ask(t.Context(), "vault-1", path)
-		if err != nil || answer.code != http.StatusForbidden || len(answer.via) != 2 || len(requested) != 1 || requested[0] != "/v1/"+path {
-			t.Errorf("%s: answer %+v, error %v, the active pod received %v", path, answer, err, requested)
+		response, err := a.request(t.Context(), "vault-1", path)
+		if err != nil || response.code != http.StatusForbidden || len(response.via) != 2 || len(requested) != 1 || requested[0] != "/v1/"+path {
+			t.Errorf("%s: response %+v, error %v, the active pod received %v", path, response, err, requested)
 		}
 	}
 }
@@ -164,8 +165,8 @@ func TestTransientErrorsAreRetried(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 	}, nil)
 	a.until = time.Now().Add(time.Minute)
-	if answer, err := a.ask(t.Context(), "vault-0", "sys/metrics"); err != nil || answer.code != http.StatusForbidden {
-		t.Errorf("answer %+v, error %v, want 403", answer, err)
+	if response, err := a.request(t.Context(), "vault-0", "sys/metrics"); err != nil || response.code != http.StatusForbidden {
+		t.Errorf("response %+v, error %v, want 403", response, err)
 	}
 }
 
@@ -201,12 +202,12 @@ func TestDebugSettingsMustBeDisabled(t *testing.T) {
 		for setting, on := range settingsIn(c.text) {
 			settings["ConfigMap vault-config/vault.hcl: "+setting] = on
 		}
-		err := off(settings)
+		err := endpointsDisabled(settings)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
 	}
-	if err := off(map[string]bool{"sys/config/state/sanitized: raw_storage_endpoint": true}); err == nil {
+	if err := endpointsDisabled(map[string]bool{"sys/config/state/sanitized: raw_storage_endpoint": true}); err == nil {
 		t.Error("the setting that Vault reports went unnoticed")
 	}
 }
@@ -223,7 +224,7 @@ func TestDeniedAndRedirectedRequestsShareAConnection(t *testing.T) {
 	}
 	a := twoPods(t, withBody(status(http.StatusForbidden)), withBody(redirectsTo("https://vault-0:8200")))
 	for _, path := range guarded {
-		if _, err := a.ask(t.Context(), "vault-1", path); err != nil {
+		if _, err := a.request(t.Context(), "vault-1", path); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -41,11 +42,8 @@ const (
 	clockPause = 20 * time.Millisecond
 )
 
-var _ = conformance.It(ops06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	pods := conformance.Observe(r.Target.Pods(ctx))
 	clocks := make([]clock, len(pods))
 	errs := make([]error, len(pods))
 	base := time.Now()
@@ -54,28 +52,23 @@ var _ = conformance.It(ops06, conformance.Conformance, func(ctx ginkgo.SpecConte
 		all.Go(func() { clocks[i], errs[i] = sampleClock(ctx, r.Target, pod.Name, base) })
 	}
 	all.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(errors.Join(errs...))
 	worst := widest(clocks)
 	r.Measure("clock_skew_at_most_ms", math.Ceil(float64(worst.most)/float64(time.Millisecond)))
 	r.Measure("clock_skew_at_least_ms", math.Floor(float64(worst.least)/float64(time.Millisecond)))
-	err = checkClockSkew(clocks)
-	if errors.Is(err, errBounds) {
-		return r.ObservationError(err)
-	}
-	return err
+	g.Expect(clocks).To(beSynchronized(r))
+	return nil
 })
 
 // clock bounds the offset of a pod's clock from the local clock. A negative offset means that the pod is behind.
 type clock struct {
 	pod      string
 	from, to time.Duration
-	looks    int
+	samples  int
 }
 
-// look is one sample: the pod's clock showed second at some local time between the request and the response.
-type look struct {
+// clockSample is one sample: the pod's clock showed second at some local time between the request and the response.
+type clockSample struct {
 	requested, answered time.Time
 	second              int64
 }
@@ -87,7 +80,7 @@ func sampleClock(ctx context.Context, t *target.Target, pod string, base time.Ti
 		return clock{}, err
 	}
 	defer done()
-	var looks []look
+	var samples []clockSample
 	tick, began := time.NewTicker(clockPause), time.Now()
 	defer tick.Stop()
 	for {
@@ -95,8 +88,8 @@ func sampleClock(ctx context.Context, t *target.Target, pod string, base time.Ti
 		if err != nil {
 			return clock{}, fmt.Errorf("reading the time from pod %s: %w", pod, err)
 		}
-		looks = append(looks, l)
-		c, took := bound(pod, base, looks), time.Since(began)
+		samples = append(samples, l)
+		c, took := bound(pod, base, samples), time.Since(began)
 		if took >= maxClockSampling || took >= minClockSampling && c.to-c.from < clockPrecision {
 			return c, nil
 		}
@@ -108,8 +101,8 @@ func sampleClock(ctx context.Context, t *target.Target, pod string, base time.Ti
 	}
 }
 
-func readTime(ctx context.Context, client *api.Client) (look, error) {
-	l := look{requested: time.Now()}
+func readTime(ctx context.Context, client *api.Client) (clockSample, error) {
+	l := clockSample{requested: time.Now()}
 	health, err := client.Sys().HealthWithContext(ctx)
 	l.answered = time.Now()
 	if err != nil {
@@ -123,10 +116,10 @@ func readTime(ctx context.Context, client *api.Client) (look, error) {
 
 // bound combines the samples. The pod's clock was in [second, second+1) at some time between each request and its
 // response. Local time is measured monotonically from base, so adjusting the local clock has no effect.
-func bound(pod string, base time.Time, looks []look) clock {
-	c := clock{pod: pod, from: math.MinInt64, to: math.MaxInt64, looks: len(looks)}
+func bound(pod string, base time.Time, samples []clockSample) clock {
+	c := clock{pod: pod, from: math.MinInt64, to: math.MaxInt64, samples: len(samples)}
 	zero := base.Round(0)
-	for _, l := range looks {
+	for _, l := range samples {
 		shown := time.Unix(l.second, 0).Sub(zero) // since base, on the pod's clock
 		c.from = max(c.from, shown-l.answered.Sub(base))
 		c.to = min(c.to, shown+time.Second-l.requested.Sub(base))
@@ -134,21 +127,21 @@ func bound(pod string, base time.Time, looks []look) clock {
 	return c
 }
 
-// apart bounds the skew between two clocks.
-type apart struct {
+// skewBounds bounds the skew between two clocks.
+type skewBounds struct {
 	a, b        string
 	least, most time.Duration
 }
 
 // widest returns the pair with the largest certain skew. The largest possible skew breaks ties.
-func widest(clocks []clock) apart {
-	var worst apart
+func widest(clocks []clock) skewBounds {
+	var worst skewBounds
 	for i, a := range clocks {
 		for _, b := range clocks[i+1:] {
 			most := max(a.to-b.from, b.to-a.from)
 			least := max(a.from-b.to, b.from-a.to, 0)
 			if least > worst.least || least == worst.least && most > worst.most {
-				worst = apart{a.pod, b.pod, least, most}
+				worst = skewBounds{a.pod, b.pod, least, most}
 			}
 		}
 	}
@@ -158,27 +151,29 @@ func widest(clocks []clock) apart {
 // errBounds means that the bounds are too wide for a result.
 var errBounds = errors.New("cannot measure clock skew precisely enough")
 
-// checkClockSkew verifies that no clock jumped and that the skew is below maxSkew.
-func checkClockSkew(clocks []clock) error {
-	if len(clocks) < 2 {
-		return fmt.Errorf("%w: found %d Vault pods, need at least two to compare", errBounds, len(clocks))
-	}
-	for _, c := range clocks {
-		if c.looks == 0 {
-			return fmt.Errorf("%w: pod %s was not queried", errBounds, c.pod)
+// beSynchronized verifies that no clock jumped and that the skew is below maxSkew.
+func beSynchronized(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(clocks []clock) error {
+		if len(clocks) < 2 {
+			return r.Inconclusive("%w: found %d Vault pods, need at least two to compare", errBounds, len(clocks))
 		}
-		if c.from > c.to {
-			return fmt.Errorf("the clock of pod %s jumped by at least %s within %s; it must advance steadily (production-hardening)", c.pod, (c.from - c.to).Round(time.Millisecond), maxClockSampling)
+		for _, c := range clocks {
+			if c.samples == 0 {
+				return r.Inconclusive("%w: pod %s was not queried", errBounds, c.pod)
+			}
+			if c.from > c.to {
+				return fmt.Errorf("the clock of pod %s jumped by at least %s within %s; it must advance steadily (production-hardening)", c.pod, (c.from - c.to).Round(time.Millisecond), maxClockSampling)
+			}
 		}
-	}
-	worst := widest(clocks)
-	switch {
-	case worst.least >= maxSkew:
-		return fmt.Errorf("the clocks of pods %s and %s differ by %s to %s, expected less than %s: lease expiry and log timestamps are inconsistent between pods (production-hardening)",
-			worst.a, worst.b, worst.least.Round(time.Millisecond), worst.most.Round(time.Millisecond), maxSkew)
-	case worst.most >= maxSkew:
-		return fmt.Errorf("%w: pods %s and %s differ by %s to %s; the responses were too slow to confirm a skew below %s", errBounds,
-			worst.a, worst.b, worst.least.Round(time.Millisecond), worst.most.Round(time.Millisecond), maxSkew)
-	}
-	return nil
+		worst := widest(clocks)
+		switch {
+		case worst.least >= maxSkew:
+			return fmt.Errorf("the clocks of pods %s and %s differ by %s to %s, expected less than %s: lease expiry and log timestamps are inconsistent between pods (production-hardening)",
+				worst.a, worst.b, worst.least.Round(time.Millisecond), worst.most.Round(time.Millisecond), maxSkew)
+		case worst.most >= maxSkew:
+			return r.Inconclusive("%w: pods %s and %s differ by %s to %s; the responses were too slow to confirm a skew below %s", errBounds,
+				worst.a, worst.b, worst.least.Round(time.Millisecond), worst.most.Round(time.Millisecond), maxSkew)
+		}
+		return nil
+	})
 }

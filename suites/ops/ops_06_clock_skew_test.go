@@ -5,23 +5,27 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// looksAt simulates sampling a clock with the given offset and round-trip time.
-func looksAt(base time.Time, ahead, trip time.Duration) []look {
-	var looks []look
+// samplesAt simulates sampling a clock with the given offset and round-trip time.
+func samplesAt(base time.Time, ahead, trip time.Duration) []clockSample {
+	var samples []clockSample
 	for at := time.Duration(0); at < minClockSampling; at += clockPause + trip {
 		requested := base.Add(at)
-		looks = append(looks, look{requested: requested, answered: requested.Add(trip), second: requested.Add(trip / 2).Add(ahead).Unix()})
+		samples = append(samples, clockSample{requested: requested, answered: requested.Add(trip), second: requested.Add(trip / 2).Add(ahead).Unix()})
 	}
-	return looks
+	return samples
 }
 
 func TestClocks(t *testing.T) {
 	base := time.Now() // with a monotonic reading, as in the check
 	const ms = time.Millisecond
-	at := func(pod string, ahead, trip time.Duration) clock { return bound(pod, base, looksAt(base, ahead, trip)) }
-	stepped := looksAt(base, 0, ms)
+	at := func(pod string, ahead, trip time.Duration) clock {
+		return bound(pod, base, samplesAt(base, ahead, trip))
+	}
+	stepped := samplesAt(base, 0, ms)
 	for i := range stepped[len(stepped)/2:] {
 		stepped[len(stepped)/2+i].second += 3
 	}
@@ -41,7 +45,7 @@ func TestClocks(t *testing.T) {
 		"one pod":              {[]clock{at("a", 0, ms)}, true, "found 1 Vault pods"},
 		"never queried":        {[]clock{at("a", 0, ms), bound("b", base, nil)}, true, "pod b was not queried"},
 	} {
-		err := checkClockSkew(c.clocks)
+		err := match(t, c.clocks, beSynchronized(new(conformance.Case)))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, errBounds) != c.unsure {
 			t.Errorf("%s: error %v, want %q, unsure %t", name, err, c.want, c.unsure)
 		}
@@ -53,7 +57,7 @@ func TestBoundsContainTheOffset(t *testing.T) {
 	base := time.Now()
 	for ahead := -3 * time.Second; ahead < 3*time.Second; ahead += 37 * time.Millisecond {
 		for _, trip := range []time.Duration{time.Millisecond, 30 * time.Millisecond, 500 * time.Millisecond} {
-			c := bound("a", base, looksAt(base, ahead, trip))
+			c := bound("a", base, samplesAt(base, ahead, trip))
 			if ahead < c.from || ahead > c.to || trip < 100*time.Millisecond && c.to-c.from > 2*(trip+clockPause) {
 				t.Fatalf("ahead by %s with trips of %s: bounds %s to %s", ahead, trip, c.from, c.to)
 			}

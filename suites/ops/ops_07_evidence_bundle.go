@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -42,73 +44,64 @@ const (
 	missing = ".missing.txt"
 )
 
-var _ = conformance.It(ops07, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops07, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	dir := os.DirFS(r.Dir)
 	if _, err := fs.Stat(dir, bundleDir); errors.Is(err, fs.ErrNotExist) {
 		return r.Inconclusive("the diagnostic bundle does not exist yet; it is collected when the run ends")
 	}
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	pods := conformance.Observe(r.Target.Pods(ctx))
 	var faults []report.Fault
 	r.AmendFaults(func(f *report.Fault) { faults = append(faults, *f) })
-	scanner, err := r.Scanner(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	files, err := scanFiles(dir, scanner)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	var size int64
-	for _, f := range files {
-		size += f.bytes
-	}
+	scanner := conformance.Observe(r.Scanner(ctx))
+	files := conformance.Observe(scanFiles(dir, scanner))
 	r.Measure("files_total", float64(len(files)))
-	r.Measure("files_bytes", float64(size))
+	r.Measure("files_bytes", totalBytes(files))
 	r.Measure("secrets_searched_total", float64(scanner.Needles()))
-	if err := errors.Join(redacted(files), complete(dir, pods, r.Target.Container, r.Traits.Raft(), faults)); err != nil {
-		return err
-	}
-	return r.ObservationError(checkFullyScanned(files))
+	failures := expectAll(ctx, r,
+		func(g Gomega) { g.Expect(files).To(beRedacted()) },
+		func(g Gomega) {
+			g.Expect(dir).To(haveCompleteBundle(pods, r.Target.Container, r.Traits.Raft(), faults))
+		})
+	return cmp.Or(failures, r.ObservationError(checkFullyScanned(files)))
 })
 
-// complete verifies that the bundle has all its parts. The Raft configuration is required only with Raft storage.
-func complete(dir fs.FS, pods []corev1.Pod, container string, raft bool, faults []report.Fault) error {
-	var lacking []string
-	wanted := []string{eventsFile}
-	if raft {
-		wanted = append(wanted, raftFile)
-	}
-	mayBeEmpty := map[string]bool{} // a sidecar may log nothing, but Vault always logs its start
-	for _, pod := range pods {
-		wanted = append(wanted, pod.Name+".yaml")
-		for _, c := range pod.Status.ContainerStatuses {
-			log := pod.Name + "." + c.Name + ".log"
-			wanted, mayBeEmpty[log] = append(wanted, log), c.Name != container
+// haveCompleteBundle requires all parts of the bundle, including the Raft configuration with Raft storage.
+func haveCompleteBundle(pods []corev1.Pod, container string, raft bool, faults []report.Fault) OmegaMatcher {
+	return conformance.Matcher(func(dir fs.FS) error {
+		var lacking []string
+		wanted := []string{eventsFile}
+		if raft {
+			wanted = append(wanted, raftFile)
 		}
-	}
-	for _, name := range wanted {
-		info, err := fs.Stat(dir, path.Join(bundleDir, name))
-		switch {
-		case err != nil:
-			lacking = append(lacking, bundleDir+"/"+name+why(dir, name))
-		case info.Size() == 0 && !mayBeEmpty[name]:
-			lacking = append(lacking, bundleDir+"/"+name+" (empty file)")
+		mayBeEmpty := map[string]bool{} // a sidecar may log nothing, but Vault always logs its start
+		for _, pod := range pods {
+			wanted = append(wanted, pod.Name+".yaml")
+			for _, c := range pod.Status.ContainerStatuses {
+				log := pod.Name + "." + c.Name + ".log"
+				wanted, mayBeEmpty[log] = append(wanted, log), c.Name != container
+			}
 		}
-	}
-	if len(pods) == 0 {
-		lacking = append(lacking, "data for any Vault pod")
-	}
-	steps, err := missingSteps(dir, faults)
-	if err != nil {
-		return err
-	}
-	if lacking = append(lacking, steps...); len(lacking) > 0 {
-		return fmt.Errorf("the run directory is missing data needed to investigate a failure: %s", strings.Join(lacking, "; "))
-	}
-	return nil
+		for _, name := range wanted {
+			info, err := fs.Stat(dir, path.Join(bundleDir, name))
+			switch {
+			case err != nil:
+				lacking = append(lacking, bundleDir+"/"+name+why(dir, name))
+			case info.Size() == 0 && !mayBeEmpty[name]:
+				lacking = append(lacking, bundleDir+"/"+name+" (empty file)")
+			}
+		}
+		if len(pods) == 0 {
+			lacking = append(lacking, "data for any Vault pod")
+		}
+		steps, err := missingSteps(dir, faults)
+		if err != nil {
+			return err
+		}
+		if lacking = append(lacking, steps...); len(lacking) > 0 {
+			return fmt.Errorf("the run directory is missing data needed to investigate a failure: %s", strings.Join(lacking, "; "))
+		}
+		return nil
+	})
 }
 
 // why returns the reason that the bundle records for a missing part.
@@ -189,19 +182,16 @@ func scanFiles(dir fs.FS, scanner *leak.Scanner) ([]scanned, error) {
 	return files, nil
 }
 
-// redacted returns an error if the files contain secrets.
-func redacted(files []scanned) error {
-	var words []string
-	for _, f := range files {
-		for _, found := range f.found {
-			words = append(words, fmt.Sprintf("%s in %s", found, f.name))
+// beRedacted matches files that contain no secrets.
+func beRedacted() OmegaMatcher {
+	return conformance.Matcher(func(files []scanned) error {
+		var words []string
+		for _, f := range files {
+			words = append(words, f.leaks(f.name)...)
 		}
-		if len(f.found) == 0 && f.tokens > 0 {
-			words = append(words, fmt.Sprintf("text that looks like a Vault token in %d lines of %s", f.tokens, f.name))
+		if len(words) > 0 {
+			return fmt.Errorf("the run directory contains unredacted secrets: %s", strings.Join(words, "; "))
 		}
-	}
-	if len(words) > 0 {
-		return fmt.Errorf("the run directory contains unredacted secrets: %s", strings.Join(words, "; "))
-	}
-	return nil
+		return nil
+	})
 }

@@ -38,7 +38,7 @@ var onePod = []corev1.Pod{{
 	Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault"}, {Name: "bootstrap"}}},
 }}
 
-func TestComplete(t *testing.T) {
+func TestBundleMustBeComplete(t *testing.T) {
 	injected := report.Fault{ID: "RES-01#1", Kind: "pod-delete", Target: "vault-0", Witness: "gone", RecoveredAt: noon, Phases: report.Phases{Detected: new(float64)}}
 	for name, c := range map[string]struct {
 		change func(fstest.MapFS)
@@ -71,7 +71,7 @@ func TestComplete(t *testing.T) {
 		if c.change != nil {
 			c.change(dir)
 		}
-		err := complete(dir, c.pods, "vault", true, c.faults)
+		err := match(t, dir, haveCompleteBundle(c.pods, "vault", true, c.faults))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -82,10 +82,10 @@ func TestComplete(t *testing.T) {
 func TestRaftStateIsRequiredOnlyWithRaft(t *testing.T) {
 	dir := runDirectory()
 	delete(dir, bundleDir+"/"+raftFile)
-	if err := complete(dir, onePod, "vault", false, nil); err != nil {
+	if err := match(t, dir, haveCompleteBundle(onePod, "vault", false, nil)); err != nil {
 		t.Error(err)
 	}
-	if err := complete(dir, onePod, "vault", true, nil); err == nil {
+	if err := match(t, dir, haveCompleteBundle(onePod, "vault", true, nil)); err == nil {
 		t.Error("missing Raft state was not reported")
 	}
 }
@@ -107,7 +107,7 @@ func TestRedacted(t *testing.T) {
 		if err != nil || len(files) != len(dir) {
 			t.Fatalf("%s: %d files scanned, error %v", name, len(files), err)
 		}
-		err = redacted(files)
+		err = match(t, files, beRedacted())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -119,7 +119,7 @@ func TestEmptySidecarLogIsComplete(t *testing.T) {
 	pod.Name = "vault-0"
 	text := &fstest.MapFile{Data: []byte("text")}
 	dir := fstest.MapFS{"timeline.ndjson": {}, "bundle/events.txt": text, "bundle/vault-0.yaml": text, "bundle/vault-0.vault.log": text, "bundle/vault-0.quiet.log": {}}
-	if err := complete(dir, []corev1.Pod{pod}, "vault", false, nil); err != nil {
+	if err := match(t, dir, haveCompleteBundle([]corev1.Pod{pod}, "vault", false, nil)); err != nil {
 		t.Error(err)
 	}
 }

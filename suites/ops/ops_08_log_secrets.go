@@ -7,8 +7,11 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var ops08 = conformance.Check{
@@ -29,75 +32,65 @@ var ops08 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops08, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the log levels")
 	levels, err := logLevels(ctx, r.Target)
 	r.Unchecked("the log level", err)
-	if err := notVerbose(levels); err != nil {
-		return err
-	}
-	scanner, err := r.Scanner(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	logs, err := scanLogs(ctx, r.Target, pods, scanner)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	g.Expect(levels).To(conformance.Matcher(notVerbose))
+	r.By("scanning the logs for secrets")
+	scanner := conformance.Observe(r.Scanner(ctx))
+	pods := conformance.Observe(r.Target.Pods(ctx))
+	logs := conformance.Observe(scanLogs(ctx, r.Target, pods, scanner))
 	others, coverage, err := scanOtherPods(ctx, r.Target, r.Rand, scanner)
 	r.Unchecked("the logs of other pods", err)
 	r.Cover(coverage)
 	logs = append(logs, others...)
-	var size int64
-	for _, l := range logs {
-		size += l.bytes
-	}
 	r.Measure("logs_total", float64(len(logs)))
-	r.Measure("logs_bytes", float64(size))
+	r.Measure("logs_bytes", totalBytes(logs))
 	r.Measure("secrets_searched_total", float64(scanner.Needles()))
-	err = clean(logs, wantedLogs(r.Target, pods))
+	err = r.Intercept(ctx, func(g Gomega) { g.Expect(logs).To(haveNoSecretsOrDebugLines(wantedLogs(r.Target, pods))) })
 	if err == nil || errors.Is(err, errNoLog) {
 		return r.ObservationError(errors.Join(err, checkFullyScanned(logs)))
 	}
-	return err
+	return r.Proven(err)
+})
+
+var _ = conformance.Lint(ops08, conformance.Static{
+	Body: static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
+		return notVerbose(configuredLevels(start.Spec, levelVariables(r.Target), start.ConfigTexts()))
+	}),
+	Remaining: "the contents of the logs", Settings: []string{"VAULT_LOG_LEVEL", "log_level", "args"},
 })
 
 // errNoLog means that a required log is missing or empty. A container's log is empty if it has logged nothing since
 // the last rotation.
 var errNoLog = errors.New("cannot check the logs for secrets")
 
-// clean verifies that the logs contain no secrets or debug lines. It returns errNoLog if a required log is missing
-// or empty, or if there are no pods.
-func clean(logs []scanned, wanted []string) error {
-	size := map[string]int64{}
-	var words []string
-	for _, l := range logs {
-		size[l.name] += l.bytes
-		for _, f := range l.found {
-			words = append(words, fmt.Sprintf("%s in the log of %s", f, l.name))
+// haveNoSecretsOrDebugLines also fails, with errNoLog, if a required log is missing or empty, or if no pod exists.
+func haveNoSecretsOrDebugLines(wanted []string) OmegaMatcher {
+	return conformance.Matcher(func(logs []scanned) error {
+		size := map[string]int64{}
+		var words []string
+		for _, l := range logs {
+			size[l.name] += l.bytes
+			words = append(words, l.leaks("the log of "+l.name)...)
 		}
-		if len(l.found) == 0 && l.tokens > 0 {
-			words = append(words, fmt.Sprintf("text that looks like a Vault token in %d lines of the log of %s", l.tokens, l.name))
+		if len(words) > 0 {
+			return fmt.Errorf("the logs contain secrets: %s (see bank-vaults operator_client.go:352)", strings.Join(words, "; "))
 		}
-	}
-	if len(words) > 0 {
-		return fmt.Errorf("the logs contain secrets: %s (see bank-vaults operator_client.go:352)", strings.Join(words, "; "))
-	}
-	for _, l := range logs {
-		if l.debug > 0 {
-			return fmt.Errorf("%d lines in the log of %s are at level DEBUG; set the log level to info or higher", l.debug, l.name)
+		for _, l := range logs {
+			if l.debug > 0 {
+				return fmt.Errorf("%d lines in the log of %s are at level DEBUG; set the log level to info or higher", l.debug, l.name)
+			}
 		}
-	}
-	for _, name := range wanted {
-		if size[name] == 0 {
-			return fmt.Errorf("the log of %s is empty: %w", name, errNoLog)
+		for _, name := range wanted {
+			if size[name] == 0 {
+				return fmt.Errorf("the log of %s is empty: %w", name, errNoLog)
+			}
 		}
-	}
-	if len(wanted) == 0 {
-		return fmt.Errorf("no Vault pods found: %w", errNoLog)
-	}
-	return nil
+		if len(wanted) == 0 {
+			return fmt.Errorf("no Vault pods found: %w", errNoLog)
+		}
+		return nil
+	})
 }

@@ -77,7 +77,7 @@ func TestCleanFindsAPlantedSecret(t *testing.T) {
 	}
 	line := `{"level":"debug","msg":"unsealing with ` + base64.StdEncoding.EncodeToString(share) + `"}`
 	dirty := scanned{name: "vault-0/bootstrap", bytes: int64(len(line)), found: scanner.ScanBytes([]byte(line))}
-	if err := clean([]scanned{dirty}, []string{dirty.name}); err == nil || !strings.Contains(err.Error(), "unseal-share-0 (base64") || !strings.Contains(err.Error(), "vault-0/bootstrap") {
+	if err := match(t, []scanned{dirty}, haveNoSecretsOrDebugLines([]string{dirty.name})); err == nil || !strings.Contains(err.Error(), "unseal-share-0 (base64") || !strings.Contains(err.Error(), "vault-0/bootstrap") {
 		t.Errorf("a planted share: %v", err)
 	} else if strings.Contains(err.Error(), base64.StdEncoding.EncodeToString(share)) {
 		t.Error("the message itself holds the secret")
@@ -100,7 +100,7 @@ func TestCleanRequiresLogs(t *testing.T) {
 		"a token":               {[]scanned{vault, {name: "vault-0/bootstrap", bytes: 9, tokens: 2}}, wanted, "looks like a Vault token in 2 lines of the log of vault-0/bootstrap"},
 		"debug, wherever it is": {[]scanned{vault, {name: "vault-0/bootstrap", bytes: 9, debug: 3}}, wanted, "3 lines in the log of vault-0/bootstrap are at level DEBUG"},
 	} {
-		err := clean(c.logs, c.wanted)
+		err := match(t, c.logs, haveNoSecretsOrDebugLines(c.wanted))
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
@@ -138,7 +138,7 @@ func TestUnscannedContentIsNotALeak(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(clean([]scanned{log}, []string{log.name}), redacted([]scanned{log})); err != nil {
+	if err := errors.Join(match(t, []scanned{log}, haveNoSecretsOrDebugLines([]string{log.name})), match(t, []scanned{log}, beRedacted())); err != nil {
 		t.Errorf("it was reported as a secret: %v", err)
 	}
 	if err := checkFullyScanned([]scanned{log}); err == nil || !strings.Contains(err.Error(), "not searched at byte 0 in vault-0/vault") {
@@ -189,7 +189,7 @@ func TestOtherPodsAreScannedForKeys(t *testing.T) {
 		t.Fatalf("searched %+v, left %d (%v), want the two that have a log and are neither Vault's nor of a run", otherLogs, left, err)
 	}
 	own := scanned{name: "vault-0/main", bytes: 9}
-	if err := clean(append(otherLogs, own), []string{own.name}); err == nil || !strings.Contains(err.Error(), "in the log of unsealer/main") || strings.Contains(err.Error(), "web") {
+	if err := match(t, append(otherLogs, own), haveNoSecretsOrDebugLines([]string{own.name})); err == nil || !strings.Contains(err.Error(), "in the log of unsealer/main") || strings.Contains(err.Error(), "web") {
 		t.Errorf("%v, want only the unsealer's log: other pods are scanned only for the key store's secrets", err)
 	}
 }

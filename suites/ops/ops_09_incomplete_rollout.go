@@ -2,10 +2,10 @@ package ops
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -27,7 +27,7 @@ var ops09 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops09, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if r.Traits.Deployment {
 		return r.NotApplicable("%s replaces its pods automatically, so an incomplete rollout does not go unnoticed", r.Target.Workload())
 	}
@@ -36,42 +36,38 @@ var _ = conformance.It(ops09, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return r.ObservationError(fmt.Errorf("reading StatefulSet %s/%s: %w", r.Target.Namespace, r.Target.StatefulSet, err))
 	}
 	states, err := r.State(ctx)
-	if err != nil {
-		return err
-	}
-	if err := oneRevision(set, states); err != nil {
-		return err
-	}
-	if err := oneVersion(states); err != nil {
-		return err
-	}
-	if i := slices.IndexFunc(states, func(s target.PodState) bool { return s.Err != nil }); i >= 0 {
-		return r.ObservationError(states[i].Err)
+	g.Expect(states).NotTo(BeEmpty(), err)
+	g.Expect(states).To(beAtLatestRevision(set))
+	g.Expect(states).To(runOneVersion())
+	for _, s := range states {
+		conformance.Prepare(s.Err)
 	}
 	return nil
 })
 
-// oneRevision verifies that every pod is at the StatefulSet's latest revision.
-func oneRevision(set *appsv1.StatefulSet, states []target.PodState) error {
-	latest := set.Status.UpdateRevision
-	var old []string
-	for _, s := range states {
-		if got := s.Pod.Labels[appsv1.ControllerRevisionHashLabelKey]; latest != "" && got != "" && got != latest {
-			old = append(old, fmt.Sprintf("%s (%s)", s.Pod.Name, got))
+// beAtLatestRevision verifies that every pod is at the StatefulSet's latest revision.
+func beAtLatestRevision(set *appsv1.StatefulSet) OmegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		latest := set.Status.UpdateRevision
+		var old []string
+		for _, s := range states {
+			if got := s.Pod.Labels[appsv1.ControllerRevisionHashLabelKey]; latest != "" && got != "" && got != latest {
+				old = append(old, fmt.Sprintf("%s (%s)", s.Pod.Name, got))
+			}
 		}
-	}
-	if len(old) == 0 {
-		return nil
-	}
-	how := "find out why the rollout is stuck"
-	switch update := set.Spec.UpdateStrategy; {
-	case update.Type == appsv1.OnDeleteStatefulSetStrategyType:
-		how = "updateStrategy is OnDelete, so delete the outdated pods one at a time, the active pod last"
-	case update.RollingUpdate != nil && update.RollingUpdate.Partition != nil && *update.RollingUpdate.Partition > 0:
-		how = fmt.Sprintf("the rolling update's partition is %d, so set it to 0 to continue", *update.RollingUpdate.Partition)
-	}
-	return fmt.Errorf("the rollout is incomplete: StatefulSet %s is at revision %s, but %s %s not; %s; otherwise the pods change unexpectedly at their next restart",
-		set.Name, latest, strings.Join(old, ", "), verb(len(old)), how)
+		if len(old) == 0 {
+			return nil
+		}
+		how := "find out why the rollout is stuck"
+		switch update := set.Spec.UpdateStrategy; {
+		case update.Type == appsv1.OnDeleteStatefulSetStrategyType:
+			how = "updateStrategy is OnDelete, so delete the outdated pods one at a time, the active pod last"
+		case update.RollingUpdate != nil && update.RollingUpdate.Partition != nil && *update.RollingUpdate.Partition > 0:
+			how = fmt.Sprintf("the rolling update's partition is %d, so set it to 0 to continue", *update.RollingUpdate.Partition)
+		}
+		return fmt.Errorf("the rollout is incomplete: StatefulSet %s is at revision %s, but %s %s not; %s; otherwise the pods change unexpectedly at their next restart",
+			set.Name, latest, strings.Join(old, ", "), verb(len(old)), how)
+	})
 }
 
 func verb(n int) string {
@@ -81,25 +77,27 @@ func verb(n int) string {
 	return "are"
 }
 
-// oneVersion verifies that all responding pods report the same version.
-func oneVersion(states []target.PodState) error {
-	pods := map[string][]string{}
-	var versions []string
-	for _, s := range states {
-		if s.Err != nil || s.Version == "" {
-			continue
+// runOneVersion verifies that all responding pods report the same version.
+func runOneVersion() OmegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		pods := map[string][]string{}
+		var versions []string
+		for _, s := range states {
+			if s.Err != nil || s.Version == "" {
+				continue
+			}
+			if len(pods[s.Version]) == 0 {
+				versions = append(versions, s.Version)
+			}
+			pods[s.Version] = append(pods[s.Version], s.Pod.Name)
 		}
-		if len(pods[s.Version]) == 0 {
-			versions = append(versions, s.Version)
+		if len(versions) < 2 {
+			return nil
 		}
-		pods[s.Version] = append(pods[s.Version], s.Pod.Name)
-	}
-	if len(versions) < 2 {
-		return nil
-	}
-	var words []string
-	for _, v := range versions {
-		words = append(words, fmt.Sprintf("%s on %s", v, strings.Join(pods[v], ", ")))
-	}
-	return fmt.Errorf("the pods run %d versions of Vault (%s): finish the upgrade, because an older Vault must not take over from a newer one", len(versions), strings.Join(words, "; "))
+		var words []string
+		for _, v := range versions {
+			words = append(words, fmt.Sprintf("%s on %s", v, strings.Join(pods[v], ", ")))
+		}
+		return fmt.Errorf("the pods run %d versions of Vault (%s): finish the upgrade, because an older Vault must not take over from a newer one", len(versions), strings.Join(words, "; "))
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -35,11 +36,8 @@ vault operator raft remove-peer NODE
 // maxVoters is the limit that vault operator diagnose applies, because each write waits for a majority.
 const maxVoters = 7
 
-var _ = conformance.It(ops10, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops10, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	pods := conformance.Observe(r.Target.Pods(ctx))
 	var names []string
 	for _, p := range pods {
 		names = append(names, p.Name)
@@ -66,6 +64,29 @@ var _ = conformance.It(ops10, conformance.Conformance, func(ctx ginkgo.SpecConte
 	r.Measure("raft_servers_total", float64(len(servers)))
 	return err
 })
+
+var _ = conformance.Lint(ops10, conformance.Static{Body: staticVoters, Remaining: "dead and unhealthy Raft servers", Settings: []string{"replicas"}})
+
+// staticVoters evaluates the Raft cluster in which every pod is a voter.
+func staticVoters(ctx context.Context, r *conformance.Case) error {
+	if r.Traits.Storage == "" {
+		return r.Skip("the manifests do not show the storage")
+	}
+	pods, err := r.Pods(ctx)
+	if err != nil {
+		return err
+	}
+	var servers []target.RaftServer
+	var names []string
+	for _, p := range pods {
+		servers, names = append(servers, target.RaftServer{ID: p.Name, Voter: true}), append(names, p.Name)
+	}
+	if err = checkQuorum(servers, names, nil); err != nil && isEnterprise(r.Traits) {
+		r.Warn("%v, unless some pods join as non-voters", err)
+		return nil
+	}
+	return err
+}
 
 var errNoAutopilot = errors.New("autopilot returned no state")
 
@@ -98,11 +119,11 @@ func checkQuorum(servers []target.RaftServer, pods []string, healthy map[string]
 		if s.Voter {
 			voters++
 		}
-		well, known := healthy[s.ID]
+		isHealthy, known := healthy[s.ID]
 		switch isPod := slices.Contains(pods, s.ID); {
-		case isPod && known && !well:
+		case isPod && known && !isHealthy:
 			unhealthy = append(unhealthy, s.ID)
-		case !isPod && known && !well, !isPod && !known && byName:
+		case !isPod && known && !isHealthy, !isPod && !known && byName:
 			dead = append(dead, s.ID)
 		}
 	}

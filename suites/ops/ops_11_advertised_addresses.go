@@ -9,13 +9,18 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -38,18 +43,17 @@ var ops11 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	names, err := dnsOf(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops11, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("resolving the addresses of the Raft servers")
+	names := conformance.Observe(dnsOf(ctx, r.Target))
 	var peers []place
 	if r.Traits.Raft() || r.Traits.HAStorage == "raft" {
+		var err error
 		peers, err = peersOf(ctx, r.Target)
 		r.Unchecked("the addresses of the Raft servers", err)
 	}
 	named := slices.ContainsFunc(peers, func(p place) bool { return names.isPod(p.id) })
-	var wrong []error
+	var defects []error
 	for _, p := range peers {
 		if named && !names.isPod(p.id) {
 			continue // dead or external; OPS-10 evaluates it
@@ -60,37 +64,71 @@ var _ = conformance.It(ops11, conformance.Conformance, func(ctx ginkgo.SpecConte
 			continue
 		}
 		if err != nil {
-			wrong = append(wrong, fmt.Errorf("Raft server %s: %w; fix VAULT_CLUSTER_ADDR for that pod", p.id, err))
+			defects = append(defects, fmt.Errorf("Raft server %s: %w; fix VAULT_CLUSTER_ADDR for that pod", p.id, err))
 		}
 	}
-	if err := errors.Join(wrong...); err != nil {
-		return err
-	}
-	given, err := advertisedAPIAddresses(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	r.Measure("addresses_total", float64(len(peers)+len(given)))
+	g.Expect(defects).To(BeEmpty(), conformance.Because("%w", errors.Join(defects...)))
+	r.By("verifying the API addresses against the certificates")
+	advertised := conformance.Observe(advertisedAPIAddresses(ctx, r))
+	r.Measure("addresses_total", float64(len(peers)+len(advertised)))
 	if r.Target.Plaintext {
 		return nil
 	}
-	ways, err := ingress.To(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	for _, g := range given {
-		chain, err := chainOf(ctx, r.Target, g.id)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		if err := certified(g, chain[0], ways.Doors); errors.Is(err, errAddress) {
+	routes := conformance.Observe(ingress.To(ctx, r.Target))
+	for _, address := range advertised {
+		leaf := conformance.Observe(chainOf(ctx, r.Target, address.id))[0]
+		err := r.Intercept(ctx, func(g Gomega) { g.Expect(leaf).To(coverAddress(address, routes.Doors)) })
+		if errors.Is(err, errAddress) {
 			r.Note("%v", err)
 		} else if err != nil {
-			return err
+			return r.Proven(err)
 		}
 	}
 	return nil
 })
+
+var _ = conformance.Lint(ops11, conformance.Static{
+	Body: staticClusterAddresses, Remaining: "the addresses that Raft has stored, and the certificates", Settings: []string{"VAULT_CLUSTER_ADDR", "BAO_CLUSTER_ADDR"},
+})
+
+// staticClusterAddresses resolves each pod's cluster address with the DNS records that the Services would create.
+func staticClusterAddresses(ctx context.Context, r *conformance.Case) error {
+	pods, err := r.Pods(ctx)
+	if err != nil {
+		return err
+	}
+	services, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	names := dnsNames{namespace: r.Target.Namespace, pods: pods, endpoints: map[string][]discoveryv1.Endpoint{}}
+	for _, s := range services.Items {
+		names.services = append(names.services, s.Name)
+		for _, p := range pods {
+			if !kube.ServiceSelects(&s, p.Labels) {
+				continue
+			}
+			endpoint := discoveryv1.Endpoint{Addresses: []string{p.Status.PodIP}}
+			if p.Spec.Subdomain == s.Name {
+				endpoint.Hostname = &p.Name
+			}
+			names.endpoints[s.Name] = append(names.endpoints[s.Name], endpoint)
+		}
+	}
+	for _, p := range pods {
+		known := variables(p.Spec, r.Target.Container, &p)
+		for _, name := range []string{"VAULT_CLUSTER_ADDR", "BAO_CLUSTER_ADDR"} {
+			address, err := url.Parse(known[name])
+			if err != nil || address.Port() == "" || strings.ContainsAny(address.Host, "${") || r.Traits.Storage != "raft" {
+				continue // OPS-17 evaluates the syntax, and only Raft stores the address
+			}
+			if err := names.checkResolves(p.Name, address.Host); err != nil && !errors.Is(err, errExternalHost) {
+				return fmt.Errorf("%s of pod %s: %w", name, p.Name, err)
+			}
+		}
+	}
+	return nil
+}
 
 // place is an advertised address. id is the pod's name or its Raft node ID.
 type place struct{ id, address string }
@@ -116,14 +154,14 @@ func peersOf(ctx context.Context, t *target.Target) ([]place, error) {
 // advertisedAPIAddresses returns the addresses to which the pods redirect clients. If sys/ha-status is unavailable,
 // it returns only the active pod's address.
 func advertisedAPIAddresses(ctx context.Context, r *conformance.Case) ([]place, error) {
-	var given []place
+	var advertised []place
 	err := walk.Read(ctx, r, func(c *api.Client) error {
 		status, err := c.Sys().HAStatusWithContext(ctx)
 		if err != nil {
 			return fmt.Errorf("reading sys/ha-status: %w", err)
 		}
 		for _, n := range status.Nodes {
-			given = append(given, place{n.Hostname, n.APIAddress})
+			advertised = append(advertised, place{n.Hostname, n.APIAddress})
 		}
 		return nil
 	})
@@ -133,7 +171,7 @@ func advertisedAPIAddresses(ctx context.Context, r *conformance.Case) ([]place, 
 			return nil, err
 		}
 		// The certificate cannot be fetched from a node that is named after its host or is outside this StatefulSet.
-		return slices.DeleteFunc(given, func(p place) bool { return podAt(pods, p.id) == "" }), nil
+		return slices.DeleteFunc(advertised, func(p place) bool { return podAt(pods, p.id) == "" }), nil
 	}
 	if hasStatus(err, http.StatusNotFound) { // before Vault 1.10
 		r.Warn("only the active pod's address was checked: this Vault does not have sys/ha-status")
@@ -160,23 +198,25 @@ func advertisedAPIAddresses(ctx context.Context, r *conformance.Case) ([]place, 
 // default in the official chart, where standbys forward requests and rarely redirect.
 var errAddress = errors.New("the certificate does not cover the advertised IP address")
 
-// certified verifies that the certificate covers an advertised address. If an ingress terminates TLS, clients see its
+// coverAddress verifies that the certificate covers an advertised address. If an ingress terminates TLS, clients see its
 // certificate instead, which TLS-01 evaluates.
-func certified(p place, leaf *x509.Certificate, doors []ingress.Door) error {
-	u, err := url.Parse(p.address)
-	if err != nil || u.Hostname() == "" {
-		return fmt.Errorf("pod %s redirects clients to %q, which is not a valid URL: fix its VAULT_API_ADDR", p.id, p.address)
-	}
-	if ingress.EndTLS(doors, u.Hostname()) {
-		return nil
-	}
-	err = leaf.VerifyHostname(u.Hostname())
-	switch {
-	case err == nil:
-		return nil
-	case net.ParseIP(u.Hostname()) != nil:
-		return fmt.Errorf("%w: pod %s redirects clients to %s, where TLS verification fails", errAddress, p.id, p.address)
-	default:
-		return fmt.Errorf("pod %s redirects clients to %s, but its certificate is not valid for that name (%w): TLS verification fails for every client that follows the redirect; fix VAULT_API_ADDR or the certificate", p.id, p.address, err)
-	}
+func coverAddress(p place, ingresses []ingress.Door) OmegaMatcher {
+	return conformance.Matcher(func(leaf *x509.Certificate) error {
+		u, err := url.Parse(p.address)
+		if err != nil || u.Hostname() == "" {
+			return fmt.Errorf("pod %s redirects clients to %q, which is not a valid URL: fix its VAULT_API_ADDR", p.id, p.address)
+		}
+		if ingress.EndTLS(ingresses, u.Hostname()) {
+			return nil
+		}
+		err = leaf.VerifyHostname(u.Hostname())
+		switch {
+		case err == nil:
+			return nil
+		case net.ParseIP(u.Hostname()) != nil:
+			return fmt.Errorf("%w: pod %s redirects clients to %s, where TLS verification fails", errAddress, p.id, p.address)
+		default:
+			return fmt.Errorf("pod %s redirects clients to %s, but its certificate is not valid for that name (%w): TLS verification fails for every client that follows the redirect; fix VAULT_API_ADDR or the certificate", p.id, p.address, err)
+		}
+	})
 }

@@ -80,7 +80,7 @@ func TestAddressesOfPeers(t *testing.T) {
 
 func TestAddressesForClients(t *testing.T) {
 	leaf := &x509.Certificate{DNSNames: []string{"*.vault-internal", "vault.example.org"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	doors := []ingress.Door{{Host: "vault.apps.example.org"}, {Host: "vault.example.com", Passthrough: true}}
+	ingresses := []ingress.Door{{Host: "vault.apps.example.org"}, {Host: "vault.example.com", Passthrough: true}}
 	for address, want := range map[string]string{
 		"https://vault.apps.example.org":      "", // a Route that re-encrypts, with a certificate of its own
 		"https://vault.example.com":           "not valid for that name",
@@ -90,7 +90,7 @@ func TestAddressesForClients(t *testing.T) {
 		"https://10.0.0.1:8200":               errAddress.Error(),
 		"":                                    "not a valid URL",
 	} {
-		err := certified(place{"vault-0", address}, leaf, doors)
+		err := match(t, leaf, coverAddress(place{"vault-0", address}, ingresses))
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: %v, want %q", address, err, want)
 		}

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
@@ -38,43 +38,46 @@ var ops12 = conformance.Check{
 // with many leases, and on a slow disk.
 const minProbeTolerance = 10 * time.Second
 
-var _ = conformance.It(ops12, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops12, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	template := conformance.Observe(r.Target.Template(ctx))
 	for _, c := range template.Spec.Containers {
 		if c.Name == r.Target.Container {
-			return errors.Join(checkProbe("liveness", c.LivenessProbe, r.Traits), checkProbe("startup", c.StartupProbe, r.Traits))
+			return expectAll(ctx, r,
+				func(g Gomega) { g.Expect(c.LivenessProbe).To(tolerateEveryState("liveness", r.Traits)) },
+				func(g Gomega) { g.Expect(c.StartupProbe).To(tolerateEveryState("startup", r.Traits)) })
 		}
 	}
 	return r.Inconclusive("StatefulSet %s no longer has a container named %s", r.Target.StatefulSet, r.Target.Container)
 })
 
+var _ = conformance.Lint(ops12, conformance.Static{Decisive: true, Settings: []string{"livenessProbe", "startupProbe"}})
+
 // safeProbePath succeeds in every state of Vault.
 const safeProbePath = "/v1/sys/health?standbyok=true&perfstandbyok=true&drsecondarycode=200&sealedcode=200&uninitcode=200&removedcode=200&haunhealthycode=200"
 
-// checkProbe evaluates a liveness or startup probe, which may be nil, for a Vault with the given traits.
-func checkProbe(kind string, probe *corev1.Probe, traits target.Traits) error {
-	if probe == nil {
+// tolerateEveryState evaluates a liveness or startup probe, which may be nil, for a Vault with the given traits.
+func tolerateEveryState(kind string, traits target.Traits) OmegaMatcher {
+	return conformance.Matcher(func(probe *corev1.Probe) error {
+		if probe == nil {
+			return nil
+		}
+		var ends []string
+		switch {
+		case probe.HTTPGet != nil:
+			ends = failsFor(probe.HTTPGet.Path, traits)
+		case probe.Exec != nil && plainStatus(probe.Exec.Command):
+			ends = []string{"sealed or uninitialized (exit code 2)"}
+		}
+		if len(ends) > 0 {
+			return fmt.Errorf("the %s probe fails when Vault is %s, so the kubelet kills the container before it can be unsealed or diagnosed; probe %s instead",
+				kind, strings.Join(ends, ", "), safeProbePath)
+		}
+		tolerance := time.Duration(cmp.Or(probe.PeriodSeconds, 10)*cmp.Or(probe.FailureThreshold, 3)) * time.Second
+		if tolerance < minProbeTolerance {
+			return fmt.Errorf("the %s probe kills a Vault that is unresponsive for %s (periodSeconds × failureThreshold); allow at least %s, because a slow disk or a leadership change can take that long", kind, tolerance, minProbeTolerance)
+		}
 		return nil
-	}
-	var ends []string
-	switch {
-	case probe.HTTPGet != nil:
-		ends = failsFor(probe.HTTPGet.Path, traits)
-	case probe.Exec != nil && plainStatus(probe.Exec.Command):
-		ends = []string{"sealed or uninitialized (exit code 2)"}
-	}
-	if len(ends) > 0 {
-		return fmt.Errorf("the %s probe fails when Vault is %s, so the kubelet kills the container before it can be unsealed or diagnosed; probe %s instead",
-			kind, strings.Join(ends, ", "), safeProbePath)
-	}
-	tolerance := time.Duration(cmp.Or(probe.PeriodSeconds, 10)*cmp.Or(probe.FailureThreshold, 3)) * time.Second
-	if tolerance < minProbeTolerance {
-		return fmt.Errorf("the %s probe kills a Vault that is unresponsive for %s (periodSeconds × failureThreshold); allow at least %s, because a slow disk or a leadership change can take that long", kind, tolerance, minProbeTolerance)
-	}
-	return nil
+	})
 }
 
 // healthStates lists the states in which sys/health returns an error status by default.

@@ -35,12 +35,12 @@ func TestCheckProbe(t *testing.T) {
 		"vault status":                        {running("/bin/sh", "-ec", "vault status -tls-skip-verify"), "exit code 2"},
 		"four seconds":                        {shortProbe, "unresponsive for 4s"},
 	} {
-		err := checkProbe("liveness", &c.probe, target.Traits{Product: target.ProductVault, Version: "1.18.4"})
+		err := match(t, &c.probe, tolerateEveryState("liveness", target.Traits{Product: target.ProductVault, Version: "1.18.4"}))
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if err := checkProbe("liveness", nil, target.Traits{}); err != nil {
+	if err := match(t, (*corev1.Probe)(nil), tolerateEveryState("liveness", target.Traits{})); err != nil {
 		t.Errorf("no probe: %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
-	"k8s.io/apimachinery/pkg/util/wait"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
@@ -43,42 +43,40 @@ var ops13 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops13, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops13, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	var leases float64
 	var logins []logins
 	err := walk.Read(ctx, r, func(c *api.Client) (err error) {
-		if leases, err = countLeases(ctx, c); err != nil || leases <= maxLongTokens || leases > maxLeases {
+		if leases, err = countLeases(ctx, r, c); err != nil || leases <= maxLongTokens || leases > maxLeases {
 			return err
 		}
 		logins, err = tokensByLogin(ctx, c, r.Rand, r.Cover)
 		return err
 	})
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
 	if leases > maxLongTokens {
 		walk.RootNamespaceOnly(ctx, r, "the TTLs of tokens")
 	}
 	r.Measure("leases_total", leases)
-	return checkLeaseCount(leases, logins)
+	g.Expect(leases).To(beWithinLeaseLimits(logins))
+	return nil
 })
 
 // countLeases returns the number of leases, including tokens. It waits for a newly active pod to count them.
-func countLeases(ctx context.Context, c *api.Client) (leases float64, err error) {
-	missing := errors.New("timed out reading sys/metrics")
-	waiting, cancel := context.WithTimeout(ctx, countedWithin)
-	defer cancel()
-	err = wait.PollUntilContextCancel(waiting, time.Second, true, func(ctx context.Context) (bool, error) {
+func countLeases(ctx context.Context, r *conformance.Case, c *api.Client) (leases float64, err error) {
+	read := func() (gauges, error) {
+		ctx, cancel := context.WithTimeout(ctx, countedWithin)
+		defer cancel()
 		metrics, err := readGauges(ctx, c)
-		if err != nil {
-			return false, err
-		}
-		leases, missing = metrics.leases()
-		return missing == nil, nil
-	})
-	if wait.Interrupted(err) {
-		return 0, missing
+		return metrics, conformance.Violation(err)
 	}
+	includeLeaseCount := conformance.Matcher(func(metrics gauges) (missing error) {
+		leases, missing = metrics.leases()
+		return missing
+	})
+	err = r.Intercept(ctx, func(g Gomega) {
+		g.Eventually(read).Within(countedWithin).ProbeEvery(time.Second).Should(includeLeaseCount)
+	})
 	return leases, err
 }
 
@@ -91,13 +89,13 @@ type gauge struct {
 type gauges []gauge
 
 func readGauges(ctx context.Context, c *api.Client) (gauges, error) {
-	answer, err := c.Logical().ReadRawWithContext(ctx, "sys/metrics")
+	response, err := c.Logical().ReadRawWithContext(ctx, "sys/metrics")
 	if err != nil {
 		return nil, fmt.Errorf("reading sys/metrics: %w", err)
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	var output struct{ Gauges gauges }
-	if err := json.NewDecoder(io.LimitReader(answer.Body, maxMetricsBytes)).Decode(&output); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxMetricsBytes)).Decode(&output); err != nil {
 		return nil, fmt.Errorf("reading sys/metrics: %w", err)
 	}
 	return output.Gauges, nil
@@ -113,17 +111,19 @@ func (all gauges) leases() (float64, error) {
 	return 0, errors.New("sys/metrics does not report the number of leases")
 }
 
-// checkLeaseCount evaluates the number of leases that a new active pod must load.
-func checkLeaseCount(leases float64, all []logins) error {
-	for _, l := range all {
-		if long := l.long(); long > maxLongTokens {
-			return fmt.Errorf("about %d tokens created at %s have a TTL of more than a week (up to %.0f days), expected at most %d: they accumulate until a failover takes minutes; "+
-				"find the client that logs in there repeatedly, make it reuse its token, and set its role's token_ttl to about an hour", long, l.at, l.longest.Hours()/24, maxLongTokens)
+// beWithinLeaseLimits evaluates the number of leases that a new active pod must load.
+func beWithinLeaseLimits(all []logins) OmegaMatcher {
+	return conformance.Matcher(func(leases float64) error {
+		for _, l := range all {
+			if long := l.long(); long > maxLongTokens {
+				return fmt.Errorf("about %d tokens created at %s have a TTL of more than a week (up to %.0f days), expected at most %d: they accumulate until a failover takes minutes; "+
+					"find the client that logs in there repeatedly, make it reuse its token, and set its role's token_ttl to about an hour", long, l.at, l.longest.Hours()/24, maxLongTokens)
+			}
 		}
-	}
-	if leases > maxLeases {
-		return fmt.Errorf("Vault has %.0f leases, expected at most %d: a new active pod loads all of them before it serves requests; "+
-			"find the client that logs in repeatedly (auth/*/login in the audit log), make it reuse its token, and set its role's token_ttl to about an hour", leases, maxLeases)
-	}
-	return nil
+		if leases > maxLeases {
+			return fmt.Errorf("Vault has %.0f leases, expected at most %d: a new active pod loads all of them before it serves requests; "+
+				"find the client that logs in repeatedly (auth/*/login in the audit log), make it reuse its token, and set its role's token_ttl to about an hour", leases, maxLeases)
+		}
+		return nil
+	})
 }

@@ -26,7 +26,7 @@ func TestCheckLeaseCount(t *testing.T) {
 		"too many leases":              {300_000, nil, "300000 leases"},
 		"all expired during the check": {20_000, []logins{{at: "auth/token/create", tokens: 20_000}}, ""},
 	} {
-		if err := checkLeaseCount(c.leases, c.logins); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if err := match(t, c.leases, beWithinLeaseLimits(c.logins)); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -56,15 +56,15 @@ func TestTokensByLogin(t *testing.T) {
 		"token/create/":     `"h1", "h2"`,
 	}
 	const leaseLookup = "sys/leases/lookup"
-	answers := map[string]string{leaseLookup: `{"data": {"issue_time": "2026-01-02T03:04:05.6Z", "expire_time": "2026-02-03T03:04:05.6Z", "last_renewal": null}}`}
+	responses := map[string]string{leaseLookup: `{"data": {"issue_time": "2026-01-02T03:04:05.6Z", "expire_time": "2026-02-03T03:04:05.6Z", "last_renewal": null}}`}
 	for folder, list := range lists {
 		for _, path := range []string{folder, strings.TrimSuffix(folder, "/")} { // the client may strip the trailing slash
-			answers[leaseLookup+"/auth/"+path] = `{"data": {"keys": [` + list + `]}}`
+			responses[leaseLookup+"/auth/"+path] = `{"data": {"keys": [` + list + `]}}`
 		}
 	}
-	answers[leaseLookup+"/auth"] = answers[leaseLookup+"/auth/"]
+	responses[leaseLookup+"/auth"] = responses[leaseLookup+"/auth/"]
 	var covered []string
-	all, err := tokensByLogin(t.Context(), fakeVault(t, answers), rand.New(rand.NewPCG(1, 1)), func(c report.Coverage) { covered = append(covered, c.String()) })
+	all, err := tokensByLogin(t.Context(), fakeVault(t, responses), rand.New(rand.NewPCG(1, 1)), func(c report.Coverage) { covered = append(covered, c.String()) })
 	if want := "40 of 10001 leases of auth/kubernetes/login"; !slices.Contains(covered, want) {
 		t.Errorf("coverage %q, want %q", covered, want)
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -38,24 +40,25 @@ var ops14 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops14, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops14, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	walk.RootNamespaceOnly(ctx, r, "auth roles")
-	usual, most := vaultDefaultTTL, vaultDefaultTTL
+	r.By("reading Vault's default TTLs")
+	defaultTTL, maxTTL := vaultDefaultTTL, vaultDefaultTTL
 	settings, err := r.Target.ReadPrivileged(ctx, "sys/config/state/sanitized")
 	if r.Unchecked("Vault's default TTLs", err); err == nil {
-		usual = orElse(parseSeconds(settings.Data["default_lease_ttl"]), usual)
-		most = orElse(parseSeconds(settings.Data["max_lease_ttl"]), most)
+		defaultTTL = cmp.Or(parseSeconds(settings.Data["default_lease_ttl"]), defaultTTL)
+		maxTTL = cmp.Or(parseSeconds(settings.Data["max_lease_ttl"]), maxTTL)
 	}
+	r.By("reading the machine auth roles")
 	var roles []role
 	err = walk.Read(ctx, r, func(c *api.Client) (err error) {
-		roles, err = rolesOf(ctx, c, r.Rand, r.Cover, usual, most)
+		roles, err = rolesOf(ctx, c, r.Rand, r.Cover, defaultTTL, maxTTL)
 		return err
 	})
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
 	r.Measure("roles_total", float64(len(roles)))
-	return shortLogins(roles)
+	g.Expect(roles).To(issueShortLivedTokens())
+	return nil
 })
 
 // role is a machine auth role.
@@ -67,8 +70,8 @@ type role struct {
 // machineAuthMethods lists the machine auth methods that keep their roles under role/.
 var machineAuthMethods = []string{"kubernetes", "approle", "jwt", "azure"}
 
-// rolesOf reads the roles of the machine auth methods. usual and most are Vault's default and maximum TTL.
-func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(report.Coverage), usual, most time.Duration) ([]role, error) {
+// rolesOf reads the roles of the machine auth methods. The TTLs are Vault's global settings.
+func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(report.Coverage), defaultTTL, maxTTL time.Duration) ([]role, error) {
 	mounts, err := c.Sys().ListAuthWithContext(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading sys/auth: %w", err)
@@ -95,8 +98,8 @@ func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(r
 			return role{}, nil
 		}
 		config := mounts[k.mount].Config
-		byMount := orElse(time.Duration(config.DefaultLeaseTTL)*time.Second, usual)
-		longest := orElse(time.Duration(config.MaxLeaseTTL)*time.Second, most)
+		byMount := cmp.Or(time.Duration(config.DefaultLeaseTTL)*time.Second, defaultTTL)
+		longest := cmp.Or(time.Duration(config.MaxLeaseTTL)*time.Second, maxTTL)
 		return role{k.path, min(lifeOf(one.Data, byMount), longest)}, nil
 	})
 	cover(coverage)
@@ -104,13 +107,13 @@ func rolesOf(ctx context.Context, c *api.Client, random *rand.Rand, cover func(r
 }
 
 // lifeOf returns the TTL of a role's tokens without renewal. It is 0 for batch tokens, which Vault does not store.
-func lifeOf(fields map[string]any, usual time.Duration) time.Duration {
+func lifeOf(fields map[string]any, defaultTTL time.Duration) time.Duration {
 	if fields["token_type"] == "batch" {
 		return 0
 	}
-	life := orElse(parseSeconds(fields["token_period"]), orElse(parseSeconds(fields["token_ttl"]), usual))
-	if most := parseSeconds(fields["token_max_ttl"]); most > 0 {
-		life = min(life, most)
+	life := cmp.Or(parseSeconds(fields["token_period"]), parseSeconds(fields["token_ttl"]), defaultTTL)
+	if maxTTL := parseSeconds(fields["token_max_ttl"]); maxTTL > 0 {
+		life = min(life, maxTTL)
 	}
 	return life
 }
@@ -122,28 +125,23 @@ func parseSeconds(field any) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-func orElse(d, otherwise time.Duration) time.Duration {
-	if d == 0 {
-		return otherwise
-	}
-	return d
-}
-
-// shortLogins returns an error if any role's TTL exceeds maxMachineTokenTTL.
-func shortLogins(roles []role) error {
-	var long []string
-	for _, one := range roles {
-		if one.life > maxMachineTokenTTL {
-			long = append(long, fmt.Sprintf("%s (%.0f days)", one.path, one.life.Hours()/24))
+// issueShortLivedTokens matches roles whose TTL is at most maxMachineTokenTTL.
+func issueShortLivedTokens() OmegaMatcher {
+	return conformance.Matcher(func(roles []role) error {
+		var long []string
+		for _, one := range roles {
+			if one.life > maxMachineTokenTTL {
+				long = append(long, fmt.Sprintf("%s (%.0f days)", one.path, one.life.Hours()/24))
+			}
 		}
-	}
-	if len(long) == 0 {
-		return nil
-	}
-	const named = 5
-	words := strings.Join(long[:min(named, len(long))], ", ")
-	if len(long) > named {
-		words += fmt.Sprintf(" and %d more", len(long)-named)
-	}
-	return fmt.Errorf("%d of %d machine auth roles issue tokens with a TTL of more than a week: %s; set token_ttl to about an hour, and lower Vault's default_lease_ttl to cover roles that set no TTL", len(long), len(roles), words)
+		if len(long) == 0 {
+			return nil
+		}
+		const named = 5
+		words := strings.Join(long[:min(named, len(long))], ", ")
+		if len(long) > named {
+			words += fmt.Sprintf(" and %d more", len(long)-named)
+		}
+		return fmt.Errorf("%d of %d machine auth roles issue tokens with a TTL of more than a week: %s; set token_ttl to about an hour, and lower Vault's default_lease_ttl to cover roles that set no TTL", len(long), len(roles), words)
+	})
 }

@@ -16,15 +16,15 @@ import (
 )
 
 // fakeVault returns a client of a server that has the given response for each path, and 404 for the others.
-func fakeVault(t *testing.T, answers map[string]string) *api.Client {
+func fakeVault(t *testing.T, responses map[string]string) *api.Client {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answer, known := answers[strings.TrimPrefix(r.URL.Path, "/v1/")]
+		response, known := responses[strings.TrimPrefix(r.URL.Path, "/v1/")]
 		if !known {
 			http.Error(w, `{"errors": []}`, http.StatusNotFound)
 			return
 		}
-		_, _ = fmt.Fprint(w, answer)
+		_, _ = fmt.Fprint(w, response)
 	}))
 	t.Cleanup(server.Close)
 	client, err := api.NewClient(&api.Config{Address: server.URL, MaxRetries: 0})
@@ -59,14 +59,14 @@ func TestRolesWhoseTokensLiveForWeeks(t *testing.T) {
 	if err != nil || len(roles) != 5 {
 		t.Fatalf("roles %+v (%v), want five", roles, err)
 	}
-	if err := shortLogins(roles); err == nil || !strings.Contains(err.Error(), "1 of 5") || !strings.Contains(err.Error(), "auth/kubernetes/role/eso (32 days)") {
+	if err := match(t, roles, issueShortLivedTokens()); err == nil || !strings.Contains(err.Error(), "1 of 5") || !strings.Contains(err.Error(), "auth/kubernetes/role/eso (32 days)") {
 		t.Errorf("%v, want the one role without token_ttl", err)
 	}
-	if roles, err = rolesOf(t.Context(), client, random, cover, time.Hour, vaultDefaultTTL); err != nil || shortLogins(roles) != nil {
-		t.Errorf("with a short default of Vault: %v (%v)", shortLogins(roles), err)
+	if roles, err = rolesOf(t.Context(), client, random, cover, time.Hour, vaultDefaultTTL); err != nil || match(t, roles, issueShortLivedTokens()) != nil {
+		t.Errorf("with a short default of Vault: %v (%v)", match(t, roles, issueShortLivedTokens()), err)
 	}
-	if roles, err = rolesOf(t.Context(), client, random, cover, vaultDefaultTTL, time.Hour); err != nil || shortLogins(roles) != nil {
-		t.Errorf("with a short limit of Vault: %v (%v)", shortLogins(roles), err)
+	if roles, err = rolesOf(t.Context(), client, random, cover, vaultDefaultTTL, time.Hour); err != nil || match(t, roles, issueShortLivedTokens()) != nil {
+		t.Errorf("with a short limit of Vault: %v (%v)", match(t, roles, issueShortLivedTokens()), err)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -68,16 +69,17 @@ var ops15 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops15, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	exec := target.Permission{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: r.Target.Namespace}
 	if err := r.Requires(ctx, "the open file limit and disk space in the Vault container", exec); err != nil {
 		return err
 	}
+	r.By("locating the data and audit directories")
 	folders, err := dataFolderOf(ctx, r.Target, r.Traits)
 	if err != nil && !errors.Is(err, target.ErrDataUnseen) {
 		return r.ObservationError(err)
 	}
-	unseen := []error{err}
+	readErrors := []error{err}
 	var forecast assess.Result
 	files, err := auditFiles(ctx, r.Target)
 	forecast.Unchecked("the volumes of audit devices", err)
@@ -86,11 +88,9 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 			folders = append(folders, folder)
 		}
 	}
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
-	var wrong []error
+	r.By("reading the limits and usage in each pod")
+	pods := requirePods(ctx, g, r)
+	var defects []error
 	for _, p := range pods {
 		var out bytes.Buffer
 		err := command{script: usageScript, args: slices.Concat(folders, []string{"--"}, files), stdout: &out}.run(ctx, r.Target, p.Name)
@@ -102,16 +102,17 @@ var _ = conformance.It(ops15, conformance.Conformance, func(ctx ginkgo.SpecConte
 			seen, err = parseUsage(out.String())
 		}
 		if err != nil {
-			unseen = append(unseen, fmt.Errorf("checking the open file limit and disk space in pod %s: %w", p.Name, err))
+			readErrors = append(readErrors, fmt.Errorf("checking the open file limit and disk space in pod %s: %w", p.Name, err))
 			continue
 		}
-		wrong, unseen = append(wrong, r.Proven(checkUsage(p.Name, seen))), append(unseen, seen.whole(p.Name))
+		defects = append(defects, expectAll(ctx, r, func(g Gomega) { g.Expect(seen).To(haveFileAndDiskHeadroom(p.Name)) }))
+		readErrors = append(readErrors, seen.checkAllDisksReported(p.Name))
 		forecast.Add(seen.forecast(&p, r.Target.Container, claimSizes(ctx, r.Target, &p), time.Now()))
 	}
-	if err := errors.Join(append(wrong, forecast.Record(r))...); err != nil {
+	if err := errors.Join(append(defects, forecast.Record(r))...); err != nil {
 		return err
 	}
-	return r.ObservationError(errors.Join(unseen...))
+	return r.ObservationError(errors.Join(readErrors...))
 })
 
 // dataFolderOf returns the folder of Vault's data, if its pods have one.
@@ -238,8 +239,8 @@ func parseUsage(text string) (resourceUsage, error) {
 	return seen, nil
 }
 
-// whole returns an error if df did not report every directory.
-func (r resourceUsage) whole(pod string) error {
+// checkAllDisksReported returns an error if df did not report every directory.
+func (r resourceUsage) checkAllDisksReported(pod string) error {
 	if len(r.silent) == 0 {
 		return nil
 	}
@@ -251,19 +252,21 @@ func (d disk) full() bool {
 	return 1-float64(d.free)/float64(max(d.size, 1)) > maxDiskUsage || d.free < minFreeBytes && d.size > 10*minFreeBytes
 }
 
-// checkUsage evaluates the open file limit and disk space of one pod.
-func checkUsage(pod string, seen resourceUsage) error {
-	var wrong []string
-	if seen.files >= 0 && seen.files <= minOpenFiles {
-		wrong = append(wrong, fmt.Sprintf("has an open file limit of %d, expected more than %d: each client connection uses a file descriptor; raise the container runtime's limit (LimitNOFILE)", seen.files, minOpenFiles))
-	}
-	for _, d := range seen.disks {
-		if d.full() {
-			wrong = append(wrong, fmt.Sprintf("has %d MiB free of %d MiB at %s: Vault stops when the disk is full; expand the volume or find out what is filling it", d.free>>20, d.size>>20, d.at))
+// haveFileAndDiskHeadroom evaluates the open file limit and disk space of one pod.
+func haveFileAndDiskHeadroom(pod string) OmegaMatcher {
+	return conformance.Matcher(func(seen resourceUsage) error {
+		var defects []string
+		if seen.files >= 0 && seen.files <= minOpenFiles {
+			defects = append(defects, fmt.Sprintf("has an open file limit of %d, expected more than %d: each client connection uses a file descriptor; raise the container runtime's limit (LimitNOFILE)", seen.files, minOpenFiles))
 		}
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("Vault in pod %s %s", pod, strings.Join(wrong, "; it "))
+		for _, d := range seen.disks {
+			if d.full() {
+				defects = append(defects, fmt.Sprintf("has %d MiB free of %d MiB at %s: Vault stops when the disk is full; expand the volume or find out what is filling it", d.free>>20, d.size>>20, d.at))
+			}
+		}
+		if len(defects) == 0 {
+			return nil
+		}
+		return fmt.Errorf("Vault in pod %s %s", pod, strings.Join(defects, "; it "))
+	})
 }

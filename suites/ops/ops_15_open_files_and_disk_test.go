@@ -30,7 +30,7 @@ func TestCheckUsage(t *testing.T) {
 	} {
 		seen, err := parseUsage(c.text)
 		if err == nil {
-			err = errors.Join(checkUsage("vault-0", seen), seen.whole("vault-0"))
+			err = errors.Join(match(t, seen, haveFileAndDiskHeadroom("vault-0")), seen.checkAllDisksReported("vault-0"))
 		}
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
@@ -46,7 +46,7 @@ func TestDataFolder(t *testing.T) {
 		storage string
 		files   map[string]string
 		want    string
-		unseen  bool
+		unknown bool
 	}{
 		"raft":                 {"raft", files("raft"), "/vault/data", false},
 		"standalone":           {"file", files("file"), "/vault/data", false},
@@ -55,7 +55,7 @@ func TestDataFolder(t *testing.T) {
 		"unknown storage":      {"", nil, "", true},
 	} {
 		got, err := dataFolder(target.Traits{Storage: c.storage}, c.files, corev1.PodSpec{}, "vault")
-		if strings.Join(got, " ") != c.want || errors.Is(err, target.ErrDataUnseen) != c.unseen {
+		if strings.Join(got, " ") != c.want || errors.Is(err, target.ErrDataUnseen) != c.unknown {
 			t.Errorf("%s: %q (%v), want %q", name, got, err, c.want)
 		}
 	}

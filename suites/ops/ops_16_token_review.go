@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -33,19 +34,14 @@ var ops16 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops16, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("finding the mounts that review tokens with Vault's service account")
 	walk.RootNamespaceOnly(ctx, r, "Kubernetes auth mounts")
-	mounts, err := clients.ReadMounts(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	mounts := conformance.Observe(clients.ReadMounts(ctx, r))
 	r.Measure("kubernetes_mounts_total", float64(len(mounts.All)))
 	r.Cover(mounts.Coverage)
 	r.Unchecked("which mounts use this cluster", mounts.Cluster.Err)
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
+	pods := requirePods(ctx, g, r)
 	var own []string
 	for _, m := range mounts.All {
 		if m.Denied != nil {
@@ -59,19 +55,15 @@ var _ = conformance.It(ops16, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if len(own) == 0 {
 		return nil
 	}
+	r.By("reviewing the permissions of that account")
 	review := target.Permission{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}
 	if err := r.Requires(ctx, "the permissions of Vault's service account", review); err != nil {
 		return err
 	}
 	account := cmp.Or(pods[0].Spec.ServiceAccountName, "default")
-	allowed, err := mayReview(ctx, r.Target, account)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if !allowed {
-		return fmt.Errorf("all logins at %s fail: Vault reviews tokens with its own service account %s/%s, which lacks permission to create tokenreviews; bind that account to the ClusterRole system:auth-delegator",
-			strings.Join(own, ", "), r.Target.Namespace, account)
-	}
+	g.Expect(mayReview(ctx, r.Target, account)).To(BeTrue(), conformance.Because(
+		"all logins at %s fail: Vault reviews tokens with its own service account %s/%s, which lacks permission to create tokenreviews; bind that account to the ClusterRole system:auth-delegator",
+		strings.Join(own, ", "), r.Target.Namespace, account))
 	return nil
 })
 

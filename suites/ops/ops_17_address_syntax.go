@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -30,28 +31,31 @@ var ops17 = conformance.Check{
 // addressVariables are read at startup. OpenBao prefers the BAO_ variables.
 var addressVariables = []string{"VAULT_API_ADDR", "VAULT_CLUSTER_ADDR", "BAO_API_ADDR", "BAO_CLUSTER_ADDR"}
 
-var _ = conformance.It(ops17, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
-	var wrong []error
-	for i := range pods {
-		known := variables(template.Spec, r.Target.Container, &pods[i])
-		for _, name := range addressVariables {
-			if value, set := known[name]; set {
-				if err := isAddress(value); err != nil {
-					wrong = append(wrong, fmt.Errorf("pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
+var _ = conformance.Assert(ops17, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	template := conformance.Observe(r.Target.Template(ctx))
+	pods := requirePods(ctx, g, r)
+	g.Expect(pods).To(restartWithValidAddresses(template.Spec, r.Target.Container))
+	return nil
+})
+
+var _ = conformance.Lint(ops17, conformance.Static{Remaining: "addresses that contain the IP address of a pod", Settings: addressVariables})
+
+func restartWithValidAddresses(spec corev1.PodSpec, container string) OmegaMatcher {
+	return conformance.Matcher(func(pods []corev1.Pod) error {
+		var defects []error
+		for i := range pods {
+			known := variables(spec, container, &pods[i])
+			for _, name := range addressVariables {
+				if value, set := known[name]; set {
+					if err := isAddress(value); err != nil {
+						defects = append(defects, fmt.Errorf("pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
+					}
 				}
 			}
 		}
-	}
-	return errors.Join(wrong...)
-})
+		return errors.Join(defects...)
+	})
+}
 
 // reference matches a $(NAME) reference to an earlier variable, and the escape $$.
 var reference = regexp.MustCompile(`\$\$|\$\(([-._a-zA-Z][-._a-zA-Z0-9]*)\)`)

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -31,18 +31,18 @@ var ops18 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops18, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops18, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the configuration")
 	files, err := r.Target.ConfigFiles(ctx)
 	if err != nil && !walk.Denied(err) { // the comparison below warns about a missing permission
 		return r.ObservationError(err)
 	}
 	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) })
 	product, release, err := runningRelease(ctx, r.Target)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(err)
+	r.By("comparing it with the running pods")
 	var syntax error
-	err = checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
 		config := next.Config()
 		maps.DeleteFunc(files, func(name, _ string) bool { return !mayLoad(config, name) })
 		strict := next.RejectsDuplicates(product, release)
@@ -51,8 +51,37 @@ var _ = conformance.It(ops18, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 		return next.CheckConfig(ctx, next.cluster, next.live, strict)
 	})
-	return cmp.Or(syntax, err)
+	if syntax != nil {
+		return r.Proven(syntax)
+	}
+	g.Expect(defects).To(haveNoRestartDefects(r))
+	return nil
 })
+
+var _ = conformance.Lint(ops18, conformance.Static{
+	Body: staticConfig, Remaining: "the differences from the running configuration",
+	Settings: []string{"tls_min_version", "tls_max_version", "default_lease_ttl", "max_lease_ttl", "max_request_duration", "node_id", "ha_storage", "listener", "storage", "seal", "service_registration", "retry_join"},
+})
+
+func staticConfig(ctx context.Context, r *conformance.Case) error {
+	start, err := nextstart.ReadManifests(ctx, r.Target)
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	files, err := r.Target.ConfigFiles(ctx)
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	config := start.Config()
+	maps.DeleteFunc(files, func(name, text string) bool { return !startsWith(name, text) || !mayLoad(config, name) })
+	strict := start.RejectsDuplicates(r.Traits.Product, r.Traits.Version)
+	if err := checkSyntax(r, start, files, strict); err != nil {
+		return err
+	}
+	return ofNextStart(func(ctx context.Context, start *nextstart.Start, c nextstart.Cluster) nextstart.Report {
+		return start.CheckConfig(ctx, c, &nextstart.Running{}, strict)
+	})(ctx, r)
+}
 
 // mayLoad is false for a file of target.ConfigFiles that is in a ConfigMap and that Vault is known not to load, such as
 // an older configuration.

@@ -10,11 +10,14 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 var ops19 = conformance.Check{
@@ -30,34 +33,74 @@ var ops19 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops19, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if err := checkRequiredObjects(ctx, r); err != nil {
-		return err
-	}
-	pod, seal, err := anySeal(ctx, r.Target)
+var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("looking up the Secrets and ConfigMaps that Vault pods require")
+	template := conformance.Observe(r.Target.Template(ctx))
+	lookup := conformance.Observe(nextstart.NewLookup(ctx, r.Target.Config))
+	lost, err := nextstart.Missing(nextstart.Required(template.Spec, r.Target.Namespace), lookup)
+	r.Unchecked("the objects that Vault pods require", err)
+	g.Expect(lost).To(BeEmpty(), conformance.Because("%s %s missing and required for Vault pods to start: running pods are not affected, but the next pod that restarts will stay down; restore the missing data now", strings.Join(lost, ", "), verb(len(lost))))
+
+	// A running unsealer does not notice that the Secret with its keys was deleted.
+	r.By("looking up the Secrets and ConfigMaps that unsealer pods require")
+	list, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.ObservationError(err)
+		return r.Inconclusive("listing the pods of namespace %s: %w", r.Target.Namespace, err)
 	}
+	unsealer, lost, err := unsealerLacks(list.Items, r.Target.Selector, lookup)
+	r.Unchecked("the objects that the unsealer requires", err)
+	g.Expect(lost).To(BeEmpty(), conformance.Because("%s %s missing and required by pod %s, which unseals Vault: that pod may keep working with what it has already loaded, but after it restarts, any Vault pod that restarts stays sealed; restore the missing data now",
+		strings.Join(lost, ", "), verb(len(lost)), unsealer))
+
+	r.By("verifying that the unseal keys or the auto-unseal key are available")
+	pod, seal, err := anySeal(ctx, r.Target)
+	conformance.Prepare(err)
 	if r.Target.Custody != nil {
 		readable, unread, err := countUnsealKeys(ctx, r.Target)
-		if err != nil {
-			return r.ObservationError(err)
-		}
+		conformance.Prepare(err)
 		r.Measure("shares_readable_total", float64(readable))
-		return checkUnsealKeys(seal, readable, unread)
+		g.Expect(readable).To(meetUnsealThreshold(seal, unread))
+		return nil
 	}
 	if seal.RecoverySeal {
-		return checkSealBackend(ctx, r, pod)
+		client, done, err := r.Target.Pod(ctx, pod)
+		conformance.Prepare(err)
+		defer done()
+		state, err := readBackends(ctx, client)
+		if reportsSealHealth(r.Traits) || !hasStatus(err, http.StatusBadRequest, http.StatusForbidden) {
+			conformance.Prepare(err)
+		}
+		if state == nil {
+			return deferToRestart(r, runRestarts(r), "this Vault version does not report whether it can reach its auto-unseal key")
+		}
+		g.Expect(state).To(reachAutoUnsealKey())
+		return nil
 	}
 	_, err = r.Target.Unsealer(ctx)
 	if errors.Is(err, target.ErrNoUnsealer) {
 		return withoutUnsealer(r, err)
 	}
+	conformance.Prepare(err)
+	return deferToRestart(r, runRestarts(r), "this run cannot access the unseal keys: "+r.Target.CustodyReason)
+})
+
+var _ = conformance.Lint(ops19, conformance.Static{Body: staticUnsealer, Remaining: "whether the keys are available, and the objects that the pods mount exist", Settings: []string{"storage"}})
+
+func staticUnsealer(ctx context.Context, r *conformance.Case) error {
+	start, err := nextstart.ReadManifests(ctx, r.Target)
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	return deferToRestart(r, runRestarts(r), "this run cannot access the unseal keys: "+r.Target.CustodyReason)
-})
+	switch _, hidden := start.DeclaredSeal(); {
+	case start.DevMode():
+		return r.NotApplicable("Vault runs in dev mode, which unseals itself")
+	case r.Traits.Unsealer != "":
+		return nil
+	case hidden != nil:
+		return r.Skip("%v", hidden)
+	}
+	return withoutUnsealer(r, target.ErrNoUnsealer)
+}
 
 // withoutUnsealer is the verdict on a Vault with a Shamir seal for which the run relies on no unsealer.
 func withoutUnsealer(r *conformance.Case, why error) error {
@@ -140,35 +183,20 @@ func countUnsealKeys(ctx context.Context, t *target.Target) (readable int, unrea
 	return readable, unread, nil
 }
 
-// checkUnsealKeys compares the number of readable unseal keys with Vault's seal status.
-func checkUnsealKeys(seal *api.SealStatusResponse, readable int, unread error) error {
-	switch {
-	case !seal.Initialized && readable > 0:
-		return fmt.Errorf("Vault is uninitialized, but the key store holds %d unseal keys from a previous installation: the volumes are new and the keys are old; restore a snapshot, or clear the key store if the old data is not needed", readable)
-	case readable < seal.T && unread != nil:
-		return fmt.Errorf("only %d unseal keys can be read from the key store, but the unseal threshold is %d (%w): enable or restore their secret versions before any pod restarts", readable, seal.T, unread)
-	case readable < seal.T:
-		return fmt.Errorf("the key store holds %d unseal keys, but the unseal threshold is %d: a pod that restarts stays sealed", readable, seal.T)
-	default:
-		return nil
-	}
-}
-
-// checkSealBackend evaluates the result of Vault's periodic health check of its auto-unseal key.
-func checkSealBackend(ctx context.Context, r *conformance.Case, pod string) error {
-	client, done, err := r.Target.Pod(ctx, pod)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	defer done()
-	state, err := readBackends(ctx, client)
-	if err != nil && (reportsSealHealth(r.Traits) || !hasStatus(err, http.StatusBadRequest, http.StatusForbidden)) {
-		return r.ObservationError(err)
-	}
-	if state == nil {
-		return deferToRestart(r, runRestarts(r), "this Vault version does not report whether it can reach its auto-unseal key")
-	}
-	return state.verify()
+// meetUnsealThreshold compares the number of readable unseal keys with Vault's seal status.
+func meetUnsealThreshold(seal *api.SealStatusResponse, unread error) OmegaMatcher {
+	return conformance.Matcher(func(readable int) error {
+		switch {
+		case !seal.Initialized && readable > 0:
+			return fmt.Errorf("Vault is uninitialized, but the key store holds %d unseal keys from a previous installation: the volumes are new and the keys are old; restore a snapshot, or clear the key store if the old data is not needed", readable)
+		case readable < seal.T && unread != nil:
+			return fmt.Errorf("only %d unseal keys can be read from the key store, but the unseal threshold is %d (%w): enable or restore their secret versions before any pod restarts", readable, seal.T, unread)
+		case readable < seal.T:
+			return fmt.Errorf("the key store holds %d unseal keys, but the unseal threshold is %d: a pod that restarts stays sealed", readable, seal.T)
+		default:
+			return nil
+		}
+	})
 }
 
 // reportsSealHealth reports whether Vault has sys/seal-backend-status. Others deny an unknown path without a token.
@@ -190,29 +218,32 @@ type backends struct {
 
 // readBackends returns nil for a Vault that does not know the path.
 func readBackends(ctx context.Context, c *api.Client) (*backends, error) {
-	answer, err := c.Logical().ReadRawWithContext(ctx, "sys/seal-backend-status")
+	response, err := c.Logical().ReadRawWithContext(ctx, "sys/seal-backend-status")
 	if hasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading sys/seal-backend-status: %w", err)
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 	var state backends
-	if err := answer.DecodeJSON(&state); err != nil {
+	if err := response.DecodeJSON(&state); err != nil {
 		return nil, fmt.Errorf("reading sys/seal-backend-status: %w", err)
 	}
 	return &state, nil
 }
 
-func (b *backends) verify() error {
-	for _, one := range b.Backends {
-		if !one.Healthy {
-			return fmt.Errorf("Vault has been unable to reach the auto-unseal key of seal %q since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", one.Name, one.UnhealthySince)
+// reachAutoUnsealKey evaluates the result of Vault's periodic health check of its auto-unseal key.
+func reachAutoUnsealKey() OmegaMatcher {
+	return conformance.Matcher(func(b *backends) error {
+		for _, one := range b.Backends {
+			if !one.Healthy {
+				return fmt.Errorf("Vault has been unable to reach the auto-unseal key of seal %q since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", one.Name, one.UnhealthySince)
+			}
 		}
-	}
-	if !b.Healthy {
-		return fmt.Errorf("Vault has been unable to reach its auto-unseal key since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", b.UnhealthySince)
-	}
-	return nil
+		if !b.Healthy {
+			return fmt.Errorf("Vault has been unable to reach its auto-unseal key since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", b.UnhealthySince)
+		}
+		return nil
+	})
 }

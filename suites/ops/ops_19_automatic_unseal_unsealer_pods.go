@@ -1,36 +1,16 @@
 package ops
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
-
-// checkUnsealerObjects verifies that unsealer pods have the objects that they need at their next start. A running
-// unsealer does not notice that the Secret with its keys was deleted.
-func checkUnsealerObjects(ctx context.Context, r *conformance.Case, look nextstart.Lookup) error {
-	list, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return r.ObservationError(fmt.Errorf("listing the pods of namespace %s: %w", r.Target.Namespace, err))
-	}
-	unsealer, lost, err := unsealerLacks(list.Items, r.Target.Selector, look)
-	r.Unchecked("the objects that the unsealer requires", err)
-	if len(lost) > 0 {
-		return fmt.Errorf("%s %s missing and required by pod %s, which unseals Vault: that pod may keep working with what it has already loaded, but after it restarts, any Vault pod that restarts stays sealed; restore the missing data now",
-			strings.Join(lost, ", "), verb(len(lost)), unsealer)
-	}
-	return nil
-}
 
 // unsealerLacks returns the first unsealer pod that requires missing objects, and those objects. It ignores
 // terminated pods, whose spec may be obsolete.

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
@@ -22,17 +23,13 @@ var ops20 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops20, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	states, err := r.Target.State(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops20, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	states := conformance.Observe(r.Target.State(ctx))
 	for _, s := range states {
 		r.Unchecked("pod "+s.Pod.Name, s.Err)
 	}
-	err = standby.Connected(ctx, r.Target, states)
-	if lost := (*standby.Lost)(nil); errors.As(err, &lost) {
-		return err
-	}
+	var disconnected *standby.Lost
+	err := standby.Connected(ctx, r.Target, states)
+	g.Expect(errors.As(err, &disconnected)).To(BeFalse(), conformance.Because("%w", err))
 	return r.ObservationError(err)
 })

@@ -1,10 +1,10 @@
 package ops
 
 import (
-	"context"
 	"errors"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -23,22 +23,16 @@ var ops21 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops21, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error { return checkPersistence(ctx, r) })
+var _ = conformance.Assert(ops21, conformance.Conformance, assertPersistentStorage)
 
-// checkPersistence verifies that Vault's data outlives the pods.
-func checkPersistence(ctx context.Context, r *conformance.Case) error {
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	why, err := r.Target.DataLossReason(ctx, r.Traits, pods)
-	switch {
-	case errors.Is(err, target.ErrDataUnseen):
+func assertPersistentStorage(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	pods := conformance.Observe(r.Target.Pods(ctx))
+	dataLoss, err := r.Target.DataLossReason(ctx, r.Traits, pods)
+	if errors.Is(err, target.ErrDataUnseen) {
 		return r.Undecidable("%v", err)
-	case err != nil:
-		return r.ObservationError(err)
-	case why != "":
-		return errors.New(why)
 	}
+	g.Expect(dataLoss, err).To(BeEmpty(), conformance.Because("%s", dataLoss))
 	return nil
 }
+
+var _ = conformance.Lint(ops21, conformance.Static{Decisive: true, Settings: []string{"storage", "args"}})

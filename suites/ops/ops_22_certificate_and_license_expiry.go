@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -45,13 +46,11 @@ var ops22 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops22, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(ops22, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the certificates that the pods present")
+	pods := requirePods(ctx, g, r)
 	var chains []servedChain
-	var unseen []error
+	var readErrors []error
 	for _, p := range pods {
 		if r.Target.Plaintext {
 			break // TLS-05 reports this
@@ -60,15 +59,17 @@ var _ = conformance.It(ops22, conformance.Conformance, func(ctx ginkgo.SpecConte
 		if rejected := (*tls.CertificateVerificationError)(nil); errors.As(err, &rejected) {
 			chain = rejected.UnverifiedCertificates // it may have been rejected because it has expired
 		}
-		chains, unseen = append(chains, servedChain{p.Name, chain}), append(unseen, err)
+		chains, readErrors = append(chains, servedChain{p.Name, chain}), append(readErrors, err)
 	}
 	now := time.Now()
 	result := servedCertificates(chains, expiry.ParseCertificates(r.Target.CA), manualCertificates(ctx, r.Target, pods[0].Spec), now)
+	r.By("reading the license")
 	ends, licenseErr := licenseExpiry(ctx, r)
 	result.Add(license(ends, now))
-	result.Unchecked("the certificates of the pods", errors.Join(unseen...))
+	result.Unchecked("the certificates of the pods", errors.Join(readErrors...))
 	result.Unchecked("the license", licenseErr)
-	return result.Record(r)
+	g.Expect(result).To(haveNoDefects(r))
+	return nil
 })
 
 // servedChain is the chain that one pod presents, leaf first.
@@ -129,7 +130,7 @@ func manualCertificates(ctx context.Context, t *target.Target, spec corev1.PodSp
 	return manual
 }
 
-// license evaluates the end of a license, which is zero if there is none.
+// license evaluates the end of a license, which is zero without a license.
 func license(ends, now time.Time) (result assess.Result) {
 	if ends.IsZero() {
 		return result
@@ -153,7 +154,7 @@ func renewed(c *x509.Certificate, now time.Time) error {
 	return nil
 }
 
-// licenseExpiry returns when the Vault Enterprise license expires, or zero if there is none.
+// licenseExpiry returns when the Vault Enterprise license expires, or zero without a license.
 func licenseExpiry(ctx context.Context, r *conformance.Case) (ends time.Time, err error) {
 	active, err := r.Target.Active(ctx)
 	if err != nil {

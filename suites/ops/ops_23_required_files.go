@@ -1,9 +1,11 @@
 package ops
 
 import (
+	"context"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -23,8 +25,17 @@ var ops23 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops23, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+var _ = conformance.Assert(ops23, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
 		return next.CheckFiles(ctx, next.cluster, next.live, next.plugins(ctx, r), time.Now())
 	})
+	g.Expect(defects).To(haveNoRestartDefects(r))
+	return nil
+})
+
+var _ = conformance.Lint(ops23, conformance.Static{
+	Remaining: "objects that are not in the manifests, and plugins",
+	Body: ofNextStart(func(ctx context.Context, start *nextstart.Start, c nextstart.Cluster) nextstart.Report {
+		return start.CheckFiles(ctx, c, &nextstart.Running{}, nextstart.Catalog{}, time.Now())
+	}),
 })

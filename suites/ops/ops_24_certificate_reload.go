@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -23,9 +24,11 @@ var ops24 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops24, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops24, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if r.Target.Plaintext {
 		return r.NotApplicable("Vault has TLS disabled, so it serves no certificate")
 	}
-	return checkPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckReload(ctx, next.live, time.Now()) })
+	defects := inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckReload(ctx, next.live, time.Now()) })
+	g.Expect(defects).To(haveNoRestartDefects(r))
+	return nil
 })

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -20,6 +21,8 @@ var ops25 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops25, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return checkPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckAdmission(next.cluster, next.live) })
+var _ = conformance.Assert(ops25, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	defects := inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckAdmission(next.cluster, next.live) })
+	g.Expect(defects).To(haveNoRestartDefects(r))
+	return nil
 })

@@ -1,9 +1,11 @@
 package ops
 
 import (
+	"context"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -27,6 +29,15 @@ var ops26 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops26, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckJoin(next.cluster, next.live, time.Now()) })
+var _ = conformance.Assert(ops26, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckJoin(next.cluster, next.live, time.Now()) })
+	g.Expect(defects).To(haveNoRestartDefects(r))
+	return nil
+})
+
+var _ = conformance.Lint(ops26, conformance.Static{
+	Remaining: "the StorageClass, and the certificates that the pods serve", Settings: []string{"retry_join", "storage"},
+	Body: ofNextStart(func(_ context.Context, start *nextstart.Start, c nextstart.Cluster) nextstart.Report {
+		return start.CheckJoin(c, &nextstart.Running{}, time.Now())
+	}),
 })

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
@@ -22,8 +23,10 @@ var ops27 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops27, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	return checkNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
+var _ = conformance.Assert(ops27, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	defects := inspectNextRestart(ctx, r, func(next nextRestart) nextstart.Report {
 		return next.CheckTakeover(ctx, next.live, next.plugins(ctx, r), next.read, time.Now())
 	})
+	g.Expect(defects).To(haveNoRestartDefects(r))
+	return nil
 })

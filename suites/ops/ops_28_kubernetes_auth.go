@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
@@ -30,7 +31,8 @@ var ops28 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops28, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("comparing the Kubernetes auth mounts with this cluster")
 	walk.RootNamespaceOnly(ctx, r, "Kubernetes auth mounts")
 	mounts, err := clients.ReadMounts(ctx, r)
 	if err != nil {
@@ -72,11 +74,10 @@ var _ = conformance.It(ops28, conformance.Conformance, func(ctx ginkgo.SpecConte
 		_ = r.Proven(errors.New(clients.List(defects, "; "))) // the logins may use up the check's time
 	}
 	if r.MayLogIn() {
+		r.By("logging in with a temporary role")
 		defects = append(defects, failedLogins(ctx, r, mounts.All, candidates, unused)...)
 	}
-	if len(defects) > 0 {
-		return errors.New(clients.List(defects, "; "))
-	}
+	g.Expect(defects).To(BeEmpty(), conformance.Because("%s", clients.List(defects, "; ")))
 	return nil
 })
 

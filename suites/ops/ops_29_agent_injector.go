@@ -7,8 +7,10 @@ import (
 	"slices"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
@@ -26,11 +28,8 @@ var ops29 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops29, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	v, err := clients.For(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops29, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	v := conformance.Observe(clients.For(ctx, r))
 	injectors, injectorsErr := v.Injectors(ctx)
 	pods, coverage, podsErr := v.AgentPods(ctx, injectors)
 	r.Cover(coverage)
@@ -51,22 +50,19 @@ var _ = conformance.It(ops29, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if unclear {
 		r.Unchecked("which injectors use this Vault", v.AddressError(ctx))
 	}
-	warnings, err := evaluateInjection(injectors, pods)
-	for _, warning := range warnings {
-		r.Warn("%s", warning)
-	}
-	return r.Proven(err)
+	g.Expect(evaluateInjection(injectors, pods)).To(haveNoDefects(r))
+	return nil
 })
 
 // evaluateInjection fails only for injectors and pods that are known to use this Vault.
-func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (warnings []string, _ error) {
+func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (result assess.Result) {
 	var defects []string
 	add := func(ownership clients.Ownership, problem string) {
 		switch ownership {
 		case clients.Ours:
 			defects = append(defects, problem)
 		case clients.Unclear:
-			warnings = append(warnings, problem+" (this may concern another Vault)")
+			result.Warn("%s (this may concern another Vault)", problem)
 		case clients.Other:
 		}
 	}
@@ -77,7 +73,7 @@ func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (w
 		case injector.State == clients.Broken:
 			add(injector.Ownership, fmt.Sprintf("the %s is down: %s, so new pods that it selects are rejected", injector.Client, injector.Detail))
 		case injector.State != clients.Working && injector.Ownership != clients.Other && injector.Err == nil:
-			warnings = append(warnings, "cannot verify the "+injector.String())
+			result.Warn("cannot verify the %s", injector.String())
 		}
 	}
 	for _, ownership := range []clients.Ownership{clients.Ours, clients.Unclear} {
@@ -100,11 +96,11 @@ func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (w
 			add(ownership, fmt.Sprintf("these pods requested an agent and have none, because %s: %s", cause, clients.List(missing[webhook], ", ")))
 		}
 		if len(stuck) > 0 {
-			warnings = append(warnings, "the agent's init container does not finish in these pods, usually because it cannot log in or read a secret: "+clients.List(stuck, ", "))
+			result.Warn("the agent's init container does not finish in these pods, usually because it cannot log in or read a secret: %s", clients.List(stuck, ", "))
 		}
 	}
 	if len(defects) > 0 {
-		return warnings, errors.New(clients.List(defects, "; "))
+		result.Fail("%s", clients.List(defects, "; "))
 	}
-	return warnings, nil
+	return result
 }

@@ -27,7 +27,7 @@ func TestEvaluateInjection(t *testing.T) {
 		"no permission":     {injector(clients.Unknown, clients.Ours), nil, "", "cannot verify the injector cfg"},
 		"stuck agent":       {healthy, pod(clients.Ours, true), "", "init container does not finish"},
 	} {
-		warnings, err := evaluateInjection(c.injectors, c.pods)
+		warnings, err := warningsAndFailure(evaluateInjection(c.injectors, c.pods))
 		expectOutcome(t, name, warnings, err, c.failure, c.warning)
 	}
 }

@@ -1,15 +1,16 @@
 package ops
 
 import (
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
@@ -27,11 +28,8 @@ var ops30 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops30, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	v, err := clients.For(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(ops30, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	v := conformance.Observe(clients.For(ctx, r))
 	consumers, err := v.Consumers(ctx)
 	r.Unchecked("the objects of External Secrets and the Vault Secrets Operator", err)
 	if slices.ContainsFunc(consumers.Stores, func(s clients.Store) bool { return s.Ownership == clients.Unclear }) {
@@ -43,16 +41,13 @@ var _ = conformance.It(ops30, conformance.Conformance, func(ctx ginkgo.SpecConte
 	for _, coverage := range consumers.Coverage {
 		r.Cover(coverage)
 	}
-	warnings, err := evaluateSync(consumers.Stores, time.Now())
-	for _, warning := range warnings {
-		r.Warn("%s", warning)
-	}
-	return r.Proven(err)
+	g.Expect(evaluateSync(consumers.Stores, time.Now())).To(haveNoDefects(r))
+	return nil
 })
 
 // evaluateSync fails for what has stopped working. A secret that was never in sync is usually a mistake in its own
 // manifest, and an unused store harms nothing, so those are warnings.
-func evaluateSync(stores []clients.Store, now time.Time) (warnings []string, _ error) {
+func evaluateSync(stores []clients.Store, now time.Time) (result assess.Result) {
 	var defects, neverWorked, unknown, unclear []string
 	for _, store := range stores {
 		if store.Ownership != clients.Ours {
@@ -89,12 +84,12 @@ func evaluateSync(stores []clients.Store, now time.Time) (warnings []string, _ e
 		"these stores are not checked; if one uses this Vault, add its host name to ingress in the target file: ": unclear,
 	} {
 		if len(list) > 0 {
-			warnings = append(warnings, prefix+clients.List(list, "; "))
+			result.Warn("%s", prefix+clients.List(list, "; "))
 		}
 	}
-	slices.Sort(warnings)
+	slices.Sort(result.Warnings)
 	if len(defects) > 0 {
-		return warnings, errors.New("secrets are not synced from this Vault: " + clients.List(defects, "; "))
+		result.Fail("secrets are not synced from this Vault: %s", clients.List(defects, "; "))
 	}
-	return warnings, nil
+	return result
 }

@@ -26,7 +26,7 @@ func TestEvaluateSync(t *testing.T) {
 			Secrets: []clients.Secret{{Status: clients.Status{Client: "ExternalSecret shop/db", State: clients.Working}, Synced: true}},
 		}
 		c.edit(&s)
-		warnings, err := evaluateSync([]store{s}, time.Now())
+		warnings, err := warningsAndFailure(evaluateSync([]store{s}, time.Now()))
 		expectOutcome(t, name, warnings, err, c.failure, c.warning)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
@@ -24,20 +25,18 @@ var ops31 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops31, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops31, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if len(r.Target.Probes()) == 0 {
 		return r.NotApplicable("the target file declares no probes")
 	}
-	v, err := clients.For(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	v := conformance.Observe(clients.For(ctx, r))
 	statuses, _ := confirmed(func() ([]clients.Status, error) { return v.TestProbes(ctx), nil })
 	result := evaluateProbes(statuses)
 	if ctx.Err() != nil { // an HTTP probe that was canceled looks broken
 		return r.ObservationError(context.Cause(ctx))
 	}
-	return result.Record(r)
+	g.Expect(result).To(haveNoDefects(r))
+	return nil
 })
 
 func evaluateProbes(statuses []clients.Status) (result assess.Result) {

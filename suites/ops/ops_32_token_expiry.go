@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -31,7 +32,8 @@ var ops32 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops32, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops32, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("looking up tokens and AppRole secret IDs")
 	walk.RootNamespaceOnly(ctx, r, "tokens and AppRole secret IDs")
 	var result assess.Result
 	now := time.Now()
@@ -57,6 +59,7 @@ var _ = conformance.It(ops32, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return nil
 	})
 	result.Unchecked("AppRole secret IDs", err)
+	r.By("evaluating when the tokens in use expire")
 	var status sidecar.Status
 	if r.Target.SidecarContainer != "" {
 		status, err = sidecar.Read(ctx, r.Target)
@@ -70,7 +73,8 @@ var _ = conformance.It(ops32, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if r.Traits.Seal == "transit" {
 		result.Add(transitSealToken(ctx, r.Target))
 	}
-	return result.Record(r)
+	g.Expect(result).To(haveNoDefects(r))
+	return nil
 })
 
 func transitSealToken(ctx context.Context, t *target.Target) (result assess.Result) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
@@ -31,19 +32,21 @@ var ops33 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops33, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops33, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	walk.RootNamespaceOnly(ctx, r, "PKI mounts and auth methods")
 	var result assess.Result
 	now := time.Now()
-	ways, err := routesTo(ctx, r)
+	r.By("reading the certificates of routes and the agent injector")
+	routes, err := routesTo(ctx, r)
 	result.Unchecked("the certificates of routes to Vault", err)
-	for _, why := range ways.Hidden {
+	for _, why := range routes.Hidden {
 		result.Unchecked("the certificates of some routes to Vault", errors.New(why))
 	}
 	result.Add(
-		expiry.IngressCertificates(ctx, r.Target.Client, ways.Doors, now),
-		expiry.InjectorCertificates(ctx, r.Target.Client, namesWithRoutes(r.Target, ways), now),
+		expiry.IngressCertificates(ctx, r.Target.Client, routes.Doors, now),
+		expiry.InjectorCertificates(ctx, r.Target.Client, namesWithRoutes(r.Target, routes), now),
 	)
+	r.By("reading the certificates and limits in Vault")
 	var pki assess.Result
 	err = walk.Read(ctx, r, func(c *api.Client) error {
 		reader := expiry.Reader{Client: c, Rand: r.Rand, Now: now}
@@ -64,7 +67,8 @@ var _ = conformance.It(ops33, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}))
 	}
 	result.Add(pki)
-	return result.Record(r)
+	g.Expect(result).To(haveNoDefects(r))
+	return nil
 })
 
 // routesTo finds the Ingresses and other routes to Vault once per run.
@@ -73,10 +77,10 @@ func routesTo(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
 }
 
 // namesWithRoutes returns Vault's host names, including those of its routes.
-func namesWithRoutes(t *target.Target, ways ingress.Ways) vaultaddr.Names {
+func namesWithRoutes(t *target.Target, routes ingress.Ways) vaultaddr.Names {
 	names := vaultaddr.Of(t)
-	for _, routes := range [][]ingress.Door{ways.Doors, ways.Plain} {
-		for _, route := range routes {
+	for _, group := range [][]ingress.Door{routes.Doors, routes.Plain} {
+		for _, route := range group {
 			names.Public = append(names.Public, route.Name())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
@@ -39,11 +40,8 @@ var ops34 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops34, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(ops34, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	pods := requirePods(ctx, g, r)
 	var result assess.Result
 	var restarts int32
 	for i := range pods {
@@ -53,7 +51,8 @@ var _ = conformance.It(ops34, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 	}
 	r.Measure("container_restarts_total", float64(restarts))
-	return result.Record(r)
+	g.Expect(result).To(haveNoDefects(r))
+	return nil
 })
 
 // containerExits evaluates one container. Kubernetes keeps only the count of its restarts and its last exit.
@@ -96,7 +95,7 @@ func containerExits(pod *corev1.Pod, status corev1.ContainerStatus, now time.Tim
 	return result
 }
 
-// memoryLimit returns the limit of a container, or else that of its pod. It is nil if there is none.
+// memoryLimit returns the limit of a container, or else that of its pod. It is nil if neither has a limit.
 func memoryLimit(pod *corev1.Pod, container string) *resource.Quantity {
 	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
 		if limit := c.Resources.Limits.Memory(); c.Name == container && !limit.IsZero() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
@@ -32,19 +33,20 @@ var ops35 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops35, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ops35, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	var counts map[string]int64
 	err := walk.Read(ctx, r, func(c *api.Client) (err error) {
 		counts, err = irrevocableLeases(ctx, c)
 		return err
 	})
-	result := noIrrevocableLeases(counts)
+	result := evaluateIrrevocableLeases(counts)
 	if errors.Is(err, errNoLeaseCount) {
 		result.Warn("cannot check for irrevocable leases: %v", err)
 	} else {
 		result.Unchecked("for irrevocable leases", err)
 	}
-	return result.Record(r)
+	g.Expect(result).To(haveNoDefects(r))
+	return nil
 })
 
 var errNoLeaseCount = errors.New("this Vault does not have sys/leases/count")
@@ -79,7 +81,7 @@ func irrevocableLeases(ctx context.Context, c *api.Client) (map[string]int64, er
 	return counts, nil
 }
 
-func noIrrevocableLeases(counts map[string]int64) (result assess.Result) {
+func evaluateIrrevocableLeases(counts map[string]int64) (result assess.Result) {
 	const named = 10
 	var total int64
 	var mounts []string

@@ -17,7 +17,7 @@ func TestNoIrrevocableLeasesInARealVault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	assesstest.Want(t, noIrrevocableLeases(counts), "", "")
+	assesstest.Want(t, evaluateIrrevocableLeases(counts), "", "")
 }
 
 // A real Vault retries a revocation for minutes before it gives up.
@@ -41,5 +41,5 @@ func TestIrrevocableLeasesAreNamedByMount(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	assesstest.Want(t, noIrrevocableLeases(counts), "7 irrevocable leases (5 at db/, 2 at aws_2)", "")
+	assesstest.Want(t, evaluateIrrevocableLeases(counts), "7 irrevocable leases (5 at db/, 2 at aws_2)", "")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/dynamic"
 
@@ -23,7 +24,7 @@ var ops36 = conformance.Check{
 	ID: "OPS-36", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Assertion: "the last backup of Vault succeeded, and the newest one is not too old",
 	Source:    "openbao/openbao-helm#128: the snapshot CronJob sent its request to a standby, and failed unnoticed",
-	Observe:   "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if there are none, unless the target file sets backup.external, and fails if it sets only backup.maxAge",
+	Observe:   "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if no backup is found, unless the target file sets backup.external, and fails if it sets only backup.maxAge",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's backup is failing or too old",
@@ -33,17 +34,15 @@ var ops36 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ops36, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
+var _ = conformance.Assert(ops36, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("finding the backups of this Vault")
+	pods := requirePods(ctx, g, r)
 	t, now := r.Target, time.Now()
 	var search backup.Search
-	ways, err := routesTo(ctx, r)
+	routes, err := routesTo(ctx, r)
 	search.Unchecked("for backups that use a public name of this Vault", err)
 	claims, claimsErr := dataClaims(ctx, r, pods)
-	vault := backup.Vault{Names: namesWithRoutes(t, ways), Storage: r.Traits.Storage, Pods: pods, Claims: claims}
+	vault := backup.Vault{Names: namesWithRoutes(t, routes), Storage: r.Traits.Storage, Pods: pods, Claims: claims}
 	if t.SidecarContainer != "" {
 		status, err := sidecar.Read(ctx, t)
 		search.Unchecked("the sidecar's snapshots", err)
@@ -71,6 +70,7 @@ var _ = conformance.It(ops36, conformance.Conformance, func(ctx ginkgo.SpecConte
 	if external := t.Backup().External; external != "" {
 		r.Remark("the target file declares an external backup, which was not verified: %s", external)
 	}
+	r.By("evaluating their last results")
 	r.Measure("backup_sources_total", float64(len(search.Sources)))
 	if newest := search.Newest(); !newest.IsZero() {
 		r.Measure("backup_age_s", now.Sub(newest).Round(time.Second).Seconds())
@@ -83,7 +83,8 @@ var _ = conformance.It(ops36, conformance.Conformance, func(ctx ginkgo.SpecConte
 			return search.Record(r)
 		}
 	}
-	return search.Evaluate(t.Backup(), now).Record(r)
+	g.Expect(search.Evaluate(t.Backup(), now)).To(haveNoDefects(r))
+	return nil
 })
 
 // disposableAnnotation marks the pods of the stack's kind overlay.

@@ -74,7 +74,7 @@ func ParseCertificates(text []byte) []*x509.Certificate {
 	return all
 }
 
-// Last returns the certificate that expires last, or nil if there is none. A trust bundle keeps old CAs during a
+// Last returns the certificate that expires last, or nil for an empty list. A trust bundle keeps old CAs during a
 // rotation, so only the last one proves that the bundle runs out.
 func Last(bundle []*x509.Certificate) *x509.Certificate {
 	if len(bundle) == 0 {
