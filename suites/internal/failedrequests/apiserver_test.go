@@ -25,6 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/transport/websocket"
@@ -45,21 +46,26 @@ type cluster struct {
 	state   sync.Mutex
 	created map[string]*corev1.Pod // the test pods of checks, by name
 	conns   map[net.Conn]bool
+	encoded map[string][]byte // lists in Protobuf, by their JSON
 }
 
 // start serves the deployment until the test ends.
 func (d *deployment) start() *cluster {
-	c := &cluster{deployment: d, stored: d.objects(), created: map[string]*corev1.Pod{}, conns: map[net.Conn]bool{}}
+	c := &cluster{deployment: d, stored: d.objects(), created: map[string]*corev1.Pod{}, conns: map[net.Conn]bool{}, encoded: map[string][]byte{}}
 	c.arm(injection{})
 	d.t.Cleanup(c.disconnect)
 	return c
 }
 
+// typedAccept is the Accept header of the typed clients. The dynamic and metadata clients send their own.
+const typedAccept = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
+
 // config returns the configuration of clients. The wrapper also replaces the transports that client-go creates for
 // exec, so no request opens a socket.
 func (c *cluster) config() *rest.Config {
 	return &rest.Config{
-		Host: "http://cluster.invalid", Transport: c, QPS: -1, ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON},
+		Host: "http://cluster.invalid", Transport: c, QPS: -1,
+		ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON, AcceptContentTypes: typedAccept},
 		WrapTransport: func(next http.RoundTripper) http.RoundTripper {
 			if upgrader, ok := next.(*websocket.RoundTripper); ok {
 				return execTransport{c, upgrader}
@@ -96,7 +102,8 @@ func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := r.Context().Err(); err != nil {
 		return nil, err
 	}
-	err := c.apiError(strings.TrimSpace(fmt.Sprintf("%s %s %s", r.Method, r.URL.RequestURI(), body)), parsePath(r).Permission)
+	path := parsePath(r)
+	err := c.apiError(strings.TrimSpace(fmt.Sprintf("%s %s %s", r.Method, r.URL.RequestURI(), body)), path.Permission)
 	if err == nil {
 		body, err = c.serveAPI(r, body)
 	}
@@ -108,11 +115,27 @@ func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
 		body = must(json.Marshal(status.ErrStatus))
 	} else if err != nil {
 		return nil, err
+	} else if r.Header.Get("Accept") == typedAccept && path.Verb == "list" && scheme.Scheme.IsGroupRegistered(path.Group) {
+		w.Header().Set("Content-Type", runtime.ContentTypeProtobuf)
+		body = c.toProtobuf(body)
 	}
 	must(w.Write(body))
 	response := w.Result()
 	response.Request = r
 	return response, nil
+}
+
+// toProtobuf converts a list of a built-in kind. In JSON, clients spend a quarter of the test's time decoding lists.
+func (c *cluster) toProtobuf(list []byte) []byte {
+	c.state.Lock()
+	defer c.state.Unlock()
+	encoded, ok := c.encoded[string(list)]
+	if !ok {
+		decoded := must(runtime.Decode(scheme.Codecs.UniversalDeserializer(), list))
+		encoded = must(runtime.Encode(protobuf.NewSerializer(scheme.Scheme, scheme.Scheme), decoded))
+		c.encoded[string(list)] = encoded
+	}
+	return encoded
 }
 
 // apiPath is the resource that a request is for. It is empty for a path such as /version.

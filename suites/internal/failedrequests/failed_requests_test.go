@@ -1,3 +1,6 @@
+// The fake listeners use only X25519, so clients need not generate a post-quantum key for each handshake.
+//go:debug tlsmlkem=0
+
 package failedrequests
 
 import (
