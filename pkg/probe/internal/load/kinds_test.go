@@ -242,7 +242,7 @@ func testGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
 		}
 	})
 	slices.SortFunc(records, func(a, b wire.Record) int { return int(a.Call - b.Call) })
-	ended := map[string]int64{}
+	ended, revoked := map[string]int64{}, map[string]bool{}
 	for _, r := range records {
 		switch r.Kind {
 		case history.Use, history.Revoke, history.Issue:
@@ -250,8 +250,11 @@ func testGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
 				t.Errorf("%s of %s began before the operation before had ended", r.Kind, r.Key)
 			}
 			ended[r.Key] = r.Return
-			if r.Denied && r.Call < 0 {
-				t.Error("a stalled server denied something")
+			if r.Denied && !revoked[r.Key] {
+				t.Errorf("%s of %s was recorded as denied, but the grant was not revoked", r.Kind, r.Key)
+			}
+			if r.Kind == history.Revoke && r.Outcome == history.OK {
+				revoked[r.Key] = true
 			}
 		}
 	}
