@@ -13,7 +13,8 @@ func Build(t testing.TB, dir string, tags ...string) string {
 	t.Helper()
 	dir = absolute(t, dir)
 	program := filepath.Join(t.TempDir(), filepath.Base(dir))
-	build := exec.CommandContext(t.Context(), System(t, "go"), "build", "-trimpath", "-ldflags=-s -w", "-tags="+strings.Join(tags, ","), "-o", program, ".")
+	// Unlike `go build`, `go run` caches the linked program. With -exec, it copies the program instead of running it.
+	build := exec.CommandContext(t.Context(), System(t, "go"), "run", "-trimpath", "-ldflags=-s -w", "-tags="+strings.Join(tags, ","), "-exec=cp", ".", program)
 	build.Dir = dir
 	// The images are built without cgo. The race detector enables it, which would compile most libraries again.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
