@@ -58,10 +58,14 @@ PLAIN_TEST = GOGC=400 $(GO_TEST) $(TEST_FLAGS) -p 5 -ldflags='-s -w'
 # The race detector requires cgo. Go's own linker takes half the time of the C compiler's, and by
 # default each test binary would wait a second before it exits.
 RACE_TEST = CGO_ENABLED=1 GOGC=400 GORACE=atexit_sleep_ms=50 $(GO_TEST) $(TEST_FLAGS) -p 4 $(RACE) -ldflags='-s -w -linkmode=internal'
-# These tests only run Terraform, compile and type-check code, or repeat the checks thousands of times,
-# which the race detector makes several times slower.
-UNRACED := ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install ./fixtures/internal/host ./suites/internal/failedrequests
-RACED = $$(go list $(WAITING) ./... | grep -vF $(patsubst .%,-e %,$(UNRACED:/...=)))
+# These tests only run other programs, read or compile the sources, render pages, or repeat the checks
+# thousands of times, which the race detector makes several times slower.
+UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixtures/install/... ./fixtures/setup \
+  ./fixtures/internal/ci ./fixtures/internal/compat ./fixtures/internal/host ./fixtures/internal/pages \
+  ./pkg/report ./suites/cmd/vaultproof ./suites/internal/failedrequests
+# Some tests of these packages do not run with the race detector.
+PARTLY_RACED := ./pkg/probe/... ./pkg/terraform
+RACED = $$(go list $(WAITING) ./... | grep -vxFf <(go list $(UNRACED)))
 # Prefix of a command that pauses the kind cluster, if one is running: even when idle, it uses as much
 # CPU time as a compiler. Empty without Docker. The program is not rebuilt for this.
 PAUSED = $$([[ -x $(TOOL) && -n $$(docker ps --quiet --filter label=io.x-k8s.kind.cluster=$(CLUSTER) --filter status=running 2>/dev/null) ]] && echo $(VP) pause-during)
@@ -209,17 +213,18 @@ unit: go ## Run the unit tests, with the race detector where possible
 run-tests: lint test-programs
 	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; $(PLAIN_TEST) $(WAITING) ./...
 
-# Some tests of pkg/probe skip under the race detector. After `make test`, the second run is cached.
+# After `make test`, the second run is cached.
 .PHONY: run-race-tests
 run-race-tests: test-programs
 	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; status=0; \
 	$(RACE_TEST) $(RACED) || status=$$?; \
-	$(PLAIN_TEST) ./pkg/probe/... $(UNRACED) || status=$$?; \
+	$(PLAIN_TEST) $(PARTLY_RACED) $(UNRACED) || status=$$?; \
 	exit $$status
 
 .PHONY: test-programs
 test-programs: go
-	@rm -f $(RESULTS)
+	@# Deleting the file would change the time of its directory, and so rerun every test that lists the checkout.
+	@: >$(RESULTS)
 	$(COMPILE) run -ldflags='-s -w' ./fixtures/images/cmd/images --mode $(IMAGES) --test-programs $(BIN)/programs >$(BIN)/programs.env
 
 .PHONY: smoke
@@ -327,11 +332,13 @@ $(BIN)/modules $(BIN)/modules-tool: go.mod go.sum | machine
 	  sleep $$pause; \
 	done; grep -v '^go: downloading' <<<"$$said" >&2; exit 1
 
-# What each target requires on this machine in addition to Go. Prerequisites inherit NEEDS, so the
-# first step of any target checks all of its requirements.
-certify up images cluster smoke tenants tenant-up plain-test gateway-test foreign-test upgrade-check-test upgrade-test deploy-test own-cluster-test sabotage takeover-test install-test shapes-test oracle-test audit-test manifests-test e2e: NEEDS += cluster
-test: NEEDS += tests-without-race
-unit: NEEDS += tests
+# What the goals require on this machine in addition to Go. The check runs once, as the first step,
+# so it covers all goals of the command.
+CLUSTER_GOALS := certify up images cluster smoke tenants tenant-up sabotage e2e %-test
+NEEDS = $(strip \
+  $(if $(filter $(CLUSTER_GOALS),$(MAKECMDGOALS)),cluster) \
+  $(if $(filter test,$(MAKECMDGOALS)),tests-without-race) \
+  $(if $(filter unit,$(MAKECMDGOALS)),tests))
 
 .PHONY: machine
 machine:
