@@ -28,7 +28,12 @@ func (p *Pulls) Trouble(pod *corev1.Pod) (why string, final bool) {
 				p.failing = time.Now()
 			}
 			final = time.Since(p.failing) > pullTimeout
-		case "ErrImageNeverPull", "InvalidImageName", "CreateContainerConfigError":
+		case "CreateContainerConfigError":
+			if message := strings.ToLower(c.State.Waiting.Message); strings.Contains(message, "configmap") || strings.Contains(message, "secret") {
+				continue // the kubelet retries until it can read the source of a variable
+			}
+			final = true
+		case "ErrImageNeverPull", "InvalidImageName":
 			final = true
 		default:
 			continue
@@ -37,4 +42,9 @@ func (p *Pulls) Trouble(pod *corev1.Pod) (why string, final bool) {
 			c.Image, strings.TrimSpace(c.State.Waiting.Reason+" "+c.State.Waiting.Message)), final
 	}
 	return "", false
+}
+
+// PullFailed reports whether the kubelet has given up on a container's image, or is backing off from pulling it.
+func PullFailed(c corev1.ContainerStatus) bool {
+	return c.State.Waiting != nil && slices.Contains([]string{"ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"}, c.State.Waiting.Reason)
 }

@@ -1,0 +1,94 @@
+package kube
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+)
+
+const (
+	// createGracePeriod is how long a create request continues after its context has ended.
+	createGracePeriod = 5 * time.Second
+	// helperDeleteTimeout is how long the API server may take to accept a deletion.
+	helperDeleteTimeout = 30 * time.Second
+)
+
+// Helpers creates, waits for and deletes the temporary pods and Jobs that vaultproof runs in a namespace.
+type Helpers struct {
+	Client    kubernetes.Interface
+	Namespace string
+	// Purpose describes the helpers in errors: "prober" results in "the prober pod".
+	Purpose string
+}
+
+// CreatePod creates a pod, with the default resources of [CreatePod] if the namespace requires them.
+func (h Helpers) CreatePod(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
+	return createHelper(ctx, h.describe("pod", pod.GenerateName+pod.Name), func(ctx context.Context) (*corev1.Pod, error) {
+		return CreatePod(ctx, h.Client.CoreV1().Pods(h.Namespace), pod, metav1.CreateOptions{})
+	})
+}
+
+// CreateJob creates a Job.
+func (h Helpers) CreateJob(ctx context.Context, job *batchv1.Job) (*batchv1.Job, error) {
+	return createHelper(ctx, h.describe("Job", job.GenerateName+job.Name), func(ctx context.Context) (*batchv1.Job, error) {
+		return h.Client.BatchV1().Jobs(h.Namespace).Create(ctx, job, metav1.CreateOptions{})
+	})
+}
+
+// createHelper lets a request finish if ctx ends after it was sent. The API server may create the object in any case,
+// and the caller needs the response to delete it.
+func createHelper[T any](ctx context.Context, what string, create func(context.Context) (*T, error)) (created *T, err error) {
+	request, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(createGracePeriod, cancel) })()
+	if err = ctx.Err(); err == nil {
+		created, err = create(request)
+	}
+	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		err = ctx.Err() // it distinguishes a timeout from an interrupt
+	}
+	if err != nil {
+		return nil, fmt.Errorf("creating %s: %w", what, err)
+	}
+	return created, nil
+}
+
+// DeletePod deletes a pod, even if ctx has ended. The pod does not have to exist.
+func (h Helpers) DeletePod(ctx context.Context, name string) error {
+	return deleteHelper(ctx, h.describe("pod", name), func(ctx context.Context) error {
+		return h.Client.CoreV1().Pods(h.Namespace).Delete(ctx, name, metav1.DeleteOptions{})
+	})
+}
+
+// PodCleanup returns a function that calls [Helpers.DeletePod]. If the name is not generated, register the function
+// before creating the pod, because a request that fails may still create it.
+func (h Helpers) PodCleanup(name string) func(context.Context) error {
+	return func(ctx context.Context) error { return h.DeletePod(ctx, name) }
+}
+
+// DeleteJob deletes a Job and its dependents, even if ctx has ended. The Job does not have to exist.
+func (h Helpers) DeleteJob(ctx context.Context, name string, propagation metav1.DeletionPropagation) error {
+	return deleteHelper(ctx, h.describe("Job", name), func(ctx context.Context) error {
+		return h.Client.BatchV1().Jobs(h.Namespace).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &propagation})
+	})
+}
+
+func deleteHelper(ctx context.Context, what string, request func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), helperDeleteTimeout)
+	defer cancel()
+	if err := request(ctx); err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("deleting %s: %w", what, err)
+	}
+	return nil
+}
+
+func (h Helpers) describe(kind, name string) string {
+	return fmt.Sprintf("the %s %s %s/%s", h.Purpose, kind, h.Namespace, name)
+}

@@ -1,0 +1,51 @@
+package kube
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// PodEnded reports whether a pod has succeeded or failed.
+func PodEnded(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+}
+
+// ContainersRunning reports whether all containers of a pod are running, apart from its init containers.
+func ContainersRunning(pod *corev1.Pod) bool {
+	statuses := pod.Status.ContainerStatuses
+	return len(statuses) == len(pod.Spec.Containers) && !slices.ContainsFunc(statuses, func(c corev1.ContainerStatus) bool { return c.State.Running == nil })
+}
+
+// DescribePod returns the most specific reason why a pod is not running or not ready, or else its phase. It omits
+// termination messages, which may contain secrets.
+func DescribePod(pod *corev1.Pod) string {
+	status := pod.Status
+	if status.Reason != "" {
+		return strings.TrimSpace("the pod was terminated: " + status.Reason + " " + status.Message)
+	}
+	for _, c := range status.Conditions {
+		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
+			return "the pod is unschedulable: " + c.Message
+		}
+	}
+	var waiting, completed, unready string
+	for i, c := range slices.Concat(status.InitContainerStatuses, status.ContainerStatuses) {
+		switch w, exit := c.State.Waiting, c.State.Terminated; {
+		case w != nil && w.Message != "":
+			return fmt.Sprintf("container %s is waiting: %s %s", c.Name, w.Reason, w.Message)
+		case w != nil:
+			waiting = cmp.Or(waiting, fmt.Sprintf("container %s is waiting: %s", c.Name, w.Reason))
+		case exit != nil && exit.ExitCode != 0:
+			return fmt.Sprintf("container %s exited with code %d (%s)", c.Name, exit.ExitCode, exit.Reason)
+		case exit != nil && i >= len(status.InitContainerStatuses):
+			completed = "container " + c.Name + " exited with code 0"
+		case exit == nil && !c.Ready:
+			unready = "container " + c.Name + " is not ready"
+		}
+	}
+	return cmp.Or(waiting, completed, unready, "the pod is "+string(cmp.Or(status.Phase, corev1.PodPending)))
+}
