@@ -30,7 +30,7 @@ func cluster(status corev1.PodStatus) *fake.Clientset {
 		job.Name = "probers-x"
 		for i := range int(*job.Spec.Completions) {
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-				Name: fmt.Sprintf("probers-x-%d", i), Namespace: job.Namespace, Labels: map[string]string{batchv1.JobNameLabel: job.Name},
+				Name: fmt.Sprintf("probers-x-%d", i), Namespace: job.Namespace, Labels: map[string]string{"job-name": job.Name},
 				Annotations: map[string]string{batchv1.JobCompletionIndexAnnotation: fmt.Sprint(i)},
 			}, Status: status}
 			if err := client.Tracker().Add(pod); err != nil {

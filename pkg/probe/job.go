@@ -10,9 +10,7 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -27,14 +25,14 @@ func (f *Fleet) run(ctx context.Context, size int) ([]string, error) {
 	if err := kube.EnsureNamespace(ctx, f.client, f.opts.Namespace); err != nil {
 		return nil, err
 	}
-	job, err := f.client.BatchV1().Jobs(f.opts.Namespace).Create(ctx, jobManifest(f.opts, size), metav1.CreateOptions{})
+	job, err := helpers(f.client, f.opts.Namespace).CreateJob(ctx, jobManifest(f.opts, size))
 	if err != nil {
-		return nil, fmt.Errorf("creating a Job with %d probers in %s: %w", size, f.opts.Namespace, err)
+		return nil, err
 	}
 	f.job = job.Name
 	pods, err := f.awaitPods(ctx, size)
 	if err != nil {
-		return nil, errors.Join(err, f.remove(context.WithoutCancel(ctx)))
+		return nil, errors.Join(err, f.remove(ctx))
 	}
 	return pods, nil
 }
@@ -64,16 +62,11 @@ func jobManifest(opts Options, size int) *batchv1.Job {
 
 // awaitPods waits until there is a running pod of each index.
 func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, podStartTimeout)
-	defer cancel()
+	deadline := time.Now().Add(podStartTimeout)
 	pods := make([]string, size)
 	missing := size
-	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		list, err := f.client.CoreV1().Pods(f.opts.Namespace).List(ctx, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + f.job})
-		if err != nil {
-			return false, nil // the API server may be busy; ctx bounds the wait
-		}
-		for _, pod := range list.Items {
+	err := helpers(f.client, f.opts.Namespace).WaitJob(ctx, f.job, podStartTimeout, func(_ context.Context, created []corev1.Pod) (bool, error) {
+		for _, pod := range created {
 			index, err := strconv.Atoi(pod.Annotations[batchv1.JobCompletionIndexAnnotation])
 			if err == nil && index < size && pods[index] == "" {
 				pods[index] = pod.Name
@@ -85,6 +78,8 @@ func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("waiting for the probers of Job %s/%s: %d of %d have no pod: %w", f.opts.Namespace, f.job, missing, size, err)
 	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
 	for _, name := range pods {
 		if err := awaitRunning(ctx, f.client, f.opts.Namespace, name); err != nil {
 			return nil, err
@@ -95,12 +90,5 @@ func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
 
 // remove deletes the Job with its pods.
 func (f *Fleet) remove(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
-	defer cancel()
-	background := metav1.DeletePropagationBackground
-	err := f.client.BatchV1().Jobs(f.opts.Namespace).Delete(ctx, f.job, metav1.DeleteOptions{PropagationPolicy: &background})
-	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("deleting prober Job %s/%s: %w", f.opts.Namespace, f.job, err)
-	}
-	return nil
+	return helpers(f.client, f.opts.Namespace).DeleteJob(ctx, f.job, metav1.DeletePropagationBackground)
 }

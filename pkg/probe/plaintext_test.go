@@ -104,8 +104,8 @@ func TestTheProberWaitsForTheProxyOfAMesh(t *testing.T) {
 		pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 			{Name: "istio-proxy", State: running, Ready: c.proxy}, {Name: container, State: c.prober},
 		}}}
-		if got, state, err := podState(pod); got != c.want || err != nil {
-			t.Errorf("%+v: running is %t (%s, %v)", c, got, state, err)
+		if got, err := proberRunning(pod); got != c.want || err != nil {
+			t.Errorf("%+v: running is %t (%v)", c, got, err)
 		}
 	}
 }

@@ -3,19 +3,15 @@ package probe
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -33,10 +29,13 @@ const (
 	// podDeadline terminates a prober whose suite died without cleaning up. No run lasts longer.
 	podDeadline = 13 * time.Hour
 
-	scheduleTimeout = 6 * time.Minute  // until a prober pod is scheduled; the cluster may have to add a node
-	podStartTimeout = 2 * time.Minute  // until the scheduled pod is running
-	deleteTimeout   = 15 * time.Second // until the API server accepts a deletion
+	scheduleTimeout = 6 * time.Minute // until a prober pod is scheduled; the cluster may have to add a node
+	podStartTimeout = 2 * time.Minute // until the scheduled pod is running
 )
+
+func helpers(client kubernetes.Interface, namespace string) kube.Helpers {
+	return kube.Helpers{Client: client, Namespace: namespace, Purpose: "prober"}
+}
 
 // runPod creates the namespace and a pod in it, and waits until the pod is running. On error it deletes the pod.
 func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (string, error) {
@@ -47,9 +46,9 @@ func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (str
 	if err != nil {
 		return "", err
 	}
-	pod, err := client.CoreV1().Pods(opts.Namespace).Create(ctx, podManifest(opts, selector), metav1.CreateOptions{})
+	pod, err := helpers(client, opts.Namespace).CreatePod(ctx, podManifest(opts, selector))
 	if err != nil {
-		return "", fmt.Errorf("creating the prober pod in %s: %w", opts.Namespace, err)
+		return "", err
 	}
 	if err := awaitRunning(ctx, client, opts.Namespace, pod.Name); err != nil {
 		return "", errors.Join(err, deletePod(ctx, client, opts.Namespace, pod.Name))
@@ -135,79 +134,34 @@ func awayFrom(nodes []string) *corev1.Affinity {
 
 // awaitRunning waits until the container is running, and fails early if it never will be.
 func awaitRunning(ctx context.Context, client kubernetes.Interface, namespace, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, scheduleTimeout+podStartTimeout)
-	defer cancel()
-	state := "the pod has not been scheduled"
-	var pulls kube.Pulls
-	placed, last := false, time.Now().Add(scheduleTimeout)
-	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		pod, err := client.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return false, errors.New("the pod was deleted")
-		}
-		if err != nil {
-			state = err.Error()
-			return false, nil // the API server may be busy; ctx bounds the wait
-		}
-		if !placed && pod.Spec.NodeName != "" {
-			placed, last = true, time.Now().Add(podStartTimeout)
-		}
-		var running, final bool
-		if state, final = pulls.Trouble(pod); state == "" {
-			running, state, err = podState(pod)
-		}
-		if final || !running && err == nil && time.Now().After(last) {
-			err = errors.New(state)
-		}
-		return running, err
+	probers := helpers(client, namespace)
+	_, err := probers.WaitPod(ctx, name, scheduleTimeout, func(pod *corev1.Pod) (bool, error) {
+		running, err := proberRunning(pod)
+		return running || pod.Spec.NodeName != "", err
 	})
-	if err != nil && ctx.Err() != nil {
-		err = errors.New(state)
+	if err == nil {
+		_, err = probers.WaitPod(ctx, name, podStartTimeout, proberRunning)
 	}
-	if err != nil {
-		return fmt.Errorf("waiting for the prober pod %s/%s: %w", namespace, name, err)
-	}
-	return nil
+	return err
 }
 
-// podState reports whether the prober is running and, if not, why. It returns an error if the prober will never run.
-func podState(pod *corev1.Pod) (running bool, state string, err error) {
-	// The proxy of a service mesh has to be ready before the first request.
-	proxy := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name != container && !c.Ready })
+// proberRunning reports whether the prober can send requests. It returns an error if the prober has exited.
+func proberRunning(pod *corev1.Pod) (bool, error) {
+	running, proxyReady := false, true
 	for _, c := range pod.Status.ContainerStatuses {
 		switch {
-		case len(pod.Status.ContainerStatuses) > 1 && c.Name != container:
-		case c.State.Running != nil && len(pod.Status.ContainerStatuses) > 1 && proxy >= 0:
-			state = "container " + pod.Status.ContainerStatuses[proxy].Name + " is not ready"
-		case c.State.Running != nil:
-			return true, "", nil
+		case len(pod.Status.ContainerStatuses) > 1 && c.Name != container: // the proxy of a service mesh
+			proxyReady = proxyReady && c.Ready
 		case c.State.Terminated != nil:
-			return false, "", fmt.Errorf("the container exited with code %d (%s)", c.State.Terminated.ExitCode, c.State.Terminated.Reason)
-		case c.State.Waiting != nil:
-			state = strings.TrimSpace(c.State.Waiting.Reason + " " + c.State.Waiting.Message)
+			return false, errors.New(kube.DescribePod(pod))
+		default:
+			running = c.State.Running != nil
 		}
 	}
-	if pod.Status.Phase == corev1.PodFailed {
-		return false, "", fmt.Errorf("the pod failed: %s %s", pod.Status.Reason, pod.Status.Message)
-	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-			state = "the pod is unschedulable: " + c.Message
-		}
-	}
-	if state == "" {
-		state = "the container has not started"
-	}
-	return false, state, nil
+	return running && proxyReady, nil
 }
 
 // deletePod deletes the pod even if ctx has been canceled, so that an interrupted run leaves nothing behind.
 func deletePod(ctx context.Context, client kubernetes.Interface, namespace, name string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
-	defer cancel()
-	err := client.CoreV1().Pods(namespace).Delete(ctx, name, metav1.DeleteOptions{})
-	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("deleting the prober pod %s/%s: %w", namespace, name, err)
-	}
-	return nil
+	return helpers(client, namespace).DeletePod(ctx, name)
 }

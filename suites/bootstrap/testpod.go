@@ -10,13 +10,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -81,7 +80,8 @@ func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSp
 	if err := tw.create(ctx, configs); err != nil {
 		return nil, r.ObservationError(err)
 	}
-	return tw, r.ObservationError(tw.awaitRunning(ctx))
+	_, err = tw.helpers().WaitPod(ctx, tw.pod.Name, twinStart, func(pod *corev1.Pod) (bool, error) { return kube.ContainersRunning(pod), nil })
+	return tw, r.ObservationError(err)
 }
 
 // mayErase verifies, before anything is written, that the runner can delete the twin's secrets.
@@ -196,9 +196,9 @@ func noSelectorMatches(twin labels.Set, services []corev1.Service, own labels.Se
 // The kubelet waits for the ConfigMaps.
 func (tw *twin) create(ctx context.Context, configs []corev1.ConfigMap) error {
 	core := tw.target.Client.CoreV1()
-	made, err := core.Pods(tw.target.Namespace).Create(ctx, tw.pod, metav1.CreateOptions{})
+	made, err := tw.helpers().CreatePod(ctx, tw.pod)
 	if err != nil {
-		return fmt.Errorf("creating the test pod %s/%s: %w", tw.target.Namespace, tw.pod.Name, err)
+		return err
 	}
 	for _, config := range configs {
 		config.Labels = map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: tw.pod.Labels[target.RunLabel]}
@@ -210,65 +210,18 @@ func (tw *twin) create(ctx context.Context, configs []corev1.ConfigMap) error {
 	return nil
 }
 
-// awaitRunning waits until all of the twin's containers are running.
-func (tw *twin) awaitRunning(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, twinStart)
-	defer cancel()
-	seen := "its status was never read"
-	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		pod, err := tw.target.Client.CoreV1().Pods(tw.target.Namespace).Get(ctx, tw.pod.Name, metav1.GetOptions{})
-		if err != nil {
-			if ctx.Err() == nil {
-				seen = err.Error()
-			}
-			return false, nil // retry until the deadline
-		}
-		var running bool
-		running, seen = allRunning(pod)
-		return running, nil
-	})
-	if err != nil {
-		return fmt.Errorf("the test pod %s is not running %s after it was created: %s", tw.pod.Name, twinStart, seen)
-	}
-	return nil
-}
-
-// allRunning reports whether all containers are running and, if not, why.
-func allRunning(pod *corev1.Pod) (running bool, why string) {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-			return false, "it cannot be scheduled: " + c.Message
-		}
-	}
-	started := 0
-	for _, c := range pod.Status.ContainerStatuses {
-		switch {
-		case c.State.Running != nil:
-			started++
-		case c.State.Waiting != nil:
-			why = fmt.Sprintf("container %s is waiting: %s %s", c.Name, c.State.Waiting.Reason, c.State.Waiting.Message)
-		case c.State.Terminated != nil:
-			why = fmt.Sprintf("container %s exited with code %d", c.Name, c.State.Terminated.ExitCode)
-		}
-	}
-	return started == len(pod.Spec.Containers), why
+func (tw *twin) helpers() kube.Helpers {
+	return kube.Helpers{Client: tw.target.Client, Namespace: tw.target.Namespace, Purpose: "test"}
 }
 
 // remove deletes the pod and waits until it is gone. It then deletes the twin's secrets from the key store, and any
 // that an aborted run left behind.
 func (tw *twin) remove(ctx context.Context) error {
-	pods := tw.target.Client.CoreV1().Pods(tw.target.Namespace)
-	if err := pods.Delete(ctx, tw.pod.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("deleting the test pod %s/%s: %w", tw.target.Namespace, tw.pod.Name, err)
+	if err := tw.helpers().DeletePod(ctx, tw.pod.Name); err != nil {
+		return err
 	}
-	gone, cancel := context.WithTimeout(ctx, twinEnd)
-	defer cancel()
-	err := wait.PollUntilContextCancel(gone, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		_, err := pods.Get(ctx, tw.pod.Name, metav1.GetOptions{})
-		return apierrors.IsNotFound(err), nil
-	})
-	if err != nil {
-		return fmt.Errorf("the test pod %s/%s still exists %s after it was deleted", tw.target.Namespace, tw.pod.Name, twinEnd)
+	if err := tw.helpers().WaitPodDeleted(ctx, tw.pod.Name, twinEnd); err != nil {
+		return err
 	}
 	names, err := tw.target.CustodySecrets(ctx)
 	if err != nil {

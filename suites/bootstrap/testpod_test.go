@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/hcl"
 	appsv1 "k8s.io/api/apps/v1"
@@ -238,30 +237,5 @@ func TestTwinLeavesNothing(t *testing.T) {
 	store.refuse = errors.New("denied")
 	if err := tw.remove(t.Context()); err == nil {
 		t.Error("a failure to delete secrets is not reported")
-	}
-}
-
-func TestAllRunning(t *testing.T) {
-	state := func(states ...corev1.ContainerState) *corev1.Pod {
-		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: make([]corev1.Container, 2)}}
-		for _, s := range states {
-			pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, corev1.ContainerStatus{Name: "c", State: s})
-		}
-		return pod
-	}
-	running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(time.Unix(1, 0))}}
-	waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}}
-	if ok, why := allRunning(state(running, running)); !ok {
-		t.Error(why)
-	}
-	for name, pod := range map[string]*corev1.Pod{
-		"nothing yet": state(), "one of two": state(running), "one waits": state(running, waiting),
-	} {
-		if ok, _ := allRunning(pod); ok {
-			t.Errorf("%s: counts as running", name)
-		}
-	}
-	if _, why := allRunning(state(running, waiting)); !strings.Contains(why, "ErrImagePull") {
-		t.Errorf("the reason is %q", why)
 	}
 }

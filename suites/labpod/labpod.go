@@ -9,16 +9,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/fixtures/lab"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -31,14 +28,12 @@ const (
 	image = "vaultproof/lab:v0.4.0"
 	// startTimeout is how long the lab's pod may take to start: a cluster may have to add a node first.
 	startTimeout = 8 * time.Minute
-	// pollInterval is how often the pod's status is read.
-	pollInterval = 500 * time.Millisecond
 )
 
 // Run runs an experiment with the given flags of the lab command, and returns its result as JSON. The lab's progress is
 // added to the timeline. The pod is deleted when the check ends or times out.
-func Run(ctx context.Context, r *conformance.Case, question string, flags ...string) ([]byte, error) {
-	pods := r.Target.Client.CoreV1().Pods(target.SystemNamespace)
+func Run(ctx context.Context, r *conformance.Case, experiment string, flags ...string) ([]byte, error) {
+	pods := kube.Helpers{Client: r.Target.Client, Namespace: target.SystemNamespace, Purpose: "lab"}
 	if err := kube.EnsureNamespace(ctx, r.Target.Client, target.SystemNamespace); err != nil {
 		return nil, err
 	}
@@ -50,50 +45,24 @@ func Run(ctx context.Context, r *conformance.Case, question string, flags ...str
 	if err != nil {
 		return nil, err
 	}
-	pod, err := pods.Create(ctx, manifest(r, append(flags, question), vault, placement), metav1.CreateOptions{})
+	pod, err := pods.CreatePod(ctx, manifest(r, append(flags, experiment), vault, placement))
 	if err != nil {
-		return nil, fmt.Errorf("creating the lab pod: %w", err)
+		return nil, err
 	}
-	r.DeferCleanup(func(ctx context.Context) error {
-		if err := pods.Delete(ctx, pod.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-			return fmt.Errorf("deleting the lab pod: %w", err)
-		}
-		return nil
-	})
-	starting, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	if err := await(starting, r.Target.Client, pod.Name, started()); err != nil {
+	r.DeferCleanup(pods.PodCleanup(pod.Name))
+	if _, err := pods.WaitPod(ctx, pod.Name, startTimeout, started); err != nil {
 		return nil, err
 	}
 	follow(ctx, r, pod.Name)
-	if err := await(ctx, r.Target.Client, pod.Name, ended); err != nil {
+	if _, err := pods.WaitPod(ctx, pod.Name, 0, ended); err != nil {
 		return nil, err
 	}
-	return awaitResult(ctx, r.Target.Client, pod.Name)
-}
-
-// logLag is how long after a pod ends its log may be complete.
-const logLag = 10 * time.Second
-
-// awaitResult reads the result of a lab that has ended.
-func awaitResult(ctx context.Context, client kubernetes.Interface, pod string) (result []byte, err error) {
-	lagCtx, cancel := context.WithTimeout(ctx, logLag)
-	defer cancel()
-	_ = wait.PollUntilContextCancel(lagCtx, 250*time.Millisecond, true, func(context.Context) (bool, error) {
-		// Use the caller's context, so that the last attempt reports its own error and not a timeout.
-		result, err = readResult(ctx, client, pod)
-		return err == nil, nil
+	var result []byte
+	err = pods.ParseLog(ctx, pod.Name, math.MaxInt64, func(log string) (err error) {
+		result, err = resultIn(log)
+		return err
 	})
 	return result, err
-}
-
-func readResult(ctx context.Context, client kubernetes.Interface, pod string) ([]byte, error) {
-	log, err := client.CoreV1().Pods(target.SystemNamespace).GetLogs(pod, &corev1.PodLogOptions{}).Stream(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("reading the lab pod's log: %w", err)
-	}
-	defer log.Close()
-	return resultIn(log)
 }
 
 // follow adds each line of the lab's progress to the timeline until the log ends. The stream may end early, which is
@@ -117,70 +86,27 @@ func follow(ctx context.Context, r *conformance.Case, pod string) {
 }
 
 // resultIn finds the result in a lab's log. If it is missing, the error includes the last line.
-func resultIn(log io.Reader) ([]byte, error) {
+func resultIn(log string) ([]byte, error) {
 	var last string
-	for lines := bufio.NewReader(log); ; {
-		line, err := lines.ReadString('\n')
+	for line := range strings.Lines(log) {
 		if raw, ok := strings.CutPrefix(line, lab.Marker); ok && strings.HasSuffix(line, "\n") {
 			return []byte(raw), nil
 		}
-		if strings.TrimSpace(line) != "" {
-			last = strings.TrimSpace(line)
-		}
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil, fmt.Errorf("the lab pod exited without a result; its log ends with %q", last)
-		case err != nil:
-			return nil, fmt.Errorf("reading the lab pod's log: %w", err)
-		}
+		last = cmp.Or(strings.TrimSpace(line), last)
 	}
+	return nil, fmt.Errorf("the lab pod exited without a result; its log ends with %q", last)
 }
 
-// stage reports whether a pod has reached a state. Otherwise it returns why not yet, or an error if it never will.
-type stage func(*corev1.Pod) (there bool, why string, err error)
-
-func await(ctx context.Context, client kubernetes.Interface, name string, until stage) error {
-	state := "its status was never read"
-	err := wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
-		pod, err := client.CoreV1().Pods(target.SystemNamespace).Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return false, errors.New("it was deleted")
-		}
-		if err != nil {
-			state = err.Error()
-			return false, nil // the API server may be busy; ctx bounds the wait
-		}
-		state = "its phase is " + string(pod.Status.Phase)
-		there, why, err := until(pod)
-		state = cmp.Or(why, state)
-		return there, err
-	})
-	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("%s (%w)", state, err)
-	}
-	if err != nil {
-		return fmt.Errorf("waiting for the lab pod %s/%s: %w", target.SystemNamespace, name, err)
-	}
-	return nil
-}
-
-func started() stage {
-	var pulls kube.Pulls
-	return func(pod *corev1.Pod) (bool, string, error) {
-		why, final := pulls.Trouble(pod)
-		if final {
-			return false, "", errors.New(why)
-		}
-		return pod.Status.Phase != corev1.PodPending && pod.Status.Phase != "", why, nil
-	}
+func started(pod *corev1.Pod) (bool, error) {
+	return pod.Status.Phase != corev1.PodPending && pod.Status.Phase != "", nil
 }
 
 // ended is also true for a failed pod, because the lab exits with an error when it finds a problem.
-func ended(pod *corev1.Pod) (bool, string, error) {
+func ended(pod *corev1.Pod) (bool, error) {
 	if pod.Status.Reason != "" {
-		return false, "", fmt.Errorf("it was terminated: %s %s", pod.Status.Reason, pod.Status.Message)
+		return false, errors.New(kube.DescribePod(pod))
 	}
-	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed, "", nil
+	return kube.PodEnded(pod), nil
 }
 
 // vaultImage returns the image of the Vault under test.
@@ -209,7 +135,7 @@ done`
 
 // manifest returns a pod that runs one lab experiment and exits. It needs only loopback networking, and no permissions.
 // Its run label lets the next run delete it if this run is killed.
-func manifest(r *conformance.Case, asked []string, vault string, placement map[string]string) *corev1.Pod {
+func manifest(r *conformance.Case, args []string, vault string, placement map[string]string) *corev1.Pod {
 	yes, no := true, false
 	user, grace, deadline := int64(65532), int64(1), int64(r.Check.Timeout.Seconds())
 	memory := resource.MustParse("1Gi")
@@ -249,7 +175,7 @@ func manifest(r *conformance.Case, asked []string, vault string, placement map[s
 			}},
 			Containers: []corev1.Container{{
 				Name: "lab", Image: r.Image(image), ImagePullPolicy: corev1.PullIfNotPresent,
-				Args: append([]string{"-vault", "/lab/vault", "-dir", "/work", "-json", "-"}, asked...),
+				Args: append([]string{"-vault", "/lab/vault", "-dir", "/work", "-json", "-"}, args...),
 				VolumeMounts: []corev1.VolumeMount{
 					{Name: "work", MountPath: "/work"}, {Name: "vault", MountPath: "/lab", ReadOnly: true},
 					{Name: "loader", MountPath: "/lib64", ReadOnly: true}, {Name: "loader", MountPath: "/lib", ReadOnly: true},

@@ -21,7 +21,7 @@ func TestLabResult(t *testing.T) {
 		"died":               {"1. a cell\nlab: no loopback addresses are free\n", "", `ends with "lab: no loopback addresses are free"`},
 		"nothing was logged": {"", "", "without a result"},
 	} {
-		got, err := resultIn(strings.NewReader(c.log))
+		got, err := resultIn(c.log)
 		if strings.TrimSpace(string(got)) != c.want || (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
 			t.Errorf("%s: %.40q, %v; want %.40q, %q", name, got, err, c.want, c.fails)
 		}
@@ -37,25 +37,24 @@ func TestLabPodStages(t *testing.T) {
 		return p
 	}
 	for name, c := range map[string]struct {
-		until stage
+		until func(*corev1.Pod) (bool, error)
 		pod   *corev1.Pod
-		there bool
+		done  bool
 		fails string
 	}{
-		"not scheduled":  {started(), pod("", "", ""), false, ""},
-		"being created":  {started(), pod(corev1.PodPending, "ContainerCreating", ""), false, ""},
-		"no image yet":   {started(), pod(corev1.PodPending, "ErrImagePull", ""), false, ""},
-		"no image":       {started(), pod(corev1.PodPending, "ErrImageNeverPull", ""), false, "load the image into the cluster"},
-		"running":        {started(), pod(corev1.PodRunning, "", ""), true, ""},
-		"ended at once":  {started(), pod(corev1.PodFailed, "", ""), true, ""},
+		"not scheduled":  {started, pod("", "", ""), false, ""},
+		"being created":  {started, pod(corev1.PodPending, "ContainerCreating", ""), false, ""},
+		"no image yet":   {started, pod(corev1.PodPending, "ErrImagePull", ""), false, ""},
+		"running":        {started, pod(corev1.PodRunning, "", ""), true, ""},
+		"ended at once":  {started, pod(corev1.PodFailed, "", ""), true, ""},
 		"still at it":    {ended, pod(corev1.PodRunning, "", ""), false, ""},
 		"found all good": {ended, pod(corev1.PodSucceeded, "", ""), true, ""},
 		"found it bad":   {ended, pod(corev1.PodFailed, "", ""), true, ""},
 		"took too long":  {ended, pod(corev1.PodFailed, "", "DeadlineExceeded"), false, "DeadlineExceeded"},
 	} {
-		there, _, err := c.until(c.pod)
-		if there != c.there || (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
-			t.Errorf("%s: %t, %v", name, there, err)
+		done, err := c.until(c.pod)
+		if done != c.done || (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
+			t.Errorf("%s: %t, %v", name, done, err)
 		}
 	}
 }

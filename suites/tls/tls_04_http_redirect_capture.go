@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +18,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -66,12 +67,22 @@ func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door
 		return nil, fmt.Errorf("creating namespace %s for the packet capture: %w", c.namespace, err)
 	}
 	r.DeferCleanup(c.remove)
+	helpers := kube.Helpers{Client: r.Target.Client, Namespace: c.namespace, Purpose: "packet capture"}
 	for i := range vaults {
-		pod, err := core.Pods(c.namespace).Create(ctx, c.manifest(&vaults[i], doors, token), metav1.CreateOptions{})
+		pod, err := helpers.CreatePod(ctx, c.manifest(&vaults[i], doors, token))
 		if err != nil {
-			return nil, fmt.Errorf("creating the packet capture pod for pod %s: %w", vaults[i].Name, err)
+			return nil, err
 		}
 		c.pods[vaults[i].Name] = pod.Name
+	}
+	ctx, cancel := context.WithTimeout(ctx, captureStart)
+	defer cancel()
+	// A capture that exits explains why in its log, which await reports.
+	started := func(pod *corev1.Pod) (bool, error) { return pod.Status.Phase != corev1.PodPending, nil }
+	for _, pod := range c.pods {
+		if _, err := helpers.WaitPod(ctx, pod, 0, started); err != nil {
+			return c, fmt.Errorf("the packet capture did not start: %w", err)
+		}
 	}
 	return c, c.await(ctx, captureStart, "the packet capture did not start", func(map[string]captured) error { return nil })
 }
@@ -183,16 +194,11 @@ func (c *capture) await(ctx context.Context, within time.Duration, failed string
 func (c *capture) counts(ctx context.Context) (map[string]captured, error) {
 	seen := map[string]captured{}
 	for vault, pod := range c.pods {
-		stream, err := c.target.Client.CoreV1().Pods(c.namespace).GetLogs(pod, &corev1.PodLogOptions{}).Stream(ctx)
+		text, err := kube.ReadLog(ctx, c.target.Client, c.namespace, pod, &corev1.PodLogOptions{}, math.MaxInt64)
 		if err != nil {
 			return nil, fmt.Errorf("reading the packet capture for pod %s: %w", vault, err)
 		}
-		text, err := io.ReadAll(stream)
-		stream.Close()
-		if err != nil {
-			return nil, fmt.Errorf("reading the packet capture for pod %s: %w", vault, err)
-		}
-		last, err := lastCaptured(string(text))
+		last, err := lastCaptured(text)
 		if err != nil {
 			return nil, fmt.Errorf("pod %s: %w", vault, err)
 		}

@@ -11,10 +11,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -53,11 +51,15 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 	if i.pod.Labels, err = i.unselectedLabels(i.pod.Labels, services.Items); err != nil {
 		return nil, r.Inconclusive("%w", err)
 	}
-	r.DeferCleanup(i.remove)
-	if _, err := r.Target.Client.CoreV1().Pods(r.Target.Namespace).Create(ctx, i.pod, metav1.CreateOptions{}); err != nil {
-		return nil, r.ObservationError(fmt.Errorf("creating test pod %s/%s: %w", r.Target.Namespace, i.pod.Name, err))
+	helpers := kube.Helpers{Client: r.Target.Client, Namespace: r.Target.Namespace, Purpose: "test"}
+	r.DeferCleanup(helpers.PodCleanup(i.pod.Name))
+	if _, err := helpers.CreatePod(ctx, i.pod); err != nil {
+		return nil, r.ObservationError(err)
 	}
-	return i, r.ObservationError(i.awaitRunning(ctx))
+	_, err = helpers.WaitPod(ctx, i.pod.Name, impostorStart, func(pod *corev1.Pod) (bool, error) {
+		return kube.ContainersRunning(pod), target.Unpullable(pod)
+	})
+	return i, r.ObservationError(err)
 }
 
 // named returns the container with the given name, or the zero value.
@@ -155,39 +157,6 @@ func (i *impostor) noSelectorMatches(marks map[string]string, services []corev1.
 	return nil
 }
 
-// awaitRunning waits until all containers are running.
-func (i *impostor) awaitRunning(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, impostorStart)
-	defer cancel()
-	seen := "no container status was reported"
-	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		pod, err := i.target.Client.CoreV1().Pods(i.target.Namespace).Get(ctx, i.pod.Name, metav1.GetOptions{})
-		if err != nil {
-			return false, nil // retry until the deadline
-		}
-		if err := target.Unpullable(pod); err != nil {
-			return false, err
-		}
-		started := 0
-		for _, c := range pod.Status.ContainerStatuses {
-			if c.State.Running != nil {
-				started++
-			}
-			if c.State.Waiting != nil {
-				seen = fmt.Sprintf("container %s is waiting: %s %s", c.Name, c.State.Waiting.Reason, c.State.Waiting.Message)
-			}
-		}
-		return started == len(pod.Spec.Containers), nil
-	})
-	switch {
-	case err != nil && ctx.Err() == nil:
-		return fmt.Errorf("test pod %s cannot start: %w", i.pod.Name, err)
-	case err != nil:
-		return fmt.Errorf("test pod %s did not start within %s: %s", i.pod.Name, impostorStart, seen)
-	}
-	return nil
-}
-
 // look updates d with the pod's current readiness and logs.
 func (i *impostor) look(ctx context.Context, d *impostorResult) error {
 	pod, err := i.target.Client.CoreV1().Pods(i.target.Namespace).Get(ctx, i.pod.Name, metav1.GetOptions{})
@@ -223,12 +192,4 @@ func lastCounts(log string) (answered, refused int) {
 		}
 	}
 	return answered, refused
-}
-
-func (i *impostor) remove(ctx context.Context) error {
-	err := i.target.Client.CoreV1().Pods(i.target.Namespace).Delete(ctx, i.pod.Name, metav1.DeleteOptions{})
-	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("deleting test pod %s/%s: %w", i.target.Namespace, i.pod.Name, err)
-	}
-	return nil
 }

@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -27,7 +26,6 @@ const (
 	// restartTimeout bounds the wait for the planted container's second start. Kubernetes itself waits 10 s before it.
 	restartTimeout = 90 * time.Second
 	removeTimeout  = 30 * time.Second
-	controlPoll    = 250 * time.Millisecond
 	// controlLife is the maximum duration of a search. After it, Kubernetes terminates the pod of a killed search.
 	controlLife = time.Hour
 	controlUser = 65534 // the conventional unprivileged UID
@@ -81,8 +79,8 @@ func (c *control) plant(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if pod, err = kube.CreatePod(ctx, core.Pods(namespace), pod, metav1.CreateOptions{}); err != nil {
-		return fmt.Errorf("planting the positive control in a pod: %w", err)
+	if pod, err = c.helpers().CreatePod(ctx, pod); err != nil {
+		return err
 	}
 	// A killed search cannot clean up, so let Kubernetes garbage-collect the objects with the pod.
 	owned := c.meta()
@@ -102,16 +100,19 @@ func (c *control) plant(ctx context.Context) error {
 	if _, err := core.Events(namespace).Create(ctx, event, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("planting the positive control in an event: %w", err)
 	}
-	return c.awaitRestart(ctx)
+	_, err = c.helpers().WaitPod(ctx, c.name, restartTimeout, func(pod *corev1.Pod) (bool, error) {
+		return slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.RestartCount > 0 && s.State.Running != nil }), nil
+	})
+	return err
 }
 
 // controlScript prints the control, exits, and prints it again on the container's second run. That run keeps running,
 // because the kubelet removes the logs of a container that exits repeatedly.
 const controlScript = `printf '%s' "$CONTROL" > ` + controlFile + `
 printf '%s\n' "$CONTROL"
-[ ! -e /said/once ] || exec sleep 3600
+[ ! -e /state/once ] || exec sleep 3600
 printf '%s' "$CONTROL" > /dev/termination-log
-: > /said/once
+: > /state/once
 exit 1`
 
 // pod returns a pod that prints the control in two runs. It uses Vault's image, which is already on the nodes.
@@ -137,12 +138,12 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 				RunAsNonRoot: &yes, RunAsUser: &user, RunAsGroup: &user, FSGroup: &user,
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
-			Volumes: []corev1.Volume{{Name: "said", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+			Volumes: []corev1.Volume{{Name: "state", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 			Containers: []corev1.Container{{
 				Name: controlContainer, Image: template.Containers[i].Image, ImagePullPolicy: corev1.PullIfNotPresent,
 				Command:      []string{"/bin/sh", "-c", controlScript},
 				Env:          []corev1.EnvVar{{Name: "CONTROL", Value: string(c.needle.Value)}},
-				VolumeMounts: []corev1.VolumeMount{{Name: "said", MountPath: "/said"}},
+				VolumeMounts: []corev1.VolumeMount{{Name: "state", MountPath: "/state"}},
 				SecurityContext: &corev1.SecurityContext{
 					AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,
 					Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
@@ -152,30 +153,8 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 	}, nil
 }
 
-// awaitRestart waits until the planted container is running for the second time.
-func (c *control) awaitRestart(ctx context.Context) error {
-	state := "the pod does not exist"
-	err := wait.PollUntilContextTimeout(ctx, controlPoll, restartTimeout, true, func(ctx context.Context) (bool, error) {
-		pod, err := c.client.CoreV1().Pods(c.target.Namespace).Get(ctx, c.name, metav1.GetOptions{})
-		if err != nil {
-			state = err.Error()
-			return false, nil
-		}
-		state = "the pod is " + string(pod.Status.Phase)
-		for _, s := range pod.Status.ContainerStatuses {
-			if s.State.Waiting != nil {
-				state = "the container is waiting: " + s.State.Waiting.Reason
-			}
-			if s.RestartCount > 0 && s.State.Running != nil {
-				return true, nil
-			}
-		}
-		return false, nil
-	})
-	if err != nil {
-		return fmt.Errorf("positive control pod %s/%s did not restart within %s (%s): %w", c.target.Namespace, c.name, restartTimeout, state, err)
-	}
-	return nil
+func (c *control) helpers() kube.Helpers {
+	return kube.Helpers{Client: c.client, Namespace: c.target.Namespace, Purpose: "positive control"}
 }
 
 // remove deletes the planted objects.
@@ -183,11 +162,13 @@ func (c *control) remove(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
 	core, namespace := c.client.CoreV1(), c.target.Namespace
-	for kind, remove := range map[string]func(context.Context, string, metav1.DeleteOptions) error{
-		"Secret": core.Secrets(namespace).Delete, "ConfigMap": core.ConfigMaps(namespace).Delete,
-		"Event": core.Events(namespace).Delete, "Pod": core.Pods(namespace).Delete,
+	for kind, err := range map[string]error{
+		"Secret":    core.Secrets(namespace).Delete(ctx, c.name, metav1.DeleteOptions{}),
+		"ConfigMap": core.ConfigMaps(namespace).Delete(ctx, c.name, metav1.DeleteOptions{}),
+		"Event":     core.Events(namespace).Delete(ctx, c.name, metav1.DeleteOptions{}),
+		"Pod":       c.helpers().DeletePod(ctx, c.name),
 	} {
-		if err := remove(ctx, c.name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+		if err != nil && !apierrors.IsNotFound(err) {
 			slog.Warn("cannot delete an object created for the positive control", "kind", kind, "name", c.name, "namespace", namespace, "error", err.Error())
 		}
 	}

@@ -122,8 +122,6 @@ func try(ctx context.Context, t *target.Target, found *facts, image string, witn
 	tw := &twin{target: t}
 	err := tw.start(ctx, found, image, witness)
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
-		defer cancel()
 		if err := tw.remove(ctx); err != nil && result.Untried == "" {
 			result.Untried = err.Error()
 		}
@@ -180,16 +178,16 @@ func (tw *twin) start(ctx context.Context, found *facts, image string, witness b
 	made.UseFiles(name)
 	life, none, gone := int64(twinDeadline.Seconds()), int32(0), int32(twinRetention.Seconds())
 	namespace := tw.target.Namespace
-	job, err := tw.target.Client.BatchV1().Jobs(namespace).Create(ctx, &batchv1.Job{
+	job, err := tw.namespacePods().Helpers().CreateJob(ctx, &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: marks},
 		Spec: batchv1.JobSpec{
 			ActiveDeadlineSeconds: &life, BackoffLimit: &none, TTLSecondsAfterFinished: &gone,
 			// The pod waits for its ConfigMap, which is created after the NetworkPolicy that isolates it.
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: marks, Annotations: kube.NeededFor(twinDeadline)}, Spec: made.Spec},
 		},
-	}, metav1.CreateOptions{})
+	})
 	if err != nil {
-		return fmt.Errorf("creating a test pod for the new version: %w", err)
+		return err
 	}
 	tw.job = job
 	owner := []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}}
@@ -233,9 +231,8 @@ func (tw *twin) remove(ctx context.Context) error {
 	if tw.job == nil {
 		return nil
 	}
-	background := metav1.DeletePropagationBackground
-	if err := tw.target.Client.BatchV1().Jobs(tw.target.Namespace).Delete(ctx, tw.job.Name, metav1.DeleteOptions{PropagationPolicy: &background}); err != nil {
-		return fmt.Errorf("deleting the test pod's Job %s/%s (Kubernetes removes it after %s): %w", tw.target.Namespace, tw.job.Name, twinDeadline, err)
+	if err := tw.namespacePods().Helpers().DeleteJob(ctx, tw.job.Name, metav1.DeletePropagationBackground); err != nil {
+		return fmt.Errorf("%w (Kubernetes deletes it after %s)", err, twinDeadline)
 	}
 	return nil
 }

@@ -188,23 +188,20 @@ func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods in
 	if p.ipcLock {
 		spec.Containers[0].SecurityContext.Capabilities.Add = []corev1.Capability{ipcLock}
 	}
-	if _, err := p.t.Client.BatchV1().Jobs(p.name).Create(ctx, &batchv1.Job{
+	_, err := p.namespacePods().Helpers().CreateJob(ctx, &batchv1.Job{
 		ObjectMeta: meta,
 		Spec: batchv1.JobSpec{
 			Parallelism: &pods, Completions: &pods, ActiveDeadlineSeconds: &life, BackoffLimit: &again,
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: meta.Labels}, Spec: spec},
 		},
-	}, metav1.CreateOptions{}); err != nil {
-		return fmt.Errorf("creating the pods of %s: %w", name, err)
-	}
-	return nil
+	})
+	return err
 }
 
 // deleteJob requests the deletion of a Job, which then exists until its pods are gone.
 func (p *rehearsalNamespace) deleteJob(ctx context.Context, name string) error {
-	foreground := metav1.DeletePropagationForeground
-	if err := p.t.Client.BatchV1().Jobs(p.name).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &foreground}); err != nil {
-		return fmt.Errorf("%w: deleting the pods of %s: %w", ErrCluster, name, err)
+	if err := p.namespacePods().Helpers().DeleteJob(ctx, name, metav1.DeletePropagationForeground); err != nil {
+		return fmt.Errorf("%w: %w", ErrCluster, err)
 	}
 	return nil
 }
