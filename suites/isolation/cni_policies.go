@@ -36,7 +36,7 @@ func unlessOthersOpen(ctx context.Context, r *conformance.Case, cut error) (stil
 	return nil, nil
 }
 
-// foreignPolicy returns one of the foreignPolicies kinds that has objects in the cluster, or "" if there is none.
+// foreignPolicy returns one of the foreignPolicies kinds that has objects in the cluster, or "" otherwise.
 func foreignPolicy(ctx context.Context, client kubernetes.Interface, namespace string) (string, error) {
 	groups, err := client.Discovery().ServerGroups()
 	if err != nil {

@@ -8,6 +8,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 // The expected states of an endpoint. The values are arguments of "prober matrix".
@@ -133,16 +137,25 @@ func intrusions(all []found) (open, doubtful []found) {
 	return open, doubtful
 }
 
-// noneReachable verifies that no probe pod connected to an endpoint that must be blocked. policies describes the
+// blockForbiddenEndpoints succeeds if no probe pod connected to an endpoint that must be blocked. policies describes the
 // policies that should have blocked it.
-func noneReachable(all []found, policies string) error {
-	open, _ := intrusions(all)
-	if len(open) == 0 {
-		return nil
-	}
-	first := open[0]
-	return fmt.Errorf("%s that must be blocked: %s; %s accepted the connection %s in %d ms; %s",
-		plural(len(open), "connection succeeded", "connections succeeded"), summary(open), first.address, attempts(first.Attempts), first.Millis, policies)
+func blockForbiddenEndpoints(policies string) OmegaMatcher {
+	return conformance.Matcher(func(all []found) error {
+		open, _ := intrusions(all)
+		if len(open) == 0 {
+			return nil
+		}
+		first := open[0]
+		return fmt.Errorf("%s that must be blocked: %s; %s accepted the connection %s in %d ms; %s",
+			plural(len(open), "connection succeeded", "connections succeeded"), summary(open), first.address, attempts(first.Attempts), first.Millis, policies)
+	})
+}
+
+// beConclusive makes the check inconclusive if something other than a policy may have blocked the connections.
+func beConclusive(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(all []found) error {
+		return r.ObservationError(errors.Join(unanswered(all), controlsReachable(all)))
+	})
 }
 
 // unanswered returns an error if it cannot be determined whether some endpoints are blocked.

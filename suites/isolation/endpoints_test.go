@@ -1,8 +1,13 @@
 package isolation
 
 import (
+	"context"
 	"strings"
 	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 // expectError fails the test unless err contains all the words. With no words, it expects no error.
@@ -19,6 +24,11 @@ func expectError(t *testing.T, name string, err error, words ...string) {
 	}
 }
 
+// resultOf returns the result of a check that asserts that actual matches.
+func resultOf(actual any, matcher OmegaMatcher) error {
+	return new(conformance.Case).Intercept(context.Background(), func(g Gomega) { g.Expect(actual).To(matcher) })
+}
+
 func seen(to, want string, isOpen bool) found {
 	f := found{endpoint: endpointAt(to, "10.0.0.9", 8200, want), probePod: "a stranger", report: report{Open: isOpen, Attempts: 3, Millis: 500}}
 	if !isOpen {
@@ -28,13 +38,13 @@ func seen(to, want string, isOpen bool) found {
 }
 
 func TestNoneReachable(t *testing.T) {
-	expectError(t, "all shut", noneReachable([]found{seen("vault-0", shut, false), seen("a pod", open, true), seen("the internet", try, true)}, "policies"))
-	expectError(t, "one is open", noneReachable([]found{seen("vault-0", shut, false), seen("vault-1", shut, true)}, "the NetworkPolicies are none"),
+	expectError(t, "all shut", resultOf([]found{seen("vault-0", shut, false), seen("a pod", open, true), seen("the internet", try, true)}, blockForbiddenEndpoints("policies")))
+	expectError(t, "one is open", resultOf([]found{seen("vault-0", shut, false), seen("vault-1", shut, true)}, blockForbiddenEndpoints("the NetworkPolicies are none")),
 		"1 connection succeeded that must be blocked: from a stranger to vault-1 (10.0.0.9:8200)", "3 attempts in 500 ms", "the NetworkPolicies are none")
 	once := seen("outside", shut, true)
 	once.Attempts = 1
-	expectError(t, "one that is tried once", noneReachable([]found{once}, ""), "10.0.0.9:8200 accepted the connection on the first attempt in 500 ms")
-	expectError(t, "all are open", noneReachable([]found{seen("vault-0", shut, true), seen("vault-1", shut, true)}, ""), "2 connections", "vault-0", "vault-1")
+	expectError(t, "one that is tried once", resultOf([]found{once}, blockForbiddenEndpoints("")), "10.0.0.9:8200 accepted the connection on the first attempt in 500 ms")
+	expectError(t, "all are open", resultOf([]found{seen("vault-0", shut, true), seen("vault-1", shut, true)}, blockForbiddenEndpoints("")), "2 connections", "vault-0", "vault-1")
 }
 
 // at returns a probe pod's result for a port of a Vault pod.
@@ -57,8 +67,8 @@ func TestManyEndpointsAreSummarized(t *testing.T) {
 	if got := summary(all); got != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}
-	expectError(t, "a finding", noneReachable(all, "there is no policy"), "13 connections succeeded that must be blocked: "+want)
-	if err := noneReachable(all, "there is no policy"); len(err.Error()) > 400 {
+	expectError(t, "a finding", resultOf(all, blockForbiddenEndpoints("there is no policy")), "13 connections succeeded that must be blocked: "+want)
+	if err := resultOf(all, blockForbiddenEndpoints("there is no policy")); len(err.Error()) > 400 {
 		t.Errorf("%d characters for 13 endpoints: %v", len(err.Error()), err)
 	}
 	if got := enumerate([]string{"a", "b", "c", "d", "e", "f", "g"}); got != "a, b, c, d and 3 more" {
@@ -70,14 +80,14 @@ func TestManyEndpointsAreSummarized(t *testing.T) {
 func TestProxyIsNotAnOpenEndpoint(t *testing.T) {
 	silent := at("vault-0", "8200", "a stranger", true)
 	silent.Silent = true
-	expectError(t, "a proxy in Vault's pod", noneReachable([]found{silent}, ""))
+	expectError(t, "a proxy in Vault's pod", resultOf([]found{silent}, blockForbiddenEndpoints("")))
 	expectError(t, "a proxy in Vault's pod", unanswered([]found{silent}), "1 connection was accepted without a response: from a stranger to port 8200 of vault-0", "service mesh")
-	expectError(t, "Vault itself", noneReachable([]found{at("vault-0", "8200", "a stranger", true)}, ""), "port 8200 of vault-0")
+	expectError(t, "Vault itself", resultOf([]found{at("vault-0", "8200", "a stranger", true)}, blockForbiddenEndpoints("")), "port 8200 of vault-0")
 
 	outside, decoy := seen("a place outside", shut, true), seen("a port on which nobody listens", try, true)
 	outside.Silent, decoy.decoy = true, true
-	expectError(t, "a silent external host", noneReachable([]found{outside}, ""), "a place outside")
-	expectError(t, "a probe pod behind a proxy", noneReachable([]found{outside, decoy}, ""))
+	expectError(t, "a silent external host", resultOf([]found{outside}, blockForbiddenEndpoints("")), "a place outside")
+	expectError(t, "a probe pod behind a proxy", resultOf([]found{outside, decoy}, blockForbiddenEndpoints("")))
 	expectError(t, "a probe pod behind a proxy", unanswered([]found{outside, decoy}), "a place outside")
 	control := seen("a pod", open, true)
 	control.Silent = true

@@ -9,10 +9,12 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -34,67 +36,77 @@ tolerations:
 	},
 }
 
-var _ = conformance.It(iso01, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	vault, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	nodes, err := r.Target.Nodes(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(iso01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("finding the node pool of the Vault pods")
+	vault := conformance.Observe(r.Target.Pods(ctx))
+	nodes := conformance.Observe(r.Target.Nodes(ctx))
+	template := conformance.Observe(r.Target.Template(ctx))
 	if own := ownNodes(vault, nodes); own != "" {
 		r.Note("%s runs each pod on its own node, so there is no node pool to check", own)
 		return nil
 	}
-	pool, err := poolNodes(nodes, template.Spec)
-	if err != nil {
-		return err
-	}
+	g.Expect(template.Spec).To(requireTaintedPool(nodes))
+	pool := poolNodes(nodes, template.Spec)
 	r.Measure("pool_nodes_total", float64(len(pool)))
-	if err := onlyOnPool(vault, pool); err != nil {
-		return err
-	}
+	g.Expect(vault).To(runOnPool(pool))
+
+	r.By("listing all pods on the pool's nodes")
 	var all []corev1.Pod
 	for _, node := range slices.Sorted(maps.Keys(pool)) {
 		onNode := metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}
-		coverage, err := walk.List(ctx, "pods on node "+node, r.Target.Client.CoreV1().Pods("").List, onNode, func(pod *corev1.Pod) error {
+		r.Cover(conformance.Observe(walk.List(ctx, "pods on node "+node, r.Target.Client.CoreV1().Pods("").List, onNode, func(pod *corev1.Pod) error {
 			all = append(all, *pod)
 			return nil
-		})
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		r.Cover(coverage)
+		})))
 	}
-	return noOtherWorkloads(vault, all, pool)
+	g.Expect(all).To(haveNoOtherWorkloads(vault, pool))
+	return nil
 })
 
-// poolNodes returns the nodes that the pod template selects by label. Each must have a NoSchedule taint.
-func poolNodes(nodes []corev1.Node, spec corev1.PodSpec) (map[string]bool, error) {
-	wantedLabels := requiredLabels(spec)
+var _ = conformance.Lint(iso01, conformance.Static{
+	Body: ofTemplate(selectsPool), Remaining: "the taints of the nodes, and the other pods on them", Settings: []string{"nodeSelector", "nodeAffinity"},
+})
+
+func selectsPool(template corev1.PodTemplateSpec) error {
+	wantedLabels := requiredLabels(template.Spec)
 	if len(wantedLabels) == 0 {
-		return nil, errors.New("the Vault pods require no node label (nodeSelector or required node affinity), want them pinned to a dedicated node pool " +
-			"(server.nodeSelector and server.tolerations in HashiCorp's chart; GKE Autopilot creates such nodes automatically)")
+		return errNoPool
 	}
+	if !slices.ContainsFunc(template.Spec.Tolerations, func(t corev1.Toleration) bool { return !strings.HasPrefix(t.Key, "node.kubernetes.io/") }) {
+		return fmt.Errorf("the Vault pods require nodes with %s but tolerate no taint, so they cannot run on nodes that keep other pods off; "+
+			"want a toleration for the NoSchedule taint of a dedicated node pool (server.tolerations in HashiCorp's chart)", describeLabels(wantedLabels))
+	}
+	return nil
+}
+
+var errNoPool = errors.New("the Vault pods require no node label (nodeSelector or required node affinity), want them pinned to a dedicated node pool " +
+	"(server.nodeSelector and server.tolerations in HashiCorp's chart; GKE Autopilot creates such nodes automatically)")
+
+// poolNodes returns the nodes that a pod selects by label.
+func poolNodes(nodes []corev1.Node, spec corev1.PodSpec) map[string]bool {
 	pool := map[string]bool{}
 	for _, n := range nodes {
-		if !hasLabels(n.Labels, wantedLabels) {
-			continue
+		if hasLabels(n.Labels, requiredLabels(spec)) {
+			pool[n.Name] = true
 		}
-		if !tainted(n) {
-			return nil, fmt.Errorf("node %s in the pool has no NoSchedule taint (it has %s), want one that keeps other pods off the node", n.Name, taints(n))
+	}
+	return pool
+}
+
+// requireTaintedPool succeeds if a pod selects nodes by label, and each of them has a NoSchedule taint.
+func requireTaintedPool(nodes []corev1.Node) OmegaMatcher {
+	return conformance.Matcher(func(spec corev1.PodSpec) error {
+		wantedLabels, pool := requiredLabels(spec), poolNodes(nodes, spec)
+		switch i := slices.IndexFunc(nodes, func(n corev1.Node) bool { return pool[n.Name] && !tainted(n) }); {
+		case len(wantedLabels) == 0:
+			return errNoPool
+		case len(pool) == 0:
+			return fmt.Errorf("no node has the labels that the Vault pods require: %s", describeLabels(wantedLabels))
+		case i >= 0:
+			return fmt.Errorf("node %s in the pool has no NoSchedule taint (it has %s), want one that keeps other pods off the node", nodes[i].Name, taints(nodes[i]))
 		}
-		pool[n.Name] = true
-	}
-	if len(pool) == 0 {
-		return nil, fmt.Errorf("no node has the labels that the Vault pods require: %s", describeLabels(wantedLabels))
-	}
-	return pool, nil
+		return nil
+	})
 }
 
 // requiredLabels returns the node labels that the pod requires, with the allowed values of each.
@@ -155,50 +167,53 @@ func taints(n corev1.Node) string {
 	return strings.Join(words, ", ")
 }
 
-// onlyOnPool verifies that every Vault pod runs on a node of the pool.
-func onlyOnPool(vault []corev1.Pod, pool map[string]bool) error {
-	if len(vault) == 0 {
-		return errors.New("there is no Vault pod")
-	}
-	for _, p := range vault {
-		if p.Spec.NodeName == "" {
-			return fmt.Errorf("Vault pod %s is not scheduled on a node", p.Name)
+// runOnPool succeeds if every Vault pod runs on a node of the pool.
+func runOnPool(pool map[string]bool) OmegaMatcher {
+	return conformance.Matcher(func(vault []corev1.Pod) error {
+		if len(vault) == 0 {
+			return errors.New("there is no Vault pod")
 		}
-		if !pool[p.Spec.NodeName] {
-			return fmt.Errorf("Vault pod %s is on node %s, which is not in the pool", p.Name, p.Spec.NodeName)
+		for _, p := range vault {
+			if p.Spec.NodeName == "" {
+				return fmt.Errorf("Vault pod %s is not scheduled on a node", p.Name)
+			}
+			if !pool[p.Spec.NodeName] {
+				return fmt.Errorf("Vault pod %s is on node %s, which is not in the pool", p.Name, p.Spec.NodeName)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
-// noOtherWorkloads verifies that no unrelated pod runs on the pool. It allows DaemonSet pods, static pods, terminated
+// haveNoOtherWorkloads succeeds if no unrelated pod runs on the pool. It allows DaemonSet pods, static pods, terminated
 // pods, other Vault servers, and their restore drills, which hold the same data.
-func noOtherWorkloads(vault, all []corev1.Pod, pool map[string]bool) error {
-	homes := map[string]bool{} // namespaces that have a Vault on the pool
-	ours := map[string]bool{}
-	for _, p := range vault {
-		homes[p.Namespace], ours[p.Namespace+"/"+p.Name] = true, true
-	}
-	for _, p := range all {
-		if pool[p.Spec.NodeName] && isServer(p) {
+func haveNoOtherWorkloads(vault []corev1.Pod, pool map[string]bool) OmegaMatcher {
+	return conformance.Matcher(func(all []corev1.Pod) error {
+		homes := map[string]bool{} // namespaces that have a Vault on the pool
+		ours := map[string]bool{}
+		for _, p := range vault {
 			homes[p.Namespace], ours[p.Namespace+"/"+p.Name] = true, true
 		}
-	}
-	var foreign []string
-	for _, p := range all {
-		name := p.Namespace + "/" + p.Name
-		over := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		drill := homes[p.Namespace] && p.Labels["component"] == target.DrillComponent
-		if !pool[p.Spec.NodeName] || over || ours[name] || drill || ofNode(p) || volumeHelper(p) {
-			continue
+		for _, p := range all {
+			if pool[p.Spec.NodeName] && isServer(p) {
+				homes[p.Namespace], ours[p.Namespace+"/"+p.Name] = true, true
+			}
 		}
-		foreign = append(foreign, name+" on "+p.Spec.NodeName)
-	}
-	if len(foreign) == 0 {
-		return nil
-	}
-	slices.Sort(foreign)
-	return fmt.Errorf("%s on the pool's nodes: %s; want only Vault and DaemonSet pods there", plural(len(foreign), "unrelated pod is", "unrelated pods are"), enumerate(foreign))
+		var foreign []string
+		for _, p := range all {
+			name := p.Namespace + "/" + p.Name
+			drill := homes[p.Namespace] && p.Labels["component"] == target.DrillComponent
+			if !pool[p.Spec.NodeName] || kube.PodEnded(&p) || ours[name] || drill || ofNode(p) || volumeHelper(p) {
+				continue
+			}
+			foreign = append(foreign, name+" on "+p.Spec.NodeName)
+		}
+		if len(foreign) == 0 {
+			return nil
+		}
+		slices.Sort(foreign)
+		return fmt.Errorf("%s on the pool's nodes: %s; want only Vault and DaemonSet pods there", plural(len(foreign), "unrelated pod is", "unrelated pods are"), enumerate(foreign))
+	})
 }
 
 // servers are the container names of Vault and OpenBao in the common charts and in bank-vaults.

@@ -24,7 +24,7 @@ func TestPoolNodes(t *testing.T) {
 	dedicated := map[string]string{"dedicated": "vault"}
 	keepOff := corev1.Taint{Key: "dedicated", Value: "vault", Effect: corev1.TaintEffectNoSchedule}
 	selector := corev1.PodSpec{NodeSelector: dedicated}
-	pool, err := poolNodes([]corev1.Node{node("a", dedicated, keepOff), node("b", nil)}, selector)
+	pool, err := evaluatePool([]corev1.Node{node("a", dedicated, keepOff), node("b", nil)}, selector)
 	if err != nil || len(pool) != 1 || !pool["a"] {
 		t.Errorf("pool %v (%v), want a", pool, err)
 	}
@@ -33,7 +33,7 @@ func TestPoolNodes(t *testing.T) {
 			MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "dedicated", Operator: corev1.NodeSelectorOpIn, Values: []string{"vault"}}},
 		}}},
 	}}}
-	if pool, err := poolNodes([]corev1.Node{node("a", dedicated, keepOff)}, affinity); err != nil || !pool["a"] {
+	if pool, err := evaluatePool([]corev1.Node{node("a", dedicated, keepOff)}, affinity); err != nil || !pool["a"] {
 		t.Errorf("by affinity: pool %v (%v)", pool, err)
 	}
 	soft := corev1.Taint{Key: "dedicated", Effect: corev1.TaintEffectPreferNoSchedule}
@@ -49,7 +49,7 @@ func TestPoolNodes(t *testing.T) {
 		"no label wanted": {[]corev1.Node{node("a", dedicated, keepOff)}, corev1.PodSpec{}, "require no node label"},
 		"no such node":    {[]corev1.Node{node("a", nil, keepOff)}, selector, "dedicated=vault"},
 	} {
-		if _, err := poolNodes(c.nodes, c.spec); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := evaluatePool(c.nodes, c.spec); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -57,15 +57,15 @@ func TestPoolNodes(t *testing.T) {
 
 func TestOnlyOnPool(t *testing.T) {
 	pool := map[string]bool{"a": true}
-	if err := onlyOnPool([]corev1.Pod{pod("vault", "vault-0", "a", "")}, pool); err != nil {
+	if err := resultOf([]corev1.Pod{pod("vault", "vault-0", "a", "")}, runOnPool(pool)); err != nil {
 		t.Error(err)
 	}
 	for _, elsewhere := range []string{"b", ""} {
-		if err := onlyOnPool([]corev1.Pod{pod("vault", "vault-0", elsewhere, "")}, pool); err == nil {
+		if err := resultOf([]corev1.Pod{pod("vault", "vault-0", elsewhere, "")}, runOnPool(pool)); err == nil {
 			t.Errorf("a Vault pod on node %q passes", elsewhere)
 		}
 	}
-	if err := onlyOnPool(nil, pool); err == nil {
+	if err := resultOf(nil, runOnPool(pool)); err == nil {
 		t.Error("no pod at all passes")
 	}
 }
@@ -74,23 +74,23 @@ func TestNoOtherWorkloads(t *testing.T) {
 	pool := map[string]bool{"a": true}
 	vault := []corev1.Pod{pod("vault", "vault-0", "a", "StatefulSet")}
 	fine := []corev1.Pod{vault[0], pod("kube-system", "proxy", "a", "DaemonSet"), pod("kube-system", "etcd", "a", "Node"), pod("web", "web", "b", "")}
-	if err := noOtherWorkloads(vault, fine, pool); err != nil {
+	if err := resultOf(fine, haveNoOtherWorkloads(vault, pool)); err != nil {
 		t.Error(err)
 	}
-	err := noOtherWorkloads(vault, append(fine, pod("web", "miner", "a", "ReplicaSet")), pool)
+	err := resultOf(append(fine, pod("web", "miner", "a", "ReplicaSet")), haveNoOtherWorkloads(vault, pool))
 	if err == nil || !strings.Contains(err.Error(), "web/miner on a") {
 		t.Errorf("a foreign pod: %v", err)
 	}
 	for _, namespace := range []string{"vault", "web"} {
 		drill := pod(namespace, "drill", "a", "Job")
 		drill.Labels = map[string]string{"component": "restore-drill"}
-		if err := noOtherWorkloads(vault, []corev1.Pod{vault[0], drill}, pool); (err == nil) != (namespace == "vault") {
+		if err := resultOf([]corev1.Pod{vault[0], drill}, haveNoOtherWorkloads(vault, pool)); (err == nil) != (namespace == "vault") {
 			t.Errorf("a restore drill in namespace %s: %v", namespace, err)
 		}
 	}
 	done := pod("web", "job", "a", "Job")
 	done.Status.Phase = corev1.PodSucceeded
-	if err := noOtherWorkloads(vault, []corev1.Pod{done}, pool); err != nil {
+	if err := resultOf([]corev1.Pod{done}, haveNoOtherWorkloads(vault, pool)); err != nil {
 		t.Errorf("a pod that has ended: %v", err)
 	}
 }
@@ -106,11 +106,11 @@ func TestAnotherVaultMayShareThePool(t *testing.T) {
 	}
 	drill := pod("payments", "drill", "a", "Job")
 	drill.Labels = map[string]string{"component": "restore-drill"}
-	expectError(t, "another Vault", noOtherWorkloads(vault, []corev1.Pod{vault[0], server("vault", "StatefulSet")}, pool))
-	expectError(t, "an OpenBao", noOtherWorkloads(vault, []corev1.Pod{vault[0], server("openbao", "StatefulSet")}, pool))
-	expectError(t, "its restore drill", noOtherWorkloads(vault, []corev1.Pod{vault[0], drill, server("vault", "StatefulSet")}, pool))
-	expectError(t, "a database", noOtherWorkloads(vault, []corev1.Pod{vault[0], server("postgres", "StatefulSet")}, pool), "1 unrelated pod is on the pool's nodes: payments/keeper-0 on a")
-	expectError(t, "a Deployment", noOtherWorkloads(vault, []corev1.Pod{vault[0], server("vault", "ReplicaSet")}, pool), "payments/keeper-0")
+	expectError(t, "another Vault", resultOf([]corev1.Pod{vault[0], server("vault", "StatefulSet")}, haveNoOtherWorkloads(vault, pool)))
+	expectError(t, "an OpenBao", resultOf([]corev1.Pod{vault[0], server("openbao", "StatefulSet")}, haveNoOtherWorkloads(vault, pool)))
+	expectError(t, "its restore drill", resultOf([]corev1.Pod{vault[0], drill, server("vault", "StatefulSet")}, haveNoOtherWorkloads(vault, pool)))
+	expectError(t, "a database", resultOf([]corev1.Pod{vault[0], server("postgres", "StatefulSet")}, haveNoOtherWorkloads(vault, pool)), "1 unrelated pod is on the pool's nodes: payments/keeper-0 on a")
+	expectError(t, "a Deployment", resultOf([]corev1.Pod{vault[0], server("vault", "ReplicaSet")}, haveNoOtherWorkloads(vault, pool)), "payments/keeper-0")
 }
 
 // If each pod has its own node, no pool is needed.
@@ -140,9 +140,13 @@ func TestOwnNodes(t *testing.T) {
 func TestVolumeHelperIsNotAWorkload(t *testing.T) {
 	pool := map[string]bool{"a": true}
 	helper := pod("local-path-storage", "helper-pod-delete-pvc-0b5c7d1e-52f3-4c1a-9d0e-7a6b5c4d3e2f", "a", "")
-	expectError(t, "a pod that restarts", noOtherWorkloads(nil, []corev1.Pod{helper}, pool), helper.Name)
+	expectError(t, "a pod that restarts", resultOf([]corev1.Pod{helper}, haveNoOtherWorkloads(nil, pool)), helper.Name)
 	helper.Spec.RestartPolicy = corev1.RestartPolicyNever
-	expectError(t, "a helper", noOtherWorkloads(nil, []corev1.Pod{helper}, pool))
+	expectError(t, "a helper", resultOf([]corev1.Pod{helper}, haveNoOtherWorkloads(nil, pool)))
 	helper.Name = "debug"
-	expectError(t, "another one-off pod", noOtherWorkloads(nil, []corev1.Pod{helper}, pool), "debug")
+	expectError(t, "another one-off pod", resultOf([]corev1.Pod{helper}, haveNoOtherWorkloads(nil, pool)), "debug")
+}
+
+func evaluatePool(nodes []corev1.Node, spec corev1.PodSpec) (map[string]bool, error) {
+	return poolNodes(nodes, spec), resultOf(spec, requireTaintedPool(nodes))
 }

@@ -1,7 +1,6 @@
 package isolation
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,11 +8,10 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -45,74 +43,61 @@ var iso02 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(iso02, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if err := distinctNodes(pods); err != nil {
-		return err
-	}
-	nodes, err := r.Target.Nodes(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	if own := ownNodes(pods, nodes); own != "" {
+var _ = conformance.Assert(iso02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the nodes of the Vault pods")
+	pods := conformance.Observe(r.Target.Pods(ctx))
+	g.Expect(pods).To(runOnDistinctNodes())
+	if own := ownNodes(pods, conformance.Observe(r.Target.Nodes(ctx))); own != "" {
 		r.Note("%s runs each pod on its own node, regardless of affinity", own)
 		return nil
 	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
+
+	r.By("scheduling an extra replica on those nodes")
+	replica := extraReplica(conformance.Observe(r.Target.Template(ctx)), pods, r.ID, r.ProberImage)
+	helpers := kube.Helpers{Client: r.Target.Client, Namespace: r.Target.Namespace, Purpose: "test"}
+	r.DeferCleanup(helpers.PodCleanup(replica.Name))
+	conformance.Observe(helpers.CreatePod(ctx, replica))
+	replica = conformance.Observe(helpers.WaitPod(ctx, replica.Name, scheduleTimeout, processedByScheduler))
+	g.Expect(decisionOn(replica)).To(bePendingForAntiAffinity(r))
+	return nil
+})
+
+var _ = conformance.Lint(iso02, conformance.Static{
+	Body: ofTemplate(requiresAntiAffinity), Remaining: "the nodes that the pods run on", Settings: []string{"podAntiAffinity", "affinity"},
+})
+
+func requiresAntiAffinity(template corev1.PodTemplateSpec) error {
+	if keepsApart(&corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}) {
+		return nil
 	}
-	twin := twinOf(template, pods, r.ID, r.ProberImage)
-	client := r.Target.Client.CoreV1().Pods(r.Target.Namespace)
-	r.DeferCleanup(func(ctx context.Context) error {
-		err := client.Delete(ctx, twin.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64)})
-		if err != nil && !apierrors.IsNotFound(err) {
-			return fmt.Errorf("deleting the test pod %s/%s: %w", r.Target.Namespace, twin.Name, err)
+	return errors.New("the pod template has no required podAntiAffinity that selects the Vault pods, want one on kubernetes.io/hostname (server.affinity in HashiCorp's chart)")
+}
+
+// runOnDistinctNodes succeeds if each pod currently runs on a different node.
+func runOnDistinctNodes() OmegaMatcher {
+	return conformance.Matcher(func(pods []corev1.Pod) error {
+		if len(pods) == 0 {
+			return errors.New("there is no Vault pod")
+		}
+		onNode := map[string]string{}
+		for _, p := range pods {
+			if p.Spec.NodeName == "" {
+				return fmt.Errorf("Vault pod %s is not scheduled on a node, want each pod on a different node", p.Name)
+			}
+			if other := onNode[p.Spec.NodeName]; other != "" {
+				return fmt.Errorf("Vault pods %s and %s are both on node %s, want each pod on a different node", other, p.Name, p.Spec.NodeName)
+			}
+			onNode[p.Spec.NodeName] = p.Name
 		}
 		return nil
 	})
-	if _, err := kube.CreatePod(ctx, client, twin, metav1.CreateOptions{}); err != nil {
-		return r.ObservationError(fmt.Errorf("creating the test pod %s/%s: %w", r.Target.Namespace, twin.Name, err))
-	}
-	seen, err := awaitScheduler(ctx, r.Target, twin.Name)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return refused(r, seen)
-})
-
-// distinctNodes verifies that each pod currently runs on a different node.
-func distinctNodes(pods []corev1.Pod) error {
-	if len(pods) == 0 {
-		return errors.New("there is no Vault pod")
-	}
-	onNode := map[string]string{}
-	for _, p := range pods {
-		if p.Spec.NodeName == "" {
-			return fmt.Errorf("Vault pod %s is not scheduled on a node, want each pod on a different node", p.Name)
-		}
-		if other := onNode[p.Spec.NodeName]; other != "" {
-			return fmt.Errorf("Vault pods %s and %s are both on node %s, want each pod on a different node", other, p.Name, p.Spec.NodeName)
-		}
-		onNode[p.Spec.NodeName] = p.Name
-	}
-	return nil
 }
 
-// twinOf returns a test pod that the scheduler treats as another replica, restricted to the nodes that already run
+// extraReplica returns a test pod that the scheduler treats as another replica, restricted to the nodes that already run
 // Vault. It omits resource requests, persistent volumes and topology spread, so that only anti-affinity can keep it
 // Pending. If it is scheduled, it never gets an IP address, so no client or peer can reach it, even through a Service
 // that publishes unready pods. The image is never started, but the cluster must admit it.
-func twinOf(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image string) *corev1.Pod {
-	yes, no, grace := true, false, int64(0)
-	marks := map[string]string{}
-	for key, value := range template.Labels {
-		marks[key] = value
-	}
-	marks[target.ManagedBy], marks[target.RunLabel] = target.ManagedByValue, run
+func extraReplica(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image string) *corev1.Pod {
 	var nodes []string
 	for _, p := range pods {
 		nodes = append(nodes, p.Spec.NodeName)
@@ -130,32 +115,15 @@ func twinOf(template corev1.PodTemplateSpec, pods []corev1.Pod, run, image strin
 	if template.Spec.Affinity != nil {
 		affinity.PodAntiAffinity = template.Spec.Affinity.PodAntiAffinity.DeepCopy()
 	}
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-twin-" + run, Labels: marks},
-		Spec: corev1.PodSpec{
-			NodeSelector: template.Spec.NodeSelector, Tolerations: template.Spec.Tolerations, Affinity: affinity,
-			AutomountServiceAccountToken: &no, EnableServiceLinks: &no, TerminationGracePeriodSeconds: &grace,
-			RestartPolicy: corev1.RestartPolicyNever,
-			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot:   &yes, // the UID comes from the image, or from OpenShift's range for the namespace
-				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
-			},
-			// The kubelet assigns an IP address only after it mounts the volumes, and this ConfigMap does not exist.
-			Volumes: []corev1.Volume{{Name: absent, VolumeSource: corev1.VolumeSource{
-				ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vaultproof-" + absent + "-" + run}},
-			}}},
-			// As a further safeguard, this gate keeps the pod unready.
-			ReadinessGates: []corev1.PodReadinessGate{{ConditionType: "vaultproof.dev/never"}},
-			Containers: []corev1.Container{{
-				Name: "pause", Image: image, ImagePullPolicy: corev1.PullIfNotPresent,
-				VolumeMounts: []corev1.VolumeMount{{Name: absent, MountPath: "/" + absent}},
-				SecurityContext: &corev1.SecurityContext{
-					AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,
-					Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-				},
-			}},
-		},
-	}
+	spec := unreadyPodSpec("pause", image)
+	spec.NodeSelector, spec.Tolerations, spec.Affinity = template.Spec.NodeSelector, template.Spec.Tolerations, affinity
+	// The kubelet assigns an IP address only after it mounts the volumes, and this ConfigMap does not exist.
+	spec.Volumes = []corev1.Volume{{Name: absent, VolumeSource: corev1.VolumeSource{
+		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "vaultproof-" + absent + "-" + run}},
+	}}}
+	spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: absent, MountPath: "/" + absent}}
+	podLabels := labels.Merge(template.Labels, labels.Set{target.ManagedBy: target.ManagedByValue, target.RunLabel: run})
+	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-twin-" + run, Labels: podLabels}, Spec: spec}
 }
 
 // decision is the scheduler's result for the test pod.
@@ -166,23 +134,10 @@ type decision struct {
 	apart bool
 }
 
-// awaitScheduler waits until the test pod is scheduled or marked unschedulable.
-func awaitScheduler(ctx context.Context, t *target.Target, name string) (decision, error) {
-	ctx, cancel := context.WithTimeout(ctx, scheduleTimeout)
-	defer cancel()
-	var seen decision
-	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		pod, err := t.Client.CoreV1().Pods(t.Namespace).Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			return false, fmt.Errorf("reading the test pod %s: %w", name, err)
-		}
-		seen = decisionOn(pod)
-		return seen.node != "" || seen.message != "", nil
-	})
-	if err != nil {
-		return seen, fmt.Errorf("the scheduler did not process the test pod %s within %s: %w", name, scheduleTimeout, err)
-	}
-	return seen, nil
+// processedByScheduler reports whether a pod is scheduled or marked unschedulable.
+func processedByScheduler(pod *corev1.Pod) (bool, error) {
+	d := decisionOn(pod)
+	return d.node != "" || d.message != "", nil
 }
 
 func decisionOn(pod *corev1.Pod) decision {
@@ -206,17 +161,19 @@ func keepsApart(pod *corev1.Pod) bool {
 	})
 }
 
-// refused verifies that anti-affinity kept the test pod Pending. The scheduler reports only the first reason for each
+// bePendingForAntiAffinity succeeds if anti-affinity kept the test pod Pending. The scheduler reports only the first reason for each
 // node, so a reason such as insufficient CPU or too many pods can hide an existing anti-affinity.
-func refused(r *conformance.Case, d decision) error {
-	const want = "want required anti-affinity on kubernetes.io/hostname"
-	switch {
-	case d.node != "":
-		return fmt.Errorf("a test pod with Vault's scheduling constraints was scheduled on node %s, which already runs a Vault pod; %s to keep it Pending", d.node, want)
-	case strings.Contains(d.message, "anti-affinity"):
-		return nil
-	case d.apart:
-		return r.Inconclusive("the test pod is Pending, but not because of anti-affinity: %q; make room for one more pod on the nodes that run Vault", d.message)
-	}
-	return fmt.Errorf("the test pod is Pending, but not because of anti-affinity, which the Vault pods do not have: %q; %s", d.message, want)
+func bePendingForAntiAffinity(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(d decision) error {
+		const want = "want required anti-affinity on kubernetes.io/hostname"
+		switch {
+		case d.node != "":
+			return fmt.Errorf("a test pod with Vault's scheduling constraints was scheduled on node %s, which already runs a Vault pod; %s to keep it Pending", d.node, want)
+		case strings.Contains(d.message, "anti-affinity"):
+			return nil
+		case d.apart:
+			return r.Inconclusive("the test pod is Pending, but not because of anti-affinity: %q; make room for one more pod on the nodes that run Vault", d.message)
+		}
+		return fmt.Errorf("the test pod is Pending, but not because of anti-affinity, which the Vault pods do not have: %q; %s", d.message, want)
+	})
 }

@@ -21,7 +21,7 @@ func TestDistinctNodes(t *testing.T) {
 		"pending": {[]corev1.Pod{pod("v", "vault-0", "", "")}, "vault-0 is not scheduled on a node"},
 		"none":    {nil, "no Vault pod"},
 	} {
-		err := distinctNodes(c.pods)
+		err := resultOf(c.pods, runOnDistinctNodes())
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -30,7 +30,7 @@ func TestDistinctNodes(t *testing.T) {
 
 func TestRefused(t *testing.T) {
 	r := &conformance.Case{}
-	if err := refused(r, decision{message: "0/5 nodes are available: 3 node(s) didn't match pod anti-affinity rules."}); err != nil {
+	if err := resultOf(decision{message: "0/5 nodes are available: 3 node(s) didn't match pod anti-affinity rules."}, bePendingForAntiAffinity(r)); err != nil {
 		t.Error(err)
 	}
 	for name, d := range map[string]decision{
@@ -38,16 +38,16 @@ func TestRefused(t *testing.T) {
 		"for another reason":   {message: "0/5 nodes are available: 3 node(s) didn't match Pod's node affinity/selector."},
 		"for no reason at all": {},
 	} {
-		if err := refused(r, d); !conformance.IsFailure(err) {
+		if err := resultOf(d, bePendingForAntiAffinity(r)); !conformance.IsFailure(err) {
 			t.Errorf("%s: %v, want it to fail", name, err)
 		}
 	}
 	// The scheduler names the first reason of each node only.
 	for _, message := range []string{"0/5 nodes are available: 3 Insufficient cpu.", "0/5 nodes are available: 3 Too many pods.", "0/5 nodes are available: 3 node(s) were unschedulable."} {
-		if err := refused(r, decision{message: message, apart: true}); err == nil || conformance.IsFailure(err) {
+		if err := resultOf(decision{message: message, apart: true}, bePendingForAntiAffinity(r)); err == nil || conformance.IsFailure(err) {
 			t.Errorf("%s %v, want inconclusive", message, err)
 		}
-		if err := refused(r, decision{message: message}); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "which the Vault pods do not have") {
+		if err := resultOf(decision{message: message}, bePendingForAntiAffinity(r)); !conformance.IsFailure(err) || !strings.Contains(err.Error(), "which the Vault pods do not have") {
 			t.Errorf("%s Without anti-affinity: %v, want it to fail", message, err)
 		}
 	}
@@ -79,7 +79,7 @@ func TestTwinLooksLikeAReplica(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/name": "vault"}},
 		Spec:       corev1.PodSpec{NodeSelector: map[string]string{"dedicated": "vault"}, Affinity: &corev1.Affinity{PodAntiAffinity: anti}},
 	}
-	twin := twinOf(template, []corev1.Pod{pod("v", "vault-0", "a", ""), pod("v", "vault-1", "b", "")}, "run-1", "prober")
+	twin := extraReplica(template, []corev1.Pod{pod("v", "vault-0", "a", ""), pod("v", "vault-1", "b", "")}, "run-1", "prober")
 	required := twin.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	switch {
 	case twin.Labels["app.kubernetes.io/name"] != "vault" || twin.Labels[target.RunLabel] != "run-1":
@@ -95,7 +95,7 @@ func TestTwinLooksLikeAReplica(t *testing.T) {
 		t.Error("the twin could get an address, which a Service may publish")
 	}
 	template.Spec.Affinity = nil
-	if twinOf(template, nil, "r", "prober").Spec.Affinity.PodAntiAffinity != nil {
+	if extraReplica(template, nil, "r", "prober").Spec.Affinity.PodAntiAffinity != nil {
 		t.Error("the twin has an anti-affinity that the template lacks")
 	}
 }

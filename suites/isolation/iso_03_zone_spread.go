@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -36,39 +37,24 @@ var iso03 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(iso03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	nodes, err := r.Target.Nodes(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(iso03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the zones of the Vault pods")
+	pods := conformance.Observe(r.Target.Pods(ctx))
+	nodes := conformance.Observe(r.Target.Nodes(ctx))
+	template := conformance.Observe(r.Target.Template(ctx))
 	eligible := zonesFor(nodes, template.Spec)
 	r.Measure("zones_total", float64(len(eligible)))
 	if len(eligible) < 2 {
 		return r.Undecidable("the nodes available to Vault are in %d zones (label %s: %s), so the pods cannot be spread", len(eligible), target.ZoneLabel, strings.Join(eligible, ", "))
 	}
-	if err := spreads(template); err != nil {
-		return err
-	}
-	if err := spread(pods, nodes, eligible); err != nil {
-		return err
-	}
-	if err := r.Requires(ctx, "the zones of the volumes",
+	g.Expect(template).To(conformance.Matcher(requireZoneSpread))
+	g.Expect(pods).To(beSpreadEvenly(nodes, eligible))
+
+	r.By("reading the zones of their volumes")
+	conformance.Prepare(r.Requires(ctx, "the zones of the volumes",
 		target.Permission{Verb: "get", Resource: "persistentvolumeclaims", Namespace: r.Target.Namespace},
-		target.Permission{Verb: "get", Resource: "persistentvolumes"}); err != nil {
-		return err
-	}
-	volumes, err := volumesOf(ctx, r.Target, pods)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+		target.Permission{Verb: "get", Resource: "persistentvolumes"}))
+	volumes := conformance.Observe(volumesOf(ctx, r.Target, pods))
 	moved := 0
 	for _, v := range volumes {
 		if v.pod.CreationTimestamp.Sub(v.volume.CreationTimestamp.Time) > time.Minute {
@@ -76,7 +62,12 @@ var _ = conformance.It(iso03, conformance.Conformance, func(ctx ginkgo.SpecConte
 		}
 	}
 	r.Measure("pods_rescheduled_total", float64(moved))
-	return inZoneOfPod(volumes, nodes)
+	g.Expect(volumes).To(beUsableInZoneOfPod(nodes))
+	return nil
+})
+
+var _ = conformance.Lint(iso03, conformance.Static{
+	Body: ofTemplate(requireZoneSpread), Remaining: "the zones of the nodes and the volumes", Settings: []string{"topologySpreadConstraints"},
 })
 
 // zonesFor returns the sorted zones of the nodes that the pod template can use. Like the scheduler, it ignores cordoned
@@ -91,8 +82,8 @@ func zonesFor(nodes []corev1.Node, spec corev1.PodSpec) []string {
 	return slices.Sorted(maps.Keys(zones))
 }
 
-// spreads verifies that the template has a hard topology spread constraint across zones.
-func spreads(template corev1.PodTemplateSpec) error {
+// requireZoneSpread verifies that the template has a hard topology spread constraint across zones.
+func requireZoneSpread(template corev1.PodTemplateSpec) error {
 	var seen []string
 	for _, c := range template.Spec.TopologySpreadConstraints {
 		what := fmt.Sprintf("%s maxSkew=%d %s", c.TopologyKey, c.MaxSkew, c.WhenUnsatisfiable)
@@ -113,32 +104,34 @@ func spreads(template corev1.PodTemplateSpec) error {
 	return fmt.Errorf("the pod template's topologySpreadConstraints are %s; want one on %s with maxSkew 1 and DoNotSchedule for the Vault pods (server.topologySpreadConstraints in HashiCorp's chart)", strings.Join(seen, ", "), target.ZoneLabel)
 }
 
-// spread verifies that the pods are currently spread across the eligible zones with a skew of at most 1.
-func spread(pods []corev1.Pod, nodes []corev1.Node, eligible []string) error {
-	if len(pods) == 0 {
-		return errors.New("there is no Vault pod")
-	}
-	in := map[string][]string{}
-	for _, z := range eligible {
-		in[z] = nil
-	}
-	for _, p := range pods {
-		zone := zoneOf(p.Spec.NodeName, nodes)
-		if zone == "" {
-			return fmt.Errorf("Vault pod %s is on node %q, which has no zone (label %s)", p.Name, p.Spec.NodeName, target.ZoneLabel)
+// beSpreadEvenly succeeds if the pods are currently spread across the eligible zones with a skew of at most 1.
+func beSpreadEvenly(nodes []corev1.Node, eligible []string) OmegaMatcher {
+	return conformance.Matcher(func(pods []corev1.Pod) error {
+		if len(pods) == 0 {
+			return errors.New("there is no Vault pod")
 		}
-		in[zone] = append(in[zone], p.Name)
-	}
-	most, least := 0, len(pods)
-	var words []string
-	for _, z := range slices.Sorted(maps.Keys(in)) {
-		most, least = max(most, len(in[z])), min(least, len(in[z]))
-		words = append(words, fmt.Sprintf("%s has %d (%s)", z, len(in[z]), strings.Join(in[z], ", ")))
-	}
-	if most-least > 1 {
-		return fmt.Errorf("the Vault pods are spread unevenly: zone %s; want at most 1 more in one zone than in another", strings.Join(words, ", "))
-	}
-	return nil
+		in := map[string][]string{}
+		for _, z := range eligible {
+			in[z] = nil
+		}
+		for _, p := range pods {
+			zone := zoneOf(p.Spec.NodeName, nodes)
+			if zone == "" {
+				return fmt.Errorf("Vault pod %s is on node %q, which has no zone (label %s)", p.Name, p.Spec.NodeName, target.ZoneLabel)
+			}
+			in[zone] = append(in[zone], p.Name)
+		}
+		most, least := 0, len(pods)
+		var words []string
+		for _, z := range slices.Sorted(maps.Keys(in)) {
+			most, least = max(most, len(in[z])), min(least, len(in[z]))
+			words = append(words, fmt.Sprintf("%s has %d (%s)", z, len(in[z]), strings.Join(in[z], ", ")))
+		}
+		if most-least > 1 {
+			return fmt.Errorf("the Vault pods are spread unevenly: zone %s; want at most 1 more in one zone than in another", strings.Join(words, ", "))
+		}
+		return nil
+	})
 }
 
 func zoneOf(node string, nodes []corev1.Node) string {

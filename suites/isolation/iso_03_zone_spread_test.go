@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -43,8 +44,8 @@ func TestSpreads(t *testing.T) {
 		edit(&c)
 		return corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: vaultLabels}, Spec: corev1.PodSpec{TopologySpreadConstraints: []corev1.TopologySpreadConstraint{c}}}
 	}
-	expectError(t, "right", spreads(template(func(*corev1.TopologySpreadConstraint) {})))
-	expectError(t, "none", spreads(corev1.PodTemplateSpec{}), "are none; want one on topology.kubernetes.io/zone")
+	expectError(t, "right", requireZoneSpread(template(func(*corev1.TopologySpreadConstraint) {})))
+	expectError(t, "none", requireZoneSpread(corev1.PodTemplateSpec{}), "are none; want one on topology.kubernetes.io/zone")
 	for name, c := range map[string]struct {
 		edit func(*corev1.TopologySpreadConstraint)
 		want string
@@ -58,7 +59,7 @@ func TestSpreads(t *testing.T) {
 			c.LabelSelector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: "a", Operator: "Likes"}}
 		}, "invalid selector"},
 	} {
-		expectError(t, name, spreads(template(c.edit)), c.want)
+		expectError(t, name, requireZoneSpread(template(c.edit)), c.want)
 	}
 }
 
@@ -70,13 +71,13 @@ func TestSpread(t *testing.T) {
 		return pods
 	}
 	zones := []string{"a", "b", "c"}
-	expectError(t, "one each", spread(on("n1", "n2", "n3"), threeZones, zones))
-	expectError(t, "two zones are left", spread(on("n1", "n2", "n1"), threeZones, zones[:2]))
-	expectError(t, "two in one", spread(on("n1", "n1", "n2"), threeZones, zones), "a has 2 (vault-0, vault-1)", "c has 0 ()")
-	expectError(t, "all in one", spread(on("n1", "n1", "n1"), threeZones, zones), "a has 3")
-	expectError(t, "no zone", spread(on("n1", "n9"), threeZones, zones), `vault-1 is on node "n9", which has no zone`)
-	expectError(t, "pending", spread(on(""), threeZones, zones), "vault-0")
-	expectError(t, "no pod", spread(nil, threeZones, zones), "no Vault pod")
+	expectError(t, "one each", resultOf(on("n1", "n2", "n3"), beSpreadEvenly(threeZones, zones)))
+	expectError(t, "two zones are left", resultOf(on("n1", "n2", "n1"), beSpreadEvenly(threeZones, zones[:2])))
+	expectError(t, "two in one", resultOf(on("n1", "n1", "n2"), beSpreadEvenly(threeZones, zones)), "a has 2 (vault-0, vault-1)", "c has 0 ()")
+	expectError(t, "all in one", resultOf(on("n1", "n1", "n1"), beSpreadEvenly(threeZones, zones)), "a has 3")
+	expectError(t, "no zone", resultOf(on("n1", "n9"), beSpreadEvenly(threeZones, zones)), `vault-1 is on node "n9", which has no zone`)
+	expectError(t, "pending", resultOf(on(""), beSpreadEvenly(threeZones, zones)), "vault-0")
+	expectError(t, "no pod", resultOf(nil, beSpreadEvenly(threeZones, zones)), "no Vault pod")
 }
 
 func affine(name string, requirements ...corev1.NodeSelectorRequirement) corev1.PersistentVolume {
@@ -108,9 +109,9 @@ func TestInZoneOfPod(t *testing.T) {
 		"a node gone":     {affine("pv", nodeRequirement(corev1.LabelHostname, corev1.NodeSelectorOpIn, "n9")), []string{"zones []"}},
 		"unreadable":      {affine("pv", nodeRequirement(corev1.LabelHostname, "Likes", "n1")), []string{"reading the node affinity of volume pv"}},
 	} {
-		expectError(t, name, inZoneOfPod([]held{{p, c.volume}}, threeZones), c.want...)
+		expectError(t, name, resultOf([]podVolume{{p, c.volume}}, beUsableInZoneOfPod(threeZones)), c.want...)
 	}
-	expectError(t, "no volume", inZoneOfPod(nil, threeZones), "no persistent volume")
+	expectError(t, "no volume", resultOf(nil, beUsableInZoneOfPod(threeZones)), "no persistent volume")
 }
 
 func TestAdmits(t *testing.T) {
@@ -118,14 +119,14 @@ func TestAdmits(t *testing.T) {
 	byName := corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchFields: []corev1.NodeSelectorRequirement{nodeRequirement("metadata.name", corev1.NodeSelectorOpIn, "n1")}}}}
 	large := corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}, {MatchExpressions: []corev1.NodeSelectorRequirement{nodeRequirement("size", corev1.NodeSelectorOpGt, "4")}}}}
 	for name, selector := range map[string]corev1.NodeSelector{"by name": byName, "the second term": large} {
-		if ok, err := admits(selector, n); !ok || err != nil {
+		if ok, err := kube.Admits(selector, n); !ok || err != nil {
 			t.Errorf("%s: %v (%v)", name, ok, err)
 		}
 	}
-	if ok, _ := admits(byName, zoned("n2", "a")); ok {
+	if ok, _ := kube.Admits(byName, zoned("n2", "a")); ok {
 		t.Error("another name is admitted")
 	}
-	if ok, _ := admits(corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}, n); ok {
+	if ok, _ := kube.Admits(corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}, n); ok {
 		t.Error("an empty term admits a node; Kubernetes says that it matches none")
 	}
 }

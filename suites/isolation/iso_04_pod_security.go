@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -43,48 +45,68 @@ kubectl label namespace NAMESPACE pod-security.kubernetes.io/enforce=restricted
 	},
 }
 
-var _ = conformance.It(iso04, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the namespace's Pod Security level")
 	ns, err := r.Target.Client.CoreV1().Namespaces().Get(ctx, r.Target.Namespace, metav1.GetOptions{})
 	if err != nil {
-		return r.ObservationError(fmt.Errorf("reading namespace %s: %w", r.Target.Namespace, err))
+		return r.Inconclusive("reading namespace %s: %w", r.Target.Namespace, err)
 	}
-	enforced := enforces(*ns)
+	unenforced := enforces(*ns)
 	what := "admission with dry runs"
-	if enforced != nil {
-		what = fmt.Sprintf("with a dry run whether another admission controller rejects privileged pods (%v)", enforced)
+	if unenforced != nil {
+		what = fmt.Sprintf("with a dry run whether another admission controller rejects privileged pods (%v)", unenforced)
 	}
-	if err := r.Requires(ctx, what, target.Permission{Verb: "create", Resource: "pods", Namespace: r.Target.Namespace}); err != nil {
-		return err
+
+	r.By("creating unrestricted pods and copies of the Vault pods with a dry run")
+	conformance.Prepare(r.Requires(ctx, what, target.Permission{Verb: "create", Resource: "pods", Namespace: r.Target.Namespace}))
+	pods := conformance.Observe(r.Target.Pods(ctx))
+	template := conformance.Observe(r.Target.Template(ctx))
+	var rulings []ruling
+	for _, a := range slices.Concat(intruders(newProbeSet(r)), vaultPodCopies(template, pods, r.ID)) {
+		observed := conformance.Observe(apply(ctx, r.Target, a))
+		conformance.Prepare(observed.forWorkloads(ctx, r.Target, template.Spec.ServiceAccountName))
+		rulings = append(rulings, observed)
 	}
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
+	r.Measure("pods_refused_total", float64(countRefused(rulings)))
+	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(rulings).To(admitOnlyRestrictedPods(r.Target.Namespace)) }); err != nil {
+		return errors.Join(err, unenforced, refusedNext(template.Spec, unenforced))
 	}
+	if unenforced != nil {
+		r.Note("%v; however, no such pod is admitted: %s", unenforced, refusals(rulings))
+	}
+	g.Expect(template).To(haveStartableImages(pods))
+	return nil
+})
+
+var _ = conformance.Lint(iso04, conformance.Static{
+	Body: staticPodSecurity, Remaining: "what the namespace admits", Settings: []string{"hostNetwork", "hostPID", "hostIPC", "hostPath", "securityContext"},
+})
+
+func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	applicants := slices.Concat(intruders(newProbeSet(r)), vaultPodCopies(template, pods, r.ID))
-	var rulings []ruling
-	for _, a := range applicants {
-		observed, err := apply(ctx, r.Target, a)
-		if err == nil {
-			err = observed.forWorkloads(ctx, r.Target, template.Spec.ServiceAccountName)
-		}
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		rulings = append(rulings, observed)
+	// OpenShift assigns the user, so manifests for it set none, and it adds the rest of the security context too.
+	openShift := hasGroup(r, "route.openshift.io") || slices.ContainsFunc(template.Spec.Containers, func(c corev1.Container) bool {
+		return strings.Contains(c.Image, "redhat") || strings.Contains(c.Image, "-ubi")
+	})
+	lacks := hostAccess(template.Spec)
+	if pod := template.Spec.SecurityContext; len(lacks) == 0 && openShift && (pod == nil || pod.RunAsUser == nil) {
+		return r.Skip("the manifests are for OpenShift, which sets the security context when it admits a pod")
 	}
-	r.Measure("pods_refused_total", float64(countRefused(rulings)))
-	if err := admission(r.Target.Namespace, rulings); err != nil {
-		return errors.Join(err, enforced, refusedNext(template.Spec, enforced))
+	if lacks = append(lacks, unrestricted(template.Spec)...); len(lacks) > 0 {
+		return fmt.Errorf("the Vault pods violate the restricted Pod Security Standard: they need %s (server.statefulSet.securityContext in HashiCorp's chart)", strings.Join(lacks, "; "))
 	}
-	if enforced != nil {
-		r.Note("%v; however, no such pod is admitted: %s", enforced, refusals(rulings))
+	namespace, err := r.Target.Client.CoreV1().Namespaces().Get(ctx, r.Target.Namespace, metav1.GetOptions{})
+	if err != nil {
+		return r.ObservationError(err)
 	}
-	return startable(template, pods)
-})
+	if enforces(*namespace) != nil {
+		r.Warn("the manifests do not label namespace %s with %s=%s: set the label, unless another admission controller rejects privileged pods", namespace.Name, enforceLabel, restricted)
+	}
+	return nil
+}
 
 // enforces verifies that the namespace's label enforces the restricted standard.
 func enforces(ns corev1.Namespace) error {
@@ -118,10 +140,7 @@ func vaultPodCopies(template corev1.PodTemplateSpec, pods []corev1.Pod, run stri
 	for i := range list {
 		pod := list[i].pod
 		pod.Name = fmt.Sprintf("vaultproof-iso-04-resident-%d-%s", i, run)
-		if pod.Labels == nil {
-			pod.Labels = map[string]string{}
-		}
-		pod.Labels[target.RunLabel] = run
+		pod.Labels = labels.Merge(pod.Labels, labels.Set{target.RunLabel: run})
 		// Clear the fields that are specific to a running pod and irrelevant to admission.
 		pod.Spec.NodeName, pod.Spec.EphemeralContainers, pod.Spec.Hostname, pod.Spec.Subdomain = "", nil, "", ""
 	}
@@ -165,15 +184,17 @@ func apply(ctx context.Context, t *target.Target, a applicant) (ruling, error) {
 	return ruling{applicant: a, refusal: err.Error()}, nil
 }
 
-// startable verifies that the template's images can start under the restricted standard. An image that already runs in
+// haveStartableImages succeeds if the template's images can start under the restricted standard. An image that already runs in
 // a Vault pod is accepted regardless of its tag, because it must have been rebuilt.
-func startable(template corev1.PodTemplateSpec, pods []corev1.Pod) error {
-	for _, c := range template.Spec.Containers {
-		if err := target.Startable(c.Image); err != nil && !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return runs(p, c) }) {
-			return fmt.Errorf("container %s of the next Vault pod: %w", c.Name, err)
+func haveStartableImages(pods []corev1.Pod) OmegaMatcher {
+	return conformance.Matcher(func(template corev1.PodTemplateSpec) error {
+		for _, c := range template.Spec.Containers {
+			if err := target.Startable(c.Image); err != nil && !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return runs(p, c) }) {
+				return fmt.Errorf("container %s of the next Vault pod: %w", c.Name, err)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // runs reports whether the pod has a ready container with the same name and image.
@@ -202,20 +223,22 @@ func refusals(rulings []ruling) string {
 	return strings.Join(words, "; ")
 }
 
-// admission verifies that the API server admitted and rejected the right pods. Any admission controller may do the
+// admitOnlyRestrictedPods succeeds if the API server admitted and rejected the right pods. Any admission controller may do the
 // rejecting, because the compliant control pod shows that the violation was the cause.
-func admission(namespace string, rulings []ruling) error {
-	var wrong []string
-	for _, r := range rulings {
-		switch {
-		case r.admit && r.refusal != "":
-			wrong = append(wrong, fmt.Sprintf("%s is rejected: %s", r.what, r.refusal))
-		case !r.admit && r.refusal == "":
-			wrong = append(wrong, r.what+" is admitted")
+func admitOnlyRestrictedPods(namespace string) OmegaMatcher {
+	return conformance.Matcher(func(rulings []ruling) error {
+		var wrong []string
+		for _, r := range rulings {
+			switch {
+			case r.admit && r.refusal != "":
+				wrong = append(wrong, fmt.Sprintf("%s is rejected: %s", r.what, r.refusal))
+			case !r.admit && r.refusal == "":
+				wrong = append(wrong, r.what+" is admitted")
+			}
 		}
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("in namespace %s, %s; want unrestricted pods rejected and the Vault pods admitted", namespace, strings.Join(wrong, "; "))
+		if len(wrong) == 0 {
+			return nil
+		}
+		return fmt.Errorf("in namespace %s, %s; want unrestricted pods rejected and the Vault pods admitted", namespace, strings.Join(wrong, "; "))
+	})
 }

@@ -65,3 +65,26 @@ func unrestricted(spec corev1.PodSpec) []string {
 	}
 	return lacks
 }
+
+// hostAccess lists what even the baseline standard forbids.
+func hostAccess(spec corev1.PodSpec) (lacks []string) {
+	for _, field := range []struct {
+		name string
+		set  bool
+	}{{"hostNetwork", spec.HostNetwork}, {"hostPID", spec.HostPID}, {"hostIPC", spec.HostIPC}} {
+		if field.set {
+			lacks = append(lacks, field.name+": false")
+		}
+	}
+	for _, v := range spec.Volumes {
+		if v.HostPath != nil {
+			lacks = append(lacks, "no hostPath in volume "+v.Name)
+		}
+	}
+	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+		if c.SecurityContext != nil && c.SecurityContext.Privileged != nil && *c.SecurityContext.Privileged {
+			lacks = append(lacks, "privileged: false in container "+c.Name)
+		}
+	}
+	return lacks
+}

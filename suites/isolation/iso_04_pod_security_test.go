@@ -112,15 +112,15 @@ func TestAdmission(t *testing.T) {
 	ruled := func(refusals ...string) []ruling {
 		return []ruling{{applicant: good, refusal: refusals[0]}, {applicant: bad, refusal: refusals[1]}}
 	}
-	expectError(t, "right", admission("vault", ruled("", violates)))
-	expectError(t, "Vault is refused", admission("vault", ruled(violates, violates)), "vault-0 as it is is rejected", "privileged")
-	expectError(t, "all is admitted", admission("vault", ruled("", "")), "in namespace vault, a privileged pod is admitted")
+	expectError(t, "right", resultOf(ruled("", violates), admitOnlyRestrictedPods("vault")))
+	expectError(t, "Vault is refused", resultOf(ruled(violates, violates), admitOnlyRestrictedPods("vault")), "vault-0 as it is is rejected", "privileged")
+	expectError(t, "all is admitted", resultOf(ruled("", ""), admitOnlyRestrictedPods("vault")), "in namespace vault, a privileged pod is admitted")
 	// Any admission controller may reject the pod, such as OpenShift's constraints or a policy engine.
 	for _, refusal := range []string{
 		`pods "x" is forbidden: unable to validate against any security context constraint: [provider restricted-v2: Privileged containers are not allowed]`,
 		`admission webhook "validate.kyverno.svc-fail" denied the request`,
 	} {
-		expectError(t, refusal, admission("vault", ruled("", refusal)))
+		expectError(t, refusal, resultOf(ruled("", refusal), admitOnlyRestrictedPods("vault")))
 		if got := refusals(ruled("", refusal)); got != refusal {
 			t.Errorf("refused for %q, want %q", got, refusal)
 		}
@@ -196,10 +196,10 @@ func TestStartable(t *testing.T) {
 	}
 	next := corev1.PodTemplateSpec{Spec: vault("hashicorp/vault:2.0.1")}
 	live := corev1.Pod{Spec: vault("hashicorp/vault:1.21.1"), Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", Ready: true}}}}
-	expectError(t, "an upgrade that cannot start", startable(next, []corev1.Pod{live}), "container vault", "hashicorp/vault:2.0.1", "IPC_LOCK", "use Vault 2.0.2")
-	expectError(t, "the version that runs", startable(corev1.PodTemplateSpec{Spec: live.Spec}, []corev1.Pod{live}))
+	expectError(t, "an upgrade that cannot start", resultOf(next, haveStartableImages([]corev1.Pod{live})), "container vault", "hashicorp/vault:2.0.1", "IPC_LOCK", "use Vault 2.0.2")
+	expectError(t, "the version that runs", resultOf(corev1.PodTemplateSpec{Spec: live.Spec}, haveStartableImages([]corev1.Pod{live})))
 	live.Spec = vault("hashicorp/vault:2.0.1")
-	expectError(t, "an image that already runs", startable(next, []corev1.Pod{live}))
+	expectError(t, "an image that already runs", resultOf(next, haveStartableImages([]corev1.Pod{live})))
 	live.Status.ContainerStatuses[0].Ready = false
-	expectError(t, "an upgrade that hangs at its first pod", startable(next, []corev1.Pod{live}), "IPC_LOCK")
+	expectError(t, "an upgrade that hangs at its first pod", resultOf(next, haveStartableImages([]corev1.Pod{live})), "IPC_LOCK")
 }

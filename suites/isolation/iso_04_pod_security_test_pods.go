@@ -85,7 +85,7 @@ func (r *ruling) forWorkloads(ctx context.Context, t *target.Target, vault strin
 		return nil
 	}
 	for _, account := range slices.Compact([]string{"default", cmp.Or(vault, "default")}) {
-		observed, err := ask(ctx, t, account, question{ResourceAttributes: authorizationv1.ResourceAttributes{
+		observed, err := reviewAccess(ctx, t, account, accessRequest{ResourceAttributes: authorizationv1.ResourceAttributes{
 			Namespace: t.Namespace, Group: "security.openshift.io", Resource: "securitycontextconstraints", Name: r.constraint, Verb: "use",
 		}})
 		if err != nil {

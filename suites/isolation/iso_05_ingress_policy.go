@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -41,47 +44,64 @@ spec:
 	},
 }
 
-var _ = conformance.It(iso05, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	s, err := readPolicyContext(ctx, r)
-	if err != nil {
+var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	if err := requireProbePermissions(ctx, r); err != nil {
 		return err
 	}
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	r.By("reading the NetworkPolicies and Vault's ports")
+	s := conformance.Observe(readPolicyContext(ctx, r.Target))
+	pods := conformance.Observe(r.Target.Pods(ctx))
 	clusterPort := int32(r.Target.ClusterPort(r.Traits.Servers))
 	ports := portsOf(s.template.Spec, r.Target, clusterPort)
-	vault, err := vaultPorts(pods, ports)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	vault := conformance.Observe(vaultPorts(pods, ports))
+
+	r.By("starting a control pod that listens on the same ports")
 	p := newProbeSet(r)
-	host, err := p.host(ctx, ports.hosted())
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	probePods, left, err := s.applicableProbes(ingressProbes(r.Target.Namespace, s.like, vault, controls(host, elsewhere(r.Target.Namespace), ports)))
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	for _, who := range left {
+	host := conformance.Observe(p.host(ctx, ports.hosted()))
+
+	r.By("connecting to every port from test pods")
+	probePods, untested, err := s.applicableProbes(ingressProbes(r.Target.Namespace, s.like, vault, controls(host, p.away, ports)))
+	conformance.Prepare(err)
+	for _, who := range untested {
 		r.Note("%s was not tested: no NetworkPolicy for the Vault pods allows ingress based on those labels", who)
 	}
-	all, err := p.visit(ctx, probePods)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	r.Measure("connections_shut_total", float64(count(all, shut)))
-	r.Measure("connections_open_total", float64(count(all, open)))
-	if err := noneReachable(all, s.guard); err != nil {
-		return err
-	}
-	if err := s.around.onlyPeersAllowed(s.template.Labels, clusterPort, declared(s.template.Spec)); err != nil {
-		return err
-	}
-	return r.ObservationError(errors.Join(unanswered(all), controlsReachable(all)))
+	connections := conformance.Observe(p.visit(ctx, probePods))
+	r.Measure("connections_shut_total", float64(count(connections, shut)))
+	r.Measure("connections_open_total", float64(count(connections, open)))
+	g.Expect(connections).To(blockForbiddenEndpoints(s.guard))
+	g.Expect(s.around).To(allowOnlyPeers(s.template, clusterPort))
+	g.Expect(connections).To(beConclusive(r))
+	return nil
 })
+
+var _ = conformance.Lint(iso05, conformance.Static{Body: ofPolicies(staticIngress), Remaining: policiesEnforced, Settings: []string{"ingress"}})
+
+func staticIngress(r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+	policies, err := s.over(template.Labels)
+	if err != nil {
+		return err
+	}
+	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !restricts(p, networkingv1.PolicyTypeIngress) })
+	apiPort, clusterPort := int32(r.Target.Port()), int32(r.Target.ClusterPort(nil))
+	if len(policies) == 0 {
+		return fmt.Errorf("no NetworkPolicy in the manifests restricts ingress to the Vault pods, so every pod can reach ports %d and %d", apiPort, clusterPort)
+	}
+	for _, p := range policies {
+		for _, rule := range peerRules(p, networkingv1.PolicyTypeIngress) {
+			// The check on a cluster connects from a pod without labels.
+			unlabeled, err := s.anyPeerMatches(rule.peers, labels.Set{}, netip.Addr{})
+			if err != nil {
+				return fmt.Errorf("NetworkPolicy %s has an invalid ingress rule: %w", p.Name, err)
+			}
+			for _, port := range []int32{apiPort, clusterPort} {
+				if unlabeled && opens(rule.ports, port, declared(template.Spec)) {
+					return fmt.Errorf("NetworkPolicy %s allows a pod without labels to connect to port %d of the Vault pods, want only the Vault pods and selected clients (server.networkPolicy.ingress in HashiCorp's chart)", p.Name, port)
+				}
+			}
+		}
+	}
+	return s.onlyPeersAllowed(template.Labels, clusterPort, declared(template.Spec))
+}
 
 // declared returns the ports that the pod's containers declare.
 func declared(spec corev1.PodSpec) (all []corev1.ContainerPort) {
@@ -93,14 +113,16 @@ func declared(spec corev1.PodSpec) (all []corev1.ContainerPort) {
 
 // ports groups the ports of a Vault pod by who may connect to them.
 type ports struct {
-	client  []int32 // clients and peers
-	peer    []int32 // peers only
-	spare   []int32 // peers only; may have no listener
-	scraper []int32 // metrics scrapers
-	beside  []int32 // ports of other containers in the pod, which unrelated pods must not reach
+	client     []int32 // clients and peers
+	peer       []int32 // peers only
+	spare      []int32 // peers only; may have no listener
+	scraper    []int32 // metrics scrapers
+	additional []int32 // ports of other containers in the pod, which unrelated pods must not reach
 }
 
-func (p ports) all() []int32 { return slices.Concat(p.client, p.peer, p.spare, p.scraper, p.beside) }
+func (p ports) all() []int32 {
+	return slices.Concat(p.client, p.peer, p.spare, p.scraper, p.additional)
+}
 
 // hosted returns the ports on which a non-root test pod can listen.
 func (p ports) hosted() []int32 {
@@ -121,7 +143,7 @@ func portsOf(spec corev1.PodSpec, t *target.Target, clusterPort int32) ports {
 			case c.Name == t.Container:
 				p.spare = append(p.spare, port.ContainerPort)
 			default:
-				p.beside = append(p.beside, port.ContainerPort)
+				p.additional = append(p.additional, port.ContainerPort)
 			}
 		}
 	}
@@ -156,7 +178,7 @@ const (
 	forPeers      = "peer"
 	forSpare      = "spare"
 	forScrapers   = "scraper"
-	forAdditional = "beside"
+	forAdditional = "additional"
 )
 
 // vaultPorts lists the ports of all Vault pods.

@@ -4,12 +4,20 @@ import (
 	"fmt"
 	"time"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
+
+// allowOnlyPeers is the matcher for onlyPeersAllowed, which lint also uses.
+func allowOnlyPeers(vault corev1.PodTemplateSpec, clusterPort int32) OmegaMatcher {
+	return conformance.Matcher(func(s surroundings) error { return s.onlyPeersAllowed(vault.Labels, clusterPort, declared(vault.Spec)) })
+}
 
 // onlyPeersAllowed verifies from the policy specs that only Vault pods may reach the cluster port. Probe pods cannot
 // show this, because they lack the labels of a third-party policy's clients, and such policies often list all of

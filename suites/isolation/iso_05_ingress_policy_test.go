@@ -91,7 +91,7 @@ func TestApplicableProbes(t *testing.T) {
 func TestIngressProbes(t *testing.T) {
 	vault := pod("vault", "vault-0", "a", "")
 	vault.Status.PodIP = "10.0.0.9"
-	p := ports{client: []int32{8200}, peer: []int32{8201}, spare: []int32{8202}, scraper: []int32{8210}, beside: []int32{9102}}
+	p := ports{client: []int32{8200}, peer: []int32{8201}, spare: []int32{8202}, scraper: []int32{8210}, additional: []int32{9102}}
 	podPorts, err := vaultPorts([]corev1.Pod{vault}, p)
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func TestIngressProbes(t *testing.T) {
 			t.Errorf("%s has no control: %v", g.role, by)
 		}
 		// Without a policy, every probe pod reaches every port.
-		expectError(t, "no policy: "+g.role, noneReachable(all, ""), g.who)
+		expectError(t, "no policy: "+g.role, resultOf(all, blockForbiddenEndpoints("")), g.who)
 		delete(want, g.role)
 	}
 	if len(want) > 0 {

@@ -4,12 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -54,69 +57,95 @@ var iso06 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(iso06, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	s, err := readPolicyContext(ctx, r)
-	if err != nil {
+var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	if err := requireProbePermissions(ctx, r); err != nil {
 		return err
 	}
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	traits, err := r.Target.Traits(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	needed, err := requiredEndpoints(ctx, r.Target, pods, traits)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	written, err := s.around.egressOf(s.template.Labels)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	r.By("reading the NetworkPolicies and the endpoints that Vault needs")
+	s := conformance.Observe(readPolicyContext(ctx, r.Target))
+	pods := conformance.Observe(r.Target.Pods(ctx))
+	traits := conformance.Observe(r.Target.Traits(ctx))
+	needed := conformance.Observe(requiredEndpoints(ctx, r.Target, pods, traits))
+	rules := conformance.Observe(s.around.egressOf(s.template.Labels))
 	if slices.Contains(cloudSeals, traits.Seal) {
-		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
+		rules.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 		r.Note("unrestricted HTTPS egress is accepted for the %s seal, because its addresses change; a private KMS endpoint would make it unnecessary", traits.Seal)
 	}
-	if i := slices.IndexFunc(needed, func(d endpoint) bool { return d.address == r.Target.Outside }); i >= 0 {
-		return r.Inconclusive("the external host %s is %s, which Vault needs: set outside in the target file to a different host", r.Target.Outside, needed[i].to)
+	for _, e := range needed {
+		g.Expect(e.address).NotTo(Equal(r.Target.Outside),
+			r.Inconclusive("the external host %s is %s, which Vault needs: set outside in the target file to a different host", r.Target.Outside, e.to))
 	}
+
+	r.By("connecting from a test pod under Vault's policies, and from a control pod")
 	p := newProbeSet(r)
-	host, err := p.host(ctx, []int32{hostPort})
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	all, err := p.visit(ctx, egressProbes(r.Target.Namespace, s.like, needed, host, forbidden(r.Target.Outside, pods, written.spared)))
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	all = excludeOwnNode(all)
-	for _, f := range unproved(all) {
+	host := conformance.Observe(p.host(ctx, []int32{hostPort}))
+	probePods := egressProbes(r.Target.Namespace, s.like, needed, host, forbidden(r.Target.Outside, pods, rules.spared))
+	connections := excludeOwnNode(conformance.Observe(p.visit(ctx, probePods)))
+	for _, f := range unproved(connections) {
 		r.Note("%s (%s) is also unreachable from the control pod (%s), so it cannot show that Vault's egress is restricted", f.to, f.address, f.Error)
 	}
-	r.Measure("connections_shut_total", float64(count(all, shut)))
-	r.Measure("connections_open_total", float64(count(all, open)))
-	r.Measure("connections_outside_total", float64(connectionsTo(r.Target.Outside, all)))
-	cut := s.around.cutOff(r, all, written, s.template.Labels, declared(s.template.Spec))
-	if cut, err = unlessOthersOpen(ctx, r, cut); err != nil {
-		return r.ObservationError(err)
-	}
-	if err := errors.Join(cut, noneReachable(all, s.guard)); err != nil {
+	r.Measure("connections_shut_total", float64(count(connections, shut)))
+	r.Measure("connections_open_total", float64(count(connections, open)))
+	r.Measure("connections_outside_total", float64(connectionsTo(r.Target.Outside, connections)))
+
+	r.By("comparing the connections with the policies")
+	blocked := r.Intercept(ctx, func(g Gomega) {
+		g.Expect(connections).To(reachRequiredEndpoints(r, s.around, rules, s.template.Labels, declared(s.template.Spec)))
+	})
+	reached := r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) })
+	if err := errors.Join(conformance.Observe(unlessOthersOpen(ctx, r, blocked)), reached); err != nil {
 		return err
 	}
-	note, err := evaluateEgress(r, written, all, r.Target.Outside)
-	if note != "" {
-		r.Note("%s", note)
-	}
+	g.Expect(rules).To(blockInternet(r, connections))
+	g.Expect(connections).To(beConclusive(r))
+	return nil
+})
+
+var _ = conformance.Lint(iso06, conformance.Static{Body: ofPolicies(staticEgress), Remaining: policiesEnforced, Settings: []string{"egress"}})
+
+func staticEgress(r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+	written, err := s.egressOf(template.Labels)
 	if err != nil {
 		return err
 	}
-	return r.ObservationError(errors.Join(unanswered(all), controlsReachable(all)))
-})
+	if r.Traits.Seal == "" || slices.Contains(cloudSeals, r.Traits.Seal) {
+		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
+	}
+	if _, err := evaluateEgress(r, written, nil, ""); err != nil || r.Target.Replicas < 2 {
+		return err
+	}
+	// The namespace may get more labels, and any ipBlock may be the pod network, so neither proves a blocked peer.
+	s.namespace = nil
+	for _, p := range s.policies {
+		for _, rule := range slices.Concat(peerRules(p, networkingv1.PolicyTypeIngress), peerRules(p, networkingv1.PolicyTypeEgress)) {
+			for i := range rule.peers {
+				if rule.peers[i].IPBlock != nil {
+					rule.peers[i] = networkingv1.NetworkPolicyPeer{}
+				}
+			}
+		}
+	}
+	port := int32(r.Target.ClusterPort(nil))
+	meet, err := s.peersCanConnect(template.Labels, netip.Addr{}, port, declared(template.Spec))
+	if err == nil && !meet {
+		return fmt.Errorf("the NetworkPolicies block the Vault pods from reaching port %d of each other, without which standbys can neither follow the active pod nor forward requests to it", port)
+	}
+	return err
+}
 
 // cloudSeals are the seal types that use a KMS on the internet.
 var cloudSeals = []string{"alicloudkms", "awskms", "azurekeyvault", "gcpckms", "ocikms"}
+
+// blockInternet is the matcher for evaluateEgress, which lint also uses.
+func blockInternet(r *conformance.Case, connections []found) OmegaMatcher {
+	return conformance.Matcher(func(rules egress) error {
+		note, err := evaluateEgress(r, rules, connections, r.Target.Outside)
+		if note != "" {
+			r.Note("%s", note)
+		}
+		return err
+	})
+}
 
 // evaluateEgress determines from the policy specs whether a Vault pod can reach the internet, when no probe pod did.
 // The tested host may have a private address, which policies that allow the internet often exclude. Such policies pass

@@ -9,40 +9,43 @@ import (
 	"strconv"
 	"strings"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// cutOff reports the required endpoints that the probe pod could not reach. The probe pod lacks one of Vault's labels,
+// reachRequiredEndpoints reports the required endpoints that the probe pod could not reach. The probe pod lacks one of Vault's labels,
 // and another mechanism may allow traffic based on that label, so an endpoint is reported only if the policy specs
 // also block it. An endpoint that cannot be evaluated is recorded as unchecked.
-func (s surroundings) cutOff(r *conformance.Case, all []found, written egress, vault labels.Set, declared []corev1.ContainerPort) error {
-	var cut []string
-	for _, why := range consequences(all) {
-		var endpoints []found
-		for _, f := range all {
-			if f.without != why || f.Open {
-				continue
+func reachRequiredEndpoints(r *conformance.Case, s surroundings, written egress, vault labels.Set, declared []corev1.ContainerPort) OmegaMatcher {
+	return conformance.Matcher(func(all []found) error {
+		var cut []string
+		for _, why := range consequences(all) {
+			var endpoints []found
+			for _, f := range all {
+				if f.without != why || f.Open {
+					continue
+				}
+				open, err := s.writtenOpen(f, written, vault, declared)
+				if err != nil {
+					r.Unchecked("whether the NetworkPolicies allow "+f.to, err)
+					continue
+				}
+				if !open {
+					endpoints = append(endpoints, f)
+				}
 			}
-			open, err := s.writtenOpen(f, written, vault, declared)
-			if err != nil {
-				r.Unchecked("whether the NetworkPolicies allow "+f.to, err)
-				continue
-			}
-			if !open {
-				endpoints = append(endpoints, f)
+			if len(endpoints) > 0 {
+				cut = append(cut, fmt.Sprintf("the NetworkPolicies block the Vault pods from reaching %s, without which %s", places(endpoints), why))
 			}
 		}
-		if len(endpoints) > 0 {
-			cut = append(cut, fmt.Sprintf("the NetworkPolicies block the Vault pods from reaching %s, without which %s", places(endpoints), why))
+		if len(cut) == 0 {
+			return nil
 		}
-	}
-	if len(cut) == 0 {
-		return nil
-	}
-	return errors.New(strings.Join(cut, "; "))
+		return errors.New(strings.Join(cut, "; "))
+	})
 }
 
 // consequences returns the distinct consequences of blocking the required endpoints, in order.

@@ -99,7 +99,7 @@ func TestCutOff(t *testing.T) {
 		"neither peers nor the API server":    {lets("deny"), visit(":8200", ":8201", ":443"), []string{"port 8200", "port 8201", "the API server"}},
 	} {
 		s := surroundings{policies: []networkingv1.NetworkPolicy{c.policy}, namespace: labels.Set{corev1.LabelMetadataName: "vault"}}
-		expectError(t, name, s.cutOff(&conformance.Case{}, c.all, written(t, c.policy), vaultLabels, nil), c.want...)
+		expectError(t, name, resultOf(c.all, reachRequiredEndpoints(&conformance.Case{}, s, written(t, c.policy), vaultLabels, nil)), c.want...)
 	}
 	if endpoints := peerEndpoints(vault[:1], 8200, 8201, true); endpoints[0].without != "" {
 		t.Errorf("a single Vault pod requires %+v", endpoints)

@@ -85,7 +85,7 @@ func TestEgressProbes(t *testing.T) {
 		t.Error("the insider must be under Vault's policies, the outsider must not")
 	}
 	// Without any policy, or on a network that ignores them, everything is open.
-	expectError(t, "no policy", noneReachable(excludeOwnNode(all), "none"), outside, "172.18.0.3:10250", "10.0.0.7:8080")
+	expectError(t, "no policy", resultOf(excludeOwnNode(all), blockForbiddenEndpoints("none")), outside, "172.18.0.3:10250", "10.0.0.7:8080")
 	if n := connectionsTo(outside, []found{{endpoint: endpoint{address: outside}, report: report{Attempts: 1}}, {endpoint: endpoint{address: outside}, report: report{Attempts: 1}}, {report: report{Attempts: 9}}}); n != 2 {
 		t.Errorf("%d connections to the external host, want 2", n)
 	}
@@ -130,8 +130,8 @@ func TestExcludeOwnNode(t *testing.T) {
 	home := found{endpoint: endpointAt("the kubelet of node a", "172.18.0.3", kubeletPort, shut), on: "172.18.0.3", report: report{Open: true}}
 	away := home
 	away.on = "172.18.0.4"
-	expectError(t, "its own node", noneReachable(excludeOwnNode([]found{home}), ""))
-	expectError(t, "another node", noneReachable(excludeOwnNode([]found{home, away}), ""), "the kubelet of node a")
+	expectError(t, "its own node", resultOf(excludeOwnNode([]found{home}), blockForbiddenEndpoints("")))
+	expectError(t, "another node", resultOf(excludeOwnNode([]found{home, away}), blockForbiddenEndpoints("")), "the kubelet of node a")
 }
 
 func TestUnproved(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	"golang.org/x/sync/errgroup"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -41,46 +42,60 @@ var iso07 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(iso07, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	review := target.Permission{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}
-	if err := r.Requires(ctx, "the permissions of Vault's service account", review); err != nil {
-		return err
-	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(iso07, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the service account of the Vault pods")
+	conformance.Prepare(r.Requires(ctx, "the permissions of Vault's service account",
+		target.Permission{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}))
+	template := conformance.Observe(r.Target.Template(ctx))
+	pods := conformance.Observe(r.Target.Pods(ctx))
 	account := cmp.Or(template.Spec.ServiceAccountName, "default")
-	traits, err := r.Target.Traits(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	answers, err := reviewAll(ctx, r.Target, account, questions(r.Target.Namespace, cmp.Or(traits.ActiveLabel, target.ActiveLabel), pods))
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	single, err := reviewSecrets(ctx, r, account, template.Spec, answers)
+	activeLabel := cmp.Or(conformance.Observe(r.Target.Traits(ctx)).ActiveLabel, target.ActiveLabel)
+
+	r.By("reviewing its permissions")
+	reviews := conformance.Observe(reviewAll(ctx, r.Target, account, accessRequests(r.Target.Namespace, activeLabel, pods)))
+	byName, err := reviewSecrets(ctx, r, account, template.Spec, reviews)
 	r.Unchecked("whether "+account+" can read individual Secrets by name", err)
-	answers = append(answers, single...)
-	r.Measure("access_questions_total", float64(len(answers)))
-	return checkPermissions(r.Target.Namespace+"/"+account, answers)
+	reviews = append(reviews, byName...)
+	r.Measure("access_questions_total", float64(len(reviews)))
+	g.Expect(reviews).To(allowOnlyOwnLabels(r.Target.Namespace + "/" + account))
+	return nil
 })
 
-// question is an action to review for the service account, and whether it should be allowed.
-type question struct {
+var _ = conformance.Lint(iso07, conformance.Static{
+	Body: staticPermissions, Remaining: "roles and bindings that are not in the manifests", Settings: []string{"rules", "roleRef"},
+})
+
+// staticPermissions finds only excessive permissions: those that Vault needs may be granted in other manifests.
+func staticPermissions(ctx context.Context, r *conformance.Case) error {
+	pods, err := r.Pods(ctx)
+	if err != nil {
+		return err
+	}
+	spec := pods[0].Spec
+	account := cmp.Or(spec.ServiceAccountName, "default")
+	all := slices.DeleteFunc(accessRequests(r.Target.Namespace, target.ActiveLabel, pods), func(q accessRequest) bool { return q.may })
+	reviews, err := reviewAll(ctx, r.Target, account, all)
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	single, err := reviewSecrets(ctx, r, account, spec, reviews)
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	return checkPermissions(r.Target.Namespace+"/"+account, append(reviews, single...))
+}
+
+// accessRequest is an action to review for the service account, and whether it should be allowed.
+type accessRequest struct {
 	authorizationv1.ResourceAttributes
 	may bool
 }
 
-// String formats the question like the arguments of kubectl auth can-i.
-func (q question) String() string { return q.Verb + " " + q.object() }
+// String formats the request like the arguments of kubectl auth can-i.
+func (q accessRequest) String() string { return q.Verb + " " + q.object() }
 
 // object describes the resource, without the verb.
-func (q question) object() string {
+func (q accessRequest) object() string {
 	what := q.Resource
 	if q.Subresource != "" {
 		what += "/" + q.Subresource
@@ -101,14 +116,14 @@ func (q question) object() string {
 	return what + " in " + q.Namespace
 }
 
-// questions returns the actions that Vault needs to update its own labels, and those that an attacker in a Vault pod
+// accessRequests returns the actions that Vault needs to update its own labels, and those that an attacker in a Vault pod
 // would try next. active is the label of the active pod.
-func questions(namespace, active string, pods []corev1.Pod) []question {
-	var all []question
+func accessRequests(namespace, active string, pods []corev1.Pod) []accessRequest {
+	var all []accessRequest
 	add := func(may bool, a authorizationv1.ResourceAttributes, verbs ...string) {
 		for _, v := range verbs {
 			a.Verb = v
-			all = append(all, question{a, may})
+			all = append(all, accessRequest{a, may})
 		}
 	}
 	entered := []string{unrelatedPod}
@@ -155,31 +170,31 @@ func questions(namespace, active string, pods []corev1.Pod) []question {
 	return all
 }
 
-// answer is the result of an access review, with the rule that caused it.
-type answer struct {
-	question
+// accessReview is the result of an access review, with the rule that caused it.
+type accessReview struct {
+	accessRequest
 	allowed bool
 	reason  string
 }
 
-// reviewAll runs the access reviews concurrently and returns the results in the order of the questions.
-func reviewAll(ctx context.Context, t *target.Target, account string, all []question) ([]answer, error) {
-	answers := make([]answer, len(all))
+// reviewAll runs the access reviews concurrently and returns the results in the order of the requests.
+func reviewAll(ctx context.Context, t *target.Target, account string, all []accessRequest) ([]accessReview, error) {
+	reviews := make([]accessReview, len(all))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentReviews)
 	for i, q := range all {
 		group.Go(func() (err error) {
-			answers[i], err = ask(ctx, t, account, q)
+			reviews[i], err = reviewAccess(ctx, t, account, q)
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	return answers, nil
+	return reviews, nil
 }
 
-func ask(ctx context.Context, t *target.Target, account string, q question) (answer, error) {
+func reviewAccess(ctx context.Context, t *target.Target, account string, q accessRequest) (accessReview, error) {
 	review, err := t.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{
 		Spec: authorizationv1.SubjectAccessReviewSpec{
 			User: "system:serviceaccount:" + t.Namespace + ":" + account,
@@ -189,16 +204,21 @@ func ask(ctx context.Context, t *target.Target, account string, q question) (ans
 		},
 	}, metav1.CreateOptions{})
 	if err != nil {
-		return answer{}, fmt.Errorf("checking whether service account %s/%s can %s: %w", t.Namespace, account, q, err)
+		return accessReview{}, fmt.Errorf("checking whether service account %s/%s can %s: %w", t.Namespace, account, q, err)
 	}
-	return answer{q, review.Status.Allowed, review.Status.Reason}, nil
+	return accessReview{q, review.Status.Allowed, review.Status.Reason}, nil
+}
+
+// allowOnlyOwnLabels is the matcher for checkPermissions, which lint also uses.
+func allowOnlyOwnLabels(account string) OmegaMatcher {
+	return conformance.Matcher(func(reviews []accessReview) error { return checkPermissions(account, reviews) })
 }
 
 // checkPermissions verifies that a service account has the required permissions and no others.
-func checkPermissions(account string, answers []answer) error {
+func checkPermissions(account string, reviews []accessReview) error {
 	var wrong []string
-	excess := map[string][]answer{} // by the rule that allows it
-	for _, a := range answers {
+	excess := map[string][]accessReview{} // by the rule that allows it
+	for _, a := range reviews {
 		switch {
 		case a.allowed && !a.may:
 			excess[a.reason] = append(excess[a.reason], a)
@@ -216,7 +236,7 @@ func checkPermissions(account string, answers []answer) error {
 }
 
 // grouped lists each object once, with all verbs that are allowed on it.
-func grouped(all []answer) string {
+func grouped(all []accessReview) string {
 	var objects []string
 	verbs := map[string][]string{}
 	for _, a := range all {

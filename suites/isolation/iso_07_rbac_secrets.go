@@ -17,28 +17,28 @@ import (
 const maxSecrets = 200
 
 // reviewSecrets reviews whether the service account may read each Secret in Vault's namespace that its pods do not use.
-// RBAC matches a rule with resourceNames only to a review that names one. It does nothing if answers show that the
+// RBAC matches a rule with resourceNames only to a review that names one. It does nothing if reviews show that the
 // account may read all Secrets.
-func reviewSecrets(ctx context.Context, r *conformance.Case, account string, spec corev1.PodSpec, answers []answer) ([]answer, error) {
+func reviewSecrets(ctx context.Context, r *conformance.Case, account string, spec corev1.PodSpec, reviews []accessReview) ([]accessReview, error) {
 	t := r.Target
 	get := authorizationv1.ResourceAttributes{Namespace: t.Namespace, Verb: "get", Resource: "secrets"}
-	if slices.ContainsFunc(answers, func(a answer) bool { return a.allowed && a.ResourceAttributes == get }) {
+	if slices.ContainsFunc(reviews, func(a accessReview) bool { return a.allowed && a.ResourceAttributes == get }) {
 		return nil, nil
 	}
 	used := secretsOf(spec)
-	var all []question
+	var all []accessRequest
 	listed, err := walk.List(ctx, "Secrets in namespace "+t.Namespace, t.Client.CoreV1().Secrets(t.Namespace).List, metav1.ListOptions{Limit: 50}, func(s *corev1.Secret) error {
 		if !slices.Contains(used, s.Name) {
 			get.Name = s.Name
-			all = append(all, question{ResourceAttributes: get})
+			all = append(all, accessRequest{ResourceAttributes: get})
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	single, coverage, err := walk.Sample(ctx, r.Rand, listed.What, all, maxSecrets, func(ctx context.Context, q question) (answer, error) {
-		return ask(ctx, t, account, q)
+	single, coverage, err := walk.Sample(ctx, r.Rand, listed.What, all, maxSecrets, func(ctx context.Context, q accessRequest) (accessReview, error) {
+		return reviewAccess(ctx, t, account, q)
 	})
 	coverage.Total += listed.Total - listed.Checked
 	r.Cover(coverage)

@@ -47,7 +47,7 @@ func TestPermissionOnOneSecretIsDetected(t *testing.T) {
 			EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "settings"}}}},
 		}},
 	}
-	general, err := reviewAll(t.Context(), vault, "vault", questions("vault", target.ActiveLabel, nil))
+	general, err := reviewAll(t.Context(), vault, "vault", accessRequests("vault", target.ActiveLabel, nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestPermissionOnOneSecretIsDetected(t *testing.T) {
 	}
 	expectError(t, "questions by name", checkPermissions("vault/vault", single), "can get secrets vault-unseal-keys in vault")
 
-	all := []answer{{question: question{ResourceAttributes: authorizationv1.ResourceAttributes{Namespace: "vault", Verb: "get", Resource: "secrets"}}, allowed: true}}
+	all := []accessReview{{accessRequest: accessRequest{ResourceAttributes: authorizationv1.ResourceAttributes{Namespace: "vault", Verb: "get", Resource: "secrets"}}, allowed: true}}
 	if single, err := reviewSecrets(t.Context(), &conformance.Case{Target: vault}, "vault", spec, all); err != nil || len(single) > 0 {
 		t.Errorf("an account that may read all is asked about %+v (%v)", single, err)
 	}

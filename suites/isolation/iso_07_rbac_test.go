@@ -22,48 +22,50 @@ func labeledPod(name string) corev1.Pod {
 }
 
 // answered returns the review results of an API server that authorizes by rule.
-func answered(rule func(question) bool) (all []answer) {
-	for _, q := range questions("vault", target.ActiveLabel, []corev1.Pod{labeledPod("vault-0"), labeledPod("vault-1")}) {
-		all = append(all, answer{q, rule(q), `allowed by RoleBinding "discovery/vault"`})
+func answered(rule func(accessRequest) bool) (all []accessReview) {
+	for _, q := range accessRequests("vault", target.ActiveLabel, []corev1.Pod{labeledPod("vault-0"), labeledPod("vault-1")}) {
+		all = append(all, accessReview{q, rule(q), `allowed by RoleBinding "discovery/vault"`})
 	}
 	return all
 }
 
 // byName simulates the stack's own Role.
-func byName(q question) bool {
+func byName(q accessRequest) bool {
 	return q.Resource == "pods" && q.Subresource == "" && strings.HasPrefix(q.Name, "vault-") && slices.Contains([]string{"get", "patch", "delete"}, q.Verb)
 }
 
 func TestCheckPermissions(t *testing.T) {
 	expectError(t, "by name", checkPermissions("vault/vault", answered(byName)))
 	for name, c := range map[string]struct {
-		more func(question) bool
+		more func(accessRequest) bool
 		want []string
 	}{
-		"all pods": {func(q question) bool {
+		"all pods": {func(q accessRequest) bool {
 			return q.Resource == "pods" && q.Subresource == "" && slices.Contains([]string{"get", "list", "patch"}, q.Verb)
 		},
 			[]string{"service account vault/vault", "can get, patch pods with any name in vault; list, patch pods in vault (", "RoleBinding \"discovery/vault\""}},
-		"exec":           {func(q question) bool { return q.Subresource == "exec" }, []string{"create, get pods/exec vault-0 in vault"}},
-		"debug":          {func(q question) bool { return q.Subresource == "ephemeralcontainers" }, []string{"patch, update pods/ephemeralcontainers vault-1"}},
-		"secrets":        {func(q question) bool { return q.Resource == "secrets" && q.Namespace == "vault" && q.Verb == "get" }, []string{"can get secrets in vault ("}},
-		"all secrets":    {func(q question) bool { return q.Resource == "secrets" }, []string{"get, list, watch secrets in all namespaces", "get, list, watch secrets in kube-system"}},
-		"tokens":         {func(q question) bool { return q.Subresource == "token" }, []string{"create serviceaccounts/token in vault"}},
-		"escalation":     {func(q question) bool { return q.Verb == "escalate" || q.Verb == "bind" }, []string{"escalate roles.rbac.authorization.k8s.io"}},
-		"all escalation": {func(q question) bool { return q.Resource == "clusterrolebindings" }, []string{"create, patch, update clusterrolebindings.rbac.authorization.k8s.io in all namespaces"}},
-		"workloads":      {func(q question) bool { return q.Group == "batch" }, []string{"create jobs.batch in vault", "create cronjobs.batch"}},
-		"nodes":          {func(q question) bool { return q.Resource == "nodes" }, []string{"get, create nodes/proxy"}},
-		"policies":       {func(q question) bool { return q.Resource == "networkpolicies" }, []string{"delete networkpolicies"}},
-		"everything":     {func(question) bool { return true }, []string{"impersonate users", "delete statefulsets.apps"}},
+		"exec":  {func(q accessRequest) bool { return q.Subresource == "exec" }, []string{"create, get pods/exec vault-0 in vault"}},
+		"debug": {func(q accessRequest) bool { return q.Subresource == "ephemeralcontainers" }, []string{"patch, update pods/ephemeralcontainers vault-1"}},
+		"secrets": {func(q accessRequest) bool {
+			return q.Resource == "secrets" && q.Namespace == "vault" && q.Verb == "get"
+		}, []string{"can get secrets in vault ("}},
+		"all secrets":    {func(q accessRequest) bool { return q.Resource == "secrets" }, []string{"get, list, watch secrets in all namespaces", "get, list, watch secrets in kube-system"}},
+		"tokens":         {func(q accessRequest) bool { return q.Subresource == "token" }, []string{"create serviceaccounts/token in vault"}},
+		"escalation":     {func(q accessRequest) bool { return q.Verb == "escalate" || q.Verb == "bind" }, []string{"escalate roles.rbac.authorization.k8s.io"}},
+		"all escalation": {func(q accessRequest) bool { return q.Resource == "clusterrolebindings" }, []string{"create, patch, update clusterrolebindings.rbac.authorization.k8s.io in all namespaces"}},
+		"workloads":      {func(q accessRequest) bool { return q.Group == "batch" }, []string{"create jobs.batch in vault", "create cronjobs.batch"}},
+		"nodes":          {func(q accessRequest) bool { return q.Resource == "nodes" }, []string{"get, create nodes/proxy"}},
+		"policies":       {func(q accessRequest) bool { return q.Resource == "networkpolicies" }, []string{"delete networkpolicies"}},
+		"everything":     {func(accessRequest) bool { return true }, []string{"impersonate users", "delete statefulsets.apps"}},
 	} {
-		expectError(t, name, checkPermissions("vault/vault", answered(func(q question) bool { return byName(q) || c.more(q) })), c.want...)
+		expectError(t, name, checkPermissions("vault/vault", answered(func(q accessRequest) bool { return byName(q) || c.more(q) })), c.want...)
 	}
-	expectError(t, "nothing", checkPermissions("vault/vault", answered(func(question) bool { return false })), "cannot patch pods vault-1 in vault, which Vault needs")
+	expectError(t, "nothing", checkPermissions("vault/vault", answered(func(accessRequest) bool { return false })), "cannot patch pods vault-1 in vault, which Vault needs")
 }
 
 // A Vault that does not set pod labels needs no permission to do so.
 func TestOnlyPublishedPodsNeedPermissions(t *testing.T) {
-	for _, q := range questions("vault", target.ActiveLabel, []corev1.Pod{pod("vault", "vault-0", "a", "")}) {
+	for _, q := range accessRequests("vault", target.ActiveLabel, []corev1.Pod{pod("vault", "vault-0", "a", "")}) {
 		if q.may {
 			t.Errorf("%s is required", q)
 		}
@@ -83,12 +85,12 @@ func TestAsk(t *testing.T) {
 	})
 	vault := &target.Target{Namespace: "vault", Client: client}
 	for _, verb := range []string{"get", "patch"} {
-		q := question{ResourceAttributes: authorizationv1.ResourceAttributes{Verb: verb, Resource: "pods", Name: "vault-0", Namespace: "vault"}}
-		if a, err := ask(t.Context(), vault, "vault", q); err != nil || a.allowed != (verb == "get") {
+		q := accessRequest{ResourceAttributes: authorizationv1.ResourceAttributes{Verb: verb, Resource: "pods", Name: "vault-0", Namespace: "vault"}}
+		if a, err := reviewAccess(t.Context(), vault, "vault", q); err != nil || a.allowed != (verb == "get") {
 			t.Errorf("%s: %+v (%v)", verb, a, err)
 		}
 	}
 	broken = errors.New("no etcd")
-	_, err := ask(t.Context(), vault, "vault", question{ResourceAttributes: authorizationv1.ResourceAttributes{Verb: "get", Resource: "secrets"}})
+	_, err := reviewAccess(t.Context(), vault, "vault", accessRequest{ResourceAttributes: authorizationv1.ResourceAttributes{Verb: "get", Resource: "secrets"}})
 	expectError(t, "a broken cluster", err, "vault/vault can get secrets in all namespaces", "no etcd")
 }

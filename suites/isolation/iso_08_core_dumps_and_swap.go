@@ -1,6 +1,7 @@
 package isolation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,11 +10,13 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 // mlockVariable overrides disable_mlock in the configuration.
@@ -49,51 +52,61 @@ var iso08 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(iso08, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	choice, err := mlockChoice(ctx, r)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	traits, err := r.Target.Traits(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	choice = choice.of(traits)
+var _ = conformance.Assert(iso08, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading disable_mlock")
+	choice := conformance.Observe(mlockChoice(ctx, r)).of(conformance.Observe(r.Target.Traits(ctx)))
 	if choice.known {
-		if err := chosen(choice); err != nil {
-			return err
-		}
+		g.Expect(choice).To(conformance.Matcher(setExplicitly))
 	}
-	if err := mayExec(ctx, r, "the limits and swap usage of the Vault process"); err != nil {
-		return err
-	}
+
+	r.By("reading the limits and swap usage of each Vault process")
+	conformance.Prepare(mayExec(ctx, r, "the limits and swap usage of the Vault process"))
 	pods, err := r.Pods(ctx)
 	if err != nil {
 		return err
 	}
-	var faults []error
+	var failures []error
 	for _, p := range pods {
-		text, err := run(ctx, r.Target, p.Name, memoryScript)
+		seen, err := parseMemory(conformance.Observe(run(ctx, r.Target, p.Name, memoryScript)))
 		if err != nil {
-			return r.ObservationError(err)
-		}
-		seen, err := parseMemory(text)
-		if err != nil {
-			return r.ObservationError(fmt.Errorf("parsing the memory settings of Vault in pod %s: %w", p.Name, err))
+			return r.Inconclusive("parsing the memory settings of Vault in pod %s: %w", p.Name, err)
 		}
 		if strings.HasPrefix(seen.corePattern, "|") && !seen.discarded() {
 			r.Note("node %s pipes core dumps to a program (%s) that may ignore the size limit: verify that it honors the limit", p.Spec.NodeName, seen.corePattern)
 		}
-		faults = append(faults, memoryStaysOffDisk(p.Name, seen, choice))
+		failures = append(failures, r.Intercept(ctx, func(g Gomega) { g.Expect(seen).To(stayOffDisk(p.Name, choice)) }))
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(failures...); err != nil || choice.known {
 		return err
 	}
-	if !choice.known {
-		return r.Skip("cannot determine whether disable_mlock is set: Vault's configuration is not in a readable ConfigMap or Secret, or in VAULT_LOCAL_CONFIG")
-	}
-	return nil
+	return r.Skip("cannot determine whether disable_mlock is set: Vault's configuration is not in a readable ConfigMap or Secret, or in VAULT_LOCAL_CONFIG")
 })
+
+var _ = conformance.Lint(iso08, conformance.Static{
+	Body: staticMlock, Remaining: "core dumps and swap", Settings: []string{"storage"},
+})
+
+func staticMlock(ctx context.Context, r *conformance.Case) error {
+	start, err := nextstart.ReadManifests(ctx, r.Target)
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	files, hidden := map[string]string{}, start.Config().Incomplete
+	for _, f := range start.Config().Files {
+		files[f.Name()+".hcl"] = string(f.Data)
+	}
+	vault := corev1.Container{Name: r.Target.Container}
+	for _, v := range start.Variables(start.Vault()) {
+		if vault.Env = append(vault.Env, v.EnvVar); v.Name == "" {
+			hidden = v.Err
+		}
+	}
+	err = setExplicitly(writtenChoice(files, corev1.PodSpec{Containers: []corev1.Container{vault}}, vault.Name).of(r.Traits))
+	if err != nil && hidden != nil {
+		return r.Skip("%v", hidden)
+	}
+	return err
+}
 
 // mlock describes the disable_mlock setting.
 type mlock struct {
@@ -159,8 +172,8 @@ func writtenChoice(files map[string]string, spec corev1.PodSpec, container strin
 	return m
 }
 
-// chosen verifies that disable_mlock is set explicitly.
-func chosen(m mlock) error {
+// setExplicitly verifies that disable_mlock is set explicitly.
+func setExplicitly(m mlock) error {
 	if m.explicit != "" {
 		return nil
 	}
@@ -232,27 +245,25 @@ func (m memory) discarded() bool {
 	return len(words) > 0 && slices.Contains([]string{"true", "false"}, path.Base(words[0]))
 }
 
-// memoryStaysOffDisk verifies the core dump, swap and mlock settings of one Vault.
-func memoryStaysOffDisk(pod string, m memory, choice mlock) error {
-	var wrong []string
-	if (m.coreSoft != "0" || m.coreHard != "0") && !m.discarded() {
-		wrong = append(wrong, fmt.Sprintf("the size limit in bytes for core dumps is %s (hard limit %s), want 0: a crash would write keys to disk; run \"ulimit -c 0\" before Vault starts or, if a chart controls the command, set kernel.core_pattern=|/bin/false on its nodes", m.coreSoft, m.coreHard))
-	}
-	if m.swapTotal != nothing && m.swapMax != "0" {
-		limit := m.swapMax
-		if limit == "" {
-			limit = "unknown"
+// stayOffDisk evaluates the core dump, swap and mlock settings of one Vault.
+func stayOffDisk(pod string, choice mlock) OmegaMatcher {
+	return conformance.Matcher(func(m memory) error {
+		var wrong []string
+		if (m.coreSoft != "0" || m.coreHard != "0") && !m.discarded() {
+			wrong = append(wrong, fmt.Sprintf("the size limit in bytes for core dumps is %s (hard limit %s), want 0: a crash would write keys to disk; run \"ulimit -c 0\" before Vault starts or, if a chart controls the command, set kernel.core_pattern=|/bin/false on its nodes", m.coreSoft, m.coreHard))
 		}
-		wrong = append(wrong, fmt.Sprintf("its node has %s of swap and the container's memory.swap.max is %s, want no swap or 0", m.swapTotal, limit))
-	}
-	if m.swapped != nothing {
-		wrong = append(wrong, fmt.Sprintf("%s of Vault's memory is swapped out (VmSwap), want %s", m.swapped, nothing))
-	}
-	if choice.disabled != nil && !*choice.disabled && m.locked == nothing {
-		wrong = append(wrong, "disable_mlock is false, but no memory is locked (VmLck: "+nothing+")")
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("Vault in pod %s: %s", pod, strings.Join(wrong, "; "))
+		if m.swapTotal != nothing && m.swapMax != "0" {
+			wrong = append(wrong, fmt.Sprintf("its node has %s of swap and the container's memory.swap.max is %s, want no swap or 0", m.swapTotal, cmp.Or(m.swapMax, "unknown")))
+		}
+		if m.swapped != nothing {
+			wrong = append(wrong, fmt.Sprintf("%s of Vault's memory is swapped out (VmSwap), want %s", m.swapped, nothing))
+		}
+		if choice.disabled != nil && !*choice.disabled && m.locked == nothing {
+			wrong = append(wrong, "disable_mlock is false, but no memory is locked (VmLck: "+nothing+")")
+		}
+		if len(wrong) == 0 {
+			return nil
+		}
+		return fmt.Errorf("Vault in pod %s: %s", pod, strings.Join(wrong, "; "))
+	})
 }

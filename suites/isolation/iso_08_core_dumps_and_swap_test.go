@@ -67,7 +67,7 @@ func TestMemoryStaysOffDisk(t *testing.T) {
 		"not locked":         {memoryWith(t), locking, []string{"disable_mlock is false, but no memory is locked"}},
 		"all at once":        {memoryWith(t, coreLine, "Max core file size  1 1 ", swapLine, "SwapTotal: 1 kB"), locking, []string{"core dumps", "swap", "locked"}},
 	} {
-		expectError(t, name, memoryStaysOffDisk("vault-0", c.memory, c.choice), c.want...)
+		expectError(t, name, resultOf(c.memory, stayOffDisk("vault-0", c.choice)), c.want...)
 	}
 }
 
@@ -120,14 +120,14 @@ func TestChosen(t *testing.T) {
 		if !m.known {
 			t.Errorf("%s: the configuration was not seen", name)
 		}
-		expectError(t, name, chosen(m), c.want...)
+		expectError(t, name, setExplicitly(m), c.want...)
 	}
 	if m := writtenChoice(map[string]string{"tls/ca.crt": "PEM"}, spec, "vault"); m.known {
 		t.Error("a certificate passes for Vault's configuration")
 	}
 	spec.Containers[0].Env = []corev1.EnvVar{{Name: mlockVariable, Value: "true"}}
-	expectError(t, "by variable", chosen(writtenChoice(nil, spec, "vault")))
-	expectError(t, "not asked", chosen(mlock{known: true}), "could not be read")
+	expectError(t, "by variable", setExplicitly(writtenChoice(nil, spec, "vault")))
+	expectError(t, "not asked", setExplicitly(mlock{known: true}), "could not be read")
 }
 
 // Only Raft requires an explicit setting. The default is best for other storage, and OpenBao has no such setting.
@@ -142,9 +142,9 @@ func TestExplicitMlockIsRequiredWithRaft(t *testing.T) {
 		"Consul":            {target.Traits{Storage: "consul"}, nil},
 		"OpenBao":           {target.Traits{Product: target.ProductOpenBao, Storage: "raft"}, nil},
 	} {
-		expectError(t, name, chosen(silent.of(c.traits)), c.want...)
+		expectError(t, name, setExplicitly(silent.of(c.traits)), c.want...)
 	}
 	no := false
 	locking := mlock{known: true, disabled: &no}.of(target.Traits{Storage: "consul"})
-	expectError(t, "Consul, and nothing is locked", memoryStaysOffDisk("vault-0", memoryWith(t), locking), "no memory is locked")
+	expectError(t, "Consul, and nothing is locked", resultOf(memoryWith(t), stayOffDisk("vault-0", locking)), "no memory is locked")
 }

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/readiness"
 )
 
@@ -46,76 +49,98 @@ spec:
 	},
 }
 
-var _ = conformance.It(iso09, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	pods, err := r.Target.Pods(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+var _ = conformance.Assert(iso09, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("reading the PodDisruptionBudget and the readiness probes")
+	pods := conformance.Observe(r.Target.Pods(ctx))
 	budgets, err := r.Target.Client.PolicyV1().PodDisruptionBudgets(r.Target.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return r.ObservationError(fmt.Errorf("listing the PodDisruptionBudgets of namespace %s: %w", r.Target.Namespace, err))
+		return r.Inconclusive("listing the PodDisruptionBudgets of namespace %s: %w", r.Target.Namespace, err)
 	}
-	budget, err := budgetOver(pods, budgets.Items)
-	if err != nil {
-		return err
-	}
-	traits, err := r.Target.Traits(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	template, err := r.Target.Template(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	g.Expect(pods).To(haveOneBudgetEach(budgets.Items))
+	budget := budgetsOf(pods[len(pods)-1], budgets.Items)[0]
+	tolerated := spare(conformance.Observe(r.Target.Traits(ctx)), r.Target.Replicas)
 	var unclear error
-	sealed := countsSealed(template.Spec, r.Target)
-	if errors.Is(sealed, readiness.ErrUnclear) { // restarting a pod, if possible, will determine it
-		unclear, sealed = sealed, nil
+	readyWhileSealed := countsSealed(conformance.Observe(r.Target.Template(ctx)).Spec, r.Target)
+	if errors.Is(readyWhileSealed, readiness.ErrUnclear) { // restarting a pod, if possible, will determine it
+		unclear, readyWhileSealed = readyWhileSealed, nil
 	}
-	if err := errors.Join(checkDisruptionLimit(budget, r.Target.Replicas, spare(traits, r.Target.Replicas)), evictsUnhealthy(budget), sealed); err != nil {
+	if err := errors.Join(
+		r.Intercept(ctx, func(g Gomega) { g.Expect(budget).To(limitDisruptions(r.Target.Replicas, tolerated)) }),
+		r.Intercept(ctx, func(g Gomega) { g.Expect(budget).To(allowUnhealthyEvictions()) }),
+		readyWhileSealed,
+	); err != nil {
 		return err
 	}
 	if r.Target.SidecarContainer == "" {
-		if unclear != nil {
-			return r.ObservationError(unclear)
-		}
+		conformance.Prepare(unclear)
 		r.Note("these pods have no unseal sidecar, so none is restarted to test the eviction of a sealed pod: only the PodDisruptionBudget's spec is checked")
 		return nil
 	}
-	if err := mayEvict(ctx, r); err != nil {
-		return err
-	}
-	most := disruptions(budget, r.Target.Replicas)
-	seen, err := tryEvictions(ctx, r, budget.Name, most)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	return evictable(seen, most)
+
+	r.By("evicting a healthy standby with a dry run")
+	conformance.Prepare(mayEvict(ctx, r))
+	standbys := conformance.Observe(healthyStandbys(ctx, r.Target, "Vault must be healthy before a pod is restarted"))
+	g.Expect(len(standbys)).To(BeNumerically(">=", 2),
+		r.Inconclusive("found %d standbys, but the check requires two: one to seal and one that stays healthy", len(standbys)))
+	r.Rand.Shuffle(len(standbys), func(i, j int) { standbys[i], standbys[j] = standbys[j], standbys[i] })
+	victim, other, e := &standbys[0].Pod, &standbys[1].Pod, newEvictor(r)
+	healthy := conformance.Observe(e.dryRunInTime(ctx, victim, undisturbed))
+
+	r.By("restarting that standby and keeping it sealed")
+	// No load measures this fault, so it is not reported as a trial. The disruption lasts until Vault is healthy.
+	defer trial.Disturb(r, "standby "+victim.Name+" is restarted and temporarily kept sealed")()
+	restart := &sealedRestart{evictor: e, pod: victim}
+	injection := conformance.Observe(trial.Inject(ctx, r, 1, restart))
+	conformance.Prepare(injection.Witness(ctx))
+	limit := disruptions(budget, r.Target.Replicas)
+	conformance.Prepare(e.awaitCounted(ctx, budget.Name, limit))
+
+	r.By("evicting the sealed pod and a second standby with a dry run")
+	unhealthy := conformance.Observe(e.dryRun(ctx, restart.replacement, sealed))
+	second := conformance.Observe(e.dryRunWhileReady(ctx, other, otherSealed))
+	conformance.Prepare(e.stillSealed(ctx, restart.replacement)) // otherwise the results are invalid
+
+	r.By("letting the pod unseal")
+	conformance.Prepare(injection.Undo(ctx))
+	conformance.Observe(healthyStandbys(ctx, r.Target, "Vault did not become healthy after the hold on pod "+victim.Name+" was removed"))
+	g.Expect([]eviction{healthy, unhealthy, second}).To(respectBudget(limit))
+	return nil
 })
 
-// budgetOver returns the PodDisruptionBudget of the Vault pods. Exactly one must select each pod.
-func budgetOver(pods []corev1.Pod, budgets []policyv1.PodDisruptionBudget) (policyv1.PodDisruptionBudget, error) {
-	if len(pods) == 0 {
-		return policyv1.PodDisruptionBudget{}, errors.New("there is no Vault pod")
-	}
-	var only *policyv1.PodDisruptionBudget
-	for _, p := range pods {
-		var over []string
-		for i := range budgets {
-			selector, err := metav1.LabelSelectorAsSelector(budgets[i].Spec.Selector)
-			if err == nil && selector.Matches(labels.Set(p.Labels)) {
-				over, only = append(over, budgets[i].Name), &budgets[i]
+var _ = conformance.Lint(iso09, conformance.Static{
+	Decisive: true, Remaining: "the eviction of a sealed pod",
+	Settings: []string{"unhealthyPodEvictionPolicy", "maxUnavailable", "minAvailable", "readinessProbe", "spec"},
+})
+
+// budgetsOf returns the PodDisruptionBudgets that select a pod.
+func budgetsOf(pod corev1.Pod, budgets []policyv1.PodDisruptionBudget) []policyv1.PodDisruptionBudget {
+	return slices.DeleteFunc(slices.Clone(budgets), func(b policyv1.PodDisruptionBudget) bool {
+		selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+		return err != nil || !selector.Matches(labels.Set(pod.Labels))
+	})
+}
+
+// haveOneBudgetEach succeeds if there are pods, and exactly one PodDisruptionBudget selects each.
+func haveOneBudgetEach(budgets []policyv1.PodDisruptionBudget) OmegaMatcher {
+	return conformance.Matcher(func(pods []corev1.Pod) error {
+		if len(pods) == 0 {
+			return errors.New("there is no Vault pod")
+		}
+		for _, p := range pods {
+			var over []string
+			for _, b := range budgetsOf(p, budgets) {
+				over = append(over, b.Name)
+			}
+			switch len(over) {
+			case 1:
+			case 0:
+				return fmt.Errorf("no PodDisruptionBudget selects Vault pod %s (the namespace has %d), want one with maxUnavailable 1: a drain can evict all pods at once", p.Name, len(budgets))
+			default:
+				return fmt.Errorf("Vault pod %s is selected by %d PodDisruptionBudgets (%s), want one: with more, the API server denies every eviction", p.Name, len(over), strings.Join(over, ", "))
 			}
 		}
-		switch len(over) {
-		case 1:
-		case 0:
-			return policyv1.PodDisruptionBudget{}, fmt.Errorf("no PodDisruptionBudget selects Vault pod %s (the namespace has %d), want one with maxUnavailable 1: a drain can evict all pods at once", p.Name, len(budgets))
-		default:
-			return policyv1.PodDisruptionBudget{}, fmt.Errorf("Vault pod %s is selected by %d PodDisruptionBudgets (%s), want one: with more, the API server denies every eviction", p.Name, len(over), strings.Join(over, ", "))
-		}
-	}
-	return *only, nil
+		return nil
+	})
 }
 
 // spare returns how many pods Vault can lose and remain available. Raft needs a majority of the voters, and any other
@@ -145,38 +170,42 @@ func disruptions(b policyv1.PodDisruptionBudget, replicas int) int {
 	return replicas
 }
 
-// checkDisruptionLimit verifies that a budget allows at least one eviction, and at most spare.
-func checkDisruptionLimit(b policyv1.PodDisruptionBudget, replicas, spare int) error {
-	observed := "neither maxUnavailable nor minAvailable is set"
-	switch {
-	case b.Spec.MaxUnavailable != nil:
-		observed = "maxUnavailable is " + b.Spec.MaxUnavailable.String()
-	case b.Spec.MinAvailable != nil:
-		observed = "minAvailable is " + b.Spec.MinAvailable.String()
-	}
-	observed = fmt.Sprintf("PodDisruptionBudget %s (created %s): %s", b.Name, b.CreationTimestamp.UTC().Format(time.RFC3339), observed)
-	switch most := disruptions(b, replicas); {
-	case spare < 1:
-		return fmt.Errorf("%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", observed, replicas)
-	case most < 1:
-		return fmt.Errorf("%s, so no pod can be evicted and no node can be drained, want maxUnavailable 1", observed)
-	case most > spare:
-		return fmt.Errorf("%s, so a drain can evict %d of %d pods at once, want maxUnavailable %d at most: Vault is unavailable if more pods are down", observed, most, replicas, spare)
-	}
-	return nil
+// limitDisruptions succeeds if a budget allows at least one eviction, and at most spare.
+func limitDisruptions(replicas, spare int) OmegaMatcher {
+	return conformance.Matcher(func(b policyv1.PodDisruptionBudget) error {
+		observed := "neither maxUnavailable nor minAvailable is set"
+		switch {
+		case b.Spec.MaxUnavailable != nil:
+			observed = "maxUnavailable is " + b.Spec.MaxUnavailable.String()
+		case b.Spec.MinAvailable != nil:
+			observed = "minAvailable is " + b.Spec.MinAvailable.String()
+		}
+		observed = fmt.Sprintf("PodDisruptionBudget %s (created %s): %s", b.Name, b.CreationTimestamp.UTC().Format(time.RFC3339), observed)
+		switch most := disruptions(b, replicas); {
+		case spare < 1:
+			return fmt.Errorf("%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", observed, replicas)
+		case most < 1:
+			return fmt.Errorf("%s, so no pod can be evicted and no node can be drained, want maxUnavailable 1", observed)
+		case most > spare:
+			return fmt.Errorf("%s, so a drain can evict %d of %d pods at once, want maxUnavailable %d at most: Vault is unavailable if more pods are down", observed, most, replicas, spare)
+		}
+		return nil
+	})
 }
 
-// evictsUnhealthy verifies that a budget always allows unhealthy pods to be evicted.
-func evictsUnhealthy(b policyv1.PodDisruptionBudget) error {
-	policy := "not set (IfHealthyBudget)"
-	if b.Spec.UnhealthyPodEvictionPolicy != nil {
-		policy = string(*b.Spec.UnhealthyPodEvictionPolicy)
-	}
-	if policy == string(policyv1.AlwaysAllow) {
-		return nil
-	}
-	return fmt.Errorf("PodDisruptionBudget %s: unhealthyPodEvictionPolicy is %s, want %s: a sealed pod could not be evicted, which blocks draining its node "+
-		"(HashiCorp's chart has no value for this: set server.ha.disruptionBudget.enabled=false and create your own PodDisruptionBudget)", b.Name, policy, policyv1.AlwaysAllow)
+// allowUnhealthyEvictions succeeds if a budget always allows unhealthy pods to be evicted.
+func allowUnhealthyEvictions() OmegaMatcher {
+	return conformance.Matcher(func(b policyv1.PodDisruptionBudget) error {
+		policy := "not set (IfHealthyBudget)"
+		if b.Spec.UnhealthyPodEvictionPolicy != nil {
+			policy = string(*b.Spec.UnhealthyPodEvictionPolicy)
+		}
+		if policy == string(policyv1.AlwaysAllow) {
+			return nil
+		}
+		return fmt.Errorf("PodDisruptionBudget %s: unhealthyPodEvictionPolicy is %s, want %s: a sealed pod could not be evicted, which blocks draining its node "+
+			"(HashiCorp's chart has no value for this: set server.ha.disruptionBudget.enabled=false and create your own PodDisruptionBudget)", b.Name, policy, policyv1.AlwaysAllow)
+	})
 }
 
 // countsSealed returns an error if a sealed pod would be Ready, or readiness.ErrUnclear if that cannot be determined.
@@ -188,7 +217,7 @@ func countsSealed(spec corev1.PodSpec, t *target.Target) error {
 	return fmt.Errorf("a sealed pod counts as ready because %s: the PodDisruptionBudget considers it healthy, so a drain can evict another pod", why)
 }
 
-// mayEvict skips the check if the user is not allowed to restart and evict pods.
+// mayEvict returns an error if the user is not allowed to restart and evict pods.
 func mayEvict(ctx context.Context, r *conformance.Case) error {
 	ns := r.Target.Namespace
 	return r.Requires(ctx, "the eviction of a sealed pod",
@@ -200,7 +229,7 @@ func mayEvict(ctx context.Context, r *conformance.Case) error {
 const (
 	undisturbed = "while all Vault pods are healthy"
 	sealed      = "while it is sealed"
-	beside      = "while another pod is sealed"
+	otherSealed = "while another pod is sealed"
 )
 
 // eviction is the result of a dry-run eviction.
@@ -209,26 +238,28 @@ type eviction struct {
 	refusal   string // empty if it was admitted
 }
 
-// evictable verifies the eviction results for a budget that allows most concurrent disruptions.
-func evictable(all []eviction, most int) error {
-	var wrong []string
-	tried := map[string]bool{}
-	for _, e := range all {
-		tried[e.when] = true
-		switch {
-		case e.refusal != "" && e.when != beside:
-			wrong = append(wrong, fmt.Sprintf("eviction of pod %s %s is denied (%s), want it allowed: its node could not be drained", e.pod, e.when, e.refusal))
-		case e.refusal == "" && e.when == beside && most == 1:
-			wrong = append(wrong, fmt.Sprintf("eviction of healthy pod %s %s is allowed, want it denied: two pods would be down at once", e.pod, e.when))
+// respectBudget evaluates the eviction results for a budget that allows most concurrent disruptions.
+func respectBudget(most int) OmegaMatcher {
+	return conformance.Matcher(func(all []eviction) error {
+		var wrong []string
+		tried := map[string]bool{}
+		for _, e := range all {
+			tried[e.when] = true
+			switch {
+			case e.refusal != "" && e.when != otherSealed:
+				wrong = append(wrong, fmt.Sprintf("eviction of pod %s %s is denied (%s), want it allowed: its node could not be drained", e.pod, e.when, e.refusal))
+			case e.refusal == "" && e.when == otherSealed && most == 1:
+				wrong = append(wrong, fmt.Sprintf("eviction of healthy pod %s %s is allowed, want it denied: two pods would be down at once", e.pod, e.when))
+			}
 		}
-	}
-	for _, when := range []string{undisturbed, sealed, beside} {
-		if !tried[when] {
-			wrong = append(wrong, "no eviction was tested "+when)
+		for _, when := range []string{undisturbed, sealed, otherSealed} {
+			if !tried[when] {
+				wrong = append(wrong, "no eviction was tested "+when)
+			}
 		}
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return errors.New(strings.Join(wrong, "; "))
+		if len(wrong) == 0 {
+			return nil
+		}
+		return errors.New(strings.Join(wrong, "; "))
+	})
 }

@@ -1,20 +1,21 @@
 package isolation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
 const (
@@ -29,91 +30,47 @@ const (
 	pollInterval = 50 * time.Millisecond
 )
 
-// tryEvictions runs dry-run evictions while Vault is healthy, and while one standby is restarted and kept sealed.
-// most is the number of concurrent disruptions that the budget allows. Vault is healthy again on success.
-func tryEvictions(ctx context.Context, r *conformance.Case, budget string, most int) ([]eviction, error) {
-	standbys, err := healthyStandbys(ctx, r.Target)
-	if err != nil {
-		return nil, fmt.Errorf("Vault must be healthy before a pod is restarted: %w", err)
-	}
-	if len(standbys) < 2 {
-		return nil, fmt.Errorf("found %d standbys, but the check requires two: one to seal and one that stays healthy", len(standbys))
-	}
-	r.Rand.Shuffle(len(standbys), func(i, j int) { standbys[i], standbys[j] = standbys[j], standbys[i] })
-	victim, other := standbys[0].Pod, standbys[1].Pod
-	ev := evictor{client: r.Target.Client, namespace: r.Target.Namespace, run: r.ID}
-	healthy, err := ev.dryRunInTime(ctx, &victim, undisturbed)
-	if err != nil {
-		return nil, err
-	}
-	if r.Faults != nil {
-		ev.journal = r.Faults.Journal
-	}
-	r.DeferCleanup(func(ctx context.Context) error { return ev.release(ctx, victim.Name) })
-	defer trial.Disturb(r, "standby "+victim.Name+" is restarted and temporarily kept sealed")()
-	closed, err := ev.restartSealed(ctx, &victim)
-	if err != nil {
-		return nil, err
-	}
-	if err := waitSealed(ctx, r.Target, closed.Name); err != nil {
-		return nil, err
-	}
-	if err := ev.awaitCounted(ctx, budget, most); err != nil {
-		return nil, err
-	}
-	unhealthy, err := ev.dryRun(ctx, closed, sealed)
-	if err != nil {
-		return nil, err
-	}
-	second, err := ev.dryRunWhileReady(ctx, &other, beside)
-	if err != nil {
-		return nil, err
-	}
-	// The results are valid only if the pod stayed unready throughout.
-	if err := ev.stillSealed(ctx, closed); err != nil {
-		return nil, err
-	}
-	if err := ev.release(ctx, victim.Name); err != nil {
-		return nil, err
-	}
-	if _, err := healthyStandbys(ctx, r.Target); err != nil {
-		return nil, fmt.Errorf("Vault did not become healthy after the hold on pod %s was removed: %w", victim.Name, err)
-	}
-	return []eviction{healthy, unhealthy, second}, nil
-}
-
-// healthyStandbys waits until Vault is healthy and returns its standbys.
-func healthyStandbys(ctx context.Context, t *target.Target) ([]target.PodState, error) {
+// healthyStandbys waits until Vault is healthy and returns its standbys. Its error begins with failure.
+func healthyStandbys(ctx context.Context, t *target.Target, failure string) ([]target.PodState, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
 	defer cancel()
 	states, err := t.WaitHealthy(ctx)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", failure, err)
 	}
-	var standbys []target.PodState
-	for _, s := range states {
-		if !s.IsSelf {
-			standbys = append(standbys, s)
-		}
-	}
-	return standbys, nil
-}
-
-// waitSealed waits until Vault in a pod reports that it is sealed.
-func waitSealed(ctx context.Context, t *target.Target, pod string) error {
-	ctx, cancel := context.WithTimeout(ctx, sealedWithin)
-	defer cancel()
-	if _, err := t.WatchSeal(ctx, pod, 500*time.Millisecond, target.SealObservation.Sealed); err != nil {
-		return fmt.Errorf("Vault in the held pod %s did not report that it is sealed: %w", pod, err)
-	}
-	return nil
+	return slices.DeleteFunc(states, func(s target.PodState) bool { return s.IsSelf }), nil
 }
 
 // evictor runs dry-run evictions, and restarts a pod so that it stays sealed.
 type evictor struct {
+	r              *conformance.Case
 	client         kubernetes.Interface
 	namespace, run string
 	journal        *fault.Journal // nil if the run has none
+}
+
+func newEvictor(r *conformance.Case) evictor {
+	e := evictor{r: r, client: r.Target.Client, namespace: r.Target.Namespace, run: r.ID}
+	if r.Faults != nil {
+		e.journal = r.Faults.Journal
+	}
+	return e
+}
+
+// eventually polls until done returns true or an error. The timeout also cancels a request that is in progress.
+func (e evictor) eventually(ctx context.Context, timeout, interval time.Duration, done func(context.Context) (bool, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := e.r.Intercept(ctx, func(g Gomega) {
+		g.Eventually(func() (bool, error) {
+			ok, err := done(ctx)
+			return ok, conformance.Violation(err)
+		}).Within(timeout).ProbeEvery(interval).Should(BeTrue(), context.DeadlineExceeded)
+	})
+	if err == context.DeadlineExceeded {
+		return cmp.Or(ctx.Err(), err)
+	}
+	return err
 }
 
 // dryRun requests a dry-run eviction of the pod with this UID.
@@ -124,10 +81,8 @@ func (e evictor) dryRun(ctx context.Context, pod *corev1.Pod, when string) (evic
 
 // dryRunInTime retries until the eviction is allowed, because the budget's status lags behind pods that become Ready.
 func (e evictor) dryRunInTime(ctx context.Context, pod *corev1.Pod, when string) (eviction, error) {
-	ctx, cancel := context.WithTimeout(ctx, budgetWithin)
-	defer cancel()
 	var observed eviction
-	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
+	err := e.eventually(ctx, budgetWithin, time.Second, func(ctx context.Context) (bool, error) {
 		now, err := e.dryRun(ctx, pod, when)
 		if err == nil {
 			observed = now
@@ -145,7 +100,7 @@ func (e evictor) dryRunInTime(ctx context.Context, pod *corev1.Pod, when string)
 // its Vault was restarted.
 func (e evictor) dryRunWhileReady(ctx context.Context, pod *corev1.Pod, when string) (observed eviction, err error) {
 	pods := e.client.CoreV1().Pods(e.namespace)
-	err = wait.PollUntilContextTimeout(ctx, time.Second, readyWithin, true, func(ctx context.Context) (bool, error) {
+	err = e.eventually(ctx, readyWithin, time.Second, func(ctx context.Context) (bool, error) {
 		before, err := pods.Get(ctx, pod.Name, metav1.GetOptions{})
 		if err != nil || !target.PodReady(before) {
 			return false, err

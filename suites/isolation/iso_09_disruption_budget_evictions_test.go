@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 )
 
@@ -36,20 +37,20 @@ func standby(uid string, ready bool) *corev1.Pod {
 
 func evictorOf(objects ...runtime.Object) (evictor, *fake.Clientset) {
 	client := fake.NewClientset(objects...)
-	return evictor{client: client, namespace: "vault", run: "r1"}, client
+	return evictor{r: &conformance.Case{}, client: client, namespace: "vault", run: "r1"}, client
 }
 
 func TestDryRunDoesNotEvict(t *testing.T) {
 	e, client := evictorOf()
 	var answer error
-	asked := 0
+	requests := 0
 	client.PrependReactor("create", "pods", func(action kubetesting.Action) (bool, runtime.Object, error) {
-		asked++
+		requests++
 		wanted := action.(kubetesting.CreateAction).GetObject().(*policyv1.Eviction)
 		if options := wanted.DeleteOptions; action.GetSubresource() != "eviction" || options == nil || len(options.DryRun) != 1 || options.DryRun[0] != metav1.DryRunAll || *options.Preconditions.UID != "u1" {
 			t.Errorf("a pod was really evicted: %+v", wanted)
 		}
-		if answer != nil && asked > 1 && strings.Contains(answer.Error(), "for a moment") {
+		if answer != nil && requests > 1 && strings.Contains(answer.Error(), "for a moment") {
 			return true, nil, nil
 		}
 		return true, nil, answer
@@ -67,9 +68,9 @@ func TestDryRunDoesNotEvict(t *testing.T) {
 	_, err = e.dryRunInTime(t.Context(), standby("u1", true), undisturbed)
 	expectError(t, "neither, in time", err, "more than one")
 
-	asked, answer = 0, apierrors.NewTooManyRequests("for a moment", 0)
-	if observed, err := e.dryRunInTime(t.Context(), standby("u1", true), undisturbed); err != nil || observed.refusal != "" || asked != 2 {
-		t.Errorf("briefly denied: %+v (%v) after %d requests", observed, err, asked)
+	requests, answer = 0, apierrors.NewTooManyRequests("for a moment", 0)
+	if observed, err := e.dryRunInTime(t.Context(), standby("u1", true), undisturbed); err != nil || observed.refusal != "" || requests != 2 {
+		t.Errorf("briefly denied: %+v (%v) after %d requests", observed, err, requests)
 	}
 	answer = apierrors.NewTooManyRequests("for ever", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -109,7 +110,7 @@ func TestSecondEvictionCountsOnlyForAReadyPod(t *testing.T) {
 				return true, nil, nil
 			})
 			got := "admitted"
-			switch observed, err := e.dryRunWhileReady(t.Context(), standby("u1", true), beside); {
+			switch observed, err := e.dryRunWhileReady(t.Context(), standby("u1", true), otherSealed); {
 			case err != nil:
 				got = err.Error()
 			case observed.refusal != "":
@@ -164,7 +165,7 @@ func TestRestartSealed(t *testing.T) {
 func TestRestartSealedThatDoesNotWork(t *testing.T) {
 	e, client := evictorOf(standby("old", true))
 	successor := standby("new", true)
-	successor.Annotations = map[string]string{fault.HoldAnnotation: "somebody's"}
+	successor.Annotations = map[string]string{fault.HoldAnnotation: "an operator's"}
 	succeed(t, client, successor)
 	_, err := e.restartSealed(t.Context(), standby("old", true))
 	expectError(t, "unsealed at once", err, "unsealed despite the hold")
@@ -214,4 +215,15 @@ func TestAwaitCounted(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	expectError(t, "not counted", e.awaitCounted(ctx, "vault", 1), "3 of 3 pods healthy and 1 disruptions allowed")
+}
+
+func TestFailedSealedRestartLeavesNoHold(t *testing.T) {
+	e, client := evictorOf(standby("old", true))
+	succeed(t, client, standby("new", true))
+	_, err := (&sealedRestart{evictor: e, pod: standby("old", true)}).Inject(t.Context())
+	expectError(t, "unsealed before the hold", err, "unsealed despite the hold")
+	now, err := client.CoreV1().Pods("vault").Get(t.Context(), "vault-1", metav1.GetOptions{})
+	if err != nil || now.Annotations[fault.HoldAnnotation] != "" {
+		t.Errorf("got annotations %v (%v), want no hold", now.Annotations, err)
+	}
 }

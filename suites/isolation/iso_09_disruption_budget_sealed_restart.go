@@ -11,11 +11,41 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
+
+// sealedRestart is a fault that replaces a pod with one that stays sealed.
+type sealedRestart struct {
+	evictor
+	pod, replacement *corev1.Pod
+}
+
+func (*sealedRestart) Kind() string            { return "sealed-restart" }
+func (s *sealedRestart) Target() string        { return s.pod.Name }
+func (*sealedRestart) Patience() time.Duration { return sealedWithin }
+
+// Inject leaves no hold if it fails.
+func (s *sealedRestart) Inject(ctx context.Context) (_ fault.Injected, err error) {
+	if s.replacement, err = s.restartSealed(ctx, s.pod); err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
+		return nil, errors.Join(err, s.Recover(ctx))
+	}
+	return s, nil
+}
+
+// Witness waits until Vault in the replacement reports that it is sealed.
+func (s *sealedRestart) Witness(ctx context.Context) (fault.Witness, error) {
+	if _, err := s.r.Target.WatchSeal(ctx, s.pod.Name, 500*time.Millisecond, target.SealObservation.Sealed); err != nil {
+		return fault.Witness{}, s.r.Inconclusive("Vault in the held pod %s did not report that it is sealed: %w", s.pod.Name, err)
+	}
+	return fault.Witness{Evidence: "Vault in pod " + s.pod.Name + " reports that it is sealed", At: time.Now()}, nil
+}
+
+func (s *sealedRestart) Recover(ctx context.Context) error { return s.release(ctx, s.pod.Name) }
 
 // restartSealed deletes a pod and sets a hold on its replacement so that it stays sealed. It returns the replacement
 // once its containers are running.
@@ -28,11 +58,9 @@ func (e evictor) restartSealed(ctx context.Context, old *corev1.Pod) (*corev1.Po
 	if err != nil {
 		return nil, fmt.Errorf("deleting pod %s/%s: %w", e.namespace, old.Name, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, sealedWithin)
-	defer cancel()
 	var now *corev1.Pod
 	state := "its status was never read"
-	err = wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
+	err = e.eventually(ctx, sealedWithin, pollInterval, func(ctx context.Context) (bool, error) {
 		seen, err := pods.Get(ctx, old.Name, metav1.GetOptions{})
 		switch {
 		case err != nil:
@@ -49,7 +77,7 @@ func (e evictor) restartSealed(ctx context.Context, old *corev1.Pod) (*corev1.Po
 		case target.PodReady(seen):
 			return false, errors.New("it was unsealed despite the hold, or before the hold was set")
 		}
-		now, state = seen, progress(seen)
+		now, state = seen, kube.DescribePod(seen)
 		return allStarted(seen), nil
 	})
 	if err != nil {
@@ -60,13 +88,7 @@ func (e evictor) restartSealed(ctx context.Context, old *corev1.Pod) (*corev1.Po
 
 // allStarted reports whether all containers are running. A Pending pod can be evicted regardless of the budget.
 func allStarted(pod *corev1.Pod) bool {
-	started := 0
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.State.Running != nil {
-			started++
-		}
-	}
-	return pod.Status.Phase == corev1.PodRunning && started == len(pod.Spec.Containers)
+	return pod.Status.Phase == corev1.PodRunning && kube.ContainersRunning(pod)
 }
 
 // annotate sets the hold on the pod with this UID.
@@ -88,10 +110,8 @@ func (e evictor) annotate(ctx context.Context, pod *corev1.Pod) error {
 // awaitCounted waits until the budget's status accounts for the sealed pod. most is the number of disruptions that the
 // budget allows when all pods are healthy.
 func (e evictor) awaitCounted(ctx context.Context, budget string, most int) error {
-	ctx, cancel := context.WithTimeout(ctx, budgetWithin)
-	defer cancel()
 	seen := "its status was never read"
-	err := wait.PollUntilContextCancel(ctx, 250*time.Millisecond, true, func(ctx context.Context) (bool, error) {
+	err := e.eventually(ctx, budgetWithin, 250*time.Millisecond, func(ctx context.Context) (bool, error) {
 		b, err := e.client.PolicyV1().PodDisruptionBudgets(e.namespace).Get(ctx, budget, metav1.GetOptions{})
 		if err != nil {
 			if ctx.Err() == nil {

@@ -29,7 +29,8 @@ func TestBudgetOver(t *testing.T) {
 	v0.Labels, v1.Labels = vaultLabels, vaultLabels
 	pods := []corev1.Pod{v0, v1}
 	right, web := budgetOf("vault", vaultLabels, nil), budgetOf("web", map[string]string{"app": "web"}, nil)
-	if b, err := budgetOver(pods, []policyv1.PodDisruptionBudget{web, right}); err != nil || b.Name != "vault" {
+	both := []policyv1.PodDisruptionBudget{web, right}
+	if b, err := budgetsOf(pods[0], both)[0], resultOf(pods, haveOneBudgetEach(both)); err != nil || b.Name != "vault" {
 		t.Errorf("budget %s (%v)", b.Name, err)
 	}
 	for name, c := range map[string]struct {
@@ -44,14 +45,14 @@ func TestBudgetOver(t *testing.T) {
 		"no selector": {pods, []policyv1.PodDisruptionBudget{budgetOf("vault", nil, func(s *policyv1.PodDisruptionBudgetSpec) { s.Selector = nil })}, "no PodDisruptionBudget selects"},
 		"no pod":      {nil, []policyv1.PodDisruptionBudget{right}, "no Vault pod"},
 	} {
-		_, err := budgetOver(c.pods, c.budgets)
+		err := resultOf(c.pods, haveOneBudgetEach(c.budgets))
 		expectError(t, name, err, c.want)
 	}
 }
 
 func TestEvictsUnhealthy(t *testing.T) {
 	healthy := policyv1.IfHealthyBudget
-	expectError(t, "right", evictsUnhealthy(budgetOf("vault", nil, nil)))
+	expectError(t, "right", resultOf(budgetOf("vault", nil, nil), allowUnhealthyEvictions()))
 	for name, c := range map[string]struct {
 		edit func(*policyv1.PodDisruptionBudgetSpec)
 		want string
@@ -59,7 +60,7 @@ func TestEvictsUnhealthy(t *testing.T) {
 		"if healthy":  {func(s *policyv1.PodDisruptionBudgetSpec) { s.UnhealthyPodEvictionPolicy = &healthy }, "unhealthyPodEvictionPolicy is IfHealthyBudget, want AlwaysAllow"},
 		"the default": {func(s *policyv1.PodDisruptionBudgetSpec) { s.UnhealthyPodEvictionPolicy = nil }, "not set (IfHealthyBudget)"},
 	} {
-		expectError(t, name, evictsUnhealthy(budgetOf("vault", nil, c.edit)), c.want)
+		expectError(t, name, resultOf(budgetOf("vault", nil, c.edit), allowUnhealthyEvictions()), c.want)
 	}
 }
 
@@ -96,7 +97,7 @@ func TestCheckDisruptionLimit(t *testing.T) {
 		"two pods, which need both": {raft, 2, most(number(1)), []string{"want at least three"}},
 	} {
 		b := budgetOf("vault", nil, c.edit)
-		expectError(t, name, checkDisruptionLimit(b, c.replicas, spare(c.traits, c.replicas)), c.want...)
+		expectError(t, name, resultOf(b, limitDisruptions(c.replicas, spare(c.traits, c.replicas))), c.want...)
 	}
 }
 
@@ -113,8 +114,8 @@ func TestCountsSealed(t *testing.T) {
 
 func TestEvictable(t *testing.T) {
 	const spent = "Cannot evict pod as it would violate the pod's disruption budget."
-	right := []eviction{{"vault-1", undisturbed, ""}, {"vault-1", sealed, ""}, {"vault-2", beside, spent}}
-	expectError(t, "right", evictable(right, 1))
+	right := []eviction{{"vault-1", undisturbed, ""}, {"vault-1", sealed, ""}, {"vault-2", otherSealed, spent}}
+	expectError(t, "right", resultOf(right, respectBudget(1)))
 	for name, c := range map[string]struct {
 		at     int
 		refuse string
@@ -127,10 +128,10 @@ func TestEvictable(t *testing.T) {
 	} {
 		broken := append([]eviction{}, right...)
 		broken[c.at].refusal = c.refuse
-		expectError(t, name, evictable(broken, 1), c.want)
+		expectError(t, name, resultOf(broken, respectBudget(1)), c.want)
 	}
 	two := append([]eviction{}, right...)
 	two[2].refusal = ""
-	expectError(t, "two of five may go", evictable(two, 2))
-	expectError(t, "not tried", evictable(right[:1], 1), "no eviction was tested while it is sealed", "while another pod is sealed")
+	expectError(t, "two of five may go", resultOf(two, respectBudget(2)))
+	expectError(t, "not tried", resultOf(right[:1], respectBudget(1)), "no eviction was tested while it is sealed", "while another pod is sealed")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -37,62 +38,62 @@ var iso10 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(iso10, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
-	if r.Target.SidecarContainer == "" {
+var _ = conformance.Assert(iso10, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	sidecar := r.Target.SidecarContainer
+	if sidecar == "" {
 		return r.Skip("the pods of StatefulSet %s have no unseal sidecar", r.Target.StatefulSet)
 	}
+	r.By("reading the pod specs")
 	pods, err := r.Pods(ctx)
 	if err != nil {
 		return err
 	}
 	for _, p := range pods {
-		if err := apart(p, r.Target.SidecarContainer); err != nil {
-			return err
-		}
+		g.Expect(p).To(isolateProcesses(sidecar))
 	}
-	if err := mayExec(ctx, r, "the processes that are visible to Vault"); err != nil {
-		return err
-	}
+
+	r.By("listing the processes in each Vault container")
+	conformance.Prepare(mayExec(ctx, r, "the processes that are visible to Vault"))
 	for _, p := range pods {
-		text, err := run(ctx, r.Target, p.Name, processScript)
+		processes, err := parseProcesses(conformance.Observe(run(ctx, r.Target, p.Name, processScript)))
 		if err != nil {
-			return r.ObservationError(err)
+			return r.Inconclusive("listing the processes in Vault's container of pod %s: %w", p.Name, err)
 		}
-		processes, err := parseProcesses(text)
-		if err != nil {
-			return r.ObservationError(fmt.Errorf("listing the processes in Vault's container of pod %s: %w", p.Name, err))
-		}
-		if err := onlyOwnProcesses(p, r.Target.SidecarContainer, processes); err != nil {
-			return err
-		}
+		g.Expect(processes).To(belongToVaultContainer(p, sidecar))
 	}
 	return nil
 })
 
-// apart verifies that a pod's spec isolates the processes of its containers.
-func apart(p corev1.Pod, sidecar string) error {
-	var wrong []string
-	if p.Spec.ShareProcessNamespace != nil && *p.Spec.ShareProcessNamespace {
-		wrong = append(wrong, "shareProcessNamespace is true, want false")
-	}
-	if p.Spec.HostPID {
-		wrong = append(wrong, "hostPID is true, want false")
-	}
-	for _, e := range p.Spec.EphemeralContainers {
-		if e.TargetContainerName != "" {
-			wrong = append(wrong, fmt.Sprintf("ephemeral container %s shares the process namespace of container %s, want no such container", e.Name, e.TargetContainerName))
+var _ = conformance.Lint(iso10, conformance.Static{
+	Remaining: "the processes that Vault's container sees", Settings: []string{"shareProcessNamespace", "hostPID"},
+})
+
+// isolateProcesses succeeds if a pod's spec isolates the processes of its containers.
+func isolateProcesses(sidecar string) OmegaMatcher {
+	return conformance.Matcher(func(p corev1.Pod) error {
+		var wrong []string
+		if p.Spec.ShareProcessNamespace != nil && *p.Spec.ShareProcessNamespace {
+			wrong = append(wrong, "shareProcessNamespace is true, want false")
 		}
-	}
-	at := slices.IndexFunc(containersOf(p), func(c corev1.Container) bool { return c.Name == sidecar })
-	if at < 0 {
-		wrong = append(wrong, "it has no container "+sidecar)
-	} else if why := mayTrace(containersOf(p)[at].SecurityContext); why != "" {
-		wrong = append(wrong, fmt.Sprintf("container %s could trace other processes: %s", sidecar, why))
-	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("pod %s (created %s): %s", p.Name, p.CreationTimestamp.UTC().Format("2006-01-02T15:04:05Z"), strings.Join(wrong, "; "))
+		if p.Spec.HostPID {
+			wrong = append(wrong, "hostPID is true, want false")
+		}
+		for _, e := range p.Spec.EphemeralContainers {
+			if e.TargetContainerName != "" {
+				wrong = append(wrong, fmt.Sprintf("ephemeral container %s shares the process namespace of container %s, want no such container", e.Name, e.TargetContainerName))
+			}
+		}
+		at := slices.IndexFunc(containersOf(p), func(c corev1.Container) bool { return c.Name == sidecar })
+		if at < 0 {
+			wrong = append(wrong, "it has no container "+sidecar)
+		} else if why := mayTrace(containersOf(p)[at].SecurityContext); why != "" {
+			wrong = append(wrong, fmt.Sprintf("container %s could trace other processes: %s", sidecar, why))
+		}
+		if len(wrong) == 0 {
+			return nil
+		}
+		return fmt.Errorf("pod %s (created %s): %s", p.Name, p.CreationTimestamp.UTC().Format("2006-01-02T15:04:05Z"), strings.Join(wrong, "; "))
+	})
 }
 
 // containersOf returns a pod's containers, including init containers, which may be native sidecars.
@@ -143,21 +144,23 @@ func parseProcesses(text string) ([]process, error) {
 	return all, nil
 }
 
-// onlyOwnProcesses verifies that Vault's container sees no outside process. PID 1 is the pause process in a shared pod
+// belongToVaultContainer succeeds if Vault's container sees no outside process. PID 1 is the pause process in a shared pod
 // namespace, and the host's init in the host's namespace.
-func onlyOwnProcesses(p corev1.Pod, sidecar string, processes []process) error {
-	strangers := []string{"pause", "systemd", "kubelet", short(sidecar)}
-	for _, c := range containersOf(p) {
-		if c.Name == sidecar && len(c.Command) > 0 {
-			strangers = append(strangers, short(path.Base(c.Command[0])))
+func belongToVaultContainer(p corev1.Pod, sidecar string) OmegaMatcher {
+	return conformance.Matcher(func(processes []process) error {
+		strangers := []string{"pause", "systemd", "kubelet", short(sidecar)}
+		for _, c := range containersOf(p) {
+			if c.Name == sidecar && len(c.Command) > 0 {
+				strangers = append(strangers, short(path.Base(c.Command[0])))
+			}
 		}
-	}
-	for _, seen := range processes {
-		if slices.Contains(strangers, seen.name) {
-			return fmt.Errorf("the Vault container in pod %s sees process %s (%s), want only its own processes: a shared process namespace can expose Vault's memory", p.Name, seen.id, seen.name)
+		for _, seen := range processes {
+			if slices.Contains(strangers, seen.name) {
+				return fmt.Errorf("the Vault container in pod %s sees process %s (%s), want only its own processes: a shared process namespace can expose Vault's memory", p.Name, seen.id, seen.name)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func short(name string) string { return name[:min(len(name), nameLength)] }

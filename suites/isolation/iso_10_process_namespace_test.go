@@ -22,7 +22,7 @@ func twoContainers() corev1.Pod {
 
 func TestApart(t *testing.T) {
 	yes := true
-	expectError(t, "right", apart(twoContainers(), "bootstrap"))
+	expectError(t, "right", resultOf(twoContainers(), isolateProcesses("bootstrap")))
 	for name, c := range map[string]struct {
 		edit func(*corev1.Pod)
 		want string
@@ -49,14 +49,14 @@ func TestApart(t *testing.T) {
 	} {
 		p := twoContainers()
 		c.edit(&p)
-		expectError(t, name, apart(p, "bootstrap"), c.want)
+		expectError(t, name, resultOf(p, isolateProcesses("bootstrap")), c.want)
 	}
 }
 
 func TestOnlyOwnProcesses(t *testing.T) {
 	own := []process{{"1", "vault"}, {"40", "sh"}}
-	expectError(t, "its own", onlyOwnProcesses(twoContainers(), "bootstrap", own))
-	expectError(t, "behind an init", onlyOwnProcesses(twoContainers(), "bootstrap", []process{{"1", "dumb-init"}, {"8", "vault"}}))
+	expectError(t, "its own", resultOf(own, belongToVaultContainer(twoContainers(), "bootstrap")))
+	expectError(t, "behind an init", resultOf([]process{{"1", "dumb-init"}, {"8", "vault"}}, belongToVaultContainer(twoContainers(), "bootstrap")))
 	for name, p := range map[string]process{
 		"of the pod":   {"1", "pause"},
 		"of the host":  {"1", "systemd"},
@@ -64,7 +64,7 @@ func TestOnlyOwnProcesses(t *testing.T) {
 		"its program":  {"7", "vault-bootstrap"}, // the kernel keeps 15 bytes
 		"of some node": {"812", "kubelet"},
 	} {
-		expectError(t, name, onlyOwnProcesses(twoContainers(), "bootstrap", append([]process{p}, own...)), "the Vault container in pod vault-0 sees process "+p.id+" ("+p.name+")")
+		expectError(t, name, resultOf(append([]process{p}, own...), belongToVaultContainer(twoContainers(), "bootstrap")), "the Vault container in pod vault-0 sees process "+p.id+" ("+p.name+")")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
@@ -40,16 +41,14 @@ vault token revoke -self                                    # with the root toke
 	},
 }
 
-var _ = conformance.It(iso11, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("searching the Kubernetes objects for keys and tokens")
 	needles, err := r.Target.Needles(ctx)
 	if !errors.Is(err, target.ErrNoCustody) {
 		r.Unchecked("for the values of this Vault's keys and tokens", err)
 	}
 	needles = slices.DeleteFunc(needles, func(n leak.Needle) bool { return n.Kind != leak.UnsealKey && len(n.Value) < shortestToken })
-	finder, err := storedkeys.NewFinder(needles...)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	finder := conformance.Observe(storedkeys.NewFinder(needles...))
 	search := newKeySearch(r.Target.Client, finder, r.Target.Namespace, r.Target.Workload())
 	search.run(ctx)
 	for _, coverage := range search.coverage {
@@ -62,6 +61,7 @@ var _ = conformance.It(iso11, conformance.Conformance, func(ctx ginkgo.SpecConte
 		return nil
 	}
 
+	r.By("determining whether they belong to this Vault")
 	owner := keyOwner{
 		namespace: r.Target.Namespace, seal: r.Traits.Seal, otherServer: search.otherServer,
 		knowsKeys: slices.ContainsFunc(needles, func(n leak.Needle) bool { return n.Kind == leak.UnsealKey }),
@@ -76,7 +76,19 @@ var _ = conformance.It(iso11, conformance.Conformance, func(ctx ginkgo.SpecConte
 	failures, warnings := owner.evaluate(search.holders)
 	readers := newObjectReaders(r.Target.Client)
 	describe := func(f keyFinding) string { return f.String() + "; " + readers.describe(ctx, f.holder.objectID) }
-	return conclude(r, describeFirst(failures, "objects", describe), describeFirst(warnings, "objects", describe))
+	var exposed []error
+	for _, failure := range describeFirst(failures, "objects", describe) {
+		exposed = append(exposed, errors.New(failure))
+	}
+	for _, warning := range describeFirst(warnings, "objects", describe) {
+		r.Warn("%s", warning)
+	}
+	g.Expect(exposed).To(BeEmpty(), errors.Join(exposed...))
+	return nil
+})
+
+var _ = conformance.Lint(iso11, conformance.Static{
+	Remaining: "objects that are not in the manifests", Settings: []string{"stringData", "data", "env", "annotations"},
 })
 
 // adminIsRoot looks up the token that the user supplied, never one that the search found.
@@ -105,27 +117,12 @@ func describeFirst[F any](findings []F, what string, describe func(F) string) []
 	return lines
 }
 
-// conclude records the warnings, and returns the failures as the result of the check.
-func conclude(r *conformance.Case, failures, warnings []string) error {
-	for _, warning := range warnings {
-		r.Warn("%s", warning)
-	}
-	if len(failures) == 0 {
-		return nil
-	}
-	errs := make([]error, len(failures))
-	for i, failure := range failures {
-		errs[i] = errors.New(failure)
-	}
-	return errors.Join(errs...)
-}
-
 // keyOwner holds the facts that determine whether a discovered secret belongs to the Vault under test.
 type keyOwner struct {
 	namespace string
 	// seal is the type of the seal; empty if it is unknown.
 	seal string
-	// otherServer is another workload in the namespace that runs a Vault server; empty if there is none.
+	// otherServer is another workload in the namespace that runs a Vault server; empty otherwise.
 	otherServer string
 	// knowsKeys means that the search had keys of this Vault, and rootAdmin that the admin token is a root token.
 	knowsKeys, rootAdmin bool

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
@@ -33,7 +34,7 @@ vault token revoke -mode=path auth/kubernetes/login
 	},
 }
 
-var _ = conformance.It(iso12, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(iso12, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	var result assess.Result
 	r.Unchecked("the auth roles", walk.Read(ctx, r, func(c *api.Client) error {
 		var roles int
@@ -41,7 +42,9 @@ var _ = conformance.It(iso12, conformance.Conformance, func(ctx ginkgo.SpecConte
 		r.Measure("auth_roles_total", float64(roles))
 		return nil
 	}))
-	return result.Record(r)
+	reason := result.Record(r)
+	g.Expect(result.Defects).To(BeEmpty(), reason)
+	return nil
 })
 
 // searchOpenRoles evaluates the roles in the root namespace and, if Vault has any, in its child namespaces.

@@ -116,7 +116,7 @@ func (s surroundings) describe(pod labels.Set) (string, error) {
 	return "the NetworkPolicies that select the Vault pods are " + strings.Join(words, ", "), nil
 }
 
-// selectedBy names an object that would treat a pod with these labels as a Vault pod, or returns "" if there is none.
+// selectedBy names an object that would treat a pod with these labels as a Vault pod, or returns "".
 func (s surroundings) selectedBy(pod labels.Set) string {
 	if s.own.Matches(pod) {
 		return "the StatefulSet"

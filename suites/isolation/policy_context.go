@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // policyContext is the environment in which a network policy check runs its probe pods.
@@ -38,22 +38,17 @@ func (s policyContext) applicableProbes(probePods []probePod) (some []probePod, 
 	return some, left, nil
 }
 
-// readPolicyContext reads Vault's namespace. It skips the check if the user is not allowed to run probe pods.
-func readPolicyContext(ctx context.Context, r *conformance.Case) (policyContext, error) {
-	var s policyContext
-	if err := requireProbePermissions(ctx, r); err != nil {
+// readPolicyContext reads the pod template and the policies in Vault's namespace.
+func readPolicyContext(ctx context.Context, t *target.Target) (s policyContext, err error) {
+	if s.template, err = t.Template(ctx); err != nil {
 		return s, err
 	}
-	var err error
-	if s.template, err = r.Target.Template(ctx); err != nil {
-		return s, r.ObservationError(err)
-	}
-	if s.around, err = survey(ctx, r.Target); err != nil {
-		return s, r.ObservationError(err)
+	if s.around, err = survey(ctx, t); err != nil {
+		return s, err
 	}
 	if s.guard, err = s.around.describe(s.template.Labels); err != nil {
-		return s, r.ObservationError(err)
+		return s, err
 	}
 	s.like, err = s.around.standIn(s.template.Labels)
-	return s, r.ObservationError(err)
+	return s, err
 }

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -106,7 +105,7 @@ func (p *probeSet) host(ctx context.Context, ports []int32) (string, error) {
 	}
 	pod := p.manifest(probePod{role: "host", namespace: p.away}, "serve", "-tcp", strings.Join(listen, ","))
 	p.deleteAfterCheck(pod)
-	if _, err := p.create(ctx, pod); err != nil {
+	if _, err := p.helpers(pod.Namespace).CreatePod(ctx, pod); err != nil {
 		return "", err
 	}
 	seen, err := p.await(ctx, pod, func(now *corev1.Pod) bool { return now.Status.Phase == corev1.PodRunning && now.Status.PodIP != "" })
@@ -144,11 +143,7 @@ func (p *probeSet) visit(ctx context.Context, probePods []probePod) ([]found, er
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	var all []found
-	for _, f := range each {
-		all = append(all, f...)
-	}
-	return all, nil
+	return slices.Concat(each...), nil
 }
 
 // controlTimedOut reports whether a connection that must be allowed was dropped.
@@ -180,20 +175,24 @@ func (g probePod) args() []string {
 }
 
 func (p *probeSet) one(ctx context.Context, g probePod, pod *corev1.Pod) ([]found, error) {
-	made, err := p.create(ctx, pod)
+	made, err := p.helpers(pod.Namespace).CreatePod(ctx, pod)
 	if err != nil {
 		return nil, err
 	}
 	if g.outbound {
-		if err := p.release(ctx, g.role, made); err != nil {
+		if err := p.allowEgress(ctx, g.role, made); err != nil {
 			return nil, err
 		}
 	}
-	over, err := p.await(ctx, made, func(now *corev1.Pod) bool { return ended(now) })
+	over, err := p.await(ctx, made, kube.PodEnded)
 	if err != nil {
 		return nil, err
 	}
-	reports, err := p.reports(ctx, over)
+	var reports []report
+	err = p.helpers(pod.Namespace).ParseLog(ctx, pod.Name, probeLogLimit, func(log string) (err error) {
+		reports, err = parseReports(log)
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("pod %s/%s (image %s): %w", over.Namespace, over.Name, p.image, err)
 	}
@@ -207,24 +206,18 @@ func (p *probeSet) one(ctx context.Context, g probePod, pod *corev1.Pod) ([]foun
 	return all, nil
 }
 
-// logLag is how long a terminated pod's log may take to be complete. The kubelet can report the termination before the
-// log is written to the node's disk.
-var logLag = 10 * time.Second
-
-// reports reads the results from a terminated probe pod's log.
-func (p *probeSet) reports(ctx context.Context, pod *corev1.Pod) (reports []report, err error) {
-	logCtx, cancel := context.WithTimeout(ctx, logLag)
-	defer cancel()
-	_ = wait.PollUntilContextCancel(logCtx, 250*time.Millisecond, true, func(context.Context) (bool, error) {
-		var log string
-		if log, err = kube.ReadLog(ctx, p.client, pod.Namespace, pod.Name, &corev1.PodLogOptions{}, probeLogLimit); err == nil {
-			reports, err = parseReports(log)
-		}
-		return err == nil, nil
-	})
-	return reports, err
+func (p *probeSet) helpers(namespace string) kube.Helpers {
+	return kube.Helpers{Client: p.client, Namespace: namespace, Purpose: "test"}
 }
 
-func ended(pod *corev1.Pod) bool {
-	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+// deleteAfterCheck schedules the deletion of a probe pod for the end of the check.
+func (p *probeSet) deleteAfterCheck(pod *corev1.Pod) {
+	p.cleanup(p.helpers(pod.Namespace).PodCleanup(pod.Name))
+}
+
+// await waits until done is true for a probe pod. It fails early if the pod terminates or its image cannot be pulled.
+func (p *probeSet) await(ctx context.Context, pod *corev1.Pod, done func(*corev1.Pod) bool) (*corev1.Pod, error) {
+	return p.helpers(pod.Namespace).WaitPod(ctx, pod.Name, probePodTimeout, func(pod *corev1.Pod) (bool, error) {
+		return done(pod), target.Unpullable(pod)
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -91,9 +92,9 @@ func TestHost(t *testing.T) {
 	expectError(t, "a host without a node", err, "0/4 nodes are available")
 }
 
-func TestVisit(t *testing.T) {
-	defer func(lag time.Duration) { logLag = lag }(logLag)
-	logLag = 100 * time.Millisecond
+func TestVisit(t *testing.T) { synctest.Test(t, testVisit) }
+
+func testVisit(t *testing.T) {
 	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, shut)}
 	p, client := fakeProbeSet(t, func(pod *corev1.Pod) { pod.Status.Phase, pod.Status.HostIP = corev1.PodSucceeded, "172.18.0.3" })
 	probePods := []probePod{
@@ -171,7 +172,7 @@ func TestAProbeWhoseControlTimedOutIsRepeatedOnce(t *testing.T) {
 			if got := controlsReachable(all); (got == nil) != c.controlsReachable {
 				t.Errorf("the control gives %v", got)
 			}
-			if got := noneReachable(all, ""); (got != nil) != c.intrusion {
+			if got := resultOf(all, blockForbiddenEndpoints("")); (got != nil) != c.intrusion {
 				t.Errorf("the finding is %v", got)
 			}
 		})

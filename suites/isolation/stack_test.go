@@ -39,10 +39,10 @@ func TestTheStackPasses(t *testing.T) {
 		t.Fatalf("the stack has %d budgets and %d policies", len(s.budgets), len(s.policies))
 	}
 	vault := &target.Target{Container: "vault", SidecarContainer: "bootstrap"}
-	expectError(t, "how many pods may go", checkDisruptionLimit(s.budgets[0], 3, spare(target.Traits{}, 3)))
-	expectError(t, "which pods may go", evictsUnhealthy(s.budgets[0]))
+	expectError(t, "how many pods may go", resultOf(s.budgets[0], limitDisruptions(3, spare(target.Traits{}, 3))))
+	expectError(t, "which pods may go", resultOf(s.budgets[0], allowUnhealthyEvictions()))
 	expectError(t, "sealed pods", countsSealed(template.Spec, vault))
-	if twin := twinOf(template, []corev1.Pod{pod("vault", "vault-0", "a", "")}, "r1", "prober"); !keepsApart(twin) {
+	if twin := extraReplica(template, []corev1.Pod{pod("vault", "vault-0", "a", "")}, "r1", "prober"); !keepsApart(twin) {
 		t.Error("the test pod may share a node with a Vault pod")
 	}
 	for _, port := range []int32{8200, 8201} {

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
@@ -42,50 +43,41 @@ var ten03 = conformance.Check{
 	},
 }
 
-var _ = conformance.It(ten03, conformance.Conformance, func(ctx ginkgo.SpecContext, r *conformance.Case) error {
+var _ = conformance.Assert(ten03, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	env, err := tenants(ctx, r)
 	if err != nil {
 		return err
 	}
-	g := env.testObjects(r)
-	namespace, err := g.namespace(ctx)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	r.By("creating a pod and a service account, each with a token")
+	objects := env.testObjects(r)
+	namespace := conformance.Observe(objects.namespace(ctx))
 	// The pod uses a separate account that is not deleted, because deleting it would also invalidate the pod's token.
 	const account, podsAccount = "vaultproof-short-lived", "vaultproof-short-lived-pod"
-	if err := errors.Join(g.account(ctx, namespace, account), g.account(ctx, namespace, podsAccount)); err != nil {
-		return r.ObservationError(err)
-	}
-	role, err := env.roleBoundTo(ctx, r, env.A, namespace, account, podsAccount)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	pod, err := g.gated(ctx, namespace, podsAccount)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	ofPod, err := env.Cluster.PodToken(ctx, pod, tenancy.ShortestToken)
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	ofAccount, err := env.Cluster.Token(ctx, namespace, account, "", tenancy.ShortestToken)
-	if err != nil {
-		return r.ObservationError(err)
-	}
+	conformance.Prepare(errors.Join(objects.account(ctx, namespace, account), objects.account(ctx, namespace, podsAccount)))
+	role := conformance.Observe(env.roleBoundTo(ctx, r, env.A, namespace, account, podsAccount))
+	helpers := kube.Helpers{Client: objects.client, Namespace: namespace, Purpose: "tenant cluster's test"}
+	pod := conformance.Observe(helpers.CreatePod(ctx, gatedPod(namespace, podsAccount, objects.run)))
+	podToken := conformance.Observe(env.Cluster.PodToken(ctx, pod, tenancy.ShortestToken))
+	accountToken := conformance.Observe(env.Cluster.Token(ctx, namespace, account, "", tenancy.ShortestToken))
 	owners := []owner{
-		{"pod", ofPod, func(ctx context.Context) error {
-			return g.client.CoreV1().Pods(namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{GracePeriodSeconds: new(int64)})
-		}},
-		{"account", ofAccount, func(ctx context.Context) error { return g.deleteAccount(ctx, namespace, account) }},
+		{"pod", podToken, helpers.PodCleanup(pod.Name)},
+		{"account", accountToken, func(ctx context.Context) error { return objects.deleteAccount(ctx, namespace, account) }},
 	}
-	verdicts := make([]error, len(owners))
+
+	r.By("deleting both, and logging in with their tokens until Vault rejects them")
+	results := make([]error, len(owners))
 	var wg sync.WaitGroup
-	for i, owner := range owners { // concurrently, because each takes ten seconds
-		wg.Go(func() { verdicts[i] = env.outlives(ctx, r, role, owner) })
+	for i, o := range owners { // concurrently, because each takes ten seconds
+		wg.Go(func() {
+			results[i] = r.Intercept(ctx, func(g Gomega) {
+				logins := conformance.Observe(env.loginsAfterDeletion(ctx, r, role, o))
+				r.Measure("good_after_"+o.kind+"_ms", float64(logins.outlived().Milliseconds()))
+				g.Expect(logins).To(beRejectedInTime(r))
+			})
+		})
 	}
 	wg.Wait()
-	return trial.JoinErrors(verdicts)
+	return trial.JoinErrors(results)
 })
 
 // owner is the object that a token is bound to, with a function that deletes it.
@@ -95,74 +87,63 @@ type owner struct {
 	delete func(context.Context) error
 }
 
-// gated creates a pod that is never scheduled. Its token is valid whether or not it runs.
-func (g *testObjects) gated(ctx context.Context, namespace, account string) (*corev1.Pod, error) {
-	yes, no := true, false
-	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "owner", Labels: runLabels(g.run)},
+// gatedPod returns a pod that is never scheduled, so its deletion has no grace period. Its token is valid whether or
+// not it runs.
+func gatedPod(namespace, account, run string) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "owner", Labels: runLabels(run)},
 		Spec: corev1.PodSpec{
-			ServiceAccountName: account, AutomountServiceAccountToken: &no,
+			ServiceAccountName: account, AutomountServiceAccountToken: new(false),
 			SchedulingGates: []corev1.PodSchedulingGate{{Name: "vaultproof.dev/never"}},
 			Containers: []corev1.Container{{
 				Name: "none", Image: "vaultproof.invalid/none",
 				SecurityContext: &corev1.SecurityContext{
-					AllowPrivilegeEscalation: &no, RunAsNonRoot: &yes,
+					AllowPrivilegeEscalation: new(false), RunAsNonRoot: new(true),
 					Capabilities:   &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 					SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 				},
 			}},
 		},
 	}
-	made, err := g.client.CoreV1().Pods(namespace).Create(ctx, pod, metav1.CreateOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("creating pod %s/%s in the tenant cluster: %w", namespace, pod.Name, err)
-	}
-	return made, nil
 }
 
-// outlives deletes a token's owner and checks how long the token is still accepted.
-func (e *Env) outlives(ctx context.Context, r *conformance.Case, role string, o owner) error {
+// loginsAfterDeletion deletes a token's owner, and logs in until the token is rejected or the time runs out.
+func (e *Env) loginsAfterDeletion(ctx context.Context, r *conformance.Case, role string, o owner) (*invalidation, error) {
 	login := attempt{what: "the token of a " + o.kind, mount: e.A.Mount, role: role, jwt: o.token}
 	before, err := e.tryOnce(ctx, login)
 	if err != nil {
-		return r.ObservationError(err)
+		return nil, err
 	}
 	if err := admitted(before, e.A.Policy); err != nil {
-		return r.ObservationError(fmt.Errorf("before the %s was deleted: %w", o.kind, err))
+		return nil, fmt.Errorf("before the %s was deleted: %w", o.kind, err)
 	}
 	if err := o.delete(ctx); err != nil {
-		return r.ObservationError(fmt.Errorf("deleting the %s in the tenant cluster: %w", o.kind, err))
+		return nil, fmt.Errorf("deleting the %s in the tenant cluster: %w", o.kind, err)
 	}
-	f := invalidation{kind: o.kind, gone: time.Now()}
-	limit, cancel := context.WithTimeout(ctx, invalidationTimeout)
+	f := &invalidation{kind: o.kind, gone: time.Now()}
+	ctx, cancel := context.WithTimeout(ctx, invalidationTimeout)
 	defer cancel()
-	err = wait.PollUntilContextCancel(limit, invalidationPollInterval, true, func(ctx context.Context) (bool, error) {
+	rejected := func() (bool, error) {
 		tried, err := e.tryOnce(ctx, login)
-		if err != nil {
-			return false, r.ObservationError(err)
-		}
-		return f.take(tried), nil
+		return err == nil && f.take(tried), conformance.Violation(r.ObservationError(err))
+	}
+	f.stopped = r.Intercept(ctx, func(g Gomega) {
+		g.Eventually(rejected).Within(invalidationTimeout).ProbeEvery(invalidationPollInterval).Should(BeTrue(), context.DeadlineExceeded)
 	})
-	if err != nil && limit.Err() == nil {
-		return err
+	if ctx.Err() != nil || conformance.IsFailure(f.stopped) { // the time ran out, so the recorded logins determine the result
+		return f, nil
 	}
-	r.Measure("good_after_"+o.kind+"_ms", float64(f.outlived().Milliseconds()))
-	if f.silent != nil && err != nil {
-		return r.ObservationError(f.silent)
-	}
-	if err != nil && f.outlived() <= invalidWithin { // the time ran out during a slow request
-		return r.ObservationError(fmt.Errorf("logins with the token of the deleted %s were neither rejected nor accepted after the time limit: %w", o.kind, err))
-	}
-	return f.judge()
+	return f, f.stopped
 }
 
 // invalidation records the logins with the token of a deleted owner.
 type invalidation struct {
-	kind   string
-	gone   time.Time
-	good   time.Time // when the last successful login started, or zero
-	over   bool      // a later login was rejected
-	silent error     // why the last login got no definite response, or nil
+	kind    string
+	gone    time.Time
+	good    time.Time // when the last successful login started, or zero
+	over    bool      // a later login was rejected
+	silent  error     // why the last login got no definite response, or nil
+	stopped error     // why the logins ended without a rejection, or nil
 }
 
 // take records a login and reports whether the token has been rejected.
@@ -182,10 +163,18 @@ func (f *invalidation) take(o outcome) bool {
 // outlived returns how long the token was accepted after its owner was deleted.
 func (f *invalidation) outlived() time.Duration { return max(0, f.good.Sub(f.gone)) }
 
-func (f *invalidation) judge() error {
-	if f.over && f.outlived() <= invalidWithin {
-		return nil
-	}
-	return fmt.Errorf("the token of the %s deleted at %s was still accepted at %s, %s later; want 403 within %s",
-		f.kind, clock(f.gone), clock(f.good), f.outlived().Round(time.Millisecond), invalidWithin)
+// beRejectedInTime succeeds if a token was rejected, and not accepted later than invalidWithin after the deletion.
+func beRejectedInTime(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(f *invalidation) error {
+		switch inTime := f.outlived() <= invalidWithin; {
+		case f.silent != nil:
+			return r.ObservationError(f.silent)
+		case inTime && f.stopped != nil: // the time ran out during a slow request
+			return r.Inconclusive("logins with the token of the deleted %s were neither rejected nor accepted after the time limit: %w", f.kind, f.stopped)
+		case inTime && f.over:
+			return nil
+		}
+		return fmt.Errorf("the token of the %s deleted at %s was still accepted at %s, %s later; want 403 within %s",
+			f.kind, clock(f.gone), clock(f.good), f.outlived().Round(time.Millisecond), invalidWithin)
+	})
 }

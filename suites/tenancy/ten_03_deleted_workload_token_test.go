@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
 // A mount that verifies only signatures accepts a token until it expires.
@@ -25,8 +27,8 @@ func TestTokenThatOutlivesItsOwnerIsDetected(t *testing.T) {
 		for _, o := range c.tried {
 			f.take(o)
 		}
-		if err := f.judge(); (err == nil) != c.good {
-			t.Errorf("%s: %v", name, err)
+		if ok, err := beRejectedInTime(&conformance.Case{}).Match(&f); ok != c.good || err != nil {
+			t.Errorf("%s: got %t (%v), want %t", name, ok, err, c.good)
 		}
 	}
 	f := invalidation{kind: "pod", gone: gone}

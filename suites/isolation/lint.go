@@ -1,0 +1,56 @@
+package isolation
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+)
+
+// ofTemplate evaluates the pod template for vaultproof lint.
+func ofTemplate(evaluate func(corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
+	return func(ctx context.Context, r *conformance.Case) error {
+		template, err := r.Target.Template(ctx)
+		if err != nil {
+			return r.ObservationError(err)
+		}
+		return evaluate(template)
+	}
+}
+
+// hasGroup reports whether the manifests contain an object of an API group.
+func hasGroup(r *conformance.Case, group string) bool {
+	list, err := r.Target.Client.Discovery().ServerGroups()
+	return err == nil && slices.ContainsFunc(list.Groups, func(g metav1.APIGroup) bool { return g.Name == group })
+}
+
+const policiesEnforced = "whether the CNI enforces the policies"
+
+// ofPolicies evaluates the NetworkPolicies as they are written. Their result is void if a CNI's own policies apply too.
+func ofPolicies(evaluate func(*conformance.Case, surroundings, corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
+	return func(ctx context.Context, r *conformance.Case) error {
+		template, err := r.Target.Template(ctx)
+		if err != nil {
+			return r.ObservationError(err)
+		}
+		around, err := survey(ctx, r.Target)
+		if err != nil {
+			return r.ObservationError(err)
+		}
+		finding := evaluate(r, around, template)
+		if finding == nil {
+			return nil
+		}
+		foreign, err := foreignPolicy(ctx, r.Target.Client, r.Target.Namespace)
+		if err != nil {
+			return r.ObservationError(err)
+		}
+		if foreign != "" || hasGroup(r, "projectcalico.org") { // the group that manifests use, unlike the one that stores them
+			return r.Skip("the manifests contain network policies of Cilium, Calico or the administrator, which only a cluster can evaluate")
+		}
+		return finding
+	}
+}
