@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -161,8 +160,6 @@ func allUseTLS() OmegaMatcher {
 	})
 }
 
-var listener = regexp.MustCompile(`(?m)^[^#/\n]*\blistener\b`)
-
 // noPlainListenerIn verifies that no configuration file sets tls_disable.
 func noPlainListenerIn(files map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -176,7 +173,7 @@ func noPlainListenerIn(files map[string]string) error {
 }
 
 func mentionsListener(files map[string]string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(files)), listener.MatchString)
+	return slices.ContainsFunc(slices.Collect(maps.Values(files)), func(text string) bool { return vaulthcl.Declares(text, "listener") })
 }
 
 // isTrue interprets a boolean in any form that Vault's configuration accepts.

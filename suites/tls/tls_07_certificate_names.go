@@ -92,7 +92,7 @@ func staticJoins(r *conformance.Case, start *nextstart.Start) error {
 		return r.ObservationError(err)
 	}
 	// A start script may replace any other address.
-	_, err = peerNames(slices.DeleteFunc(joins, func(j join) bool { return !strings.HasPrefix(j.Address, "http://") }))
+	_, err = peerNames(slices.DeleteFunc(joins, func(j vaulthcl.RetryJoin) bool { return !strings.HasPrefix(j.LeaderAddress, "http://") }))
 	return err
 }
 
@@ -110,28 +110,23 @@ func coverNames(pod string, names []anyForm) OmegaMatcher {
 	})
 }
 
-// join is a retry_join block in Vault's configuration.
-type join struct {
-	Address    string `hcl:"leader_api_addr"`
-	ServerName string `hcl:"leader_tls_servername"`
-	file       string
-}
-
 // joinsIn returns the retry_join blocks that specify an address. The others use cloud auto-join.
-func joinsIn(files map[string]string) ([]join, error) {
-	var all []join
+func joinsIn(files map[string]string) ([]vaulthcl.RetryJoin, error) {
+	var config vaulthcl.Config
 	for _, file := range slices.Sorted(maps.Keys(files)) {
-		found, err := vaulthcl.Values[join](files[file], "retry_join")
-		if err != nil {
+		root, err := vaulthcl.Parse(vaulthcl.File{Name: file}, files[file])
+		if err != nil && strings.Contains(strings.ToLower(files[file]), "retry_join") { // other files may not be Vault's
 			return nil, fmt.Errorf("reading retry_join in %s: %w", target.SourceOf(file), err)
 		}
-		for _, j := range found {
-			if j.file = file; j.Address != "" {
-				all = append(all, j)
-			}
+		config.Add(root)
+	}
+	for _, stanza := range config.Stanzas {
+		if stanza.Attributes["retry_join"] != "" {
+			return nil, fmt.Errorf("reading retry_join in %s: it is a string instead of a block", target.SourceOf(stanza.File.Name))
 		}
 	}
-	return all, nil
+	joins := vaulthcl.RetryJoins(slices.Concat(config.Files, config.Stanzas)...)
+	return slices.DeleteFunc(joins, func(j vaulthcl.RetryJoin) bool { return j.LeaderAddress == "" }), nil
 }
 
 // ofPod matches the name of a StatefulSet pod at the start of a hostname.
@@ -139,12 +134,12 @@ var ofPod = regexp.MustCompile(`^([a-z0-9-]+-[0-9]+)\.`)
 
 // peerNames returns, by pod, the names that joining peers verify in the pod's certificate. Names that can refer to any
 // pod have the key "". An address without TLS is an error.
-func peerNames(joins []join) (map[string][]string, error) {
+func peerNames(joins []vaulthcl.RetryJoin) (map[string][]string, error) {
 	names := map[string][]string{}
 	for _, j := range joins {
-		u, err := url.Parse(j.Address)
+		u, err := url.Parse(j.LeaderAddress)
 		if err != nil || u.Scheme != "https" {
-			return nil, fmt.Errorf("%s has retry_join with leader_api_addr %q; use https, or a pod sends its join request to an unverified server", j.file, j.Address)
+			return nil, fmt.Errorf("%s has retry_join with leader_api_addr %q; use https, or a pod sends its join request to an unverified server", j.File.Name, j.LeaderAddress)
 		}
 		name, pod := u.Hostname(), ""
 		if match := ofPod.FindStringSubmatch(name); match != nil {
