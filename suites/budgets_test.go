@@ -2,6 +2,7 @@ package suites
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -14,13 +15,13 @@ func TestReleasedBudgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	const file = "testdata/budgets.txt"
-	golden := readGolden(t, file)
+	golden, released := readGolden(t, file), releasedChecks(t)
 	for _, c := range conformance.Checks() {
 		var got string
 		if c.Budget != (conformance.Budget{}) {
 			got = fmt.Sprintf("p95 %s, median %s, election %s", c.Budget.P95, c.Budget.Median, c.Budget.Election)
 		}
-		if got != golden[c.ID] {
+		if slices.Contains(released, c.ID) && got != golden[c.ID] {
 			t.Errorf("%s declares the budget %q, but %s has %q", c.ID, got, file, golden[c.ID])
 		}
 		if loaded[c.ID] != c.Budget {

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/onsi/ginkgo/v2"
-
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -46,17 +44,8 @@ func TestCatalogueIsUpToDate(t *testing.T) {
 // kinds maps each check ID to the Conformance or Chaos label of its spec.
 func kinds(checks []conformance.Check) map[string]string {
 	known := map[string]string{}
-	for _, spec := range ginkgo.PreviewSpecs("catalogue").SpecReports {
-		for _, c := range checks {
-			if !slices.Contains(spec.Labels(), c.ID) {
-				continue
-			}
-			for _, kind := range []string{conformance.Conformance, conformance.Chaos} {
-				if slices.Contains(spec.Labels(), kind) {
-					known[c.ID] = kind
-				}
-			}
-		}
+	for _, c := range checks {
+		known[c.ID] = c.Kind()
 	}
 	return known
 }

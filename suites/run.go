@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/switches"
@@ -40,14 +43,18 @@ func Main(m *testing.M) int {
 func Run(t *testing.T) {
 	t.Helper()
 	opts, err := conformance.OptionsFromFlags()
+	config, _ := ginkgo.GinkgoConfiguration()
 	if errors.Is(err, conformance.ErrNotAsked) {
-		t.Skip(err)
+		if !config.DryRun {
+			t.Skip(err)
+		}
+		opts.RunChecks, err = []string{"*"}, nil // Ginkgo prints the entire catalog
 	}
 	startFailed = true
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !opts.List {
+	if !opts.List && !config.DryRun {
 		if err := Connect(t.Context(), &opts); err != nil {
 			t.Fatal(err)
 		}
@@ -62,9 +69,22 @@ func Run(t *testing.T) {
 	conformance.Run(t, opts)
 }
 
+// Specs adds all registered checks to your Ginkgo suite. It is [conformance.Specs], and also calls [Connect].
+func Specs(options func() conformance.Options) bool {
+	return conformance.Specs(func() conformance.Options {
+		opts := options()
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		if err := Connect(ctx, &opts); err != nil {
+			ginkgo.Fail(bounded.Printable(err.Error()))
+		}
+		return opts
+	})
+}
+
 // Connect sets the Power and CustodySwitch of the options, if the cluster is vaultproof's kind cluster. Checks that
 // require a missing switch report that themselves, but it is an error if the options name one that does not exist.
-// Run calls Connect. Call it yourself if you create the options and call conformance.Run.
+// Run and Specs call Connect. Call it yourself if you create the options and call conformance.Run.
 func Connect(ctx context.Context, o *conformance.Options) error { return switches.Connect(ctx, o) }
 
 // defaultProfileWarning warns about the effect of the default profile on a Vault that has clients.

@@ -10,6 +10,8 @@
 //
 //	go test . -v -timeout 0 -args --kubeconfig FILE --profile smoke
 //
+// [Specs] adds the checks to your own Ginkgo suite instead.
+//
 // To add your own checks, see package conformance. To include fewer checks, import only the subpackages that
 // you need, and call conformance.Main and conformance.Run.
 //

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/onsi/ginkgo/v2"
+
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
@@ -19,7 +21,8 @@ func TestMain(m *testing.M) {
 	conformance.RegisterFlags(flag.CommandLine)
 	flag.Parse()
 	_, err := conformance.OptionsFromFlags()
-	if chosen := flag.Lookup("test.run").Value; !errors.Is(err, conformance.ErrNotAsked) && chosen.String() == "" {
+	config, _ := ginkgo.GinkgoConfiguration()
+	if chosen := flag.Lookup("test.run").Value; (config.DryRun || !errors.Is(err, conformance.ErrNotAsked)) && chosen.String() == "" {
 		if err := chosen.Set("^TestVault$"); err != nil {
 			panic(err)
 		}
@@ -44,6 +47,20 @@ func TestCompiledSuiteRunsOnlyTestVault(t *testing.T) {
 	out, err := run.CombinedOutput()
 	if err != nil || strings.Count(string(out), "=== RUN ") != 1 || !strings.Contains(string(out), "=== RUN   TestVault") {
 		t.Errorf("want only TestVault to run and to pass (%v):\n%s", err, out)
+	}
+}
+
+func TestGinkgoDryRunPrintsTheCatalog(t *testing.T) {
+	run := exec.CommandContext(t.Context(), os.Args[0], "-test.skip="+t.Name(), "-ginkgo.dry-run", "-ginkgo.v")
+	run.Env = []string{"HOME=" + t.TempDir()}
+	out, err := run.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+	for _, c := range conformance.Checks() {
+		if want := "vaultproof " + c.Area + " " + c.ID; strings.Count(string(out), want) != 1 {
+			t.Errorf("the output does not contain %q exactly once", want)
+		}
 	}
 }
 

@@ -17,7 +17,7 @@ func (s *session) repeatAfterFaults(checks []registered) {
 		if !due || !c.check.RepeatAfterFaults || result.Status != report.Passed {
 			continue
 		}
-		if second := s.evaluateGate(c); second.Status != report.Passed {
+		if second := s.runUnrecorded(c); second.Status != report.Passed {
 			result.Status, result.Reason = report.Inconclusive, "after the faults: "+cmp.Or(second.Reason, "the check did not finish")
 			if second.Status == report.Failed {
 				result.Status = report.Failed

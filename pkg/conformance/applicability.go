@@ -52,13 +52,13 @@ func (s *session) narrow(checks []Check) error {
 		} else if err != nil {
 			return err
 		}
-		demanded := slices.Contains(s.required, c.ID) && isChaos(c.ID)
-		if demanded {
+		needed := slices.Contains(s.required, c.ID) && isChaos(c.ID)
+		if needed {
 			faults++
 		}
 		if why != "" {
 			required = slices.DeleteFunc(required, func(id string) bool { return id == c.ID })
-		} else if demanded {
+		} else if needed {
 			left++
 		}
 	}
@@ -82,6 +82,4 @@ func (s *session) asked(checks []Check) []string {
 }
 
 // isChaos reports whether a check injects faults.
-func isChaos(id string) bool {
-	return slices.ContainsFunc(catalogue, func(c registered) bool { return c.check.ID == id && c.kind == Chaos })
-}
+func isChaos(id string) bool { return lookup(id).kind == Chaos }

@@ -43,7 +43,7 @@ func TestSince(t *testing.T) {
 func TestAdviceNamesTheChartOfTheProduct(t *testing.T) {
 	for product, want := range map[string]string{target.ProductOpenBao: "set it in OpenBao's chart", target.ProductVault: "set it in HashiCorp's chart"} {
 		r := &Case{Traits: target.Traits{Product: product}}
-		if got := r.sum(errors.New("set it in HashiCorp's chart"), 0).Reason; got != want {
+		if got := r.result(errors.New("set it in HashiCorp's chart"), 0).Reason; got != want {
 			t.Errorf("%s: got the reason %q", product, got)
 		}
 	}

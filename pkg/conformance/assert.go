@@ -48,11 +48,11 @@ type Assertions func(ctx ginkgo.SpecContext, g gomega.Gomega, r *Case) error
 // Eventually and Consistently use the check's context by default. A failed assertion in another goroutine stops that
 // goroutine, and fails the check if the body has not returned yet.
 func Assert(check Check, kind string, body Assertions) bool {
-	return register(check, kind, body.judge)
+	return register(check, kind, body.evaluate)
 }
 
-// judge runs the body of a check.
-func (body Assertions) judge(ctx ginkgo.SpecContext, r *Case) error {
+// evaluate runs the body of a check.
+func (body Assertions) evaluate(ctx ginkgo.SpecContext, r *Case) error {
 	return r.runAssertions(ctx, func(g gomega.Gomega) error { return body(ctx, g, r) }, func(err error) {
 		if ctx.Err() == nil {
 			_ = r.Proven(err) // the body's deferred calls may outlast the check's timeout

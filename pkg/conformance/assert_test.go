@@ -131,7 +131,7 @@ func TestAssertions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				body := Assertions(func(ctx ginkgo.SpecContext, g gomega.Gomega, r *Case) error { return c.body(ctx, g, r) })
-				got, reason := outcome(body.judge(parallelSpec{t.Context()}, &Case{Check: good()}))
+				got, reason := outcome(body.evaluate(parallelSpec{t.Context()}, &Case{Check: good()}))
 				if got != c.want || !strings.Contains(reason, c.says) {
 					t.Errorf("got %s with the reason %q, want %s with %q", got, reason, c.want, c.says)
 				}
@@ -150,7 +150,7 @@ func TestAssertionsEndBeforeTheirCheck(t *testing.T) {
 		err := Assertions(func(ctx ginkgo.SpecContext, g gomega.Gomega, _ *Case) error {
 			g.Eventually(ctx, func() int { return 1 }).Should(gomega.Equal(2))
 			return nil
-		}).judge(parallelSpec{ctx}, r)
+		}).evaluate(parallelSpec{ctx}, r)
 		if ctx.Err() != nil || !IsFailure(err) {
 			t.Errorf("got %v (context: %v), want a failure before the check's timeout", err, ctx.Err())
 		}

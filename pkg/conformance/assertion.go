@@ -59,6 +59,12 @@ func (p poll) WithTimeout(d time.Duration) async              { return p.with(p.
 func (p poll) Within(d time.Duration) async                   { return p.WithTimeout(d) }
 func (p poll) WithPolling(d time.Duration) async              { return p.with(p.inner.WithPolling(d)) }
 func (p poll) ProbeEvery(d time.Duration) async               { return p.WithPolling(d) }
-func (p poll) WithContext(ctx context.Context) async          { return p.with(p.inner.WithContext(ctx)) }
 func (p poll) WithArguments(args ...any) async                { return p.with(p.inner.WithArguments(args...)) }
 func (p poll) MustPassRepeatedly(n int) async                 { return p.with(p.inner.MustPassRepeatedly(n)) }
+
+func (p poll) WithContext(ctx context.Context) async {
+	if p.until != nil {
+		p.until = ctx
+	}
+	return p.with(p.inner.WithContext(ctx))
+}

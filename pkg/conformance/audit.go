@@ -30,7 +30,7 @@ func (s *session) isAudit() (bool, error) {
 	if s.opts.Unseal {
 		return true, fmt.Errorf("profile %s only reads, so it cannot unseal pods: remove --unseal", s.opts.Profile)
 	}
-	builtIn, err := demanded(auditProfile, Checks())
+	builtIn, err := requiredByBuiltIn(auditProfile, Checks())
 	if err != nil {
 		return true, err
 	}

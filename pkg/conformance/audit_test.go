@@ -21,7 +21,7 @@ import (
 
 func TestAuditSelectsOnlyChecksThatRead(t *testing.T) {
 	withCatalogue(t, []Check{
-		{ID: "BOOT-08"}, {ID: "OWN-01", Manner: ReadOnly}, {ID: "OWN-02", Manner: OwnPods}, {ID: "OWN-03"},
+		{ID: "BOOT-08", Profiles: ProfileAudit}, {ID: "OWN-01", Manner: ReadOnly}, {ID: "OWN-02", Manner: OwnPods}, {ID: "OWN-03"},
 		{ID: "OWN-04", Manner: ReadOnly, Needs: NeedBootstrap},
 	}...)
 	profiles := func(text string) string {
@@ -92,11 +92,11 @@ func TestAuditExcusesOnlyWhatItsRoleLacks(t *testing.T) {
 			}
 			r := &Case{Target: &target.Target{Namespace: "vault"}, audit: audit}
 			r.Unchecked("a part", c.err)
-			if got := r.sum(r.conclude(r.conclude(nil)), 0); got.Status != part || part == report.Passed && (len(got.Excused) != 1 || len(got.Warnings) != 1) {
+			if got := r.result(r.conclude(r.conclude(nil)), 0); got.Status != part || part == report.Passed && (len(got.Excused) != 1 || len(got.Warnings) != 1) {
 				t.Errorf("%s denies a part, audit %t: got %+v, want %s", name, audit, got, part)
 			}
 			r = &Case{Target: r.Target, audit: audit}
-			if got := r.sum(r.conclude(r.ObservationError(c.err)), 0); got.Status != whole || got.Inapplicable != (whole == report.Skipped) || got.Inapplicable != (len(got.Excused) == 1) {
+			if got := r.result(r.conclude(r.ObservationError(c.err)), 0); got.Status != whole || got.Inapplicable != (whole == report.Skipped) || got.Inapplicable != (len(got.Excused) == 1) {
 				t.Errorf("%s stops the check, audit %t: got %+v, want %s", name, audit, got, whole)
 			}
 		}
@@ -111,7 +111,7 @@ func TestAuditKeepsOtherResults(t *testing.T) {
 		}
 	}
 	for _, r.audit = range []bool{true, false} {
-		if got := r.sum(r.Undecidable("one zone"), 0); got.Status != report.Skipped || got.Inapplicable != r.audit {
+		if got := r.result(r.Undecidable("one zone"), 0); got.Status != report.Skipped || got.Inapplicable != r.audit {
 			t.Errorf("undecidable, audit %t: got %+v", r.audit, got)
 		}
 	}

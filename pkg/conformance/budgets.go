@@ -31,6 +31,8 @@ type Budget struct {
 	// Unsure is how much longer than P95 an outage may last with Raft's default performance_multiplier. It is zero
 	// unless the Vault's multiplier is unknown.
 	Unsure time.Duration
+	// Unseal means that P95 includes unsealing restarted pods, so it is extended if the unsealer runs on a schedule.
+	Unseal bool
 }
 
 // Budgets maps check IDs to their budgets.
@@ -67,30 +69,6 @@ func builtInBudgets() Budgets {
 	return budgets
 }
 
-// releasedBudgets is the fallback for a program that imports only some suites. Its checks still look up the budgets of
-// others by ID (see [Case.BudgetOf]), and its budgets file may name them. The list is closed: a new check declares its
-// budget only in its Check.
-func releasedBudgets() Budgets {
-	const s = time.Second
-	budgets := Budgets{}
-	for budget, ids := range map[Budget]string{
-		{P95: 8 * s, Median: 2 * s, Election: 6 * s}: "RES-01 RES-03 RES-15",
-		{P95: 8 * s, Election: 6 * s}:                "ACT-04 ACT-06 RES-04 RES-05 RES-06 RES-11 RES-12 TEN-11",
-		{P95: 7 * s, Election: 6 * s}:                "ACT-05 ACT-08 RES-02",
-		{P95: 20 * s, Election: 6 * s}:               "RES-08 RES-13",
-		{P95: 15 * s, Election: 4 * s}:               "RES-07",
-		{P95: 15 * s}:                                "ACT-09",
-		{P95: 5 * s}:                                 "ACT-10",
-		{P95: 3 * s}:                                 "ACT-12",
-		{P95: s}:                                     "ACT-07 ACT-11 TEN-08",
-	} {
-		for id := range strings.FieldsSeq(ids) {
-			budgets[id] = budget
-		}
-	}
-	return budgets
-}
-
 // with returns the budgets overridden by those of a file, which are never extended. An override without a median keeps
 // the built-in one, unless it allows longer outages.
 func (b Budgets) with(own Budgets) Budgets {
@@ -112,16 +90,15 @@ func budgetsFormat(builtIn Budgets, own *Budgets) bounded.Format[map[string]stri
 		for _, key := range keysByLine(s, *values) {
 			id := strings.ToUpper(key)
 			_, hasBudget := builtIn[id]
-			i := slices.IndexFunc(catalogue, func(c registered) bool { return c.check.ID == id })
 			budget, err := parseBudget((*values)[key])
 			switch _, repeated := (*own)[id]; {
-			case !hasBudget && i < 0:
+			case !hasBudget && lookup(id).kind == "":
 				return s.Errorf(key, "unknown check %q: %s", key, listHint)
 			case repeated:
 				return s.Errorf(key, "%s is set twice: remove one of them", id)
 			case err != nil:
 				return s.Errorf(key, "invalid budget for %s: %v", id, err)
-			case !hasBudget && !catalogue[i].injectsFault():
+			case !hasBudget && !lookup(id).injectsFault():
 				s.Warnf(key, "%s injects no fault and has no built-in budget to override: check the ID", id)
 			}
 			if budget.Median > budget.P95 {

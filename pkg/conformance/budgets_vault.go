@@ -137,19 +137,19 @@ func (b Budgets) waitForHandover(t target.Traits, concerned []string) string {
 	return fmt.Sprintf("The median budget for a graceful shutdown is extended, because %s: %s.", strings.Join(why, ", and "), strings.Join(changes, ", "))
 }
 
-const (
-	// allPodsCheck restarts all pods. Its budget also bounds how long any restarted pod may stay sealed.
-	allPodsCheck = "RES-08"
-	// jobStart is how long a CronJob may take from its scheduled time until its pod has unsealed Vault.
-	jobStart = 15 * time.Second
-)
+// jobStart is how long a CronJob may take from its scheduled time until its pod has unsealed Vault.
+const jobStart = 15 * time.Second
 
 // waitForUnsealer adds the interval of an unsealer that runs on a schedule. Otherwise the moment of a restart would decide
 // the verdict. It returns the remark for the report.
 func (b Budgets) waitForUnsealer(t target.Traits) string {
-	budget := b[allPodsCheck]
-	budget.P95 += t.UnsealEvery + jobStart
-	b[allPodsCheck] = budget
+	var ids []string
+	for _, id := range slices.Sorted(maps.Keys(b)) {
+		if budget := b[id]; budget.Unseal {
+			budget.P95 += t.UnsealEvery + jobStart
+			b[id], ids = budget, append(ids, id)
+		}
+	}
 	return fmt.Sprintf("A restarted pod can stay sealed for %s, because %s runs on a schedule; the budget of %s includes that time. A sidecar or auto-unseal would shorten it to seconds.",
-		t.UnsealEvery+jobStart, t.Unsealer, allPodsCheck)
+		t.UnsealEvery+jobStart, t.Unsealer, strings.Join(ids, ", "))
 }

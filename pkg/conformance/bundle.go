@@ -65,11 +65,11 @@ type bundler struct {
 // note records in the bundle that a part could not be collected. A missing token is logged only at debug level,
 // because the user chose not to provide one.
 func (b *bundler) note(part string, err error) {
-	say := slog.Warn
+	log := slog.Warn
 	if errors.Is(err, target.ErrNoPrivilege) {
-		say = slog.Debug
+		log = slog.Debug
 	}
-	say("cannot collect part of the diagnostics bundle", "part", part, "error", err.Error())
+	log("cannot collect part of the diagnostics bundle", "part", part, "error", err.Error())
 	b.write(part+".missing.txt", []byte(err.Error()+"\n"))
 }
 

@@ -57,13 +57,13 @@ type Case struct {
 	ID, Dir string
 
 	session *session
+	steps   *stepLog                          // nil outside of Ginkgo
 	audit   bool                              // the run is read-only
 	later   func(func(context.Context) error) // implements DeferCleanup
 
 	mu           sync.Mutex
 	measurements map[string]float64
 	tries        []string // why attempts were discarded
-	steps        []string
 	warnings     []string
 	unchecked    []error
 	proven       []error
@@ -149,18 +149,11 @@ func (r *Case) Remark(format string, args ...any) {
 	r.session.remarks = append(r.session.remarks, r.Check.ID+": "+fmt.Sprintf(format, args...))
 }
 
-// By names the next step of the check, like Ginkgo's By. Unlike that, it is safe in checks that run concurrently.
-func (r *Case) By(format string, args ...any) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.steps = append(r.steps, fmt.Sprintf(format, args...))
-}
-
 // DeferCleanup runs f when the check ends, whatever its result, with a timeout of one minute. An error from f is
 // reported as an infrastructure failure.
 func (r *Case) DeferCleanup(f func(context.Context) error) {
 	r.later(func(ctx context.Context) error {
-		err := f(ctx)
+		err := r.session.guard(func() error { return f(ctx) }) // a panic must not skip the other functions
 		if err != nil {
 			r.session.breakDown(fmt.Sprintf("cleaning up after %s: %v", r.Check.ID, err))
 		}
@@ -184,6 +177,8 @@ func (r *Case) Scanner(ctx context.Context) (*leak.Scanner, error) {
 	return scanner, nil
 }
 
+var errPanicked = errors.New("the check panicked")
+
 // guard converts a panic in a check to an inconclusive result. A bug in a check is no evidence about Vault, and must
 // not prevent the report.
 func (s *session) guard(f func() error) (err error) {
@@ -193,7 +188,7 @@ func (s *session) guard(f func() error) (err error) {
 		case inconclusive: // from Observe
 			err = p
 		default:
-			err = inconclusive{fmt.Errorf("the check panicked: %v\n%s", p, debug.Stack())}
+			err = inconclusive{fmt.Errorf("%w: %v\n%s", errPanicked, p, debug.Stack())}
 		}
 	}()
 	return f()

@@ -1,8 +1,8 @@
 // Package conformance runs checks against a Vault cluster on Kubernetes and writes a report with a verdict.
 //
 // A check is a Ginkgo spec in an ordinary .go file, registered with [It] or [Assert]. Any program can import the
-// checks that it needs and call [Run]. A profile selects the checks that must pass. This example adds a check to a
-// program that runs them, such as a test that calls suites.Run:
+// checks that it needs and call [Run] or [Specs]. A profile selects the checks that must pass. This example adds a
+// check to a program that runs them, such as a test that calls suites.Run:
 //
 //	var _ = conformance.It(conformance.Check{
 //		ID: "OWN-01", Area: "own", Level: conformance.Must, Manner: conformance.ReadOnly,
@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/types"
 )
 
 // Level determines whether a failed check prevents certification.
@@ -53,6 +54,9 @@ type Check struct {
 	// Area groups related checks, such as bootstrap, isolation, tls, routing, ops or resilience.
 	Area  string
 	Level Level
+	// Profiles adds the check to built-in profiles, and NotIn removes it from those that would include it by default.
+	// An exclusion takes precedence, including one that is part of the profile's default.
+	Profiles, NotIn Profile
 	// Assertion states the requirement in one sentence.
 	Assertion string
 	// Source is the origin of the requirement, such as a document or an issue.
@@ -86,6 +90,10 @@ type Check struct {
 	// Restarts and Breaks describe, for the plan of a run, how the check disrupts Vault, such as "deletes the active
 	// pod". Restarts is for what only affects a standby, Breaks for a fault.
 	Restarts, Breaks string
+	// ReplacesVolume marks a check that deletes a pod's data volume.
+	ReplacesVolume bool
+	// Gate makes restarts and faults depend on this check.
+	Gate Gate
 	// DisruptsWith lists the traits that Vault must have for the check to disrupt it. Without them it only reads.
 	DisruptsWith Need
 	// Uses lists the cluster capabilities that the fault requires. The profile failover omits the check without them.
@@ -100,6 +108,8 @@ type Check struct {
 	// two cores. Zero means a few seconds. Parallel checks start longest first, and the first run bases its time
 	// estimate on Duration; later runs use the times measured by earlier ones.
 	Duration time.Duration
+	// Estimate describes a run time that Duration alone does not predict.
+	Estimate Estimate
 	// Budget limits the outages that the check measures. A budgets file overrides it.
 	Budget Budget
 	// Remediation is what the report shows if the check fails. It is optional: without it, the report shows only the
@@ -117,17 +127,10 @@ type Body func(ctx ginkgo.SpecContext, r *Case) error
 
 // registered is a check with the arguments that were passed to It.
 type registered struct {
-	check Check
-	kind  string
-	body  Body
-}
-
-// name returns the name of the check's Ginkgo spec.
-func (c registered) name() string { return c.check.ID + " " + c.check.Assertion }
-
-// labels returns the labels of the check's Ginkgo spec.
-func (c registered) labels() []string {
-	return []string{c.check.ID, c.check.Area, string(c.check.Level), c.kind}
+	check    Check
+	kind     string
+	body     Body
+	location types.CodeLocation
 }
 
 var catalogue []registered
@@ -137,7 +140,7 @@ var (
 	versionForm = regexp.MustCompile(`^[0-9]+\.[0-9]+$`)
 )
 
-// It registers a check as a Ginkgo spec, labeled with its ID, area, level and kind (Conformance or Chaos). Call it
+// It registers a check of the kind Conformance or Chaos, for which [Run] and [Specs] create a Ginkgo spec. Call it
 // from a package-level variable: var _ = It(…). It panics if the check is invalid or its ID is already registered.
 func It(check Check, kind string, body Body) bool { return register(check, kind, body) }
 
@@ -146,24 +149,23 @@ func register(check Check, kind string, body Body) bool {
 	if err := check.validate(kind); err != nil {
 		panic(err)
 	}
-	for _, c := range catalogue {
-		if c.check.ID == check.ID {
-			panic(fmt.Errorf("check %s is registered twice", check.ID))
-		}
+	if check.Kind() != "" {
+		panic(fmt.Errorf("check %s is registered twice", check.ID))
 	}
-	one := registered{check: check, kind: kind, body: withEvidence(body)}
-	catalogue = append(catalogue, one)
-	spec := []any{
-		ginkgo.Label(one.labels()...),
-		ginkgo.SpecPriority(one.priority()),
-		ginkgo.Offset(2),
-		func(ctx ginkgo.SpecContext) { current.perform(ctx, one) },
-	}
-	if check.Manner == Disturbs { // the timeout of a parallel check starts with the check, not with its spec
-		spec = append(spec, ginkgo.NodeTimeout(one.most()))
-	}
-	return ginkgo.It(one.name(), spec...)
+	catalogue = append(catalogue, registered{check, kind, withEvidence(body), types.NewCodeLocation(2)})
+	return true
 }
+
+// lookup returns the registered check with this ID, or the zero value.
+func lookup(id string) registered {
+	if i := slices.IndexFunc(catalogue, func(c registered) bool { return c.check.ID == id }); i >= 0 {
+		return catalogue[i]
+	}
+	return registered{}
+}
+
+// Kind returns Conformance or Chaos for a registered check, and otherwise "".
+func (c Check) Kind() string { return lookup(c.ID).kind }
 
 // life returns the check's timeout.
 func (c Check) life() time.Duration { return cmp.Or(c.Timeout, DefaultTimeout) }
@@ -213,6 +215,11 @@ func (c Check) validate(kind string) error {
 		return fmt.Errorf("check %s: unknown Manner %d", c.ID, c.Manner)
 	case c.Manner != Disturbs && (kind == Chaos || c.Last):
 		return fmt.Errorf("check %s injects faults or sets Last, so it cannot run in parallel: remove its Manner", c.ID)
+	case c.Gate > GateUnprovenUnsealer, c.Gate == GateUnprovenUnsealer && !c.Rehearsal,
+		c.Gate != 0 && c.Gate < GateUnprovenUnsealer && (c.Manner != ReadOnly || c.Restarts+c.Breaks != ""):
+		return fmt.Errorf("check %s: invalid Gate %d: GateUnprovenUnsealer requires a rehearsal, and the others a read-only check", c.ID, c.Gate)
+	case c.Profiles&(ProfileSmoke|ProfileAudit) != 0 && (kind == Chaos || c.Breaks != ""):
+		return fmt.Errorf("check %s injects faults, so it cannot join the profiles smoke and audit", c.ID)
 	case c.Rehearsal && (kind == Chaos || c.Last || c.Manner != Disturbs):
 		return fmt.Errorf("check %s is a rehearsal, which runs alone before any fault: use the kind %s, without Last and Manner", c.ID, Conformance)
 	}

@@ -20,7 +20,7 @@ type timeoutSpecContext struct {
 
 // withSpecTimeout applies a check's timeout to the context of its spec.
 func withSpecTimeout(ctx ginkgo.SpecContext, life time.Duration) (ginkgo.SpecContext, func()) {
-	own, cancel := context.WithTimeoutCause(ctx, life, fmt.Errorf("timed out after %s", life))
+	own, cancel := context.WithTimeoutCause(ctx, life, fmt.Errorf("timed out after %s", life.Round(time.Millisecond)))
 	return timeoutSpecContext{ctx, own}, cancel
 }
 

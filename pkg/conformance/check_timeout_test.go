@@ -23,7 +23,7 @@ func TestLoadStartupDoesNotCountAgainstTheCheckTimeout(t *testing.T) {
 		spec, end := withSpecTimeout(parallelSpec{t.Context()}, c.most())
 		defer end()
 		began := time.Now()
-		s.record(s.judge(spec, c, s.newCase(c.check, nil)))
+		s.record(s.evaluate(spec, c, s.newCase(c.check, nil)))
 		s.mustEnd(t, "RES-01", report.Inconclusive, "timed out after 1m0s")
 		if took := time.Since(began); took != time.Minute {
 			t.Errorf("with the load running, a check with a timeout of one minute ended after %s", took)

@@ -10,7 +10,7 @@ import (
 // cleanUpTimeout limits each function that a check deferred.
 const cleanUpTimeout = time.Minute
 
-// cleanUps holds the functions that a parallel check deferred.
+// cleanUps holds the functions that a check deferred.
 type cleanUps struct {
 	ctx context.Context // outlives the check
 

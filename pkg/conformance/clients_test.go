@@ -70,7 +70,7 @@ func TestClientsAreVerifiedAfterADisruption(t *testing.T) {
 		s := newTestSession(t)
 		s.target = &target.Target{Config: &rest.Config{Host: api.URL}, Client: fake.NewClientset(), Selector: labels.Everything()}
 		undo := &cleanUps{ctx: t.Context()}
-		results := []report.Check{s.judge(parallelSpec{t.Context()}, check, s.newCase(check.check, undo.add))}
+		results := []report.Check{s.evaluate(parallelSpec{t.Context()}, check, s.newCase(check.check, undo.add))}
 		undo.run()
 		check.check.Remediation = Remediation{Problem: "the check's own"}
 		advise(results, []Check{check.check})
@@ -111,7 +111,7 @@ func TestFailureStaysIfTheClusterIsLostWhileClientsAreVerified(t *testing.T) {
 		s := newTestSession(t)
 		s.target = &target.Target{Config: &rest.Config{Host: api.URL}, Client: fake.NewClientset(), Selector: labels.Everything()}
 		undo := &cleanUps{ctx: t.Context()}
-		got := s.judge(parallelSpec{t.Context()}, check, s.newCase(check.check, undo.add))
+		got := s.evaluate(parallelSpec{t.Context()}, check, s.newCase(check.check, undo.add))
 		undo.run()
 		if got.Status != want {
 			t.Errorf("the cluster is lost during the check: %t: got %s (%q), want %s", lostDuringCheck, got.Status, got.Reason, want)

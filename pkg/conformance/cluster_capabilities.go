@@ -28,13 +28,15 @@ const (
 	PrivilegedPods
 	// LabImage is the image that runs disposable Vault servers in a pod.
 	LabImage
+	// CrashProofs are the crash test results of the sidecar's build; see Options.Proofs.
+	CrashProofs
 )
 
-// missingMeans maps each capability that the cluster lacks to the reason.
-type missingMeans map[Capabilities]string
+// missingCapabilities maps each capability that the cluster lacks to the reason.
+type missingCapabilities map[Capabilities]string
 
 // reason returns why a check that uses these capabilities cannot run, or "" if it can.
-func (m missingMeans) reason(uses Capabilities) string {
+func (m missingCapabilities) reason(uses Capabilities) string {
 	for _, one := range []Capabilities{KindCluster, ChaosMesh} {
 		if uses&one != 0 && m[one] != "" {
 			return m[one]
@@ -46,8 +48,8 @@ func (m missingMeans) reason(uses Capabilities) string {
 // needsKind is the reason for KindCluster.
 const needsKind = "this fault is only injected on a kind cluster that vaultproof created (--kind-cluster)"
 
-// learnMeans detects whether this is the kind cluster and, for the profile failover, which capabilities it lacks.
-func (s *session) learnMeans(ctx context.Context) error {
+// detectCapabilities detects whether this is the kind cluster and, for the profile failover, which capabilities it lacks.
+func (s *session) detectCapabilities(ctx context.Context) error {
 	if s.opts.Power != nil {
 		nodes, err := s.target.Nodes(ctx)
 		if err != nil {
@@ -59,7 +61,7 @@ func (s *session) learnMeans(ctx context.Context) error {
 	if !s.failover {
 		return nil
 	}
-	s.lacking = missingMeans{}
+	s.lacking = missingCapabilities{}
 	if !s.onKind {
 		s.lacking[KindCluster] = needsKind
 	}

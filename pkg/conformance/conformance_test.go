@@ -30,13 +30,15 @@ func TestValidateRejectsAnIncompleteCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, edit := range map[string]func(*Check){
-		"no id":        func(c *Check) { c.ID = "act1" },
-		"no area":      func(c *Check) { c.Area = "" },
-		"no level":     func(c *Check) { c.Level = "MAY" },
-		"no assertion": func(c *Check) { c.Assertion = "" },
-		"no source":    func(c *Check) { c.Source = "" },
-		"no observe":   func(c *Check) { c.Observe = "" },
-		"no fault":     func(c *Check) { c.Trials = 5 },
+		"no id":             func(c *Check) { c.ID = "act1" },
+		"no area":           func(c *Check) { c.Area = "" },
+		"no level":          func(c *Check) { c.Level = "MAY" },
+		"no assertion":      func(c *Check) { c.Assertion = "" },
+		"no source":         func(c *Check) { c.Source = "" },
+		"no observe":        func(c *Check) { c.Observe = "" },
+		"a disruptive gate": func(c *Check) { c.Gate = GateAlways },
+		"a fault in smoke":  func(c *Check) { c.Profiles, c.Breaks = ProfileSmoke, "deletes a pod" },
+		"no fault":          func(c *Check) { c.Trials = 5 },
 	} {
 		c := good()
 		edit(&c)
@@ -61,6 +63,8 @@ func checksNamed(ids ...string) []Check {
 
 func TestProfiles(t *testing.T) {
 	checks := checksNamed("ACT-01", "BOOT-01", "RES-01", "RES-02", "RES-04", "RES-10", "TEN-01")
+	checks[0].Profiles, checks[1].Profiles, checks[4].NotIn = ProfileSmoke, ProfileSmoke, ProfileCluster|ProfileAny
+	withCatalogue(t, checks...)
 	for profile, want := range map[string]string{
 		"smoke":      "ACT-01 BOOT-01",
 		"certify":    "ACT-01 BOOT-01 RES-01 RES-02 RES-04 RES-10 TEN-01",
@@ -69,15 +73,15 @@ func TestProfiles(t *testing.T) {
 		"any":        "ACT-01 BOOT-01 RES-01 RES-02 RES-10",
 		"tenancy":    "TEN-01",
 	} {
-		got, err := demanded(profile, checks)
+		got, err := requiredByBuiltIn(profile, checks)
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s requires %v (%v), want %s", profile, got, err, want)
 		}
 	}
-	if _, err := demanded("smok", checks); err == nil || !strings.Contains(err.Error(), "any, audit, certify, cluster, cluster-unprivileged, failover, quick, resilience, smoke") {
+	if _, err := requiredByBuiltIn("smok", checks); err == nil || !strings.Contains(err.Error(), "any, audit, certify, cluster, cluster-unprivileged, failover, quick, resilience, smoke") {
 		t.Errorf("an unknown profile: %v, want a list of the valid ones", err)
 	}
-	if _, err := demanded("smoke", nil); err == nil {
+	if _, err := requiredByBuiltIn("smoke", nil); err == nil {
 		t.Error("a profile without any check was accepted")
 	}
 	if got, err := chosen([]string{"ACT-01"}, []string{"RES-0*"}, checks); err != nil || strings.Join(got, " ") != "RES-01 RES-02 RES-04" {
@@ -372,7 +376,9 @@ func listed(t *testing.T, args ...string) string {
 }
 
 func TestListAndRunChecks(t *testing.T) {
-	withCatalogue(t, checksNamed("TLS-02", "ACT-11", "TLS-01", "ACT-02", "RES-01")...)
+	checks := checksNamed("TLS-02", "ACT-11", "TLS-01", "ACT-02", "RES-01")
+	checks[0].Profiles, checks[2].Profiles, checks[3].Profiles = ProfileSmoke, ProfileSmoke, ProfileSmoke
+	withCatalogue(t, checks...)
 	if got := listed(t); got != "ACT-02 ACT-11 RES-01 TLS-01 TLS-02" {
 		t.Errorf("-list prints %s", got)
 	}
@@ -394,8 +400,8 @@ func TestListAndRunChecks(t *testing.T) {
 	if got := strings.Join(s.required, " "); got != "ACT-02 TLS-01 TLS-02" {
 		t.Errorf("profile smoke requires %s, want all its checks regardless of the selection", got)
 	}
-	suite, _ := s.ginkgoConfig(t)
-	if suite.LabelFilter != "ACT-02 || ACT-11 || TLS-01" {
+	suite, _ := s.ginkgoConfig()
+	if suite.LabelFilter != "(ACT-02 || ACT-11 || TLS-01) || "+verdictLabel {
 		t.Errorf("Ginkgo's label filter is %s", suite.LabelFilter)
 	}
 	if _, err := (Options{RunChecks: []string{"ACT-9*"}}).Listed(); err == nil || !strings.Contains(err.Error(), "--list` shows all check IDs") {

@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -63,3 +64,28 @@ func (t *Traffic) Thin(ctx context.Context, n int) error {
 //
 // Deprecated: use DeferCleanup.
 func (r *Case) Defer(f func(context.Context) error) { r.DeferCleanup(f) }
+
+// releasedBudgets is the fallback for a program that imports only some suites. Its checks still look up the budgets of
+// others by ID (see [Case.BudgetOf]), and its budgets file may name them. The list is closed: a new check declares its
+// budget only in its Check.
+func releasedBudgets() Budgets {
+	const s = time.Second
+	budgets := Budgets{}
+	for budget, ids := range map[Budget]string{
+		{P95: 8 * s, Median: 2 * s, Election: 6 * s}: "RES-01 RES-03 RES-15",
+		{P95: 8 * s, Election: 6 * s}:                "ACT-04 ACT-06 RES-04 RES-05 RES-06 RES-11 RES-12 TEN-11",
+		{P95: 7 * s, Election: 6 * s}:                "ACT-05 ACT-08 RES-02",
+		{P95: 20 * s, Election: 6 * s}:               "RES-13",
+		{P95: 20 * s, Election: 6 * s, Unseal: true}: "RES-08",
+		{P95: 15 * s, Election: 4 * s}:               "RES-07",
+		{P95: 15 * s}:                                "ACT-09",
+		{P95: 5 * s}:                                 "ACT-10",
+		{P95: 3 * s}:                                 "ACT-12",
+		{P95: s}:                                     "ACT-07 ACT-11 TEN-08",
+	} {
+		for id := range strings.FieldsSeq(ids) {
+			budgets[id] = budget
+		}
+	}
+	return budgets
+}

@@ -2,11 +2,29 @@ package conformance
 
 import (
 	"cmp"
+	"maps"
 	"path/filepath"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
+
+// Estimate describes what the run time of a check depends on. It affects only the plan and the progress output.
+type Estimate struct {
+	// Walk means that the check runs for Options.Walk.
+	Walk bool
+	// EveryPod means that the check has at least one trial for each Vault pod, unless [Case.SingleTrial] is true.
+	EveryPod bool
+	// TrialsOf is the ID of a check whose trials this one also evaluates. The one that runs first performs them.
+	TrialsOf string
+	// TokenExpiry is the time from the start of the area's first check until a token expires that this check waits for.
+	TokenExpiry time.Duration
+}
+
+func estimateOf(id string) Estimate { return lookup(id).check.Estimate }
+
+// trialOwner returns the ID under which the trials of a check are recorded.
+func trialOwner(id string) string { return cmp.Or(estimateOf(id).TrialsOf, id) }
 
 // durationHistory is the number of earlier runs from which check durations are read.
 const durationHistory = 3
@@ -25,20 +43,20 @@ func durations(artifacts string, trials map[string]int) map[string]time.Duration
 		for _, f := range r.Faults {
 			faults[f.Check]++
 		}
-		faults[endpointCheck] = faults[powerOffCheck]
-		shared := 0.0
+		longest := map[string]time.Duration{} // by the owner of the trials
 		for _, c := range r.Checks {
 			n, several := trials[c.ID]
-			// Checks that did not pass may have ended early, and the time of expiryCheck depends on the others.
-			if c.Status != report.Passed || c.Seconds <= 0 || len(c.Repeated) > 0 || c.ID == expiryCheck || several && faults[c.ID] != n {
-				continue
+			owner := trialOwner(c.ID)
+			// Checks that did not pass may have ended early, and the wait for a token depends on the other checks.
+			if c.Status == report.Passed && c.Seconds > 0 && len(c.Repeated) == 0 && estimateOf(c.ID).TokenExpiry == 0 && (!several || faults[owner] == n) {
+				longest[owner] = max(longest[owner], time.Duration(c.Seconds*float64(time.Second)))
 			}
-			takes[c.ID] = time.Duration(c.Seconds * float64(time.Second))
-			if c.ID == powerOffCheck || c.ID == endpointCheck {
-				shared = max(shared, c.Seconds)
-				takes[powerOffCheck] = time.Duration(shared * float64(time.Second))
-				takes[endpointCheck] = takes[powerOffCheck]
-			}
+		}
+		maps.Copy(takes, longest)
+	}
+	for _, c := range catalogue {
+		if shared, measured := takes[c.check.Estimate.TrialsOf]; measured {
+			takes[c.check.ID] = shared
 		}
 	}
 	return takes
@@ -50,7 +68,7 @@ func (s *session) trials(c registered) int {
 		return 1
 	}
 	trials := cmp.Or(s.opts.Trials, c.check.Trials, 1)
-	if c.check.ID == drainCheck && !s.singleTrial {
+	if c.check.Estimate.EveryPod && !s.singleTrial {
 		return max(trials, s.traits.Replicas)
 	}
 	return trials
@@ -69,7 +87,7 @@ func (s *session) estimate(c registered) time.Duration {
 	if c.disruption(s.traits) == "" {
 		return takes
 	}
-	if c.check.ID == walkCheck {
+	if c.check.Estimate.Walk {
 		return s.opts.Walk
 	}
 	trial := takes/time.Duration(max(c.check.Trials, 1)) + s.traits.UnsealEvery
@@ -82,13 +100,6 @@ func (s *session) estimate(c registered) time.Duration {
 	return trial * time.Duration(s.trials(c))
 }
 
-const (
-	// walkCheck runs for the duration of --walk.
-	walkCheck = "RES-13"
-	// drainCheck drains the node of every Vault pod at least once, even if --trials is lower.
-	drainCheck = "RES-03"
-)
-
 // loadLife is how long the load may run. A token that crosses the network without TLS should not outlive the run by
 // much, so a Vault without TLS gets a generous multiple of the estimate instead of the longest run.
 func (s *session) loadLife() time.Duration {
@@ -96,4 +107,23 @@ func (s *session) loadLife() time.Duration {
 		return longestRun
 	}
 	return min(4*s.plan().Duration, longestRun).Round(time.Minute)
+}
+
+// forecast returns the expected duration of each check. A check that will not run gets one millisecond.
+func (s *session) forecast(checks []registered) map[string]time.Duration {
+	trials := map[string]int{}
+	for _, c := range checks {
+		if c.kind == Chaos && c.check.Trials > 1 {
+			trials[c.check.ID] = s.trials(c)
+		}
+	}
+	takes := durations(s.opts.Artifacts, trials)
+	for _, c := range checks {
+		if why, err := s.inapplicable(c.check); err == nil && why != "" || s.unattended(c) || s.withheld(c) != "" {
+			takes[c.check.ID] = time.Millisecond
+		} else if takes[c.check.ID] == 0 || c.check.Estimate.Walk {
+			takes[c.check.ID] = s.estimate(c)
+		}
+	}
+	return takes
 }

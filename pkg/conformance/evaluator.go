@@ -3,7 +3,6 @@ package conformance
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -33,16 +32,15 @@ func NewEvaluator(ctx context.Context, t *target.Target, opts Options) (_ *Evalu
 // for a check that is unknown or would disrupt the target.
 func (e *Evaluator) Evaluate(ctx context.Context, id string) (report.Check, error) {
 	s := e.session
-	i := slices.IndexFunc(catalogue, func(c registered) bool { return c.check.ID == id })
-	if i < 0 {
+	c := lookup(id)
+	if c.kind == "" {
 		return report.Check{}, fmt.Errorf("check %s is not registered: import its package", id)
 	}
-	c := catalogue[i]
 	if c.kind == Chaos || c.check.Last || c.disruption(s.traits) != "" {
 		return report.Check{}, fmt.Errorf("check %s disrupts Vault or evaluates an entire run: use Run", id)
 	}
 	s.selected, s.results, s.shared.fixtures = []string{id}, map[string]report.Check{}, nil
-	s.performParallel(ctx, c)
+	s.runParallel(ctx, c)
 	result, _ := s.result(id)
 	return result, nil
 }

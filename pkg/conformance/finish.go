@@ -154,11 +154,8 @@ func (s *session) report(ended time.Time) *report.Report {
 			r.Checks = append(r.Checks, left)
 		}
 	}
-	for _, id := range s.required {
-		if len(s.selected) > 0 && !slices.Contains(s.selected, id) {
-			r.Chosen = slices.Sorted(slices.Values(s.selected))
-			break
-		}
+	if s.partial() {
+		r.Chosen = slices.Sorted(slices.Values(s.selected))
 	}
 	slices.SortStableFunc(r.Checks, func(a, b report.Check) int { return cmp.Compare(a.ID, b.ID) })
 	return r

@@ -16,15 +16,6 @@ const (
 	// paceWeight is how much time at the expected pace is added to the observed one, so that the first short
 	// checks do not decide the forecast.
 	paceWeight = 2 * time.Minute
-
-	// expiryCheck cannot end until a token has expired that the first tenancy check creates. expiryTime is the
-	// setup of the tenants, the shortest token lifetime in Kubernetes (10 min), and Vault's leeway (1 min).
-	expiryCheck = "TEN-01"
-	expiryTime  = 11*time.Minute + 20*time.Second
-
-	// powerOffCheck and endpointCheck evaluate the same trials. Whichever runs first performs them.
-	powerOffCheck = "RES-04"
-	endpointCheck = "ACT-06"
 )
 
 // alone reports whether no other check runs at the same time.
@@ -34,14 +25,13 @@ func (c registered) alone() bool {
 
 // expected is how long a check takes at the usual pace.
 func (p *progress) expected(id string) time.Duration {
-	if id == powerOffCheck || id == endpointCheck {
-		maker := p.powersOff
-		if maker == "" && slices.ContainsFunc(p.left, func(c registered) bool { return c.check.ID == powerOffCheck }) {
-			maker = powerOffCheck
-		}
-		if maker != "" && maker != id {
-			return time.Millisecond
-		}
+	owner := trialOwner(id)
+	performer := p.performers[owner]
+	if performer == "" && slices.ContainsFunc(p.left, func(c registered) bool { return c.check.ID == owner }) {
+		performer = owner
+	}
+	if performer != "" && performer != id {
+		return time.Millisecond
 	}
 	return cmp.Or(p.takes[id], defaultDuration)
 }
@@ -49,18 +39,18 @@ func (p *progress) expected(id string) time.Duration {
 // noteBegin records the data that the forecast needs when a check starts.
 func (p *progress) noteBegin(c registered, now time.Time) {
 	id := c.check.ID
-	if c.check.Area == tenancyArea && p.tenantsBegan.IsZero() {
-		p.tenantsBegan = now
+	if p.areaBegan[c.check.Area].IsZero() {
+		p.areaBegan[c.check.Area] = now
 	}
-	if (id == powerOffCheck || id == endpointCheck) && p.powersOff == "" && p.takes[id] > time.Millisecond {
-		p.powersOff = id
+	if owner := trialOwner(id); p.performers[owner] == "" && p.takes[id] > time.Millisecond {
+		p.performers[owner] = id
 	}
 }
 
 // notePace adds a finished check to the observed pace. It ignores checks that overlap, wait for a fixed time or end
 // early.
 func (p *progress) notePace(c registered, result report.Check) {
-	if c.alone() && c.check.ID != expiryCheck && c.check.ID != walkCheck && result.Status == report.Passed {
+	if c.alone() && c.check.Estimate.TokenExpiry == 0 && !c.check.Estimate.Walk && result.Status == report.Passed {
 		p.planned += p.expected(c.check.ID)
 		p.spent += time.Duration(result.Seconds * float64(time.Second))
 	}
@@ -68,21 +58,22 @@ func (p *progress) notePace(c registered, result report.Check) {
 
 // paced is how long a check takes at the pace of this run.
 func (p *progress) paced(id string) time.Duration {
-	if id == walkCheck {
+	if estimateOf(id).Walk {
 		return p.expected(id)
 	}
 	return time.Duration(float64(p.expected(id)) * float64(p.spent+paceWeight) / float64(p.planned+paceWeight))
 }
 
-// untilExpiry is how long a check must still wait for the token of expiryCheck; 0 for any other check.
+// untilExpiry is how long a check must still wait for its token to expire.
 func (p *progress) untilExpiry(id string, now time.Time) time.Duration {
+	expiry, began := estimateOf(id).TokenExpiry, p.areaBegan[lookup(id).check.Area]
 	switch {
-	case id != expiryCheck, p.takes[id] == time.Millisecond: // or it will not run
+	case expiry == 0, p.takes[id] == time.Millisecond: // or it will not run
 		return 0
-	case p.tenantsBegan.IsZero():
-		return expiryTime
+	case began.IsZero():
+		return expiry
 	}
-	return max(p.tenantsBegan.Add(expiryTime).Sub(now), 0)
+	return max(began.Add(expiry).Sub(now), 0)
 }
 
 // remaining estimates the time until all checks have finished, allowing for those that run in parallel.

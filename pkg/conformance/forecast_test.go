@@ -36,8 +36,10 @@ func TestForecastFollowsThePace(t *testing.T) {
 func TestForecastIncludesTheTokenExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		setup, expiry := checkOf("TEN-02", Disturbs, nil), checkOf(expiryCheck, Disturbs, nil)
+		setup, expiry := checkOf("TEN-02", Disturbs, nil), checkOf("TEN-01", Disturbs, nil)
 		setup.check.Area, expiry.check.Area = tenancyArea, tenancyArea
+		expiry.check.Estimate.TokenExpiry = 11*time.Minute + 20*time.Second
+		withCatalogue(t, expiry.check)
 		p := watch(&out, []registered{setup, expiry}, map[string]time.Duration{"TEN-02": 22 * time.Second})
 		defer p.stop()
 		p.begin(setup)
@@ -57,9 +59,11 @@ func TestForecastIncludesTheTokenExpiry(t *testing.T) {
 }
 
 func TestForecastCountsSharedTrialsOnce(t *testing.T) {
-	checks := []registered{chaosCheck(endpointCheck, "routing", nil), chaosCheck(powerOffCheck, "resilience", nil)}
+	checks := []registered{chaosCheck("ACT-06", "routing", nil), chaosCheck("RES-04", "resilience", nil)}
+	checks[0].check.Estimate.TrialsOf = "RES-04"
+	withCatalogue(t, checks[0].check)
 	for _, first := range checks {
-		p := watch(io.Discard, checks, map[string]time.Duration{endpointCheck: 2 * time.Minute, powerOffCheck: 2 * time.Minute})
+		p := watch(io.Discard, checks, map[string]time.Duration{"ACT-06": 2 * time.Minute, "RES-04": 2 * time.Minute})
 		before := p.remaining(time.Now()).Round(time.Second)
 		p.begin(first)
 		p.end(report.Check{ID: first.check.ID, Status: report.Passed, Seconds: 120})
@@ -71,8 +75,8 @@ func TestForecastCountsSharedTrialsOnce(t *testing.T) {
 }
 
 func TestEveryNodeIsDrainedEvenWithOneTrial(t *testing.T) {
-	drain := chaosCheck(drainCheck, "resilience", nil)
-	drain.check.Trials, drain.check.Duration = 5, 100*time.Second
+	drain := chaosCheck("RES-03", "resilience", nil)
+	drain.check.Trials, drain.check.Duration, drain.check.Estimate.EveryPod = 5, 100*time.Second, true
 	for _, c := range []struct{ flag, replicas, want int }{{1, 3, 3}, {0, 3, 5}, {0, 7, 7}, {20, 3, 20}} {
 		s := &session{opts: Options{Trials: c.flag}, traits: target.Traits{Replicas: c.replicas}}
 		if got := s.trials(drain); got != c.want {

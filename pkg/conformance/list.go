@@ -23,7 +23,7 @@ const (
 // Effect returns the most that a registered check does to Vault's pods.
 func (c Check) Effect() Effect {
 	switch {
-	case slices.ContainsFunc(catalogue, func(r registered) bool { return r.check.ID == c.ID && r.injectsFault() }):
+	case lookup(c.ID).injectsFault():
 		return EffectFault
 	case c.Restarts != "", c.Rehearsal:
 		return EffectRestart

@@ -35,7 +35,7 @@ const (
 	Apart = OwnVault
 )
 
-// priority returns the Ginkgo spec priority. Read-only checks run first, because they evaluate the target as it was
+// priority orders the phases, highest first. Read-only checks run first, because they evaluate the target as it was
 // found. Rehearsals follow, then checks that modify the target, then faults, and finally checks of the entire run.
 func (c registered) priority() int {
 	switch {

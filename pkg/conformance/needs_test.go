@@ -84,7 +84,7 @@ func TestInapplicableChecksAreNotStarted(t *testing.T) {
 	c.kind, c.check.Needs = Chaos, NeedRaft
 	s := newTestSession(t)
 	s.traits = target.Traits{Storage: "consul"}
-	got := s.judge(parallelSpec{t.Context()}, c, s.newCase(c.check, func(func(context.Context) error) {}))
+	got := s.evaluate(parallelSpec{t.Context()}, c, s.newCase(c.check, func(func(context.Context) error) {}))
 	if got.Status != report.Skipped || !got.Inapplicable || !strings.Contains(got.Reason, "not raft") || s.traffic != nil {
 		t.Errorf("%+v, want it not applicable, with the reason, and no load", got)
 	}
@@ -121,7 +121,7 @@ func TestInapplicableChecksAreNotRequired(t *testing.T) {
 				s.record(report.Check{ID: check.check.ID, Area: "resilience", Level: report.Must, Status: report.Passed})
 				continue
 			}
-			s.record(s.judge(parallelSpec{t.Context()}, check, s.newCase(check.check, func(func(context.Context) error) {})))
+			s.record(s.evaluate(parallelSpec{t.Context()}, check, s.newCase(check.check, func(func(context.Context) error) {})))
 		}
 		if _, err := s.finish(t.Context()); err != nil {
 			t.Fatal(err)
@@ -148,7 +148,7 @@ func TestACheckCanReportItselfNotApplicable(t *testing.T) {
 		s := newTestSession(t)
 		s.required, s.selected, s.traits = []string{"ACT-01", "OPS-19"}, []string{"ACT-01", "OPS-19"}, whole
 		for _, c := range catalogue {
-			s.record(s.judge(parallelSpec{t.Context()}, c, s.newCase(c.check, func(func(context.Context) error) {})))
+			s.record(s.evaluate(parallelSpec{t.Context()}, c, s.newCase(c.check, func(func(context.Context) error) {})))
 		}
 		if got, err := s.finish(t.Context()); err != nil || got != want {
 			t.Errorf("%s (%v), want %s", got, err, want)

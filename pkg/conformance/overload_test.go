@@ -35,7 +35,7 @@ func TestOverloadedCheckIsNotRetried(t *testing.T) {
 		return r.Overloaded("9s, budget 8s")
 	})
 	s := newTestSession(t)
-	s.performParallel(t.Context(), check)
+	s.runParallel(t.Context(), check)
 	s.mustEnd(t, "RES-01", report.Inconclusive, "9s, budget 8s")
 	if got, _ := s.result("RES-01"); !slices.Equal(got.Repeated, []string{"discarded before the injection"}) {
 		t.Errorf("the report lists %q, want the discarded attempt", got.Repeated)

@@ -5,12 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
-
-	"github.com/onsi/ginkgo/v2/types"
 )
 
 // maxParallel limits how many checks of one manner run in parallel. Checks mostly wait for responses, but more than
@@ -132,42 +128,4 @@ func (c *parallelRunner) close(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// members returns the checks that will run: the selected ones, except those that Ginkgo's -focus, -skip and
-// -label-filter exclude. The first two match the name of the spec.
-func members(selected []string, suite string, config types.SuiteConfig) ([]registered, error) {
-	focus, err := either(config.FocusStrings)
-	if err != nil {
-		return nil, err
-	}
-	skip, err := either(config.SkipStrings)
-	if err != nil {
-		return nil, err
-	}
-	labelled, err := types.ParseLabelFilter(config.LabelFilter)
-	if err != nil {
-		return nil, fmt.Errorf("parsing --ginkgo.label-filter: %w", err)
-	}
-	var run []registered
-	for _, c := range catalogue {
-		name := suite + " " + c.name()
-		if slices.Contains(selected, c.check.ID) && labelled(c.labels()) &&
-			(focus == nil || focus.MatchString(name)) && (skip == nil || !skip.MatchString(name)) {
-			run = append(run, c)
-		}
-	}
-	return run, nil
-}
-
-// either returns a regular expression that matches any of the expressions, or nil if there are none.
-func either(expressions []string) (*regexp.Regexp, error) {
-	if len(expressions) == 0 {
-		return nil, nil
-	}
-	matches, err := regexp.Compile(strings.Join(expressions, "|"))
-	if err != nil {
-		return nil, fmt.Errorf("parsing --ginkgo.focus and --ginkgo.skip: %w", err)
-	}
-	return matches, nil
 }

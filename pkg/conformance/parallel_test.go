@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
-	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -30,7 +29,7 @@ func sessionWithRunner(t *testing.T, checks ...registered) *session {
 	t.Helper()
 	s := newTestSession(t)
 	s.stopTimeout = time.Second
-	s.parallel = newParallelRunner(t.Context(), checks, s.performParallel)
+	s.parallel = newParallelRunner(t.Context(), checks, s.runParallel)
 	t.Cleanup(func() { s.parallel.end(errors.New("the test is over")) })
 	return s
 }
@@ -280,39 +279,13 @@ func TestCaseIsSafeForManyGoroutines(t *testing.T) {
 			r.Note("number %d", i)
 			r.DeferCleanup(func(context.Context) error { return errors.New("it is still there") })
 			r.Fault(report.Fault{})
-			r.sum(nil, 0)
+			r.result(nil, 0)
 		})
 	}
 	all.Wait()
 	u.run()
 	if len(s.broken) != 1 || !strings.Contains(s.broken[0], "cleaning up after ACT-01: it is still there") || len(s.injected) != 8 {
 		t.Errorf("broken %v, %d faults", s.broken, len(s.injected))
-	}
-}
-
-func TestMembersMatchGinkgoFilters(t *testing.T) {
-	withCatalogue(t, checksNamed("ACT-01", "ACT-02", "RES-01")...)
-	for want, c := range map[string]types.SuiteConfig{
-		"ACT-01 ACT-02": {},
-		"ACT-02":        {FocusStrings: []string{"ACT-02", "RES"}},
-		"ACT-01":        {SkipStrings: []string{"02 a"}},
-		"":              {SkipStrings: []string{"^vaultproof, profile smoke "}},
-		"ACT-01 ":       {LabelFilter: "ACT-01 || chaos"},
-	} {
-		got, err := members([]string{"ACT-01", "ACT-02"}, "vaultproof, profile smoke", c)
-		var ids []string
-		for _, one := range got {
-			ids = append(ids, one.check.ID)
-		}
-		if err != nil || strings.Join(ids, " ") != strings.TrimSpace(want) {
-			t.Errorf("%v chooses %v (%v), want %s", c.FocusStrings, ids, err, want)
-		}
-	}
-	if _, err := members(nil, "", types.SuiteConfig{FocusStrings: []string{"("}}); err == nil {
-		t.Error("an invalid focus expression was accepted")
-	}
-	if _, err := members(nil, "", types.SuiteConfig{LabelFilter: "("}); err == nil {
-		t.Error("an invalid label filter was accepted")
 	}
 }
 
@@ -345,5 +318,17 @@ func TestMannersAreInOrder(t *testing.T) {
 		if err := c.validate(Chaos); err == nil {
 			t.Errorf("%s was accepted", name)
 		}
+	}
+}
+
+func TestAPanickingCleanupDoesNotSkipTheOthers(t *testing.T) {
+	s, undone := newTestSession(t), false
+	s.runParallel(t.Context(), checkOf("ACT-01", ReadOnly, func(_ ginkgo.SpecContext, r *Case) error {
+		r.DeferCleanup(func(context.Context) error { undone = true; return nil })
+		r.DeferCleanup(func(context.Context) error { Prepare(errors.New("forbidden")); return nil })
+		return nil
+	}))
+	if !undone || !slices.Equal(s.broken, []string{"cleaning up after ACT-01: forbidden"}) {
+		t.Errorf("undone: %t, failures: %q", undone, s.broken)
 	}
 }

@@ -46,7 +46,7 @@ func (o Options) Plan(traits target.Traits) (Plan, error) {
 		return Plan{}, err
 	}
 	if s.about.VaultVersion = traits.Version; !s.onKind {
-		s.lacking = missingMeans{KindCluster: needsKind}
+		s.lacking = missingCapabilities{KindCluster: needsKind}
 	}
 	return s.plan(), nil
 }

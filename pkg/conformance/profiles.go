@@ -18,27 +18,52 @@ var profilesYAML []byte
 // listHint ends the error for an unknown check.
 const listHint = "`vaultproof certify --list` shows all check IDs"
 
-// unprivilegedProfiles leave out the checks that need Chaos Mesh or privileged pods.
-var unprivilegedProfiles = []string{"unprivileged", "cluster-unprivileged"}
+// Profile is a set of built-in profiles, for [Check].Profiles and NotIn. Combine them with |.
+type Profile uint16
+
+const (
+	// ProfileSmoke is for fast checks that inject no fault and evaluate no timings. It has no check by default.
+	ProfileSmoke Profile = 1 << iota
+	// ProfileQuick has the checks that take seconds, the gates and three faults. It has no check by default.
+	ProfileQuick
+	// ProfileFailover tests whether any Vault, hardened or not, survives restarts and faults. It has no check by default.
+	ProfileFailover
+	// ProfileAudit only reads. By default it has every ReadOnly check without NeedBootstrap.
+	ProfileAudit
+	// ProfileCertify has every check by default. The profile vault is the same without the TEN checks.
+	ProfileCertify
+	// ProfileAny is for a Vault without the vaultproof sidecar, tenants or kind nodes. It has a new check by default.
+	// The profile unprivileged is the same without the checks that use ChaosMesh or PrivilegedPods.
+	ProfileAny
+	// ProfileResilience has the ACT, REH and RES checks by default.
+	ProfileResilience
+	// ProfileCluster is for an existing cluster, where a run cannot power off nodes or break the key store. It has the
+	// ACT and RES checks by default. The profile cluster-unprivileged is derived from it.
+	ProfileCluster
+	// ProfileTenancy has the TEN checks by default.
+	ProfileTenancy
+)
+
+var profilesByName = map[string]Profile{
+	"smoke": ProfileSmoke, quickProfile: ProfileQuick, failoverProfile: ProfileFailover, auditProfile: ProfileAudit,
+	"certify": ProfileCertify, "vault": ProfileCertify, "any": ProfileAny, "unprivileged": ProfileAny,
+	"resilience": ProfileResilience, "cluster": ProfileCluster, "cluster-unprivileged": ProfileCluster, "tenancy": ProfileTenancy,
+}
 
 // Profiles returns the checks that each built-in profile requires, as globs over check IDs. A glob that starts with
-// "!" excludes checks. The unprivileged profiles depend on the Uses of the registered checks, and audit on
-// their Manner.
+// "!" excludes checks. The result depends on what the registered checks declare.
 func Profiles() (map[string][]string, error) {
 	profiles, _, err := bounded.Format[map[string][]string]{Name: "built-in"}.Parse("profiles.yaml", profilesYAML)
 	if err != nil {
 		return nil, err
 	}
 	for _, c := range Checks() {
-		if c.auditable() {
-			profiles[auditProfile] = append(profiles[auditProfile], c.ID)
-		}
-		if c.Uses&(ChaosMesh|PrivilegedPods) == 0 {
-			continue
-		}
-		for _, name := range unprivilegedProfiles {
-			if exclusion := "!" + c.ID; !slices.Contains(profiles[name], exclusion) {
-				profiles[name] = append(profiles[name], exclusion)
+		for name, profile := range profilesByName {
+			switch {
+			case c.NotIn&profile != 0, strings.HasSuffix(name, "unprivileged") && c.Uses&(ChaosMesh|PrivilegedPods) != 0:
+				profiles[name] = append(profiles[name], "!"+c.ID)
+			case c.Profiles&profile != 0, profile == ProfileAudit && c.auditable():
+				profiles[name] = append(profiles[name], c.ID)
 			}
 		}
 	}
@@ -105,17 +130,17 @@ func includesAny(globs []string) bool {
 	return slices.ContainsFunc(globs, func(glob string) bool { return !strings.HasPrefix(glob, "!") })
 }
 
-// demanded returns the IDs of the given checks that a built-in profile requires.
-func demanded(profile string, checks []Check) ([]string, error) {
+// requiredByBuiltIn returns the IDs of the given checks that a built-in profile requires.
+func requiredByBuiltIn(profile string, checks []Check) ([]string, error) {
 	profiles, err := Profiles()
 	if err != nil {
 		return nil, err
 	}
-	return demandedOf(profiles, profile, checks)
+	return requiredByProfile(profiles, profile, checks)
 }
 
-// demandedOf is like demanded, but looks up the profile in profiles.
-func demandedOf(profiles map[string][]string, profile string, checks []Check) ([]string, error) {
+// requiredByProfile is like requiredByBuiltIn, but looks up the profile in profiles.
+func requiredByProfile(profiles map[string][]string, profile string, checks []Check) ([]string, error) {
 	globs, ok := profiles[profile]
 	if !ok {
 		return nil, fmt.Errorf("unknown profile %q: set --profile to one of %s", profile, strings.Join(slices.Sorted(maps.Keys(profiles)), ", "))
@@ -123,7 +148,7 @@ func demandedOf(profiles map[string][]string, profile string, checks []Check) ([
 	ids, err := match(globs, checks)
 	switch {
 	case err != nil || len(ids) > 0:
-	case !includesAny(globs):
+	case !includesAny(globs) && profile != "smoke": // smoke is empty until a check joins it
 		err = fmt.Errorf("profile %s %s", profile, includesNone)
 	case slices.ContainsFunc(globs, func(glob string) bool { return !strings.HasPrefix(glob, "!") && namesOne(glob, checks) == nil }):
 		err = fmt.Errorf("profile %s excludes every check that it includes: remove an entry that starts with !", profile)

@@ -40,11 +40,11 @@ func TestCustomProfiles(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		got, err := demandedOf(profiles, "mine", checks)
+		got, err := requiredByProfile(profiles, "mine", checks)
 		if err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("%s: it requires %v (%v), want %v", name, got, err, c.want)
 		}
-		if _, err := demandedOf(profiles, "certify", checks); err != nil {
+		if _, err := requiredByProfile(profiles, "certify", checks); err != nil {
 			t.Errorf("%s: the built-in profiles are gone: %v", name, err)
 		}
 	}
@@ -54,7 +54,7 @@ func TestGlobsThatSelectNothing(t *testing.T) {
 	checks := checksNamed("ACT-01", "ACT-05")
 	for globs, want := range map[string]string{"!ACT-05": `add "*"`, "ACT-05,!ACT-*": "excludes every check"} {
 		list := strings.Split(globs, ",")
-		_, ofProfile := demandedOf(map[string][]string{"mine": list}, "mine", checks)
+		_, ofProfile := requiredByProfile(map[string][]string{"mine": list}, "mine", checks)
 		_, ofFlag := chosen(nil, list, checks)
 		for _, err := range []error{ofProfile, ofFlag} {
 			if err == nil || !strings.Contains(err.Error(), want) {
@@ -78,7 +78,7 @@ func TestUnprivilegedProfilesFollowUses(t *testing.T) {
 	for profile, want := range map[string]string{
 		"unprivileged": "RES-91 RES-94", "cluster-unprivileged": "RES-91 RES-94", "any": "RES-91 RES-92 RES-93 RES-94", "cluster": "RES-91 RES-92 RES-93 RES-94",
 	} {
-		if got, err := demanded(profile, checks); err != nil || strings.Join(got, " ") != want {
+		if got, err := requiredByBuiltIn(profile, checks); err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s requires %v (%v), want %s", profile, got, err, want)
 		}
 	}

@@ -24,26 +24,27 @@ type progress struct {
 	takes    map[string]time.Duration // how long checks took in earlier runs
 	done     chan struct{}            // closed by stop
 
-	mu      sync.Mutex
-	left    []registered // unordered
-	running map[string]time.Time
-	ended   []report.Check
-	judged  bool // the summary before the first fault was printed
-	stopped bool
+	mu         sync.Mutex
+	left       []registered // unordered
+	running    map[string]time.Time
+	ended      []report.Check
+	summarized bool // the summary before the first fault was printed
+	stopped    bool
 
-	planned, spent time.Duration // of the checks that set the pace
-	tenantsBegan   time.Time     // when the first tenancy check began
-	powersOff      string        // the check that performs the power-off trials, once it has started
+	planned, spent time.Duration        // of the checks that set the pace
+	areaBegan      map[string]time.Time // when the first check of each area began
+	performers     map[string]string    // by trialOwner, the check that has started the trials
 }
 
 // watch starts reporting the progress of the checks.
 func watch(out io.Writer, checks []registered, takes map[string]time.Duration) *progress {
 	p := &progress{out: out, takes: takes, left: slices.Clone(checks), running: map[string]time.Time{}, done: make(chan struct{})}
+	p.areaBegan, p.performers = map[string]time.Time{}, map[string]string{}
 	if file, ok := out.(interface{ Fd() uintptr }); ok && term.IsTerminal(int(file.Fd())) {
 		p.terminal = true
 		go p.refresh()
 	}
-	p.say("%s, about %s", pluralize(len(checks), "check"), minutes(p.remaining(time.Now())))
+	p.printLine("%s, about %s", pluralize(len(checks), "check"), minutes(p.remaining(time.Now())))
 	return p
 }
 
@@ -66,8 +67,8 @@ func (p *progress) refresh() {
 // eraseLine clears the current line of a terminal.
 const eraseLine = "\r\x1b[K"
 
-// say prints a line. It ignores errors, because a closed terminal must not end the run.
-func (p *progress) say(format string, args ...any) {
+// printLine prints a line. It ignores errors, because a closed terminal must not end the run.
+func (p *progress) printLine(format string, args ...any) {
 	text := fmt.Sprintf(format, args...) + "\n"
 	if p.terminal {
 		text = eraseLine + text
@@ -82,10 +83,10 @@ func (p *progress) begin(c registered) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.kind == Chaos && !p.judged {
-		p.judged = true
+	if c.kind == Chaos && !p.summarized {
+		p.summarized = true
 		if len(p.ended) > 0 {
-			p.say("  %s; starting fault injection, about %s", tally(p.ended), minutes(p.remaining(time.Now())))
+			p.printLine("  %s; starting fault injection, about %s", tally(p.ended), minutes(p.remaining(time.Now())))
 		}
 	}
 	id, now := c.check.ID, time.Now()
@@ -93,7 +94,7 @@ func (p *progress) begin(c registered) {
 	p.noteBegin(c, now)
 	wait := p.untilExpiry(id, now)
 	if wait >= time.Minute {
-		p.say("  … %s is waiting for a token to expire, about %s", id, minutes(wait))
+		p.printLine("  … %s is waiting for a token to expire, about %s", id, minutes(wait))
 	}
 	estimate := max(p.paced(id), wait, defaultDuration)
 	time.AfterFunc(estimate*3/2+overrunMargin, func() { p.overrun(id, now, estimate) })
@@ -106,7 +107,7 @@ func (p *progress) overrun(id string, began time.Time, estimate time.Duration) {
 	if p.stopped || !p.running[id].Equal(began) {
 		return
 	}
-	p.say("  … %s is still running after %s, estimated %s; the run needs at least %s more",
+	p.printLine("  … %s is still running after %s, estimated %s; the run needs at least %s more",
 		id, time.Since(began).Round(time.Second), estimate.Round(time.Second), minutes(p.remaining(time.Now())))
 }
 
@@ -123,7 +124,7 @@ func (p *progress) end(result report.Check) {
 		p.left = slices.Delete(p.left, i, i+1)
 	}
 	p.ended = append(p.ended, result)
-	p.say("%s", report.PainterFor(p.out).Line(result))
+	p.printLine("%s", report.PainterFor(p.out).Line(result))
 }
 
 // stop removes the status line.

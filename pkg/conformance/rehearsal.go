@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -41,18 +42,12 @@ func (s *session) heldBack(next registered) error {
 			return skipped{"the rehearsal " + c.ID + " was inconclusive, so this run performs no further restarts or faults"}
 		}
 	}
+	restartCheck := cmp.Or(append(GateUnprovenUnsealer.checks(), "a rehearsal")...)
 	if result, _ := s.result(restartCheck); next.injectsFault() && s.unsealerUnproven() && withoutStandby(s.traits) == "" && result.Status != report.Passed {
 		return skipped{"no fault is injected until " + restartCheck + " has verified on a standby that restarted pods are unsealed, and that check did not run: add it to --run-checks"}
 	}
 	return nil
 }
-
-const (
-	// unsealCheck reports a Vault that needs manual unseal.
-	unsealCheck = "OPS-19"
-	// restartCheck restarts a standby while the quorum has a spare.
-	restartCheck = "REH-01"
-)
 
 // unsealerUnproven reports whether the run depends on an inferred unsealer, or on unseal keys that it has not tested.
 func (s *session) unsealerUnproven() bool {

@@ -33,7 +33,7 @@ func judged(t *testing.T, err error) (*session, registered) {
 	s := newTestSession(t)
 	s.bundleOnce.Do(func() {}) // there is no cluster to collect one from
 	for _, c := range all {
-		s.record(s.judge(parallelSpec{t.Context()}, c, s.newCase(c.check, nil)))
+		s.record(s.evaluate(parallelSpec{t.Context()}, c, s.newCase(c.check, nil)))
 	}
 	return s, registered{check: good(), kind: Chaos}
 }
@@ -110,7 +110,7 @@ func TestNoFaultIfAMeshProvidesTLS(t *testing.T) {
 		s.selected, s.traits = c.selected, whole
 		s.traits.Plaintext, s.traits.Mesh = c.mesh != "", c.mesh
 		began = ""
-		got := s.judge(parallelSpec{t.Context()}, c.next, s.newCase(c.next.check, nil))
+		got := s.evaluate(parallelSpec{t.Context()}, c.next, s.newCase(c.next.check, nil))
 		if got.Status != c.want || got.Inapplicable || (began != "") != (c.want == report.Passed) {
 			t.Errorf("%s: %s (%s), not applicable: %t, began: %q; want %s", name, got.Status, got.Reason, got.Inapplicable, began, c.want)
 		}

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -9,25 +8,39 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// restartGate is a read-only check whose failure means that a pod would not come back or could not lead. It permits
-// restarts only if it has passed or does not apply.
-type restartGate struct {
-	id string
-	// harmlessTo reports whether the finding cannot turn a disruption into an outage. Only then does accepting the
-	// finding permit that disruption. It is nil if the finding endangers all of them.
-	harmlessTo func(next registered) bool
+// Gate declares which disruptions depend on a check, because its failure means that a pod would not recover or could
+// not lead.
+type Gate uint8
+
+// The first four gates block all restarts and faults unless the check has passed or does not apply. The run evaluates
+// them even if they are not selected. They differ in what remains blocked if the user accepts the finding.
+const (
+	// GateAlways still blocks everything.
+	GateAlways Gate = iota + 1
+	// GateUnlessAccepted then blocks nothing.
+	GateUnlessAccepted
+	// GateVolumeReplacement still blocks the checks that set ReplacesVolume.
+	GateVolumeReplacement
+	// GateFaults still blocks faults, but permits the restart of a standby.
+	GateFaults
+	// GateUnsealer reports whether restarted pods are unsealed. If the run relies on Vault's own unsealer, a failed or
+	// inconclusive result blocks all disruptions.
+	GateUnsealer
+	// GatePersistence is reported as the cause if disruptions are blocked because Vault keeps its data in memory.
+	GatePersistence
+	// GateUnprovenUnsealer marks the rehearsal that must pass before any fault if the unsealer is only inferred, or the
+	// run unseals pods itself.
+	GateUnprovenUnsealer
+)
+
+// checks returns the sorted IDs of the checks that declare the gate.
+func (g Gate) checks() []string {
+	return idsOf(slices.DeleteFunc(Checks(), func(c Check) bool { return c.Gate != g }))
 }
 
-// emptyVolumeCheck deletes a standby's volume.
-const emptyVolumeCheck = "REH-02"
-
-var restartGates = []restartGate{
-	{id: "OPS-18"},
-	{id: "OPS-23"},
-	{id: "OPS-25"},
-	{id: "OPS-24", harmlessTo: func(registered) bool { return true }}, // a restart loads the certificate that OPS-23 has verified
-	{id: "OPS-26", harmlessTo: func(next registered) bool { return next.check.ID != emptyVolumeCheck }},
-	{id: "OPS-27", harmlessTo: func(next registered) bool { return !next.injectsFault() }},
+// harmlessTo reports whether the gate's finding cannot turn a disruption into an outage.
+func (g Gate) harmlessTo(next registered) bool {
+	return g == GateUnlessAccepted || g == GateVolumeReplacement && !next.check.ReplacesVolume || g == GateFaults && !next.injectsFault()
 }
 
 // restartBlocked returns why a check must not restart a pod or inject a fault; nil if it may, or does neither.
@@ -35,26 +48,31 @@ func (s *session) restartBlocked(next registered) error {
 	if next.kind != Chaos && next.disruption(s.traits) == "" {
 		return nil
 	}
-	for _, gate := range restartGates {
-		if err := s.blockedBy(gate, next); err != nil {
-			return err
+	for gate := GateAlways; gate <= GateFaults; gate++ {
+		for _, id := range gate.checks() {
+			if err := s.blockedBy(lookup(id), next); err != nil {
+				return err
+			}
 		}
 	}
-	// Without an unsealer, OPS-19 always fails, and unattended decides.
+	// Without an unsealer, these checks always fail, and unattended decides.
 	automatic := s.traits.Unsealing != target.UnsealManual && s.traits.Unsealing != target.UnsealUnverified && !s.opts.Unseal
-	result, _ := s.result(unsealCheck)
-	if automatic && (result.Status == report.Failed || result.Status == report.Inconclusive) {
-		return s.blockedUnlessAccepted(result, false)
+	for _, id := range GateUnsealer.checks() {
+		if result, _ := s.result(id); automatic && (result.Status == report.Failed || result.Status == report.Inconclusive) {
+			if err := s.blockedUnlessAccepted(result, false); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
 
-func (s *session) blockedBy(gate restartGate, next registered) error {
-	result, exists := s.gateResult(gate.id)
-	if !exists || result.Status == report.Passed || result.Inapplicable {
+func (s *session) blockedBy(gate, next registered) error {
+	result := s.gateResult(gate)
+	if result.Status == report.Passed || result.Inapplicable {
 		return nil
 	}
-	err := s.blockedUnlessAccepted(result, gate.harmlessTo != nil && gate.harmlessTo(next))
+	err := s.blockedUnlessAccepted(result, gate.check.Gate.harmlessTo(next))
 	if err != nil || result.Status == report.Failed {
 		s.store(result)
 	}
@@ -87,47 +105,17 @@ func (s *session) accepts(id string) bool {
 	return slices.ContainsFunc(s.accepted, func(a report.Acceptance) bool { return a.Check == id && today <= a.Until })
 }
 
-// gateResult returns the result of a gate, and false if the program does not have that check. Read-only checks run
-// first, so a gate without a result is not selected. It is then evaluated once, and appears in the report only if it
-// fails or blocks a check.
-func (s *session) gateResult(id string) (report.Check, bool) {
-	if result, ran := s.result(id); ran {
-		return result, true
+// gateResult returns the result of a gate. Read-only checks run first, so a gate without a result is not selected. It
+// is then evaluated once, and appears in the report only if it fails or blocks a check.
+func (s *session) gateResult(gate registered) report.Check {
+	if result, ran := s.result(gate.check.ID); ran {
+		return result
 	}
-	i := slices.IndexFunc(catalogue, func(c registered) bool { return c.check.ID == id })
-	if i < 0 {
-		return report.Check{}, false
-	}
-	once := s.shared.get("restart gate " + id)
+	once := s.shared.get("restart gate " + gate.check.ID)
 	once.mu.Lock()
 	defer once.mu.Unlock()
 	if !once.made {
-		once.made, once.value = true, s.evaluateGate(catalogue[i])
+		once.made, once.value = true, s.runUnrecorded(gate)
 	}
-	return once.value.(report.Check), true
-}
-
-func (s *session) evaluateGate(c registered) report.Check {
-	ctx := context.Background()
-	if s.parallel != nil {
-		ctx = s.parallel.ctx
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.check.life())
-	defer cancel()
-	undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
-	defer undo.run()
-	r, started := s.newCase(c.check, undo.add), time.Now()
-	err := s.guard(func() error {
-		switch why, err := s.inapplicable(c.check); {
-		case err != nil:
-			return r.ObservationError(err)
-		case why != "":
-			return r.NotApplicable("%s", why)
-		}
-		return c.body(parallelSpec{ctx}, r)
-	})
-	if ctx.Err() != nil {
-		err = r.Inconclusive("the check was stopped: %w", context.Cause(ctx))
-	}
-	return r.sum(r.conclude(err), time.Since(started))
+	return once.value.(report.Check)
 }

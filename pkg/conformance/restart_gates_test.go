@@ -12,10 +12,26 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
+const unsealCheck, persistenceCheck, restartCheck = "OPS-19", "OPS-21", "REH-01"
+
+// withGates replaces the catalog with read-only checks that declare the gates of the built-in checks with these IDs.
+func withGates(t *testing.T, body Body, ids ...string) {
+	withCatalogue(t)
+	for _, id := range ids {
+		c := checkOf(id, ReadOnly, body)
+		c.check.Gate = map[string]Gate{
+			"OPS-18": GateAlways, "OPS-23": GateAlways, "OPS-25": GateAlways, "OPS-24": GateUnlessAccepted, "OPS-26": GateVolumeReplacement,
+			"OPS-27": GateFaults, unsealCheck: GateUnsealer, persistenceCheck: GatePersistence, restartCheck: GateUnprovenUnsealer,
+		}[id]
+		catalogue = append(catalogue, c)
+	}
+}
+
 // disruptiveChecks returns one check of each kind, the first two of which disrupt nothing.
 func disruptiveChecks() []registered {
-	last, restart, volume, fault := checkOf("OPS-07", Disturbs, passes), checkOf("ISO-09", Disturbs, passes), rehearsal(emptyVolumeCheck), checkOf("RES-01", Disturbs, passes)
+	last, restart, volume, fault := checkOf("OPS-07", Disturbs, passes), checkOf("ISO-09", Disturbs, passes), rehearsal("REH-02"), checkOf("RES-01", Disturbs, passes)
 	last.check.Last, restart.check.Restarts, volume.check.Breaks, fault.kind = true, "deletes a standby", "deletes a volume", Chaos
+	volume.check.ReplacesVolume = true
 	return []registered{checkOf("BOOT-10", Disturbs, passes), last, restart, rehearsal(restartCheck), volume, fault}
 }
 
@@ -31,7 +47,7 @@ func TestRestartGates(t *testing.T) {
 		{"OPS-26", "", all}, {"OPS-26", "2999-01-01", "REH-02"},
 		{"OPS-27", "", all}, {"OPS-27", "2999-01-01", "REH-02 RES-01"},
 	} {
-		withCatalogue(t)
+		withGates(t, nil, c.failed)
 		s := newTestSession(t)
 		s.store(report.Check{ID: c.failed, Status: report.Failed})
 		s.accepted = []report.Acceptance{{Check: c.failed, Until: c.acceptedUntil}}
@@ -51,7 +67,7 @@ func TestRestartGates(t *testing.T) {
 }
 
 func TestRestartGatesLetTheRunUnsealPods(t *testing.T) {
-	withCatalogue(t)
+	withGates(t, nil, unsealCheck)
 	s := newTestSession(t)
 	s.traits.Unsealing, s.opts.Unseal = target.UnsealManual, true
 	s.store(report.Check{ID: unsealCheck, Status: report.Failed})
@@ -63,8 +79,7 @@ func TestRestartGatesLetTheRunUnsealPods(t *testing.T) {
 func TestRestartGatesRunIfNotSelected(t *testing.T) {
 	for _, finding := range []error{nil, errors.New("another storage")} {
 		calls := 0
-		withCatalogue(t)
-		catalogue = []registered{checkOf("OPS-18", ReadOnly, func(ginkgo.SpecContext, *Case) error { calls++; return finding })}
+		withGates(t, func(ginkgo.SpecContext, *Case) error { calls++; return finding }, "OPS-18")
 		s := newTestSession(t)
 		for _, next := range disruptiveChecks()[2:] {
 			if err := s.heldBack(next); (err != nil) != (finding != nil) {
@@ -78,6 +93,7 @@ func TestRestartGatesRunIfNotSelected(t *testing.T) {
 }
 
 func TestDevServerIsBlockedByItsStorage(t *testing.T) {
+	withGates(t, nil, unsealCheck, persistenceCheck)
 	fault := registered{check: good(), kind: Chaos}
 	fault.check.Breaks = "deletes the pod"
 	for storage, want := range map[string]string{"inmem": persistenceCheck, "raft": unsealCheck} {
@@ -112,14 +128,13 @@ func TestRestartGatesRequireEvidence(t *testing.T) {
 		"not applicable":                 {"OPS-24", func(_ ginkgo.SpecContext, r *Case) error { return r.NotApplicable("no TLS") }, false, ""},
 	} {
 		for _, selected := range []bool{true, false} {
-			withCatalogue(t)
-			catalogue = []registered{checkOf(c.gate, ReadOnly, withEvidence(c.body))}
+			withGates(t, withEvidence(c.body), c.gate)
 			s := newTestSession(t)
 			if c.accepted {
 				s.accepted = []report.Acceptance{{Check: c.gate, Until: "2999-01-01"}}
 			}
 			if selected {
-				s.performParallel(t.Context(), catalogue[0])
+				s.runParallel(t.Context(), catalogue[0])
 			}
 			var blocked []string
 			for _, next := range disruptiveChecks() {

@@ -19,58 +19,71 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// stopTimeout is how long a parallel check may continue after it was canceled. It is shorter than the 30 s that
-// Ginkgo waits for the spec.
-const stopTimeout = 20 * time.Second
+// stopTimeout is how long a check may continue after it was canceled.
+const stopTimeout = 30 * time.Second
 
-// perform is the body of a spec. It runs the check and reports its result to Ginkgo.
-func (s *session) perform(ctx ginkgo.SpecContext, c registered) {
-	if s == nil {
-		ginkgo.Skip("no target is configured: run the specs with conformance.Run")
+// runInSpec runs the check of the current spec, or waits for it if it runs concurrently.
+func (s *session) runInSpec(ctx ginkgo.SpecContext, c registered) {
+	if s.parallel.waitForConflicts(ctx, c); ctx.Err() != nil || s.parallel.await(ctx, c) {
+		return
 	}
-	s.parallel.waitForConflicts(ctx, c)
+	ctx, cancel := withSpecTimeout(ctx, c.most())
+	defer cancel()
+	undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
+	ginkgo.DeferCleanup(func(ginkgo.SpecContext) { undo.run() }, ginkgo.NodeTimeout(finishTimeout), ginkgo.GracePeriod(cleanUpTimeout))
 	if c.afterLoad() {
 		s.beginToStopTraffic(ctx)
 	}
 	s.tenantsFor(ctx, c)
-	if !s.parallel.await(ctx, c) {
-		s.record(s.judge(ctx, c, s.newCase(c.check, afterSpec)))
-	}
-	switch result, began := s.result(c.check.ID); {
-	case !began:
-		ginkgo.Skip("not started: the run was interrupted")
-	case result.Status == report.Failed:
-		ginkgo.Fail(result.Reason + "\nsource: " + result.Source)
-	case result.Status != report.Passed:
-		ginkgo.Skip(string(result.Status) + ": " + result.Reason)
-	}
+	s.progress.begin(c)
+	s.record(s.supervise(ctx, c, undo))
 }
 
-// performParallel runs a check for the parallelRunner. That is outside the check's own spec, so it has its own timeout
-// and cleans up after itself.
-func (s *session) performParallel(ctx context.Context, c registered) {
-	started := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, c.withClients(), fmt.Errorf("timed out after %s", c.withClients()))
+// runParallel runs a check for the parallelRunner.
+func (s *session) runParallel(ctx context.Context, c registered) {
+	s.progress.begin(c)
+	s.runDetached(ctx, c, s.record)
+}
+
+// runUnrecorded returns the result of a read-only check without adding it to the report.
+func (s *session) runUnrecorded(c registered) (result report.Check) {
+	ctx := context.Background()
+	if s.parallel != nil {
+		ctx = s.parallel.ctx
+	}
+	s.runDetached(ctx, c, func(r report.Check) { result = r })
+	return result
+}
+
+// runDetached runs a check outside of its spec. done receives the result before the cleanup, which may hang.
+func (s *session) runDetached(ctx context.Context, c registered, done func(report.Check)) {
+	spec, cancel := withSpecTimeout(parallelSpec{ctx}, c.most())
 	defer cancel()
 	undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
 	defer undo.run()
-	r := s.newCase(c.check, undo.add)
+	done(s.supervise(spec, c, undo))
+}
+
+// supervise evaluates a check, and abandons it if it ignores the end of ctx.
+func (s *session) supervise(ctx ginkgo.SpecContext, c registered, undo *cleanUps) report.Check {
+	r, started := s.newCase(c.check, undo.add), time.Now()
 	ended := make(chan report.Check, 1)
-	go func() { ended <- s.judge(parallelSpec{ctx}, c, r) }()
+	go func() {
+		if err := s.guard(func() error { ended <- s.evaluate(ctx, c, r); return nil }); err != nil {
+			ended <- r.result(r.conclude(err), time.Since(started))
+		}
+	}()
 	select {
 	case result := <-ended:
-		s.record(result)
-		return
+		return result
 	case <-ctx.Done():
 	}
-	limit := time.NewTimer(s.stopTimeout)
-	defer limit.Stop()
 	select {
 	case result := <-ended:
-		s.record(result)
-	case <-limit.C: // abandon the goroutine
+		return result
+	case <-time.After(s.stopTimeout):
 		stuck := r.Inconclusive("the check was canceled (%w) and did not stop within %s", context.Cause(ctx), s.stopTimeout)
-		s.record(r.sum(r.conclude(stuck), time.Since(started)))
+		return r.result(r.conclude(stuck), time.Since(started))
 	}
 }
 
@@ -81,7 +94,7 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 	return &Case{
 		Check: check, Target: s.target, Log: s.log, Trials: cmp.Or(s.opts.Trials, check.Trials, 1), Walk: s.opts.Walk, Faults: s.faults,
 		Traits: s.traits, audit: s.target != nil && s.target.ReadsOnly(),
-		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure, ID: s.runID, Dir: s.dir, session: s, later: later,
+		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure, ID: s.runID, Dir: s.dir, session: s, later: later, steps: s.steps[check.ID],
 		CustodySwitch: s.opts.CustodySwitch, Power: s.opts.Power, Tenants: s.opts.Tenants,
 		Proofs:      s.opts.Proofs,
 		ProberImage: s.opts.proberImage(), Registry: s.opts.Registry,
@@ -90,9 +103,8 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 	}
 }
 
-// judge runs the body of a check and converts its error to a result.
-func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Check {
-	s.progress.begin(c)
+// evaluate runs the body of a check and converts its error to a result.
+func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report.Check {
 	started := time.Now()
 	inapplicable, applyErr := s.inapplicable(c.check)
 	spec, end := ctx, func() {} // ctx is replaced by one with the check's own timeout
@@ -142,9 +154,9 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 	} else if err == nil {
 		err = clientErr
 	}
-	result := r.sum(r.conclude(err), time.Since(started)) // the guards may have recorded failed requests
+	result := r.result(r.conclude(err), time.Since(started)) // the guards may have recorded failed requests
 	result.Inapplicable = result.Inapplicable || inapplicable != ""
-	if result.Status == report.Failed {
+	if result.Status == report.Failed && s.target != nil {
 		// The failure may be caused by the cluster instead of Vault.
 		if apiErr := s.target.Reach(context.WithoutCancel(ctx)); apiErr != nil {
 			if r.provenFailure() == nil {
@@ -161,8 +173,8 @@ func (s *session) judge(ctx ginkgo.SpecContext, c registered, r *Case) report.Ch
 	return result
 }
 
-// sum converts a check's error to its result.
-func (r *Case) sum(err error, took time.Duration) report.Check {
+// result converts a check's error to its result.
+func (r *Case) result(err error, took time.Duration) report.Check {
 	status, reason := outcome(err)
 	if r.Traits.Product == target.ProductOpenBao { // its chart has the same values
 		reason = strings.ReplaceAll(reason, "HashiCorp's chart", "OpenBao's chart")
@@ -176,13 +188,6 @@ func (r *Case) sum(err error, took time.Duration) report.Check {
 		Inapplicable: status == report.Skipped && errors.As(err, new(notApplicableError)), Denied: status == report.Inconclusive && onlyDenied(err),
 		Excused: slices.Clone(r.excused),
 	}.WithCause(err)
-}
-
-// afterSpec makes Ginkgo call f after the spec, even if the spec's body never returns.
-func afterSpec(f func(context.Context) error) {
-	ginkgo.DeferCleanup(func(ctx ginkgo.SpecContext) {
-		_ = f(ctx) // DeferCleanup has reported the error
-	}, ginkgo.NodeTimeout(cleanUpTimeout))
 }
 
 // parallelSpec is the context of a body that runs outside of its spec.

@@ -93,15 +93,12 @@ func (s *session) unattended(c registered) bool {
 	return none && !s.opts.Unseal && c.needsUnsealer()
 }
 
-// persistenceCheck fails if a restart would lose Vault's data.
-const persistenceCheck = "OPS-21"
-
 // whyUnattended returns why a restarted pod would not recover, and the check that reports it.
 func (s *session) whyUnattended() (check, reason string) {
 	if s.traits.DataInMemory() {
-		return persistenceCheck, "Vault keeps its data in memory: use persistent storage"
+		return cmp.Or(GatePersistence.checks()...), "Vault keeps its data in memory: use persistent storage"
 	}
-	return unsealCheck, "no unsealer is known, so a restarted pod would stay sealed: set unsealer in the target file, or set sharesFile and pass --unseal"
+	return cmp.Or(GateUnsealer.checks()...), "no unsealer is known, so a restarted pod would stay sealed: set unsealer in the target file, or set sharesFile and pass --unseal"
 }
 
 // MeasuresOnly reports whether the check has no budget for this Vault. Such a check reports its timings, and fails

@@ -17,6 +17,7 @@ func aFault() registered {
 }
 
 func TestAnInferredUnsealerIsConfirmedBeforeAnyFault(t *testing.T) {
+	withGates(t, nil, restartCheck)
 	s := &session{failover: true, traits: target.Traits{Replicas: 3, Unsealing: target.UnsealInferred}, results: map[string]report.Check{}}
 	for _, status := range []report.Status{"", report.Skipped} {
 		s.results[restartCheck] = report.Check{Status: status}
@@ -31,6 +32,7 @@ func TestAnInferredUnsealerIsConfirmedBeforeAnyFault(t *testing.T) {
 }
 
 func TestManualUnsealBlocksEveryRestart(t *testing.T) {
+	withGates(t, nil, unsealCheck)
 	s := &session{failover: true, onKind: true, traits: target.Traits{Replicas: 1, Unsealing: target.UnsealManual}}
 	var blocked report.BlockedError
 	if err := s.heldBack(aFault()); !errors.As(err, &blocked) || blocked.By != unsealCheck || !blocked.NotRun {

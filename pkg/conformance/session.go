@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -29,7 +30,7 @@ import (
 // TimelineFile is the file in the run's directory that contains the raw events.
 const TimelineFile = "timeline.ndjson"
 
-// session is one run of the suite. Ginkgo specs are registered before it exists, and access it through current.
+// session is one run of the suite.
 type session struct {
 	opts               Options
 	seed               int64
@@ -53,10 +54,10 @@ type session struct {
 	traits  target.Traits
 	metrics *alert.Recorder // nil if metrics are not recorded
 
-	failover    bool         // the profile is, or includes, failoverProfile
-	singleTrial bool         // the profile is, or includes, quickProfile, and the options set no number of trials
-	onKind      bool         // the cluster is vaultproof's own
-	lacking     missingMeans // known for the profile failover only
+	failover    bool                // the profile is, or includes, failoverProfile
+	singleTrial bool                // the profile is, or includes, quickProfile, and the options set no number of trials
+	onKind      bool                // the cluster is vaultproof's own
+	lacking     missingCapabilities // known for the profile failover only
 
 	ingress       *probe.Ingress // nil unless the load uses it
 	ingressName   string
@@ -66,8 +67,9 @@ type session struct {
 	bundleErr  error
 
 	parallel    *parallelRunner
-	progress    *progress    // nil before the first check
-	ginkgo      bytes.Buffer // Ginkgo's output, for the bundle
+	progress    *progress           // nil before the first check
+	ginkgo      bytes.Buffer        // Ginkgo's output, for the bundle
+	steps       map[string]*stepLog // by check ID; nil outside of Ginkgo
 	stopTimeout time.Duration
 
 	tenantsPaused bool // the tenant cluster is paused
@@ -90,8 +92,6 @@ type session struct {
 	interrupted string
 	secrets     []leak.Needle // redacted from every file of the run
 }
-
-var current *session
 
 // newSession validates the options and creates the run's directory, so that any later failure can be recorded.
 func newSession(opts Options) (*session, error) {
@@ -131,7 +131,7 @@ func (s *session) readOptions() (err error) {
 	if err != nil {
 		return err
 	}
-	if s.required, err = demandedOf(profiles, s.opts.Profile, Checks()); err != nil {
+	if s.required, err = requiredByProfile(profiles, s.opts.Profile, Checks()); err != nil {
 		return err
 	}
 	s.failover = slices.Contains(profiles[s.opts.Profile], failoverProfile)
@@ -282,4 +282,16 @@ func (s *session) breakDown(what string) {
 	if !slices.Contains(s.broken, what) {
 		s.broken = append(s.broken, what)
 	}
+}
+
+// interrupt records the first reason why the run stopped early.
+func (s *session) interrupt(reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.interrupted = cmp.Or(s.interrupted, "stopped before all checks finished: "+reason)
+}
+
+// partial reports whether the selection omits a required check, so that the run cannot certify.
+func (s *session) partial() bool {
+	return slices.ContainsFunc(s.required, func(id string) bool { return !slices.Contains(s.selected, id) })
 }

@@ -3,12 +3,7 @@ package conformance
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
-
-	"github.com/go-logr/logr"
-	"k8s.io/klog/v2"
-	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/internal/provision"
@@ -19,10 +14,6 @@ import (
 
 // find discovers the target and verifies the RBAC permissions that a run needs. With readOnly it creates nothing.
 func (s *session) find(ctx context.Context, readOnly bool) error {
-	// Without a logger, controller-runtime prints a stack trace.
-	ctrllog.SetLogger(logr.FromSlogHandler(slog.Default().Handler()))
-	// client-go logs errors that it also returns, and some that are harmless, such as those of canceled requests.
-	klog.SetLogger(logr.Discard())
 	config, err := s.opts.restConfig()
 	s.about = s.opts.sought(config)
 	if err != nil {
@@ -103,7 +94,7 @@ func (s *session) learn(ctx context.Context) (err error) {
 	if s.about, err = describe(ctx, s.target); err != nil {
 		return fmt.Errorf("describing the target: %w", err)
 	}
-	if err := s.learnMeans(ctx); err != nil {
+	if err := s.detectCapabilities(ctx); err != nil {
 		return fmt.Errorf("detecting which faults the cluster supports: %w", err)
 	}
 	if err := s.learnTraits(ctx); err != nil {

@@ -2,121 +2,262 @@ package conformance
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 	"github.com/onsi/gomega"
 
+	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-var specsOnce sync.Once
+const fakeSecret = "an-unseal-key-of-the-fake"
 
-// TestSpecs runs specs of several manners with Ginkgo. Each spec waits for its own check, and a disruptive check starts
-// only after the read-only checks have finished.
-func TestSpecs(t *testing.T) {
-	ran := false
-	specsOnce.Do(func() { ran = true })
-	if !ran {
-		t.Skip("Ginkgo runs specs once in a process")
-	}
-	withCatalogue(t)
-	var mu sync.Mutex
-	var order []string
-	note := func(what string) {
-		mu.Lock()
-		defer mu.Unlock()
-		order = append(order, what)
-	}
-	check := func(id string, m Manner, body Body) {
-		c := good()
-		c.ID, c.Manner = id, m
-		It(c, Conformance, body)
-	}
-	met := make(chan struct{}, 2)
-	meets := func(ctx ginkgo.SpecContext, r *Case) error {
-		met <- struct{}{}
-		for len(met) < 2 { // wait until the other check is running too
-			if ctx.Err() != nil {
-				return r.ObservationError(ctx.Err())
+// registerFakes registers one check for each phase. They print events, and the scenario determines how the fault ends.
+func registerFakes(scenario string) {
+	event := func(name string) { fmt.Printf("<event %s>\n", name) }
+	checks := checksNamed("ACT-01", "ACT-02", "RES-01", "OPS-01")
+	checks[0].Manner, checks[0].Profiles, checks[1].Manner = ReadOnly, ProfileSmoke, ReadOnly
+	checks[2].Area, checks[3].Area, checks[3].Last = "resilience", "ops", true
+	var faultCase *Case
+	Assert(checks[2], Chaos, func(ctx ginkgo.SpecContext, g gomega.Gomega, r *Case) error {
+		faultCase = r
+		r.By("injecting %s\x1b[2J", fakeSecret)
+		event("inject")
+		r.DeferCleanup(func(ctx context.Context) error { event("undo"); return ctx.Err() })
+		switch scenario {
+		case "interrupt":
+			Prepare(syscall.Kill(os.Getpid(), syscall.SIGINT))
+			fallthrough
+		case "hang":
+			return hangs(ctx, r)
+		}
+		g.Expect(scenario).NotTo(gomega.BeElementOf("fail", "accepted"), Because("found %s\x1b[2J", fakeSecret))
+		return nil
+	})
+	It(checks[3], Conformance, func(_ ginkgo.SpecContext, r *Case) error {
+		event("last")
+		if faultCase != nil {
+			faultCase.By("a step after the end of its spec")
+		}
+		if scenario == "inconclusive" {
+			return r.Inconclusive("no evidence")
+		}
+		return nil
+	})
+	var both sync.WaitGroup
+	both.Add(2)
+	for _, c := range checks[:2] {
+		It(c, Conformance, func(_ ginkgo.SpecContext, r *Case) error {
+			r.By("reading %s", c.ID)
+			r.DeferCleanup(func(context.Context) error { event("read"); return nil })
+			if both.Done(); scenario == "concurrent" {
+				both.Wait()
 			}
-		}
-		r.DeferCleanup(func(context.Context) error { note("cleaned"); return nil })
-		return nil
-	}
-	check("BOOT-04", Disturbs, func(_ ginkgo.SpecContext, r *Case) error {
-		r.DeferCleanup(func(context.Context) error { note("undone"); return nil })
-		note("restart")
-		return nil
-	})
-	check("ACT-01", ReadOnly, meets)
-	check("ACT-02", ReadOnly, meets)
-	check("ACT-03", ReadOnly, func(_ ginkgo.SpecContext, r *Case) error { return r.Skip("there is no ingress") })
-	check("ACT-04", ReadOnly, passes)
-	asserts := good()
-	asserts.ID, asserts.Manner = "ACT-05", ReadOnly
-	Assert(asserts, Conformance, func(_ ginkgo.SpecContext, g gomega.Gomega, _ *Case) error {
-		g.Expect(0, errors.New("the API server is away")).To(gomega.Equal(1))
-		return nil
-	})
-	s := newTestSession(t)
-	s.selected = []string{"ACT-01", "ACT-02", "ACT-03", "ACT-05", "BOOT-04"}
-	suite, reporter := s.ginkgoConfig(t)
-	reporter.Succinct, reporter.JSONReport = true, ""
-	all, err := members(s.selected, "specs", suite)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.parallel = newParallelRunner(t.Context(), all, s.performParallel)
-	current = s
-	defer func() { current = nil }()
-	states := map[string]types.SpecState{}
-	ginkgo.ReportAfterEach(func(r ginkgo.SpecReport) {
-		for _, label := range r.Labels() {
-			if slices.Contains(s.selected, label) {
-				states[label] = r.State
-				if filepath.Base(r.FileName()) != "specs_test.go" {
-					t.Errorf("the location of spec %s is %s, want the place where it is registered", label, r.LeafNodeLocation)
-				}
-			}
-		}
-	})
-	ginkgo.RunSpecs(quiet{}, "specs", suite, reporter)
-	for id, want := range map[string]types.SpecState{
-		"ACT-01": types.SpecStatePassed, "ACT-02": types.SpecStatePassed, "ACT-03": types.SpecStateSkipped, "ACT-05": types.SpecStateSkipped, "BOOT-04": types.SpecStatePassed,
-	} {
-		if states[id] != want {
-			t.Errorf("the spec of %s ended %s, want %s", id, states[id], want)
-		}
-	}
-	s.mustEnd(t, "ACT-03", report.Skipped, "there is no ingress")
-	s.mustEnd(t, "ACT-05", report.Inconclusive, "the API server is away")
-	if _, ran := s.result("ACT-04"); ran {
-		t.Error("a check ran that was not selected")
-	}
-	if !slices.Equal(order, []string{"cleaned", "cleaned", "restart", "undone"}) {
-		t.Errorf("the order was %v", order)
+			return nil
+		})
 	}
 }
 
-// A pipeline may pass Ginkgo's retry flag to all its suites.
-func TestFailedChecksAreNotRetried(t *testing.T) {
-	const again = "ginkgo.flake-attempts"
-	if err := flag.Set(again, "3"); err != nil {
+// TestSpecsProcess is the process that runFakes starts, because Ginkgo runs only once in a process.
+func TestSpecsProcess(t *testing.T) {
+	mode, scenario, _ := strings.Cut(os.Getenv("FAKE_SUITE"), " ")
+	if mode == "" {
+		t.Skip("helper process of another test")
+	}
+	withCatalogue(t)
+	registerFakes(scenario)
+	u := &suite{limit: goTest{}, setUp: func(s *session, _ context.Context) error {
+		load := s.shared.get("load")
+		load.made, load.value = true, &Traffic{}
+		s.bundleOnce.Do(func() {})
+		s.keepSecret(leak.Needle{Name: "key", Value: []byte(fakeSecret)})
+		switch scenario {
+		case "accepted":
+			s.accepted = []report.Acceptance{{Check: "RES-01", Reason: "known", Owner: "platform", Until: "2999-01-01"}}
+		case "unreachable":
+			return errors.New("the API server is unreachable")
+		}
+		return nil
+	}}
+	if mode == "standalone" {
+		if u.run(t.Context(), DefaultOptions()); u.err != nil || u.verdict != "" && report.ExitCode(u.verdict) != 0 {
+			t.Errorf("verdict %s (%v)", u.verdict, u.err)
+		}
+		return
+	}
+	u.options = DefaultOptions
+	ginkgo.Describe("staging", ginkgo.Label("host"), func() {
+		ginkgo.It("has its own spec", func() {})
+		u.describe()
+	})
+	ginkgo.RunSpecs(t, "platform", ginkgo.Label("e2e"))
+}
+
+// fakeRun is the result of a TestSpecsProcess.
+type fakeRun struct {
+	dir, output, events string
+	passed              bool
+	report              report.Report
+	specs               map[string]types.SpecReport // by the first word of the text
+}
+
+func runFakes(t *testing.T, mode, scenario string, args ...string) fakeRun {
+	t.Helper()
+	g := gomega.NewWithT(t)
+	run := fakeRun{dir: t.TempDir(), specs: map[string]types.SpecReport{}}
+	self, err := os.Executable()
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	process := exec.CommandContext(t.Context(), self, append(args, "-test.run=^TestSpecsProcess$", "-ginkgo.json-report=ginkgo.json")...)
+	process.Dir, process.Env = run.dir, append(os.Environ(), "FAKE_SUITE="+mode+" "+scenario)
+	out, err := process.CombinedOutput()
+	run.output, run.passed = string(out), err == nil
+	t.Log(run.output)
+	for _, event := range regexp.MustCompile(`<event (\w+)>`).FindAllStringSubmatch(run.output, -1) {
+		run.events = strings.TrimSpace(run.events + " " + event[1])
+	}
+	if runs, _ := runsIn(filepath.Join(run.dir, "artifacts")); len(runs) > 0 {
+		r, err := report.Load(filepath.Join(run.dir, "artifacts", runs[0]))
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		run.report = *r
+	}
+	var suites []types.Report
+	text, err := os.ReadFile(filepath.Join(run.dir, "ginkgo.json"))
+	g.Expect(errors.Join(err, json.Unmarshal(text, &suites))).To(gomega.Succeed())
+	g.Expect(suites[0].SuiteSucceeded).To(gomega.Equal(run.passed), "Ginkgo's report must agree with the exit code")
+	for _, spec := range suites[0].SpecReports {
+		id, _, _ := strings.Cut(spec.LeafNodeText, " ")
+		run.specs[id] = spec
+	}
+	return run
+}
+
+// inBothModes runs a test for Run and for Specs.
+func inBothModes(t *testing.T, name string, test func(t *testing.T, mode string)) {
+	for _, mode := range []string{"standalone", "mounted"} {
+		t.Run(mode+"/"+name, func(t *testing.T) {
+			t.Parallel()
+			test(t, mode)
+		})
+	}
+}
+
+const allEvents = "read read inject undo last"
+
+func TestSpecsVerdicts(t *testing.T) {
+	for _, c := range []struct {
+		scenario, flag, events string
+		verdict                report.Verdict
+	}{
+		{"concurrent", "randomize-all", allEvents, report.Certified},
+		{"accepted", "fail-fast", allEvents, report.Certified},
+		{"inconclusive", "v", allEvents, report.VerdictInconclusive},
+		{"inconclusive", "focus=OPS-01", "last", report.VerdictInconclusive},
+		{"unreachable", "v", "", report.Infrastructure},
+		{"fail", "flake-attempts=3", allEvents, report.NotCertified},
+		{"fail", "fail-fast", "read read inject undo", report.NotCertified},
+		{"interrupt", "v", "read read inject undo", report.VerdictInconclusive},
+		{"pass", "label-filter=profile: containsAny smoke", "read", report.VerdictPassed},
+		{"pass", "label-filter=!chaos && MUST", "read read last", report.VerdictPassed},
+		{"pass", "focus=routing ACT-02", "read", report.VerdictPassed},
+		{"pass", "skip=ACT-02", "read inject undo last", report.VerdictPassed},
+		{"pass", "skip-file=" + locationOfFake(t, "ACT-01"), "inject undo last", report.VerdictPassed},
+		{"pass", "focus-file=" + locationOfFake(t, "RES-01"), "inject undo", report.VerdictPassed},
+		{"pass", "dry-run", "", ""},
+	} {
+		inBothModes(t, c.scenario+" "+c.flag, func(t *testing.T, mode string) {
+			got := runFakes(t, mode, c.scenario, "-ginkgo."+c.flag)
+			if got.events != c.events || got.report.Verdict != c.verdict || got.passed != (c.verdict == "" || report.ExitCode(c.verdict) == 0) {
+				t.Errorf("events %q, verdict %q, passed %t; want %q and %q", got.events, got.report.Verdict, got.passed, c.events, c.verdict)
+			}
+		})
+	}
+}
+
+// locationOfFake returns the file filter for a fake check.
+func locationOfFake(t *testing.T, id string) string {
+	withCatalogue(t)
+	registerFakes("")
+	return fmt.Sprintf("specs_test.go:%d", lookup(id).location.LineNumber)
+}
+
+func TestSpecsFollowTheFiltersOfAUsersSuite(t *testing.T) {
+	for filter, want := range map[string]struct {
+		events  string
+		verdict report.Verdict
+	}{
+		"label-filter=e2e":            {allEvents, report.Certified},
+		"label-filter=host && ACT-01": {"read", report.VerdictPassed},
+		"focus=^platform.*routing":    {"read read", report.VerdictPassed},
+		"label-filter=!vaultproof":    {},
+		"label-filter=!MUST":          {},
+	} {
+		if got := runFakes(t, "mounted", "pass", "-ginkgo."+filter); got.events != want.events || got.report.Verdict != want.verdict || !got.passed {
+			t.Errorf("%s: events %q, verdict %q, passed %t; want %+v", filter, got.events, got.report.Verdict, got.passed, want)
+		}
+	}
+}
+
+func TestSpecsUndoTheFaultAfterATimeout(t *testing.T) {
+	for _, timeout := range []string{"-ginkgo.timeout=4s", "-test.timeout=10s"} {
+		inBothModes(t, timeout, func(t *testing.T, mode string) {
+			got := runFakes(t, mode, "hang", timeout)
+			if got.events != "read read inject undo" || got.passed || got.report.Verdict != report.VerdictInconclusive || !strings.Contains(got.report.Interrupted, suiteTimeout) {
+				t.Errorf("events %q, verdict %q (%s), passed %t", got.events, got.report.Verdict, got.report.Interrupted, got.passed)
+			}
+		})
+	}
+}
+
+func TestSpecsInGinkgoReports(t *testing.T) {
+	inBothModes(t, "fail", func(t *testing.T, mode string) {
+		g := gomega.NewWithT(t)
+		got := runFakes(t, mode, "fail", "-ginkgo.junit-report=junit.xml", "-test.testlogfile=inputs.txt")
+		for id, want := range map[string]string{"ACT-01": "^reading ACT-01$", "ACT-02": "^reading ACT-02$", "RES-01": `^injecting \[redacted key\][ -~]+$`, "OPS-01": "^$"} {
+			var steps string
+			for _, step := range got.specs[id].SpecEvents.WithType(types.SpecEventByStart) {
+				steps += step.Message
+			}
+			g.Expect(steps).To(gomega.MatchRegexp(want))
+		}
+		fault := got.specs["RES-01"]
+		g.Expect(fault.FullText()).To(gomega.HaveSuffix("vaultproof resilience RES-01 a"))
+		g.Expect(fault.Labels()).To(gomega.ContainElements("RES-01", "MUST", "resilience", "chaos", "profile:certify"))
+		g.Expect(fault.State).To(gomega.Equal(types.SpecStateFailed))
+		g.Expect(fault.Failure.Message).To(gomega.MatchRegexp(`^found \[redacted key\][ -~]+\nsource: s$`))
+		g.Expect(fault.ReportEntries).To(gomega.ConsistOf(gomega.HaveField("Value.AsJSON", gomega.ContainSubstring(`"outcome":"failed"`))))
+		g.Expect(os.ReadFile(filepath.Join(got.dir, "junit.xml"))).To(gomega.And(gomega.ContainSubstring("found [redacted key]"), gomega.Not(gomega.ContainSubstring(fakeSecret))))
+		g.Expect(filepath.Join(got.dir, "inputs.txt")).NotTo(gomega.BeAnExistingFile(), "go test could cache the result")
+	})
+}
+
+func TestInvalidGinkgoFilterStopsTheSetup(t *testing.T) {
+	const name = "ginkgo.label-filter"
+	if err := flag.Set(name, "("); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = flag.Set(again, "0") }()
-	s := newTestSession(t)
-	if suite, _ := s.ginkgoConfig(t); suite.FlakeAttempts != 0 {
-		t.Errorf("Ginkgo may run a check %d times", suite.FlakeAttempts)
+	defer func() { _ = flag.Set(name, "") }()
+	u := &suite{session: newTestSession(t), limit: t}
+	if u.prepare(t.Context()); u.ready || !strings.Contains(fmt.Sprint(u.session.broken), "parsing Ginkgo's filter flags") {
+		t.Errorf("ready: %t, failures: %q", u.ready, u.session.broken)
 	}
-	s.record(report.Check{ID: "RES-01", Status: report.Failed, Reason: "it was away for 9 s"})
+}
+
+func TestALaterResultNeverReplacesAFailure(t *testing.T) {
+	s := newTestSession(t)
+	s.record(report.Check{ID: "RES-01", Status: report.Failed, Reason: "an outage of 9 s"})
 	s.record(report.Check{ID: "RES-01", Status: report.Passed})
-	s.mustEnd(t, "RES-01", report.Failed, "it was away for 9 s")
+	s.mustEnd(t, "RES-01", report.Failed, "an outage of 9 s")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -63,7 +62,7 @@ func RunStatic(ctx context.Context, t *target.Target) ([]StaticResult, error) {
 	s := &session{target: t, traits: traits, log: timeline.New(nil), about: report.Target{VaultVersion: traits.Version}}
 	var results []StaticResult
 	for _, check := range Checks() {
-		result, err := s.runStatic(ctx, catalogue[slices.IndexFunc(catalogue, func(c registered) bool { return c.check.ID == check.ID })])
+		result, err := s.runStatic(ctx, lookup(check.ID))
 		if err != nil {
 			return nil, fmt.Errorf("evaluating %s: %w", check.ID, err)
 		}
@@ -88,17 +87,12 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 	case !declared:
 		err = r.Skip("")
 	default:
-		returned := false
-		err = s.guard(func() (err error) {
-			if static.Body != nil {
-				err = r.conclude(static.Body(ctx, r))
-			} else {
-				err = c.body(parallelSpec{ctx}, r)
-			}
-			returned = true
-			return err
-		})
-		if !returned {
+		if static.Body != nil {
+			err = r.conclude(s.guard(func() error { return static.Body(ctx, r) }))
+		} else {
+			err = s.guard(func() error { return c.body(parallelSpec{ctx}, r) })
+		}
+		if errors.Is(err, errPanicked) {
 			return StaticResult{}, err
 		}
 	}
@@ -108,7 +102,7 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 	} else if errors.Is(err, target.ErrNotRunning) {
 		err = r.ObservationError(err)
 	}
-	checks := []report.Check{r.sum(err, 0)}
+	checks := []report.Check{r.result(err, 0)}
 	advise(checks, Checks())
 	result := StaticResult{Check: checks[0], Settings: static.Settings}
 	if result.Status == report.Failed {

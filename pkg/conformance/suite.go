@@ -1,218 +1,194 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"log/slog"
+	"path/filepath"
+	"slices"
 	"strings"
-	"testing"
+	"sync"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
-	"github.com/onsi/ginkgo/v2/formatter"
 	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
-// reserve is the time kept for the cleanup and the report before the deadline of "go test -timeout", which kills the
-// process.
-const reserve = finishTimeout + 30*time.Second
+// suite connects one Ginkgo tree to one session. Its specs close over it.
+type suite struct {
+	options     func() Options // nil if the session is opened before Ginkgo starts
+	description string         // the argument of RunSpecs; unknown in a user's suite
+	limit       limit
+	setUp       func(*session, context.Context) error
+	specs       []spec
 
-// longestRun limits the duration of a run, regardless of the "go test" timeout.
-const longestRun = 12 * time.Hour
+	session   *session // nil if the options are invalid, or request only the list or the plan
+	ready     bool     // the setup succeeded
+	cancel    context.CancelFunc
+	deadline  time.Time
+	requested []string // the checks that the options select, before Ginkgo's filters
+	reached   sync.Map // the IDs of the checks whose specs have started
+	// mispredicted means that a filter depends on the description or labels of a user's suite, which specs cannot read.
+	mispredicted bool
 
-// lastVerdict is the verdict of the run in this process, for Main.
-var lastVerdict report.Verdict
-
-// Run runs the checks that opts selects and writes the report to <artifacts>/<run ID>/. It fails t unless the
-// verdict is certified, or all checks selected with RunChecks passed. The report is also written after a failed
-// setup, a panic or an interrupt.
-//
-// Run can be called only once per process, because Ginkgo can run only once.
-func Run(t *testing.T, opts Options) {
-	t.Helper()
-	verdict, err := run(t.Context(), t, opts)
-	lastVerdict = verdict
-	if err != nil {
-		t.Error(err)
-	}
-	if verdict != "" && report.ExitCode(verdict) != 0 {
-		t.Errorf("verdict: %s", verdict)
-	}
+	finished sync.Once
+	verdict  report.Verdict
+	err      error
 }
 
-// RunContext is like Run for a program that is not a test. It returns the verdict, which is empty if opts only
-// requests the list of checks or the plan. Canceling ctx stops the setup. Running checks are stopped by SIGINT,
-// SIGTERM or SIGHUP, or early enough to finish before the deadline of ctx.
-func RunContext(ctx context.Context, opts Options) (report.Verdict, error) {
-	return run(ctx, ctx, opts)
-}
-
-// limit provides a deadline. It is a test or a context.
-type limit interface {
-	Deadline() (deadline time.Time, ok bool)
-}
-
-func run(ctx context.Context, limit limit, opts Options) (report.Verdict, error) {
+// open creates the session, unless it prints the list or the plan instead, or the user declines.
+func (u *suite) open(ctx context.Context, opts Options) {
+	disableTestCache()
 	if opts.List {
-		return "", opts.list()
+		u.err = opts.list()
+		return
 	}
 	if opts.DryRun {
-		p, _, err := inspect(ctx, opts)
-		if err != nil {
-			return report.Infrastructure, err
+		var p Plan
+		if p, _, u.err = inspect(ctx, opts); u.err == nil {
+			u.err = p.Print(opts.Out)
+			return
 		}
-		return "", p.Print(opts.Out)
+	} else if u.err = consent(ctx, opts); u.err == nil {
+		u.session, u.err = newSession(opts)
 	}
-	if err := consent(ctx, opts); errors.Is(err, ErrDeclined) {
-		return report.VerdictInconclusive, err
-	} else if err != nil {
-		return report.Infrastructure, err
-	}
-	s, err := newSession(opts)
-	if err != nil {
-		return report.Infrastructure, err
-	}
-	verdict, err := s.run(ctx, limit)
-	return verdict, errors.Join(err, s.copyReport())
-}
-
-// Main implements TestMain for a package that only runs a suite. It returns the exit code of the verdict, so that a
-// compiled test binary can gate a release ("go test" itself reports every nonzero code as 1). If vaultproof flags
-// were given and no check ran, the exit code is nonzero.
-func Main(m *testing.M) int {
-	registerFlags(flag.CommandLine, DefaultOptions())
-	return exitCode(m.Run(), lastVerdict, flag.CommandLine)
-}
-
-// exitCode combines the tests' exit code with the verdict.
-func exitCode(code int, verdict report.Verdict, set *flag.FlagSet) int {
-	switch {
-	case verdict == "" && code == 0 && asked(set) && set.Lookup("list").Value.String() != "true" && set.Lookup("dry-run").Value.String() != "true":
-		slog.Error("vaultproof flags were given, but no check ran: remove the go test flags -run and -skip, which select tests, and select checks with --run-checks")
-		return report.ExitCode(report.Infrastructure)
-	case verdict == "", report.ExitCode(verdict) == 0 && code != 0:
-		return code
-	default:
-		return report.ExitCode(verdict)
+	if errors.Is(u.err, ErrDeclined) {
+		u.verdict = report.VerdictInconclusive
+	} else if u.err != nil {
+		u.verdict = report.Infrastructure
 	}
 }
 
-func (s *session) run(ctx context.Context, limit limit) (verdict report.Verdict, err error) {
-	ctx, stop := NotifyContext(ctx)
-	defer stop()
-	defer func() {
-		if p := recover(); p != nil {
-			s.breakDown(fmt.Sprintf("the suite panicked: %v", p))
-		}
-		verdict, err = s.finish(ctx)
-	}()
-	if err := s.prepare(ctx); err != nil {
-		s.breakDown(err.Error())
-		return "", nil
+// prepare runs the setup. Canceling ctx later does not stop the background work that the setup has started.
+func (u *suite) prepare(ctx context.Context) {
+	s := u.session
+	var background context.Context
+	background, u.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	ctx, cancel := context.WithTimeout(ctx, timeFor(u.limit.Deadline()))
+	defer cancel()
+	defer context.AfterFunc(ctx, u.cancel)()
+	_, err := specFilter()
+	if err = cmp.Or(err, ctx.Err()); err == nil {
+		err = s.guard(func() error { return u.setUp(s, background) })
 	}
-	current = s
-	suite, reporter := s.ginkgoConfig(limit)
-	name := "vaultproof, profile " + s.opts.Profile
-	chosen, err := members(s.selected, name, suite)
-	if err != nil {
-		s.breakDown(err.Error())
-		return "", nil
-	}
-	s.selected = nil // checks excluded by Ginkgo flags must not be reported as unfinished
-	for _, one := range chosen {
-		s.selected = append(s.selected, one.check.ID)
-	}
-	// From here on, Ginkgo also handles interrupts, which lets the checks clean up.
-	s.parallel = newParallelRunner(context.WithoutCancel(ctx), chosen, s.performParallel)
-	ginkgo.ReportAfterSuite("how the run ended", func(r types.Report) { s.ended(r) })
-	s.progress = watch(s.opts.Out, chosen, s.forecast(chosen))
-	defer s.progress.stop()
-	if reporter.Succinct {
-		// Ginkgo's output concerns the code of the checks, so it goes to the bundle.
-		own := formatter.ColorableStdOut
-		formatter.ColorableStdOut = &s.ginkgo
-		defer func() { formatter.ColorableStdOut = own }()
-	}
-	// Each check has its own result, so Ginkgo's overall result is ignored.
-	ginkgo.RunSpecs(quiet{}, name, suite, reporter)
-	s.repeatAfterFaults(chosen)
-	return "", nil
-}
-
-// forecast returns the expected duration of each check. A check that will not run gets one millisecond.
-func (s *session) forecast(checks []registered) map[string]time.Duration {
-	trials := map[string]int{}
-	for _, c := range checks {
-		if c.kind == Chaos && c.check.Trials > 1 {
-			trials[c.check.ID] = s.trials(c)
-		}
-	}
-	takes := durations(s.opts.Artifacts, trials)
-	for _, c := range checks {
-		if why, err := s.inapplicable(c.check); err == nil && why != "" || s.unattended(c) || s.withheld(c) != "" {
-			takes[c.check.ID] = time.Millisecond
-		} else if takes[c.check.ID] == 0 || c.check.ID == walkCheck {
-			takes[c.check.ID] = s.estimate(c)
-		}
-	}
-	return takes
-}
-
-// prepare runs the setup, and records an interrupt if a signal cancels ctx.
-func (s *session) prepare(ctx context.Context) error {
-	err := s.setUp(ctx)
-	if ctx.Err() != nil {
+	if errors.Is(ctx.Err(), context.Canceled) {
 		s.interrupted = "received a signal during setup"
-		if err == nil {
-			err = ctx.Err()
+	} else if ctx.Err() != nil {
+		s.interrupted = "timed out during setup"
+	}
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		s.breakDown(err.Error())
+	}
+	u.ready, u.deadline = err == nil, time.Now().Add(timeFor(u.limit.Deadline()))
+}
+
+// start runs before the first spec.
+func (u *suite) start(ctx ginkgo.SpecContext) {
+	if u.options != nil && u.session == nil {
+		if ctx.SpecReport().LeafNodeText == verdictSpec {
+			ginkgo.Skip("the filters exclude every check")
+		}
+		disableTestCache() // options may skip
+		opts := u.options()
+		opts.Seed = cmp.Or(opts.Seed, ginkgo.GinkgoRandomSeed())
+		if u.open(ctx, opts); u.session != nil {
+			u.prepare(ctx)
 		}
 	}
-	return err
-}
-
-// ended records whether the run was interrupted or timed out.
-func (s *session) ended(r types.Report) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, reason := range r.SpecialSuiteFailureReasons {
-		lower := strings.ToLower(reason)
-		if strings.Contains(lower, "interrupt") || strings.Contains(lower, "timeout") || strings.Contains(lower, "timed out") {
-			s.interrupted = "stopped before all checks finished: " + reason
+	if !u.ready {
+		ginkgo.Skip("the run did not start")
+	}
+	s := u.session
+	included, _ := specFilter() // prepare has validated the filters
+	var checks []registered
+	u.requested, s.selected, s.steps = s.selected, nil, map[string]*stepLog{}
+	for _, one := range u.specs {
+		s.steps[one.check.ID] = &stepLog{}
+		if slices.Contains(u.requested, one.check.ID) && included(one) {
+			checks, s.selected = append(checks, one.registered), append(s.selected, one.check.ID)
 		}
 	}
+	s.parallel = newParallelRunner(context.Background(), checks, s.runParallel)
+	s.progress = watch(s.opts.Out, checks, s.forecast(checks))
 }
 
-func (s *session) ginkgoConfig(limit limit) (types.SuiteConfig, types.ReporterConfig) {
-	suite, reporter := ginkgo.GinkgoConfiguration()
-	suite.RandomSeed = s.seed
-	if suite.FlakeAttempts > 0 {
-		slog.Warn("--ginkgo.flake-attempts is ignored: checks are never retried, because a retry could hide a failure")
-		suite.FlakeAttempts = 0
+// runSpec is the body of a check's spec. If Ginkgo repeats the spec, it reports the first result again, because a retry
+// could hide a failure.
+func (u *suite) runSpec(node ginkgo.SpecContext, c registered) {
+	s, id := u.session, c.check.ID
+	if !slices.Contains(u.requested, id) {
+		ginkgo.Skip("not selected by the profile or --run-checks")
 	}
-	ids := strings.Join(s.selected, " || ")
-	if suite.LabelFilter != "" { // given by -ginkgo.label-filter
-		ids = "(" + suite.LabelFilter + ") && (" + ids + ")"
+	ctx, cancel := withSpecTimeout(node, time.Until(u.deadline))
+	defer cancel()
+	if !slices.Contains(s.selected, id) {
+		s.parallel.wait(ctx, catalogue) // running checks read the selection
+		s.selected, u.mispredicted = u.requested, true
 	}
-	suite.LabelFilter = ids
-	suite.Timeout = timeFor(limit.Deadline())
-	reporter.NoColor = true
-	reporter.Succinct = !reporter.Verbose && !reporter.VeryVerbose
-	return suite, reporter
+	printable := s.redactor()
+	defer s.steps[id].follow(func(step string) {
+		if node.Err() == nil { // otherwise Ginkgo may have left the spec
+			ginkgo.By(printable(step))
+		}
+	})()
+	if _, repeated := u.reached.LoadOrStore(id, true); !repeated && ctx.Err() == nil {
+		s.runInSpec(ctx, c)
+	}
+	if node.Err() != nil {
+		return // Ginkgo has already failed the spec
+	} else if ctx.Err() != nil {
+		s.interrupt(suiteTimeout)
+	}
+	s.reportToGinkgo(id)
 }
 
-// timeFor returns the time available for the checks, given the optional deadline of "go test" or of the context.
-func timeFor(deadline time.Time, limited bool) time.Duration {
-	if !limited {
-		return longestRun
+const suiteTimeout = "Suite Timeout Elapsed"
+
+// afterSpec runs after every spec, including those that Ginkgo skips.
+func (u *suite) afterSpec(_ ginkgo.SpecContext, r ginkgo.SpecReport) {
+	switch {
+	case r.LeafNodeText == verdictSpec && r.State != types.SpecStateFailed:
+		u.requireVerdict()
+	case r.LeafNodeText == verdictSpec: // a BeforeEach of the user's suite may have failed
+		u.finish()
+	case u.session == nil:
+	case r.State == types.SpecStateInterrupted:
+		u.session.interrupt(r.Failure.Message)
+	case r.State == types.SpecStateTimedout && strings.Contains(r.Failure.Message, "suite timeout"):
+		u.session.interrupt(suiteTimeout)
 	}
-	return min(max(time.Until(deadline)-reserve, time.Minute), longestRun)
 }
 
-// quiet keeps Ginkgo from failing the test. Only the verdict does that, and a failed SHOULD check must not.
-type quiet struct{}
+// requireVerdict ends the run, and fails the current spec unless the verdict passes.
+func (u *suite) requireVerdict() {
+	switch u.finish(); {
+	case u.err != nil:
+		ginkgo.Fail(u.session.redactor()(u.err.Error()))
+	case u.session != nil && report.ExitCode(u.verdict) != 0:
+		ginkgo.Fail(fmt.Sprintf("verdict: %s; see %s", u.verdict, filepath.Join(u.session.dir, report.HTMLFile)))
+	}
+}
 
-func (quiet) Fail() {}
+// finish reverts the remaining faults and writes the report. Further calls wait for the first one.
+func (u *suite) finish() {
+	s := u.session
+	if s == nil {
+		return
+	}
+	u.finished.Do(func() {
+		defer u.cancel()
+		skipped := func(id string) bool { _, reached := u.reached.Load(id); return !reached }
+		if u.mispredicted && s.interrupted == "" {
+			s.selected = slices.DeleteFunc(slices.Clone(s.selected), skipped)
+		} else if u.ready && slices.ContainsFunc(s.selected, skipped) {
+			s.interrupt("Ginkgo skipped specs because of --fail-fast, a filter, an interrupt or a timeout")
+		}
+		s.repeatAfterFaults(catalogue)
+		s.progress.stop()
+		u.verdict, u.err = s.finish(context.Background())
+		u.err = errors.Join(u.err, s.copyReport())
+	})
+}

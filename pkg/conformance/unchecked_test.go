@@ -30,7 +30,7 @@ func TestFailedRequestIsNeverAPass(t *testing.T) {
 		for _, cause := range []error{context.DeadlineExceeded, target.ErrNoCustody} {
 			r.warnings = nil
 			r.Unchecked("the roles", cause)
-			got := r.sum(r.conclude(c.returned), 0)
+			got := r.result(r.conclude(c.returned), 0)
 			if text := got.Reason + strings.Join(got.Warnings, ""); got.Status != c.want || got.Inapplicable || !strings.Contains(text, "cannot check the roles: "+cause.Error()) {
 				t.Errorf("%s after %v: got %+v, want %s with the cause", name, cause, got, c.want)
 			}
@@ -62,7 +62,7 @@ func TestProvenFailureStaysAFailure(t *testing.T) {
 			withCatalogue(t)
 			s := newTestSession(t)
 			s.target, s.stopTimeout = &target.Target{Config: cluster}, time.Second
-			s.performParallel(t.Context(), checkOf("OWN-01", ReadOnly, withEvidence(func(ctx ginkgo.SpecContext, r *Case) error {
+			s.runParallel(t.Context(), checkOf("OWN-01", ReadOnly, withEvidence(func(ctx ginkgo.SpecContext, r *Case) error {
 				_ = r.Proven(errors.New("an open role"))
 				return later(ctx, r)
 			})))

@@ -10,8 +10,10 @@ import (
 
 func TestWalkIsForNightlyRuns(t *testing.T) {
 	checks := checksNamed("ACT-01", "RES-12", "RES-13")
+	checks[2].NotIn = ProfileCertify
+	withCatalogue(t, checks...)
 	for profile, want := range map[string]string{"certify": "ACT-01 RES-12", "resilience": "ACT-01 RES-12 RES-13"} {
-		got, err := demanded(profile, checks)
+		got, err := requiredByBuiltIn(profile, checks)
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s requires %v (%v), want %s", profile, got, err, want)
 		}

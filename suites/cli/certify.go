@@ -23,12 +23,6 @@ import (
 
 const certifyName = "certify"
 
-// crashCheck requires the crash test results of the sidecar's build.
-const crashCheck = "BOOT-03"
-
-// labChecks are the checks that can start a pod of the lab image.
-var labChecks = []string{crashCheck, "TEN-10"}
-
 func (c *Call) certifyCommand() *cobra.Command {
 	var manifests manifestFlags
 	cmd := &cobra.Command{
@@ -177,8 +171,14 @@ func (c *Call) plan() (opts conformance.Options, n needs, err error) {
 	opts.Registry = "" // the images are in the kind cluster's nodes, under their official names
 	n.tenants = opts.Namespace == stack.DefaultNamespace && opts.TargetFile == "" && opts.Tenants.Kubeconfig == "" &&
 		slices.ContainsFunc(selected, func(id string) bool { return strings.HasPrefix(id, "TEN-") })
-	n.proofs = opts.Proofs == "" && slices.Contains(selected, crashCheck)
-	if !slices.ContainsFunc(selected, func(id string) bool { return slices.Contains(labChecks, id) }) {
+	var uses conformance.Capabilities
+	for _, check := range conformance.Checks() {
+		if slices.Contains(selected, check.ID) {
+			uses |= check.Uses
+		}
+	}
+	n.proofs = opts.Proofs == "" && uses&conformance.CrashProofs != 0
+	if uses&conformance.LabImage == 0 {
 		n.unused |= images.Lab
 	}
 	if len(conformance.Faults(selected)) == 0 {

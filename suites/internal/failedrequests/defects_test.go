@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
@@ -218,13 +219,24 @@ var defects = []defect{
 
 // exclusions lists the checks that cannot run against the fakes, by reason.
 var exclusions = map[string]string{
-	"injects a fault and measures it with the prober": "ACT-04 ACT-05 ACT-06 ACT-07 ACT-08 ACT-09 ACT-10 ACT-11 ACT-12 OPS-01 TLS-10 " +
-		"RES-01 RES-02 RES-03 RES-04 RES-05 RES-06 RES-07 RES-08 RES-09 RES-11 RES-12 RES-13 RES-14 RES-15 RES-16",
-	"restarts a pod or seals Vault, and observes the recovery":    "BOOT-04 BOOT-05 BOOT-15 BOOT-16 REH-01 REH-02 REH-03 REH-05",
-	"evaluates the restarts, faults or files of an entire run":    "OPS-04 OPS-07 REH-04 REH-06 RES-10",
-	"runs the sidecar or Vault in test pods":                      "BOOT-02 BOOT-03 BOOT-14",
-	"needs a real Vault, which generates a root token":            "BOOT-10",
-	"needs a real Vault, which writes the audit log":              "OPS-02",
-	"opens its own gRPC connections to the key store's IAM API":   "BOOT-13",
-	"needs a tenant cluster, or Terraform and a Vault it changes": "TEN-01 TEN-02 TEN-03 TEN-04 TEN-05 TEN-06 TEN-07 TEN-08 TEN-09 TEN-10 TEN-11 TEN-12 TEN-13",
+	"evaluates the restarts of other checks":                    "REH-04 REH-06",
+	"runs the sidecar or Vault in test pods":                    "BOOT-02 BOOT-14",
+	"needs a real Vault, which generates a root token":          "BOOT-10",
+	"needs a real Vault, which writes the audit log":            "OPS-02",
+	"opens its own gRPC connections to the key store's IAM API": "BOOT-13",
+}
+
+// declaredExclusion returns why the fakes cannot run a check, if that follows from its declaration.
+func declaredExclusion(c conformance.Check) string {
+	switch {
+	case c.Last:
+		return "evaluates an entire run"
+	case c.Effect() != conformance.EffectNone:
+		return "disrupts Vault and observes the recovery"
+	case c.Uses&conformance.LabImage != 0:
+		return "runs Vault in test pods"
+	case c.Area == "tenancy":
+		return "needs a tenant cluster, or Terraform and a Vault it changes"
+	}
+	return ""
 }

@@ -50,6 +50,9 @@ func TestFailedRequestNeverHidesDefect(t *testing.T) {
 		own, reason := slices.DeleteFunc(slices.Clone(defects), other), excluded[check.ID]
 		remaining = slices.DeleteFunc(remaining, func(d defect) bool { return !other(d) })
 		delete(excluded, check.ID)
+		if len(own) == 0 && reason == "" {
+			reason = declaredExclusion(check)
+		}
 		if (len(own) > 0) == (reason != "") {
 			t.Errorf("%s must have either a defect or an exclusion in defects_test.go", check.ID)
 		} else if reason != "" {

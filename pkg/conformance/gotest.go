@@ -1,11 +1,14 @@
 package conformance
 
 import (
+	"errors"
 	"flag"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // lateFlags is the flag that registers the flags of a run when it is parsed.
@@ -42,4 +45,28 @@ func runFlags() *flag.FlagSet {
 	set := flag.NewFlagSet("", flag.ContinueOnError)
 	registerFlags(set, DefaultOptions())
 	return set
+}
+
+// processStart is slightly before "go test" starts its timer.
+var processStart = time.Now()
+
+// goTest provides the deadline of "go test -timeout" to specs, which have no testing.T.
+type goTest struct{}
+
+func (goTest) Deadline() (time.Time, bool) {
+	var timeout time.Duration
+	if f := flag.Lookup("test.timeout"); f != nil {
+		timeout, _ = time.ParseDuration(f.Value.String())
+	}
+	return processStart.Add(timeout), timeout > 0
+}
+
+// disableTestCache keeps "go test" from replaying a verdict about a cluster that may have changed. The go command
+// caches a result only if it can read the test's log of inputs. Package testing has no API for this.
+func disableTestCache() {
+	if f := flag.Lookup("test.testlogfile"); f != nil && f.Value.String() != "" {
+		if err := os.Remove(f.Value.String()); err != nil && !errors.Is(err, os.ErrNotExist) {
+			slog.Warn("go test may cache this result: pass -count=1", "reason", err.Error())
+		}
+	}
 }

@@ -1,0 +1,101 @@
+package conformance
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// stepLog holds the steps of a check until Ginkgo reaches its spec.
+type stepLog struct {
+	mu      sync.Mutex
+	pending []string
+	emit    func(step string) // nil unless the spec is running
+}
+
+// By names the next step of the check with Ginkgo's By. Unlike that, it is safe in concurrent checks, in any goroutine
+// and outside of Ginkgo.
+func (r *Case) By(format string, args ...any) {
+	l, step := r.steps, fmt.Sprintf(format, args...)
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.emit != nil {
+		l.emit(step)
+	} else {
+		l.pending = append(l.pending, step)
+	}
+}
+
+// follow passes the pending steps to emit, and then each new one until stop is called.
+func (l *stepLog) follow(emit func(string)) (stop func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, step := range l.pending {
+		emit(step)
+	}
+	l.pending, l.emit = nil, emit
+	return func() { l.follow(func(string) {}) }
+}
+
+// specResult is the report entry of a spec. Ginkgo has no inconclusive state, and measures only how long the spec of a
+// concurrent check waited.
+type specResult struct {
+	Outcome      string             `json:"outcome"`
+	Seconds      float64            `json:"seconds"`
+	Measurements map[string]float64 `json:"measurements,omitempty"`
+}
+
+// reportToGinkgo ends the current spec with the result of its check. A failure that the verdict may tolerate must not
+// fail a user's suite, so it skips the spec.
+func (s *session) reportToGinkgo(id string) {
+	result, ended := s.result(id)
+	if !ended {
+		ginkgo.Skip("not started: the run was interrupted")
+	}
+	finite := maps.Clone(result.Measurements)
+	maps.DeleteFunc(finite, func(_ string, v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) })
+	ginkgo.AddReportEntry("vaultproof", specResult{result.Outcome(), result.Seconds, finite}, ginkgo.ReportEntryVisibilityNever)
+	if result.Status == report.Passed {
+		return
+	}
+	switch reason := s.redactor()(result.Reason); {
+	case result.Status != report.Failed, result.BlockedBy != "" && s.accepts(result.BlockedBy):
+		ginkgo.Skip(result.Outcome() + ": " + reason)
+	case s.accepts(id):
+		ginkgo.Skip("accepted: " + reason)
+	case result.Level == report.Should && !slices.Contains(s.required, id) && !s.partial():
+		ginkgo.Skip("warning: " + reason)
+	default:
+		ginkgo.Fail(reason + "\nsource: " + result.Source)
+	}
+}
+
+// redactor returns a function that removes secrets from a text and escapes its control characters. s may be nil.
+func (s *session) redactor() func(string) string {
+	scanner := sync.OnceValues(func() (*leak.Scanner, error) {
+		if s == nil {
+			return leak.New()
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return leak.New(s.secrets...)
+	})
+	return func(text string) string {
+		known, err := scanner()
+		if err != nil {
+			return "(redacted)"
+		}
+		return bounded.Printable(string(known.Redact(withoutPrinted([]byte(text)))))
+	}
+}

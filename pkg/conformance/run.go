@@ -1,0 +1,166 @@
+package conformance
+
+import (
+	"context"
+	"flag"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/formatter"
+	"github.com/onsi/ginkgo/v2/types"
+	"k8s.io/klog/v2"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// reserve is the time kept for the cleanup and the report before the deadline of "go test -timeout", which kills the
+// process.
+const reserve = finishTimeout + 30*time.Second
+
+// longestRun limits the duration of a run, regardless of the "go test" timeout.
+const longestRun = 12 * time.Hour
+
+// lastVerdict is the verdict of the run in this process, for Main.
+var lastVerdict report.Verdict
+
+// Run runs the checks that opts selects and writes the report to <artifacts>/<run ID>/. It fails t unless the
+// verdict is certified, or all checks selected with RunChecks passed. The report is also written after a failed
+// setup, a panic or an interrupt.
+//
+// Run can be called only once per process, because Ginkgo can run only once. In a Ginkgo suite, use [Specs].
+func Run(t *testing.T, opts Options) {
+	t.Helper()
+	verdict, err := run(t.Context(), t, opts)
+	lastVerdict = verdict
+	if err != nil {
+		t.Error(err)
+	}
+	if verdict != "" && report.ExitCode(verdict) != 0 {
+		t.Errorf("verdict: %s", verdict)
+	}
+}
+
+// RunContext is like Run for a program that is not a test. It returns the verdict, which is empty if opts only
+// requests the list of checks or the plan. Canceling ctx stops the setup. Running checks are stopped by SIGINT,
+// SIGTERM or SIGHUP, or early enough to finish before the deadline of ctx.
+func RunContext(ctx context.Context, opts Options) (report.Verdict, error) {
+	return run(ctx, ctx, opts)
+}
+
+// limit provides a deadline. It is a test or a context.
+type limit interface {
+	Deadline() (deadline time.Time, ok bool)
+}
+
+func run(ctx context.Context, limit limit, opts Options) (report.Verdict, error) {
+	u := &suite{description: "vaultproof, profile " + opts.Profile, limit: limit, setUp: (*session).setUp}
+	u.run(ctx, opts)
+	return u.verdict, u.err
+}
+
+// run runs the suite in a process that it owns, so it also configures loggers, signals and Ginkgo.
+func (u *suite) run(ctx context.Context, opts Options) {
+	if !opts.List {
+		// Without a logger, controller-runtime prints a stack trace.
+		ctrllog.SetLogger(logr.FromSlogHandler(slog.Default().Handler()))
+		// client-go logs errors that it also returns, and some that are harmless, such as those of canceled requests.
+		klog.SetLogger(logr.Discard())
+	}
+	if withoutChecks() && !opts.List && !opts.DryRun {
+		s := &session{opts: opts, seed: opts.seed(time.Now())}
+		if u.err = s.readOptions(); u.err == nil {
+			u.runSpecs(s.ginkgoConfig())
+		}
+		return
+	}
+	if u.open(ctx, opts); u.session == nil {
+		return
+	}
+	ctx, stop := NotifyContext(ctx)
+	defer stop()
+	defer u.finish() // after a third interrupt, Ginkgo runs no further nodes
+	u.prepare(ctx)
+	config, reporter := u.session.ginkgoConfig()
+	if _, err := specFilter(); err != nil || !u.ready && !reporter.WillGenerateReport() {
+		return
+	}
+	if reporter.Succinct {
+		// Ginkgo's output concerns the code of the checks, so it goes to the bundle.
+		own := formatter.ColorableStdOut
+		formatter.ColorableStdOut = &u.session.ginkgo
+		defer func() { formatter.ColorableStdOut = own }()
+	}
+	u.runSpecs(config, reporter)
+}
+
+func (u *suite) runSpecs(config types.SuiteConfig, reporter types.ReporterConfig) {
+	u.describe()
+	ginkgo.RunSpecs(quiet{}, u.description, config, reporter)
+}
+
+// Main implements TestMain for a package that only runs a suite. It returns the exit code of the verdict, so that a
+// compiled test binary can gate a release ("go test" itself reports every nonzero code as 1). If vaultproof flags
+// were given and no check ran, the exit code is nonzero.
+func Main(m *testing.M) int {
+	registerFlags(flag.CommandLine, DefaultOptions())
+	return exitCode(m.Run(), lastVerdict, flag.CommandLine)
+}
+
+// exitCode combines the tests' exit code with the verdict.
+func exitCode(code int, verdict report.Verdict, set *flag.FlagSet) int {
+	switch {
+	case verdict == "" && code == 0 && asked(set) && !withoutChecks() && set.Lookup("list").Value.String() != "true" && set.Lookup("dry-run").Value.String() != "true":
+		slog.Error("vaultproof flags were given, but no check ran: remove the go test flags -run and -skip, which select tests, and select checks with --run-checks")
+		return report.ExitCode(report.Infrastructure)
+	case verdict == "", report.ExitCode(verdict) == 0 && code != 0:
+		return code
+	default:
+		return report.ExitCode(verdict)
+	}
+}
+
+// withoutChecks reports whether Ginkgo runs no check in this process: in a dry run, and in the additional processes of
+// "ginkgo -p", because the specs are serial.
+func withoutChecks() bool {
+	config, _ := ginkgo.GinkgoConfiguration()
+	return config.DryRun || config.ParallelProcess > 1
+}
+
+func (s *session) ginkgoConfig() (types.SuiteConfig, types.ReporterConfig) {
+	suite, reporter := ginkgo.GinkgoConfiguration()
+	suite.RandomSeed = s.seed
+	if suite.FlakeAttempts > 0 {
+		slog.Warn("--ginkgo.flake-attempts is ignored: checks are never retried, because a retry could hide a failure")
+		suite.FlakeAttempts = 0
+	}
+	ids := strings.Join(s.selected, " || ")
+	if suite.LabelFilter != "" { // given by -ginkgo.label-filter
+		ids = "(" + suite.LabelFilter + ") && (" + ids + ")"
+	}
+	suite.LabelFilter = "(" + ids + ") || " + verdictLabel
+	if suite.Timeout == types.NewDefaultSuiteConfig().Timeout { // one hour is too short for some profiles
+		suite.Timeout = 0
+	}
+	reporter.NoColor = true
+	reporter.Succinct = !reporter.Verbose && !reporter.VeryVerbose
+	return suite, reporter
+}
+
+// timeFor returns the time available for the checks, given the optional deadline of "go test" or of the context.
+func timeFor(deadline time.Time, limited bool) time.Duration {
+	if !limited {
+		return longestRun
+	}
+	left := time.Until(deadline)
+	return min(max(left-reserve, min(left/2, time.Minute)), longestRun)
+}
+
+// quiet keeps Ginkgo from failing the test. Only the verdict does that, and a failed SHOULD check must not.
+type quiet struct{}
+
+func (quiet) Fail() {}
