@@ -15,6 +15,7 @@ import (
 
 var boot01 = conformance.Check{
 	ID: "BOOT-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault was initialized exactly once: every pod reports the same cluster_id and, in a stack that vaultproof deployed, every Raft server is a voter",
 	Source:    "hashicorp/vault#19952",
 	Observe:   "GET sys/health on every pod; GET sys/storage/raft/configuration",

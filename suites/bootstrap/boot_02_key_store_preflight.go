@@ -27,6 +27,7 @@ const (
 
 var boot02 = conformance.Check{
 	ID: "BOOT-02", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedBootstrap,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "a test write to the key store is read back before sys/init, and Vault stays uninitialized while writes are denied",
 	Source:    "bank-vaults internal/vault/operator_client.go:105, kvTester",
 	Observe: "starts a test copy of a Vault pod with empty storage while the key store denies AddSecretVersion, and reads its sys/init and its sidecar log; " +

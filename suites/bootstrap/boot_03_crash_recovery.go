@@ -22,12 +22,13 @@ const (
 
 var boot03 = conformance.Check{
 	ID: "BOOT-03", Area: area, Level: conformance.Must, Manner: conformance.OwnVault, Needs: conformance.NeedBootstrap,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "if the sidecar is killed at any point of the first start, in any state of the key store, Vault ends up unsealed with all unseal keys stored",
 	Source:    "vault-init main.go:239-313; bank-vaults pkg/kv/gcs/gcs.go:41-56",
 	Observe: "runs real Vault servers in a separate pod with a failpoint build of this sidecar, which is killed before and after every step and every write to the key store, " +
 		"with the key store healthy, denying access, unavailable and slow. Then, using only the stored unseal keys, restarts and unseals Vault for each crash point and generates a root token in the other modes. This runs once per sidecar build; the check compares the deployed build with the recorded result",
 	Timeout: matrixTimeout,
-	Uses:    conformance.LabImage,
+	Uses:    conformance.LabImage | conformance.CrashProofs,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "The sidecar does not recover from a crash during the first start",

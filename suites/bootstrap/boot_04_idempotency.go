@@ -17,6 +17,8 @@ import (
 
 var boot04 = conformance.Check{
 	ID: "BOOT-04", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
+	Profiles:     conformance.ProfileSmoke,
+	NotIn:        conformance.ProfileAny,
 	Assertion:    "bootstrap is idempotent: on an initialized Vault it writes nothing to the key store and adds no secret version",
 	Source:       "bank-vaults#235",
 	Observe:      "counts the versions of every secret in the key store before and after a restarted standby runs its bootstrap",

@@ -27,6 +27,7 @@ const (
 
 var boot05 = conformance.Check{
 	ID: "BOOT-05", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "if unseal keys are missing from the key store, Vault is not reinitialized, the pod is not Ready, and a log message names the missing secrets",
 	Source:    "bank-vaults#352; hashicorp/vault#5795",
 	Observe:   "disables unseal keys until too few remain, restarts a standby, and reads its seal status, readiness and sidecar log; compares the cluster_id and the secret versions before and after",

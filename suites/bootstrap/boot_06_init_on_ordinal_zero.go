@@ -26,6 +26,8 @@ const claimSecret = "init-claim"
 
 var boot06 = conformance.Check{
 	ID: "BOOT-06", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "only the pod with ordinal 0 calls sys/init, even when no unseal keys are stored",
 	Source:    "bank-vaults#3309, PR#3310",
 	Observe: "reads the state transitions in every sidecar log and the initializations in every Vault log, current and previous, and the holder of the init claim in the key store. " +

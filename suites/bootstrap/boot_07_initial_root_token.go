@@ -19,6 +19,8 @@ import (
 
 var boot07 = conformance.Check{
 	ID: "BOOT-07", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "the root token is revoked when bootstrap completes: Vault accepts no readable version of it in the key store",
 	Source:    `Vault production hardening, "Avoid root tokens"`,
 	Observe:   "reads the state of each version in the key store, and calls auth/token/lookup-self with each readable version and with the provisioner token as a control. BOOT-08 covers root tokens that are not readable in the key store",

@@ -16,6 +16,7 @@ import (
 
 var boot08 = conformance.Check{
 	ID: "BOOT-08", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileAudit,
 	Assertion: "no valid token has the root policy",
 	Source:    `Vault production hardening, "Avoid root tokens"`,
 	Observe: "lists auth/token/accessors and calls auth/token/lookup-accessor for each, or for a sample of 2000; the token that requests the list must appear in it. " +

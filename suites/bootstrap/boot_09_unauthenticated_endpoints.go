@@ -23,6 +23,7 @@ import (
 
 var boot09 = conformance.Check{
 	ID: "BOOT-09", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "sys/generate-root and sys/rekey reject requests without a token, and enable_unauthenticated_access is empty",
 	Source:    `Vault 2.0, important changes, "sys-endpoint-auth"`,
 	Observe:   "sends PUT sys/generate-root/attempt and sys/rekey/init without a token to every unsealed pod, and cancels any attempt that is accepted; reads enable_unauthenticated_access in sys/config/state/sanitized and in Vault's configuration files",

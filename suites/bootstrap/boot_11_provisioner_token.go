@@ -24,6 +24,7 @@ const rolePath = "auth/token/roles/" + provisionerName
 
 var boot11 = conformance.Check{
 	ID: "BOOT-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the provisioner token is a periodic, renewable orphan token with only the provisioner policy, and outlives the initial root token",
 	Source:    "terraform-provider-vault#722, #922; hashicorp/vault#1526",
 	Observe:   "calls auth/token/lookup-self with the token in the key store, once Vault no longer accepts any stored root token",

@@ -25,6 +25,7 @@ import (
 
 var boot13 = conformance.Check{
 	ID: "BOOT-13", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the key store grants access per secret and per principal: service accounts other than Vault's get PermissionDenied for every secret, and Vault's has no access outside its own prefix",
 	Source:    "Secret Manager IAM; workshop scripts/04 (over-broad roles)",
 	Observe: "calls AccessSecretVersion and testIamPermissions on every secret as the default service accounts of three namespaces, and testIamPermissions as Vault's service account on an unseal key and on another Vault's secret; the runner's own read is the control. " +

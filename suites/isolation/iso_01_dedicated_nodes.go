@@ -21,6 +21,7 @@ import (
 
 var iso01 = conformance.Check{
 	ID: "ISO-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "all Vault pods run on a dedicated node pool (labeled, with a NoSchedule taint) or on per-pod nodes, shared only with DaemonSets and other Vault servers",
 	Source:    "HashiCorp production hardening, single tenancy; Vault on Kubernetes, production checklist",
 	Observe:   "reads the nodes and their taints, the pods of all namespaces on each node, and the node selector of the Vault pods",

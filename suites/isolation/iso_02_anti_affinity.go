@@ -26,6 +26,7 @@ const absent = "absent"
 
 var iso02 = conformance.Check{
 	ID: "ISO-02", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the pods have required anti-affinity on hostname: N pods run on N nodes, and an extra pod restricted to those nodes stays Pending",
 	Source:    "vault-helm values.yaml, server.affinity",
 	Observe:   "reads the nodes of the Vault pods, and creates a test pod with the same labels and scheduling constraints that is restricted to those nodes",

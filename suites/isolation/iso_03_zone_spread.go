@@ -20,6 +20,7 @@ import (
 
 var iso03 = conformance.Check{
 	ID: "ISO-03", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the pods are spread across zones with a skew of at most 1 (DoNotSchedule), and each volume is usable in its pod's zone, so that the pod can restart there",
 	Source:    "vault-helm values.yaml, server.topologySpreadConstraints: empty by default; kubernetes/kubernetes#128832",
 	Observe:   "reads the pod template's topology spread constraints, the zones of the nodes, and the node affinity of the volumes bound to the pods' PVCs",

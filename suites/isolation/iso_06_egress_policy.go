@@ -40,6 +40,7 @@ const (
 
 var iso06 = conformance.Check{
 	ID: "ISO-06", Area: area, Level: conformance.Must, Manner: conformance.OwnPods,
+	Profiles:  conformance.ProfileSmoke,
 	Assertion: "a Vault pod can reach only its peers, the API server, the key store and its metadata server, the seal's KMS, tenants' API servers, DNS and NTP",
 	Source:    "HashiCorp production hardening, \"Firewall traffic\"",
 	Observe: "opens TCP connections from a test pod under the same network policies as the Vault pods. Connections to the API server and the key store must succeed, " +

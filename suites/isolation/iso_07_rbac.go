@@ -28,6 +28,7 @@ const (
 
 var iso07 = conformance.Check{
 	ID: "ISO-07", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault's service account can change labels only on the Vault pods, by name, and cannot read Secrets, exec into containers or escalate its permissions",
 	Source:    "vault-on-gke terraform/k8s.tf, resource_names; vault-helm's discovery role covers all pods of the namespace",
 	Observe:   "runs SubjectAccessReviews for the service account of the Vault pods, including one for each Secret in the namespace that the pods do not already use",

@@ -28,6 +28,7 @@ const healthyTimeout = 90 * time.Second
 
 var iso09 = conformance.Check{
 	ID: "ISO-09", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileSmoke,
 	Assertion: "one PodDisruptionBudget covers the Vault pods, allows at least one eviction, preserves a majority and has unhealthyPodEvictionPolicy AlwaysAllow; a sealed pod counts as unhealthy and can be evicted",
 	Source:    "vault-helm PR#1210, vault.pdb.maxUnavailable; Kubernetes documentation, unhealthy pod eviction policy",
 	Observe: "reads the PodDisruptionBudget and what the readiness probes report for a sealed pod; runs dry-run evictions of a healthy standby, of a restarted standby that is kept sealed (which must be allowed), " +

@@ -25,6 +25,8 @@ const nameLength = 15
 
 var iso10 = conformance.Check{
 	ID: "ISO-10", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "the sidecar and Vault cannot see each other's processes, and the sidecar cannot trace processes",
 	Source:    "Kubernetes documentation, shareProcessNamespace",
 	Observe: "reads the process namespace settings, sidecar capabilities and ephemeral containers in the pod specs, " +

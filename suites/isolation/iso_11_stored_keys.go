@@ -26,6 +26,7 @@ const (
 
 var iso11 = conformance.Check{
 	ID: "ISO-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "No Kubernetes object contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer",
 	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",
 	Observe: "searches Secrets, Helm releases, ConfigMaps, and the annotations, environment variables and commands of pods and workloads: " +

@@ -20,6 +20,7 @@ import (
 
 var iso12 = conformance.Check{
 	ID: "ISO-12", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "No auth role that accepts any client has a policy that is equivalent to root",
 	Source:    "HashiCorp's production hardening guide: use least privilege, and bind roles to specific identities",
 	Observe:   "reads the roles of the Kubernetes, JWT, OIDC, AppRole and TLS certificate auth methods, and evaluates the policies of those with wildcard bindings, also in child namespaces. It does not log in",

@@ -18,6 +18,7 @@ import (
 
 var ops06 = conformance.Check{
 	ID: "OPS-06", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "clock skew between the pods is less than one second",
 	Source:    "production-hardening \"Synchronize clocks\"",
 	Observe: "polls server_time_utc in sys/health on every pod for more than a second; the send and receive times of each request bound the pod's clock, and the moment at which the second changes narrows the bounds; " +

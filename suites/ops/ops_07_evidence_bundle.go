@@ -22,6 +22,7 @@ import (
 
 var ops07 = conformance.Check{
 	ID: "OPS-07", Area: area, Level: conformance.Should,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the run's diagnostic bundle is complete (timeline, events, logs, Raft state) and contains no secrets",
 	Source:    "failures.md \"Where secrets leak\", applied to vaultproof's own output",
 	Observe: "checks the run directory for the steps of every fault and the load and probe events in the timeline, and for Kubernetes events, manifests, the logs of every Vault container and the Raft configuration in the bundle; " +

@@ -16,6 +16,7 @@ import (
 
 var ops08 = conformance.Check{
 	ID: "OPS-08", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault and its sidecar do not log at debug or trace level, and no pod in Vault's namespace logs a secret",
 	Source:    "bank-vaults operator_client.go:352,365,369 (keys in logs at debug level)",
 	Observe: "reads the log level from the arguments and environment of both containers, Vault's configuration files and sys/config/state/sanitized; scans the current and previous logs of all containers for every secret in the key store, in all encodings and with a positive control, " +

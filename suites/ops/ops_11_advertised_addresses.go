@@ -27,6 +27,7 @@ import (
 
 var ops11 = conformance.Check{
 	ID: "OPS-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "each pod's cluster address resolves to that pod, and its certificate is valid for the API address that it advertises to clients",
 	Source:    "hashicorp/vault-helm#491: clients were redirected to an address that no certificate covered",
 	Observe:   "compares the addresses in sys/storage/raft/configuration with Services, EndpointSlices and pods; verifies api_address from sys/ha-status (or leader_address from sys/leader) against the pod's certificate",

@@ -20,6 +20,7 @@ import (
 
 var ops12 = conformance.Check{
 	ID: "OPS-12", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "liveness and startup probes do not kill a Vault that is sealed, uninitialized, a standby or unresponsive for a few seconds",
 	Source:    "Vault API documentation, sys/health: a sealed Vault returns 503, an uninitialized Vault 501, and a standby 429, 473 or 474",
 	Observe:   "reads the livenessProbe and startupProbe of the Vault container in the StatefulSet",

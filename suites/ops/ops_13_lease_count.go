@@ -31,6 +31,7 @@ const (
 
 var ops13 = conformance.Check{
 	ID: "OPS-13", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "leases and tokens do not accumulate, because a new active pod must load all of them before it serves requests",
 	Source:    "external-secrets#376; hashicorp/vault#14531",
 	Observe:   "reads vault.expire.num_leases from sys/metrics on the active pod; above 10000 leases, lists sys/leases/lookup by login path and samples the TTLs under each path",

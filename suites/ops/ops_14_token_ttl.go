@@ -29,6 +29,7 @@ const (
 
 var ops14 = conformance.Check{
 	ID: "OPS-14", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly,
+	NotIn:     conformance.ProfileAudit | conformance.ProfileAny, // the TTL of other tokens is the owner's decision
 	Assertion: "no machine auth role issues tokens with a TTL of more than a week",
 	Source:    "external-secrets#376: a client that logged in on every cycle accumulated 32-day tokens until Vault stopped working",
 	Observe:   "reads token_ttl, token_max_ttl, token_period and token_type of every role of the kubernetes, approle, jwt and azure auth methods, and default_lease_ttl and max_lease_ttl of the auth method and of Vault",

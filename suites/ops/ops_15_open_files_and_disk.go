@@ -58,6 +58,7 @@ true`
 
 var ops15 = conformance.Check{
 	ID: "OPS-15", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault's open file limit is above 1024, and its data and audit log volumes have free space",
 	Source:    "vault operator diagnose, open file limit and disk usage checks",
 	Observe:   "in the Vault container, reads Max open files from /proc/PID/limits and runs df on the data directory (raft or file storage) and the audit log directories; fails at the thresholds of vault operator diagnose, and warns earlier about disk space, inodes, open files, memory, and an audit file whose growth will fill its volume within 30 days",

@@ -20,6 +20,8 @@ import (
 
 var ops18 = conformance.Check{
 	ID: "OPS-18", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	Gate:      conformance.GateAlways,
 	Assertion: "Vault's current configuration will load at the next start, and keeps the storage, seal, listener and Raft identity that the pods run with",
 	Source:    "hashicorp/vault#31634: both a chart and its user set disable_mlock, and the next restart failed; devantler-tech/platform#1982: the ConfigMap named another storage than the pods ran on",
 	Observe:   "parses the configuration and the variables of the pod template as Vault does, or the template that an init container writes the configuration from; compares them with sys/seal-status, the Raft configuration, and the files and variables that the pods started with",

@@ -22,6 +22,8 @@ import (
 
 var ops19 = conformance.Check{
 	ID: "OPS-19", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
+	Gate:      conformance.GateUnsealer,
 	Assertion: "a restarted pod can start and is unsealed without an operator: there is an unsealer or auto-unseal, its keys are available, and so is everything that the pods mount",
 	Source:    "bank-vaults#852 and #1760: the Secret with the unseal keys was deleted or belonged to another Vault, which went unnoticed until a restart; hashicorp/vault#14833",
 	Observe:   "reads sys/seal-status; looks for sidecars, postStart hooks, CronJobs and Deployments that unseal Vault; reads each unseal key from the key store, or sys/seal-backend-status with auto-unseal; checks that the Secrets and ConfigMaps referenced by the pod template and by unsealer pods exist, without reading their contents",

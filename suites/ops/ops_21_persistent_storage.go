@@ -12,6 +12,8 @@ import (
 
 var ops21 = conformance.Check{
 	ID: "OPS-21", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedData,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
+	Gate:      conformance.GatePersistence,
 	Assertion: "Vault's data is on a persistent volume that outlives the pod",
 	Source:    "vault operator diagnose, Raft folder check; dataStorage.enabled=false in HashiCorp's chart",
 	Observe:   "reads the path of storage \"raft\" or \"file\" from Vault's configuration, and checks which volume each pod mounts there",

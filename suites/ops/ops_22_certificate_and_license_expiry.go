@@ -35,6 +35,7 @@ const (
 
 var ops22 = conformance.Check{
 	ID: "OPS-22", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no certificate that a pod presents is overdue for renewal, and no license expires within a month",
 	Source:    "vault operator diagnose, certificate and license checks",
 	Observe:   "reads notBefore and notAfter of the certificates that each pod presents, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does",

@@ -13,6 +13,8 @@ import (
 
 var ops23 = conformance.Check{
 	ID: "OPS-23", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	Gate:      conformance.GateAlways,
 	Assertion: "a restarted pod gets the files, variables, volumes and ServiceAccount that it needs, and a certificate that clients and peers accept",
 	Source:    "hashicorp/vault-helm#448: the key in the TLS Secret did not match its certificate, which showed only at the next restart",
 	Observe:   "follows the pod template to its Secrets, ConfigMaps, PVCs and ServiceAccount; loads the TLS files as Vault does, and compares the certificate with the one that the pods serve; looks for the binaries of external plugins",

@@ -12,6 +12,8 @@ import (
 
 var ops24 = conformance.Check{
 	ID: "OPS-24", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	Gate:      conformance.GateUnlessAccepted, // a restart loads the certificate that OPS-23 has verified
 	Assertion: "every pod serves the current certificate, not one that has been renewed since",
 	Source:    "cozystack/cozystack#4061: the certificate was renewed, and Vault served the old one until it expired",
 	Observe:   "compares the certificate that each pod serves with the listener's tls_cert_file in its Secret or in the pod; allows 5 minutes after a change if something reloads Vault automatically",

@@ -10,6 +10,8 @@ import (
 
 var ops25 = conformance.Check{
 	ID: "OPS-25", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	Gate:      conformance.GateAlways,
 	Assertion: "the API server would admit a new pod from the current pod template",
 	Source:    "Kubernetes documentation, Pod Security Admission and Resource Quotas: a new restriction does not affect pods that already run",
 	Observe:   "sends the unmodified pod template through admission with a server-side dry run, which creates nothing; evaluates ResourceQuotas without the pod that is replaced",

@@ -13,6 +13,8 @@ import (
 
 var ops26 = conformance.Check{
 	ID: "OPS-26", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedRaft | conformance.NeedStandby,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	Gate:      conformance.GateVolumeReplacement,
 	Assertion: "a pod that loses its volume can get a new one and join the Raft cluster through retry_join",
 	Source:    "devantler-tech/platform#1985: new followers never joined; hashicorp/vault#28626: an empty volume is how corrupt storage is replaced",
 	Observe:   "follows each retry_join address through the Services to Vault's pods, and verifies its port, scheme, CA and server name against their listener; looks up the StorageClass of the volumeClaimTemplates. A configuration without retry_join is a warning",

@@ -12,6 +12,8 @@ import (
 
 var ops27 = conformance.Check{
 	ID: "OPS-27", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	Gate:      conformance.GateFaults,
 	Assertion: "every standby has what it needs to become active: writable audit files, the plugin binaries, a Raft vote, and the seal and version of the active pod",
 	Source:    "Vault documentation, Audit devices and Plugin management: every node needs the audit file's path and the plugin binaries",
 	Observe:   "reads sys/audit and sys/plugins/catalog, and tests in each standby, without writing, that the audit files are writable and the binaries have the registered SHA-256; compares each standby's seal, version and configuration with the active pod's; reads the voters from the Raft configuration",

@@ -18,6 +18,7 @@ import (
 
 var ops28 = conformance.Check{
 	ID: "OPS-28", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every Kubernetes auth mount can verify the tokens of its clients",
 	Source:    "hashicorp/vault#11953: token_reviewer_jwt was bound to a Vault pod, and all logins failed after that pod was replaced",
 	Observe: "compares kubernetes_host, kubernetes_ca_cert, issuer and pem_keys of each mount with this cluster, and warns about a stored token_reviewer_jwt and about roles whose ServiceAccounts do not exist. " +

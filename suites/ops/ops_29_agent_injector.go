@@ -16,6 +16,7 @@ import (
 
 var ops29 = conformance.Check{
 	ID: "OPS-29", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the agent injector is available, and every pod that requested an agent has one",
 	Source:    "hashicorp/vault-k8s#301: the injector was down, its webhook ignored the failure, and pods started without their secrets",
 	Observe:   "reads the endpoints and the CA bundle of each injector webhook, and the containers of the pods with the annotation agent-inject",

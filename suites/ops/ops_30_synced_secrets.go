@@ -16,6 +16,7 @@ import (
 
 var ops30 = conformance.Check{
 	ID: "OPS-30", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the secrets that External Secrets and the Vault Secrets Operator sync from this Vault are in sync",
 	Source:    "hashicorp/vault-secrets-operator#840 and #123: the operator stayed broken after Vault was back",
 	Observe:   "reads the status of each SecretStore, ClusterSecretStore and VaultAuth whose address is this Vault, and of the objects that use them; reads no Secret",

@@ -14,6 +14,7 @@ import (
 
 var ops31 = conformance.Check{
 	ID: "OPS-31", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the probes in the target file succeed",
 	Source:    "LitmusChaos and Chaos Mesh: probes that the user declares run before and after a fault",
 	Observe:   "logs in and reads as the ServiceAccount of each login probe, and then revokes that token; sends the GET request of each HTTP probe. A probe must fail twice",

@@ -20,6 +20,7 @@ import (
 
 var ops32 = conformance.Check{
 	ID: "OPS-32", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no token that is known to be in use has expired",
 	Source:    "mojaloop/project#4309: a consumer's manually created token could not be renewed and expired",
 	Observe:   "looks up the tokens that were created without a login, the token of this run and AppRole secret IDs, and warns 30 days before one expires; reads whether the transit seal renews its token; fails if vaultproof's sidecar reports an expired token",

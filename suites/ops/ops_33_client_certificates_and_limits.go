@@ -21,6 +21,7 @@ import (
 
 var ops33 = conformance.Check{
 	ID: "OPS-33", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no certificate that clients depend on has expired, and no lease count quota is exhausted",
 	Source:    "Vault documentation: PKI secrets engine considerations, key rotation, and lease count quotas",
 	Observe:   "reads the PKI issuers and CRLs, the CAs of auth methods, the TLS Secrets of routes to Vault, the agent injector's CA bundle, sys/key-status and lease count quotas; warns before one runs out",

@@ -28,6 +28,7 @@ const (
 
 var ops34 = conformance.Check{
 	ID: "OPS-34", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no container of a Vault pod was recently OOM-killed or is in a crash loop",
 	Source:    "bank-vaults/bank-vaults#1085: Vault was OOM-killed repeatedly, and automatic unsealing hid it",
 	Observe:   "reads the restart count and the last termination of every container in Vault's pods; restarts after a signal or a node restart are only a warning",

@@ -21,6 +21,7 @@ import (
 
 var ops35 = conformance.Check{
 	ID: "OPS-35", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault has no irrevocable leases",
 	Source:    "Vault API documentation, /sys/leases/count",
 	Observe:   "reads sys/leases/count?type=irrevocable, which counts the expired leases that Vault has given up revoking",

@@ -22,6 +22,7 @@ import (
 
 var ops36 = conformance.Check{
 	ID: "OPS-36", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the last backup of Vault succeeded, and the newest one is not too old",
 	Source:    "openbao/openbao-helm#128: the snapshot CronJob sent its request to a standby, and failed unnoticed",
 	Observe:   "finds the CronJobs, Velero Schedules, sidecar snapshots and automated snapshots that back up this Vault, and reads their last results; warns if no backup is found, unless the target file sets backup.external, and fails if it sets only backup.maxAge",

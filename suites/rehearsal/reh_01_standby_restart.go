@@ -14,6 +14,8 @@ import (
 
 var reh01 = conformance.Check{
 	ID: "REH-01", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover | conformance.ProfileCluster,
+	Gate:      conformance.GateUnprovenUnsealer,
 	Assertion: "each standby recovers from a graceful restart: it starts, rejoins the cluster, is unsealed and connects to the active pod",
 	Source:    "hashicorp/vault#14833, #28626 and #31634: credentials, data and settings that are needed only at startup",
 	Observe:   "deletes one standby at a time with its grace period and reads sys/health (ha_connection_healthy) on every pod; if a standby does not recover, reads its container statuses and Vault's log and restarts no other pod. Skips the standby whose volume REH-02 replaces",

@@ -25,12 +25,14 @@ const copiedWithin = 15 * time.Minute
 
 var reh02 = conformance.Check{
 	ID: "REH-02", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedRaft | conformance.NeedStandby,
-	Assertion: "a standby with an empty volume rejoins automatically, replicates the data from the other servers and keeps its voter status",
-	Source:    "hashicorp/vault#28626: this is how corrupt storage is replaced; devantler-tech/platform#1985: new followers never joined",
-	Observe:   "deletes one standby with its grace period, together with its data PVC; checks the new PVC, sys/health on every pod, and the Raft configuration before and after. Runs only on a stack that vaultproof deployed and whose volumes are not retained, or with --replace-volume",
-	Timeout:   copiedWithin + 5*time.Minute,
-	Breaks:    "deletes one standby and its data volume",
-	Duration:  26 * time.Second,
+	NotIn:          conformance.ProfileAny,
+	ReplacesVolume: true,
+	Assertion:      "a standby with an empty volume rejoins automatically, replicates the data from the other servers and keeps its voter status",
+	Source:         "hashicorp/vault#28626: this is how corrupt storage is replaced; devantler-tech/platform#1985: new followers never joined",
+	Observe:        "deletes one standby with its grace period, together with its data PVC; checks the new PVC, sys/health on every pod, and the Raft configuration before and after. Runs only on a stack that vaultproof deployed and whose volumes are not retained, or with --replace-volume",
+	Timeout:        copiedWithin + 5*time.Minute,
+	Breaks:         "deletes one standby and its data volume",
+	Duration:       26 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A standby with an empty volume does not rejoin the cluster",

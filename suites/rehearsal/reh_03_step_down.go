@@ -31,6 +31,7 @@ const (
 
 var reh03 = conformance.Check{
 	ID: "REH-03", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedStandby,
+	NotIn:     conformance.ProfileAny, // a step-down requires a token
 	Assertion: "leadership transfers on step-down: each elected pod takes over, and the other pods connect to it",
 	Source:    "Vault documentation, sys/step-down; hashicorp/vault#31125: no pod could take over",
 	Observe:   "calls sys/step-down once per standby, and reads sys/leader and sys/health on every pod after each call. Raft elects the next leader, so a pod may be elected more than once",

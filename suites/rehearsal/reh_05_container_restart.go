@@ -17,6 +17,7 @@ import (
 
 var reh05 = conformance.Check{
 	ID: "REH-05", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileFailover,
 	Assertion: "a standby is unsealed again after its Vault container restarts in the same pod, as it is after the pod is recreated",
 	Source:    "bank-vaults#259: the Vault container crashed, and the unsealer treated the pod as already unsealed",
 	Observe:   "sends SIGTERM to Vault from inside the container of one standby, and reads sys/health on every pod. A pod that stays sealed is deleted and recreated",

@@ -20,6 +20,7 @@ const allPodsCheck = "RES-08"
 // reh06 does not block the faults: a slow unsealer still unseals.
 var reh06 = conformance.Check{
 	ID: "REH-06", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
+	Profiles:  conformance.ProfileFailover,
 	Assertion: "a restarted standby is unsealed within the budget of RES-08",
 	Source:    "NVIDIA/nvcf#1625: a sidecar tried to unseal before Vault was listening, treated the attempt as successful and slept for a minute",
 	Observe:   "measures how long each pod restarted by REH-01, REH-04 or REH-05 reported that it was sealed, or restarts a standby itself",

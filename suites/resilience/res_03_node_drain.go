@@ -20,6 +20,8 @@ import (
 
 var res03 = conformance.Check{
 	ID: "RES-03", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
+	Estimate:  conformance.Estimate{EveryPod: true},
 	Assertion: "draining each node in turn never loses quorum: evictions that would lose it are refused until the drained pod is back, each pod returns unsealed and as a voter, every outage is within the budget, and draining a standby does not affect the active pod",
 	Source:    "hashicorp/vault-helm#522, hashicorp/vault#24995",
 	Observe:   "drain of each Vault node through the eviction API, in an order chosen by the seed; dry-run evictions of the other pods until the drained pod is back; seal status of all pods; raft configuration; load through the active Service",

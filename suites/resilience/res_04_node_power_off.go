@@ -19,6 +19,8 @@ import (
 // volume and name.
 var res04 = conformance.Check{
 	ID: "RES-04", Area: area, Level: conformance.Must,
+	Profiles:        conformance.ProfileFailover,
+	NotIn:           conformance.ProfileAny | conformance.ProfileCluster,
 	Assertion:       "after the active pod's node is powered off, service resumes within the budget, and the pod returns with its node and is not replaced elsewhere",
 	Source:          "kubernetes/kubernetes#96090",
 	Observe:         "power-off of the active pod's node; load through the active Service; the pod's UID and node before and after",

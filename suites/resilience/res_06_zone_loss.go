@@ -31,6 +31,7 @@ const (
 // affected, because they may belong to other users.
 var res06 = conformance.Check{
 	ID: "RES-06", Area: area, Level: conformance.Must,
+	Profiles:        conformance.ProfileFailover,
 	Assertion:       "when the active pod's zone is lost, service resumes within the budget, the other zones keep quorum, and the zone rejoins afterward",
 	Source:          "one voter in each zone (ISO-03); hashicorp/vault#22063",
 	Observe:         "full network isolation of the Vault pods in the active pod's zone; load through the active Service; sys/health and sys/leader of every pod during the fault",

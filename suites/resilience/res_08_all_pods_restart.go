@@ -23,6 +23,7 @@ import (
 
 var res08 = conformance.Check{
 	ID: "RES-08", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileFailover,
 	Assertion: "after all Vault pods are killed, the same cluster recovers within the budget, using only the key store and without manual intervention",
 	Source:    "hashicorp/vault#17470",
 	Observe:   "forced deletion of all Vault pods at once; load through the active Service; cluster_id and the secret versions in the key store before and after",
@@ -31,7 +32,7 @@ var res08 = conformance.Check{
 	Breaks:    "force-deletes all Vault pods at once",
 	Duration:  84 * time.Second,
 	// All pods restart at once: startup, at most three elections, and one fetch of the unseal keys per pod.
-	Budget: conformance.Budget{P95: 20 * time.Second, Election: 6 * time.Second},
+	Budget: conformance.Budget{P95: 20 * time.Second, Election: 6 * time.Second, Unseal: true},
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault does not recover automatically after all pods restart",

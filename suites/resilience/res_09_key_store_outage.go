@@ -43,6 +43,7 @@ var outages = []string{"deny", "unavailable", "quota", "deadline"}
 
 var res09 = conformance.Check{
 	ID: "RES-09", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
+	NotIn:     conformance.ProfileAny | conformance.ProfileCluster,
 	Assertion: "a pod that restarts during a key store outage stays sealed and not Ready, retries at a bounded rate, and recovers within its retry interval plus 5 s after the outage ends",
 	Source:    "Secret Manager quotas",
 	Observe:   "seal status and readiness of a restarted standby, and the key store's access log, while the key store denies access, is unavailable, is over quota and times out, in an order chosen by the seed",

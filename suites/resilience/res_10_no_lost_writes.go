@@ -30,6 +30,7 @@ const (
 
 var res10 = conformance.Check{
 	ID: "RES-10", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "every acknowledged write is readable after all faults, the client history is linearizable, and what Vault granted to clients stays valid",
 	Source:    "raft: an acknowledged write is stored on a majority of servers",
 	Observe: "history of all client operations, saved before it is evaluated; final state of every key and journal; linearizability check (Porcupine); " +

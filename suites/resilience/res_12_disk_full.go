@@ -35,6 +35,7 @@ var diskAlerts = []string{
 
 var res12 = conformance.Check{
 	ID: "RES-12", Area: area, Level: conformance.Should,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "when the active Vault's data and audit disks are full, it acknowledges no writes, another pod takes over within the budget, an alert fires, and Vault recovers once space is available",
 	Source:    "hashicorp/vault#3725, #18943, #11949",
 	Observe:   "file size limit of 0 on the active pod's processes; load through the active Service; the alert rules, without their `for` duration, evaluated on the metrics recorded during the fault",

@@ -28,6 +28,8 @@ const (
 
 var res13 = conformance.Check{
 	ID: "RES-13", Area: area, Level: conformance.Must,
+	NotIn:     conformance.ProfileCertify | conformance.ProfileAny, // for nightly runs, because it lasts as long as --walk specifies
+	Estimate:  conformance.Estimate{Walk: true},
 	Assertion: "after each fault of a random walk, service resumes within the budget and Vault becomes healthy without manual intervention",
 	Source:    "a sequence of faults finds defects that a single fault does not",
 	Observe:   "faults whose kinds, targets and times are chosen by the seed, for the duration of --walk; load through the active Service; after each fault, all pods unsealed and Ready with one active",

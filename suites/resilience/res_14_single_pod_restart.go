@@ -17,6 +17,7 @@ import (
 // Vault.
 var res14 = conformance.Check{
 	ID: "RES-14", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileFailover,
 	Assertion: "after a graceful restart, a single-pod Vault is unsealed, has its data and serves clients again",
 	Source:    "konstructio/kubefirst#1906",
 	Observe:   "graceful delete of the pod; load through the Service; cluster_id before and after. The outage is reported, and has no budget unless --budgets sets one",

@@ -28,6 +28,7 @@ const (
 
 var res16 = conformance.Check{
 	ID: "RES-16", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileFailover,
 	Assertion: "a pod that restarts while its seal's key service is down unseals automatically once the service is back, and the other pods keep serving",
 	Source:    "hashicorp/vault#10423, hashicorp/vault#23666",
 	Observe:   "restart of Vault in a standby, or the only pod, while the key service is blocked; its seal status during and after the outage; load through the Service",

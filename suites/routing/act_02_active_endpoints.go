@@ -19,6 +19,7 @@ import (
 
 var act02 = conformance.Check{
 	ID: "ACT-02", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "the only ready address in the active Service's EndpointSlices is the active pod's IP",
 	Source:    "vault-helm#326",
 	Observe:   "EndpointSlices of the active Service, compared with sys/leader of every pod; if no Service selects on the active label, a request to each pod and the endpoints of any Service named *-active",

@@ -19,6 +19,7 @@ import (
 
 var act03 = conformance.Check{
 	ID: "ACT-03", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "no Service routes clients to a sealed pod: client Services have publishNotReadyAddresses=false, the headless or per-pod Services have it true, and a sealed pod is not Ready",
 	Source:    "vault-helm#430, vault-helm#817, vault-helm PR#902",
 	Observe:   "spec of every Service that selects Vault pods, except a UI Service for unsealing in a browser; the result of the pods' readiness probes for a sealed Vault",

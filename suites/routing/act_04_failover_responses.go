@@ -24,6 +24,7 @@ import (
 
 var act04 = conformance.Check{
 	ID: "ACT-04", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "during every failover, only the active pod returns successful responses; outages stay within the fault's budget, or within this check's budget when no fault is injected",
 	Source:    "hashicorp/vault#21473, hashicorp/vault#8522",
 	Observe: "sys/leader of every pod every 10 ms (up to 50 ms if responses are slow), labels, EndpointSlices and the X-Vault-Hostname header of every response, on one clock: " +

@@ -13,6 +13,9 @@ import (
 
 var act06 = conformance.Check{
 	ID: "ACT-06", Area: area, Level: conformance.Must,
+	Profiles:        conformance.ProfileFailover,
+	NotIn:           conformance.ProfileAny | conformance.ProfileCluster,
+	Estimate:        conformance.Estimate{TrialsOf: "RES-04"},
 	Assertion:       "after the active pod's node is powered off, its address is removed from the active Service's ready endpoints within the budget",
 	Source:          "kubernetes/kubernetes#126287, kubernetes/kubernetes#118952",
 	Observe:         "power-off of the active pod's node; changes to the EndpointSlices of the active Service",

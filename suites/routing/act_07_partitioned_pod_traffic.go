@@ -34,6 +34,7 @@ const (
 // traffic indefinitely.
 var act07 = conformance.Check{
 	ID: "ACT-07", Area: area, Level: conformance.Must,
+	Profiles:        conformance.ProfileFailover,
 	Assertion:       "an active pod that is partitioned from its peers and the API server receives no Service traffic once its successor is labeled",
 	Source:          "hashicorp/vault#18117",
 	Observe:         "two-way partition of the active pod's zone, or of only that pod if the other zones have no majority, from its peers and the API server; EndpointSlices; the pod named in every response or, if none is named, direct requests to the pod",

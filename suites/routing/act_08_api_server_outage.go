@@ -32,6 +32,7 @@ const (
 
 var act08 = conformance.Check{
 	ID: "ACT-08", Area: area, Level: conformance.Must,
+	Profiles:        conformance.ProfileFailover,
 	Assertion:       "while the Vault pods cannot reach the API server, a standby takes over within the budget, and the labels are correct within 35 s after the API server is reachable again",
 	Source:          "hashicorp/vault serviceregistration/kubernetes/client/client.go: a PATCH is tried 10 times before activation continues",
 	Observe:         "Vault pods partitioned from the API server's addresses for 45 s; SIGKILL of the active Vault; sys/leader of each pod and direct writes; labels",

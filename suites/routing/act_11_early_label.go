@@ -16,6 +16,7 @@ import (
 
 var act11 = conformance.Check{
 	ID: "ACT-11", Area: area, Level: conformance.Must,
+	Profiles:  conformance.ProfileQuick,
 	Assertion: "a pod can serve requests within the budget after it is labeled vault-active=true, and no operation fails on it in between",
 	Source:    "hashicorp/vault vault/ha.go: advertiseLeader comes before postUnseal",
 	Observe:   "every change of the label to true during the run, compared with the pod's sys/leader and the first response that names the pod",

@@ -19,6 +19,7 @@ import (
 // their own timeout. By then, the Service must route them to another pod.
 var act12 = conformance.Check{
 	ID: "ACT-12", Area: area, Level: conformance.Should,
+	NotIn:     conformance.ProfileAny | conformance.ProfileCluster,
 	Assertion: "clients with a keep-alive connection to a failed node reach the new active pod within their timeout after the Service switches to it",
 	Source:    "kubernetes/kubernetes#104098",
 	Observe:   "after each power-off in the run: operations that were sent on a connection and got no response, and the last failure after the Service routed only to the new active pod",

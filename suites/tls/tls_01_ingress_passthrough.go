@@ -15,6 +15,7 @@ import (
 
 var tls01 = conformance.Check{
 	ID: "TLS-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedEntrance,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "TLS is passed through the ingress: clients see the certificate that the active pod serves",
 	Source:    "HashiCorp Vault on Kubernetes reference, \"load balancers should not terminate TLS\"; hashicorp/vault#17002",
 	Observe:   "performs a TLS handshake for the public host through every controller pod of each Ingress, TLSRoute, HTTPRoute and OpenShift Route, and one directly with the active pod; compares the SHA-256 fingerprints of the certificates",

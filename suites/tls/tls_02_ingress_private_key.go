@@ -22,6 +22,7 @@ import (
 
 var tls02 = conformance.Check{
 	ID: "TLS-02", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedEntrance,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the ingress holds no private key for Vault's public host",
 	Source:    "Traefik, kubernetesIngressNGINX provider: loads the Secret in spec.tls even for a passthrough Ingress",
 	Observe:   "checks for TLS Secrets referenced by the Ingress or Gateway, and for a certificate for the host in the Secrets that the controller's pods mount and the Secrets in the Ingress's namespace",

@@ -23,6 +23,7 @@ import (
 
 var tls04 = conformance.Check{
 	ID: "TLS-04", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedEntrance,
+	Profiles:  conformance.ProfileSmoke,
 	Assertion: "plain HTTP is redirected to HTTPS, and a token sent in plaintext never reaches a Vault pod",
 	Source:    "Traefik, kubernetesIngressNGINX provider: a passthrough Ingress creates no HTTP router; ingress-nginx, annotations, server-side HTTPS enforcement",
 	Observe: "checks the routes of plain HTTP listeners; sends GET and PUT with a fake token to the HTTP port of every ingress controller pod while capturing packets on each Vault pod's interface; " +

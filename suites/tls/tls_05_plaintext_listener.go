@@ -25,6 +25,7 @@ import (
 
 var tls05 = conformance.Check{
 	ID: "TLS-05", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no listener serves plaintext, including on loopback",
 	Source:    "vault-helm values.yaml global.tlsDisable; HashiCorp production hardening, end-to-end TLS",
 	Observe: "sends plain HTTP to port 8200 of every pod over loopback; reads tls_disable from Vault's configuration files and sys/config/state/sanitized. " +

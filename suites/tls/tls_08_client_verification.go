@@ -24,6 +24,7 @@ const (
 
 var tls08 = conformance.Check{
 	ID: "TLS-08", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedOwnTLS,
+	Profiles:  conformance.ProfileSmoke,
 	Assertion: "clients inside the Vault pod verify Vault's certificate: a pod that serves a certificate from another CA never becomes ready",
 	Source:    "vault-helm, server-statefulset.yaml, readinessProbe with -tls-skip-verify",
 	Observe: "reads the commands and environment of all containers, including values from ConfigMaps and Secrets; starts a test pod, a copy of the Vault pod in which a healthy mock with a certificate from another CA replaces Vault, and checks its readiness, the requests that it served " +

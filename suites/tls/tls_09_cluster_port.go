@@ -27,6 +27,7 @@ const rejectionTimeout = 5 * time.Second
 
 var tls09 = conformance.Check{
 	ID: "TLS-09", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the cluster port rejects plaintext, unknown protocols, and clients with no certificate or one from another CA",
 	Source:    "HashiCorp Vault, high availability internals: mutual TLS between servers; raft stream layer",
 	Observe:   "sends plain HTTP and TLS handshakes to every pod's cluster port (8201 unless configured otherwise): without ALPN, with an unknown protocol, and with the Raft and request forwarding protocols and an untrusted client certificate",

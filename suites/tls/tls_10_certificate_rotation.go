@@ -33,6 +33,7 @@ const (
 
 var tls10 = conformance.Check{
 	ID: "TLS-10", Area: area, Level: conformance.Must,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "every pod serves a renewed certificate without a restart or a failed request",
 	Source:    "hashicorp/vault#10442, hashicorp/vault#5387, hashicorp/vault#12923",
 	Observe:   "renews the certificate in the Secret with the CA that clients trust; checks the serial number that each pod serves in verified handshakes, container restarts, and every request of an open-loop load of 100 requests per second",

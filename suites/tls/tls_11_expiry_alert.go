@@ -33,6 +33,8 @@ const (
 
 var tls11 = conformance.Check{
 	ID: "TLS-11", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	NotIn:     conformance.ProfileAny,
 	Assertion: "an alert fires at least 168 h before a certificate expires",
 	Source:    "vault-operator, TLSExpiryThreshold",
 	Observe: "compares notAfter of every pod's certificate with the metric that the alert rule uses, and evaluates the rule on synthetic series with the Prometheus engine: " +
