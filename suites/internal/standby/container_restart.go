@@ -26,15 +26,7 @@ var ErrLeft = errors.New("Vault was not unsealed")
 // like Restart. It returns ErrLeft if Vault restarted but was not unsealed.
 func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) error {
 	defer trial.Disturb(r, "Vault in standby "+pod.Name+" is terminated")()
-	ended, err := (&fault.ProcessEnd{Env: r.Faults, Pod: pod.Name}).Inject(ctx)
-	if errors.Is(err, fault.ErrUnavailable) {
-		return err
-	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	r.DeferCleanup(ended.Recover)
-	if _, err := trial.Witness(ctx, ended); err != nil {
+	if err := trial.Apply(ctx, r, &fault.ProcessEnd{Env: r.Faults, Pod: pod.Name}); err != nil {
 		return err
 	}
 	r.DeferCleanup(func(ctx context.Context) error { return replaceSealed(ctx, r.Target, pod) })

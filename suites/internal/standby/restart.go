@@ -39,18 +39,23 @@ func Restart(ctx context.Context, r *conformance.Case, pod corev1.Pod) error {
 }
 
 // Replace deletes a pod gracefully and waits until it is gone. If meanwhile is not nil, it is called as soon as the
-// pod starts terminating. It does not use trial.Inject, because a graceful restart must not appear as a fault in the
-// timeline and the report.
+// pod starts terminating.
 func Replace(ctx context.Context, r *conformance.Case, pod string, meanwhile func() error) error {
-	deleted, err := (&fault.PodDelete{Env: r.Faults, Pod: pod}).Inject(ctx)
-	if err == nil && meanwhile != nil {
-		err = meanwhile()
+	return trial.Apply(ctx, r, deletion{&fault.PodDelete{Env: r.Faults, Pod: pod}, meanwhile})
+}
+
+// deletion adds a step to the deletion of a pod, which needs no undo if that step fails.
+type deletion struct {
+	*fault.PodDelete
+	meanwhile func() error
+}
+
+func (d deletion) Inject(ctx context.Context) (fault.Injected, error) {
+	deleted, err := d.PodDelete.Inject(ctx)
+	if err == nil && d.meanwhile != nil {
+		err = d.meanwhile()
 	}
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	_, err = trial.Witness(ctx, deleted)
-	return err
+	return deleted, err
 }
 
 // Back waits until Vault is healthy and every standby is connected to the active pod. Its error explains why the
