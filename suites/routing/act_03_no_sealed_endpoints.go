@@ -47,9 +47,9 @@ var _ = conformance.Assert(act03, conformance.Conformance, func(ctx ginkgo.SpecC
 		g.Expect(services).To(excludeSealedPods(template.Spec, r.Target, cmp.Or(traits.ActiveLabel, target.ActiveLabel)))
 	})
 	if errors.Is(sealed, readiness.ErrUnclear) {
-		return cmp.Or(published, r.ObservationError(sealed))
+		return cmp.Or(r.Proven(published), r.ObservationError(sealed))
 	}
-	return errors.Join(published, sealed)
+	return r.Proven(errors.Join(published, sealed))
 })
 
 var _ = conformance.Lint(act03, conformance.Static{Decisive: true, Settings: []string{"publishNotReadyAddresses", "readinessProbe"}})

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,6 +95,7 @@ type apiOut struct {
 	}
 	began     time.Time
 	back      time.Time // when it was undone
+	successor string    // the new active pod; an interrupted trial has no events that name it
 	refused   error     // result of the write to the new active pod
 	witnessed bool      // the write ended and the partition was confirmed before any cancellation
 }
@@ -128,7 +130,7 @@ func (o *apiOut) hold(ctx context.Context, hit trial.ActiveFault) error {
 	defer cancel()
 	if pod := trial.AwaitSuccessor(outage, o.r.Target, hit.Active); pod != "" {
 		write, cancel := context.WithTimeout(ctx, directWriteTimeout)
-		o.refused = o.r.Traffic.WriteTo(write, pod, "api-out/1")
+		o.successor, o.refused = pod, o.r.Traffic.WriteTo(write, pod, "api-out/1")
 		cancel()
 	}
 	// A pod that takes over tries to change its label, so there are dropped packets whether or not it succeeded.
@@ -163,7 +165,7 @@ func acceptDirectWrite(o *apiOut) OmegaMatcher {
 			return o.r.ObservationError(o.refused)
 		}
 		pod, _ := successor(res.Events, res.Active, res.At, res.End)
-		return fmt.Errorf("pod %s took over while the API server was unreachable, but rejected a direct write: %w", pod, o.refused)
+		return fmt.Errorf("pod %s took over while the API server was unreachable, but rejected a direct write: %w", cmp.Or(pod, o.successor), o.refused)
 	})
 }
 

@@ -69,6 +69,10 @@ func TestServed(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "pod vault-1 took over") {
 		t.Errorf("a refused write: %v", err)
 	}
+	err = mismatch(t, trial.Result{}, acceptDirectWrite(&apiOut{successor: "vault-2", refused: errors.New("Vault is sealed")}))
+	if !conformance.IsFailure(err) || !strings.Contains(err.Error(), "pod vault-2 took over") {
+		t.Errorf("a refused write in an interrupted trial: %v", err)
+	}
 	err = mismatch(t, crash(), acceptDirectWrite(&apiOut{r: &conformance.Case{}, refused: fmt.Errorf("%w: no port-forward", conformance.ErrNotSent)}))
 	if err == nil || conformance.IsFailure(err) {
 		t.Errorf("a write that never reached the pod: %v, want inconclusive", err)

@@ -85,6 +85,9 @@ var _ = conformance.Assert(act09, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.Measure("alert_ms", float64(time.Since(started).Milliseconds()))
 	})
 	r.Measure("label_errors_total", counter.latest-before)
+	if conformance.IsFailure(result) && ctx.Err() == nil && r.Target.Reach(ctx) == nil {
+		_ = r.Proven(result) // the run may be canceled while the faults are undone and reported
+	}
 
 	// The permission comes first, so that the sidecar can correct the label itself.
 	r.By("undoing both faults")

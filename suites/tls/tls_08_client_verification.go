@@ -72,8 +72,8 @@ var _ = conformance.Assert(tls08, conformance.Conformance, func(ctx ginkgo.SpecC
 	seen, watch := impostorResult{noSidecar: r.Target.SidecarContainer == ""}, watchFor(i.pod.Spec)
 	var readErr error
 	testPod := func() (impostorResult, error) {
-		if seen.ready.IsZero() {
-			readErr = i.look(ctx, &seen)
+		if err := i.look(ctx, &seen); seen.ready.IsZero() { // a Ready pod fails the check even without its logs
+			readErr = err
 		}
 		return seen, conformance.Violation(readErr)
 	}
