@@ -70,7 +70,7 @@ var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	r.Measure("pods_refused_total", float64(countRefused(rulings)))
 	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(rulings).To(admitOnlyRestrictedPods(r.Target.Namespace)) }); err != nil {
-		return errors.Join(err, unenforced, refusedNext(template.Spec, unenforced))
+		return r.Proven(errors.Join(err, unenforced, refusedNext(template.Spec, unenforced)))
 	}
 	if unenforced != nil {
 		r.Note("%v; however, no such pod is admitted: %s", unenforced, refusals(rulings))

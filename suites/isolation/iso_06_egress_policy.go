@@ -93,7 +93,7 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	blocked := r.Intercept(ctx, func(g Gomega) {
 		g.Expect(connections).To(reachRequiredEndpoints(r, s.around, rules, s.template.Labels, declared(s.template.Spec)))
 	})
-	reached := r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) })
+	reached := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) }))
 	if err := errors.Join(conformance.Observe(unlessOthersOpen(ctx, r, blocked)), reached); err != nil {
 		return err
 	}

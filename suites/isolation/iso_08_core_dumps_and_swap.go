@@ -75,7 +75,7 @@ var _ = conformance.Assert(iso08, conformance.Conformance, func(ctx ginkgo.SpecC
 		if strings.HasPrefix(seen.corePattern, "|") && !seen.discarded() {
 			r.Note("node %s pipes core dumps to a program (%s) that may ignore the size limit: verify that it honors the limit", p.Spec.NodeName, seen.corePattern)
 		}
-		failures = append(failures, r.Intercept(ctx, func(g Gomega) { g.Expect(seen).To(stayOffDisk(p.Name, choice)) }))
+		failures = append(failures, r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(seen).To(stayOffDisk(p.Name, choice)) })))
 	}
 	if err := errors.Join(failures...); err != nil || choice.known {
 		return err

@@ -70,7 +70,7 @@ var _ = conformance.Assert(iso09, conformance.Conformance, func(ctx ginkgo.SpecC
 		r.Intercept(ctx, func(g Gomega) { g.Expect(budget).To(allowUnhealthyEvictions()) }),
 		readyWhileSealed,
 	); err != nil {
-		return err
+		return r.Proven(err)
 	}
 	if r.Target.SidecarContainer == "" {
 		conformance.Prepare(unclear)
