@@ -54,11 +54,7 @@ var _ = conformance.Assert(boot05, conformance.Conformance, func(ctx ginkgo.Spec
 	conformance.Prepare(loss.Witness(ctx))
 
 	r.By("restarting the standby %s", pod)
-	restart := conformance.Observe(trial.Inject(ctx, r, 2, &fault.PodDelete{Env: r.Faults, Pod: pod}))
-	defer restart.Report(ctx)
-	conformance.Prepare(restart.Witness(ctx))
-	conformance.Prepare(waitResponding(ctx, r.Target, pod))
-	conformance.Prepare(restart.Undo(ctx))
+	conformance.Prepare(restartPod(ctx, r, pod))
 
 	r.By("verifying that it stays sealed, is not Ready, and logs the missing secrets")
 	g.Expect(watchSealFor(ctx, r.Target, pod, lostFor)).To(staySealed(pod))

@@ -155,6 +155,8 @@ func issueOnlyProvisionerTokens() OmegaMatcher {
 // expectRotationCompletes asserts that only the newest version is enabled, once any rotation in progress has ended.
 func expectRotationCompletes(ctx context.Context, g Gomega, r *conformance.Case, name string) {
 	g.Eventually(func() ([]custody.Version, error) {
+		ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
+		defer cancel()
 		versions, err := r.Target.Custody.Versions(ctx, name)
 		if err != nil {
 			return nil, conformance.Violation(r.Inconclusive("listing the versions of %s in the key store: %w", name, err))

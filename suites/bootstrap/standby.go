@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
@@ -48,11 +49,15 @@ func healthyStandbys(ctx context.Context, g Gomega, r *conformance.Case) []targe
 	return standbys
 }
 
-// waitResponding waits until Vault in a restarted pod reports its seal status.
-func waitResponding(ctx context.Context, t *target.Target, pod string) error {
+// restartPod deletes a pod and waits until Vault in its replacement reports its seal status.
+func restartPod(ctx context.Context, r *conformance.Case, pod string) error {
+	defer trial.Disturb(r, "pod "+pod+" is restarted")()
+	if err := trial.Apply(ctx, r, &fault.PodDelete{Env: r.Faults, Pod: pod}); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	if _, err := t.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return l.Sealed() || l.Open() }); err != nil {
+	if _, err := r.Target.WatchSeal(ctx, pod, pollInterval, func(l target.SealObservation) bool { return l.Sealed() || l.Open() }); err != nil {
 		return fmt.Errorf("Vault in the restarted pod %s did not respond within %s: %w", pod, responseTimeout, err)
 	}
 	return nil
