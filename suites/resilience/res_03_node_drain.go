@@ -70,14 +70,16 @@ var _ = conformance.Assert(res03, conformance.Chaos, func(ctx ginkgo.SpecContext
 			Outage: r.Budget,
 		}
 	}, func(s schedule.Step, res trial.Result) error {
-		return trial.JoinErrors([]error{r.Intercept(ctx, func(g Gomega) {
+		// A failure in the recorded events is final, even if the run is canceled during the wait for the voters.
+		recorded := r.Proven(r.Intercept(ctx, func(g Gomega) {
 			g.Expect(res).To(satisfyEach(
 				failOverOnlyIfActiveIsEvicted(r, s.Target, evicted),
 				keepQuorum(r, s.N, voters.majority()),
 				unsealInTime(r, s.Target),
 				restartInTime(r, s.Target),
 			))
-		}), voters.awaitRestored(ctx, r)})
+		}))
+		return trial.JoinErrors([]error{recorded, voters.awaitRestored(ctx, r)})
 	})
 	if err != nil {
 		return err

@@ -112,14 +112,19 @@ func (e *Env) tenantClient(ctx context.Context, g Gomega, r *conformance.Case, t
 	return conformance.Observe(e.Door.Client(login.auth.ClientToken)), login.auth.Policies
 }
 
-// tryUnauthorized tries logins that Vault must reject. It returns an error unless each got a definite response. A
-// wrong response fails the check at once, because a later request may fail or be canceled.
+// recordWrongResponse makes the check fail if a definite response does not satisfy the matcher for all responses, even
+// if a later request fails or is canceled. The check continues, so that it can report every wrong response.
+func recordWrongResponse[T any](ctx context.Context, r *conformance.Case, status int, response T, all OmegaMatcher) {
+	if isDefinite(status) {
+		_ = r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect([]T{response}).To(all) }))
+	}
+}
+
+// tryUnauthorized tries logins that Vault must reject. It returns an error unless each got a definite response.
 func (e *Env) tryUnauthorized(ctx context.Context, r *conformance.Case, attempts ...attempt) (outcomes []outcome, err error) {
 	for _, a := range attempts {
 		o, err := e.tryOnce(ctx, a)
-		if isDefinite(o.status()) {
-			_ = r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect([]outcome{o}).To(allBeForbidden()) }))
-		}
+		recordWrongResponse(ctx, r, o.status(), o, allBeForbidden())
 		if err != nil {
 			return nil, err
 		}

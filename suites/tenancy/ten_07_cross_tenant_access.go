@@ -50,13 +50,7 @@ var _ = conformance.Assert(ten07, conformance.Conformance, func(ctx ginkgo.SpecC
 		g.Expect(own.do(ctx, client)).NotTo(Equal(http.StatusForbidden), r.Inconclusive("tenant %s is not allowed to %s, which is its own secret", from.Name, own))
 
 		r.By("requesting the paths of tenant %s with that token", to.Name)
-		var responses []deniedRequest
-		for _, q := range requestsFor(to) {
-			status := q.doWithRetry(ctx, client)
-			g.Expect(status).To(Satisfy(isDefinite),
-				r.Inconclusive("Vault gave no definite response within %s when tenant %s sent %s: the last status was %d", responseTimeout, from.Name, q, status))
-			responses = append(responses, deniedRequest{q, status})
-		}
+		responses := conformance.Observe(tryCrossAccess(ctx, r, client, from, to))
 		g.Expect(responses).To(allBeDeniedTo(from))
 		denied += len(responses) + 1
 	}
@@ -67,6 +61,19 @@ var _ = conformance.Assert(ten07, conformance.Conformance, func(ctx ginkgo.SpecC
 	g.Expect(env.grantedPaths(ctx, r, policies[env.B.Name])).To(beDisjointFrom(pathsOfA))
 	return nil
 })
+
+// tryCrossAccess requests another tenant's paths. It returns an error unless each request got a definite response.
+func tryCrossAccess(ctx context.Context, r *conformance.Case, client *api.Client, from, to tenancy.Tenant) (responses []deniedRequest, err error) {
+	for _, q := range requestsFor(to) {
+		response := deniedRequest{q, q.doWithRetry(ctx, client)}
+		if !isDefinite(response.status) {
+			return nil, fmt.Errorf("Vault gave no definite response within %s when tenant %s sent %s: the last status was %d", responseTimeout, from.Name, q, response.status)
+		}
+		recordWrongResponse(ctx, r, response.status, response, allBeDeniedTo(from))
+		responses = append(responses, response)
+	}
+	return responses, nil
+}
 
 // request is a tenant's request to Vault.
 type request struct {

@@ -93,9 +93,7 @@ var _ = conformance.Assert(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext
 
 	// The timeout starts now, not at the undo, because the trial has since waited for Vault to be healthy.
 	r.By("waiting for a login to succeed again")
-	return trial.JoinErrors([]error{result, r.Intercept(ctx, func(g Gomega) {
-		g.Eventually(outage.tryLogin).Within(backWithin).ProbeEvery(retryInterval).Should(succeedAfterPartition(res.Undone))
-	})})
+	return trial.JoinErrors([]error{result, r.Intercept(ctx, func(g Gomega) { outage.expectLoginsRecover(g, res.Undone) })})
 })
 
 // apiOutage records the tenants' requests while their API server was unreachable.
@@ -162,11 +160,11 @@ func (s *apiOutage) endPartition(ctx context.Context, r *conformance.Case) {
 	_ = r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(s).To(failClosedAndServeReads(r, assumeOverload)) }))
 }
 
-// succeedAfterPartition checks a login after the partition ended at the given time.
-func succeedAfterPartition(ended time.Time) OmegaMatcher {
-	return conformance.Matcher(func(o outcome) error {
+// expectLoginsRecover waits for a login to succeed after the partition ended at the given time.
+func (s *apiOutage) expectLoginsRecover(g Gomega, ended time.Time) {
+	g.Eventually(s.tryLogin).Within(backWithin).ProbeEvery(retryInterval).Should(conformance.Matcher(func(o outcome) error {
 		return withPrefix(fmt.Sprintf("%s after the tenants' API server became reachable again at %s, Vault still accepts no logins", backWithin, clock(ended)), o.err)
-	})
+	}))
 }
 
 // during returns the outcomes that started and ended while the API server was unreachable.

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
@@ -69,6 +72,20 @@ func TestOverloadDoesNotExcuseAWrongResponse(t *testing.T) {
 }
 
 func TestLoginsThatDoNotRecoverAreDetected(t *testing.T) {
-	assertError(t, "rejected", matchResult(answered(403), succeedAfterPartition(time.Now())), "still accepts no logins")
-	assertError(t, "accepted", matchResult(accepted("p"), succeedAfterPartition(time.Now())), "")
+	for rejectedFor, want := range map[time.Duration]string{0: "", backWithin / 2: "", 2 * backWithin: "still accepts no logins"} {
+		synctest.Test(t, func(t *testing.T) {
+			ended := time.Now()
+			s := &apiOutage{tryLogin: func(context.Context) outcome {
+				if time.Since(ended) < rejectedFor {
+					return answered(403)
+				}
+				return accepted("p")
+			}}
+			err := assertionResult(func(g Gomega) { s.expectLoginsRecover(g, ended) })
+			assertError(t, rejectedFor.String(), err, want)
+			if err != nil && !conformance.IsFailure(err) {
+				t.Errorf("%s: got %s, want a failure", rejectedFor, verdictOf(err))
+			}
+		})
+	}
 }

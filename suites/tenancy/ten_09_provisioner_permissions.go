@@ -58,15 +58,22 @@ var _ = conformance.Assert(ten09, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 
 	r.By("sending forbidden requests with the provisioner token")
-	var responses []reply
-	for _, f := range forbiddenRequests(env.A) {
-		responses = append(responses, f.try(ctx, client))
-	}
+	responses := tryForbidden(ctx, r, client, env.A)
 	r.Measure("refused_requests_total", float64(len(responses)))
 	conformance.Prepare(replied(responses))
 	g.Expect(responses).To(allBeRejected())
 	return nil
 })
+
+// tryForbidden sends the requests that the provisioner must be denied.
+func tryForbidden(ctx context.Context, r *conformance.Case, client *api.Client, t tenancy.Tenant) (responses []reply) {
+	for _, f := range forbiddenRequests(t) {
+		response := f.try(ctx, client)
+		recordWrongResponse(ctx, r, response.status, response, allBeRejected())
+		responses = append(responses, response)
+	}
+	return responses
+}
 
 // alive verifies that the token is valid, because an invalid token is denied everything.
 func alive(ctx context.Context, client *api.Client) error {
