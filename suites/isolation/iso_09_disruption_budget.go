@@ -100,12 +100,13 @@ var _ = conformance.Assert(iso09, conformance.Conformance, func(ctx ginkgo.SpecC
 	unhealthy := conformance.Observe(e.dryRun(ctx, restart.replacement, sealed))
 	second := conformance.Observe(e.dryRunWhileReady(ctx, other, otherSealed))
 	conformance.Prepare(e.stillSealed(ctx, restart.replacement)) // otherwise the results are invalid
+	// The next check needs a healthy Vault, so a failure does not end this one yet.
+	result := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect([]eviction{healthy, unhealthy, second}).To(respectBudget(limit)) }))
 
 	r.By("letting the pod unseal")
 	conformance.Prepare(injection.Undo(ctx))
 	conformance.Observe(healthyStandbys(ctx, r.Target, "Vault did not become healthy after the hold on pod "+victim.Name+" was removed"))
-	g.Expect([]eviction{healthy, unhealthy, second}).To(respectBudget(limit))
-	return nil
+	return result
 })
 
 var _ = conformance.Lint(iso09, conformance.Static{

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"errors"
+	"time"
 
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
@@ -37,6 +38,8 @@ func provenIfReachable(ctx context.Context, r *conformance.Case, err error) erro
 	if !conformance.IsFailure(err) {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // the caller may still have to undo a fault
+	defer cancel()
 	if _, unreachable := r.Target.Pods(ctx); unreachable != nil || ctx.Err() != nil {
 		return err
 	}

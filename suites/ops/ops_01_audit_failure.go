@@ -96,14 +96,16 @@ var _ = conformance.Assert(ops01, conformance.Chaos, func(ctx ginkgo.SpecContext
 			}
 			g.Expect(l.request(ctx, "cubbyhole/"+canaryName())).To(beRefusedBy(l.pod))
 		})
+		err = provenIfReachable(ctx, r, err) // the run may be canceled during the undo
 		if injection == nil {
 			return err
 		}
 		defer injection.Report(ctx)
 		r.By("restoring the audit devices")
-		if err = trial.JoinErrors([]error{err, l.undo(ctx, injection)}); err == nil {
-			err = r.Intercept(ctx, func(g Gomega) { g.Expect(l.sendCanary(ctx, l.all)).To(l.beLogged("")) })
+		if err = trial.JoinErrors([]error{err, l.undo(ctx, injection)}); err != nil {
+			return err
 		}
+		err = r.Intercept(ctx, func(g Gomega) { g.Expect(l.sendCanary(ctx, l.all)).To(l.beLogged("")) })
 		return provenIfReachable(ctx, r, err)
 	})
 	switch {

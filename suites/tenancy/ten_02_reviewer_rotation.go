@@ -62,10 +62,17 @@ var _ = conformance.Assert(ten02, conformance.Conformance, func(ctx ginkgo.SpecC
 	conformance.Prepare(withPrefix("before the rotation", admitted(env.loginWithRetry(ctx, rotation.attempt()), env.A.Policy)))
 
 	began := time.Now()
-	logins := startLimitedFlow(ctx, time.Second/loginRate, loginsAtOnce, rotation.login)
+	login, beforeCancel := recordUntilCanceled(ctx, rotation.login)
+	logins := startLimitedFlow(ctx, time.Second/loginRate, loginsAtOnce, login)
 	defer logins.end()
 	pings := startFlow(ctx, retryInterval, env.ping)
 	defer pings.end()
+	defer func() { // a cancellation does not explain an earlier failure, but a lost cluster may
+		if ctx.Err() != nil && r.Target.Reach(context.WithoutCancel(ctx)) == nil {
+			assumeOverload := func(_, _ time.Time) bool { return true }
+			_ = r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(beforeCancel()).To(haveNoFailedLogin(r, 0, assumeOverload)) }))
+		}
+	}()
 	for _, step := range rotation.steps() {
 		conformance.Prepare(pause(ctx, stepInterval))
 		r.By("%s", step.what)
@@ -85,6 +92,18 @@ var _ = conformance.Assert(ten02, conformance.Conformance, func(ctx ginkgo.SpecC
 		r.Intercept(ctx, func(g Gomega) { g.Expect(outcomes).To(haveNoFailedLogin(r, lasted, overloadBy(pings.end()))) }),
 	})
 })
+
+// recordUntilCanceled wraps login. outcomes returns the logins that ended before the check was canceled.
+func recordUntilCanceled(check context.Context, login func(context.Context) outcome) (wrapped func(context.Context) outcome, outcomes func() []outcome) {
+	var recorded flow
+	return func(ctx context.Context) outcome {
+		o := login(ctx)
+		if check.Err() == nil {
+			recorded.take(o)
+		}
+		return o
+	}, recorded.completed
+}
 
 // haveNoFailedLogin fails for every login that got an error response. A timeout on an overloaded machine, or too few
 // logins, is inconclusive.

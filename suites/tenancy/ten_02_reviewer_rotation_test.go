@@ -112,3 +112,16 @@ func TestLoginsDoNotPileUpOnASlowMachine(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyLoginsBeforeACancellationAreEvidence(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	status := http.StatusForbidden
+	login, beforeCancel := recordUntilCanceled(ctx, func(context.Context) outcome { return answered(status) })
+	login(t.Context())
+	cancel()
+	status = http.StatusBadGateway
+	login(t.Context())
+	if got := beforeCancel(); len(got) != 1 || got[0].status() != http.StatusForbidden {
+		t.Errorf("got %d logins (%v), want only the one with status 403", len(got), allSucceeded(got))
+	}
+}
