@@ -11,8 +11,8 @@ import (
 
 var errNoPod = errors.New("no Vault pod was found")
 
-// Pods lists the Vault pods, ordered by name. Return its error unchanged: the check then fails if there is no pod,
-// and is inconclusive if the pods cannot be listed.
+// Pods lists the Vault pods, ordered by name. If no pod exists, the check fails, whatever it returns; use
+// [target.Target.Pods] to tolerate that. If the pods cannot be listed, the error is inconclusive.
 func (r *Case) Pods(ctx context.Context) ([]corev1.Pod, error) { return some(ctx, r, r.Target.Pods) }
 
 // State is like Pods, and adds the status that each Vault server reports.
@@ -26,7 +26,7 @@ func some[T any](ctx context.Context, r *Case, list func(context.Context) ([]T, 
 		return nil, r.ObservationError(err)
 	}
 	if len(found) == 0 {
-		return nil, errNoPod
+		return nil, r.Proven(errNoPod)
 	}
 	return found, nil
 }

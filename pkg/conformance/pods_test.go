@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -37,5 +38,13 @@ func TestMissingPodsFailAndListErrorsAreInconclusive(t *testing.T) {
 	r.Target.Client = fake.NewClientset(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "vault-0", Labels: map[string]string{"app": "vault"}}})
 	if pods, err := r.Pods(t.Context()); err != nil || len(pods) != 1 || pods[0].Name != "vault-0" {
 		t.Errorf("%d pods (%v), want vault-0", len(pods), err)
+	}
+}
+
+func TestMissingPodsFailDespiteObserve(t *testing.T) {
+	r := &Case{Target: &target.Target{Client: fake.NewClientset(), Selector: labels.Everything()}}
+	_ = r.Intercept(t.Context(), func(gomega.Gomega) { Observe(r.Pods(t.Context())) })
+	if err := r.provenFailure(); !errors.Is(err, errNoPod) {
+		t.Errorf("got the proven failure %v, want %v", err, errNoPod)
 	}
 }

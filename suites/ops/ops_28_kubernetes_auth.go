@@ -133,7 +133,10 @@ func rejectionIsProof(ctx context.Context, r *conformance.Case, m clients.Mount)
 	if m.Reviewer {
 		return true
 	}
-	pods, err := r.Pods(ctx)
+	pods, err := r.Target.Pods(ctx)
+	if err == nil && len(pods) == 0 {
+		err = errors.New("no Vault pod was found")
+	}
 	if r.Unchecked("whether Vault has a token to review logins with", err); err != nil || !hasOwnToken(pods[0].Spec, r.Target.Container) {
 		return false // clients review their own tokens
 	}
