@@ -113,10 +113,20 @@ func TestPartialInjectionIsReported(t *testing.T) {
 	}
 }
 
-// Neither Inject nor the pod replacement between trials destroys data.
+type wrappedFault struct{ fault.Fault }
+
+func (w wrappedFault) Unwrap() fault.Fault { return w.Fault }
+
+// Inject, Apply and the pod replacement between trials never destroy data.
 func TestPodsWithEphemeralDataAreNotDeleted(t *testing.T) {
 	r := vaultOn("file", 1, onNode)
-	if _, err := Inject(t.Context(), r, 1, &fault.PodDelete{Env: r.Faults, Pod: "vault-0"}); !errors.Is(err, fault.ErrUnavailable) {
+	deletion := &fault.PodDelete{Env: r.Faults, Pod: "vault-0"}
+	for _, f := range []fault.Fault{deletion, wrappedFault{deletion}} {
+		if err := Apply(t.Context(), r, f); !errors.Is(err, fault.ErrUnavailable) {
+			t.Errorf("Apply of a %T: %v, want ErrUnavailable", f, err)
+		}
+	}
+	if _, err := Inject(t.Context(), r, 1, deletion); !errors.Is(err, fault.ErrUnavailable) {
 		t.Errorf("Inject: %v, want ErrUnavailable", err)
 	}
 	pod, err := r.Target.Client.CoreV1().Pods("vault").Get(t.Context(), "vault-0", metav1.GetOptions{})

@@ -34,8 +34,12 @@ func noteDisruptionEnd(r *conformance.Case, subject string, at time.Time) {
 }
 
 // Apply injects a fault that is only a step of a check, such as the restart of a standby, waits for its witness and
-// undoes it. The fault is not reported, so call it within [Disturb]. An error is never a failure.
+// undoes it. The fault is not reported, so call it within [Disturb]. An error is never a failure. Like [Inject], it
+// returns fault.ErrUnavailable if the fault could destroy Vault's data.
 func Apply(ctx context.Context, r *conformance.Case, f fault.Fault) error {
+	if err := checkDataSafety(ctx, r, f); err != nil {
+		return err
+	}
 	steps := inject.Sequence{Fault: f, UndoTimeout: time.Minute}
 	if err := steps.Start(ctx); err != nil {
 		return r.ObservationError(err)

@@ -81,6 +81,8 @@ func terminates(f fault.Fault) func(corev1.Pod) bool {
 		return on(f.Node)
 	case *fault.PowerOff:
 		return on(f.Node)
+	case interface{ Unwrap() fault.Fault }:
+		return terminates(f.Unwrap())
 	case *schedule.Overlap:
 		first, second := terminates(f.First), terminates(f.Second)
 		switch {
