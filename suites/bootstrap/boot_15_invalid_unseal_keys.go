@@ -72,7 +72,9 @@ var _ = conformance.Assert(boot15, conformance.Chaos, func(ctx ginkgo.SpecContex
 
 	r.By("measuring how long unsealing took")
 	r.Measure("bogus_shares_total", float64(d.bogus()))
-	r.Measure("unseal_ms", float64(expectUnsealedInTime(g, d).Milliseconds()))
+	g.Expect(d).To(unsealDespiteInvalidKeys(disturbedBudget))
+	sealedAt, _, unsealedAt := d.sealTimes()
+	r.Measure("unseal_ms", float64(unsealedAt.Sub(sealedAt).Milliseconds()))
 	return nil
 })
 
@@ -93,7 +95,6 @@ type post struct {
 }
 
 // disturb runs attempt n: it kills the pod's Vault and submits invalid keys until Vault is unsealed again.
-// The caller evaluates the duration with expectUnsealedInTime.
 func disturb(ctx context.Context, r *conformance.Case, n int, pod string) (disturbance, error) {
 	d := disturbance{pod: pod}
 	watched, stop := context.WithTimeout(ctx, responseTimeout)
@@ -181,10 +182,9 @@ func (d disturbance) bogus() (n int) {
 	return n
 }
 
-// expectUnsealedInTime returns the time from the pod's first sealed response to the first unsealed response after the
-// last sealed one, and asserts that it is within the budget.
-func expectUnsealedInTime(g Gomega, d disturbance) time.Duration {
-	g.Expect(d.bogus()).NotTo(BeZero(), conformance.Because("%w: none of %d invalid unseal keys reached pod %s while it was sealed", errNoEvidence, len(d.posts), d.pod))
+// sealTimes returns when unsealing could start, the pod's last sealed response, and its next unsealed response, which
+// is zero if it stayed sealed. At least one key must have reached the sealed pod.
+func (d disturbance) sealTimes() (first, last, unsealed time.Time) {
 	var sealed []time.Time
 	for _, l := range d.observations {
 		if l.Sealed() {
@@ -197,15 +197,30 @@ func expectUnsealedInTime(g Gomega, d disturbance) time.Duration {
 		}
 	}
 	slices.SortFunc(sealed, time.Time.Compare)
-	first, last := sealed[0], sealed[len(sealed)-1]
+	first, last = sealed[0], sealed[len(sealed)-1]
 	if !d.from.IsZero() {
 		first = d.from
 	}
-	opened := slices.IndexFunc(d.observations, func(l target.SealObservation) bool { return l.Open() && l.At.After(last) })
-	g.Expect(opened).NotTo(Equal(-1),
-		conformance.Because("pod %s was not unsealed while an invalid unseal key was submitted every %s: it was sealed from %s until at least %s (%d invalid keys reached it), want it unsealed within %s", d.pod, bogusEvery, trial.Clock(first), trial.Clock(last), d.bogus(), disturbedBudget))
-	took := d.observations[opened].At.Sub(first)
-	g.Expect(took).To(BeNumerically("<=", disturbedBudget),
-		conformance.Because("pod %s took %s to unseal while an invalid unseal key was submitted every %s (%d reached it), budget %s", d.pod, trial.Round(took), bogusEvery, d.bogus(), disturbedBudget))
-	return took
+	if i := slices.IndexFunc(d.observations, func(l target.SealObservation) bool { return l.Open() && l.At.After(last) }); i >= 0 {
+		unsealed = d.observations[i].At
+	}
+	return first, last, unsealed
+}
+
+// unsealDespiteInvalidKeys succeeds if invalid keys reached the sealed pod, and it was unsealed within the budget.
+func unsealDespiteInvalidKeys(budget time.Duration) OmegaMatcher {
+	return conformance.Matcher(func(d disturbance) error {
+		if d.bogus() == 0 {
+			return fmt.Errorf("%w: none of %d invalid unseal keys reached pod %s while it was sealed", errNoEvidence, len(d.posts), d.pod)
+		}
+		first, last, unsealed := d.sealTimes()
+		if unsealed.IsZero() {
+			return fmt.Errorf("pod %s was not unsealed while an invalid unseal key was submitted every %s: it was sealed from %s until at least %s (%d invalid keys reached it), want it unsealed within %s",
+				d.pod, bogusEvery, trial.Clock(first), trial.Clock(last), d.bogus(), budget)
+		}
+		if took := unsealed.Sub(first); took > budget {
+			return fmt.Errorf("pod %s took %s to unseal while an invalid unseal key was submitted every %s (%d reached it), budget %s", d.pod, trial.Round(took), bogusEvery, d.bogus(), budget)
+		}
+		return nil
+	})
 }

@@ -15,7 +15,11 @@ import (
 )
 
 func (d disturbance) unsealed() (took time.Duration, err error) {
-	err = assertionResult(func(g Gomega) { took = expectUnsealedInTime(g, d) })
+	err = assertionResult(func(g Gomega) {
+		g.Expect(d).To(unsealDespiteInvalidKeys(disturbedBudget))
+		first, _, unsealed := d.sealTimes()
+		took = unsealed.Sub(first)
+	})
 	return took, err
 }
 

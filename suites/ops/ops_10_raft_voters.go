@@ -38,11 +38,14 @@ vault operator raft remove-peer NODE
 const maxVoters = 7
 
 var _ = conformance.Assert(ops10, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	r.By("listing the Vault pods")
 	pods := conformance.Observe(r.Target.Pods(ctx))
 	var names []string
 	for _, p := range pods {
 		names = append(names, p.Name)
 	}
+
+	r.By("comparing the Raft servers with the pods, until autopilot has had time to promote them")
 	var healthy map[string]bool
 	var unread error
 	servers, err := standby.AwaitVotes(ctx, r, func(now []target.RaftServer) error {
@@ -52,7 +55,7 @@ var _ = conformance.Assert(ops10, conformance.Conformance, func(ctx ginkgo.SpecC
 		} else if healthy == nil {
 			unread = err
 		}
-		return checkQuorum(now, names, healthy)
+		return r.Intercept(ctx, func(g Gomega) { g.Expect(now).To(formHealthyQuorum(names, healthy)) })
 	})
 	if errors.Is(err, target.ErrNoPrivilege) {
 		return r.Inconclusive("cannot read the Raft configuration: %w", err)
@@ -108,6 +111,10 @@ func healthOfServers(ctx context.Context, r *conformance.Case) (map[string]bool,
 		return nil
 	})
 	return healthy, err
+}
+
+func formHealthyQuorum(pods []string, healthy map[string]bool) OmegaMatcher {
+	return conformance.Matcher(func(servers []target.RaftServer) error { return checkQuorum(servers, pods, healthy) })
 }
 
 // checkQuorum evaluates the Raft configuration. A server that is not a pod of this StatefulSet counts as alive if

@@ -61,9 +61,19 @@ var _ = conformance.Assert(reh01, conformance.Conformance, func(ctx ginkgo.SpecC
 	if err != nil {
 		return err
 	}
-	g.Expect(recovered).NotTo(BeZero(), r.Inconclusive("no standby was restarted: each one became active before its turn"))
+	g.Expect(recovered).To(includeAStandby(r))
 	return nil
 })
+
+// includeAStandby matches the number of recovered standbys. Without a restart, the rehearsal has no evidence.
+func includeAStandby(r *conformance.Case) OmegaMatcher {
+	return conformance.Matcher(func(recovered int) error {
+		if recovered == 0 {
+			return r.Inconclusive("no standby was restarted: each one became active before its turn")
+		}
+		return nil
+	})
+}
 
 // inTurn restarts the standbys one at a time, and stops at the first that does not recover.
 func inTurn(standbys []target.PodState, restart func(target.PodState) (done bool, err error)) (recovered int, err error) {

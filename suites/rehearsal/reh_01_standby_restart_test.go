@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -45,6 +46,16 @@ func TestRestartsStopAtTheFirstFailure(t *testing.T) {
 	}
 	if recovered, err := inTurn(standbysOf(vault(2)), became); recovered != 0 || err != nil {
 		t.Errorf("%d recovered (%v), want none", recovered, err)
+	}
+}
+
+func TestRehearsalWithoutARestartIsInconclusive(t *testing.T) {
+	r := new(conformance.Case)
+	if err := mismatch(t, 0, includeAStandby(r)); err == nil || conformance.IsFailure(err) || !strings.Contains(err.Error(), "no standby was restarted") {
+		t.Errorf("without a restart: got %v, want an inconclusive result", err)
+	}
+	if err := mismatch(t, 1, includeAStandby(r)); err != nil {
+		t.Errorf("with one restart: got %v, want a pass", err)
 	}
 }
 

@@ -31,7 +31,7 @@ var reh05 = conformance.Check{
 	},
 }
 
-var _ = conformance.Assert(reh05, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+var _ = conformance.Assert(reh05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("verifying that Vault can lose a standby")
 	states, err := checkPreconditions(ctx, r)
 	if err != nil {
@@ -41,13 +41,15 @@ var _ = conformance.Assert(reh05, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("terminating Vault in a standby and waiting until it is unsealed")
 	pod := leastRestarted(standbysOf(states), r.Target.Container)
 	err = standby.RestartVault(ctx, r, pod)
-	if !errors.Is(err, standby.ErrLeft) {
-		return err
+	stayedSealed := errors.Is(err, standby.ErrLeft)
+	if stayedSealed {
+		_ = r.Proven(err) // the run may be canceled while the pod is recreated
+		r.By("recreating the pod that stayed sealed")
+		unsealer, _ := r.Target.Unsealer(ctx)
+		err = leftSealed(err, unsealer, standby.Restart(ctx, r, pod))
 	}
-
-	r.By("recreating the pod that stayed sealed")
-	who, _ := r.Target.Unsealer(ctx)
-	return leftSealed(err, who, standby.Restart(ctx, r, pod))
+	g.Expect(stayedSealed).To(BeFalse(), err)
+	return err
 })
 
 // leastRestarted returns the standby with the fewest restarts, whose container has the shortest kubelet back-off.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -85,18 +86,20 @@ func (d drainedPod) tryEvictions(ctx context.Context, r *conformance.Case) (done
 // watchReturn tries evictions from when the node is uncordoned until the pod is back. With a slow unsealer and a
 // readiness probe that passes early, the pod is Ready but sealed, and a rollout or the next drain evicts another one.
 func (d drainedPod) watchReturn(ctx context.Context, r *conformance.Case) error {
-	tick := time.NewTicker(evictionInterval)
-	defer tick.Stop()
-	for {
-		if done, err := d.checkEvictions(ctx, r); done || conformance.IsFailure(err) {
-			return err
+	recovered := func() (bool, error) {
+		done, err := d.checkEvictions(ctx, r)
+		if conformance.IsFailure(err) {
+			return false, conformance.Violation(err)
 		}
-		select {
-		case <-tick.C: // retry after an observation error
-		case <-ctx.Done():
-			return nil
-		}
+		return done, err
 	}
+	err := r.Intercept(ctx, func(g Gomega) {
+		g.Eventually(recovered).Within(res03.Timeout).WithPolling(evictionInterval).Should(BeTrue(), r.Inconclusive("pod %s has not recovered", d.name))
+	})
+	if ctx.Err() != nil && !conformance.IsFailure(err) {
+		return nil // the trial ended the watch, and evaluates the recovery itself
+	}
+	return err
 }
 
 // admittedInTime evaluates an eviction that was admitted during another pod's drain and would leave too few pods.

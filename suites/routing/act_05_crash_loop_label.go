@@ -44,7 +44,7 @@ var act05 = conformance.Check{
 }
 
 var _ = conformance.Assert(act05, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
-	r.By("crash-looping the active pod, and watching its label and the Service")
+	r.By("crash-looping the active pod")
 	n := 0
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
@@ -54,6 +54,7 @@ var _ = conformance.Assert(act05, conformance.Chaos, func(ctx ginkgo.SpecContext
 			return trial.FlowUntil(ctx, r, hit.At.Add(crashLoopDuration))
 		},
 	}, func(res trial.Result) error {
+		r.By("checking when the label was cleared and the Service switched")
 		n++
 		if err := expectAll(ctx, r, res, startLabeled(r)); err != nil {
 			return err

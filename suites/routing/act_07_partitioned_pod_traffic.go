@@ -60,7 +60,7 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 		return err
 	}
 
-	r.By("partitioning the active pod, and watching the traffic that it receives")
+	r.By("partitioning the active pod from its peers and the API server")
 	_, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
 			return isolation(ctx, r, states, active)
@@ -72,6 +72,7 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 			return trial.FlowUntil(ctx, r, time.Now().Add(isolationAfter))
 		},
 	}, func(res trial.Result) error {
+		r.By("checking the takeover, and the traffic that the partitioned pod received")
 		if err := expectAll(ctx, r, res, failOver(), startAsEndpoint(r)); err != nil {
 			return err
 		}

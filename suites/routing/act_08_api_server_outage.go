@@ -78,7 +78,7 @@ var _ = conformance.Assert(act08, conformance.Chaos, func(ctx ginkgo.SpecContext
 	measured("labels_after_api_ms", labelsRight(res), o.back)
 	if r.MeasuresOnly() {
 		trial.RemarkIfNotBypassed(r, []trial.Result{res})
-		return trial.Ended(res)
+		return expectAll(ctx, r, res, endOutage())
 	}
 	return r.Proven(trial.InTime(r, res, r.Budget, func(budget time.Duration) error {
 		return expectAll(ctx, r, res, activateStandby(o.back, budget), acceptDirectWrite(o), correctLabels(o.back), endOutage())
