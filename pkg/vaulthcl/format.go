@@ -23,6 +23,7 @@ func (b Block) HCL() string {
 		fmt.Fprintf(&text, "%s = [%s]\n", hclKey(name), strings.Join(quoted, ", "))
 	}
 	for _, nested := range b.Blocks {
+		nested.Name = hclKey(nested.Name) // an untrusted name must not add a stanza
 		fmt.Fprintf(&text, "%s {\n", nested)
 		for line := range strings.Lines(nested.HCL()) {
 			text.WriteString("  " + line)
