@@ -45,7 +45,7 @@ func TestCluster(t *testing.T) {
 			}
 		}
 		if got := len(r.versions()); got != 10 {
-			t.Errorf("custody holds %d secrets, want 5 shares, 3 tokens, claim and proof, and no token for snapshots", got)
+			t.Errorf("the key store has %d secrets, want 5 shares, 3 tokens, claim and proof, and no token for snapshots", got)
 		}
 	})
 	t.Run("only ordinal 0 initialises", func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestCluster(t *testing.T) {
 		}
 		r.active().await("provisioned", settle, func(s status.Status) bool { return s.Provisioned })
 		if after := r.versions(); !maps.Equal(before, after) {
-			t.Errorf("custody's versions changed from %v to %v", before, after)
+			t.Errorf("the key store's versions changed from %v to %v", before, after)
 		}
 	})
 	t.Run("SIGKILL of the active Vault", func(t *testing.T) {
@@ -82,10 +82,10 @@ func TestCluster(t *testing.T) {
 		old.await("silent", settle, func(s status.Status) bool { return s.State == "connecting" && !s.Ready })
 		old.startVault()
 		s := old.await("ready again", settle, ready)
-		t.Logf("unsealed %.0f ms after the first sealed answer", s.LastUnsealSeconds*1000)
+		t.Logf("unsealed %.0f ms after the first sealed response", s.LastUnsealSeconds*1000)
 		r.active().await("provisioned", settle, func(s status.Status) bool { return s.Provisioned })
 		if r.secret(r.Ring.Provisioner()) != token {
-			t.Error("the provisioner token was replaced although it lives")
+			t.Error("the provisioner token was replaced although it is valid")
 		}
 	})
 	t.Run("a third party posts bogus shares", func(t *testing.T) { bogusShares(t, r) })
@@ -124,7 +124,7 @@ func provisionerToken(t *testing.T, r *rig, active *pod) {
 		t.Error("it is no orphan")
 	}
 	if p, _ := s.TokenPolicies(); len(p) != 1 || p[0] != "provisioner" {
-		t.Errorf("it has policies %v, want provisioner alone", p)
+		t.Errorf("it has policies %v, want only provisioner", p)
 	}
 	if renewable, _ := s.TokenIsRenewable(); !renewable {
 		t.Error("it is not renewable")
@@ -183,7 +183,7 @@ func custodyDown(t *testing.T, r *rig) {
 	t.Logf("state %s: %s", s.State, s.Why)
 	for _, one := range r.pods {
 		if got, want := one.readyz(), map[bool]int{true: http.StatusServiceUnavailable, false: http.StatusOK}[one == p]; got != want {
-			t.Errorf("/readyz of %s is %d without custody, want %d: sealed is not ready, open is", one.Name, got, want)
+			t.Errorf("/readyz of %s is %d without the key store, want %d: only an unsealed pod is ready", one.Name, got, want)
 		}
 	}
 	r.Custody.Heal()
@@ -205,7 +205,7 @@ func sharesLost(t *testing.T, r *rig) {
 	s := p.await("blocked", settle, func(s status.Status) bool { return s.State == "blocked" })
 	for _, want := range []string{"vault-unseal-share-0", "vault-unseal-share-2", "vault-unseal-share-4", "will not be initialized again"} {
 		if !strings.Contains(s.Why, want) {
-			t.Errorf("the reason %q does not say %q", s.Why, want)
+			t.Errorf("the reason %q does not contain %q", s.Why, want)
 		}
 	}
 	must(t, r.Store.Enable(t.Context(), r.Ring.Share(2), "1"))

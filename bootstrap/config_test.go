@@ -41,7 +41,7 @@ func TestParseRefuses(t *testing.T) {
 		"period too short":      {[]string{"-provisioner-period=5s"}, "period"},
 		"replaced too early":    {[]string{"-provisioner-max-age=1h"}, "-provisioner-max-age"},
 		"registrar in the open": {[]string{"-registrar-listen=:8211"}, "-registrar-listen"},
-		"endpoint alone":        {[]string{"-snapshot-endpoint=http://gcs:4443"}, "-snapshot-url"},
+		"only an endpoint":      {[]string{"-snapshot-endpoint=http://gcs:4443"}, "-snapshot-url"},
 		"endpoint of a folder":  {[]string{"-snapshot-endpoint=http://gcs:4443", "-snapshot-url=file:///snapshots"}, "-snapshot-url"},
 		"bad endpoint":          {[]string{"-snapshot-endpoint=gcs:4443", "-snapshot-url=gs://b"}, "-snapshot-endpoint"},
 		"snapshots nowhere":     {[]string{"-snapshot-url=s3://bucket"}, "-snapshot-url"},
@@ -53,7 +53,7 @@ func TestParseRefuses(t *testing.T) {
 		"bad level":             {[]string{"-log-level=loud"}, "loud"},
 	} {
 		if _, err := parse(append(good, tt.extra...), noEnv); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: error %v; want one that says %q", name, err, tt.want)
+			t.Errorf("%s: error %v; want one that contains %q", name, err, tt.want)
 		}
 	}
 	if _, err := parse(good, func(n string) (string, bool) { return "many", n == "SHARES" }); err == nil || !strings.Contains(err.Error(), "SHARES") {
@@ -67,7 +67,7 @@ func TestDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.keepRoot || !c.fence || c.storageDir != "" || c.maxAge != 720*time.Hour || c.handoverPeriod != 720*time.Hour {
-		t.Errorf("keep root token %t, fence %t, storage folder %q, greatest age %s, handover period %s; want false, true, none, 720h, 720h", c.keepRoot, c.fence, c.storageDir, c.maxAge, c.handoverPeriod)
+		t.Errorf("keep root token %t, fence %t, storage folder %q, maximum age %s, handover period %s; want false, true, none, 720h, 720h", c.keepRoot, c.fence, c.storageDir, c.maxAge, c.handoverPeriod)
 	}
 	c.storageDir = t.TempDir() + "/absent"
 	if _, err := c.markers(); err == nil || !strings.Contains(err.Error(), "-storage-dir") {

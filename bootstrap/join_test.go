@@ -9,7 +9,7 @@ import (
 )
 
 // A wrong unseal key hangs a joining Vault only once. It joins after the restart that its liveness probe would cause.
-func TestJoinAroundAWrongShare(t *testing.T) {
+func TestJoinDespiteAWrongKey(t *testing.T) {
 	parallel(t)
 	if testing.Short() {
 		t.Skip("waits until Vault is given up; left out with -short")

@@ -79,7 +79,7 @@ func TestRebuildDeletesItsPod(t *testing.T) {
 	p.await("serving", settle, serves)
 	for _, want := range []string{"never unsealed", "holds no data", "deleting this pod"} {
 		if !strings.Contains(p.log.String(), want) {
-			t.Errorf("the log does not say %q", want)
+			t.Errorf("the log does not contain %q", want)
 		}
 	}
 	complete(t, p)

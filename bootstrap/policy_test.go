@@ -47,7 +47,7 @@ func policyMatrix(t *testing.T, r *rig, active *pod) {
 		s, err := active.Client(r.secret(id)).Auth().Token().LookupSelf()
 		must(t, err)
 		if have, _ := s.TokenPolicies(); !slices.Equal(have, []string{policy}) {
-			t.Errorf("the token in %s has the policies %v, want %s alone", id, have, policy)
+			t.Errorf("the token in %s has the policies %v, want only %s", id, have, policy)
 		}
 	}
 	if err := active.Client(r.secret(r.Ring.Provisioner())).Sys().StepDown(); err == nil {

@@ -29,7 +29,7 @@ func TestProgram(t *testing.T) {
 	defer program.Close()
 	for _, part := range program.Progs {
 		if part.Type == elf.PT_INTERP {
-			t.Error("the program wants a loader, want it linked statically")
+			t.Error("the program is linked dynamically, want a static binary")
 		}
 	}
 }

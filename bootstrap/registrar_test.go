@@ -50,7 +50,7 @@ func TestRegistrar(t *testing.T) {
 			pod := fmt.Sprintf("https://127.0.0.1:%d/api/v1/namespaces/vault/pods/%s", port, p.Name)
 			client := &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
 			if !eventually(settle, func() bool { resp, err := client.Get(pod); return err == nil && resp.Body.Close() == nil }) {
-				t.Fatal("the registrar does not answer")
+				t.Fatal("the registrar does not respond")
 			}
 			body := `[{"op":"replace","path":"/metadata/labels/vault-active","value":"false"},{"op":"replace","path":"/metadata/labels/vault-sealed","value":"true"}]`
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodPatch, pod, strings.NewReader(body))

@@ -42,7 +42,7 @@ func TestToken(t *testing.T) {
 			t.Errorf("versions of the root token are %v, want one, destroyed", got)
 		}
 		if n := liveRoots(t, root); n != 1 {
-			t.Errorf("%d root tokens are alive, want the test's alone", n)
+			t.Errorf("%d root tokens are alive, want only the test's", n)
 		}
 	})
 	t.Run("an audit device writes the file", func(t *testing.T) {
@@ -107,10 +107,10 @@ func TestToken(t *testing.T) {
 		if s, err := p.Client(r.secret(r.Ring.Handover())).Auth().Token().LookupSelf(); err != nil {
 			t.Errorf("the new token is not alive: %v", err)
 		} else if have, _ := s.TokenPolicies(); len(have) != 1 || have[0] != "handover" || s.Data["orphan"] != true {
-			t.Errorf("it has policies %v, orphan: %v; want an orphan of handover alone", have, s.Data["orphan"])
+			t.Errorf("it has policies %v, orphan: %v; want an orphan with only the handover policy", have, s.Data["orphan"])
 		}
 		if r.secret(r.Ring.Provisioner()) != kept {
-			t.Error("the provisioner token was replaced although it lives")
+			t.Error("the provisioner token was replaced although it is valid")
 		}
 	})
 	t.Run("a changed policy is reported, and fixed by break-glass", func(t *testing.T) {
@@ -118,7 +118,7 @@ func TestToken(t *testing.T) {
 		restart()
 		s := p.await("telling", settle, reserved)
 		if !strings.Contains(s.Why, "policy admin") || !strings.Contains(s.Why, "kubectl exec") || !strings.Contains(s.Why, p.Name+" -c bootstrap -- /usr/local/bin/bootstrap break-glass") {
-			t.Errorf("the reason %q does not tell what differs and what to run", s.Why)
+			t.Errorf("the reason %q does not name the difference and the command to run", s.Why)
 		}
 		p.breakGlass()
 		restart() // or a minute later
@@ -146,14 +146,14 @@ func TestToken(t *testing.T) {
 			t.Errorf("the new token is not alive: %v", err)
 		}
 		if n := liveRoots(t, root); n != 1 {
-			t.Errorf("%d root tokens are alive, want the test's alone", n)
+			t.Errorf("%d root tokens are alive, want only the test's", n)
 		}
 	})
 	t.Run("root token kept on demand", func(t *testing.T) {
 		restart("-keep-root-token")
 		s := p.await("with a reservation", settle, reserved)
 		if !strings.Contains(s.Why, "--keep-root-token is set") {
-			t.Errorf("the reason %q does not tell that there is none", s.Why)
+			t.Errorf("the reason %q does not report the missing token", s.Why)
 		}
 		p.breakGlass()
 		restart()

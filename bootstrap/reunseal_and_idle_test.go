@@ -50,7 +50,7 @@ func TestReunseal(t *testing.T) {
 	}
 	slices.Sort(took)
 	median, p95 := took[len(took)/2], took[(len(took)*95+99)/100-1]
-	t.Logf("%d restarts, from the listener's first answer to unsealed: median %s, p95 %s, all %s", trials, median, p95, took)
+	t.Logf("%d restarts, from the listener's first response to unsealed: median %s, p95 %s, all %s", trials, median, p95, took)
 	if os.Getenv(measure) != "" && (median > 250*time.Millisecond || p95 > time.Second) {
 		t.Errorf("median %s and p95 %s, want 250 ms and 1 s at most", median, p95)
 	}

@@ -231,7 +231,7 @@ func (r *rig) active() *pod {
 
 // voters names the voters that the active Vault's raft knows.
 func (r *rig) voters() []string {
-	_, voters, _ := r.active().Raft(r.secret(r.Ring.Root())) // none until it answers
+	_, voters, _ := r.active().Raft(r.secret(r.Ring.Root())) // none until it responds
 	return voters
 }
 

@@ -33,7 +33,7 @@ func TestSnapshots(t *testing.T) {
 		t.Errorf("snapshot %+v, tokens %v", s.Snapshot, s.TokenTTLSeconds)
 	}
 	if got := len(r.versions()); got != 11 {
-		t.Errorf("custody holds %d secrets, want one more than without snapshots", got)
+		t.Errorf("the key store has %d secrets, want one more than without snapshots", got)
 	}
 	must(t, first.Client(r.secret(r.Ring.Root())).Sys().StepDown())
 	first.await("standby without tokens", settle, func(s status.Status) bool { return s.Role == "standby" && len(s.TokenTTLSeconds) == 0 })
@@ -77,7 +77,7 @@ func TestRestoreDrillIsReported(t *testing.T) {
 		return s.Snapshot != nil && s.Snapshot.Stored != nil && s.Snapshot.Stored.Drill != nil
 	}).Snapshot.Stored
 	if got.Drill.Restored != s.Snapshot.Name || got.Drill.Error != "" || !got.DrillDue.After(got.Drill.At) {
-		t.Errorf("it tells %+v, due %s; want %s restored, and another drill a day later", got.Drill, got.DrillDue, s.Snapshot.Name)
+		t.Errorf("the status is %+v, due %s; want %s restored, and another drill a day later", got.Drill, got.DrillDue, s.Snapshot.Name)
 	}
 }
 

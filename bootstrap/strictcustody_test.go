@@ -8,7 +8,7 @@ import (
 )
 
 // Secret Manager denies reads of nonexistent secrets, and only a tenth of the project's 600 reads a minute is left.
-func TestFirstStartWithStrictCustody(t *testing.T) {
+func TestFirstStartWithStrictKeyStore(t *testing.T) {
 	parallel(t)
 	r := newRig(t, 1)
 	r.Custody.Fault(
@@ -26,5 +26,5 @@ func TestFirstStartWithStrictCustody(t *testing.T) {
 	for _, call := range log {
 		calls[call.Method]++
 	}
-	t.Logf("custody was asked for %v", calls)
+	t.Logf("the key store received requests for %v", calls)
 }

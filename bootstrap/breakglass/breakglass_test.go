@@ -101,7 +101,7 @@ func TestBreakGlass(t *testing.T) {
 	r.must(err)
 	token := r.root()
 	if _, err := r.real.Client(token).Sys().ListPolicies(); err != nil {
-		t.Fatalf("custody holds no root token: %v", err)
+		t.Fatalf("the key store has no root token: %v", err)
 	}
 	r.idle()
 	t.Run("one line, with the name and the version, and no secret", func(t *testing.T) {

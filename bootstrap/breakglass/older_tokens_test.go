@@ -99,7 +99,7 @@ func TestBreakGlassAfterARestore(t *testing.T) {
 		_, err := r.run()
 		for _, want := range []string{"--admin-token-file", "secret vault-handover-token that it might accept (2, 1)", `enable_unauthenticated_access = ["generate-root"]`} {
 			if err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("error %v, want it to say %q", err, want)
+				t.Errorf("error %v, want it to contain %q", err, want)
 			}
 		}
 		r.idle()
@@ -126,7 +126,7 @@ func TestBreakGlassAfterARestore(t *testing.T) {
 	t.Run("while the connection of kubectl exec ends", func(t *testing.T) {
 		before := r.roots()
 		if err := r.runWithClosedStdout(); err != nil || !r.real.Alive(r.root()) {
-			t.Errorf("error %v, want the root token in custody", err)
+			t.Errorf("error %v, want the root token in the key store", err)
 		}
 		_, err := r.run("-revoke")
 		r.must(err)

@@ -48,7 +48,7 @@ func TestBehind(t *testing.T) {
 		"a standby that is further by now": {standby(120), []*fakeVault{active(100)}, ""},
 		"a standby that lags":              {standby(55), []*fakeVault{active(100), standby(99)}, "up to index 55 and must reach 100"},
 		"no active Vault":                  {standby(100), []*fakeVault{standby(100), broken}, "no Vault pod reports itself as active"},
-		"the own one does not answer":      {broken, []*fakeVault{active(100)}, "connection refused"},
+		"the local Vault is unreachable":   {broken, []*fakeVault{active(100)}, "connection refused"},
 		"one without others":               {standby(100), nil, ""},
 	} {
 		g := gate(c.own, c.peers...)

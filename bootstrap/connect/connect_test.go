@@ -44,7 +44,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestPeersLeaveThisPodOut(t *testing.T) {
+func TestPeersExcludeThisPod(t *testing.T) {
 	o := Options{VaultCA: "ca.crt"}
 	peers, err := o.Peers("vault-1", "https://vault-0.vault-internal:8200, https://vault-1.vault-internal:8200,https://vault-2.vault-internal:8200,")
 	if err != nil || len(peers) != 2 || peers["vault-0"] == nil || peers["vault-2"] == nil {

@@ -38,7 +38,7 @@ func TestConnectionRefusedIsEvidence(t *testing.T) {
 		t.Fatal(err)
 	}
 	if e := f.evidence(t.Context(), registrar.Said{}, true); e.notActive || e.active {
-		t.Errorf("a listener that does not answer is evidence: %+v", e)
+		t.Errorf("a listener that does not respond is evidence: %+v", e)
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)

@@ -37,7 +37,7 @@ func TestLabels(t *testing.T) {
 			w.elect("vault-1", "vault-0", "vault-2")
 			w.put("vault-1", "false")
 		}, "vault-1", "vault-1"},
-		"a standby leaves others alone": {func(w *world) {
+		"a standby does not change other pods": {func(w *world) {
 			w.put("vault-0", "true")
 			w.elect("vault-1", "vault-0", "vault-2")
 		}, "vault-2", "vault-0 vault-1"},
@@ -66,11 +66,11 @@ func TestLabels(t *testing.T) {
 			w.elect("vault-1")
 			w.set("vault-0", func(v *fakeVault) { v.active = false })
 		}, "vault-1", "vault-0 vault-1"},
-		"two that answer that they are active": {func(w *world) {
+		"two pods report that they are active": {func(w *world) {
 			w.elect("vault-0")
 			w.elect("vault-1", "vault-2")
 		}, "vault-1", "vault-0 vault-1"},
-		"of which the other answers last": {func(w *world) {
+		"the other active pod responds last": {func(w *world) {
 			w.elect("vault-0")
 			w.set("vault-0", func(v *fakeVault) { v.late = settle / 2 })
 			w.elect("vault-1", "vault-2")
@@ -110,7 +110,7 @@ func TestFirstWriteIsFast(t *testing.T) {
 		time.Sleep(time.Second)
 		// Vault has labelled its own pod a moment before.
 		if after := w.wroteWhen()[0].Sub(began); w.labels() != "vault-1" || after < peerDelay || after > peerDelay+2*settle+20*time.Millisecond {
-			t.Errorf("labelled %q, after %s; want vault-1 alone, soon after %s", w.labels(), after, peerDelay)
+			t.Errorf("labeled %q, after %s; want only vault-1, soon after %s", w.labels(), after, peerDelay)
 		}
 	})
 }
@@ -125,11 +125,11 @@ func TestGrace(t *testing.T) {
 		w.run(f)
 		time.Sleep(grace - 10*time.Millisecond)
 		if got := w.labels(); got != "" {
-			t.Errorf("labelled %q within the grace", got)
+			t.Errorf("labeled %q within the grace", got)
 		}
 		time.Sleep(100 * time.Millisecond)
 		if got := w.labels(); got != "vault-1" {
-			t.Errorf("labelled %q after the grace; want vault-1", got)
+			t.Errorf("labeled %q after the grace; want vault-1", got)
 		}
 	})
 }
@@ -145,7 +145,7 @@ func TestRepairIsReported(t *testing.T) {
 		log := w.log.String()
 		for _, want := range []string{"pod=vault-0", "from=true", "to=false", "by=vault-1", `evidence="sys/leader of vault-0 and vault-1 and vault-2 reports https://vault-1`} {
 			if !strings.Contains(log, want) {
-				t.Errorf("the log does not say %s:\n%s", want, log)
+				t.Errorf("the log does not contain %s:\n%s", want, log)
 			}
 		}
 		if strings.Count(log, "\n") != 1 {
@@ -171,7 +171,7 @@ func TestWithoutAPIServer(t *testing.T) {
 		w.mu.Unlock()
 		time.Sleep(every + 3*time.Second)
 		if got := w.labels(); got != "vault-1" {
-			t.Errorf("labelled %q after the API server came back", got)
+			t.Errorf("labeled %q after the API server came back", got)
 		}
 		log := w.log.String()
 		if strings.Count(log, "cannot update the labels") != 1 || strings.Count(log, "have recovered") == 0 || !strings.Contains(log, "level=WARN") {
@@ -216,7 +216,7 @@ func TestMissingPodIsNotAFailure(t *testing.T) {
 		w.run(f)
 		time.Sleep(longEnough)
 		if log := w.log.String(); log != "" {
-			t.Errorf("a pod that is being replaced is worth no line:\n%s", log)
+			t.Errorf("a pod that is being replaced must not be logged:\n%s", log)
 		}
 	})
 }

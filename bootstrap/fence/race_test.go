@@ -30,7 +30,7 @@ func TestTwoActives(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		got := strings.Join(twoActives(t, w, func(*Fence) {}), ", ")
 		if got != "vault-1: vault-0=false" || w.labels() != "vault-1" {
-			t.Errorf("wrote %s, labelled %q; want one write, and vault-1", got, w.labels())
+			t.Errorf("wrote %s, labeled %q; want one write, and vault-1", got, w.labels())
 		}
 	})
 }
@@ -54,7 +54,7 @@ func TestPausedFence(t *testing.T) {
 		w.before = func(by, pod, _ string) {
 			if by == "vault-1" && pod == "vault-0" {
 				once.Do(func() {
-					// Away and back to vault-0, which says so before it becomes active.
+					// Away and back to vault-0, which announces it before it becomes active.
 					w.set("vault-1", func(v *fakeVault) { v.active, v.names = false, "vault-0" })
 					w.put("vault-1", "false")
 					w.put("vault-0", "false")
@@ -67,7 +67,7 @@ func TestPausedFence(t *testing.T) {
 		w.run(f)
 		time.Sleep(longEnough)
 		if got := w.labels(); got != "vault-0" || len(w.wrote()) != 0 {
-			t.Errorf("labelled %q, wrote %v; want vault-0, untouched", got, w.wrote())
+			t.Errorf("labeled %q, wrote %v; want vault-0, untouched", got, w.wrote())
 		}
 		if m := w.metrics("vault-1"); !strings.Contains(m, `vaultproof_label_errors_total{kind="conflict"} 1`) {
 			t.Errorf("the write did not fail on the version:\n%s", m)
@@ -93,7 +93,7 @@ func TestLabelsAreReadBeforeEvidence(t *testing.T) {
 		w.run(f)
 		time.Sleep(longEnough)
 		if got := w.labels(); got != "vault-0" || len(w.wrote()) != 0 {
-			t.Errorf("labelled %q, wrote %v; want vault-0, untouched", got, w.wrote())
+			t.Errorf("labeled %q, wrote %v; want vault-0, untouched", got, w.wrote())
 		}
 	})
 }
@@ -126,7 +126,7 @@ func anyHistory(t *testing.T, prepare func(*world)) {
 			w.heal(names, active)
 			time.Sleep(3*time.Second + 2*every) // a call that hangs, and two rounds
 			if got := w.labels(); got != active {
-				t.Errorf("seed %d: labelled %q; want %s\n%s", seed, got, active, w.log.String())
+				t.Errorf("seed %d: labeled %q; want %s\n%s", seed, got, active, w.log.String())
 			}
 			before := len(w.wrote())
 			time.Sleep(time.Minute)
@@ -194,7 +194,7 @@ func TestActivationMeetsRepair(t *testing.T) {
 		w.run(w.fence("vault-1"))
 		time.Sleep(100 * time.Millisecond)
 		if got := w.labels(); got != "vault-1" {
-			t.Errorf("labelled %q after 100 ms; want vault-1, without the grace", got)
+			t.Errorf("labeled %q after 100 ms; want vault-1, without the grace", got)
 		}
 	})
 }
@@ -218,7 +218,7 @@ func TestStepDownMeetsRepair(t *testing.T) {
 		w.run(f)
 		time.Sleep(grace + 100*time.Millisecond)
 		if got := w.labels(); got != "vault-0" {
-			t.Errorf("labelled %q; want vault-0 alone within 100 ms", got)
+			t.Errorf("labeled %q; want only vault-0 within 100 ms", got)
 		}
 	})
 }
@@ -235,7 +235,7 @@ func TestWronglyClearedLabelIsRepaired(t *testing.T) {
 		w.run(old)
 		time.Sleep(2*peerDelay + 2*settle)
 		if w.labels() != "vault-0" {
-			t.Fatalf("labelled %q: the label was not cleared by mistake", w.labels())
+			t.Fatalf("labeled %q: the label was not cleared by mistake", w.labels())
 		}
 		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active, v.names = false, true, "vault-1" })
 		for _, pod := range []string{"vault-0", "vault-2"} {
@@ -246,7 +246,7 @@ func TestWronglyClearedLabelIsRepaired(t *testing.T) {
 		w.run(next)
 		time.Sleep(grace + 100*time.Millisecond)
 		if got := w.labels(); got != "vault-1" {
-			t.Errorf("labelled %q; want vault-1", got)
+			t.Errorf("labeled %q; want vault-1", got)
 		}
 	})
 }

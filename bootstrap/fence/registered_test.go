@@ -34,7 +34,7 @@ func TestTrueWhenVaultServes(t *testing.T) {
 			becoming(w)
 			time.Sleep(takes)
 			if got := w.labels(); got != "" {
-				t.Errorf("takes %s: labelled %q before it serves", takes, got)
+				t.Errorf("takes %s: labeled %q before it serves", takes, got)
 			}
 			w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
 			within := 100 * time.Millisecond
@@ -43,7 +43,7 @@ func TestTrueWhenVaultServes(t *testing.T) {
 			}
 			time.Sleep(within)
 			if got := w.labels(); got != "vault-1" {
-				t.Errorf("takes %s: labelled %q %s after it serves; want vault-1", takes, got, within)
+				t.Errorf("takes %s: labeled %q %s after it serves; want vault-1", takes, got, within)
 			}
 		})
 	}
@@ -59,11 +59,11 @@ func TestTrueWithoutOnePeer(t *testing.T) {
 		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
 		time.Sleep(100 * time.Millisecond)
 		if got := w.labels(); got != "vault-0 vault-1" {
-			t.Errorf("labelled %q; want vault-1 too within 100 ms", got)
+			t.Errorf("labeled %q; want vault-1 too within 100 ms", got)
 		}
 		time.Sleep(peerDelay + settle)
 		if got := w.labels(); got != "vault-1" {
-			t.Errorf("labelled %q; want vault-1 alone soon after", got)
+			t.Errorf("labeled %q; want only vault-1 soon after", got)
 		}
 		// Kubernetes delays a Service that changes twice in quick succession.
 		if when := w.wroteWhen(); len(when) != 2 || when[1].Sub(when[0]) < peerDelay {
@@ -73,7 +73,7 @@ func TestTrueWithoutOnePeer(t *testing.T) {
 }
 
 // With peers, the local Vault's claim is not enough.
-func TestTrueTakesMajority(t *testing.T) {
+func TestTrueRequiresMajority(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		becoming(w)
 		for _, pod := range []string{"vault-0", "vault-2"} {
@@ -82,7 +82,7 @@ func TestTrueTakesMajority(t *testing.T) {
 		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
 		time.Sleep(longEnough)
 		if got := w.labels(); got != "" {
-			t.Errorf("labelled %q without a majority", got)
+			t.Errorf("labeled %q without a majority", got)
 		}
 	})
 }
@@ -95,13 +95,13 @@ func TestFalseAtOnce(t *testing.T) {
 		w.run(w.fence("vault-1"))
 		time.Sleep(longEnough)
 		if got := w.labels(); got != "vault-1" {
-			t.Fatalf("labelled %q; want vault-1", got)
+			t.Fatalf("labeled %q; want vault-1", got)
 		}
 		w.set("vault-1", func(v *fakeVault) { v.hanged = true })
 		w.announce("vault-1", "false")
 		time.Sleep(20 * time.Millisecond)
 		if got := w.labels(); got != "" {
-			t.Errorf("labelled %q 20 ms after Vault announced false", got)
+			t.Errorf("labeled %q 20 ms after Vault announced false", got)
 		}
 	})
 }
@@ -142,13 +142,13 @@ func TestAnnouncedWithoutAPIServer(t *testing.T) {
 			}
 			want := map[string]string{"true": "vault-1", "false": ""}[last]
 			if got := w.labels(); got != want {
-				t.Errorf("labelled %q after the API server is back; want %q", got, want)
+				t.Errorf("labeled %q after the API server is back; want %q", got, want)
 			}
 			if p := w.of("vault-1"); p[registrar.Sealed] != "false" || p[registrar.Version] != "1.21.2" {
 				t.Errorf("labels %v", p)
 			}
 			if last == "false" && slices.Contains(w.wrote(), "vault-1: vault-1=true") {
-				t.Errorf("wrote %v; the true was long out of date", w.wrote())
+				t.Errorf("wrote %v; the value true was stale", w.wrote())
 			}
 			if s := w.status("vault-1"); len(s.Labels.Pending) != 0 || !s.Labels.PendingSince.IsZero() {
 				t.Errorf("still pending: %v", s.Labels.Pending)
@@ -165,12 +165,12 @@ func TestOthersAreRefused(t *testing.T) {
 		w.set("vault-1", func(v *fakeVault) { v.hanged, v.active = false, true })
 		time.Sleep(100 * time.Millisecond)
 		if got := w.labels(); got != "vault-1" {
-			t.Errorf("labelled %q; want vault-1", got)
+			t.Errorf("labeled %q; want vault-1", got)
 		}
 		w.announce("vault-1", "false")
 		time.Sleep(20 * time.Millisecond)
 		if got := w.labels(); got != "" {
-			t.Errorf("labelled %q; want none", got)
+			t.Errorf("labeled %q; want none", got)
 		}
 		if m := w.metrics("vault-1"); !strings.Contains(m, `vaultproof_label_errors_total{kind="invalid"}`) {
 			t.Errorf("metrics:\n%s", m)
@@ -217,7 +217,7 @@ func TestActivationFails(t *testing.T) {
 		before := w.reads.Load()
 		time.Sleep(time.Minute)
 		if n := w.reads.Load() - before; w.labels() != "" || n > 100 {
-			t.Errorf("labelled %q, %d reads of pods in a minute; want none, and three every two seconds", w.labels(), n)
+			t.Errorf("labeled %q, %d reads of pods in a minute; want none, and three every two seconds", w.labels(), n)
 		}
 	})
 }
@@ -249,7 +249,7 @@ func TestRegisteredAlone(t *testing.T) {
 		w.run(f)
 		time.Sleep(time.Second)
 		if got := w.labels(); got != "vault-0 vault-1" {
-			t.Errorf("labelled %q; want vault-1, and vault-0 untouched", got)
+			t.Errorf("labeled %q; want vault-1, and vault-0 untouched", got)
 		}
 	})
 }
@@ -266,7 +266,7 @@ func TestPublishedOrRepaired(t *testing.T) {
 		w.put("vault-1", "false")
 		time.Sleep(longEnough)
 		if log := w.log.String(); strings.Count(log, "label repaired") != 1 || w.labels() != "vault-1" {
-			t.Errorf("labelled %q, log:\n%s", w.labels(), log)
+			t.Errorf("labeled %q, log:\n%s", w.labels(), log)
 		}
 	})
 }

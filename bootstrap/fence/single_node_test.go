@@ -29,12 +29,12 @@ func TestTheOnlyVault(t *testing.T) {
 			}
 			time.Sleep(4 * time.Second)
 			if got := w.labels(); got != "vault-1" {
-				t.Errorf("%s: labelled %q; want vault-1", name, got)
+				t.Errorf("%s: labeled %q; want vault-1", name, got)
 			}
 			w.put("vault-1", "false")
 			time.Sleep(maxRoundGap)
 			if got := w.labels(); got != "vault-1" {
-				t.Errorf("%s: labelled %q after it was tampered with; want it believed for as long as it is alone", name, got)
+				t.Errorf("%s: labeled %q after it was tampered with; want it trusted while it is the only pod", name, got)
 			}
 		})
 	}
@@ -74,7 +74,7 @@ func TestTimeBeforePartitionDoesNotCount(t *testing.T) {
 		w.put("vault-1", "false") // as the next leader's fence would
 		time.Sleep(10 * time.Second)
 		if got := w.labels(); got != "" {
-			t.Errorf("labelled %q; want none", got)
+			t.Errorf("labeled %q; want none", got)
 		}
 	})
 }

@@ -58,7 +58,7 @@ type fakeVault struct {
 	names        string // the leader that this Vault reports
 	sealed       bool
 	dead, hanged bool
-	late         time.Duration // of its answers
+	late         time.Duration // delay of its responses
 	version      string        // 1.21.1+ent if empty
 }
 
@@ -272,7 +272,7 @@ func (a asker) state(ctx context.Context) (fakeVault, error) {
 	a.w.mu.Unlock()
 	if cut || v.hanged {
 		select {
-		case <-moved: // as a Vault that held its lock answers when it is done
+		case <-moved: // as a Vault that held its lock responds when it is done
 			return a.state(ctx)
 		case <-ctx.Done():
 			return v, ctx.Err()
@@ -329,7 +329,7 @@ func (s *safeBuffer) String() string {
 	return s.b.String()
 }
 
-// slow is a Vault whose answer is noticed late.
+// slow is a Vault whose response is noticed late.
 type slow struct {
 	Own
 	by time.Duration
@@ -340,7 +340,7 @@ func (s slow) Leader(ctx context.Context) (vault.Leader, error) {
 	return s.Own.Leader(context.WithoutCancel(ctx))
 }
 
-// then does something once a Vault has answered.
+// then does something once a Vault has responded.
 type then struct {
 	LeaderAsker
 	do func()

@@ -26,7 +26,7 @@ type standIn struct {
 	active bool
 	sealed bool
 	denies bool
-	steps  int // step-downs asked for
+	steps  int // requested step-downs
 	// onStep simulates the nth step-down, counted from 1.
 	onStep func(v *standIn, n int)
 	leader string
@@ -71,7 +71,7 @@ func (v *standIn) StepDown(context.Context, []byte) error {
 
 func (v *standIn) set(active bool, leader string) { v.active, v.leader = active, leader }
 
-// later changes the stand-in after d, as a step-down does that was answered.
+// later changes the fake after d, like an accepted step-down.
 func (v *standIn) later(d time.Duration, change func()) {
 	time.AfterFunc(d, func() {
 		v.mu.Lock()
@@ -193,7 +193,7 @@ func TestFails(t *testing.T) {
 			_, _, err := attempt(t, tt.vault, true, tt.token)
 			for _, want := range tt.want {
 				if err == nil || !strings.Contains(err.Error(), want) {
-					t.Errorf("error %v; want one that says %q", err, want)
+					t.Errorf("error %v; want one that contains %q", err, want)
 				}
 			}
 			if err != nil && strings.Contains(err.Error(), "the-token") {
@@ -212,7 +212,7 @@ func TestFails(t *testing.T) {
 	}
 }
 
-// hung never answers.
+// hung never responds.
 type hung struct{}
 
 func (hung) Leader(ctx context.Context) (vault.Leader, error) {

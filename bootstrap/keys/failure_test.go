@@ -7,9 +7,9 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
 
-// TestFailureHasTheWordsThatTheLabMatches guards the crash matrix, which recognizes a key store
+// TestFailureMessageMatchesTheLab guards the crash matrix, which recognizes a key store
 // failure in the sidecar's status by "custody" and the kind of failure.
-func TestFailureHasTheWordsThatTheLabMatches(t *testing.T) {
+func TestFailureMessageMatchesTheLab(t *testing.T) {
 	for kind, cause := range map[string]error{"denied": custody.ErrDenied, "unavailable": custody.ErrUnavailable} {
 		text := (&Failure{ID: "vault-root-token", Err: cause}).Error()
 		if !strings.Contains(text, "custody") || !strings.Contains(text, kind) {

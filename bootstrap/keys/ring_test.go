@@ -57,7 +57,7 @@ func TestInventoryCountsDisabledVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if inv, err := r.Inventory(t.Context()); err != nil || inv.Shares != 1 || inv.Live != 0 {
-		t.Errorf("inventory %+v, error %v; a disabled share is the share of an initialised Vault", inv, err)
+		t.Errorf("inventory %+v, error %v; a disabled share is the share of an initialized Vault", inv, err)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestRetire(t *testing.T) {
 	}
 	versions, err := c.Versions(t.Context(), r.Share(0))
 	if err != nil || len(versions) != 3 || versions[0].State != custody.Enabled || versions[1].State != custody.Disabled || versions[2].State != custody.Disabled {
-		t.Errorf("versions %+v, error %v; want the newest alone enabled", versions, err)
+		t.Errorf("versions %+v, error %v; want only the newest enabled", versions, err)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestPutDetectsFailedWrites(t *testing.T) {
 			r, h, _ := newRing(t)
 			h.Fault(secretmanager.Fault{Mode: mode, Method: "AddSecretVersion", Count: 1})
 			if err := r.Put(t.Context(), r.Share(0), []byte("the share")); err == nil {
-				t.Error("no error although the write went wrong")
+				t.Error("no error although the write failed")
 			}
 			h.Heal()
 			if err := r.Put(t.Context(), r.Share(0), []byte("the share")); err != nil {
@@ -118,7 +118,7 @@ func TestPutDetectsFailedWrites(t *testing.T) {
 		h.Fault(secretmanager.Fault{Mode: secretmanager.FaultCorrupt})
 		err := r.Put(t.Context(), r.Share(0), []byte("the share"))
 		if Kind(err) != "corrupt" || !strings.Contains(err.Error(), r.Share(0)) {
-			t.Errorf("error %v; want one that calls %s corrupt", err, r.Share(0))
+			t.Errorf("error %v; want one that reports %s as corrupt", err, r.Share(0))
 		}
 	})
 }
@@ -174,7 +174,7 @@ func TestWritesNeedNoCreatePermission(t *testing.T) {
 	denyCreating()
 	for name, write := range writes {
 		if err := write(); Kind(err) != "denied" || !strings.Contains(err.Error(), "cannot create") {
-			t.Errorf("%s, without the secret: error %v; want it to say that creating is denied", name, err)
+			t.Errorf("%s, without the secret: error %v; want it to report that creating is denied", name, err)
 		}
 	}
 	h.Heal()
@@ -228,7 +228,7 @@ func TestFindClaim(t *testing.T) {
 		t.Fatal(err)
 	}
 	if claim, err := r.FindClaim(t.Context()); err != nil || claim.Holder != "vault-0" {
-		t.Errorf("claim %+v, error %v; want that of vault-0", claim, err)
+		t.Errorf("claim %+v, error %v; want vault-0's claim", claim, err)
 	}
 	h.Heal()
 	h.Fault(secretmanager.Fault{Mode: secretmanager.FaultDeny, Method: "AccessSecretVersion"})
@@ -331,7 +331,7 @@ func TestTake(t *testing.T) {
 		}
 		h.Heal()
 		if claim, err := r.Take(t.Context(), "vault-0", now); err != nil || claim.Holder != "vault-0" {
-			t.Errorf("claim %+v, error %v; want the own claim resumed", claim, err)
+			t.Errorf("claim %+v, error %v; want this pod's claim resumed", claim, err)
 		}
 	})
 }
@@ -348,7 +348,7 @@ func TestTwoClaimantsAgree(t *testing.T) {
 	}
 	for range 2 {
 		if claim, err := r.ReadClaim(t.Context()); err != nil || claim.Holder != "vault-0.vault@1a2b" {
-			t.Errorf("claim %+v, error %v; want that of the first to sign", claim, err)
+			t.Errorf("claim %+v, error %v; want the first signer's claim", claim, err)
 		}
 		if claim, err := r.Take(t.Context(), "other-0", now); err != nil || claim.Holder == "other-0" {
 			t.Errorf("claim %+v, error %v; want the loser to see that it lost", claim, err)

@@ -24,7 +24,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 )
 
-// apiServer answers for the pods of one namespace as Kubernetes does: its own
+// apiServer serves the pods of one namespace as Kubernetes does: its own
 // types, its own error objects, and the library that it applies patches with.
 type apiServer struct {
 	t     *testing.T
@@ -36,7 +36,7 @@ type apiServer struct {
 	pods    map[string]*corev1.Pod
 	version int
 	calls   []string
-	// deny, if set, answers a request instead.
+	// deny, if set, handles the request instead.
 	deny func(w http.ResponseWriter, r *http.Request) bool
 	// refuseLabel makes validation fail.
 	refuseLabel bool

@@ -49,7 +49,7 @@ func TestSetLabels(t *testing.T) {
 		t.Errorf("on an old version: error %v; want ErrConflict", err)
 	}
 	if s.label("vault-0", label) != "true" {
-		t.Error("a write on an old version went through")
+		t.Error("a write with a stale version succeeded")
 	}
 }
 
@@ -82,7 +82,7 @@ func TestSetLabelsRefused(t *testing.T) {
 	s.refuseLabel = true
 	err := c.SetLabels(t.Context(), p, map[string]string{label: "true"})
 	if !errors.Is(err, ErrInvalid) || errors.Is(err, ErrConflict) || !strings.Contains(err.Error(), "is invalid") {
-		t.Errorf("error %v; want ErrInvalid with the API server's words", err)
+		t.Errorf("error %v; want ErrInvalid with the API server's message", err)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestTokenIsReread(t *testing.T) {
 	reread(t, c)
 }
 
-func TestAnswers(t *testing.T) {
+func TestErrorResponses(t *testing.T) {
 	for name, tt := range map[string]struct {
 		answer func(w http.ResponseWriter)
 		want   error
@@ -221,7 +221,7 @@ func TestIPv6Host(t *testing.T) {
 	}
 }
 
-// The metadata alone is asked for, with plain JSON for errors.
+// Only the metadata is requested, with plain JSON for errors.
 func TestAccept(t *testing.T) {
 	s := newAPIServer(t, "vault-0")
 	var got string

@@ -45,7 +45,7 @@ func TestRunStoresKeysBeforeItStops(t *testing.T) {
 		s := &script{holding: true, facts: func() Facts { return Facts{KeysInHand: true} }}
 		s.do = func(ctx context.Context, step Step) error {
 			if ctx.Err() != nil {
-				t.Error("the step's context is over although keys are in hand")
+				t.Error("the step's context ended before the keys were stored")
 			}
 			if len(s.steps) < 4 {
 				return errors.New("custody is down")
@@ -99,7 +99,7 @@ func TestRunReportsEachChangeOnce(t *testing.T) {
 			}
 		}, quiet)
 		if len(news) != 3 || news[0] != "" || news[1] != "denied" || news[2] != "unavailable" {
-			t.Errorf("news were %q, want one for the state and one for each kind of trouble", news)
+			t.Errorf("reported %q, want one for the state and one for each kind of error", news)
 		}
 	})
 }

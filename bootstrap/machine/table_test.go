@@ -13,7 +13,7 @@ import (
 // holder is vault-0's identity, and twin is a pod of the same name in another cluster.
 const holder, twin = "vault-0.safe@1a2b3c4d", "vault-0.safe@5e6f7a8b"
 
-// base is an ordinal 0 whose Vault answers and is empty.
+// base is an ordinal 0 whose Vault responds and is empty.
 func base() Facts {
 	return Facts{Pod: "vault-0", Holder: holder, Shares: 5, Threshold: 3, Prefix: "vault", Answers: true, Sealed: true}
 }
@@ -97,7 +97,7 @@ func TestDecide(t *testing.T) {
 			}
 			for _, part := range tt.why {
 				if !strings.Contains(d.Text, part) {
-					t.Errorf("the reason %q does not say %q", d.Text, part)
+					t.Errorf("the reason %q does not contain %q", d.Text, part)
 				}
 			}
 		})
@@ -151,7 +151,7 @@ func TestDiagramHasEveryState(t *testing.T) {
 	}
 	for _, r := range Table {
 		if !slices.Contains(drawn, string(r.State)) {
-			t.Errorf("row %s is in state %s, which the picture does not have", r.Name, r.State)
+			t.Errorf("row %s is in state %s, which the diagram lacks", r.Name, r.State)
 		}
 	}
 }

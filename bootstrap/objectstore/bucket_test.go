@@ -30,7 +30,7 @@ func TestBucketSeesItsPrefixOnly(t *testing.T) {
 	}
 }
 
-func TestBucketExplains(t *testing.T) {
+func TestBucketErrors(t *testing.T) {
 	srv := server(t)
 	s := open(t, Options{URL: "gs://missing/p", Endpoint: srv.URL})
 	if err := s.Put(t.Context(), "x", strings.NewReader("x")); !errors.Is(err, ErrNotFound) {
@@ -106,7 +106,7 @@ func TestBucketHasAClock(t *testing.T) {
 	defer srv.Close()
 	s := open(t, Options{URL: "gs://b/p", Endpoint: srv.URL})
 	if off := time.Until(Now(s)); off > time.Second {
-		t.Errorf("before any answer the time is ahead by %s, want this node's", off)
+		t.Errorf("before any response the time is ahead by %s, want this node's", off)
 	}
 	if _, err := s.List(t.Context(), ""); err != nil {
 		t.Fatal(err)

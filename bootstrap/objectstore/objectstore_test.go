@@ -88,7 +88,7 @@ func TestStore(t *testing.T) {
 func TestAbsent(t *testing.T) {
 	each(t, func(t *testing.T, s Store) {
 		if _, err := s.Get(t.Context(), "none"); !errors.Is(err, ErrNotFound) || !strings.Contains(err.Error(), s.URL("none")) {
-			t.Errorf("Get: error %v; want one that says not found, and where", err)
+			t.Errorf("Get: error %v; want one that reports a missing object with the location", err)
 		}
 		if err := s.Delete(t.Context(), "none"); !errors.Is(err, ErrNotFound) {
 			t.Errorf("Delete: error %v", err)
@@ -165,7 +165,7 @@ func TestFailedPutKeepsOldObjectAndRemovesTempFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := names(t, s, ""); !slices.Equal(got, []string{"a"}) {
-		t.Errorf("it lists %q; unfinished ones are no objects", got)
+		t.Errorf("it lists %q; incomplete uploads must not be listed", got)
 	}
 	if err := s.Put(t.Context(), "a", &torn{n: 3, err: io.ErrUnexpectedEOF}); err == nil {
 		t.Error("no error")
@@ -175,7 +175,7 @@ func TestFailedPutKeepsOldObjectAndRemovesTempFiles(t *testing.T) {
 	}
 	left, _ := filepath.Glob(filepath.Join(dir, unfinished+"*"))
 	if !slices.Equal(left, []string{young}) {
-		t.Errorf("left are %q; want the young one of another writer only", left)
+		t.Errorf("%q remain; want only the recent file of another writer", left)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestFolderHasAClock(t *testing.T) {
 	}
 }
 
-func TestOpenExplains(t *testing.T) {
+func TestOpenErrors(t *testing.T) {
 	for _, o := range []Options{
 		{URL: ""}, {URL: "/var/snapshots"}, {URL: "s3://bucket"}, {URL: "file://host/path"}, {URL: "gs:///prefix"}, {URL: "file:relative"}, {URL: "gs://b\x7f"},
 		{URL: "gs://b", Endpoint: "storage.test:443"}, {URL: "gs://b", Endpoint: "http://host/path"},

@@ -193,7 +193,7 @@ func (s *cloudStorage) list(w http.ResponseWriter, r *http.Request) {
 	answer(w, &page)
 }
 
-// object returns the requested object. If there is none, it responds with 404.
+// object returns the requested object, or responds with 404 if it does not exist.
 func (s *cloudStorage) object(w http.ResponseWriter, r *http.Request) (name string, o stored, ok bool) {
 	name = r.PathValue("name")
 	if o, ok = s.buckets[r.PathValue("bucket")][name]; !ok {

@@ -28,6 +28,6 @@ func TestLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Load(dir); err == nil {
-		t.Error("an empty policy was taken; it would lock the provisioner out")
+		t.Error("an empty policy was accepted; it would lock the provisioner out")
 	}
 }

@@ -32,7 +32,7 @@ func TestRenewReportsSecretUse(t *testing.T) {
 	used := 0
 	p := &Provisioner{Ring: &keys.Ring{Store: store, Prefix: "vault", Used: func() { used++ }}, Custody: store, Log: slog.New(slog.DiscardHandler)}
 	if _, err := p.Renew(t.Context()); err == nil {
-		t.Fatal("no error, although custody has no token")
+		t.Fatal("no error, although the key store has no token")
 	}
 	if used == 0 {
 		t.Error("Ring.Used was not called")

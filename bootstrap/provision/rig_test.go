@@ -52,7 +52,7 @@ func (r *rig) must(err error) {
 	}
 }
 
-// ensure runs one pass that must succeed. The reservation must contain all words, or be empty if there are none.
+// ensure runs one pass that must succeed. The reservation must contain all words, or be empty if no words are given.
 func (r *rig) ensure(words ...string) Result {
 	r.t.Helper()
 	got, err := r.Ensure(r.t.Context())
@@ -62,7 +62,7 @@ func (r *rig) ensure(words ...string) Result {
 	}
 	for _, w := range words {
 		if !strings.Contains(got.Reservation, w) {
-			r.t.Errorf("reservation %q does not say %q", got.Reservation, w)
+			r.t.Errorf("reservation %q does not contain %q", got.Reservation, w)
 		}
 	}
 	return got

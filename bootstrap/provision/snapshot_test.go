@@ -41,7 +41,7 @@ func TestSnapshotToken(t *testing.T) {
 		r.kill(r.secret(r.Ring.Provisioner()))
 		got, err := r.Ensure(t.Context())
 		if _, alive := got.Tokens["provisioner"]; !errors.Is(err, ErrDead) || alive || len(got.Tokens) != 2 {
-			t.Errorf("tokens %v, error %v; want the two that live", got.Tokens, err)
+			t.Errorf("tokens %v, error %v; want the two valid ones", got.Tokens, err)
 		}
 	})
 	t.Run("unknown expiries are not returned", func(t *testing.T) {

@@ -41,7 +41,7 @@ func TestParseLookup(t *testing.T) {
 		})
 	}
 	if _, err := parseLookup(provisioner, nil); err == nil {
-		t.Error("an empty answer was judged")
+		t.Error("an empty response was accepted")
 	}
 }
 
@@ -66,7 +66,7 @@ func TestOld(t *testing.T) {
 		0: math.MaxInt64, time.Minute: 0, time.Hour: 0, 3 * time.Hour: 2 * time.Hour,
 	} {
 		if got := made.old(maxAge, now); got != want {
-			t.Errorf("with a greatest age of %s it is to be replaced in %s, want %s", maxAge, got, want)
+			t.Errorf("with a maximum age of %s it is to be replaced in %s, want %s", maxAge, got, want)
 		}
 	}
 }

@@ -53,11 +53,11 @@ func TestTokenLifecycle(t *testing.T) {
 		calls, err := r.custody.Admin.AccessLogSince(t.Context(), since)
 		r.must(err)
 		if len(calls) == 0 {
-			t.Error("custody was not asked at all")
+			t.Error("the key store received no request")
 		}
 		for _, c := range calls {
 			if c.Method != "AccessSecretVersion" && !strings.HasPrefix(c.Method, "List") {
-				t.Errorf("custody was asked for %s of %s", c.Method, c.Resource)
+				t.Errorf("the key store received requests for %s of %s", c.Method, c.Resource)
 			}
 		}
 	})
@@ -141,7 +141,7 @@ func TestTokenLifecycle(t *testing.T) {
 		r.MaxAge = 0
 		r.ensure() // by the older version
 		if err := r.fit(r.secret(r.Ring.Provisioner()), "provisioner"); err != nil || !strings.HasSuffix(r.states(r.Ring.Provisioner()), "disabled disabled enabled") {
-			t.Errorf("versions %s, error %v; want a good new one alone", r.states(r.Ring.Provisioner()), err)
+			t.Errorf("versions %s, error %v; want only a valid new one", r.states(r.Ring.Provisioner()), err)
 		}
 	})
 	t.Run("custody damages whatever is read", func(t *testing.T) {

@@ -27,7 +27,7 @@ func trusted(t *testing.T, a Access) *x509.CertPool {
 	raw, err := os.ReadFile(filepath.Join(a.Dir, "ca.crt"))
 	pool := x509.NewCertPool()
 	if err != nil || !pool.AppendCertsFromPEM(raw) || bytes.Contains(raw, []byte("PRIVATE")) {
-		t.Fatalf("ca.crt: %q, error %v; want a certificate alone", raw, err)
+		t.Fatalf("ca.crt: %q, error %v; want only a certificate", raw, err)
 	}
 	if token, err := os.ReadFile(filepath.Join(a.Dir, "token")); err != nil || len(token) == 0 {
 		t.Fatalf("token: %q, error %v", token, err)
@@ -160,7 +160,7 @@ func TestFinalAnnouncementGetsAResponse(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: vault}, Timeout: 10 * time.Second}
 	response, err := client.Get("https://" + address)
 	if err != nil || response.StatusCode != http.StatusAccepted {
-		t.Fatalf("Vault's last word got %v (%v), want its answer", response, err)
+		t.Fatalf("Vault's final announcement got %v (%v), want a response", response, err)
 	}
 	response.Body.Close()
 	if err := <-served; err != nil {

@@ -69,7 +69,7 @@ func (r *rig) direct() {
 	r.mounted = r.api.dir
 }
 
-// asked counts the requests that it took without answering.
+// asked counts the requests that it received without responding.
 func (a *apiServer) asked() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -51,7 +51,7 @@ func TestLearn(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	if s.On() || s.Off() || s.Seq != 0 {
-		t.Errorf("%+v; health alone says nothing of vault-active, and is nothing that Vault announced", s)
+		t.Errorf("%+v; a health response must neither set vault-active nor count as an announcement", s)
 	}
 	m.Announce(map[string]string{Sealed: "false"})
 	m.Learn(0, vault.Health{Sealed: true})
@@ -81,7 +81,7 @@ func TestDrain(t *testing.T) {
 			m.Carried(2)
 		}, 1300 * time.Millisecond},
 		"sealed, not carried": {map[string]string{Sealed: "false"}, func(m *Memory) { m.Announce(map[string]string{Sealed: "true"}) }, time.Second + flushFor},
-		"its health tells first": {map[string]string{Sealed: "false"}, func(m *Memory) {
+		"sys/health reports it first": {map[string]string{Sealed: "false"}, func(m *Memory) {
 			m.Learn(1, vault.Health{Initialised: true, Sealed: true})
 			time.Sleep(3 * time.Second)
 			m.Announce(map[string]string{Sealed: "true"})

@@ -160,7 +160,7 @@ func (r *rig) active() bool {
 }
 
 // activations counts how often Vault has completed the setup that precedes serving. Unlike polling,
-// the log orders that event exactly: Vault writes the line before it answers as the active node.
+// the log orders that event exactly: Vault writes the line before it responds as the active node.
 func (r *rig) activations() int {
 	log, _ := os.ReadFile(r.Path(podName + ".log")) // missing until Vault starts
 	return bytes.Count(log, []byte("post-unseal setup complete"))

@@ -27,7 +27,7 @@ func TestVault(t *testing.T) {
 	r.api.away(true)
 	r.startSidecar()
 	r.startVault()
-	r.await("Vault answers, without the API server", settles, r.answers)
+	r.await("Vault responds, without the API server", settles, r.answers)
 
 	init, err := r.client.Sys().Init(&api.InitRequest{SecretShares: 1, SecretThreshold: 1})
 	must(t, err)
@@ -41,7 +41,7 @@ func TestVault(t *testing.T) {
 	}
 	unseal()
 	if got := r.api.labels(); len(got) != 0 {
-		t.Errorf("labels %v while the API server is away", got)
+		t.Errorf("labels %v while the API server is unreachable", got)
 	}
 	r.back(asActive)
 
@@ -66,7 +66,7 @@ func TestVault(t *testing.T) {
 		r.api.away(true)
 		r.becomesActive()
 		if !r.api.has(asStandby) {
-			t.Errorf("labels %v while the API server is away", r.api.labels())
+			t.Errorf("labels %v while the API server is unreachable", r.api.labels())
 		}
 		r.back(asActive)
 		if h := r.api.history()[before:]; len(h) != 2 || h[0].value != "false" || h[1].value != "true" {
@@ -88,7 +88,7 @@ func TestVault(t *testing.T) {
 		r.await("sealed and standby", settles, func() bool { return r.api.has(map[string]string{registrar.Active: "false", registrar.Sealed: "true"}) })
 		r.api.away(true)
 		r.startVault()
-		r.await("Vault answers, without the API server", settles, r.answers)
+		r.await("Vault responds, without the API server", settles, r.answers)
 		unseal()
 		r.back(asActive)
 	})
@@ -96,7 +96,7 @@ func TestVault(t *testing.T) {
 		r.vault.Kill()
 		r.await("no longer labelled active", settles, func() bool { return r.api.has(map[string]string{registrar.Active: "false"}) })
 		r.startVault()
-		r.await("Vault answers", settles, r.answers)
+		r.await("Vault responds", settles, r.answers)
 		unseal()
 		r.await("labels", settles, func() bool { return r.api.has(asActive) })
 	})
@@ -124,7 +124,7 @@ func (r *rig) becomesActive() {
 	r.await("Vault is active", settles, r.active)
 }
 
-// back lets the API server answer again, and waits for the labels.
+// back lets the API server respond again, and waits for the labels.
 func (r *rig) back(want map[string]string) {
 	r.T.Helper()
 	r.api.away(false)

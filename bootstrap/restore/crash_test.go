@@ -75,7 +75,7 @@ func emptied(t *testing.T, p *pod) {
 	eventually(t, "empty Vault", func() error {
 		turn, ready := p.state()
 		if turn.Facts.Fresh != "" && ready {
-			t.Error("a Vault without its data is called ready")
+			t.Error("a Vault without its data is reported as ready")
 		}
 		if turn.Decision.Name != "empty-keys-exist" {
 			return fmt.Errorf("it is in %s", turn.Decision.Name)

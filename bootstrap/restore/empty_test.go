@@ -44,7 +44,7 @@ func peers(t *testing.T, states map[string]string) map[string]*vault.Client {
 				return
 			}
 			if req.URL.Path != "/v1/sys/storage/raft/join" {
-				t.Errorf("%s was asked for %s", pod, req.URL.Path)
+				t.Errorf("%s received a request for %s", pod, req.URL.Path)
 			}
 			_, _ = io.Copy(io.Discard, req.Body) // else the server does not notice that the client is gone
 			switch {
@@ -145,7 +145,7 @@ func TestLeftoversOfAnEarlierRestore(t *testing.T) {
 			must(t, dir.Begin(storage.Fresh{Purpose: storage.Restore, Loaded: tt.loaded, At: time.Now()}))
 			r := &restore{vault: peers(t, map[string]string{own: tt.vault})[own], dir: dir, discard: tt.discard}
 			if err := r.ownEmpty(t.Context()); err == nil || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("error %v; want one that says %q", err, tt.says)
+				t.Errorf("error %v; want one that contains %q", err, tt.says)
 			}
 			if mark, _, err := dir.Fresh(); err != nil || mark.Loaded != tt.keeps {
 				t.Errorf("what was loaded is kept: %t, error %v; want %t", mark.Loaded, err, tt.keeps)

@@ -13,7 +13,7 @@ func TestParse(t *testing.T) {
 		want string // in the error
 	}{
 		"no snapshot":    {[]string{"-from="}, "-from"},
-		"a name alone":   {[]string{"-from=vault-x.snap"}, "-snapshot-url"},
+		"only a name":    {[]string{"-from=vault-x.snap"}, "-snapshot-url"},
 		"another pod":    {[]string{"-pod-name=vault-1"}, "ordinal 0"},
 		"no storage":     {[]string{"-storage-dir="}, "-storage-dir"},
 		"odd seal":       {[]string{"-threshold=6"}, "-threshold"},

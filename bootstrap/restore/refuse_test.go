@@ -75,7 +75,7 @@ func TestRefusals(t *testing.T) {
 		must(t, r.Ring.Put(t.Context(), r.Ring.Share(4), []byte("a bad paste")))
 		err := attempt(r, store, taken.Name).run(t.Context())
 		if !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), r.Ring.Share(0)) || !strings.Contains(err.Error(), "not valid base64") {
-			t.Errorf("error %v; want one that says that the shares do not fit", err)
+			t.Errorf("error %v; want one that reports that the shares do not fit", err)
 		}
 		untouched(t)
 	})
@@ -108,7 +108,7 @@ func TestForeignFoundLate(t *testing.T) {
 	}
 	err := attempt(r, store, dumb).run(t.Context())
 	if !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "/status") {
-		t.Errorf("error %v; want one that says that the shares do not fit, and what comes next", err)
+		t.Errorf("error %v; want one that reports that the shares do not fit, and what comes next", err)
 	}
 	t.Log(err)
 	emptied(t, r.pods[0])
@@ -130,7 +130,7 @@ func TestNotLoaded(t *testing.T) {
 		a := attempt(r, store, name)
 		a.vault = p.full(t)
 		if err := a.run(t.Context()); !errors.Is(err, ErrNotLoaded) || errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "without space") {
-			t.Errorf("%s: error %v; want one that says that Vault did not load it", name, err)
+			t.Errorf("%s: error %v; want one that reports that Vault did not load it", name, err)
 		}
 		emptied(t, p)
 	}

@@ -188,7 +188,7 @@ func TestRestore(t *testing.T) {
 		eventually(t, "answer", func() error { _, err := r.pods[0].own(t).SealStatus(t.Context()); return err })
 		err := attempt(r, store, taken.Name).run(t.Context())
 		if !errors.Is(err, ErrHasData) || !strings.Contains(err.Error(), "PVC") {
-			t.Errorf("error %v; want a refusal, for the others have data", err)
+			t.Errorf("error %v; want a refusal because other pods have data", err)
 		}
 	})
 	if log := r.pods[0].log.String(); strings.Contains(log, "cannot verify that the unseal keys") || strings.Contains(log, "does not specify its number of unseal keys") {
@@ -230,6 +230,6 @@ func TestMainRestoresTheLatest(t *testing.T) {
 	p.await("open-active")
 	holds(t, p, r.secret(r.Ring.Root()))
 	if !strings.Contains(p.log.String(), "accepts the provisioner token") {
-		t.Error("the log does not tell that the provisioner token is valid")
+		t.Error("the log does not report that the provisioner token is valid")
 	}
 }

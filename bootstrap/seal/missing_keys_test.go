@@ -72,13 +72,13 @@ func TestFewCallsWhileSharesAreMissing(t *testing.T) {
 		}
 		clear(c.fails)
 		if opened, err := o.Open(t.Context(), 3, vault.Seal{}, now.Add(lookEvery)); !opened || err != nil {
-			t.Errorf("%v: opened %t, error %v; want it open as soon as a share can be read", kind, opened, err)
+			t.Errorf("%v: unsealed %t, error %v; want it open as soon as a share can be read", kind, opened, err)
 		}
 	}
 }
 
 // An administrator may enable an older version, which polling only the newest would miss.
-func TestOlderVersionsAreLookedAtToo(t *testing.T) {
+func TestOlderVersionsAreAlsoRead(t *testing.T) {
 	o, c := failingOpener(custody.ErrNotFound)
 	now := time.Now()
 	if _, err := o.Open(t.Context(), 3, vault.Seal{}, now); err == nil {
@@ -100,7 +100,7 @@ type older struct{ *counted }
 func (older) Get(_ context.Context, id string) ([]byte, error) { return []byte(id), nil }
 
 // A failed prefetch does not delay the unseal that follows.
-func TestSharesThatCameLaterAreFetchedAtOnce(t *testing.T) {
+func TestNewKeysAreFetchedImmediately(t *testing.T) {
 	o, c := failingOpener(custody.ErrNotFound)
 	now := time.Now()
 	if o.Fetch(t.Context(), 3, now) == nil {
@@ -108,7 +108,7 @@ func TestSharesThatCameLaterAreFetchedAtOnce(t *testing.T) {
 	}
 	clear(c.fails)
 	if opened, err := o.Open(t.Context(), 3, vault.Seal{}, now); !opened || err != nil {
-		t.Errorf("opened %t, error %v; a Vault that was just initialised must not wait", opened, err)
+		t.Errorf("unsealed %t, error %v; a Vault that was just initialized must not wait", opened, err)
 	}
 }
 

@@ -40,7 +40,7 @@ func (m memory) Get(_ context.Context, id string) ([]byte, error) {
 			return slices.Clone(share), nil
 		}
 	}
-	return nil, errors.New("there is none")
+	return nil, errors.New("not available")
 }
 
 func newJoining(shares memory) *joining {
@@ -52,7 +52,7 @@ func newJoining(shares memory) *joining {
 }
 
 // The unsubmitted keys identify any single wrong key, so Vault hangs only once.
-func TestOpenAroundAWrongShareWhileJoining(t *testing.T) {
+func TestOpenDespiteAWrongKeyWhileJoining(t *testing.T) {
 	for wrong := range 5 {
 		shares := memory(split(5, 3))
 		d := newJoining(shares)
@@ -70,7 +70,7 @@ func TestOpenAroundAWrongShareWhileJoining(t *testing.T) {
 			t.Errorf("share %d is wrong: verdict %q, foreign %v", wrong, silent.Verdict, silent.Foreign)
 		}
 		if !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("the error %v does not say how the submission ended", err)
+			t.Errorf("the error %v does not report how the submission ended", err)
 		}
 		if o.Warm(time.Now()) {
 			t.Error("shares are still in memory after the attempt")
@@ -91,7 +91,7 @@ func TestSlowVaultKeepsItsShares(t *testing.T) {
 		_, err := o.Open(t.Context(), 3, vault.Seal{}, time.Now())
 		var silent *SilentError
 		if !errors.As(err, &silent) || silent.Verdict != Slow || !slices.Equal(o.set, []int{0, 1, 2}) {
-			t.Fatalf("error %v, next are shares %v; want it called slow, and the same shares", err, o.set)
+			t.Fatalf("error %v, next are shares %v; want it reported as slow, and the same shares", err, o.set)
 		}
 	}
 	d.leaderless = false
@@ -119,7 +119,7 @@ func TestEverySetIsTriedWhileJoining(t *testing.T) {
 	}
 }
 
-// A Vault that does not take the last share says nothing about the shares.
+// A Vault that does not accept the last key is no evidence that the keys are wrong.
 func TestNoVerdictWithoutASubmission(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -127,6 +127,6 @@ func TestNoVerdictWithoutASubmission(t *testing.T) {
 		t.Error("a sidecar that is being stopped blames Vault")
 	}
 	if unanswered(t.Context(), nil) {
-		t.Error("an answer counts as none")
+		t.Error("a response was treated as a timeout")
 	}
 }

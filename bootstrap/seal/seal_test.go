@@ -119,7 +119,7 @@ func open(t *testing.T, d *door, s *source, at vault.Seal) (bool, *Opener, error
 func TestOpen(t *testing.T) {
 	opened, _, err := open(t, newDoor(), &source{}, vault.Seal{})
 	if !opened || err != nil {
-		t.Errorf("opened %t, error %v", opened, err)
+		t.Errorf("unsealed %t, error %v", opened, err)
 	}
 }
 
@@ -127,14 +127,14 @@ func TestOpenJoining(t *testing.T) {
 	d := newDoor()
 	d.joins = true
 	if opened, _, err := open(t, d, &source{}, vault.Seal{}); opened || err != nil {
-		t.Errorf("opened %t, error %v; want neither while Vault joins raft", opened, err)
+		t.Errorf("unsealed %t, error %v; want neither while Vault joins raft", opened, err)
 	}
 }
 
 func TestOpenWithTwoSharesGone(t *testing.T) {
 	opened, _, err := open(t, newDoor(), &source{fails: map[int]error{0: custody.ErrNotFound, 2: custody.ErrCorrupt}}, vault.Seal{})
 	if !opened || err != nil {
-		t.Errorf("opened %t, error %v; three shares are left", opened, err)
+		t.Errorf("unsealed %t, error %v; three shares are left", opened, err)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestOpenKeyStoreUnreachable(t *testing.T) {
 		_, _, err := open(t, newDoor(), &source{fails: fails}, vault.Seal{})
 		var few *TooFewError
 		if !errors.Is(err, kind) || errors.As(err, &few) {
-			t.Errorf("error %v; want custody's %v, not missing shares", err, kind)
+			t.Errorf("error %v; want the key store's %v, not missing shares", err, kind)
 		}
 	}
 }
@@ -194,7 +194,7 @@ func TestOpenResetsForeignProgress(t *testing.T) {
 	}
 	opened, _, err := open(t, d, &source{}, d.seal(true))
 	if !opened || err != nil || d.resets != 1 {
-		t.Errorf("opened %t, error %v, %d resets; want a reset first", opened, err, d.resets)
+		t.Errorf("unsealed %t, error %v, %d resets; want a reset first", opened, err, d.resets)
 	}
 }
 
@@ -209,7 +209,7 @@ func TestOpenAgainstThirdParty(t *testing.T) {
 	}
 	opened, _, err := open(t, d, &source{}, vault.Seal{})
 	if !opened || err != nil {
-		t.Errorf("opened %t, error %v; want it to win in the end", opened, err)
+		t.Errorf("unsealed %t, error %v; want it to win in the end", opened, err)
 	}
 }
 
@@ -224,11 +224,11 @@ func TestOpenAgainstFlood(t *testing.T) {
 }
 
 // One key belongs to another Vault. Trying other sets avoids it.
-func TestOpenAroundOneWrongShare(t *testing.T) {
+func TestOpenDespiteOneWrongKey(t *testing.T) {
 	d, s := newDoor(), &source{bad: map[int]bool{1: true}}
 	opened, o, err := open(t, d, s, vault.Seal{})
 	if opened || !errors.Is(err, ErrWrong) {
-		t.Fatalf("opened %t, error %v; want the shares called wrong", opened, err)
+		t.Fatalf("unsealed %t, error %v; want the keys reported as wrong", opened, err)
 	}
 	for try := 1; !opened; try++ {
 		if try == 5 {
@@ -239,7 +239,7 @@ func TestOpenAroundOneWrongShare(t *testing.T) {
 }
 
 // Two shares of five belong to another Vault: whichever they are, the other three are found.
-func TestOpenAroundTwoWrongShares(t *testing.T) {
+func TestOpenDespiteTwoWrongKeys(t *testing.T) {
 	for a := range 5 {
 		for b := range a {
 			o := &Opener{Vault: newDoor(), Shares: lockedSource{make(chan struct{}, 1), &source{bad: map[int]bool{a: true, b: true}}}, N: 5}
@@ -248,7 +248,7 @@ func TestOpenAroundTwoWrongShares(t *testing.T) {
 				opened, _ = o.Open(t.Context(), 3, vault.Seal{}, time.Now())
 			}
 			if !opened {
-				t.Errorf("shares %d and %d are wrong, and 10 sets of the five do not open it", b, a)
+				t.Errorf("shares %d and %d are wrong, and 10 sets of the five do not unseal Vault", b, a)
 			}
 		}
 	}

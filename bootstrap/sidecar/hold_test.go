@@ -71,7 +71,7 @@ func TestHold(t *testing.T) {
 				time.AfterFunc(3*holdWait, func() { close(slow) })
 			}
 			if sealed && turn.Decision.Step == machine.Unseal {
-				t.Error("it was unsealed before the API server had answered")
+				t.Error("it was unsealed before the API server had responded")
 			}
 			return row("sealed-held")(s, turn)
 		})
@@ -101,7 +101,7 @@ func TestHold(t *testing.T) {
 				b.pod.set(func(p *fakePod) { p.hold, p.err = nil, errors.New("down") })
 			}
 			if turn.Decision.Step == machine.Unseal {
-				t.Fatal("the hold was forgotten when the API server went away")
+				t.Fatal("the hold was forgotten when the API server became unreachable")
 			}
 			return !failed.IsZero() && time.Since(failed) > 3*holdEvery
 		})
@@ -133,7 +133,7 @@ func TestHold(t *testing.T) {
 		b.pod.set(func(p *fakePod) { p.err = nil })
 		b.until("open after the hold", row("open-standby"))
 		if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("a hold that has ended is still written down: %v", err)
+			t.Errorf("a hold that has ended is still stored: %v", err)
 		}
 	})
 	t.Run("without Kubernetes", func(t *testing.T) {

@@ -100,7 +100,7 @@ func sealedCluster(t *testing.T) (*simulation, *custody.Client) {
 }
 
 // A sealed cluster with disabled keys uses little quota, and unseals within seconds once they are enabled.
-func TestDisabledSharesSpareTheQuota(t *testing.T) {
+func TestDisabledKeysDoNotExhaustTheQuota(t *testing.T) {
 	t.Parallel()
 	m, store := sealedCluster(t)
 	for i := range 5 {
@@ -133,12 +133,12 @@ func TestDisabledSharesSpareTheQuota(t *testing.T) {
 	took := m.turns(time.Minute, m.open)
 	t.Logf("open %s after the shares were enabled", took)
 	if took > 5*time.Second {
-		t.Errorf("it took %s to open once the shares were enabled, want 5 s at most", took)
+		t.Errorf("it took %s to unseal once the shares were enabled, want 5 s at most", took)
 	}
 }
 
 // With the quota exhausted, the status reports it, calls are rare, and Vault unseals soon after it resets.
-func TestUsedUpQuota(t *testing.T) {
+func TestExhaustedQuota(t *testing.T) {
 	t.Parallel()
 	m, _ := sealedCluster(t)
 	m.custody.Fault(secretmanager.Fault{Mode: secretmanager.FaultQuota})
@@ -156,12 +156,12 @@ func TestUsedUpQuota(t *testing.T) {
 	}
 	m.custody.Heal()
 	if took := m.turns(time.Minute, m.open); took > 5*time.Second {
-		t.Errorf("it took %s to open once there was quota again, want 5 s at most", took)
+		t.Errorf("it took %s to unseal once there was quota again, want 5 s at most", took)
 	}
 }
 
 // An empty Vault that waits to join polls its peers continuously, but the key store only occasionally.
-func TestWaitingSparesTheQuota(t *testing.T) {
+func TestWaitingDoesNotExhaustTheQuota(t *testing.T) {
 	b := newBench(t, "vault-0", 0)
 	keep(b, 5)
 	m := simulate(b, &fakeVault{sealed: true})

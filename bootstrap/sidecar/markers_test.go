@@ -135,13 +135,13 @@ func TestRebuild(t *testing.T) {
 			_, fresh := os.Stat(filepath.Join(b.folder, "fresh"))
 			_, asked := os.Stat(filepath.Join(b.folder, "rebuild"))
 			if b.folder != "" && (asked == nil) != tt.asked {
-				t.Errorf("asked to be emptied: %t, want %t", asked == nil, tt.asked)
+				t.Errorf("storage wipe requested: %t, want %t", asked == nil, tt.asked)
 			}
 			if want := map[bool]int{true: 1}[tt.asked]; b.pod.deleted != want {
 				t.Errorf("the pod was deleted %d times, want %d", b.pod.deleted, want)
 			}
 			if tt.row == "open-standby" && !errors.Is(fresh, os.ErrNotExist) {
-				t.Error("an open Vault's storage is still marked as never opened")
+				t.Error("an unsealed Vault's storage is still marked as fresh")
 			}
 			if n := b.vault.initCalls(); n != 0 {
 				t.Errorf("sys/init was called %d times", n)
@@ -238,7 +238,7 @@ func TestReinitializesAfterWipe(t *testing.T) {
 		t.Errorf("versions %+v, error %v; want the lost one disabled", v, err)
 	}
 	if asked, err := d.RebuildAsked(); asked || err != nil {
-		t.Errorf("still asked to be emptied: %t, error %v", asked, err)
+		t.Errorf("storage wipe still requested: %t, error %v", asked, err)
 	}
 }
 

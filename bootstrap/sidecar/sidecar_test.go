@@ -158,7 +158,7 @@ func thrice(name string) func(*Sidecar, machine.Turn) bool {
 	}
 }
 
-func TestNeverInitialises(t *testing.T) {
+func TestNeverInitializes(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		pod     string
@@ -250,7 +250,7 @@ func TestKeysSurviveKeyStoreOutage(t *testing.T) {
 		}
 	}
 	if c, err := b.ring.ReadClaim(t.Context()); err != nil || c.Phase != keys.Stored || c.Holder != "vault-0.vault@1a2b3c4d" {
-		t.Errorf("claim %+v, error %v; want it complete, and to say where its pod is", c, err)
+		t.Errorf("claim %+v, error %v; want it complete, with the location of its pod", c, err)
 	}
 }
 
@@ -345,7 +345,7 @@ func TestClockChangeDuringReexec(t *testing.T) {
 		}
 		// The deadline must have a monotonic reading, because the clock may also change later.
 		if at.Round(0) == at {
-			t.Errorf("set %s: the next process goes by the wall clock", name)
+			t.Errorf("set %s: the next process uses the wall clock", name)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 func TestDetectsHangWhileSealing(t *testing.T) {
 	timeout := fmt.Errorf("asking Vault: %w", context.DeadlineExceeded)
-	// Each letter is a second, in which Vault answers (a), is silent (.) or does not listen (x), or is silent
+	// Each letter is a second, in which Vault responds (a), is silent (.) or does not listen (x), or is silent
 	// and announces that it is inactive (I) or active (A).
 	for name, c := range map[string]struct {
 		resume Resume
@@ -67,6 +67,6 @@ func TestFailureToKillVaultIsReported(t *testing.T) {
 		t.Fatal("no error")
 	}
 	if why := machine.Decide(s.facts).Text; !strings.Contains(why, "read-only file system") {
-		t.Errorf("%q does not say why Vault was not ended", why)
+		t.Errorf("%q does not report why Vault was not ended", why)
 	}
 }

@@ -149,7 +149,7 @@ func TestCheckReturnsReadErrors(t *testing.T) {
 }
 
 // An unparsable state file does not count as corruption.
-func TestCheckTakesAnySeal(t *testing.T) {
+func TestCheckAcceptsAnySeal(t *testing.T) {
 	for name, state := range map[string][]byte{"empty": nil, "no messages": []byte("\xff\xff\xff\xff"), "no seal": {1, 0}} {
 		files := valid(10)
 		files[1].content = state

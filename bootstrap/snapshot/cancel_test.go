@@ -66,10 +66,10 @@ func TestSnapshotIsCanceledForHandover(t *testing.T) {
 					time.Sleep(2 * leavingEvery)
 					synctest.Wait()
 					if b.taker.Busy() {
-						t.Fatal("the snapshot goes on, and Vault cannot hand over")
+						t.Fatal("the snapshot continues, and Vault cannot hand over")
 					}
 					if names := b.names(); !slices.Equal(names, []string{old}) {
-						t.Errorf("the store has %q, want the last good one, %s, alone", names, old)
+						t.Errorf("the store has %q, want only the last valid snapshot, %s", names, old)
 					}
 					tt.over(b.taker, leaving)
 					time.Sleep(retryAfterCancel / 2)

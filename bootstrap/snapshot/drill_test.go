@@ -23,7 +23,7 @@ func TestStoreStatus(t *testing.T) {
 		b.run(func() {
 			synctest.Wait()
 			if s := seen[len(seen)-1]; s.Future != 1 || s.Drill.Snapshot != "" || !s.DrillDue.Equal(oldest) {
-				t.Errorf("before the first drill it tells %+v, want one dated in the future, and a drill due since %s", s, oldest)
+				t.Errorf("before the first drill the status is %+v, want one dated in the future, and a drill due since %s", s, oldest)
 			}
 			drill = Drill{Snapshot: Name(oldest, 7, ours), At: time.Now(), Seconds: 4, Error: "foreign shares"}
 			if err := drill.Write(t.Context(), b.store); err != nil {
@@ -33,7 +33,7 @@ func TestStoreStatus(t *testing.T) {
 			synctest.Wait()
 		})
 		if s := seen[len(seen)-1]; s.Drill.Error != drill.Error || s.Drill.Seconds != 4 || !s.DrillDue.Equal(drill.At.Add(24*time.Hour)) {
-			t.Errorf("after a drill it tells %+v, want %+v and another one a day later", s, drill)
+			t.Errorf("after a drill the status is %+v, want %+v and another one a day later", s, drill)
 		}
 	})
 }
@@ -51,23 +51,23 @@ func TestLastRestoredSnapshotIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := b.names(); !slices.Contains(got, proven) || !slices.Contains(got, done.Name) || slices.Contains(got, other) {
-		t.Errorf("left are %q, want %s, which restored, and the new one", got, proven)
+		t.Errorf("%q remain, want %s, which restored, and the new one", got, proven)
 	}
 }
 
-func TestDrillExplains(t *testing.T) {
+func TestDrillErrors(t *testing.T) {
 	b := newBench(t, 1)
 	if d, err := ReadDrill(t.Context(), b.store, ours); err != nil || d != (Drill{}) {
 		t.Errorf("before the first drill: %+v, error %v", d, err)
 	}
 	if err := (Drill{Snapshot: "backup.snap"}).Write(t.Context(), b.store); err == nil {
-		t.Error("the outcome for a file that is no snapshot was stored")
+		t.Error("the outcome for a file that is not a snapshot was stored")
 	}
 	if err := b.store.Put(t.Context(), drillName(ours), strings.NewReader("{")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := ReadDrill(t.Context(), b.store, ours); err == nil || !strings.Contains(err.Error(), b.store.URL(drillName(ours))) {
-		t.Errorf("error %v, want one that says where the damaged file is", err)
+		t.Errorf("error %v, want one that reports where the damaged file is", err)
 	}
 }
 

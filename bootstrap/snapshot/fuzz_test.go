@@ -48,6 +48,6 @@ func TestAnArchiveOfManyFiles(t *testing.T) {
 		files = append(files, file{name: fmt.Sprint("more-", i)})
 	}
 	if _, err := Check(bytes.NewReader(pack(files))); err == nil || !strings.Contains(err.Error(), "more than 16 files") {
-		t.Errorf("error %v, want it to say that there are too many files", err)
+		t.Errorf("error %v, want it to report that there are too many files", err)
 	}
 }

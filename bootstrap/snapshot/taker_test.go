@@ -187,7 +187,7 @@ func TestSchedule(t *testing.T) {
 }
 
 // Another pod took a snapshot half an hour ago.
-func TestScheduleGoesByTheStore(t *testing.T) {
+func TestScheduleFollowsTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
 		b.add(time.Now().Add(-30*time.Minute), 7)
@@ -218,7 +218,7 @@ func TestAnotherClusterInTheSameStore(t *testing.T) {
 		b.taker.Role(true)
 		b.run(func() { synctest.Wait() })
 		if names := b.names(); b.vault.count() != 1 || len(names) != 2 || !slices.Contains(names, theirs) {
-			t.Errorf("%d were taken, want one at once; left are %q, want %s among them", b.vault.count(), names, theirs)
+			t.Errorf("%d were taken, want one at once; %q remain, want %s among them", b.vault.count(), names, theirs)
 		}
 	})
 }
@@ -323,7 +323,7 @@ func TestOldSnapshotsSurviveAFailure(t *testing.T) {
 			got := b.names()
 			for _, o := range old {
 				if !slices.Contains(got, o) {
-					t.Errorf("%s was deleted; left are %q", o, got)
+					t.Errorf("%s was deleted; %q remain", o, got)
 				}
 			}
 			if len(got) != len(old) {
@@ -400,14 +400,14 @@ func TestPruneIgnoresOtherObjects(t *testing.T) {
 	want := append(slices.Clone(foreign), done.Name)
 	slices.Sort(want)
 	if got := b.names(); !slices.Equal(got, want) {
-		t.Errorf("left are %q, want %q", got, want)
+		t.Errorf("%q remain, want %q", got, want)
 	}
 	if name, err := Latest(t.Context(), b.store); err != nil || name != done.Name {
 		t.Errorf("the newest is %q, error %v", name, err)
 	}
 }
 
-func TestLatestOfNone(t *testing.T) {
+func TestLatestWithoutSnapshots(t *testing.T) {
 	b := newBench(t, 1)
 	if _, err := Latest(t.Context(), b.store); !errors.Is(err, ErrNone) {
 		t.Errorf("error %v", err)

@@ -9,7 +9,7 @@ import (
 )
 
 // A snapshot that fails verification is retaken without waiting for the next interval.
-func TestTakenAgain(t *testing.T) {
+func TestCorruptSnapshotIsRetaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 3)
 		b.store.on.Store(true)

@@ -13,7 +13,7 @@ import (
 )
 
 // scrape reads /metrics as Prometheus does: by name, then by the value of the
-// one label, which is empty if there is none.
+// one label, or "" without a label.
 func scrape(t *testing.T, b *Board) map[string]map[string]float64 {
 	t.Helper()
 	code, body := get(t, b, "/metrics")
@@ -51,7 +51,7 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	if _, ok := m["vaultproof_last_unseal_seconds"]; ok {
-		t.Error("the last unseal has a time, and there was none")
+		t.Error("an unseal time is reported before any unseal")
 	}
 
 	b.Set(Status{State: "serving", Answers: true, Role: "active", Ready: true, LastUnsealSeconds: 0.2}, false)

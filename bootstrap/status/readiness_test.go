@@ -98,14 +98,14 @@ func TestReadinessDependsOnlyOnLocalVault(t *testing.T) {
 		machine Status
 		want    string // in the reason; ready if empty
 	}{
-		"open":                        {open, ca, Status{State: "serving", Ready: true}, ""},
-		"open, and custody is down":   {open, ca, Status{State: "unsealed", Why: "provisioning is not through: custody does not answer"}, ""},
-		"sealed":                      {shut, ca, Status{State: "serving", Ready: true}, "sealed"},
-		"empty":                       {empty, ca, Status{}, "not initialized"},
-		"removed":                     {expelled, ca, Status{}, "removed"},
-		"open, without its data":      {open, ca, Status{State: "blocked", Restore: true}, "restore"},
-		"open, by an unknown CA":      {open, other, Status{State: "serving", Ready: true}, "x509"},
-		"no answer that can be taken": {"junk", ca, Status{State: "serving", Ready: true}, "seal status"},
+		"open":                      {open, ca, Status{State: "serving", Ready: true}, ""},
+		"open, and custody is down": {open, ca, Status{State: "unsealed", Why: "provisioning is not through: custody does not answer"}, ""},
+		"sealed":                    {shut, ca, Status{State: "serving", Ready: true}, "sealed"},
+		"empty":                     {empty, ca, Status{}, "not initialized"},
+		"removed":                   {expelled, ca, Status{}, "removed"},
+		"open, without its data":    {open, ca, Status{State: "blocked", Restore: true}, "restore"},
+		"open, by an unknown CA":    {open, other, Status{State: "serving", Ready: true}, "x509"},
+		"invalid response":          {"junk", ca, Status{State: "serving", Ready: true}, "seal status"},
 	} {
 		l := listen(t, c.seal)
 		l.serve(c.serves)
@@ -139,10 +139,10 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 		code int
 		shut int
 	}{
-		"open":                 {open, http.StatusServiceUnavailable, 0},
-		"sealed":               {shut, http.StatusServiceUnavailable, 1},
-		"gone":                 {"", http.StatusServiceUnavailable, 1},
-		"no answer for a time": {"junk", http.StatusServiceUnavailable, 0},
+		"open":                    {open, http.StatusServiceUnavailable, 0},
+		"sealed":                  {shut, http.StatusServiceUnavailable, 1},
+		"gone":                    {"", http.StatusServiceUnavailable, 1},
+		"temporarily no response": {"junk", http.StatusServiceUnavailable, 0},
 	} {
 		l := listen(t, c.seal)
 		l.serve(ca)

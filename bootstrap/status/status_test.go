@@ -54,7 +54,7 @@ func TestPaths(t *testing.T) {
 	b.Set(Status{State: "initialised"}, true)
 	now = now.Add(stuckAfter)
 	if code, _ := get(t, b, "/healthz"); code != http.StatusOK {
-		t.Errorf("/healthz with keys in hand: %d; a restart would lose them", code)
+		t.Errorf("/healthz with unstored keys: %d; a restart would lose them", code)
 	}
 }
 

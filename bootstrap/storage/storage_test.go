@@ -44,7 +44,7 @@ func TestMarkerLifecycle(t *testing.T) {
 	}
 	must(t, d.Begin(begun))
 	if f, found, asked := look(t, d); f != begun || !found || asked {
-		t.Errorf("marker %+v (found %t, rebuild %t); want %+v alone", f, found, asked, begun)
+		t.Errorf("marker %+v (found %t, rebuild %t); want only %+v", f, found, asked, begun)
 	}
 	must(t, d.AskRebuild())
 	must(t, d.AskRebuild())
@@ -115,7 +115,7 @@ func TestCrashAtEveryMoment(t *testing.T) {
 	}{
 		"begin":                {prepared(), begin, true, false},
 		"begin after a wipe":   {prepared(begin, (*Dir).AskRebuild), begin, true, false},
-		"ask for a rebuild":    {prepared(begin), (*Dir).AskRebuild, true, true},
+		"request a rebuild":    {prepared(begin), (*Dir).AskRebuild, true, true},
 		"settle":               {prepared(begin), (*Dir).Settle, false, false},
 		"settle after a doubt": {prepared(begin, (*Dir).AskRebuild), (*Dir).Settle, false, false},
 	} {
@@ -162,7 +162,7 @@ func TestCrashAtEveryMoment(t *testing.T) {
 	}
 }
 
-func TestOpenExplains(t *testing.T) {
+func TestOpenErrors(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	must(t, os.WriteFile(file, nil, 0o600))
 	for _, path := range []string{file, file + "-absent"} {

@@ -39,7 +39,7 @@ func client(t *testing.T, addr, ca string) *Client {
 	return c
 }
 
-func TestSharesOnlyGoToTheOwnPod(t *testing.T) {
+func TestUnsealKeysAreSentOnlyToTheLocalPod(t *testing.T) {
 	for _, addr := range []string{"http://127.0.0.1:8200", "https://vault-1.vault-internal:8200", "https://10.1.2.3:8200", "127.0.0.1:8200", "https://:8200", ""} {
 		if _, err := New(addr, "ca.crt", "localhost"); err == nil || !strings.Contains(err.Error(), "-vault-addr") {
 			t.Errorf("%q: error %v; want a refusal that names the flag", addr, err)
@@ -109,7 +109,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	}
 }
 
-func TestInitRefusesHalfAnAnswer(t *testing.T) {
+func TestInitRejectsIncompleteResponse(t *testing.T) {
 	for name, body := range map[string]string{
 		"too few shares": `{"keys_base64":["YQ=="],"root_token":"hvs.x"}`,
 		"no root token":  `{"keys_base64":["YQ==","Yg=="]}`,

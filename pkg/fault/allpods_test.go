@@ -57,7 +57,7 @@ func TestAllPodsDelete(t *testing.T) {
 	}
 	left, err := client.CoreV1().Pods("vault").List(t.Context(), metav1.ListOptions{})
 	if err != nil || len(left.Items) != 1 || left.Items[0].Name != "other" {
-		t.Errorf("left are %d pods (%v), want the one that was not named", len(left.Items), err)
+		t.Errorf("%d pods remain (%v), want the one that was not named", len(left.Items), err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*pollEvery)
 	defer cancel()

@@ -55,7 +55,7 @@ func TestRecoverFindsMarksWithoutAJournal(t *testing.T) {
 	r := &recovery{client: client, chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()}
 	done, err := r.all(t.Context(), t.TempDir())
 	if want := []string{"Cordon ours", "Hold vault/vault-0", "Role vault/registration"}; err != nil || !slices.Equal(done.Removed, want) {
-		t.Errorf("undone are %v (%v), want %v", done.Removed, err, want)
+		t.Errorf("undid %v (%v), want %v", done.Removed, err, want)
 	}
 	person, err := client.CoreV1().Pods("vault").Get(t.Context(), "vault-1", metav1.GetOptions{})
 	if err != nil || person.Annotations[HoldAnnotation] != "why" {
@@ -82,7 +82,7 @@ func TestRecoverContinuesWithoutListPermissions(t *testing.T) {
 	r := &recovery{client: client, chaos: ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()}
 	done, err := r.all(t.Context(), t.TempDir())
 	if want := []string{"Hold vault/vault-0"}; err != nil || !slices.Equal(done.Removed, want) {
-		t.Errorf("undone are %v (%v), want %v", done.Removed, err, want)
+		t.Errorf("undid %v (%v), want %v", done.Removed, err, want)
 	}
 }
 

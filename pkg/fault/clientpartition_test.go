@@ -60,8 +60,8 @@ func TestClientPartitionDoesNotBlockPeers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, err = (&ClientPartition{Env: env, Pods: []string{"vault-0"}, Clients: "client=nobody"}).Inject(t.Context())
-	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "none of the 0 pods with client=nobody") {
+	_, err = (&ClientPartition{Env: env, Pods: []string{"vault-0"}, Clients: "client=missing"}).Inject(t.Context())
+	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "none of the 0 pods with client=missing") {
 		t.Errorf("without clients: %v", err)
 	}
 }

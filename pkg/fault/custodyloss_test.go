@@ -92,7 +92,7 @@ func TestCustodyLossIsInjectedAndRecovered(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := store.state["share-0"]; got[0].State != custody.Enabled || got[1].State != custody.Disabled {
-		t.Errorf("versions afterwards %v, want what was enabled enabled, and the other left alone", got)
+		t.Errorf("versions afterwards %v, want the original states restored", got)
 	}
 	if left := open(); len(left) != 0 {
 		t.Errorf("the journal still has %v", left)

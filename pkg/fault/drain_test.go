@@ -100,7 +100,7 @@ func TestDrainEvictsAndUncordons(t *testing.T) {
 			t.Fatal(err)
 		}
 		if open := openEntries(t, path); len(open) != 1 || open[0].Ref != (Ref{Kind: KindCordon, Name: "n"}) {
-			t.Errorf("open in the journal is %v, want the cordon", open)
+			t.Errorf("the journal has the open entries %v, want the cordon", open)
 		}
 		witness, err := injected.Witness(t.Context())
 		if err != nil || !strings.Contains(witness.Evidence, "were evicted: vault/vault-0") {
@@ -119,7 +119,7 @@ func TestDrainEvictsAndUncordons(t *testing.T) {
 			t.Errorf("unschedulable %v, annotations %v after the drain, want the node as it was", node.Spec.Unschedulable, node.Annotations)
 		}
 		if open := openEntries(t, path); len(open) != 0 {
-			t.Errorf("open in the journal is %v, want nothing", open)
+			t.Errorf("the journal has the open entries %v, want nothing", open)
 		}
 	})
 }
@@ -293,7 +293,7 @@ func TestCordonIsUndoneAfterALostResponse(t *testing.T) {
 	defer journal.Close()
 	_, err = (&NodeDrain{Env: &Env{Client: client, Namespace: "vault", RunID: "r1", Journal: journal}, Node: "n"}).Inject(t.Context())
 	if err == nil || errors.Is(err, ErrUnavailable) {
-		t.Errorf("%v, want the lost answer", err)
+		t.Errorf("%v, want the lost response", err)
 	}
 	if readNode(t, client).Spec.Unschedulable || len(openEntries(t, path)) > 0 {
 		t.Error("the node stays cordoned, or the journal reports it")

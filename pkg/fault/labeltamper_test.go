@@ -130,7 +130,7 @@ func TestLabelTamperWithoutAChangeHasNoWitness(t *testing.T) {
 		t.Errorf("nothing was changed: %v, want ErrNoWitness", err)
 	}
 	if _, err := (&LabelTamper{Env: &Env{Client: client, Namespace: "vault"}, Pod: "vault-0", Label: active}).Inject(t.Context()); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("a pod that bears the label already: %v, want ErrUnavailable", err)
+		t.Errorf("a pod that has the label already: %v, want ErrUnavailable", err)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestLabelIsUndoneAfterALostResponse(t *testing.T) {
 	})
 	_, err := (&LabelTamper{Env: &Env{Client: client, Namespace: "vault"}, Pod: "vault-1", Label: active}).Inject(t.Context())
 	if !errors.Is(err, lost) || labelOf(t, client, "vault-1") != "false" {
-		t.Errorf("vault-1 has %q (%v), want the label taken back", labelOf(t, client, "vault-1"), err)
+		t.Errorf("vault-1 has %q (%v), want the label reverted", labelOf(t, client, "vault-1"), err)
 	}
 }
 

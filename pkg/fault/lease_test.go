@@ -44,7 +44,7 @@ func TestAVaultIsTestedByOneRunAtATime(t *testing.T) {
 		time.Sleep(time.Hour)
 		_, err := runOn(client, "r2").Claim(t.Context())
 		if !errors.Is(err, ErrClaimed) || !strings.Contains(err.Error(), "run r1 on ") || !strings.Contains(err.Error(), " until ") {
-			t.Errorf("a second run: %v, want who has the Vault, and until when", err)
+			t.Errorf("a second run: %v, want the holder of the claim and its expiry", err)
 		}
 		if err := first.Release(t.Context()); err != nil {
 			t.Error(err)
@@ -156,7 +156,7 @@ func leftoversOf(t *testing.T, run string) ([]runtime.Object, *v1alpha1.PodChaos
 	}, &v1alpha1.PodChaos{ObjectMeta: labelled("chaos-"+run, labels)}
 }
 
-func TestRecoverSparesRunsThatAreAlive(t *testing.T) {
+func TestRecoverSkipsLiveRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alive, aliveChaos := leftoversOf(t, "r1")
 		dead, deadChaos := leftoversOf(t, "r2")
@@ -171,14 +171,14 @@ func TestRecoverSparesRunsThatAreAlive(t *testing.T) {
 		dir := leftBy(t, Ref{Kind: KindCordon, Name: "node-r1"})
 		// This entry was undone from another machine, and the live run has cordoned the node since.
 		leaveIn(t, filepath.Join(dir, "r3", JournalFile), "", Ref{Kind: KindCordon, Name: "node-r1"})
-		heal := func(context.Context) error { t.Error("custody is healed, though a run is alive"); return nil }
+		heal := func(context.Context) error { t.Error("the key store fault of a running test was undone"); return nil }
 		done, err := (&recovery{client: client, chaos: chaos, means: Means{Heal: heal}}).all(t.Context(), dir)
 		want := []string{"Cordon node-r2", "Hold vault/held-r2", "Role vault/role-r2", "PodChaos vault/chaos-r2", "Pod vault/pod-r2", "Namespace namespace-r2", "Lease other/" + claimName}
 		if err != nil || !slices.Equal(done.Removed, want) || !done.Alive {
-			t.Errorf("undone are %v (%v, another alive: %t), want %v", done.Removed, err, done.Alive, want)
+			t.Errorf("undid %v (%v, another alive: %t), want %v", done.Removed, err, done.Alive, want)
 		}
 		if open := openEntries(t, filepath.Join(dir, "r1", JournalFile)); len(open) != 1 {
-			t.Errorf("open in the journal of the run that is alive are %v, want its cordon", open)
+			t.Errorf("the journal of the live run has the open entries %v, want its cordon", open)
 		}
 		if err := claim.Release(t.Context()); err != nil {
 			t.Error(err)
@@ -239,7 +239,7 @@ func TestEverythingIsUndoneWithoutLeasePermissions(t *testing.T) {
 		}
 		chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).WithObjects(chaosLeft).Build()
 		if done, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), t.TempDir()); err != nil || len(done.Removed) != 6 {
-			t.Errorf("undone are %v (%v), want all six", done.Removed, err)
+			t.Errorf("undid %v (%v), want all six", done.Removed, err)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func mustHit(t *testing.T, f Fault, env *Env, words string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	if w, err := injected.Witness(ctx); err != nil || !strings.Contains(w.Evidence, words) || w.At.IsZero() {
-		t.Errorf("the witness of %s is %q (%v), want it to say %q", f.Kind(), w.Evidence, err, words)
+		t.Errorf("the witness of %s is %q (%v), want it to contain %q", f.Kind(), w.Evidence, err, words)
 	}
 	if err := injected.Recover(t.Context()); err != nil {
 		t.Errorf("undoing %s: %v", f.Kind(), err)

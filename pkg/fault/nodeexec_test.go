@@ -104,7 +104,7 @@ func TestNodeActionOnADeletedPodNeedsNoUndo(t *testing.T) {
 		t.Errorf("undone %v (%v)", undone, err)
 	}
 	if _, err := released(continueScript)(t.Context(), r, Ref{Kind: KindStoppedProcess, Namespace: "vault", Name: "vault-0"}); err == nil {
-		t.Error("an entry without a container is taken for one")
+		t.Error("an entry without a container was accepted")
 	}
 }
 

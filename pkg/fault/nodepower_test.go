@@ -63,7 +63,7 @@ func TestPowerOffHasNoWitnessWhileTheLeaseIsRenewed(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*pollEvery)
 	defer cancel()
 	if _, err := injected.Witness(ctx); !errors.Is(err, ErrNoWitness) || !strings.Contains(err.Error(), "was renewed at") {
-		t.Errorf("right after the plug was pulled: %v, want ErrNoWitness", err)
+		t.Errorf("immediately after the power-off: %v, want ErrNoWitness", err)
 	}
 	delete(power.off, "n")
 	ctx, cancel = context.WithTimeout(t.Context(), 2*pollEvery)
@@ -146,7 +146,7 @@ func TestRestarted(t *testing.T) {
 	}
 }
 
-func TestANodeThatADeadRunTurnedOffIsTurnedOn(t *testing.T) {
+func TestNodeIsPoweredOnAfterAKilledRun(t *testing.T) {
 	dir := leftBy(t, Ref{Kind: KindNode, Name: "n"})
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	if _, err := (&recovery{client: fake.NewClientset(), chaos: chaos}).all(t.Context(), dir); err == nil || !strings.Contains(err.Error(), "Node n") {

@@ -63,7 +63,7 @@ func TestExternalAddressesAreBlockedOnlyForTheZone(t *testing.T) {
 }
 
 // Either object alone drops packets, so the witness cannot detect that the other one is missing.
-func TestHalfAPartitionIsUndone(t *testing.T) {
+func TestPartialPartitionIsUndone(t *testing.T) {
 	fastSettling(t)
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
 	for missing, ignored := range map[string]func(v1alpha1.NetworkChaosSpec) bool{
@@ -133,7 +133,7 @@ func TestADropInTheOtherDirectionIsNoWitness(t *testing.T) {
 }
 
 // Chaos Mesh blocks only IPv4. Pods with IPv6 stay connected, and a healthy Vault would appear to have two active pods.
-func TestPodsWithIPv6AreNotCutOff(t *testing.T) {
+func TestPodsWithIPv6AreNotPartitioned(t *testing.T) {
 	service, slice := apiServer()
 	for name, ips := range map[string][]string{"IPv4": {"10.0.0.1"}, "both": {"10.0.0.1", "fd00::1"}, "IPv6": {"fd00::1"}} {
 		client := fake.NewClientset(service, slice, daemonAt("n"))
@@ -185,6 +185,6 @@ func TestAPartitionWithoutAZone(t *testing.T) {
 	}
 	var list v1alpha1.NetworkChaosList
 	if err := chaos.List(t.Context(), &list); err != nil || len(list.Items) != 1 || !strings.HasPrefix(list.Items[0].Name, "vaultproof-partition-vault-0-") {
-		t.Errorf("made is %v (%v), want a partition of vault-0", list.Items, err)
+		t.Errorf("created %v (%v), want a partition of vault-0", list.Items, err)
 	}
 }

@@ -20,7 +20,7 @@ func TestAForcedDeletionIsProvedByTheSuccessor(t *testing.T) {
 	client := fake.NewClientset(pod)
 	f := &PodDelete{Env: &Env{Client: client, Namespace: "vault", Container: "vault"}, Pod: "vault-0", Force: true}
 	if f.Kind() == (&PodDelete{}).Kind() {
-		t.Error("a forced deletion bears the name of a graceful one")
+		t.Error("a forced deletion has the name of a graceful one")
 	}
 	injected, err := f.Inject(t.Context())
 	if err != nil {

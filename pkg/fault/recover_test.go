@@ -70,7 +70,7 @@ func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 		&corev1.Pod{ObjectMeta: labelled("vault-0", ours)},
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "probes", Labels: ofARun}},
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-capture-r1", Labels: ofARun}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-capture-of-somebody"}},
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vaultproof-capture-of-a-user"}},
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "vault", Labels: ours}},
 	)
 	done, err := (&recovery{client: client, chaos: chaos}).all(t.Context(), dir)
@@ -89,9 +89,9 @@ func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 	if _, err := client.CoreV1().Pods("vault").Get(t.Context(), "vault-0", metav1.GetOptions{}); err != nil {
 		t.Errorf("a pod of the stack is gone: %v", err)
 	}
-	for _, name := range []string{"vault", "vaultproof-capture-of-somebody"} {
+	for _, name := range []string{"vault", "vaultproof-capture-of-a-user"} {
 		if _, err := client.CoreV1().Namespaces().Get(t.Context(), name, metav1.GetOptions{}); err != nil {
-			t.Errorf("namespace %s, which is of no run, is gone: %v", name, err)
+			t.Errorf("namespace %s, which belongs to no run, was deleted: %v", name, err)
 		}
 	}
 	file, err := os.Open(filepath.Join(dir, "r1", JournalFile))
@@ -105,7 +105,7 @@ func TestRecoverRemovesOnlyObjectsOfRuns(t *testing.T) {
 }
 
 // Upgrade checks and leak scans claim no Vault, but still need their pods.
-func TestAPodThatIsNeededIsSpared(t *testing.T) {
+func TestRequiredPodIsNotDeleted(t *testing.T) {
 	needed, over := labelled("twin", ofARun), labelled("twin-of-yesterday", ofARun)
 	needed.Annotations, over.Annotations = kube.NeededFor(time.Minute), kube.NeededFor(-time.Minute)
 	client := fake.NewClientset(&corev1.Pod{ObjectMeta: needed}, &corev1.Pod{ObjectMeta: over})
@@ -132,7 +132,7 @@ func TestForbiddenDeletionDoesNotFailRecovery(t *testing.T) {
 	}
 }
 
-func TestRecoverWithoutAnythingLeft(t *testing.T) {
+func TestRecoverWithoutLeftovers(t *testing.T) {
 	chaos := ctrlfake.NewClientBuilder().WithScheme(chaosScheme(t)).Build()
 	done, err := (&recovery{client: fake.NewClientset(), chaos: chaos}).all(t.Context(), t.TempDir())
 	if err != nil || len(done.Removed) != 0 {
@@ -211,7 +211,7 @@ func TestStuckFinalizerIsRemovedAndReported(t *testing.T) {
 		t.Errorf("error %v, want ErrStripped", err)
 	}
 	if !slices.Equal(deleted, []string{"vault-0"}) {
-		t.Errorf("replaced were %v, want the pod where the fault was not undone", deleted)
+		t.Errorf("replaced %v, want the pod where the fault was not undone", deleted)
 	}
 	if err := chaos.Get(t.Context(), ctrl.ObjectKeyFromObject(object), object); ctrl.IgnoreNotFound(err) != nil || err == nil {
 		t.Errorf("the object is there still (%v)", err)

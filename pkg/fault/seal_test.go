@@ -155,7 +155,7 @@ func TestStackLogsWhenItTerminatesVault(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(manifest), `echo "`+endedMessage+`"`) {
-		t.Errorf("Vault's container does not say %q", endedMessage)
+		t.Errorf("Vault's container does not log %q", endedMessage)
 	}
 }
 
@@ -170,7 +170,7 @@ func TestHeldSealThatFailsLeavesNoHold(t *testing.T) {
 	}
 }
 
-func TestAForeignHoldIsLeftAlone(t *testing.T) {
+func TestForeignHoldIsNotChanged(t *testing.T) {
 	env, hold, _ := heldEnv(t, map[string]string{HoldAnnotation: "maintenance until six"})
 	sealed := false
 	_, err := (&HeldSeal{Env: env, Pod: "vault-0", Seal: func(context.Context) error { sealed = true; return nil }}).Inject(t.Context())

@@ -99,7 +99,7 @@ func TestSlowNetworkIsWitnessedByThrottledPackets(t *testing.T) {
 			t.Errorf("a kernel without netem: %v, want ErrUnavailable with the reason", err)
 		}
 		if open := openEntries(t, env.Journal.file.Name()); len(open) > 0 {
-			t.Errorf("the journal has %v to undo of what was never begun", open)
+			t.Errorf("the journal has %v to undo for a fault that never started", open)
 		}
 	})
 }

@@ -82,7 +82,7 @@ func TestPartitionWitness(t *testing.T) {
 		t.Fatalf("hooked DROP rules %v, want one", first)
 	}
 	if _, rising := risingDrops(first, hookedDrops(saved)); rising {
-		t.Error("counters that stand still are taken for a witness")
+		t.Error("unchanged counters were accepted as a witness")
 	}
 	evidence, rising := risingDrops(first, hookedDrops(strings.Replace(saved, "[7:420]", "[19:1140]", 1)))
 	if !rising || !strings.Contains(evidence, "from 7 to 19") {

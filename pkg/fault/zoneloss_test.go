@@ -53,7 +53,7 @@ func TestZoneLossAffectsOnlyVaultPods(t *testing.T) {
 }
 
 // Partitioning a host network pod would make its node unreachable, so the fault could not be undone.
-func TestANodeIsNotCutOffWithItsPod(t *testing.T) {
+func TestNodeIsNotPartitionedWithItsPod(t *testing.T) {
 	vault := podWith("vault", "vault-0", nil)
 	vault.Spec.HostNetwork = true
 	env := &Env{Client: fake.NewClientset(&vault, daemonAt("a1")), Namespace: "vault", RunID: "r"}

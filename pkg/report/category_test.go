@@ -20,7 +20,7 @@ func TestCategoryOfACheck(t *testing.T) {
 	}
 }
 
-func TestCategoriesAreJudgedSeparately(t *testing.T) {
+func TestCategoriesAreEvaluatedSeparately(t *testing.T) {
 	res, tls, ops := check("RES-01", Must, Passed), check("TLS-05", Must, Passed), check("OPS-09", Must, Passed)
 	all := []Check{res, tls, ops}
 	noTLS := check("TLS-05", Must, Failed)

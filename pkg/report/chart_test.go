@@ -47,7 +47,7 @@ func TestChartCountsEveryOperation(t *testing.T) {
 		bad += ops.Bad[i]
 	}
 	if got+bad != want || ops.Total != want || bad != failed || ops.Failed != failed {
-		t.Errorf("the slices hold %d answers and %d failures (total %d, failed %d), want %d with %d failed", got, bad, ops.Total, ops.Failed, want, failed)
+		t.Errorf("the slices hold %d responses and %d failures (total %d, failed %d), want %d with %d failed", got, bad, ops.Total, ops.Failed, want, failed)
 	}
 	if len(ops.Errors) != 4 { // two causes, each for reads and for writes
 		t.Errorf("errors %q, want four, whatever the client's port was", ops.Errors)
@@ -193,11 +193,11 @@ func TestServedByBandBreaksAtAGap(t *testing.T) {
 		events = append(events, timeline.Event{At: sampleStart.Add(time.Duration(ms) * time.Millisecond), Kind: timeline.Operation, Subject: "read", Value: "vault-0", OK: true, LatencyMS: 5})
 	}
 	if spans := laneOf(t, chartOf(&Report{}, events), "Served by", "vault-0"); len(spans) != 2 || spans[0].To != 1205 || spans[1].From != 1900 {
-		t.Errorf("answers %v, want a break between 205 and 900 ms", spans)
+		t.Errorf("responses %v, want a break between 205 and 900 ms", spans)
 	}
 }
 
-func TestFaultOfARunThatDied(t *testing.T) {
+func TestFaultOfAKilledRun(t *testing.T) {
 	c := chartOf(&Report{}, []timeline.Event{
 		{At: sampleStart, Kind: timeline.Fault, Subject: "RES-02#1", Value: "injecting", Detail: "process-kill of vault-0"},
 		{At: sampleStart.Add(2 * time.Second), Kind: timeline.Operation, Subject: "read", OK: true},

@@ -57,7 +57,7 @@ func TestOutagesWithoutABudget(t *testing.T) {
 		t.Errorf("want a certificate and %q:\n%s", want, summaryOf(t, r))
 	}
 	if !strings.Contains(text(parsed(t, r, nil)), "measured only, no budget") {
-		t.Error("the page does not say that the outage has no budget")
+		t.Error("the page does not report that the outage has no budget")
 	}
 }
 

@@ -76,7 +76,7 @@ func text(n *html.Node) string {
 	return b.String()
 }
 
-func TestPageRefersToNothingOutside(t *testing.T) {
+func TestPageHasNoExternalReferences(t *testing.T) {
 	r := sampleReport()
 	r.Checks[0].Source = "https://example.com/issue/1" // a citation stays text
 	Judge(r, nil)
@@ -248,7 +248,7 @@ func TestPageIsSmall(t *testing.T) {
 	}
 }
 
-func TestTrialsAreSummedUp(t *testing.T) {
+func TestTrialsAreSummarized(t *testing.T) {
 	r, _ := longRun(time.Minute, 20, 1)
 	r.Faults[3].Witness = ""
 	groups := trialViews(r.Faults)
@@ -277,7 +277,7 @@ func TestTrialsAreSummedUp(t *testing.T) {
 }
 
 // Trials with unreliable timing are shown as neither good nor bad, unless they are within budget anyway.
-func TestTrialsThatAreNotJudgedHaveNoTone(t *testing.T) {
+func TestUnevaluatedTrialsHaveNoTone(t *testing.T) {
 	fault := func(ms float64, unjudged string) Fault {
 		return Fault{Check: "RES-01", Kind: "pod-delete", Witness: "another uid", BudgetMS: 1000, OutageMS: ms, Unjudged: unjudged}
 	}
@@ -428,7 +428,7 @@ func TestPageZoomsInBrowser(t *testing.T) {
 	whole := span["whole"]
 	for what, ok := range map[string]bool{
 		"the whole run is in view first":                        whole > 1190,
-		"the wheel leaves the page to itself until it is asked": span["wheel-unasked"] == whole,
+		"the wheel does not zoom until the chart has the focus": span["wheel-unasked"] == whole,
 		"the wheel zooms":                                       span["wheel"] < whole && span["wheel"] > whole/2,
 		"0 shows the whole run":                                 span["key-0"] == whole,
 		"dragging zooms to what was dragged over":               span["drag"] > 0 && span["drag"] < whole/5,

@@ -31,7 +31,7 @@ func TestJudge(t *testing.T) {
 		report   Report
 		required []string
 		want     Verdict
-		reason   string // part of one of the reasons; empty: there is none
+		reason   string // part of one of the reasons; empty if no reason is expected
 	}{
 		{"all is well", Report{Checks: []Check{good}, Faults: []Fault{witnessed}}, []string{"ACT-01"}, Certified, ""},
 		{"a skipped SHOULD does not block", Report{Checks: []Check{good, check("ACT-10", Should, Skipped)}}, nil, Certified, ""},
@@ -51,7 +51,7 @@ func TestJudge(t *testing.T) {
 		{"a gap in the profile", Report{Checks: []Check{good}, Gaps: []string{"no fault is left"}}, nil, VerdictInconclusive, "no fault is left."},
 		{"a gap outside the chosen checks", Report{Checks: []Check{good}, Chosen: []string{"ACT-01"}, Gaps: []string{"no fault is left"}}, []string{"ACT-01", "RES-01"}, VerdictPassed, "is not certified by this run"},
 		{"longer budgets", Report{Checks: []Check{good}, LongerBudgets: []string{"RES-01 10m0s instead of 8s"}}, nil, Certified, "longer budgets than the defaults (--budgets): RES-01 10m0s instead of 8s."},
-		{"a remark on how it was judged", Report{Checks: []Check{good}, Remarks: []string{"outages may last longer"}}, nil, Certified, "outages may last longer."},
+		{"a remark on the evaluation", Report{Checks: []Check{good}, Remarks: []string{"outages may last longer"}}, nil, Certified, "outages may last longer."},
 		{"an inapplicable check that failed", Report{Checks: []Check{good, inapplicableCheck(Failed)}}, nil, NotCertified, "BOOT-09 failed"},
 		{"an inapplicable check that is required", Report{Checks: []Check{good, inapplicableCheck(Skipped)}}, []string{"BOOT-09"}, VerdictInconclusive, "BOOT-09 was skipped"},
 		{"a MUST was inconclusive", Report{Checks: []Check{good, check("ACT-02", Must, Inconclusive)}}, nil, VerdictInconclusive, "ACT-02 was inconclusive"},
@@ -132,7 +132,7 @@ func TestJudgeIsIdempotent(t *testing.T) {
 	first := strings.Join(r.Reasons, "\n")
 	Judge(r, r.Required)
 	if again := strings.Join(r.Reasons, "\n"); again != first {
-		t.Errorf("judged again: %q, want %q", again, first)
+		t.Errorf("second evaluation: %q, want %q", again, first)
 	}
 }
 

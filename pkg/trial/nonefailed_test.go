@@ -25,7 +25,7 @@ func TestNoneFailed(t *testing.T) {
 		"refused during a stall":     {took(time.Millisecond, history.Fail, "vault-0"), true, "failed"},
 		"unreachable during a stall": {took(time.Millisecond, history.Fail, ""), true, "failed"},
 		"slow error during a stall":  {took(2*time.Second, history.Unknown, "vault-0"), true, "failed"},
-		"never answered":             {hung, false, "failed"},
+		"no response":                {hung, false, "failed"},
 		"no response during a stall": {hung, true, "unsure"},
 	} {
 		err := noneFailed(&conformance.Case{}, []history.Op{good, c.op}, func(history.Op) bool { return c.stalled })

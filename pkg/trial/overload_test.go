@@ -157,7 +157,7 @@ func TestUnjudged(t *testing.T) {
 	}
 }
 
-func TestCrowded(t *testing.T) {
+func TestInconclusiveIfBusy(t *testing.T) {
 	r, at, broken := &conformance.Case{}, time.Unix(100, 0), errors.New("too early")
 	sample := func(ratio string) []timeline.Event {
 		return []timeline.Event{{At: at, Kind: timeline.Contention, Value: ratio}, {At: at.Add(time.Minute), Kind: timeline.Contention, Value: "99"}}
@@ -177,7 +177,7 @@ func TestCrowded(t *testing.T) {
 	}
 }
 
-func TestFelt(t *testing.T) {
+func TestImpactTime(t *testing.T) {
 	at := time.Unix(100, 0)
 	for name, c := range map[string]struct{ start, want time.Time }{
 		"clients failed a while later":  {at.Add(2 * time.Second), at.Add(2 * time.Second)},

@@ -16,7 +16,7 @@ import (
 )
 
 // An unsealer that polls once a minute leaves a pod sealed for that long without causing an outage.
-func TestReopened(t *testing.T) {
+func TestUnsealedInTime(t *testing.T) {
 	at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	seal := func(value string, after time.Duration) timeline.Event {
 		return timeline.Event{Kind: timeline.Seal, Subject: "vault-0", Value: value, At: at.Add(after)}
@@ -81,15 +81,15 @@ func TestUnhealthyResult(t *testing.T) {
 		spoiled bool
 		open    bool // clients are not served yet
 	}{
-		"slow answers on a busy machine":  {time.Second, []target.PodState{sound, slow}, true, false},
-		"a silent API server there":       {time.Second, nil, true, false},
-		"slow answers on an idle machine": {0, []target.PodState{sound, slow}, false, false},
-		"a sealed pod":                    {time.Second, []target.PodState{sound, pod(corev1.ConditionTrue, false, true)}, false, false},
-		"a pod that is not ready":         {time.Second, []target.PodState{sound, pod(corev1.ConditionFalse, true, false)}, false, false},
-		"a pod that is missing":           {time.Second, []target.PodState{slow}, false, false},
-		"no pod at all":                   {time.Second, []target.PodState{}, false, false},
-		"none of them is active":          {time.Second, []target.PodState{sound, sound}, false, false},
-		"silence to clients too":          {time.Second, []target.PodState{slow, slow}, false, true},
+		"slow responses on a busy machine":  {time.Second, []target.PodState{sound, slow}, true, false},
+		"a silent API server there":         {time.Second, nil, true, false},
+		"slow responses on an idle machine": {0, []target.PodState{sound, slow}, false, false},
+		"a sealed pod":                      {time.Second, []target.PodState{sound, pod(corev1.ConditionTrue, false, true)}, false, false},
+		"a pod that is not ready":           {time.Second, []target.PodState{sound, pod(corev1.ConditionFalse, true, false)}, false, false},
+		"a pod that is missing":             {time.Second, []target.PodState{slow}, false, false},
+		"no pod at all":                     {time.Second, []target.PodState{}, false, false},
+		"none of them is active":            {time.Second, []target.PodState{sound, sound}, false, false},
+		"silence to clients too":            {time.Second, []target.PodState{slow, slow}, false, true},
 	} {
 		err := unhealthyResult(r, Result{Late: c.late, Outage: probe.Window{Open: c.open}}, c.left, errors.New("pod vault-0 does not answer"))
 		if conformance.IsOverloaded(err) != c.spoiled || conformance.IsFailure(err) == c.spoiled {

@@ -134,7 +134,7 @@ func TestEachNeedsATrial(t *testing.T) {
 	judged := 0
 	good := func(int, int) error { judged++; return nil }
 	if err := Each([]int{1, 2}, good); err != nil || judged != 2 {
-		t.Errorf("%d of 2 trials were judged (%v)", judged, err)
+		t.Errorf("%d of 2 trials were evaluated (%v)", judged, err)
 	}
 	if Each(nil, good) == nil {
 		t.Error("without any trial it passes")

@@ -150,7 +150,7 @@ func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 	}
 	must(t, d.run(t.Context()))
 	if n := connections.Load(); n != 0 || !asked {
-		t.Errorf("%d connections came out of the restored Vault, which was asked for one: %t", n, asked)
+		t.Errorf("%d connections came out of the restored Vault, connection requested: %t", n, asked)
 	}
 	got := s.outcome(t)
 	if got.Snapshot != s.taken.Name || got.Restored != s.taken.Name || got.Error != "" || got.Seconds <= 0 || time.Since(got.At) > time.Hour {
@@ -158,7 +158,7 @@ func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 	}
 	t.Logf("restored in %.1f s", got.Seconds)
 	if _, err := os.Stat(d.dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("what was made is still there: error %v", err)
+		t.Errorf("the created object still exists: error %v", err)
 	}
 
 	// The next drill is not due for a day.
@@ -201,7 +201,7 @@ func TestRestoreFailures(t *testing.T) {
 			t.Errorf("error %v, want that the snapshot does not restore", err)
 		}
 		if got := s.outcome(t); !strings.Contains(got.Error, "unsealing the restored Vault") || got.Restored != s.taken.Name {
-			t.Errorf("the outcome is %+v, want why, and what restored before", got)
+			t.Errorf("the outcome is %+v, want the reason and the last restored snapshot", got)
 		}
 	})
 	t.Run("too few shares", func(t *testing.T) {
@@ -223,7 +223,7 @@ func TestRestoreFailures(t *testing.T) {
 		must(t, s.store.Put(t.Context(), torn, bytes.NewReader(raw[:len(raw)/2])))
 		defer s.store.Delete(t.Context(), torn)
 		if err := s.drill().run(t.Context()); !errors.Is(err, snapshot.ErrBad) {
-			t.Errorf("error %v, want that it is not whole", err)
+			t.Errorf("error %v, want it to report an incomplete snapshot", err)
 		}
 		if got := s.outcome(t); got.Snapshot != torn || got.Error == "" || got.Restored != s.taken.Name {
 			t.Errorf("the outcome is %+v, want that %s does not restore", got, torn)
@@ -241,10 +241,10 @@ func TestRestoreFailures(t *testing.T) {
 		must(t, d.ring.Put(t.Context(), d.ring.Share(0), []byte("a bad paste")))
 		must(t, d.run(t.Context()))
 		if got := s.outcome(t); got.Snapshot != s.taken.Name || got.Error != "" || !got.At.After(proven.At) {
-			t.Errorf("the outcome is %+v, want the own snapshot restored", got)
+			t.Errorf("the outcome is %+v, want this cluster's snapshot restored", got)
 		}
 	})
-	t.Run("of other clusters alone", func(t *testing.T) {
+	t.Run("only snapshots of other clusters", func(t *testing.T) {
 		reset(t)
 		d := s.drill()
 		d.ring = &keys.Ring{Store: s.Store, Prefix: "vault-none", Shares: 5}
@@ -254,7 +254,7 @@ func TestRestoreFailures(t *testing.T) {
 		other, err := snapshot.ReadDrill(t.Context(), s.store, "ffffffff-0000")
 		must(t, err)
 		if s.outcome(t) != proven || other != (snapshot.Drill{}) {
-			t.Errorf("the outcomes are %+v and %+v, want those of before", s.outcome(t), other)
+			t.Errorf("the outcomes are %+v and %+v, want them unchanged", s.outcome(t), other)
 		}
 	})
 }

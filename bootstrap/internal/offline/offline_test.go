@@ -196,11 +196,11 @@ func ask(t *testing.T, address string) {
 		t.Error(err)
 	}
 	if answer, err := io.ReadAll(c); err != nil || string(answer) != "hello" {
-		t.Errorf("it answers %q (error %v), want what it was sent", answer, err)
+		t.Errorf("it responds %q (error %v), want what it was sent", answer, err)
 	}
 }
 
-func TestStartExplains(t *testing.T) {
+func TestStartErrors(t *testing.T) {
 	if _, err := Start(exec.Command("/none")); err == nil || !strings.Contains(err.Error(), "/none") {
 		t.Errorf("error %v, want one that names the program", err)
 	}
