@@ -14,6 +14,26 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
+// lockedBuffer collects Ginkgo's output. After a signal, Ginkgo writes to it while the last spec collects the bundle.
+type lockedBuffer struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.text = append(b.text, p...)
+	return len(p), nil
+}
+
+// Bytes returns a copy of the output.
+func (b *lockedBuffer) Bytes() []byte {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.text)
+}
+
 // stepLog holds the steps of a check until Ginkgo reaches its spec.
 type stepLog struct {
 	mu      sync.Mutex

@@ -143,12 +143,19 @@ func (s *session) ginkgoConfig() (types.SuiteConfig, types.ReporterConfig) {
 		ids = "(" + suite.LabelFilter + ") && (" + ids + ")"
 	}
 	suite.LabelFilter = "(" + ids + ") || " + verdictLabel
-	if suite.Timeout == types.NewDefaultSuiteConfig().Timeout { // one hour is too short for some profiles
+	if isDefaultTimeout(suite.Timeout) { // one hour is too short for some profiles
 		suite.Timeout = 0
 	}
 	reporter.NoColor = true
 	reporter.Succinct = !reporter.Verbose && !reporter.VeryVerbose
 	return suite, reporter
+}
+
+// isDefaultTimeout recognizes Ginkgo's default. The ginkgo command passes what remains of it after the compilation and
+// the earlier suites, which is not a round number.
+func isDefaultTimeout(timeout time.Duration) bool {
+	full := types.NewDefaultSuiteConfig().Timeout
+	return timeout == full || full/2 < timeout && timeout < full && timeout%time.Second != 0
 }
 
 // timeFor returns the time available for the checks, given the optional deadline of "go test" or of the context.

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -68,7 +67,7 @@ type session struct {
 
 	parallel    *parallelRunner
 	progress    *progress           // nil before the first check
-	ginkgo      bytes.Buffer        // Ginkgo's output, for the bundle
+	ginkgo      lockedBuffer        // Ginkgo's output, for the bundle
 	steps       map[string]*stepLog // by check ID; nil outside of Ginkgo
 	stopTimeout time.Duration
 

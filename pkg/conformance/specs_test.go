@@ -14,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
@@ -76,6 +77,15 @@ func TestSpecsProcess(t *testing.T) {
 	mode, scenario, _ := strings.Cut(os.Getenv("FAKE_SUITE"), " ")
 	if mode == "" {
 		t.Skip("helper process of another test")
+	}
+	scenario, timeout, _ := strings.Cut(scenario, " ")
+	if name, value, found := strings.Cut(timeout, "="); found {
+		// On the command line, -test.timeout would kill a slow process before it has written its report.
+		previous := flag.Lookup(name).Value.String()
+		if err := flag.Set(name, value); err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = flag.Set(name, previous) }()
 	}
 	withCatalogue(t)
 	registerFakes(scenario)
@@ -211,13 +221,29 @@ func TestSpecsFollowTheFiltersOfAUsersSuite(t *testing.T) {
 }
 
 func TestSpecsUndoTheFaultAfterATimeout(t *testing.T) {
-	for _, timeout := range []string{"-ginkgo.timeout=4s", "-test.timeout=10s"} {
+	for _, timeout := range []string{"ginkgo.timeout", "test.timeout"} {
 		inBothModes(t, timeout, func(t *testing.T, mode string) {
-			got := runFakes(t, mode, "hang", timeout)
+			// On a busy machine, the timeout can expire before the fault.
+			var got fakeRun
+			for after := 4 * time.Second; after < 2*time.Minute && !strings.Contains(got.events, "inject"); after *= 4 {
+				got = runFakes(t, mode, fmt.Sprintf("hang %s=%s", timeout, after))
+			}
 			if got.events != "read read inject undo" || got.passed || got.report.Verdict != report.VerdictInconclusive || !strings.Contains(got.report.Interrupted, suiteTimeout) {
 				t.Errorf("events %q, verdict %q (%s), passed %t", got.events, got.report.Verdict, got.report.Interrupted, got.passed)
 			}
 		})
+	}
+}
+
+func TestDefaultTimeoutOfTheGinkgoCommandIsRecognized(t *testing.T) {
+	const compilation = 12345 * time.Millisecond
+	for timeout, want := range map[time.Duration]bool{
+		time.Hour: true, time.Hour - compilation: true,
+		45 * time.Minute: false, 30*time.Minute - compilation: false, 2*time.Hour - compilation: false,
+	} {
+		if got := isDefaultTimeout(timeout); got != want {
+			t.Errorf("%s: got %t, want %t", timeout, got, want)
+		}
 	}
 }
 
