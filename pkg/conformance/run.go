@@ -3,6 +3,7 @@ package conformance
 import (
 	"context"
 	"flag"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -99,6 +100,13 @@ func (u *suite) run(ctx context.Context, opts Options) {
 }
 
 func (u *suite) runSpecs(config types.SuiteConfig, reporter types.ReporterConfig) {
+	defer func() {
+		if p := recover(); p != nil && u.session != nil {
+			u.session.breakDown(fmt.Sprintf("the suite panicked: %v", p))
+		} else if p != nil {
+			panic(p)
+		}
+	}()
 	u.describe()
 	ginkgo.RunSpecs(quiet{}, u.description, config, reporter)
 }
@@ -143,19 +151,10 @@ func (s *session) ginkgoConfig() (types.SuiteConfig, types.ReporterConfig) {
 		ids = "(" + suite.LabelFilter + ") && (" + ids + ")"
 	}
 	suite.LabelFilter = "(" + ids + ") || " + verdictLabel
-	if isDefaultTimeout(suite.Timeout) { // one hour is too short for some profiles
-		suite.Timeout = 0
-	}
+	suite.Timeout = 0 // the ginkgo command always passes one, and its default is too short for some profiles
 	reporter.NoColor = true
 	reporter.Succinct = !reporter.Verbose && !reporter.VeryVerbose
 	return suite, reporter
-}
-
-// isDefaultTimeout recognizes Ginkgo's default. The ginkgo command passes what remains of it after the compilation and
-// the earlier suites, which is not a round number.
-func isDefaultTimeout(timeout time.Duration) bool {
-	full := types.NewDefaultSuiteConfig().Timeout
-	return timeout == full || full/2 < timeout && timeout < full && timeout%time.Second != 0
 }
 
 // timeFor returns the time available for the checks, given the optional deadline of "go test" or of the context.

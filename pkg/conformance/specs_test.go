@@ -14,7 +14,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
@@ -221,29 +220,18 @@ func TestSpecsFollowTheFiltersOfAUsersSuite(t *testing.T) {
 }
 
 func TestSpecsUndoTheFaultAfterATimeout(t *testing.T) {
-	for _, timeout := range []string{"ginkgo.timeout", "test.timeout"} {
-		inBothModes(t, timeout, func(t *testing.T, mode string) {
-			// On a busy machine, the timeout can expire before the fault.
-			var got fakeRun
-			for after := 4 * time.Second; after < 2*time.Minute && !strings.Contains(got.events, "inject"); after *= 4 {
-				got = runFakes(t, mode, fmt.Sprintf("hang %s=%s", timeout, after))
-			}
+	t.Parallel()
+	// Each leaves the specs 10 s to reach the fault, which takes milliseconds.
+	for _, c := range []struct{ mode, timeout string }{
+		{"mounted", "ginkgo.timeout=10s"}, {"mounted", "test.timeout=20s"}, {"standalone", "test.timeout=20s"},
+	} {
+		t.Run(c.mode+"/"+c.timeout, func(t *testing.T) {
+			t.Parallel()
+			got := runFakes(t, c.mode, "hang "+c.timeout)
 			if got.events != "read read inject undo" || got.passed || got.report.Verdict != report.VerdictInconclusive || !strings.Contains(got.report.Interrupted, suiteTimeout) {
 				t.Errorf("events %q, verdict %q (%s), passed %t", got.events, got.report.Verdict, got.report.Interrupted, got.passed)
 			}
 		})
-	}
-}
-
-func TestDefaultTimeoutOfTheGinkgoCommandIsRecognized(t *testing.T) {
-	const compilation = 12345 * time.Millisecond
-	for timeout, want := range map[time.Duration]bool{
-		time.Hour: true, time.Hour - compilation: true,
-		45 * time.Minute: false, 30*time.Minute - compilation: false, 2*time.Hour - compilation: false,
-	} {
-		if got := isDefaultTimeout(timeout); got != want {
-			t.Errorf("%s: got %t, want %t", timeout, got, want)
-		}
 	}
 }
 
