@@ -1,0 +1,48 @@
+package conformance
+
+import "fmt"
+
+// Cause is one reason for which a check can fail. An acceptance covers one cause on one object, so a check that can
+// fail for several reasons returns an error of a Cause for each, combined with [errors.Join].
+type Cause struct {
+	// ID names the cause in accepted findings files, so it must never change. It is a few lowercase words with
+	// hyphens, such as "too-many-evictions".
+	ID string
+	// Risk, Problem and Fix replace those of the check's [Remediation], if they are set.
+	Risk         Risk
+	Problem, Fix string
+	// Legacy means that the check reported this cause before acceptances named causes. An acceptance that names only
+	// the check covers its Legacy causes, and its errors without a Cause.
+	Legacy bool
+}
+
+// Of returns the cause for one of several instances in an object, such as a listener's address or a variable's name.
+// Each instance is accepted separately. It must not be a secret, or change while the problem stays the same.
+func (c Cause) Of(instance string) Cause {
+	c.ID += "/" + instance
+	return c
+}
+
+// Errorf returns a failure with this cause. object is the kind and the name of the object to fix, such as
+// "Service vault-active". It is empty for Vault's workload, its pods and its configuration.
+func (c Cause) Errorf(object, format string, args ...any) error {
+	return c.Wrap(object, fmt.Errorf(format, args...))
+}
+
+// Wrap is like Errorf for an existing error. It returns err unchanged if that is nil or no failure. The parts of err
+// that already have a cause keep it.
+func (c Cause) Wrap(object string, err error) error {
+	if !IsFailure(err) {
+		return err
+	}
+	return causedError{err, c, object}
+}
+
+// causedError is a failure with its cause and its object.
+type causedError struct {
+	error
+	cause  Cause
+	object string
+}
+
+func (e causedError) Unwrap() error { return e.error }
