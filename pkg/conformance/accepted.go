@@ -9,7 +9,7 @@ import (
 
 // loadAccepted reads the accepted findings in the file at path. An empty path means none.
 func loadAccepted(path string) ([]report.Acceptance, error) {
-	return report.LoadAccepted(path, idsOf(Checks()), listHint)
+	return report.LoadAccepted(path, append(idsOf(Checks()), ManifestsID), listHint)
 }
 
 // writeAccepted writes the findings of a run to the --write-accepted file. It writes nothing for an incomplete run,

@@ -20,7 +20,7 @@ func (s *session) repeatAfterFaults(checks []registered) {
 		if second := s.runUnrecorded(c); second.Status != report.Passed {
 			result.Status, result.Reason = report.Inconclusive, "after the faults: "+cmp.Or(second.Reason, "the check did not finish")
 			if second.Status == report.Failed {
-				result.Status = report.Failed
+				result.Status, result.Findings = report.Failed, second.Findings
 			}
 			s.store(result)
 		}

@@ -1,6 +1,10 @@
 package conformance
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Cause is one reason for which a check can fail. An acceptance covers one cause on one object, so a check that can
 // fail for several reasons returns an error of a Cause for each, combined with [errors.Join].
@@ -46,3 +50,27 @@ type causedError struct {
 }
 
 func (e causedError) Unwrap() error { return e.error }
+
+// Join is like [errors.Join], with a separator between the messages in place of a line break.
+func Join(separator string, errs ...error) error {
+	errs = slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return err == nil })
+	if len(errs) == 0 {
+		return nil
+	}
+	return errorList{separator, errs}
+}
+
+type errorList struct {
+	separator string
+	errs      []error
+}
+
+func (l errorList) Error() string {
+	var texts []string
+	for _, err := range l.errs {
+		texts = append(texts, err.Error())
+	}
+	return strings.Join(texts, l.separator)
+}
+
+func (l errorList) Unwrap() []error { return l.errs }

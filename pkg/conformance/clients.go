@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -109,11 +110,17 @@ func (v *clientVerifier) run(ctx context.Context, checkErr error) error {
 // withClientFailure returns the result of a check after which clients stopped working. It does not wrap checkErr,
 // whose type could make the check inconclusive, or a part of another finding.
 func withClientFailure(checkErr, clientErr error) error {
-	if checkErr == nil {
+	clientErr = clientsFailed.Wrap("", clientErr)
+	switch {
+	case checkErr == nil:
 		return clientErr
+	case IsFailure(checkErr) && !errors.As(checkErr, new(report.BlockedError)):
+		return Join("; in addition, ", checkErr, clientErr)
 	}
 	return fmt.Errorf("%s; in addition, %w", checkErr.Error(), clientErr)
 }
+
+var clientsFailed = Cause{ID: "clients-failed", Legacy: true}
 
 // clientNotes describes for the plan how the run tests clients.
 func (s *session) clientNotes() []string {

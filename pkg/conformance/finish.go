@@ -54,6 +54,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 		r.Baseline = baseline.Compare(r, s.baseline)
 	}
 	advise(r.Checks, Checks())
+	linkCauses(r.Checks, r.Chosen)
 	report.Judge(r, stillRequired(s.required, r.Checks))
 	revokeIfUnsaved(r, errors.Join(errs...))
 	save := func() error {

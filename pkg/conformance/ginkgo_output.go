@@ -90,9 +90,9 @@ func (s *session) reportToGinkgo(id string) {
 		return
 	}
 	switch reason := s.redactor()(result.Reason); {
-	case result.Status != report.Failed, result.BlockedBy != "" && s.accepts(result.BlockedBy):
+	case result.Status != report.Failed, result.BlockedBy != "" && s.accepts(report.Check{ID: result.BlockedBy}):
 		ginkgo.Skip(result.Outcome() + ": " + reason)
-	case s.accepts(id):
+	case s.accepts(result):
 		ginkgo.Skip("accepted: " + reason)
 	case result.Level == report.Should && !slices.Contains(s.required, id) && !s.partial():
 		ginkgo.Skip("warning: " + reason)

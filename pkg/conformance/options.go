@@ -166,7 +166,7 @@ func (o *Options) flags() []runFlag {
 		boolFlag(&o.ViaIngress, "via-ingress", "measure outages through the Ingress, Gateway or Route in front of Vault, instead of its Service").unshared(),
 
 		stringFlag(&o.Budgets, "budgets", "YAML `FILE` of outage budgets, such as RES-01: 8s"),
-		stringFlag(&o.Accepted, "accepted", "YAML `FILE` of accepted findings, each with check, reason, owner and until (a date)"),
+		stringFlag(&o.Accepted, "accepted", "YAML `FILE` of accepted findings, each with check, cause, object, reason, owner and until (a date)"),
 		stringFlag(&o.WriteAccepted, "write-accepted", "write the findings of this run to a new YAML `FILE`, for use with --accepted").unshared(),
 		stringFlag(&o.Baseline, "baseline", "report.json `FILE` of an earlier run; checks that passed then must pass now, and outages must not be significantly longer"),
 

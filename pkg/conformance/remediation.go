@@ -41,10 +41,32 @@ func advise(results []report.Check, checks []Check) {
 		remediations[c.ID] = c.Remediation
 	}
 	for i, result := range results {
+		if result.Status != report.Failed {
+			continue
+		}
 		cause := cmp.Or(result.BlockedBy, result.ID)
-		r := remediations[cause]
-		if result.Status == report.Failed && result.Advice == nil && r != (Remediation{}) {
+		if r := remediations[cause]; result.Advice == nil && r != (Remediation{}) {
 			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: strings.TrimSpace(r.Fix + " " + chartHint(cause)), Change: r.Example}
 		}
+		for j, f := range result.Findings {
+			result.Findings[j].Advice = completed(f.Advice, results[i].Advice)
+		}
 	}
+}
+
+// completed fills in what the advice of a cause lacks from that of its check. The check's impact belongs to its
+// headline, and its example to its fix.
+func completed(own, ofCheck *report.Advice) *report.Advice {
+	if own == nil || ofCheck == nil {
+		return cmp.Or(own, ofCheck)
+	}
+	advice := *own
+	advice.Rank = cmp.Or(own.Rank, ofCheck.Rank)
+	if own.Problem == "" {
+		advice.Problem, advice.Cost = ofCheck.Problem, ofCheck.Cost
+	}
+	if own.Mend == "" {
+		advice.Mend, advice.Change = ofCheck.Mend, ofCheck.Change
+	}
+	return &advice
 }

@@ -83,7 +83,7 @@ func (s *session) blockedBy(gate, next registered) error {
 // An acceptance may have been written for a dangerous finding, so it does not cover a timeout that hides the finding.
 func (s *session) blockedUnlessAccepted(gate report.Check, harmless bool) error {
 	acceptable := harmless || gate.Denied
-	if acceptable && s.accepts(gate.ID) {
+	if acceptable && s.accepts(gate) {
 		if gate.Status != report.Failed {
 			s.remark("Restarts were permitted without the evidence of " + gate.ID + ", which is accepted: " + gate.Reason)
 		}
@@ -99,10 +99,9 @@ func (s *session) blockedUnlessAccepted(gate report.Check, harmless bool) error 
 	return report.BlockedError{By: gate.ID, NotRun: true, Reason: reason}
 }
 
-// accepts reports whether a check's finding is accepted today.
-func (s *session) accepts(id string) bool {
-	today := time.Now().Format(time.DateOnly)
-	return slices.ContainsFunc(s.accepted, func(a report.Acceptance) bool { return a.Check == id && today <= a.Until })
+// accepts reports whether a check's findings are accepted today.
+func (s *session) accepts(c report.Check) bool {
+	return (&report.Report{Ended: time.Now(), Accepted: s.accepted}).Accepts(c)
 }
 
 // gateResult returns the result of a gate. Read-only checks run first, so a gate without a result is not selected. It

@@ -160,7 +160,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 		// The failure may be caused by the cluster instead of Vault.
 		if apiErr := s.target.Reach(context.WithoutCancel(ctx)); apiErr != nil {
 			if r.provenFailure() == nil {
-				result.Status = report.Inconclusive
+				result.Status, result.Findings = report.Inconclusive, nil
 			}
 			s.breakDown(fmt.Sprintf("during %s: %v", c.check.ID, apiErr))
 		} else {
@@ -176,18 +176,32 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 // result converts a check's error to its result.
 func (r *Case) result(err error, took time.Duration) report.Check {
 	status, reason := outcome(err)
-	if r.Traits.Product == target.ProductOpenBao { // its chart has the same values
-		reason = strings.ReplaceAll(reason, "HashiCorp's chart", "OpenBao's chart")
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return report.Check{
+	result := report.Check{
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
-		Status: status, Reason: reason, Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
+		Status: status, Reason: r.forProduct(reason), Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
 		Inapplicable: status == report.Skipped && errors.As(err, new(notApplicableError)), Denied: status == report.Inconclusive && onlyDenied(err),
 		Excused: slices.Clone(r.excused),
 	}.WithCause(err)
+	if result.Status != report.Failed {
+		return result
+	}
+	result.Findings = r.findingsOf(err)
+	// The acceptance of another check's finding must not cover a cause of this one.
+	if slices.ContainsFunc(result.Findings, func(f report.Finding) bool { return f.BlockedBy == "" && f.Cause != report.OtherCause }) {
+		result.BlockedBy = ""
+	}
+	return result
+}
+
+// forProduct adapts a message to OpenBao, whose chart has the same values.
+func (r *Case) forProduct(message string) string {
+	if r.Traits.Product != target.ProductOpenBao {
+		return message
+	}
+	return strings.ReplaceAll(message, "HashiCorp's chart", "OpenBao's chart")
 }
 
 // parallelSpec is the context of a body that runs outside of its spec.

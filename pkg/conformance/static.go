@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
+
+// ManifestsID is the ID of findings about the input of vaultproof lint. A run ignores its acceptances, so that both can
+// read the same file.
+const ManifestsID = "manifests"
 
 // Static declares the part of a check that manifests can decide. vaultproof lint runs it.
 type Static struct {
@@ -61,12 +64,17 @@ func RunStatic(ctx context.Context, t *target.Target) ([]StaticResult, error) {
 	}
 	s := &session{target: t, traits: traits, log: timeline.New(nil), about: report.Target{VaultVersion: traits.Version}}
 	var results []StaticResult
+	var checks []report.Check
 	for _, check := range Checks() {
 		result, err := s.runStatic(ctx, lookup(check.ID))
 		if err != nil {
 			return nil, fmt.Errorf("evaluating %s: %w", check.ID, err)
 		}
-		results = append(results, result)
+		results, checks = append(results, result), append(checks, result.Check)
+	}
+	linkCauses(checks, nil)
+	for i := range results {
+		results[i].Check = checks[i]
 	}
 	return results, ctx.Err()
 }
@@ -105,8 +113,8 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 	checks := []report.Check{r.result(err, 0)}
 	advise(checks, Checks())
 	result := StaticResult{Check: checks[0], Settings: static.Settings}
-	if result.Status == report.Failed {
-		result.Defects = defectsOf(err, result.Reason)
+	for _, f := range result.Findings {
+		result.Defects = append(result.Defects, f.Observed...)
 	}
 	if err == nil && (stopped || !static.Decisive) {
 		if result.Remaining = static.Remaining; result.Remaining == "" {
@@ -114,34 +122,4 @@ func (s *session) runStatic(ctx context.Context, c registered) (StaticResult, er
 		}
 	}
 	return result, nil
-}
-
-// defectsOf splits the reason for err where [errors.Join] joined it. Other line breaks come from the manifests.
-func defectsOf(err error, reason string) (defects []string) {
-	lines := strings.Split(reason, "\n")
-	for _, n := range lineCounts(err) {
-		n = min(n, len(lines))
-		defects, lines = append(defects, strings.Join(lines[:n], "\n")), lines[n:]
-	}
-	return defects
-}
-
-// lineCounts returns the number of lines of each joined error.
-func lineCounts(err error) []int {
-	var counts []int
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		for _, part := range joined.Unwrap() {
-			counts = append(counts, lineCounts(part)...)
-		}
-	} else if inner := errors.Unwrap(err); inner != nil {
-		counts = lineCounts(inner)
-	}
-	lines, counted := strings.Count(err.Error(), "\n")+1, 0
-	for _, n := range counts {
-		counted += n
-	}
-	if counted != lines { // err is more than a list of errors
-		return []int{lines}
-	}
-	return counts
 }

@@ -87,6 +87,11 @@ func (r *Case) conclude(err error) error {
 		for _, text := range unchecked.texts() {
 			r.Warn("%s", text)
 		}
+		for _, proven := range joined(r.provenFailure()) { // accepting the last cause must not hide an earlier one
+			if errors.As(proven, new(causedError)) && !strings.Contains(err.Error(), proven.Error()) {
+				err = errors.Join(err, proven)
+			}
+		}
 		return err
 	}
 	if err = r.withinAudit(err); len(unchecked) == 0 {

@@ -44,7 +44,7 @@ func (c *Claim) Print(w io.Writer) error {
 		row("excluded", strings.Join(group.Checks, ", ")+": "+group.Reason)
 	}
 	for _, a := range c.Run.Accepted {
-		row("accepted", a.Check+", "+a.String())
+		row("accepted", a.Subject()+", "+a.String())
 	}
 	if err := out.Flush(); err != nil {
 		return fmt.Errorf("printing the evidence: %w", err)

@@ -26,7 +26,7 @@ func LoadAccepted(path string, ids []string, hint string) ([]Acceptance, error) 
 }
 
 func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint string) error {
-	seen := map[string]int{}
+	seen := map[string]int{} // lines by subject
 	for i := range accepted {
 		a, entry := &accepted[i], fmt.Sprintf("[%d]", i)
 		known := slices.Index(ids, a.Check)
@@ -41,8 +41,10 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 			return s.Errorf(entry+".check", "check is required: add the ID of the finding, such as check: %s", example(ids))
 		case known < 0:
 			return s.Errorf(entry+".check", "unknown check %q: %s", a.Check, hint)
-		case seen[a.Check] != 0:
-			return s.Errorf(entry+".check", "check %s is already accepted on line %d: remove one of the entries", a.Check, seen[a.Check])
+		case a.Cause == "" && a.Object != "":
+			return s.Errorf(entry+".object", "cause is required with object for %s: add the cause that the finding shows, or use --write-accepted", a.Check)
+		case seen[a.Subject()] != 0:
+			return s.Errorf(entry+".check", "check %s is already accepted on line %d: remove one of the entries", a.Subject(), seen[a.Subject()])
 		case a.Reason == "":
 			return s.Errorf(entry+".reason", "reason is required for %s: explain why the finding is acceptable", a.Check)
 		case a.Owner == "":
@@ -52,7 +54,7 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 		case badDate != nil:
 			return s.Errorf(entry+".until", "invalid until %q for %s: use a date in the form YYYY-MM-DD, such as 2027-03-31", a.Until, a.Check)
 		}
-		seen[a.Check] = s.Line(entry + ".check")
+		seen[a.Subject()] = s.Line(entry + ".check")
 	}
 	return nil
 }

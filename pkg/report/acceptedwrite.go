@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,7 +48,14 @@ func WriteAccepted(path string, r *Report, now time.Time) (n int, err error) {
 	text := bytes.NewBufferString(acceptedHeader)
 	for _, a := range entries {
 		// Every escape that %q writes is also one of YAML's double-quoted style.
-		fmt.Fprintf(text, "- check: %q\n  reason: %q\n  owner: %q\n  until: %q\n", a.Check, redact([]byte(a.Reason)), redact([]byte(a.Owner)), a.Until)
+		fmt.Fprintf(text, "- check: %q\n", a.Check)
+		if a.Cause != "" {
+			fmt.Fprintf(text, "  cause: %q\n", redact([]byte(a.Cause)))
+		}
+		if a.Object != "" {
+			fmt.Fprintf(text, "  object: %q\n", redact([]byte(a.Object)))
+		}
+		fmt.Fprintf(text, "  reason: %q\n  owner: %q\n  until: %q\n", redact([]byte(a.Reason)), redact([]byte(a.Owner)), a.Until)
 	}
 	f, err := createAccepted(path)
 	if err != nil {
@@ -76,28 +84,39 @@ func createAccepted(path string) (*os.File, error) {
 func acceptancesFor(r *Report, now time.Time) []Acceptance {
 	var entries []Acceptance
 	add := func(a Acceptance) {
-		if !slices.ContainsFunc(entries, func(e Acceptance) bool { return e.Check == a.Check }) {
+		if !slices.ContainsFunc(entries, func(e Acceptance) bool { return e.Subject() == a.Subject() }) {
 			entries = append(entries, a)
 		}
 	}
-	for _, a := range r.Accepted {
-		// An acceptance of a check that had no result in this run may still be needed.
-		obsolete := slices.ContainsFunc(r.Checks, func(c Check) bool {
-			return c.ID == a.Check && (c.Status == Passed || c.Status == Failed && c.blocked())
-		})
-		if !obsolete && a.Until >= now.Format(time.DateOnly) {
-			add(a)
-		}
-	}
+	today := &Report{Ended: now, Accepted: r.Accepted}
 	for _, c := range inOrder(r.Checks) {
 		if c.Status != Failed || c.blocked() && r.has(c.BlockedBy, Failed) {
 			continue
 		}
-		add(Acceptance{
-			Check: c.findingID(), Reason: "existing finding: " + strings.Join(strings.Fields(problemOf(c)), " "),
-			Owner: placeholderOwner, Until: now.AddDate(0, 0, acceptedDays).Format(time.DateOnly),
-		})
+		for _, f := range r.reporting(c).ownFindings() {
+			a, found := today.AcceptanceOf(c.findingID(), f)
+			if !found || today.Expired(a) {
+				c.Advice = cmp.Or(f.Advice, c.Advice)
+				a = Acceptance{
+					Check: c.findingID(), Reason: "existing finding: " + strings.Join(strings.Fields(problemOf(c)), " "),
+					Owner: placeholderOwner, Until: now.AddDate(0, 0, acceptedDays).Format(time.DateOnly),
+				}
+			}
+			if a.Cause == "" {
+				a.Cause, a.Object = f.Cause, f.Object
+			}
+			add(a)
+		}
 	}
-	slices.SortFunc(entries, func(a, b Acceptance) int { return strings.Compare(a.Check, b.Check) })
+	for _, a := range r.Accepted {
+		// An acceptance may still be needed if its check had no result in this run, or ended before that cause.
+		obsolete := slices.ContainsFunc(r.Checks, func(c Check) bool {
+			return c.ID == a.Check && (c.Status == Passed || c.Status == Failed && (c.blocked() || a.Cause == ""))
+		})
+		if !obsolete && !today.Expired(a) {
+			add(a)
+		}
+	}
+	slices.SortFunc(entries, func(a, b Acceptance) int { return strings.Compare(a.Subject(), b.Subject()) })
 	return entries
 }

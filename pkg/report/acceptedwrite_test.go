@@ -35,11 +35,11 @@ func TestRecordedFindingsCertifyTheNextRun(t *testing.T) {
 	Judge(r, nil)
 	r.Accepted = recorded(t, r)
 	want := []Acceptance{
-		{"ISO-01", "planned", "jane", "2027-03-31"},
-		{"ISO-02", "existing finding: it was so", "unassigned", "2027-06-29"},
-		{"ISO-03", "planned", "jane", "2027-03-31"},
-		{"OWN-01", "existing finding: " + hostile + " (token redacted)", "unassigned", "2027-06-29"},
-		{"TLS-05", "existing finding: Vault speaks plain HTTP", "unassigned", "2027-06-29"},
+		{Check: "ISO-01", Reason: "planned", Owner: "jane", Until: "2027-03-31"},
+		{Check: "ISO-02", Reason: "existing finding: it was so", Owner: "unassigned", Until: "2027-06-29"},
+		{Check: "ISO-03", Reason: "planned", Owner: "jane", Until: "2027-03-31"},
+		{Check: "OWN-01", Reason: "existing finding: " + hostile + " (token redacted)", Owner: "unassigned", Until: "2027-06-29"},
+		{Check: "TLS-05", Reason: "existing finding: Vault speaks plain HTTP", Owner: "unassigned", Until: "2027-06-29"},
 	}
 	if !slices.Equal(r.Accepted, want) {
 		t.Errorf("recorded\n%q, want\n%q", r.Accepted, want)

@@ -60,6 +60,12 @@ func (r *Report) unblock() {
 		if c.blocked() && r.has(c.BlockedBy, Passed) {
 			r.Checks[i].BlockedBy = ""
 		}
+		for j, f := range c.Findings {
+			// A check with findings of its own does not stand for the cause of another, so that must have failed too.
+			if r.Checks[i].BlockedBy == "" && !r.has(f.BlockedBy, Failed) {
+				c.Findings[j].BlockedBy = ""
+			}
+		}
 	}
 }
 

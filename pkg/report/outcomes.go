@@ -23,14 +23,16 @@ func (r *Report) Outcomes() Outcomes {
 	there := map[string]bool{}
 	for _, c := range inOrder(r.Checks) {
 		there[c.ID] = true
-		a, accepted := r.accepted(c)
+		acceptances := r.acceptancesOf(c)
 		switch {
 		case c.Status == Passed:
 			o.Passed = append(o.Passed, c.ID)
-		case accepted:
+		case len(acceptances) > 0:
 			o.Warned = append(o.Warned, c.ID)
-			if !slices.Contains(o.Accepted, a) { // blocked checks share the acceptance of their cause
-				o.Accepted = append(o.Accepted, a)
+			for _, a := range acceptances {
+				if !slices.Contains(o.Accepted, a) { // blocked checks share the acceptances of their cause
+					o.Accepted = append(o.Accepted, a)
+				}
 			}
 		case blocks(r, c):
 			o.Denied = append(o.Denied, c.ID)

@@ -181,6 +181,8 @@ type Check struct {
 	BlockedBy string `json:"blockedBy,omitempty"`
 	// Advice is the remediation of a failed check. It is nil if the check has none.
 	Advice *Advice `json:"advice,omitempty"`
+	// Findings are the causes of a failure. Older reports lack them.
+	Findings []Finding `json:"findings,omitempty"`
 	// Repeated holds the reason for each attempt that was discarded before its fault was injected, such as an
 	// overloaded machine.
 	Repeated []string `json:"repeated,omitempty"`

@@ -17,6 +17,11 @@ func Judge(r *Report, required []string) {
 	r.Required = sortedIDs(required)
 
 	r.unblock()
+	for i, c := range r.Checks {
+		if c.Status == Failed && !c.blocked() {
+			r.Checks[i].Advice = r.adviceOf(c)
+		}
+	}
 	r.Categories = r.CategoryResults()
 	r.Verdict, r.Reasons = r.evaluate()
 }
@@ -106,7 +111,7 @@ func failures(r *Report) (blocking, notes []string) {
 	for _, c := range r.Checks {
 		// A regression requires the check's own acceptance. If its cause also failed in the baseline, the cause's
 		// acceptance was granted for a smaller problem.
-		if _, over, found := r.acceptance(c.ID); found && !over && c.Status == Failed {
+		if c.Status == Failed && r.Accepts(c) {
 			accepted = append(accepted, c.ID)
 		}
 	}
@@ -120,14 +125,11 @@ func failed(r *Report) (blocking, notes []string) {
 		if c.Status != Failed || c.blocked() {
 			continue
 		}
-		a, over, found := r.acceptance(c.ID)
-		switch {
-		case found && !over:
+		switch a, accepted := r.accepted(c); {
+		case accepted:
 			notes = append(notes, sentence(fmt.Sprintf("%s failed, which is %s. Observed: %s", c.ID, a, reasonOf(c))))
-		case blocks(r, c) && found:
-			blocking = append(blocking, sentence(fmt.Sprintf("%s failed, and its acceptance by %s expired after %s: %s", c.ID, a.Owner, a.Until, reasonOf(c))))
 		case blocks(r, c):
-			blocking = append(blocking, sentence(fmt.Sprintf("%s failed: %s", c.ID, reasonOf(c))))
+			blocking = append(blocking, sentence(r.unaccepted(c)))
 		default:
 			notes = append(notes, sentence(fmt.Sprintf("%s failed, which is only a warning because its level is SHOULD: %s", c.ID, reasonOf(c))))
 		}
@@ -139,7 +141,7 @@ func failed(r *Report) (blocking, notes []string) {
 			notes = append(notes, g.sentence(r))
 		}
 	}
-	notes = append(notes, r.obsoleteAcceptances()...)
+	notes = append(notes, r.AcceptanceHints()...)
 	for _, f := range inTime(r.Faults) {
 		if f.AckedWritesLost > 0 {
 			blocking = append(blocking, fmt.Sprintf("%s (%s of %s) lost %s that Vault had acknowledged.",

@@ -1,0 +1,52 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+)
+
+// OtherCause is the [Finding.Cause] of the failures for which a check names no cause.
+const OtherCause = "other"
+
+// Finding is one cause of a check's failure, on one object.
+type Finding struct {
+	// Cause is a permanent name, such as too-many-evictions. A slash separates it from an instance, such as the address
+	// of a listener.
+	Cause string `json:"cause"`
+	// Object is the kind and the name of the object to fix, such as "PodDisruptionBudget vault".
+	Object string `json:"object,omitempty"`
+	// Observed are the parts of the check's Reason that describe this cause.
+	Observed []string `json:"observed"`
+	// Advice is the remediation of this cause. It is nil if there is none.
+	Advice *Advice `json:"advice,omitempty"`
+	// Legacy means that an acceptance without a cause covers the finding.
+	Legacy bool `json:"legacy,omitempty"`
+	// BlockedBy is the ID of the check whose finding this one is a consequence of.
+	BlockedBy string `json:"blockedBy,omitempty"`
+}
+
+// Identity returns the cause and the object, with their keys in an accepted findings file.
+func (f Finding) Identity() string {
+	if f.Object == "" {
+		return "cause: " + f.Cause
+	}
+	return "cause: " + f.Cause + ", object: " + f.Object
+}
+
+// Rank returns the finding's [Advice.Rank], or a value after all risks if it has none.
+func (f Finding) Rank() int {
+	if f.Advice == nil || risks[f.Advice.Rank] == "" {
+		return rankUnknown
+	}
+	return f.Advice.Rank
+}
+
+// adviceOf returns the remediation of a failed check: that of its most serious finding, among those that are not
+// accepted if there are any.
+func (r *Report) adviceOf(c Check) *Advice {
+	findings := r.openFindings(c)
+	if len(findings) == 0 {
+		findings = c.ownFindings()
+	}
+	return cmp.Or(slices.MinFunc(findings, func(a, b Finding) int { return cmp.Compare(a.Rank(), b.Rank()) }).Advice, c.Advice)
+}
