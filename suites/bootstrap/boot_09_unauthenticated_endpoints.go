@@ -36,6 +36,8 @@ var boot09 = conformance.Check{
 	},
 }
 
+var openEndpoint = conformance.Cause{ID: "unauthenticated-endpoint", Legacy: true}
+
 var _ = conformance.Assert(boot09, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("sending requests without a token to every unsealed pod")
 	var responses []answer
@@ -175,11 +177,11 @@ func allBeRejected() OmegaMatcher {
 				refusals[a.path]++
 			case a.status >= 300 && a.status < 400:
 			case a.accepted():
-				return fmt.Errorf("pod %s returns %d for PUT %s without a token, want 403: anyone who can reach Vault can start an attempt and block the operators (Vault 2.0, \"sys-endpoint-auth\")", a.pod, a.status, a.path)
+				return openEndpoint.Of(strings.Split(a.path, "/")[1]).Errorf("", "pod %s returns %d for PUT %s without a token, want 403: anyone who can reach Vault can start an attempt and block the operators (Vault 2.0, \"sys-endpoint-auth\")", a.pod, a.status, a.path)
 			case a.status >= 500:
 				return fmt.Errorf("%w: pod %s returns %d for PUT %s (%s)", errNoEvidence, a.pod, a.status, a.path, strings.Join(a.errors, "; "))
 			default:
-				return fmt.Errorf("pod %s returns %d (%s) for PUT %s without a token, want 403: it processed the request before authenticating the caller (Vault 2.0, \"sys-endpoint-auth\")",
+				return openEndpoint.Of(strings.Split(a.path, "/")[1]).Errorf("", "pod %s returns %d (%s) for PUT %s without a token, want 403: it processed the request before authenticating the caller (Vault 2.0, \"sys-endpoint-auth\")",
 					a.pod, a.status, strings.Join(a.errors, "; "), a.path)
 			}
 		}
@@ -226,12 +228,14 @@ func openIn(files map[string]string) (map[string][]string, error) {
 
 // nothingOpen verifies that no source enables unauthenticated access.
 func nothingOpen(open map[string][]string) error {
+	var errs []error
 	for _, place := range slices.Sorted(maps.Keys(open)) {
-		if len(open[place]) > 0 {
-			return fmt.Errorf("enable_unauthenticated_access in %s is %q, want it empty: set it only for the duration of a key ceremony (Vault 2.0, \"sys-endpoint-auth\")", place, open[place])
+		for _, name := range open[place] {
+			errs = append(errs, openEndpoint.Of(name).Errorf("",
+				"enable_unauthenticated_access in %s is %q, want it empty: set %s only for the duration of a key ceremony (Vault 2.0, \"sys-endpoint-auth\")", place, open[place], name))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // errNothing means that the path is readable but has no data.

@@ -44,7 +44,7 @@ func (c *Call) lintCommand() *cobra.Command {
 		Long: `Run every check that manifests can decide, on the output of helm template or kubectl kustomize. This needs no
 cluster, Docker, token or network. Findings have a file and a line; checks that require a cluster are listed.
 
-Exit codes: 0 no error, 1 a finding with the severity error, 2 invalid input or arguments.`,
+Exit codes: 0 no error, 1 an error, such as a configuration that was not seen, 2 invalid input or arguments.`,
 		Example: `  helm template vault hashicorp/vault -n vault -f values.yaml | vaultproof lint -
 
   # Check a pull request against what is deployed, for code scanning
@@ -54,7 +54,8 @@ Exit codes: 0 no error, 1 a finding with the severity error, 2 invalid input or 
 	}
 	flags := cmd.Flags()
 	flags.VarP(parsed(&l.format, parseLintFormat), "output", "o", "output `FORMAT`: text, json, sarif, markdown or github")
-	flags.StringArrayVar(&l.base, "base", nil, "`FILE` or directory of the manifests that are deployed now; adds the upgrade checks, and can be repeated")
+	flags.StringArrayVar(&l.base, "base", nil, "`FILE` or directory of the manifests that are deployed now; marks the findings that the change introduces, adds the upgrade checks, and can be repeated")
+	flags.Var(parsed(&l.opts.FailOn, lint.ParseRisk), "fail-on", "lowest `RISK` that fails the run: data, outage, exposure or safeguard (default: any finding of a MUST check)")
 	flags.StringVar(&l.opts.To, "to", "", "`VERSION` or image to upgrade to; adds the upgrade checks")
 	flags.StringVar(&l.opts.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
 	c.useAs(cmd, "namespace", "`NAMESPACE` of the Vault to check, and of objects that have none (default: that of the only Vault)")

@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 const (
@@ -46,6 +47,12 @@ kubectl label namespace NAMESPACE pod-security.kubernetes.io/enforce=restricted
 	},
 }
 
+var (
+	unrestrictedAdmitted = conformance.Cause{ID: "unrestricted-pods-admitted", Legacy: true}
+	podNotRestricted     = conformance.Cause{ID: "pod-not-restricted", Legacy: true, Problem: "The Vault pods violate the restricted Pod Security Standard"}
+	hostAccessed         = conformance.Cause{ID: "host-access", Legacy: true, Problem: "The Vault pods have access to their node"}
+)
+
 var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the namespace's Pod Security level")
 	ns, err := r.Target.Client.CoreV1().Namespaces().Get(ctx, r.Target.Namespace, metav1.GetOptions{})
@@ -70,7 +77,7 @@ var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	r.Measure("pods_refused_total", float64(countRefused(rulings)))
 	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(rulings).To(admitOnlyRestrictedPods(r.Target.Namespace)) }); err != nil {
-		return r.Proven(errors.Join(err, unenforced, refusedNext(template.Spec, unenforced)))
+		return r.Proven(unrestrictedAdmitted.Wrap("", errors.Join(err, unenforced, refusedNext(template.Spec, unenforced))))
 	}
 	if unenforced != nil {
 		r.Note("%v; however, no such pod is admitted: %s", unenforced, refusals(rulings))
@@ -83,6 +90,9 @@ var _ = conformance.Lint(iso04, conformance.Static{
 	Body: staticPodSecurity, Remaining: "what the namespace admits", Settings: []string{"hostNetwork", "hostPID", "hostIPC", "hostPath", "securityContext"},
 })
 
+// hostAccessWords shortens an item of hostAccess to an instance of its cause, such as hostPID or hostPath/data.
+var hostAccessWords = strings.NewReplacer(": false", "", "no hostPath", "hostPath", " in volume ", "/", " in container ", "/")
+
 func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
 	if err != nil {
@@ -92,18 +102,32 @@ func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 	openShift := hasGroup(r, "route.openshift.io") || slices.ContainsFunc(template.Spec.Containers, func(c corev1.Container) bool {
 		return strings.Contains(c.Image, "redhat") || strings.Contains(c.Image, "-ubi")
 	})
-	lacks := hostAccess(template.Spec)
+	var lacks []error
+	for _, lack := range hostAccess(template.Spec) {
+		lacks = append(lacks, hostAccessed.Of(hostAccessWords.Replace(lack)).Wrap("", errors.New(lack)))
+	}
 	if pod := template.Spec.SecurityContext; len(lacks) == 0 && openShift && (pod == nil || pod.RunAsUser == nil) {
 		return r.Skip("the manifests are for OpenShift, which sets the security context when it admits a pod")
 	}
-	if lacks = append(lacks, unrestricted(template.Spec)...); len(lacks) > 0 {
-		return fmt.Errorf("the Vault pods violate the restricted Pod Security Standard: they need %s (server.statefulSet.securityContext in HashiCorp's chart)", strings.Join(lacks, "; "))
+	for _, c := range slices.Concat(template.Spec.InitContainers, template.Spec.Containers) {
+		instance := c.Name
+		if s := c.SecurityContext; s != nil && s.Capabilities != nil {
+			for _, added := range s.Capabilities.Add { // an acceptance must not cover one that is added later
+				instance += "+" + string(added)
+			}
+		}
+		for _, lack := range unrestricted(corev1.PodSpec{SecurityContext: template.Spec.SecurityContext, Containers: []corev1.Container{c}}) {
+			lacks = append(lacks, podNotRestricted.Of(instance).Wrap("", errors.New(lack)))
+		}
+	}
+	if len(lacks) > 0 {
+		return fmt.Errorf("the Vault pods violate the restricted Pod Security Standard: they need %w (server.statefulSet.securityContext in HashiCorp's chart)", conformance.Join("; ", lacks...))
 	}
 	namespace, err := r.Target.Client.CoreV1().Namespaces().Get(ctx, r.Target.Namespace, metav1.GetOptions{})
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	if enforces(*namespace) != nil {
+	if enforces(*namespace) != nil && namespace.Annotations[static.Implied] == "" {
 		r.Warn("the manifests do not label namespace %s with %s=%s: set the label, unless another admission controller rejects privileged pods", namespace.Name, enforceLabel, restricted)
 	}
 	return nil

@@ -50,6 +50,15 @@ spec:
 	},
 }
 
+var (
+	noBudget          = conformance.Cause{ID: "pdb-missing", Legacy: true, Problem: "No PodDisruptionBudget protects the quorum"}
+	severalBudgets    = conformance.Cause{ID: "pdb-overlaps", Legacy: true, Problem: "Several PodDisruptionBudgets block every drain"}
+	noSparePod        = conformance.Cause{ID: "pdb-without-spare-pod", Legacy: true}
+	noEviction        = conformance.Cause{ID: "pdb-allows-no-eviction", Legacy: true, Problem: "The PodDisruptionBudget blocks every drain"}
+	tooManyEvictions  = conformance.Cause{ID: "pdb-allows-too-many-evictions", Legacy: true}
+	unhealthyPodStays = conformance.Cause{ID: "pdb-keeps-unhealthy-pods", Legacy: true, Risk: conformance.RiskSafeguard, Problem: "A sealed pod can block the drain of its node", Fix: "Set unhealthyPodEvictionPolicy to AlwaysAllow in the PodDisruptionBudget."}
+)
+
 var _ = conformance.Assert(iso09, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the PodDisruptionBudget and the readiness probes")
 	pods := conformance.Observe(r.Target.Pods(ctx))
@@ -136,9 +145,9 @@ func haveOneBudgetEach(budgets []policyv1.PodDisruptionBudget) OmegaMatcher {
 			switch len(over) {
 			case 1:
 			case 0:
-				return fmt.Errorf("no PodDisruptionBudget selects Vault pod %s (the namespace has %d), want one with maxUnavailable 1: a drain can evict all pods at once", p.Name, len(budgets))
+				return noBudget.Errorf("", "no PodDisruptionBudget selects Vault pod %s (the namespace has %d), want one with maxUnavailable 1: a drain can evict all pods at once", p.Name, len(budgets))
 			default:
-				return fmt.Errorf("Vault pod %s is selected by %d PodDisruptionBudgets (%s), want one: with more, the API server denies every eviction", p.Name, len(over), strings.Join(over, ", "))
+				return severalBudgets.Errorf("", "Vault pod %s is selected by %d PodDisruptionBudgets (%s), want one: with more, the API server denies every eviction", p.Name, len(over), strings.Join(over, ", "))
 			}
 		}
 		return nil
@@ -183,13 +192,14 @@ func limitDisruptions(replicas, spare int) OmegaMatcher {
 			observed = "minAvailable is " + b.Spec.MinAvailable.String()
 		}
 		observed = fmt.Sprintf("PodDisruptionBudget %s (created %s): %s", b.Name, b.CreationTimestamp.UTC().Format(time.RFC3339), observed)
+		object := "PodDisruptionBudget " + b.Name
 		switch most := disruptions(b, replicas); {
 		case spare < 1:
-			return fmt.Errorf("%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", observed, replicas)
+			return noSparePod.Errorf(object, "%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", observed, replicas)
 		case most < 1:
-			return fmt.Errorf("%s, so no pod can be evicted and no node can be drained, want maxUnavailable 1", observed)
+			return noEviction.Errorf(object, "%s, so no pod can be evicted and no node can be drained, want maxUnavailable 1", observed)
 		case most > spare:
-			return fmt.Errorf("%s, so a drain can evict %d of %d pods at once, want maxUnavailable %d at most: Vault is unavailable if more pods are down", observed, most, replicas, spare)
+			return tooManyEvictions.Errorf(object, "%s, so a drain can evict %d of %d pods at once, want maxUnavailable %d at most: Vault is unavailable if more pods are down", observed, most, replicas, spare)
 		}
 		return nil
 	})
@@ -205,7 +215,7 @@ func allowUnhealthyEvictions() OmegaMatcher {
 		if policy == string(policyv1.AlwaysAllow) {
 			return nil
 		}
-		return fmt.Errorf("PodDisruptionBudget %s: unhealthyPodEvictionPolicy is %s, want %s: a sealed pod could not be evicted, which blocks draining its node "+
+		return unhealthyPodStays.Errorf("PodDisruptionBudget "+b.Name, "PodDisruptionBudget %s: unhealthyPodEvictionPolicy is %s, want %s: a sealed pod could not be evicted, which blocks draining its node "+
 			"(HashiCorp's chart has no value for this: set server.ha.disruptionBudget.enabled=false and create your own PodDisruptionBudget)", b.Name, policy, policyv1.AlwaysAllow)
 	})
 }

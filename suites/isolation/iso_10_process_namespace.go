@@ -1,6 +1,7 @@
 package isolation
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -40,6 +41,11 @@ var iso10 = conformance.Check{
 	},
 }
 
+var (
+	sharedProcesses = conformance.Cause{ID: "shared-process-namespace", Legacy: true}
+	sidecarCanTrace = conformance.Cause{ID: "sidecar-can-trace", Legacy: true}
+)
+
 var _ = conformance.Assert(iso10, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	sidecar := r.Target.SidecarContainer
 	if sidecar == "" {
@@ -73,28 +79,28 @@ var _ = conformance.Lint(iso10, conformance.Static{
 // isolateProcesses succeeds if a pod's spec isolates the processes of its containers.
 func isolateProcesses(sidecar string) OmegaMatcher {
 	return conformance.Matcher(func(p corev1.Pod) error {
-		var wrong []string
+		var wrong []error
 		if p.Spec.ShareProcessNamespace != nil && *p.Spec.ShareProcessNamespace {
-			wrong = append(wrong, "shareProcessNamespace is true, want false")
+			wrong = append(wrong, sharedProcesses.Errorf("", "shareProcessNamespace is true, want false"))
 		}
 		if p.Spec.HostPID {
-			wrong = append(wrong, "hostPID is true, want false")
+			wrong = append(wrong, hostAccessed.Of("hostPID").Errorf("", "hostPID is true, want false"))
 		}
 		for _, e := range p.Spec.EphemeralContainers {
 			if e.TargetContainerName != "" {
-				wrong = append(wrong, fmt.Sprintf("ephemeral container %s shares the process namespace of container %s, want no such container", e.Name, e.TargetContainerName))
+				wrong = append(wrong, sharedProcesses.Of("ephemeral").Errorf("", "ephemeral container %s shares the process namespace of container %s, want no such container", e.Name, e.TargetContainerName))
 			}
 		}
 		at := slices.IndexFunc(containersOf(p), func(c corev1.Container) bool { return c.Name == sidecar })
 		if at < 0 {
-			wrong = append(wrong, "it has no container "+sidecar)
+			wrong = append(wrong, errors.New("it has no container "+sidecar))
 		} else if why := mayTrace(containersOf(p)[at].SecurityContext); why != "" {
-			wrong = append(wrong, fmt.Sprintf("container %s could trace other processes: %s", sidecar, why))
+			wrong = append(wrong, sidecarCanTrace.Errorf("", "container %s could trace other processes: %s", sidecar, why))
 		}
 		if len(wrong) == 0 {
 			return nil
 		}
-		return fmt.Errorf("pod %s (created %s): %s", p.Name, p.CreationTimestamp.UTC().Format("2006-01-02T15:04:05Z"), strings.Join(wrong, "; "))
+		return fmt.Errorf("pod %s (created %s): %w", p.Name, p.CreationTimestamp.UTC().Format("2006-01-02T15:04:05Z"), conformance.Join("; ", wrong...))
 	})
 }
 
@@ -158,7 +164,7 @@ func belongToVaultContainer(p corev1.Pod, sidecar string) OmegaMatcher {
 		}
 		for _, seen := range processes {
 			if slices.Contains(strangers, seen.name) {
-				return fmt.Errorf("the Vault container in pod %s sees process %s (%s), want only its own processes: a shared process namespace can expose Vault's memory", p.Name, seen.id, seen.name)
+				return sharedProcesses.Errorf("", "the Vault container in pod %s sees process %s (%s), want only its own processes: a shared process namespace can expose Vault's memory", p.Name, seen.id, seen.name)
 			}
 		}
 		return nil

@@ -2,8 +2,9 @@ package ops
 
 import (
 	"errors"
-	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,6 +46,11 @@ var guarded = []string{
 // control is a path that requires no token.
 const control = "sys/seal-status"
 
+var (
+	openDiagnostics = conformance.Cause{ID: "unauthenticated-diagnostics", Legacy: true}
+	rawEndpoint     = conformance.Cause{ID: "raw-endpoint-enabled", Legacy: true}
+)
+
 var _ = conformance.Assert(ops05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("requesting the diagnostic endpoints without a token")
 	pods := conformance.Observe(r.Target.Pods(ctx))
@@ -59,12 +65,15 @@ var _ = conformance.Assert(ops05, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	r.Measure("questions_total", float64(len(responses)))
 	r.Measure("handed_on_total", float64(redirects))
-	g.Expect(responses).To(beDenied(r))
+	denied := r.Intercept(ctx, func(g Gomega) { g.Expect(responses).To(beDenied(r)) })
+	if denied != nil && !conformance.IsFailure(denied) {
+		return denied
+	}
+	_ = r.Proven(denied)
 	r.By("reading raw_storage_endpoint and introspection_endpoint")
 	settings, err := endpointSettings(ctx, r.Target)
 	r.Unchecked("whether raw_storage_endpoint and introspection_endpoint are disabled", err)
-	g.Expect(settings).To(conformance.Matcher(endpointsDisabled))
-	return nil
+	return r.Proven(errors.Join(denied, endpointsDisabled(settings)))
 })
 
 var _ = conformance.Lint(ops05, conformance.Static{
@@ -72,17 +81,23 @@ var _ = conformance.Lint(ops05, conformance.Static{
 	Settings: append([]string{"raw_storage_endpoint", "introspection_endpoint"}, unauthenticatedSettings...),
 })
 
-// unauthenticatedSettings are the settings of a listener that remove the need for a token from a diagnostic endpoint.
-var unauthenticatedSettings = []string{"unauthenticated_metrics_access", "unauthenticated_pprof_access", "unauthenticated_in_flight_requests_access"}
+// unauthenticatedPaths maps the settings of a listener that remove the need for a token to their diagnostic endpoints.
+var unauthenticatedPaths = map[string]string{
+	"unauthenticated_metrics_access": "metrics", "unauthenticated_pprof_access": "pprof", "unauthenticated_in_flight_requests_access": "in-flight-req",
+}
+
+var unauthenticatedSettings = slices.Sorted(maps.Keys(unauthenticatedPaths))
 
 func staticEndpoints(r *conformance.Case, start *nextstart.Start) error {
 	listener := start.APIListener(r.Target.Port())
+	var errs []error
 	for _, setting := range unauthenticatedSettings {
 		if on, _ := strconv.ParseBool(listener[setting]); on {
-			return fmt.Errorf("the listener on port %d sets %s, so any client on the network can read that endpoint without a token", r.Target.Port(), setting)
+			errs = append(errs, openDiagnostics.Of(unauthenticatedPaths[setting]).Errorf("",
+				"the listener on port %d sets %s, so any client on the network can read that endpoint without a token", r.Target.Port(), setting))
 		}
 	}
-	return endpointsDisabled(configuredEndpoints(start.ConfigTexts()))
+	return errors.Join(append(errs, endpointsDisabled(configuredEndpoints(start.ConfigTexts())))...)
 }
 
 // podResponse is the final response to an unauthenticated request.
@@ -114,10 +129,18 @@ func beDenied(r *conformance.Case) OmegaMatcher {
 		if len(responses) == 0 {
 			return r.Inconclusive("%w: no Vault pods found", errNoEvidence)
 		}
+		var exposed []error
+		reported := map[string]bool{}
 		for _, a := range responses {
-			if a.path != control && a.code >= 200 && a.code < 300 {
-				return fmt.Errorf("%s serves %s without a token (status %d, expected 403), so any client on the network can read it; check the listener's telemetry, profiling and inflight_requests_logging settings", a.recipients(), a.path, a.code)
+			endpoint := strings.FieldsFunc(a.path, func(r rune) bool { return r == '/' || r == '?' })[1]
+			if a.path != control && a.code >= 200 && a.code < 300 && !reported[endpoint] {
+				reported[endpoint] = true
+				exposed = append(exposed, openDiagnostics.Of(endpoint).Errorf("",
+					"%s serves %s without a token (status %d, expected 403), so any client on the network can read it; check the listener's telemetry, profiling and inflight_requests_logging settings", a.recipients(), a.path, a.code))
 			}
+		}
+		if len(exposed) > 0 {
+			return errors.Join(exposed...)
 		}
 		refused := map[string]bool{}
 		for _, a := range responses {

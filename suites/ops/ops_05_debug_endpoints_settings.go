@@ -2,10 +2,11 @@ package ops
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
@@ -57,10 +58,11 @@ func settingsIn(text string) map[string]bool {
 
 // endpointsDisabled returns an error if any of the settings is enabled.
 func endpointsDisabled(settings map[string]bool) error {
+	var errs []error
 	for _, place := range slices.Sorted(maps.Keys(settings)) {
-		if settings[place] {
-			return fmt.Errorf("%s is enabled, which lets a privileged token read raw storage or Vault's internal state; disable it (audit/index.mdx)", place)
+		if setting := place[strings.LastIndexByte(place, ' ')+1:]; settings[place] {
+			errs = append(errs, rawEndpoint.Of(setting).Errorf("", "%s is enabled, which lets a privileged token read raw storage or Vault's internal state; disable it (audit/index.mdx)", place))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }

@@ -33,11 +33,16 @@ var ops08 = conformance.Check{
 	},
 }
 
+var (
+	verboseLog  = conformance.Cause{ID: "verbose-log-level", Legacy: true, Problem: "The log level is debug or trace"}
+	secretInLog = conformance.Cause{ID: "secret-in-log", Legacy: true}
+)
+
 var _ = conformance.Assert(ops08, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the log levels")
 	levels, err := logLevels(ctx, r.Target)
 	r.Unchecked("the log level", err)
-	g.Expect(levels).To(conformance.Matcher(notVerbose))
+	tooVerbose := r.Proven(notVerbose(levels)) // the scan still runs: accepting the level must not hide a secret
 	r.By("scanning the logs for secrets")
 	scanner := conformance.Observe(r.Scanner(ctx))
 	pods := conformance.Observe(r.Target.Pods(ctx))
@@ -53,7 +58,7 @@ var _ = conformance.Assert(ops08, conformance.Conformance, func(ctx ginkgo.SpecC
 	if err == nil || errors.Is(err, errNoLog) {
 		return r.ObservationError(errors.Join(err, checkFullyScanned(logs)))
 	}
-	return r.Proven(err)
+	return r.Proven(errors.Join(tooVerbose, err))
 })
 
 var _ = conformance.Lint(ops08, conformance.Static{
@@ -77,11 +82,11 @@ func haveNoSecretsOrDebugLines(wanted []string) OmegaMatcher {
 			words = append(words, l.leaks("the log of "+l.name)...)
 		}
 		if len(words) > 0 {
-			return fmt.Errorf("the logs contain secrets: %s (see bank-vaults operator_client.go:352)", strings.Join(words, "; "))
+			return secretInLog.Errorf("", "the logs contain secrets: %s (see bank-vaults operator_client.go:352)", strings.Join(words, "; "))
 		}
 		for _, l := range logs {
 			if l.debug > 0 {
-				return fmt.Errorf("%d lines in the log of %s are at level DEBUG; set the log level to info or higher", l.debug, l.name)
+				return verboseLog.Errorf("", "%d lines in the log of %s are at level DEBUG; set the log level to info or higher", l.debug, l.name)
 			}
 		}
 		for _, name := range wanted {

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"regexp"
@@ -80,7 +79,7 @@ func configuredLevels(spec corev1.PodSpec, variables map[string]string, files ma
 func notVerbose(levels map[string]string) error {
 	for _, place := range slices.Sorted(maps.Keys(levels)) {
 		if verbose(levels[place]) {
-			return fmt.Errorf("%s sets the log level to %s, at which requests and keys may be logged; set it to info or higher", place, levels[place])
+			return verboseLog.Errorf("", "%s sets the log level to %s, at which requests and keys may be logged; set it to info or higher", place, levels[place])
 		}
 	}
 	return nil

@@ -147,11 +147,10 @@ func ofIngresses(evaluate func(*conformance.Case, ingress.Door) error) func(cont
 		if err != nil {
 			return err
 		}
+		var errs []error
 		for _, d := range ways.Doors {
-			if err := evaluate(r, d); err != nil {
-				return err
-			}
+			errs = append(errs, evaluate(r, d))
 		}
-		return nil
+		return errors.Join(errs...)
 	}
 }

@@ -1,6 +1,7 @@
 package tls
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -28,12 +29,18 @@ var tls01 = conformance.Check{
 	},
 }
 
+var tlsTerminated = conformance.Cause{ID: "ingress-terminates-tls", Legacy: true}
+
 var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
 	doors := conformance.Observe(doorsToDial(ctx, r))
 	if err := blockedByPlaintext(r.Target, "TLS through the ingress is terminated before it reaches Vault"); err != nil {
 		if r.Traits.Mesh != "" { // TLS-05 then evaluates the mesh, so this is a separate finding
-			return errors.New(err.Error())
+			var errs []error
+			for _, d := range doors.open {
+				errs = append(errs, tlsTerminated.Errorf(d.Object, "%s: %v", d.Object, err))
+			}
+			return cmp.Or(errors.Join(errs...), errors.New(err.Error()))
 		}
 		return err
 	}
@@ -42,6 +49,7 @@ var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecC
 	active := conformance.Observe(r.Target.Active(ctx))
 	vault := toPod(r.Target, active.Pod.Name, r.Target.Port())
 	entries := 0
+	var terminated []error
 	for _, d := range doors.open {
 		for _, e := range d.Entries {
 			certificates, err := readCertificates(ctx, d, e, vault)
@@ -49,14 +57,14 @@ var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecC
 				return r.ObservationError(err)
 			}
 			if err != nil {
-				return err
+				return errors.Join(append(terminated, err)...)
 			}
-			g.Expect(certificates).To(bePassedThrough(d, e))
+			terminated = append(terminated, r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(certificates).To(bePassedThrough(d, e)) })))
 			entries++
 		}
 	}
 	r.Measure("entries_total", float64(entries))
-	return r.ObservationError(doors.all())
+	return cmp.Or(errors.Join(terminated...), r.ObservationError(doors.all()))
 })
 
 var _ = conformance.Lint(tls01, conformance.Static{
@@ -68,7 +76,7 @@ func staticPassthrough(r *conformance.Case, d ingress.Door) error {
 		return err
 	}
 	if r.Target.Plaintext || !d.Passthrough {
-		return fmt.Errorf("%s (host %q) does not pass TLS through to Vault, so the proxy can read every token and secret", d.Object, d.Host)
+		return tlsTerminated.Errorf(d.Object, "%s (host %q) does not pass TLS through to Vault, so the proxy can read every token and secret", d.Object, d.Host)
 	}
 	return nil
 }
@@ -98,7 +106,7 @@ func bePassedThrough(d ingress.Door, e ingress.Entry) OmegaMatcher {
 		if c.route.Equal(c.pod) {
 			return nil
 		}
-		return fmt.Errorf("%s presents certificate %s for %q, but the active pod serves %s for %q: TLS is terminated before it reaches Vault, so the proxy can read every token and secret",
+		return tlsTerminated.Errorf(d.Object, "%s presents certificate %s for %q, but the active pod serves %s for %q: TLS is terminated before it reaches Vault, so the proxy can read every token and secret",
 			through(d, e), fingerprint(c.route), c.route.Subject.CommonName, fingerprint(c.pod), c.pod.Subject.CommonName)
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -34,6 +35,8 @@ var tls02 = conformance.Check{
 	},
 }
 
+var keyAtIngress = conformance.Cause{ID: "ingress-holds-key", Legacy: true}
+
 var _ = conformance.Assert(tls02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
 	doors := conformance.Observe(doorsOf(r, conformance.Observe(routesTo(ctx, r))))
@@ -46,7 +49,9 @@ var _ = conformance.Assert(tls02, conformance.Conformance, func(ctx ginkgo.SpecC
 			r.Note("%s passes TLS through for any server name, so it needs no private key", d.Object)
 			continue
 		}
-		g.Expect(d).To(conformance.Matcher(namesNoSecret))
+		if r.Proven(unlessPlaintext(r, namesNoSecret(d), d)) != nil {
+			continue // the check fails, and reports the other routes too
+		}
 		held, err := secretsNear(ctx, r.Target, d)
 		r.Unchecked("the Secrets of the ingress", err)
 		g.Expect(held).To(holdNoKeyFor(d))
@@ -70,7 +75,7 @@ var _ = conformance.Assert(tls02, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(tls02, conformance.Static{
-	Body:      ofIngresses(func(_ *conformance.Case, d ingress.Door) error { return namesNoSecret(d) }),
+	Body:      ofIngresses(func(r *conformance.Case, d ingress.Door) error { return unlessPlaintext(r, namesNoSecret(d), d) }),
 	Remaining: "the Secrets that the ingress controller mounts", Settings: []string{"secretName", "tls"},
 })
 
@@ -79,7 +84,19 @@ func namesNoSecret(d ingress.Door) error {
 	if len(d.Secrets) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s references Secret %s for host %q, so its controller loads a private key for Vault's public hostname; remove the TLS section, because TLS must terminate in the Vault pod", d.Object, d.Secrets[0], d.Host)
+	cause := keyAtIngress
+	if !d.Passthrough {
+		cause = tlsTerminated // it needs the key for that
+	}
+	return cause.Errorf(d.Object, "%s references Secret %s for host %q, so its controller loads a private key for Vault's public hostname; remove the TLS section, because TLS must terminate in the Vault pod", d.Object, d.Secrets[0], d.Host)
+}
+
+// unlessPlaintext makes a route's key a consequence of TLS-05 if Vault has no TLS, because the route then needs that key.
+func unlessPlaintext(r *conformance.Case, err error, d ingress.Door) error {
+	if err == nil || !r.Target.Plaintext || r.Traits.Mesh != "" {
+		return err
+	}
+	return tlsTerminated.Wrap(d.Object, report.BlockedError{By: tls05.ID, Reason: err.Error()})
 }
 
 // held is a Secret and a description of its holder.
@@ -150,7 +167,7 @@ func holdNoKeyFor(d ingress.Door) OmegaMatcher {
 				continue
 			}
 			if leaf.VerifyHostname(d.Name()) == nil {
-				return fmt.Errorf("%s Secret %s/%s, which holds a private key and a certificate (%s) for %s; remove it from the ingress, because anyone with that key can terminate TLS undetected",
+				return keyAtIngress.Errorf(d.Object, "%s Secret %s/%s, which holds a private key and a certificate (%s) for %s; remove it from the ingress, because anyone with that key can terminate TLS undetected",
 					h.by, h.secret.Namespace, h.secret.Name, fingerprint(leaf), d.Host)
 			}
 		}

@@ -29,6 +29,8 @@ var tls03 = conformance.Check{
 	},
 }
 
+var anyServerName = conformance.Cause{ID: "ingress-for-any-host", Legacy: true}
+
 var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
 	doors := conformance.Observe(doorsToDial(ctx, r))
@@ -41,7 +43,9 @@ var _ = conformance.Assert(tls03, conformance.Conformance, func(ctx ginkgo.SpecC
 			r.Note("%s passes TLS through for any server name, so it is a load balancer dedicated to Vault", d.Object)
 			continue
 		}
-		g.Expect(d).To(conformance.Matcher(hasHost))
+		if r.Proven(hasHost(d)) != nil {
+			continue // the check fails, and reports the other routes too
+		}
 		for _, e := range d.Entries {
 			for _, name := range unroutedNames(d, doors.open, r.Target) {
 				seen := conformance.Observe(requestWithSNI(ctx, e.DialTLS, name, d.Name()))
@@ -63,7 +67,7 @@ var _ = conformance.Lint(tls03, conformance.Static{
 
 func hasHost(d ingress.Door) error {
 	if d.Host == "" {
-		return fmt.Errorf("%s routes to Vault for any server name; restrict it to Vault's public host", d.Object)
+		return anyServerName.Errorf(d.Object, "%s routes to Vault for any server name; restrict it to Vault's public host", d.Object)
 	}
 	return nil
 }

@@ -38,6 +38,8 @@ var tls04 = conformance.Check{
 	},
 }
 
+var plainRoute = conformance.Cause{ID: "ingress-forwards-http", Legacy: true}
+
 var _ = conformance.Assert(tls04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("discovering the routes to Vault")
 	ways := conformance.Observe(routesTo(ctx, r))
@@ -102,10 +104,11 @@ func capturable(r *conformance.Case, doors []ingress.Door) (visible []ingress.Do
 
 // noPlainRoute verifies that no route is configured to forward plain HTTP, regardless of its controller.
 func noPlainRoute(plain []ingress.Door) error {
-	if len(plain) == 0 {
-		return nil
+	var errs []error
+	for _, d := range plain {
+		errs = append(errs, plainRoute.Errorf(d.Object, "%s (host %q) routes plain HTTP to Vault, so tokens cross the network unencrypted; replace the route with a redirect to HTTPS", d.Object, d.Host))
 	}
-	return fmt.Errorf("%s (host %q) routes plain HTTP to Vault, so tokens cross the network unencrypted; replace the route with a redirect to HTTPS", plain[0].Object, plain[0].Host)
+	return errors.Join(errs...)
 }
 
 // allRedirect verifies that every route redirects plain HTTP. It returns the number of responses.
@@ -131,7 +134,7 @@ func allRedirect(ctx context.Context, r *conformance.Case, doors []ingress.Door,
 				}
 				responses++
 				if err := r.Intercept(ctx, func(g Gomega) { g.Expect(got).To(redirectToHTTPS(method, d.Name())) }); err != nil {
-					return responses, fmt.Errorf("%s: %w%s", through(d, e), err, howToRedirect(d))
+					return responses, plainRoute.Errorf(d.Object, "%s: %w%s", through(d, e), err, howToRedirect(d))
 				}
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -43,6 +42,8 @@ var tls05 = conformance.Check{
 `,
 	},
 }
+
+var plainListener = conformance.Cause{ID: "plaintext-listener", Legacy: true}
 
 var _ = conformance.Assert(tls05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	pods, port := vaultPods(ctx, g, r), r.Target.Port()
@@ -97,9 +98,9 @@ func staticListeners(r *conformance.Case, start *nextstart.Start) error {
 	}
 	switch {
 	case r.Target.Plaintext && start.DevMode():
-		return errors.New("Vault runs in dev mode, which serves plain HTTP; use a configuration with TLS on every listener")
+		return nextstart.DevServer.Errorf("", "Vault runs in dev mode, which serves plain HTTP; use a configuration with TLS on every listener")
 	case r.Target.Plaintext:
-		return fmt.Errorf("the Vault container's own address uses http://, so port %d serves plain HTTP; enable TLS on every listener", r.Target.Port())
+		return plainListenerOn(r.Target.Port()).Errorf("", "the Vault container's own address uses http://, so port %d serves plain HTTP; enable TLS on every listener", r.Target.Port())
 	}
 	return nil
 }
@@ -127,7 +128,7 @@ func rejectPlaintext(pod string, port int) OmegaMatcher {
 	return conformance.Matcher(func(a response) error {
 		switch {
 		case a.ofVault():
-			return fmt.Errorf("Vault in pod %s served sys/health in plaintext (status %d) on port %d; enable TLS on every listener", pod, a.status, port)
+			return plainListenerOn(port).Errorf("", "Vault in pod %s served sys/health in plaintext (status %d) on port %d; enable TLS on every listener", pod, a.status, port)
 		case a.status == 0, a.status == http.StatusBadRequest:
 			return nil
 		default:
@@ -142,7 +143,7 @@ func allUseTLS() OmegaMatcher {
 		if len(listeners) == 0 {
 			return errors.New("sys/config/state/sanitized lists no listeners")
 		}
-		var plain []string
+		var plain []error
 		for _, entry := range listeners {
 			block, _ := entry.(map[string]any)
 			settings, _ := block["config"].(map[string]any)
@@ -150,27 +151,43 @@ func allUseTLS() OmegaMatcher {
 				return errors.New("a listener in sys/config/state/sanitized has no config")
 			}
 			if isTrue(settings["tls_disable"]) {
-				plain = append(plain, fmt.Sprintf("%v %v", block["type"], settings["address"]))
+				_, port := vaulthcl.SplitAddress(fmt.Sprint(settings["address"]))
+				plain = append(plain, plainListenerOn(port).Errorf("", "%v %v", block["type"], settings["address"]))
 			}
 		}
 		if len(plain) > 0 {
-			slices.Sort(plain)
-			return fmt.Errorf("sys/config/state/sanitized shows tls_disable on listener %s; enable TLS on every listener, including loopback", strings.Join(plain, ", "))
+			return fmt.Errorf("sys/config/state/sanitized shows tls_disable on listener %w; enable TLS on every listener, including loopback", conformance.Join(", ", plain...))
 		}
 		return nil
 	})
 }
 
+// plainListenerOn returns the cause for the listener on a port, which is 0 if it is unknown.
+func plainListenerOn(port int) conformance.Cause {
+	if port == 0 {
+		return plainListener
+	}
+	return plainListener.Of(strconv.Itoa(port))
+}
+
 // noPlainListenerIn verifies that no configuration file sets tls_disable.
 func noPlainListenerIn(files map[string]string) error {
+	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		for _, value := range vaulthcl.Settings(files[name], "tls_disable") {
-			if isTrue(value) {
-				return fmt.Errorf("%s sets tls_disable = %s; enable TLS on every listener, including loopback", target.SourceOf(name), value)
+		listeners := slices.DeleteFunc(vaulthcl.TCPListeners(vaulthcl.Load(map[string]string{name: files[name]}).Listeners), func(l vaulthcl.Listener) bool {
+			value, set := l.Attributes["tls_disable"]
+			return !set || !isTrue(value)
+		})
+		// The values are also found in a template that does not parse.
+		for i, value := range slices.DeleteFunc(vaulthcl.Settings(files[name], "tls_disable"), func(value string) bool { return !isTrue(value) }) {
+			cause, where := plainListener, ""
+			if i < len(listeners) {
+				cause, where = plainListenerOn(listeners[i].Port), " for the listener on "+listeners[i].Address
 			}
+			errs = append(errs, cause.Errorf("", "%s sets tls_disable = %s%s; enable TLS on every listener, including loopback", target.SourceOf(name), value, where))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 func mentionsListener(files map[string]string) bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,6 +30,12 @@ var tls06 = conformance.Check{
 		Fix:     "Leave tls_min_version and tls_cipher_suites at Vault's defaults.",
 	},
 }
+
+var (
+	oldVersion = conformance.Cause{ID: "old-tls-version", Legacy: true}
+	noTLS13    = conformance.Cause{ID: "tls13-disabled", Legacy: true}
+	weakCipher = conformance.Cause{ID: "weak-cipher", Legacy: true}
+)
 
 var _ = conformance.Assert(tls06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := blockedByPlaintext(r.Target, "TLS versions and ciphers cannot be checked"); err != nil {
@@ -118,19 +125,19 @@ func modern(pod string, port int, m matrix) error {
 	if !m.versions[tls.VersionTLS12] && !m.versions[tls.VersionTLS13] {
 		return fmt.Errorf("pod %s supports neither TLS 1.2 nor TLS 1.3 on port %d", pod, port)
 	}
+	var errs []error
 	for _, version := range allVersions {
-		old := version < tls.VersionTLS12
 		switch {
-		case old && m.versions[version]:
-			return fmt.Errorf("pod %s accepts %s on port %d; require TLS 1.2 or later (tls_min_version)", pod, tls.VersionName(version), port)
+		case version < tls.VersionTLS12 && m.versions[version]:
+			errs = append(errs, oldVersion.Errorf("", "pod %s accepts %s on port %d; require TLS 1.2 or later (tls_min_version)", pod, tls.VersionName(version), port))
 		case version == tls.VersionTLS13 && !m.versions[version]:
-			return fmt.Errorf("pod %s rejects TLS 1.3 on port %d; enable it (tls_max_version)", pod, port)
+			errs = append(errs, noTLS13.Errorf("", "pod %s rejects TLS 1.3 on port %d; enable it (tls_max_version)", pod, port))
 		}
 	}
 	if m.weak != 0 {
-		return fmt.Errorf("pod %s accepts the cipher %s on port %d; disable ciphers that lack forward secrecy or have known weaknesses (tls_cipher_suites)", pod, tls.CipherSuiteName(m.weak), port)
+		errs = append(errs, weakCipher.Errorf("", "pod %s accepts the cipher %s on port %d; disable ciphers that lack forward secrecy or have known weaknesses (tls_cipher_suites)", pod, tls.CipherSuiteName(m.weak), port))
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 func allowOnlyModernTLS(pod string, port int) OmegaMatcher {

@@ -3,7 +3,6 @@ package tls
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -43,6 +42,8 @@ var tls08 = conformance.Check{
 // readinessFix is a fix that also works with a third-party chart.
 const readinessFix = "use a readiness probe that verifies the certificate: if the chart sets the probe, add a container whose readiness probe runs \"vault status\" with VAULT_CACERT (server.extraContainers in HashiCorp's chart)"
 
+var skippedVerification = conformance.Cause{ID: "verification-skipped", Legacy: true}
+
 var _ = conformance.Assert(tls08, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	if err := blockedByPlaintext(r.Target, "probes and sidecars have no certificate to verify"); err != nil {
 		return err
@@ -52,10 +53,13 @@ var _ = conformance.Assert(tls08, conformance.Conformance, func(ctx ginkgo.SpecC
 	template := conformance.Observe(r.Target.Template(ctx))
 	environments := conformance.Observe(environmentsOf(ctx, r.Target, template.Spec))
 	doubts, err := skipsNoVerification(template.Spec, environments)
+	own := readinessOf(template.Spec, r.Target.Container, environments)
 	if err != nil {
+		if own.trust != verifies && !othersProbed(template.Spec, r.Target.Container) && conformance.IsFailure(own.evaluateAlone(r)) {
+			return errors.Join(err, own.evaluateAlone(r))
+		}
 		return err
 	}
-	own := readinessOf(template.Spec, r.Target.Container, environments)
 	if own.trust == verifies {
 		r.Note("the Vault container's readiness probe runs %q, which verifies certificates by default, and verification is not disabled", own.command)
 		return r.ObservationError(doubted(doubts))
@@ -95,6 +99,8 @@ var _ = conformance.Lint(tls08, conformance.Static{
 	Remaining: "variables from other manifests, and the probes of sidecars", Settings: append([]string{"readinessProbe", "postStart", "preStop"}, skipVariables...),
 })
 
+var unverifiedProbe = skippedVerification.Of("readinessProbe")
+
 // errNoEvidence means that there were too few observations for a result.
 var errNoEvidence = errors.New("cannot determine whether the certificate is verified")
 
@@ -124,7 +130,7 @@ func beProbed(r *conformance.Case) OmegaMatcher {
 func stayUnready() OmegaMatcher {
 	return conformance.Matcher(func(d impostorResult) error {
 		if !d.ready.IsZero() {
-			return fmt.Errorf("a test pod with a certificate from another CA became Ready at %s after serving %d requests, so it would receive traffic: no readiness probe verifies the certificate (the kubelet's built-in HTTPS probes never do); %s",
+			return unverifiedProbe.Errorf("", "a test pod with a certificate from another CA became Ready at %s after serving %d requests, so it would receive traffic: no readiness probe verifies the certificate (the kubelet's built-in HTTPS probes never do); %s",
 				d.ready.UTC().Format("15:04:05"), d.answered, readinessFix)
 		}
 		return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -28,23 +29,28 @@ func environmentsOf(ctx context.Context, t *target.Target, spec corev1.PodSpec) 
 // skipsNoVerification verifies that no container's command, hook or environment disables verification. Probes are
 // exempt, because they send nothing sensitive. doubts lists ambiguous flags and unreadable variables.
 func skipsNoVerification(spec corev1.PodSpec, environments map[string]environment) (doubts []string, err error) {
+	var errs []error
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		env := environments[c.Name]
 		if set := env.skips(); set != "" {
-			return nil, fmt.Errorf("container %s sets %s; remove it and set VAULT_CACERT so that Vault's certificate is verified", c.Name, set)
+			errs = append(errs, skippedVerification.Of(c.Name).Errorf("", "container %s sets %s; remove it and set VAULT_CACERT so that Vault's certificate is verified", c.Name, set))
+			continue // that applies to all of its commands
 		}
 		for _, why := range env.hidden {
 			doubts = append(doubts, fmt.Sprintf("cannot determine whether container %s sets %s: %s", c.Name, skipVariables[0], why))
 		}
-		for where, command := range commandsOf(c) {
-			s := readScript(command, env)
+		commands := commandsOf(c)
+		for _, where := range slices.Sorted(maps.Keys(commands)) {
+			s := readScript(commands[where], env)
 			if s == nil {
 				continue
 			}
 			for _, run := range s.calls() {
 				result := strings.Join(run.words, " ")
 				if run.trust() == skips {
-					return nil, fmt.Errorf("the %s of container %s runs %.200q, which accepts any certificate; make it verify Vault's certificate", where, c.Name, result)
+					errs = append(errs, skippedVerification.Of(c.Name+"/"+strings.Fields(where)[0]).Errorf("",
+						"the %s of container %s runs %.200q, which accepts any certificate; make it verify Vault's certificate", where, c.Name, result))
+					break
 				}
 				if slices.ContainsFunc(run.words, maybeFlag.MatchString) {
 					doubts = append(doubts, fmt.Sprintf("the %s of container %s runs %.200q, which may skip verification of Vault's certificate", where, c.Name, result))
@@ -52,7 +58,7 @@ func skipsNoVerification(spec corev1.PodSpec, environments map[string]environmen
 			}
 		}
 	}
-	return doubts, nil
+	return doubts, errors.Join(errs...)
 }
 
 // doubted combines doubts into an error, or returns nil if there are none.
@@ -85,10 +91,10 @@ func readinessOf(spec corev1.PodSpec, container string, environments map[string]
 // needs Vault's image, so it cannot run against an impostor, and the kubelet's built-in probes never verify.
 func (own readiness) evaluateAlone(r *conformance.Case) error {
 	if own.command == "" {
-		return fmt.Errorf("no readiness probe verifies Vault's certificate (the kubelet's built-in probes never do); %s", readinessFix)
+		return unverifiedProbe.Errorf("", "no readiness probe verifies Vault's certificate (the kubelet's built-in probes never do); %s", readinessFix)
 	}
 	if own.trust == skips {
-		return fmt.Errorf("the Vault container's readiness probe runs %q, which accepts any certificate; %s", own.command, readinessFix)
+		return unverifiedProbe.Errorf("", "the Vault container's readiness probe runs %q, which accepts any certificate; %s", own.command, readinessFix)
 	}
 	return r.Inconclusive("the Vault container's readiness probe runs %q: cannot determine from the command whether it verifies Vault's certificate, and it cannot be run in a test pod", own.command)
 }

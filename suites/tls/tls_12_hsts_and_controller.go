@@ -43,6 +43,11 @@ var tls12 = conformance.Check{
 	},
 }
 
+var (
+	shortHSTS    = conformance.Cause{ID: "short-hsts", Legacy: true}
+	unmaintained = conformance.Cause{ID: "unmaintained-controller", Legacy: true}
+)
+
 var _ = conformance.Assert(tls12, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := blockedByPlaintext(r.Target, "browsers honor Strict-Transport-Security only over TLS"); err != nil {
 		return err
@@ -104,7 +109,7 @@ func haveMaintainedController(r *conformance.Case) OmegaMatcher {
 		for i := range d.Pods {
 			known, err := maintained(&d.Pods[i])
 			if err != nil {
-				return fmt.Errorf("%s: %w", d.Object, err)
+				return unmaintained.Errorf(d.Object, "%s: %w", d.Object, err)
 			}
 			if !known { // only a note, because Vault's operators do not control the image name
 				r.Note("cannot determine whether the ingress controller in pod %s/%s (%s) is maintained: unrecognized image or version", d.Pods[i].Namespace, d.Pods[i].Name, imagesOf(&d.Pods[i]))
@@ -125,11 +130,11 @@ func strict(pod string, header http.Header) error {
 	value := header.Get(hstsHeader)
 	match := maxAge.FindStringSubmatch(value)
 	if match == nil {
-		return fmt.Errorf("pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d; set it in the listener's custom_response_headers", pod, value, int(hstsAtLeast.Seconds()))
+		return shortHSTS.Errorf("", "pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d; set it in the listener's custom_response_headers", pod, value, int(hstsAtLeast.Seconds()))
 	}
 	seconds, err := strconv.ParseInt(match[1], 10, 64)
 	if err != nil || seconds < int64(hstsAtLeast.Seconds()) {
-		return fmt.Errorf("pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d: the policy expires too soon in browsers", pod, value, int(hstsAtLeast.Seconds()))
+		return shortHSTS.Errorf("", "pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d: the policy expires too soon in browsers", pod, value, int(hstsAtLeast.Seconds()))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 // maxReplicas is far above the size of any Vault cluster, and limits the pods that are made.
@@ -27,6 +28,8 @@ func (s *store) addImplied(vault manifest.Vault) error {
 	var source manifest.Object
 	if declared := s.get("", "namespaces", "", s.namespace); declared != nil {
 		namespace, source = declared.Unstructured, declared.source
+	} else {
+		namespace.SetAnnotations(map[string]string{static.Implied: "true"})
 	}
 	namespace.SetName(s.namespace)
 	namespace.SetLabels(labels.Merge(namespace.GetLabels(), labels.Set{corev1.LabelMetadataName: s.namespace}))

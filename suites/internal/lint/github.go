@@ -28,9 +28,9 @@ func (r *Result) WriteGitHub(w io.Writer) error {
 		if f.File != manifest.Stdin {
 			position = fmt.Sprintf("file=%s,line=%d,", commandProperty.Replace(bounded.Printable(relative(f.File))), f.Line)
 		}
-		title, lines := f.Check+": "+f.Problem, r.details(f)
+		title, lines := f.Check+": "+f.headline(), f.details()
 		if f.Problem == "" {
-			title, lines = f.Check, []string{f.Message}
+			title, lines = f.Check, append([]string{f.headline()}, lines...)
 		}
 		lines = append(lines, plain(f.Location.String())+", "+f.place())
 		fmt.Fprintf(&out, "::%s %stitle=%s::%s\n", command, position, commandProperty.Replace(bounded.Printable(title)), commandData.Replace(strings.Join(lines, "\n")))

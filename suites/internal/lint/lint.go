@@ -6,6 +6,7 @@ package lint
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"slices"
@@ -34,6 +35,9 @@ type Options struct {
 	To   string
 	// Changes is the path of a file with more changes of Vault.
 	Changes string
+	// FailOn is the lowest risk that fails the run, whatever the level of the check. If it is empty, every finding of a
+	// MUST check does.
+	FailOn Risk
 }
 
 // subject is the Vault in a set of manifests.
@@ -77,11 +81,43 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 	for _, c := range conformance.Checks() {
 		ids = append(ids, c.ID)
 	}
-	accepted, err := report.LoadAccepted(opts.Accepted, append(ids, upgrade.ManifestIDs(changes)...), "use the ID that the finding shows")
+	accepted, err := report.LoadAccepted(opts.Accepted, append(append(ids, inputID), upgrade.ManifestIDs(changes)...), "use the ID that the finding shows")
 	if err != nil {
 		return nil, err
 	}
-	s, err := find(ctx, set, opts.Target)
+	b, err := evaluate(ctx, set, opts.Target)
+	if err != nil {
+		return nil, err
+	}
+	var base *builder
+	if opts.Base != nil {
+		if base, err = evaluate(ctx, opts.Base, opts.Target); err != nil {
+			return nil, fmt.Errorf("--base: %w", err)
+		}
+	}
+	if base != nil || opts.To != "" {
+		if err := b.addUpgrade(ctx, base, opts.To, changes); err != nil {
+			return nil, err
+		}
+	}
+	if base != nil {
+		b.markIntroduced(base.Findings)
+	}
+	b.judged.Accepted, b.FailOn = accepted, opts.FailOn
+	b.finish()
+	return b.Result, nil
+}
+
+// builder collects a Result. Until finish, it has one finding for each message.
+type builder struct {
+	*Result
+	*locator
+	target *target.Target
+}
+
+// evaluate runs the static parts of the checks.
+func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builder, error) {
+	s, err := find(ctx, set, file)
 	if err != nil {
 		return nil, err
 	}
@@ -89,80 +125,31 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 	if err != nil {
 		return nil, err
 	}
-	b := builder{locator: newLocator(s.store, s.vault, s.start), Result: &Result{
-		Schema: "vaultproof-lint/v1", Findings: append([]Finding{}, s.store.warnings...), Notes: notesOf(set, s.start),
+	b := &builder{locator: newLocator(s.store, s.vault, s.start), target: s.target, Result: &Result{
+		Schema: "vaultproof-lint/v1", Findings: append([]Finding{}, s.store.warnings...), Notes: notesOf(set, s),
 		Vault: Vault{
 			Location: locationOf(s.vault.Object, s.vault.Line),
 			Product:  traits.Product, Version: traits.Version, Replicas: traits.Replicas, Storage: traits.Storage, Seal: traits.Seal,
 		},
-		judged: &report.Report{Ended: time.Now(), Accepted: accepted},
+		judged: &report.Report{Ended: time.Now()},
 	}}
 	results, err := conformance.RunStatic(ctx, s.target)
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(results, func(a, b conformance.StaticResult) int { return cmp.Compare(riskOf(a.Check), riskOf(b.Check)) })
-	if opts.Base != nil || opts.To != "" {
-		if err := b.addUpgrade(ctx, s, opts, changes); err != nil {
-			return nil, err
-		}
-	}
+	b.addUnseen(s.start)
 	for _, result := range results {
-		b.addStatic(result)
-	}
-	b.finish()
-	return b.Result, nil
-}
-
-func riskOf(c report.Check) int {
-	if c.Advice == nil || c.Advice.Rank == 0 {
-		return int(conformance.RiskSafeguard) + 1
-	}
-	return c.Advice.Rank
-}
-
-func notesOf(set *manifest.Set, start *nextstart.Start) (notes []string) {
-	const most = 10
-	var absent []string
-	for _, o := range start.Absent() {
-		absent = append(absent, o.String())
-	}
-	if len(absent) > 0 {
-		notes = append(notes, plain("Vault's pods require these objects, whose contents are not in the manifests and were not checked: "+strings.Join(absent, ", ")))
-	}
-	for _, skipped := range set.Skipped[:min(most, len(set.Skipped))] {
-		notes = append(notes, plain("Skipped: "+skipped))
-	}
-	if len(set.Skipped) > most {
-		notes = append(notes, fmt.Sprintf("Skipped %d more files and directories that are not rendered manifests", len(set.Skipped)-most))
-	}
-	return notes
-}
-
-// builder collects a Result.
-type builder struct {
-	*Result
-	*locator
-}
-
-func (b builder) addStatic(result conformance.StaticResult) {
-	b.addCheck(result.Check, result.Remaining)
-	for _, warning := range result.Warnings {
-		b.Findings = append(b.Findings, Finding{Check: result.ID, Severity: Warning, Location: b.locate(warning, result.Settings), Message: plain(warning)})
-	}
-	if result.Outcome() != string(report.Failed) {
-		return
-	}
-	advice := cmp.Or(result.Advice, &report.Advice{})
-	for _, message := range result.Defects {
-		f := Finding{Location: b.locate(message, result.Settings), Problem: advice.Problem, Message: plain(message), Fix: advice.Mend, Example: advice.Change}
-		// Checks report a defect of the template once for each pod.
-		if !slices.ContainsFunc(b.Findings, func(other Finding) bool {
-			return other.Check == result.ID && other.Location == f.Location && digits.ReplaceAllString(other.Message, "") == digits.ReplaceAllString(f.Message, "")
+		if !slices.ContainsFunc(results, func(cause conformance.StaticResult) bool {
+			return cause.ID == result.BlockedBy && cause.Status == report.Failed
 		}) {
-			b.addFinding(result.Check, f)
+			result.BlockedBy = ""
+		}
+		b.addCheck(result.Check, result.Remaining, result.Settings)
+		for _, warning := range result.Warnings {
+			b.Findings = append(b.Findings, Finding{Check: result.ID, Severity: Warning, Location: b.locate(warning, result.Settings), Message: plain(warning)})
 		}
 	}
+	return b, nil
 }
 
 // upgradeSettings are the fields that the upgrade's findings are about.
@@ -171,33 +158,48 @@ var upgradeSettings = []string{
 	"readinessProbe", "livenessProbe", "startupProbe", "preStop", "postStart", "VAULT_API_ADDR", "VAULT_CLUSTER_ADDR",
 }
 
-func (b builder) addUpgrade(ctx context.Context, s subject, opts Options, changes []upgrade.Change) error {
-	var base subject
-	if opts.Base != nil {
-		var err error
-		if base, err = find(ctx, opts.Base, opts.Target); err != nil {
-			return fmt.Errorf("--base: %w", err)
-		}
+func (b *builder) addUpgrade(ctx context.Context, base *builder, to string, changes []upgrade.Change) error {
+	var deployed *target.Target
+	if base != nil {
+		deployed = base.target
 	}
-	result, err := upgrade.CheckManifests(ctx, base.target, s.target, opts.To, changes)
+	result, err := upgrade.CheckManifests(ctx, deployed, b.target, to, changes)
 	if err != nil {
 		return err
 	}
 	b.Upgrade = &Upgrade{From: result.From, To: plain(result.To)}
 	for _, c := range result.Checks {
-		b.addCheck(c, "")
-		for _, f := range result.Findings {
-			for _, hit := range f.Hits {
-				if message := hit.Where + ": " + hit.What; f.ID == c.ID {
-					b.addFinding(c, Finding{Location: b.locate(message, upgradeSettings), Problem: plain(capitalized(f.Title)), Message: plain(message), Fix: plain(capitalized(f.Mend)) + "."})
-				}
-			}
+		if i := slices.IndexFunc(result.Findings, func(f upgrade.Finding) bool { return f.ID == c.ID }); i >= 0 {
+			c.Findings = upgradeFindings(result.Findings[i], b.target.Workload())
 		}
+		b.addCheck(c, "", upgradeSettings)
 	}
 	return nil
 }
 
-func (b builder) addCheck(c report.Check, remaining string) {
+// upgradeFindings returns a finding for each hit. A hit has no name, so a digest of its text identifies it.
+func upgradeFindings(f upgrade.Finding, workload string) (findings []report.Finding) {
+	advice := &report.Advice{Rank: int(conformance.RiskSafeguard), Problem: plain(capitalized(f.Title)), Mend: plain(capitalized(f.Mend)) + "."}
+	switch {
+	case slices.Contains(upgradesThatLoseData, f.ID):
+		advice.Rank = int(conformance.RiskData)
+	case f.Effect.Blocks():
+		advice.Rank = int(conformance.RiskOutage)
+	}
+	for _, hit := range f.Hits {
+		message := hit.Where + ": " + hit.What
+		digest := sha256.Sum256([]byte(lineInText.ReplaceAllString(message, "")))
+		findings = append(findings, report.Finding{
+			Cause: fmt.Sprintf("%s/%x", f.ID, digest[:4]), Object: workload, Observed: []string{message}, Advice: advice, Legacy: true,
+		})
+	}
+	return findings
+}
+
+var upgradesThatLoseData = []string{"next-start", "downgrade"}
+
+// addCheck adds a check with its findings, whose lines are those of the settings.
+func (b *builder) addCheck(c report.Check, remaining string, settings []string) {
 	check := Check{ID: c.ID, Level: c.Level, Assertion: c.Assertion, Status: NotChecked, Reason: plain(c.Reason)}
 	switch {
 	case c.Inapplicable:
@@ -215,35 +217,7 @@ func (b builder) addCheck(c report.Check, remaining string) {
 		c.Reason = check.Reason
 		b.judged.Checks = append(b.judged.Checks, c)
 	}
-}
-
-// addFinding adds a finding of a failed check, with the severity that its level and its acceptance give it.
-func (b builder) addFinding(c report.Check, f Finding) {
-	if f.Check, f.Severity = c.ID, Error; c.Level == report.Should {
-		f.Severity = Warning
-	}
-	for _, a := range b.judged.Accepted {
-		switch {
-		case a.Check != c.ID:
-		case b.judged.Ended.Format(time.DateOnly) > a.Until:
-			f.Acceptance = plain(fmt.Sprintf("the acceptance by %s expired after %s", a.Owner, a.Until))
-		default:
-			f.Severity, f.Acceptance = Accepted, plain(a.String())
-		}
-	}
-	b.Findings = append(b.Findings, f)
-}
-
-func (b builder) finish() {
-	order := []Severity{Error, Warning, Accepted}
-	slices.SortStableFunc(b.Findings, func(x, y Finding) int {
-		return cmp.Compare(slices.Index(order, x.Severity), slices.Index(order, y.Severity))
-	})
-	slices.SortStableFunc(b.Checks, func(x, y Check) int { return cmp.Compare(x.ID, y.ID) })
-	report.Judge(b.judged, nil)
-	if b.Verdict = Passed; b.judged.Verdict == report.NotCertified {
-		b.Verdict = Failed
-	}
+	b.addFindings(c, settings)
 }
 
 var (

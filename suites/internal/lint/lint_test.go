@@ -219,8 +219,6 @@ func TestUnknownSettingsDoNotFail(t *testing.T) {
 		check  string
 		status Status
 	}{
-		"configuration elsewhere":   {edits: []string{"configMap: {name: vault-config}", "secret: {secretName: elsewhere}"}, check: "TLS-05", status: NotChecked},
-		"seal in another Secret":    {edits: append(noSeal, "-config=/vault/config]", "-config=/vault/config, -config=/vault/tls/seal.hcl]"), check: "OPS-19", status: NotChecked},
 		"seal in envFrom":           {edits: append(noSeal, firstEnv, "          envFrom: [{secretRef: {name: seal}}]\n"+firstEnv), check: "OPS-19", status: NotChecked},
 		"seal in a variable":        {edits: append([]string{seal, ""}, addEnv("{name: VAULT_SEAL_TYPE, value: gcpckms}")...), check: "OPS-19", status: Partial},
 		"unsealer in target file":   {edits: noSeal, opts: Options{Target: target.File{Unsealer: "our operator"}}, check: "OPS-19", status: Partial},

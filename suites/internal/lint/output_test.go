@@ -31,7 +31,7 @@ func TestFormats(t *testing.T) {
 		}},
 		"markdown": {result.WriteMarkdown, []string{"## vaultproof lint: FAILED", "| error | TLS-05 | vault.yaml:17<br>", `tls\_disable`, "<summary>Not checked"}},
 		"github": {result.WriteGitHub, []string{
-			"::error file=vault.yaml,line=17,title=TLS-05%3A Vault serves plain HTTP::", "\n::warning file=", "\n::notice file=",
+			"::error file=vault.yaml,line=17,title=TLS-05%3A Vault serves plain HTTP::", "::warning file=", "\n::notice file=",
 		}},
 	} {
 		got := written(t, c.write)
@@ -47,10 +47,10 @@ func TestFormats(t *testing.T) {
 		t.Fatal(err)
 	}
 	results, rules := log.Runs[0].Results, log.Runs[0].Tool.Driver.Rules
-	if len(results) != 3 || results[0].Level != "error" || results[1].Level != "warning" || len(results[2].Suppressions) != 1 {
+	if len(results) != 3 || results[0].Level != "warning" || results[1].Level != "error" || len(results[2].Suppressions) != 1 {
 		t.Fatalf("SARIF results: %+v", results)
 	}
-	if at := results[0].Locations[0].Physical; at.Artifact.URI != "vault.yaml" || at.Region.StartLine != 17 || rules[results[2].RuleIndex].ID != "ISO-09" {
+	if at := results[1].Locations[0].Physical; at.Artifact.URI != "vault.yaml" || at.Region.StartLine != 17 || rules[results[2].RuleIndex].ID != "ISO-09" {
 		t.Errorf("SARIF location %+v, rules %+v", at, rules)
 	}
 }

@@ -1,10 +1,12 @@
 package lint
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -33,8 +35,49 @@ const (
 	Accepted Severity = "accepted"
 )
 
-// inputID is the [Finding.Check] of warnings about the input itself.
-const inputID = "manifests"
+// Risk is what a finding can lead to.
+type Risk string
+
+// The risks, from the most serious. [conformance.RiskData] is split into the loss of data and its exposure.
+const (
+	RiskData      Risk = "data"
+	RiskOutage    Risk = "outage"
+	RiskExposure  Risk = "exposure"
+	RiskSafeguard Risk = "safeguard"
+)
+
+var risks = []Risk{RiskData, RiskOutage, RiskExposure, RiskSafeguard}
+
+func riskOf(c report.Check, f report.Finding) Risk {
+	switch rank := conformance.Risk(f.Rank()); {
+	case rank == conformance.RiskData && c.Category() == report.Hardening:
+		return RiskExposure
+	case rank == conformance.RiskData:
+		return RiskData
+	case rank == conformance.RiskOutage:
+		return RiskOutage
+	}
+	return RiskSafeguard
+}
+
+// ParseRisk returns the risk with a name.
+func ParseRisk(name string) (Risk, error) {
+	if !slices.Contains(risks, Risk(name)) {
+		return "", errors.New("must be data, outage, exposure or safeguard")
+	}
+	return Risk(name), nil
+}
+
+// rank orders the risks. A warning has none, and comes last.
+func (r Risk) rank() int {
+	if r == "" {
+		return len(risks)
+	}
+	return slices.Index(risks, r)
+}
+
+// inputID is the [Finding.Check] of findings about the input itself.
+const inputID = conformance.ManifestsID
 
 // Location is a line in the manifests.
 type Location struct {
@@ -61,6 +104,19 @@ type Finding struct {
 	Example string `json:"example,omitempty"`
 	// Acceptance states who accepted the finding until when, or that the acceptance has expired.
 	Acceptance string `json:"acceptance,omitempty"`
+	// Risk, Cause and CauseObject are empty for advice. An acceptance names the last two as cause and object.
+	Risk        Risk   `json:"risk,omitempty"`
+	Cause       string `json:"cause,omitempty"`
+	CauseObject string `json:"causeObject,omitempty"`
+	// Introduced is set if there are base manifests. It is true if they do not have the finding.
+	Introduced *bool `json:"introduced,omitempty"`
+	// Related are other instances and consequences of the same cause.
+	Related []Finding `json:"related,omitempty"`
+	// Blocks lists the checks that cannot pass until the finding is fixed.
+	Blocks []string `json:"blocks,omitempty"`
+
+	source   report.Finding
+	optional bool // its check is a SHOULD
 }
 
 // Check is the result of one check.
@@ -97,7 +153,9 @@ type Result struct {
 	Verdict Status   `json:"verdict"`
 	Vault   Vault    `json:"vault"`
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
-	// Findings are ordered by severity and then by risk.
+	// FailOn is [Options.FailOn].
+	FailOn Risk `json:"failOn,omitempty"`
+	// Findings are ordered by risk, after a configuration that was not seen. Accepted ones and advice come last.
 	Findings []Finding `json:"findings"`
 	Checks   []Check   `json:"checks"`
 	// Notes describe the limits of the input.

@@ -52,6 +52,7 @@ type (
 		Level        string             `json:"level"`
 		Message      sarifText          `json:"message"`
 		Locations    []sarifLocation    `json:"locations"`
+		Baseline     string             `json:"baselineState,omitempty"`
 		Suppressions []sarifSuppression `json:"suppressions,omitempty"`
 	}
 	sarifLocation struct {
@@ -83,9 +84,18 @@ func (r *Result) WriteSARIF(w io.Writer, version string) error {
 		if rule < 0 {
 			rule, driver.Rules = len(driver.Rules), append(driver.Rules, r.sarifRule(f))
 		}
+		lines := append([]string{f.Message + " (" + f.place() + ")"}, f.consequences()...)
 		result := sarifResult{
-			RuleID: f.Check, RuleIndex: rule, Level: string(f.Severity), Message: sarifText{sarifEscapes.Replace(f.Message + " (" + f.place() + ")")},
+			RuleID: f.Check, RuleIndex: rule, Level: string(f.Severity), Message: sarifText{sarifEscapes.Replace(strings.Join(lines, "\n"))},
 			Locations: make([]sarifLocation, 1),
+		}
+		if f.introduced() {
+			result.Baseline = "new"
+		} else if f.Introduced != nil {
+			result.Baseline = "unchanged"
+		}
+		if rule := driver.Rules[rule]; f.Fix != "" && !strings.HasPrefix(rule.Help.Text, sarifEscapes.Replace(f.Fix)) { // the rule describes another cause
+			result.Message.Text += sarifEscapes.Replace("\nFix: " + f.Fix)
 		}
 		if f.Severity == Accepted {
 			result.Level, result.Suppressions = "note", []sarifSuppression{{Kind: "external", Justification: f.Acceptance}}
@@ -106,7 +116,7 @@ func (r *Result) WriteSARIF(w io.Writer, version string) error {
 }
 
 func (r *Result) sarifRule(f Finding) sarifRule {
-	assertion := "the manifests have no duplicates, and only fields and names that Kubernetes accepts"
+	assertion := "the manifests contain Vault's configuration, no duplicates, and only fields and names that Kubernetes accepts"
 	if i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == f.Check }); i >= 0 {
 		assertion = r.Checks[i].Assertion
 	}

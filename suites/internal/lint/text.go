@@ -19,7 +19,7 @@ func (r *Result) WriteText(w io.Writer) error {
 	for _, f := range r.Findings {
 		color := map[Severity]report.Verdict{Error: report.NotCertified, Warning: report.VerdictInconclusive, Accepted: report.VerdictPassed}[f.Severity]
 		fmt.Fprintf(&out, "\n%s: %s %s: %s\n", plain(f.Location.String()), paint.Verdict(color, string(f.Severity)), f.Check, f.headline())
-		for _, line := range append([]string{f.place()}, r.details(f)...) {
+		for _, line := range append([]string{f.place()}, f.details()...) {
 			fmt.Fprintf(&out, "    %s\n", line)
 		}
 	}
@@ -47,7 +47,7 @@ func (r *Result) WriteMarkdown(w io.Writer) error {
 	}
 	for _, f := range r.Findings {
 		cell := "**" + escapeMarkdown(f.headline()) + "**"
-		for _, line := range r.details(f) {
+		for _, line := range f.details() {
 			cell += "<br>" + escapeMarkdown(line)
 		}
 		fmt.Fprintf(&out, "| %s | %s | %s<br>%s | %s |\n", f.Severity, escapeMarkdown(f.Check), escapeMarkdown(f.Location.String()), escapeMarkdown(f.place()), cell)
@@ -88,8 +88,18 @@ func (r *Result) subject() string {
 }
 
 func (r *Result) summary() string {
-	return fmt.Sprintf("%s, %s, %d accepted. Checks: %d passed, %d partly checked, %d not checked. To test the rest, run vaultproof certify --manifests.",
-		count(r.Count(Error), "error"), count(r.Count(Warning), "warning"), r.Count(Accepted),
+	var scope string
+	if r.FailOn != "" {
+		scope = fmt.Sprintf(" (--fail-on %s)", r.FailOn)
+	}
+	if slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Introduced != nil }) {
+		scope += fmt.Sprintf("; %d introduced by this change", len(slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !f.introduced() })))
+	}
+	if slices.ContainsFunc(r.Findings, Finding.unseen) {
+		scope += ". Vault's configuration was not seen in full"
+	}
+	return fmt.Sprintf("%s, %s, %d accepted%s. Checks: %d passed, %d partly checked, %d not checked. To test the rest, run vaultproof certify --manifests.",
+		count(r.Count(Error), "error"), count(r.Count(Warning), "warning"), r.Count(Accepted), scope,
 		len(r.checksWith(Passed)), len(r.checksWith(Partial)), len(r.checksWith(NotChecked)))
 }
 
@@ -100,7 +110,12 @@ func count(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-func (f Finding) headline() string { return cmp.Or(f.Problem, f.Message) }
+func (f Finding) headline() string {
+	if f.introduced() {
+		return cmp.Or(f.Problem, f.Message) + " (introduced by this change)"
+	}
+	return cmp.Or(f.Problem, f.Message)
+}
 
 // place names the object, and the template that a user of the chart would look at.
 func (l Location) place() string {
@@ -111,19 +126,34 @@ func (l Location) place() string {
 }
 
 // details returns the lines that follow the headline of a finding.
-func (r *Result) details(f Finding) (lines []string) {
+func (f Finding) details() (lines []string) {
 	if f.Problem != "" {
 		lines = append(lines, f.Message)
 	}
-	blocked := slices.DeleteFunc(r.checksWith(Blocked), func(c Check) bool { return c.BlockedBy != f.Check })
-	if len(blocked) > 0 && f.Problem != "" {
-		lines = append(lines, "Blocks "+idsOf(blocked)+".")
+	lines = append(lines, f.consequences()...)
+	if f.Cause != "" {
+		lines = append(lines, fmt.Sprintf("Risk: %s; %s", f.Risk, plain(f.source.Identity())))
 	}
 	if f.Acceptance != "" {
 		lines = append(lines, capitalized(f.Acceptance))
 	}
 	if f.Fix != "" && f.Severity != Accepted {
 		lines = append(lines, "Fix: "+f.Fix)
+	}
+	return lines
+}
+
+// consequences returns a line for each related finding, and one for the blocked checks.
+func (f Finding) consequences() (lines []string) {
+	for _, related := range f.Related {
+		line := fmt.Sprintf("Also %s at %s: %s", related.Check, plain(related.Location.String()), related.Message)
+		if related.source.BlockedBy == "" && !related.sameCause(f) { // it needs an acceptance of its own
+			line += " (" + plain(related.source.Identity()) + ")"
+		}
+		lines = append(lines, line)
+	}
+	if len(f.Blocks) > 0 {
+		lines = append(lines, "Blocks "+strings.Join(f.Blocks, ", ")+".")
 	}
 	return lines
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/vault/api"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -37,6 +38,12 @@ func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
 // Absent returns the required objects that the manifests do not contain.
 func (s *Start) Absent() []Object {
 	return slices.DeleteFunc(Required(s.Spec, s.Namespace), func(o Object) bool { return !errors.Is(s.Contents[o].Err, ErrNotInManifests) })
+}
+
+// DevServer is the cause of every finding that follows from [Start.DevMode].
+var DevServer = conformance.Cause{
+	ID: "dev-mode", Legacy: true, Risk: conformance.RiskData,
+	Problem: "Vault runs in dev mode, and loses its data at every restart", Fix: "Remove -dev from the command, and configure a storage and a TLS listener.",
 }
 
 var devServer = regexp.MustCompile(`\sserver\s(.*\s)?--?dev(-tls)?(\s|$)`)

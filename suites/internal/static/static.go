@@ -27,5 +27,8 @@ func OfConfig(evaluate func(*conformance.Case, *nextstart.Start) error) func(con
 	}
 }
 
+// Implied is an annotation on the Namespace that lint adds if the manifests have none. Its labels are unknown.
+const Implied = "vaultproof.dev/implied"
+
 // FirstPod returns the name of a pod for messages that need one.
 func FirstPod(t *target.Target) string { return t.StatefulSet + t.Deployment + "-0" }

@@ -1,0 +1,109 @@
+package lint
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+// The causes of a configuration that was not seen.
+const (
+	configAbsent    = "configuration-not-in-input"
+	configAtRunTime = "configuration-written-at-run-time"
+)
+
+func (f Finding) unseen() bool { return f.Check == inputID && f.Cause != "" }
+
+// addUnseen fails the run if a part of Vault's configuration is unknown, because any defect may be in that part.
+func (b *builder) addUnseen(start *nextstart.Start) {
+	c := report.Check{ID: inputID, Level: report.Must, Status: report.Passed}
+	if reason := hiddenConfig(start); reason != nil {
+		f := report.Finding{Cause: configAtRunTime, Object: b.target.Workload(), Observed: []string{reason.Error()}, Advice: &report.Advice{
+			Rank: int(conformance.RiskData), Problem: "Vault's configuration is written at run time, so it was not seen",
+			Mend: "Mount the configuration from a ConfigMap or a Secret. Or check the running Vault with vaultproof certify --profile audit, and accept this finding.",
+		}}
+		absent := start.Absent()
+		if i := slices.IndexFunc(absent, func(o nextstart.Object) bool { return strings.Contains(reason.Error(), o.String()+":") }); i >= 0 {
+			f.Object = string(absent[i].Kind) + " " + absent[i].Name
+		}
+		if errors.Is(reason, nextstart.ErrNotInManifests) {
+			f.Cause, f.Advice.Problem = configAbsent, "Vault's configuration is in an object that the input lacks, so it was not seen"
+			f.Advice.Mend = "Pass the manifest of that object as another argument, decrypted if it is encrypted. Or accept this finding."
+		} else if name := configWriter(start); name != "" {
+			f.Advice.Problem = fmt.Sprintf("Vault's configuration is written at run time by init container %s, so it was not seen", name)
+		}
+		c.Status, c.Reason, c.Findings = report.Failed, reason.Error(), []report.Finding{f}
+	}
+	b.judged.Checks = append(b.judged.Checks, c)
+	b.addFindings(c, []string{"args", "command"})
+}
+
+// hiddenConfig returns why a part of Vault's configuration is unknown, or nil. An absent object in envFrom, which
+// usually holds the credentials of a seal, counts only if there is no other configuration.
+func hiddenConfig(start *nextstart.Start) error {
+	config := start.Config()
+	if config.Incomplete == nil || start.DevMode() {
+		return nil
+	}
+	if len(config.Files) == 0 {
+		return config.Incomplete
+	}
+	known := *start
+	known.Spec = *start.Spec.DeepCopy()
+	for i := range known.Spec.Containers {
+		c := &known.Spec.Containers[i]
+		c.EnvFrom = slices.DeleteFunc(c.EnvFrom, func(from corev1.EnvFromSource) bool {
+			return slices.ContainsFunc(start.Variables(corev1.Container{EnvFrom: []corev1.EnvFromSource{from}}), func(v nextstart.Variable) bool { return v.Err != nil })
+		})
+	}
+	return known.Config().Incomplete
+}
+
+// configWriter returns the name of the first init container that can write to a directory from which Vault's command
+// loads its configuration.
+func configWriter(start *nextstart.Start) string {
+	vault := start.Vault()
+	command := strings.Join(slices.Concat(vault.Command, vault.Args), " ")
+	for _, c := range start.Spec.InitContainers {
+		for _, written := range c.VolumeMounts {
+			if !written.ReadOnly && slices.ContainsFunc(vault.VolumeMounts, func(m corev1.VolumeMount) bool {
+				return m.Name == written.Name && strings.Contains(command, "config="+strings.TrimSuffix(m.MountPath, "/"))
+			}) {
+				return c.Name
+			}
+		}
+	}
+	return ""
+}
+
+// notesOf describes what the input lacks, and how to supply it.
+func notesOf(set *manifest.Set, s subject) (notes []string) {
+	const most = 10
+	if namespace := s.store.namespace; s.store.get("", "namespaces", "", namespace).source.Unstructured == nil {
+		notes = append(notes, plain(fmt.Sprintf("Not checked: the Pod Security label of Namespace %[1]s, which is not in the manifests. "+
+			"To check it, also pass its manifest or the output of kubectl get namespace %[1]s -o yaml.", namespace)))
+	}
+	var absent []string
+	for _, o := range s.start.Absent() {
+		absent = append(absent, o.String())
+	}
+	if len(absent) > 0 {
+		notes = append(notes, plain("Not checked: the contents of "+strings.Join(absent, ", ")+", which Vault's pods require and the manifests lack. "+
+			"To check them, also pass their manifests."))
+	}
+	for _, skipped := range set.Skipped[:min(most, len(set.Skipped))] {
+		notes = append(notes, plain("Skipped: "+skipped))
+	}
+	if len(set.Skipped) > most {
+		notes = append(notes, fmt.Sprintf("Skipped %d more files and directories that are not rendered manifests", len(set.Skipped)-most))
+	}
+	return notes
+}
