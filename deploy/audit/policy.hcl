@@ -50,7 +50,11 @@ path "auth/+/+/role/+/secret-id-accessor/lookup" { capabilities = ["update"] }
 path "auth/+/+/certs" { capabilities = ["list"] }
 path "auth/+/+/certs/+" { capabilities = ["read"] }
 
-# Whether a PKI issuer is in use. Repeat these lines for each PKI mount: a wildcard would also match secrets in KV mounts.
+# PKI roles, issuer settings and the serial numbers of stored certificates.
+# Repeat these lines for each PKI mount: a wildcard would also match secrets in KV mounts.
 path "pki/roles" { capabilities = ["list"] }
 path "pki/roles/+" { capabilities = ["read"] }
+path "pki/issuer/+" { capabilities = ["read"] }
+path "pki/certs" { capabilities = ["list"] }
 path "pki/config/crl" { capabilities = ["read"] }
+path "pki/config/auto-tidy" { capabilities = ["read"] }

@@ -45,6 +45,13 @@ rules:
   - apiGroups: [admissionregistration.k8s.io]
     resources: [mutatingwebhookconfigurations]
     verbs: [get, list]
+  # Whether Vault's own certificate or credentials come from Vault.
+  - apiGroups: [cert-manager.io]
+    resources: [certificates, clusterissuers, issuers]
+    verbs: [list]
+  - apiGroups: [secrets-store.csi.x-k8s.io]
+    resources: [secretproviderclasses]
+    verbs: [list]
   # How clients reach Vault.
   - apiGroups: [networking.k8s.io]
     resources: [ingressclasses, ingresses, networkpolicies]

@@ -84,6 +84,9 @@ type Vault struct {
 	Namespace string
 	// Services are the names of the Services that select Vault's pods.
 	Services []string
+
+	// sidecarPorts are the ports of those Services that lead to another container, as SERVICE:NUMBER and SERVICE:NAME.
+	sidecarPorts []string
 }
 
 // Ways is the result of the ingress discovery.
@@ -102,8 +105,11 @@ type Ways struct {
 
 // To finds the routes to a target.
 func To(ctx context.Context, t *target.Target) (Ways, error) {
-	services := append([]string{t.ActiveService, t.HeadlessService}, t.ClientServices...)
-	return Find(ctx, t.Config, t.Client, Vault{Namespace: t.Namespace, Services: services})
+	vault, err := backendOf(ctx, t)
+	if err != nil {
+		return Ways{}, err
+	}
+	return Find(ctx, t.Config, t.Client, vault)
 }
 
 // EndTLS reports whether clients that use a host name see the certificate of an ingress instead of Vault's.

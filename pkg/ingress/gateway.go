@@ -107,7 +107,7 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 func (f *finder) routesToVault(route *unstructured.Unstructured) bool {
 	for _, rule := range items(route.Object, "spec", "rules") {
 		for _, ref := range items(rule, "backendRefs") {
-			if f.leadsToVault(orDefault(ref, "namespace", route.GetNamespace()), orDefault(ref, "name", "")) {
+			if f.portLeadsToVault(orDefault(ref, "namespace", route.GetNamespace()), orDefault(ref, "name", ""), fmt.Sprint(ref["port"])) {
 				return true
 			}
 		}

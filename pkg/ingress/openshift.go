@@ -40,8 +40,9 @@ func (f *finder) openShift(ctx context.Context) (doors, plain []Door, err error)
 
 func (f *finder) routeToVault(route *unstructured.Unstructured) bool {
 	first, _, _ := unstructured.NestedMap(route.Object, "spec", "to")
+	port, _, _ := unstructured.NestedString(route.Object, "spec", "port", "targetPort")
 	for _, to := range append(items(route.Object, "spec", "alternateBackends"), first) {
-		if orDefault(to, "kind", "Service") == "Service" && f.leadsToVault(route.GetNamespace(), orDefault(to, "name", "")) {
+		if orDefault(to, "kind", "Service") == "Service" && f.portLeadsToVault(route.GetNamespace(), orDefault(to, "name", ""), port) {
 			return true
 		}
 	}

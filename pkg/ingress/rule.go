@@ -68,7 +68,7 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 // hosts returns the hosts of the Ingress rules that route to Vault.
 func (f *finder) hosts(ing *networkingv1.Ingress) []string {
 	backs := func(b *networkingv1.IngressBackend) bool {
-		return b != nil && b.Service != nil && f.leadsToVault(ing.Namespace, b.Service.Name)
+		return b != nil && b.Service != nil && f.portLeadsToVault(ing.Namespace, b.Service.Name, cmp.Or(b.Service.Port.Name, fmt.Sprint(b.Service.Port.Number)))
 	}
 	var hosts []string
 	for _, rule := range ing.Spec.Rules {

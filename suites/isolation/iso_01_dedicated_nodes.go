@@ -1,6 +1,7 @@
 package isolation
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -41,7 +42,7 @@ var _ = conformance.Assert(iso01, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("finding the node pool of the Vault pods")
 	vault := conformance.Observe(r.Target.Pods(ctx))
 	nodes := conformance.Observe(r.Target.Nodes(ctx))
-	template := conformance.Observe(r.Target.Template(ctx))
+	template := conformance.Observe(admittedTemplate(ctx, r.Target, vault))
 	if own := ownNodes(vault, nodes); own != "" {
 		r.Note("%s runs each pod on its own node, so there is no node pool to check", own)
 		return nil
@@ -65,29 +66,54 @@ var _ = conformance.Assert(iso01, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(iso01, conformance.Static{
-	Body: ofTemplate(selectsPool), Remaining: "the taints of the nodes, and the other pods on them", Settings: []string{"nodeSelector", "nodeAffinity"},
+	Body: staticPool, Remaining: "the taints of the nodes, and the other pods on them", Settings: []string{"nodeSelector", "nodeAffinity"},
 })
 
-func selectsPool(template corev1.PodTemplateSpec) error {
-	wantedLabels := requiredLabels(template.Spec)
+// staticPool evaluates a pod, which has what admission adds to the template.
+func staticPool(ctx context.Context, r *conformance.Case) error {
+	pods, err := r.Pods(ctx)
+	if err != nil {
+		return err
+	}
+	pod := pods[0]
+	if pod.Labels["eks.amazonaws.com/fargate-profile"] != "" {
+		return nil // each pod gets its own node
+	}
+	err = selectsPool(pod.Spec)
+	if class := pod.Spec.RuntimeClassName; err != nil && class != nil && !hasGroup(r, "node.k8s.io") {
+		return r.Skip("RuntimeClass %s may select the nodes: add it to the manifests", *class)
+	}
+	return err
+}
+
+func selectsPool(spec corev1.PodSpec) error {
+	wantedLabels := requiredLabels(spec)
 	if len(wantedLabels) == 0 {
 		return errNoPool
 	}
-	if !slices.ContainsFunc(template.Spec.Tolerations, func(t corev1.Toleration) bool { return !strings.HasPrefix(t.Key, "node.kubernetes.io/") }) {
-		return fmt.Errorf("the Vault pods require nodes with %s but tolerate no taint, so they cannot run on nodes that keep other pods off; "+
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(wantedLabels)), func(key string) bool { return !genericKey.MatchString(key) && !zoneKey.MatchString(key) }) {
+		return noPool.Errorf("", "the Vault pods require only %s (nodeSelector or required node affinity), which does not identify a dedicated node pool", describeLabels(wantedLabels))
+	}
+	if !slices.ContainsFunc(spec.Tolerations, func(t corev1.Toleration) bool { return !strings.HasPrefix(t.Key, "node.kubernetes.io/") }) {
+		return poolNotTainted.Errorf("", "the Vault pods require nodes with %s but tolerate no taint, so they cannot run on nodes that keep other pods off; "+
 			"want a toleration for the NoSchedule taint of a dedicated node pool (server.tolerations in HashiCorp's chart)", describeLabels(wantedLabels))
 	}
 	return nil
 }
 
-var errNoPool = errors.New("the Vault pods require no node label (nodeSelector or required node affinity), want them pinned to a dedicated node pool " +
+var (
+	noPool         = conformance.Cause{ID: "no-node-pool", Legacy: true}
+	poolNotTainted = conformance.Cause{ID: "node-pool-not-tainted", Legacy: true}
+)
+
+var errNoPool = noPool.Errorf("", "the Vault pods require no node label (nodeSelector or required node affinity), want them pinned to a dedicated node pool "+
 	"(server.nodeSelector and server.tolerations in HashiCorp's chart; GKE Autopilot creates such nodes automatically)")
 
 // poolNodes returns the nodes that a pod selects by label.
 func poolNodes(nodes []corev1.Node, spec corev1.PodSpec) map[string]bool {
 	pool := map[string]bool{}
 	for _, n := range nodes {
-		if hasLabels(n.Labels, requiredLabels(spec)) {
+		if selectsNode(spec, n) {
 			pool[n.Name] = true
 		}
 	}
@@ -104,46 +130,45 @@ func requireTaintedPool(nodes []corev1.Node) OmegaMatcher {
 		case len(pool) == 0:
 			return fmt.Errorf("no node has the labels that the Vault pods require: %s", describeLabels(wantedLabels))
 		case i >= 0:
-			return fmt.Errorf("node %s in the pool has no NoSchedule taint (it has %s), want one that keeps other pods off the node", nodes[i].Name, taints(nodes[i]))
+			return poolNotTainted.Errorf("", "node %s in the pool has no NoSchedule taint (it has %s), want one that keeps other pods off the node", nodes[i].Name, taints(nodes[i]))
 		}
 		return nil
 	})
 }
 
-// requiredLabels returns the node labels that the pod requires, with the allowed values of each.
+// requiredLabels returns the node labels that the pod requires, with the allowed values of each. A label without values
+// may have any.
 func requiredLabels(spec corev1.PodSpec) map[string][]string {
 	wantedLabels := map[string][]string{}
+	if spec.Affinity != nil && spec.Affinity.NodeAffinity != nil && spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution != nil {
+		terms := spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+		count := map[string]int{}
+		for _, term := range terms {
+			for _, e := range term.MatchExpressions {
+				if e.Operator == corev1.NodeSelectorOpIn || e.Operator == corev1.NodeSelectorOpExists {
+					count[e.Key]++
+					wantedLabels[e.Key] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(wantedLabels[e.Key], e.Values))))
+				}
+			}
+		}
+		maps.DeleteFunc(wantedLabels, func(key string, _ []string) bool { return count[key] < len(terms) }) // terms are alternatives
+	}
 	for key, value := range spec.NodeSelector {
 		wantedLabels[key] = []string{value}
-	}
-	if spec.Affinity == nil || spec.Affinity.NodeAffinity == nil {
-		return wantedLabels
-	}
-	required := spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
-	if required == nil || len(required.NodeSelectorTerms) != 1 {
-		return wantedLabels // alternative terms do not identify a single pool
-	}
-	for _, e := range required.NodeSelectorTerms[0].MatchExpressions {
-		if e.Operator == corev1.NodeSelectorOpIn {
-			wantedLabels[e.Key] = e.Values
-		}
 	}
 	return wantedLabels
 }
 
-func hasLabels(labels map[string]string, wantedLabels map[string][]string) bool {
-	for key, values := range wantedLabels {
-		if !slices.Contains(values, labels[key]) {
-			return false
-		}
-	}
-	return true
+// selectsNode reports whether a pod's node selector and affinity allow a node, whatever its taints.
+func selectsNode(spec corev1.PodSpec, n corev1.Node) bool {
+	n.Spec.Taints = nil
+	return kube.TakesPods(&n, spec)
 }
 
 func describeLabels(wantedLabels map[string][]string) string {
 	var words []string
 	for key, values := range wantedLabels {
-		words = append(words, key+"="+strings.Join(values, "|"))
+		words = append(words, strings.TrimSuffix(key+"="+strings.Join(values, "|"), "="))
 	}
 	slices.Sort(words)
 	return strings.Join(words, ", ")

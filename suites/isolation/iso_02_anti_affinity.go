@@ -27,7 +27,7 @@ const absent = "absent"
 var iso02 = conformance.Check{
 	ID: "ISO-02", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedStandby,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "the pods have required anti-affinity on hostname: N pods run on N nodes, and an extra pod restricted to those nodes stays Pending",
+	Assertion: "the pods have required anti-affinity, or a spread constraint with a minDomains of N: N pods run on N nodes, and an extra pod restricted to those nodes stays Pending",
 	Source:    "vault-helm values.yaml, server.affinity",
 	Observe:   "reads the nodes of the Vault pods, and creates a test pod with the same labels and scheduling constraints that is restricted to those nodes",
 	Remediation: conformance.Remediation{
@@ -53,8 +53,15 @@ var _ = conformance.Assert(iso02, conformance.Conformance, func(ctx ginkgo.SpecC
 		return nil
 	}
 
+	p := placementOf(r.Target, conformance.Observe(r.Target.Template(ctx)))
+	g.Expect(p).To(conformance.Matcher(placement.schedulable))
+	if keys, _ := p.antiAffinityKeys(); len(keys) == 0 && p.otherSeparation() != "" {
+		r.Note("%s gives each pod its own node", p.otherSeparation())
+		return nil
+	}
+
 	r.By("scheduling an extra replica on those nodes")
-	replica := extraReplica(conformance.Observe(r.Target.Template(ctx)), pods, r.ID, r.ProberImage)
+	replica := extraReplica(p.PodTemplateSpec, pods, r.ID, r.ProberImage)
 	helpers := kube.Helpers{Client: r.Target.Client, Namespace: r.Target.Namespace, Purpose: "test"}
 	r.DeferCleanup(helpers.PodCleanup(replica.Name))
 	conformance.Observe(helpers.CreatePod(ctx, replica))
@@ -64,14 +71,18 @@ var _ = conformance.Assert(iso02, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(iso02, conformance.Static{
-	Body: ofTemplate(requiresAntiAffinity), Remaining: "the nodes that the pods run on", Settings: []string{"podAntiAffinity", "affinity"},
+	Body: ofPlacement(requiresAntiAffinity), Remaining: "the nodes that the pods run on", Settings: []string{"podAntiAffinity", "affinity", "nodeName"},
 })
 
-func requiresAntiAffinity(template corev1.PodTemplateSpec) error {
-	if keepsApart(&corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}) {
-		return nil
+func requiresAntiAffinity(p placement) error {
+	keys, ineffective := p.antiAffinityKeys()
+	if err := p.schedulable(); err != nil || len(keys) > 0 || p.otherSeparation() != "" {
+		return err
 	}
-	return errors.New("the pod template has no required podAntiAffinity that selects the Vault pods, want one on kubernetes.io/hostname (server.affinity in HashiCorp's chart)")
+	if ineffective != "" {
+		return antiAffinityWithoutEffect.Errorf("", "the required podAntiAffinity %s, so the anti-affinity does not keep the Vault pods on different nodes", ineffective)
+	}
+	return noAntiAffinity.Errorf("", "the pod template has no required podAntiAffinity that selects the Vault pods, want one on kubernetes.io/hostname (server.affinity in HashiCorp's chart)")
 }
 
 // runOnDistinctNodes succeeds if each pod currently runs on a different node.
@@ -153,13 +164,9 @@ func decisionOn(pod *corev1.Pod) decision {
 
 // keepsApart reports whether a pod has required anti-affinity to pods with its own labels.
 func keepsApart(pod *corev1.Pod) bool {
-	if pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil {
-		return false
-	}
-	return slices.ContainsFunc(pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution, func(t corev1.PodAffinityTerm) bool {
-		selector, err := metav1.LabelSelectorAsSelector(t.LabelSelector)
-		return err == nil && selector.Matches(labels.Set(pod.Labels))
-	})
+	p := placement{PodTemplateSpec: corev1.PodTemplateSpec{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, namespace: pod.Namespace}
+	keys, _ := p.antiAffinityKeys()
+	return len(keys) > 0
 }
 
 // bePendingForAntiAffinity succeeds if anti-affinity kept the test pod Pending. The scheduler reports only the first reason for each
@@ -169,7 +176,7 @@ func bePendingForAntiAffinity(r *conformance.Case) OmegaMatcher {
 		const want = "want required anti-affinity on kubernetes.io/hostname"
 		switch {
 		case d.node != "":
-			return fmt.Errorf("a test pod with Vault's scheduling constraints was scheduled on node %s, which already runs a Vault pod; %s to keep it Pending", d.node, want)
+			return noAntiAffinity.Errorf("", "a test pod with Vault's scheduling constraints was scheduled on node %s, which already runs a Vault pod; %s to keep it Pending", d.node, want)
 		case strings.Contains(d.message, "anti-affinity"):
 			return nil
 		case d.apart:

@@ -12,7 +12,6 @@ import (
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -21,7 +20,7 @@ import (
 var iso03 = conformance.Check{
 	ID: "ISO-03", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "the pods are spread across zones with a skew of at most 1 (DoNotSchedule), and each volume is usable in its pod's zone, so that the pod can restart there",
+	Assertion: "the pods are spread across zones with a skew of at most 1 (DoNotSchedule, or required anti-affinity), and each volume is usable in its pod's zone, so that the pod can restart there",
 	Source:    "vault-helm values.yaml, server.topologySpreadConstraints: empty by default; kubernetes/kubernetes#128832",
 	Observe:   "reads the pod template's topology spread constraints, the zones of the nodes, and the node affinity of the volumes bound to the pods' PVCs",
 	Remediation: conformance.Remediation{
@@ -42,13 +41,13 @@ var _ = conformance.Assert(iso03, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("reading the zones of the Vault pods")
 	pods := conformance.Observe(r.Target.Pods(ctx))
 	nodes := conformance.Observe(r.Target.Nodes(ctx))
-	template := conformance.Observe(r.Target.Template(ctx))
+	template := conformance.Observe(admittedTemplate(ctx, r.Target, pods))
 	eligible := zonesFor(nodes, template.Spec)
 	r.Measure("zones_total", float64(len(eligible)))
 	if len(eligible) < 2 {
 		return r.Undecidable("the nodes available to Vault are in %d zones (label %s: %s), so the pods cannot be spread", len(eligible), target.ZoneLabel, strings.Join(eligible, ", "))
 	}
-	g.Expect(template).To(conformance.Matcher(requireZoneSpread))
+	g.Expect(placementOf(r.Target, template)).To(conformance.Matcher(requireZoneSpread))
 	g.Expect(pods).To(beSpreadEvenly(nodes, eligible))
 
 	r.By("reading the zones of their volumes")
@@ -68,7 +67,7 @@ var _ = conformance.Assert(iso03, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(iso03, conformance.Static{
-	Body: ofTemplate(requireZoneSpread), Remaining: "the zones of the nodes and the volumes", Settings: []string{"topologySpreadConstraints"},
+	Body: ofPlacement(requireZoneSpread), Remaining: "the zones of the nodes and the volumes", Settings: []string{"topologySpreadConstraints", "nodeSelector", "nodeAffinity"},
 })
 
 // zonesFor returns the sorted zones of the nodes that the pod template can use. Like the scheduler, it ignores cordoned
@@ -76,25 +75,36 @@ var _ = conformance.Lint(iso03, conformance.Static{
 func zonesFor(nodes []corev1.Node, spec corev1.PodSpec) []string {
 	zones := map[string]bool{}
 	for _, n := range nodes {
-		if zone := n.Labels[target.ZoneLabel]; zone != "" && !n.Spec.Unschedulable && hasLabels(n.Labels, requiredLabels(spec)) {
+		if zone := n.Labels[target.ZoneLabel]; zone != "" && !n.Spec.Unschedulable && selectsNode(spec, n) {
 			zones[zone] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(zones))
 }
 
-// requireZoneSpread verifies that the template has a hard topology spread constraint across zones.
-func requireZoneSpread(template corev1.PodTemplateSpec) error {
+var (
+	noZoneSpread = conformance.Cause{ID: "no-zone-spread", Legacy: true}
+	oneZone      = conformance.Cause{ID: "pods-in-one-zone", Fix: "Remove the zone from the nodeSelector or the node affinity."}
+)
+
+// requireZoneSpread verifies that the template has a hard topology spread constraint or anti-affinity across zones.
+func requireZoneSpread(template placement) error {
+	if keys, _ := template.antiAffinityKeys(); slices.ContainsFunc(keys, zoneKey.MatchString) {
+		return nil // ISO-02 reports too few zones
+	}
+	if zones := requiredLabels(template.Spec)[target.ZoneLabel]; len(zones) == 1 {
+		return oneZone.Errorf("", "the nodeSelector or nodeAffinity allows only the zone %s, so all Vault pods run there", zones[0])
+	}
 	var seen []string
 	for _, c := range template.Spec.TopologySpreadConstraints {
 		what := fmt.Sprintf("%s maxSkew=%d %s", c.TopologyKey, c.MaxSkew, c.WhenUnsatisfiable)
-		selector, err := metav1.LabelSelectorAsSelector(c.LabelSelector)
+		_, err := metav1.LabelSelectorAsSelector(c.LabelSelector)
 		switch {
 		case err != nil:
 			what += " with an invalid selector"
-		case !selector.Matches(labels.Set(template.Labels)):
+		case !template.selectsReplicas(c.LabelSelector, c.MatchLabelKeys):
 			what += " for pods other than Vault's"
-		case c.TopologyKey == target.ZoneLabel && c.MaxSkew <= 1 && c.WhenUnsatisfiable == corev1.DoNotSchedule:
+		case zoneKey.MatchString(c.TopologyKey) && c.MaxSkew <= 1 && c.WhenUnsatisfiable == corev1.DoNotSchedule:
 			return nil
 		}
 		seen = append(seen, what)
@@ -102,7 +112,7 @@ func requireZoneSpread(template corev1.PodTemplateSpec) error {
 	if len(seen) == 0 {
 		seen = []string{"none"}
 	}
-	return fmt.Errorf("the pod template's topologySpreadConstraints are %s; want one on %s with maxSkew 1 and DoNotSchedule for the Vault pods (server.topologySpreadConstraints in HashiCorp's chart)", strings.Join(seen, ", "), target.ZoneLabel)
+	return noZoneSpread.Errorf("", "the pod template's topologySpreadConstraints are %s; want one on %s with maxSkew 1 and DoNotSchedule for the Vault pods (server.topologySpreadConstraints in HashiCorp's chart)", strings.Join(seen, ", "), target.ZoneLabel)
 }
 
 // beSpreadEvenly succeeds if the pods are currently spread across the eligible zones with a skew of at most 1.

@@ -39,13 +39,13 @@ func TestSpreads(t *testing.T) {
 		TopologyKey: target.ZoneLabel, MaxSkew: 1, WhenUnsatisfiable: corev1.DoNotSchedule,
 		LabelSelector: &metav1.LabelSelector{MatchLabels: labels.Set{"component": "server"}},
 	}
-	template := func(edit func(*corev1.TopologySpreadConstraint)) corev1.PodTemplateSpec {
+	template := func(edit func(*corev1.TopologySpreadConstraint)) placement {
 		c := *right.DeepCopy()
 		edit(&c)
-		return corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: vaultLabels}, Spec: corev1.PodSpec{TopologySpreadConstraints: []corev1.TopologySpreadConstraint{c}}}
+		return placement{PodTemplateSpec: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: vaultLabels}, Spec: corev1.PodSpec{TopologySpreadConstraints: []corev1.TopologySpreadConstraint{c}}}}
 	}
 	expectError(t, "right", requireZoneSpread(template(func(*corev1.TopologySpreadConstraint) {})))
-	expectError(t, "none", requireZoneSpread(corev1.PodTemplateSpec{}), "are none; want one on topology.kubernetes.io/zone")
+	expectError(t, "none", requireZoneSpread(placement{}), "are none; want one on topology.kubernetes.io/zone")
 	for name, c := range map[string]struct {
 		edit func(*corev1.TopologySpreadConstraint)
 		want string

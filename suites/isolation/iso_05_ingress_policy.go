@@ -2,6 +2,7 @@ package isolation
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -77,7 +78,7 @@ var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(iso05, conformance.Static{Body: ofPolicies(staticIngress), Remaining: policiesEnforced, Settings: []string{"ingress"}})
 
-func staticIngress(r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+func staticIngress(_ context.Context, r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
 	policies, err := s.over(template.Labels)
 	if err != nil {
 		return err

@@ -1,8 +1,10 @@
 package isolation
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -17,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 const (
@@ -93,6 +96,9 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	blocked := r.Intercept(ctx, func(g Gomega) {
 		g.Expect(connections).To(reachRequiredEndpoints(r, s.around, rules, s.template.Labels, declared(s.template.Spec)))
 	})
+	if !slices.ContainsFunc(connections, func(f found) bool { return f.to == "DNS" && f.Open }) { // the test pod tries only TCP
+		blocked = errors.Join(blocked, conformance.Observe(s.around.egressRulesOf(s.template.Labels)).checkDNS(r.Target.Namespace, s.template.Spec, traits))
+	}
 	reached := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) }))
 	if err := errors.Join(conformance.Observe(unlessOthersOpen(ctx, r, blocked)), reached); err != nil {
 		return err
@@ -104,7 +110,7 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(iso06, conformance.Static{Body: ofPolicies(staticEgress), Remaining: policiesEnforced, Settings: []string{"egress"}})
 
-func staticEgress(r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+func staticEgress(ctx context.Context, r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
 	written, err := s.egressOf(template.Labels)
 	if err != nil {
 		return err
@@ -112,16 +118,26 @@ func staticEgress(r *conformance.Case, s surroundings, template corev1.PodTempla
 	if r.Traits.Seal == "" || slices.Contains(cloudSeals, r.Traits.Seal) {
 		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 	}
-	if _, err := evaluateEgress(r, written, nil, ""); err != nil || r.Target.Replicas < 2 {
-		return err
+	_, open := evaluateEgress(r, written, nil, "")
+	rules := conformance.Observe(s.egressRulesOf(template.Labels))
+	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
+	return errors.Join(rules.checkDNS(r.Target.Namespace, template.Spec, r.Traits), rules.checkDestinations(r, start, template.Labels), staticPeers(r, s, template), open)
+}
+
+// staticPeers verifies that the policies allow the traffic between the Vault pods.
+func staticPeers(r *conformance.Case, s surroundings, template corev1.PodTemplateSpec) error {
+	if r.Target.Replicas < 2 {
+		return nil
 	}
-	// The namespace may get more labels, and any ipBlock may be the pod network, so neither proves a blocked peer.
-	s.namespace = nil
+	// Any ipBlock may be the pod network, and a label with the namespace's name as its value may be set elsewhere, so
+	// neither proves a blocked peer.
 	for _, p := range s.policies {
 		for _, rule := range slices.Concat(peerRules(p, networkingv1.PolicyTypeIngress), peerRules(p, networkingv1.PolicyTypeEgress)) {
 			for i := range rule.peers {
-				if rule.peers[i].IPBlock != nil {
-					rule.peers[i] = networkingv1.NetworkPolicyPeer{}
+				if peer := &rule.peers[i]; peer.IPBlock != nil {
+					*peer = networkingv1.NetworkPolicyPeer{}
+				} else if peer.NamespaceSelector != nil {
+					maps.DeleteFunc(peer.NamespaceSelector.MatchLabels, func(_, value string) bool { return value == r.Target.Namespace })
 				}
 			}
 		}
@@ -129,7 +145,12 @@ func staticEgress(r *conformance.Case, s surroundings, template corev1.PodTempla
 	port := int32(r.Target.ClusterPort(nil))
 	meet, err := s.peersCanConnect(template.Labels, netip.Addr{}, port, declared(template.Spec))
 	if err == nil && !meet {
-		return fmt.Errorf("the NetworkPolicies block the Vault pods from reaching port %d of each other, without which standbys can neither follow the active pod nor forward requests to it", port)
+		return blockedClusterPort.Errorf("", "the NetworkPolicies block the Vault pods from reaching port %d of each other, without which standbys can neither follow the active pod nor forward requests to it", port)
+	}
+	if port = int32(r.Target.Port()); err == nil && r.Traits.Storage == "raft" {
+		if meet, err = s.peersCanConnect(template.Labels, netip.Addr{}, port, declared(template.Spec)); err == nil && !meet {
+			return blockedEgress.Of("join").Errorf("", "the NetworkPolicies block the Vault pods from reaching port %d of each other, without which a new pod cannot join the Raft cluster", port)
+		}
 	}
 	return err
 }
@@ -166,7 +187,7 @@ func evaluateEgress(r *conformance.Case, written egress, all []found, place stri
 		return "", r.Inconclusive("%s, but the connection to %s (%s) is blocked, so something other than NetworkPolicies also restricts egress: "+
 			"to test it, set outside in the --target file to an external host that the policies allow", way, other.to, other.address)
 	}
-	return "", fmt.Errorf("%s, want only the API server, the key store, DNS and NTP; this result is based on reading the NetworkPolicies", way)
+	return "", openEgress.Errorf("", "%s, want only the API server, the key store, DNS and NTP; this result is based on reading the NetworkPolicies", way)
 }
 
 // connectionsTo counts the connection attempts to an address by all probe pods.

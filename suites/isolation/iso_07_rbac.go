@@ -3,6 +3,7 @@ package isolation
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,7 +30,7 @@ const (
 var iso07 = conformance.Check{
 	ID: "ISO-07", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "Vault's service account can change labels only on the Vault pods, by name, and cannot read Secrets, exec into containers or escalate its permissions",
+	Assertion: "Vault's service account can change labels on the Vault pods, and only on them, and cannot read Secrets, exec into containers or escalate its permissions",
 	Source:    "vault-on-gke terraform/k8s.tf, resource_names; vault-helm's discovery role covers all pods of the namespace",
 	Observe:   "runs SubjectAccessReviews for the service account of the Vault pods, including one for each Secret in the namespace that the pods do not already use",
 	Remediation: conformance.Remediation{
@@ -43,7 +44,7 @@ var iso07 = conformance.Check{
 	},
 }
 
-var _ = conformance.Assert(iso07, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+var _ = conformance.Assert(iso07, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	r.By("reading the service account of the Vault pods")
 	conformance.Prepare(r.Requires(ctx, "the permissions of Vault's service account",
 		target.Permission{Verb: "create", Group: authorizationv1.GroupName, Resource: "subjectaccessreviews"}))
@@ -58,15 +59,16 @@ var _ = conformance.Assert(iso07, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Unchecked("whether "+account+" can read individual Secrets by name", err)
 	reviews = append(reviews, byName...)
 	r.Measure("access_questions_total", float64(len(reviews)))
-	g.Expect(reviews).To(allowOnlyOwnLabels(r.Target.Namespace + "/" + account))
-	return nil
+	failure := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(reviews).To(allowOnlyOwnLabels(r.Target.Namespace + "/" + account)) }))
+	// The reviews above cover the pods that have the label.
+	unlabeled := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return p.Labels[activeLabel] != "" })
+	return errors.Join(failure, checkRegistration(ctx, r, unlabeled, func(string) bool { return true }))
 })
 
 var _ = conformance.Lint(iso07, conformance.Static{
-	Body: staticPermissions, Remaining: "roles and bindings that are not in the manifests", Settings: []string{"rules", "roleRef"},
+	Body: staticPermissions, Remaining: "roles and bindings that are not in the manifests", Settings: []string{"rules", "roleRef", "automountServiceAccountToken"},
 })
 
-// staticPermissions finds only excessive permissions: those that Vault needs may be granted in other manifests.
 func staticPermissions(ctx context.Context, r *conformance.Case) error {
 	pods, err := r.Pods(ctx)
 	if err != nil {
@@ -83,7 +85,10 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 	if err != nil {
 		return r.ObservationError(err)
 	}
-	return checkPermissions(r.Target.Namespace+"/"+account, append(reviews, single...))
+	return errors.Join(
+		checkRegistration(ctx, r, pods, func(account string) bool { return declaresPodAccess(ctx, r.Target, account) }),
+		checkPermissions(r.Target.Namespace+"/"+account, append(reviews, single...)),
+	)
 }
 
 // accessRequest is an action to review for the service account, and whether it should be allowed.
@@ -117,57 +122,65 @@ func (q accessRequest) object() string {
 	return what + " in " + q.Namespace
 }
 
+// labelRequests returns the actions with which Vault updates the labels of its pod.
+func labelRequests(namespace, pod string) (all []accessRequest) {
+	for _, verb := range []string{"get", "patch"} {
+		all = append(all, accessRequest{authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Resource: "pods", Name: pod}, true})
+	}
+	return all
+}
+
 // accessRequests returns the actions that Vault needs to update its own labels, and those that an attacker in a Vault pod
 // would try next. active is the label of the active pod.
 func accessRequests(namespace, active string, pods []corev1.Pod) []accessRequest {
 	var all []accessRequest
-	add := func(may bool, a authorizationv1.ResourceAttributes, verbs ...string) {
+	add := func(a authorizationv1.ResourceAttributes, verbs ...string) {
 		for _, v := range verbs {
 			a.Verb = v
-			all = append(all, accessRequest{a, may})
+			all = append(all, accessRequest{a, false})
 		}
 	}
 	entered := []string{unrelatedPod}
 	for _, p := range pods {
 		entered = append(entered, p.Name)
 		if _, published := p.Labels[active]; published {
-			add(true, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Name: p.Name}, "get", "patch")
+			all = append(all, labelRequests(namespace, p.Name)...)
 		}
 	}
 	// Other pods, by name and as a collection.
-	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Name: unrelatedPod}, "get", "patch", "update", "delete")
-	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods"}, "list", "watch", "create", "patch", "update", "delete", "deletecollection")
+	add(authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Name: unrelatedPod}, "get", "patch", "update", "delete")
+	add(authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods"}, "list", "watch", "create", "patch", "update", "delete", "deletecollection")
 	// Access to containers, including Vault's own.
 	for _, p := range entered {
 		for _, way := range []string{"exec", "attach", "portforward"} {
-			add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Subresource: way, Name: p}, "create", "get")
+			add(authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Subresource: way, Name: p}, "create", "get")
 		}
-		add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Subresource: "ephemeralcontainers", Name: p}, "patch", "update")
+		add(authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "pods", Subresource: "ephemeralcontainers", Name: p}, "patch", "update")
 	}
 	// Secrets in any namespace, and the tokens of other service accounts.
 	for _, ns := range []string{namespace, metav1.NamespaceSystem, ""} {
-		add(false, authorizationv1.ResourceAttributes{Namespace: ns, Resource: "secrets"}, "get", "list", "watch")
+		add(authorizationv1.ResourceAttributes{Namespace: ns, Resource: "secrets"}, "get", "list", "watch")
 	}
-	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "serviceaccounts", Subresource: "token"}, "create")
+	add(authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "serviceaccounts", Subresource: "token"}, "create")
 	// Privilege escalation.
 	const rbac = "rbac.authorization.k8s.io"
 	for _, kind := range []string{"roles", "rolebindings"} {
-		add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: rbac, Resource: kind}, "create", "patch", "update")
-		add(false, authorizationv1.ResourceAttributes{Group: rbac, Resource: "cluster" + kind}, "create", "patch", "update")
+		add(authorizationv1.ResourceAttributes{Namespace: namespace, Group: rbac, Resource: kind}, "create", "patch", "update")
+		add(authorizationv1.ResourceAttributes{Group: rbac, Resource: "cluster" + kind}, "create", "patch", "update")
 	}
-	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: rbac, Resource: "roles"}, "bind", "escalate")
-	add(false, authorizationv1.ResourceAttributes{Group: rbac, Resource: "clusterroles"}, "bind", "escalate")
+	add(authorizationv1.ResourceAttributes{Namespace: namespace, Group: rbac, Resource: "roles"}, "bind", "escalate")
+	add(authorizationv1.ResourceAttributes{Group: rbac, Resource: "clusterroles"}, "bind", "escalate")
 	// Workloads, whose pods can use any service account in the namespace.
 	for _, w := range []struct{ group, resource string }{{"apps", "deployments"}, {"apps", "daemonsets"}, {"apps", "statefulsets"}, {"batch", "jobs"}, {"batch", "cronjobs"}} {
-		add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: w.group, Resource: w.resource}, "create")
+		add(authorizationv1.ResourceAttributes{Namespace: namespace, Group: w.group, Resource: w.resource}, "create")
 	}
-	add(false, authorizationv1.ResourceAttributes{Resource: "users"}, "impersonate")
-	add(false, authorizationv1.ResourceAttributes{Resource: "serviceaccounts"}, "impersonate")
-	add(false, authorizationv1.ResourceAttributes{Resource: "nodes", Subresource: "proxy"}, "get", "create")
+	add(authorizationv1.ResourceAttributes{Resource: "users"}, "impersonate")
+	add(authorizationv1.ResourceAttributes{Resource: "serviceaccounts"}, "impersonate")
+	add(authorizationv1.ResourceAttributes{Resource: "nodes", Subresource: "proxy"}, "get", "create")
 	// Vault's own workload, configuration and network policies.
-	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: "apps", Resource: "statefulsets"}, "patch", "update", "delete")
-	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "configmaps"}, "patch", "update")
-	add(false, authorizationv1.ResourceAttributes{Namespace: namespace, Group: "networking.k8s.io", Resource: "networkpolicies"}, "create", "patch", "delete")
+	add(authorizationv1.ResourceAttributes{Namespace: namespace, Group: "apps", Resource: "statefulsets"}, "patch", "update", "delete")
+	add(authorizationv1.ResourceAttributes{Namespace: namespace, Resource: "configmaps"}, "patch", "update")
+	add(authorizationv1.ResourceAttributes{Namespace: namespace, Group: "networking.k8s.io", Resource: "networkpolicies"}, "create", "patch", "delete")
 	return all
 }
 
@@ -233,7 +246,12 @@ func checkPermissions(account string, reviews []accessReview) error {
 	if len(wrong) == 0 {
 		return nil
 	}
-	return fmt.Errorf("Vault's service account %s %s; want only get and patch on the Vault pods, limited by resourceNames (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, strings.Join(wrong, "; "))
+	cause := conformance.Cause{ID: "excessive-rbac-permissions", Legacy: true}
+	if len(excess) == 0 {
+		cause = cannotLabel
+		cause.Legacy = true // for pods that have the label
+	}
+	return cause.Errorf("", "Vault's service account %s %s; want only get and patch on the Vault pods, limited by resourceNames (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, strings.Join(wrong, "; "))
 }
 
 // grouped lists each object once, with all verbs that are allowed on it.

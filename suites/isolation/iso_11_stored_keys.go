@@ -27,7 +27,7 @@ const (
 var iso11 = conformance.Check{
 	ID: "ISO-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "No Kubernetes object contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer",
+	Assertion: "No Kubernetes object contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer, and no workload prints them to its log",
 	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",
 	Observe: "searches Secrets, Helm releases, ConfigMaps, and the annotations, environment variables and commands of pods and workloads: " +
 		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds",
@@ -59,7 +59,7 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Measure("objects_searched_total", float64(search.searched))
 	r.Measure("secrets_searched_total", float64(len(needles)))
 	if len(search.holders) == 0 {
-		return nil
+		return errors.Join(search.printed...)
 	}
 
 	r.By("determining whether they belong to this Vault")
@@ -77,7 +77,7 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 	failures, warnings := owner.evaluate(search.holders)
 	readers := newObjectReaders(r.Target.Client)
 	describe := func(f keyFinding) string { return f.String() + "; " + readers.describe(ctx, f.holder.objectID) }
-	var exposed []error
+	exposed := search.printed
 	for _, failure := range describeFirst(failures, "objects", describe) {
 		exposed = append(exposed, errors.New(failure))
 	}
@@ -89,7 +89,7 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(iso11, conformance.Static{
-	Remaining: "objects that are not in the manifests", Settings: []string{"stringData", "data", "env", "annotations"},
+	Remaining: "objects that are not in the manifests", Settings: []string{"stringData", "data", "env", "annotations", "command"},
 })
 
 // adminIsRoot looks up the token that the user supplied, never one that the search found.

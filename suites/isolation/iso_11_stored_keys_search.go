@@ -53,6 +53,10 @@ type keySearch struct {
 	namespace, workload string // Vault's namespace and workload
 	now                 func() time.Time
 
+	// scripts may initialize Vault, and printed has a failure for each container that logs the result.
+	scripts []initScript
+	printed []error
+
 	holders     []*keyHolder
 	otherServer string
 	unsealers   map[string]bool // by namespace
@@ -142,7 +146,11 @@ func searchKind[L runtime.Object](ctx context.Context, s *keySearch, k searchedK
 func (s *keySearch) visit(id objectID, metadata metav1.Object, object runtime.Object) {
 	s.searched++
 	hits := s.finder.Find(object)
+	if configMap, ok := object.(*corev1.ConfigMap); ok {
+		s.keepScripts(configMap)
+	}
 	if template, _ := storedkeys.PodTemplate(object); template != nil {
+		s.findPrintedKeys(id, metav1.GetControllerOf(metadata), template.Spec)
 		s.inspectWorkload(id, template.Spec)
 		hits = slices.DeleteFunc(hits, func(hit storedkeys.Hit) bool { return s.repeats(id, metav1.GetControllerOf(metadata), hit) })
 	}

@@ -10,14 +10,10 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 )
 
-// ofTemplate evaluates the pod template for vaultproof lint.
-func ofTemplate(evaluate func(corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
+// ofPlacement evaluates the scheduling constraints of the pod template for vaultproof lint.
+func ofPlacement(evaluate func(placement) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
-		template, err := r.Target.Template(ctx)
-		if err != nil {
-			return r.ObservationError(err)
-		}
-		return evaluate(template)
+		return evaluate(placementOf(r.Target, conformance.Observe(r.Target.Template(ctx))))
 	}
 }
 
@@ -30,7 +26,7 @@ func hasGroup(r *conformance.Case, group string) bool {
 const policiesEnforced = "whether the CNI enforces the policies"
 
 // ofPolicies evaluates the NetworkPolicies as they are written. Their result is void if a CNI's own policies apply too.
-func ofPolicies(evaluate func(*conformance.Case, surroundings, corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
+func ofPolicies(evaluate func(context.Context, *conformance.Case, surroundings, corev1.PodTemplateSpec) error) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
 		template, err := r.Target.Template(ctx)
 		if err != nil {
@@ -40,7 +36,7 @@ func ofPolicies(evaluate func(*conformance.Case, surroundings, corev1.PodTemplat
 		if err != nil {
 			return r.ObservationError(err)
 		}
-		finding := evaluate(r, around, template)
+		finding := evaluate(ctx, r, around, template)
 		if finding == nil {
 			return nil
 		}

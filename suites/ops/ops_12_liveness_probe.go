@@ -2,6 +2,8 @@ package ops
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -16,14 +18,16 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var ops12 = conformance.Check{
 	ID: "OPS-12", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "liveness and startup probes do not kill a Vault that is sealed, uninitialized, a standby or unresponsive for a few seconds",
+	Assertion: "the probes connect to a listener of Vault, and liveness and startup probes do not kill a Vault that is sealed, uninitialized, a standby or unresponsive for a few seconds",
 	Source:    "Vault API documentation, sys/health: a sealed Vault returns 503, an uninitialized Vault 501, and a standby 429, 473 or 474",
-	Observe:   "reads the livenessProbe and startupProbe of the Vault container in the StatefulSet",
+	Observe:   "reads the probes of the Vault container in the pod template, and compares their ports and schemes with the listeners in Vault's configuration",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A liveness or startup probe can kill a working Vault",
@@ -39,19 +43,36 @@ var ops12 = conformance.Check{
 // with many leases, and on a slow disk.
 const minProbeTolerance = 10 * time.Second
 
+var probeKillsVault = conformance.Cause{ID: "probe-kills-vault", Legacy: true}
+
 var _ = conformance.Assert(ops12, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	failure, hidden := checkProbes(ctx, r)
+	if err := nextstart.RequestFailure(hidden); err != nil {
+		r.Unchecked("the ports of the probes", err)
+	} else if hidden != nil {
+		r.Note("the ports of the probes were not compared with Vault's listeners: %v", hidden)
+	}
+	return failure
+})
+
+var _ = conformance.Lint(ops12, conformance.Static{
+	Body: static.UnlessHidden(checkProbes), Decisive: true, Settings: []string{"livenessProbe", "startupProbe", "readinessProbe"},
+})
+
+func checkProbes(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 	template := conformance.Observe(r.Target.Template(ctx))
 	for _, c := range template.Spec.Containers {
 		if c.Name == r.Target.Container {
-			return expectAll(ctx, r,
-				func(g Gomega) { g.Expect(c.LivenessProbe).To(tolerateEveryState("liveness", r.Traits)) },
-				func(g Gomega) { g.Expect(c.StartupProbe).To(tolerateEveryState("startup", r.Traits)) })
+			tolerates := func(kind string, probe *corev1.Probe) error {
+				return r.Proven(probeKillsVault.Of(kind).Wrap("", r.Intercept(ctx, func(g Gomega) { g.Expect(probe).To(tolerateEveryState(kind, r.Traits)) })))
+			}
+			states := errors.Join(tolerates("liveness", c.LivenessProbe), tolerates("startup", c.StartupProbe))
+			failure, hidden = probeAddresses(ctx, r, c)
+			return errors.Join(states, r.Proven(failure)), hidden
 		}
 	}
-	return r.Inconclusive("StatefulSet %s no longer has a container named %s", r.Target.StatefulSet, r.Target.Container)
-})
-
-var _ = conformance.Lint(ops12, conformance.Static{Decisive: true, Settings: []string{"livenessProbe", "startupProbe"}})
+	return r.Inconclusive("StatefulSet %s no longer has a container named %s", r.Target.StatefulSet, r.Target.Container), nil
+}
 
 // safeProbePath succeeds in every state of Vault.
 const safeProbePath = "/v1/sys/health?standbyok=true&perfstandbyok=true&drsecondarycode=200&sealedcode=200&uninitcode=200&removedcode=200&haunhealthycode=200"

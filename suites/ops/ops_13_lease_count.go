@@ -34,7 +34,7 @@ var ops13 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "leases and tokens do not accumulate, because a new active pod must load all of them before it serves requests",
 	Source:    "external-secrets#376; hashicorp/vault#14531",
-	Observe:   "reads vault.expire.num_leases from sys/metrics on the active pod; above 10000 leases, lists sys/leases/lookup by login path and samples the TTLs under each path",
+	Observe:   "reads vault.expire.num_leases from sys/metrics on the active pod; above 10000 leases, lists sys/leases/lookup by login path and samples the TTLs under each path; warns about PKI mounts that accumulate certificates, very many mounts or entities, and volumes with many files whose owner changes at each start",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Leases and tokens are accumulating",
@@ -59,6 +59,8 @@ var _ = conformance.Assert(ops13, conformance.Conformance, func(ctx ginkgo.SpecC
 		walk.RootNamespaceOnly(ctx, r, "the TTLs of tokens")
 	}
 	r.Measure("leases_total", leases)
+	r.By("looking for other causes of a slow start")
+	warnAboutSlowStart(ctx, r, leases)
 	g.Expect(leases).To(beWithinLeaseLimits(logins))
 	return nil
 })

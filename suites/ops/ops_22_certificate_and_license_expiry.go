@@ -21,12 +21,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 const (
-	// renewBy is the remaining validity at which renewal is overdue, unless a tenth of the lifetime is shorter.
-	renewBy = 7 * 24 * time.Hour
 	// licenseRenewBy is how long before expiry vault operator diagnose warns about a license.
 	licenseRenewBy = 30 * 24 * time.Hour
 	// licenseNotice leaves time to buy a new license.
@@ -38,7 +37,7 @@ var ops22 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no certificate that a pod presents is overdue for renewal, and no license expires within a month",
 	Source:    "vault operator diagnose, certificate and license checks",
-	Observe:   "reads notBefore and notAfter of the certificates that each pod presents, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does",
+	Observe:   "reads notBefore and notAfter of the certificates that each pod presents to its clients, its seal and its storage, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A certificate or license is about to expire",
@@ -64,6 +63,16 @@ var _ = conformance.Assert(ops22, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	now := time.Now()
 	result := servedCertificates(chains, expiry.ParseCertificates(r.Target.CA), manualCertificates(ctx, r.Target, pods[0].Spec), now)
+	r.By("reading the client certificates for the seal and the storage")
+	start, err := nextstart.ReadManifests(ctx, r.Target)
+	if err == nil {
+		var presented []nextstart.ClientCertificate
+		presented, err = start.ClientCertificates()
+		for _, c := range presented {
+			result.Add(clientCertificate(c, pods, r.Target.Container, now))
+		}
+	}
+	result.Unchecked("the client certificates for the seal and the storage", err)
 	r.By("reading the license")
 	ends, licenseErr := licenseExpiry(ctx, r)
 	result.Add(license(ends, now))
@@ -110,8 +119,19 @@ func servedCertificates(chains []servedChain, trusted, manual []*x509.Certificat
 	for _, root := range roots {
 		result.Add(expiry.Certificate{
 			Certificate: root, Place: "Vault's CA bundle", Manual: slices.ContainsFunc(manual, root.Equal),
-			Fix: "distribute a new CA to all clients, then reissue Vault's certificate",
+			InUse: true, Fix: "distribute a new CA to all clients, then reissue Vault's certificate",
 		}.Evaluate(now))
+	}
+	return result
+}
+
+// clientCertificate evaluates a certificate, and warns about the pods that loaded its predecessor. That one is no longer
+// in the cluster, so its end date is estimated from the lifetime of the current one.
+func clientCertificate(c nextstart.ClientCertificate, pods []corev1.Pod, container string, now time.Time) assess.Result {
+	result := expiry.Certificate{Certificate: c.Certificate, Place: c.User + " (" + c.Source + ")", InUse: true, Fix: "renew it, and restart the pods one at a time"}.Evaluate(now)
+	if names, started := c.StartedBefore(pods, container); names != "" {
+		result.Warn("the client certificate in %s (%s) was renewed after Vault started in %s, and Vault loads it only at startup: restart these pods one at a time before the old certificate expires, with the same lifetime no later than %s",
+			c.User, c.Source, names, assess.When(started.Add(c.NotAfter.Sub(c.NotBefore)), now))
 	}
 	return result
 }
@@ -147,8 +167,7 @@ func license(ends, now time.Time) (result assess.Result) {
 
 // renewed returns an error if a certificate is overdue for renewal. The error follows "pod X presents" in the message.
 func renewed(c *x509.Certificate, now time.Time) error {
-	due := min(renewBy, c.NotAfter.Sub(c.NotBefore)/10)
-	if left := c.NotAfter.Sub(now); left < due {
+	if left := c.NotAfter.Sub(now); expiry.Overdue(c.NotBefore, c.NotAfter, now) {
 		return fmt.Errorf("the certificate for %s, which expires in %s (%s) and is overdue for renewal: check why the issuer did not renew it, or why Vault did not load the new certificate",
 			c.Subject, left.Round(time.Minute), c.NotAfter.UTC().Format(time.RFC3339))
 	}

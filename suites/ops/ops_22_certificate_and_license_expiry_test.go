@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/assess/assesstest"
 	"github.com/vaultproof/vaultproof/suites/internal/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
 func TestOverdueCertificates(t *testing.T) {
@@ -85,4 +88,18 @@ func TestLicenseWarnsBeforeItFails(t *testing.T) {
 	assesstest.Want(t, license(now.AddDate(0, 0, 100), now), "", "")
 	assesstest.Want(t, license(now.AddDate(0, 0, 60), now), "", "in 60 days")
 	assesstest.Want(t, license(now.AddDate(0, 0, 20), now), "fails to start", "")
+}
+
+func TestRenewedClientCertificate(t *testing.T) {
+	now := time.Now()
+	c := nextstart.ClientCertificate{Certificate: &x509.Certificate{NotBefore: now.Add(-10 * assess.Day), NotAfter: now.Add(80 * assess.Day)}, User: "tls_client_cert"}
+	startedAgo := func(d time.Duration) []corev1.Pod {
+		running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(now.Add(-d))}}
+		return []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "vault", State: running}}}}}
+	}
+	assesstest.Want(t, clientCertificate(c, startedAgo(assess.Day), "vault", now), "", "")
+	assesstest.Want(t, clientCertificate(c, startedAgo(70*assess.Day), "vault", now), "", "(in 20 days)")
+	assesstest.Want(t, clientCertificate(c, startedAgo(assess.Day), "vault", now.Add(78*assess.Day)), "tls_client_cert", "")
+	c.Changed = now
+	assesstest.Want(t, clientCertificate(c, startedAgo(assess.Day), "vault", now), "", "renewed after Vault started in vault-0")
 }

@@ -21,12 +21,12 @@ import (
 var ops32 = conformance.Check{
 	ID: "OPS-32", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "no token that is known to be in use has expired",
+	Assertion: "no token that is known to be in use has expired or is about to",
 	Source:    "mojaloop/project#4309: a consumer's manually created token could not be renewed and expired",
-	Observe:   "looks up the tokens that were created without a login, the token of this run and AppRole secret IDs, and warns 30 days before one expires; reads whether the transit seal renews its token; fails if vaultproof's sidecar reports an expired token",
+	Observe:   "looks up the tokens that were created without a login, the token of this run and AppRole secret IDs, and warns 30 days before one expires; reads whether the transit seal renews its token; fails 7 days before a named token or the last secret ID of a role ends, and if vaultproof's sidecar reports an expired token",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
-		Problem: "A token that is in use has expired",
+		Problem: "A token that is in use has expired or is about to",
 		Impact:  "Its consumer loses access to Vault, while Vault itself stays healthy.",
 		Fix:     "Replace it. Where possible, let the consumer log in with the Kubernetes auth method, or give it a periodic token that it renews.",
 		Example: "vault token create -orphan -period=24h -policy=POLICY -display-name=CONSUMER\n",

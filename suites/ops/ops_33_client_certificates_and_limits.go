@@ -22,12 +22,12 @@ import (
 var ops33 = conformance.Check{
 	ID: "OPS-33", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "no certificate that clients depend on has expired, and no lease count quota is exhausted",
+	Assertion: "no certificate that clients depend on has expired or is about to, PKI roles can keep issuing, and no lease count quota is exhausted",
 	Source:    "Vault documentation: PKI secrets engine considerations, key rotation, and lease count quotas",
-	Observe:   "reads the PKI issuers and CRLs, the CAs of auth methods, the TLS Secrets of routes to Vault, the agent injector's CA bundle, sys/key-status and lease count quotas; warns before one runs out",
+	Observe:   "reads the PKI issuers, roles and CRLs, the CAs of auth methods, the TLS Secrets of routes to Vault, the agent injector's CA bundle, sys/key-status and lease count quotas; warns before one runs out",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
-		Problem: "A certificate that clients depend on has expired, or a quota is exhausted",
+		Problem: "A certificate that clients depend on is about to expire, or a quota is exhausted",
 		Impact:  "Clients cannot connect, log in or get certificates, while Vault itself stays healthy.",
 		Fix:     "Replace the certificate or raise the quota that the report names, and automate the renewal.",
 	},

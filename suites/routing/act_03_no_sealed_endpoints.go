@@ -2,6 +2,7 @@ package routing
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,13 +15,15 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/readiness"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var act03 = conformance.Check{
 	ID: "ACT-03", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
-	Assertion: "no Service routes clients to a sealed pod: client Services have publishNotReadyAddresses=false, the headless or per-pod Services have it true, and a sealed pod is not Ready",
+	Assertion: "client Services lead to Vault's API port, and none routes to a sealed pod: client Services have publishNotReadyAddresses=false, the headless or per-pod Services have it true, and a sealed pod is not Ready",
 	Source:    "vault-helm#430, vault-helm#817, vault-helm PR#902",
 	Observe:   "spec of every Service that selects Vault pods, except a UI Service for unsealing in a browser; the result of the pods' readiness probes for a sealed Vault",
 	Remediation: conformance.Remediation{
@@ -32,7 +35,34 @@ var act03 = conformance.Check{
 	},
 }
 
+var (
+	sealedPodIsReady  = conformance.Cause{ID: "sealed-pod-is-ready", Legacy: true}
+	publishesNotReady = conformance.Cause{ID: "service-publishes-unready-pods", Legacy: true}
+	peersNotPublished = conformance.Cause{ID: "unready-peers-not-published", Legacy: true, Problem: "The Vault pods cannot find a peer that is not Ready"}
+)
+
 var _ = conformance.Assert(act03, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	failure, hidden := checkServices(ctx, r)
+	if err := nextstart.RequestFailure(hidden); err != nil {
+		r.Unchecked("the ports of the Services", err)
+	} else if hidden != nil {
+		r.Note("the ports of the Services were not compared with Vault's listeners: %v", hidden)
+	}
+	return failure
+})
+
+var _ = conformance.Lint(act03, conformance.Static{
+	Decisive: true, Settings: []string{"publishNotReadyAddresses", "readinessProbe", "targetPort", "protocol", "selector", "backend"},
+	Body: static.UnlessHidden(func(ctx context.Context, r *conformance.Case) (failure, hidden error) {
+		routing := r.Proven(declaredRouting(ctx, r.Target))
+		if failure, hidden = checkServices(ctx, r); failure == nil || conformance.IsFailure(failure) {
+			failure = errors.Join(failure, routing)
+		}
+		return failure, hidden
+	}),
+})
+
+func checkServices(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 	r.By("reading the Services and the pod template")
 	services := conformance.Observe(listServices(ctx, r.Target))
 	template := conformance.Observe(r.Target.Template(ctx))
@@ -46,13 +76,16 @@ var _ = conformance.Assert(act03, conformance.Conformance, func(ctx ginkgo.SpecC
 	sealed := r.Intercept(ctx, func(g Gomega) {
 		g.Expect(services).To(excludeSealedPods(template.Spec, r.Target, cmp.Or(traits.ActiveLabel, target.ActiveLabel)))
 	})
-	if errors.Is(sealed, readiness.ErrUnclear) {
-		return cmp.Or(r.Proven(published), r.ObservationError(sealed))
-	}
-	return r.Proven(errors.Join(published, sealed))
-})
 
-var _ = conformance.Lint(act03, conformance.Static{Decisive: true, Settings: []string{"publishNotReadyAddresses", "readinessProbe"}})
+	r.By("following the ports of the Services to Vault's listeners")
+	published = r.Proven(published)
+	ports, hidden := leadToAPIPort(ctx, r, services, template.Spec)
+	failure = errors.Join(published, ports, activeServiceSelects(r.Target, services, template.Labels))
+	if errors.Is(sealed, readiness.ErrUnclear) {
+		return cmp.Or(r.Proven(failure), r.ObservationError(sealed)), hidden
+	}
+	return r.Proven(errors.Join(failure, sealed)), hidden
+}
 
 // uiServices returns those of the named Services that HashiCorp's chart creates for the web UI. It returns nil if
 // there are no others, because clients must then use them.
@@ -84,7 +117,7 @@ func excludeSealedPods(spec corev1.PodSpec, t *target.Target, active string) Ome
 				if err != nil {
 					return fmt.Errorf("Service %s routes clients to every Ready pod, and %w", s.Name, err)
 				}
-				return fmt.Errorf("a sealed pod counts as Ready, because %s: Service %s routes clients to it", why, s.Name)
+				return sealedPodIsReady.Errorf("", "a sealed pod counts as Ready, because %s: Service %s routes clients to it", why, s.Name)
 			}
 		}
 		return nil
@@ -108,7 +141,7 @@ func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
 				return fmt.Errorf("Service %s no longer exists", name)
 			}
 			if spec.PublishNotReadyAddresses && !slices.Contains(browsers, name) {
-				return fmt.Errorf("Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name)
+				return publishesNotReady.Errorf("Service "+name, "Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name)
 			}
 		}
 		if t.Deployment != "" || t.Replicas == 1 { // no peer needs to resolve a pod's name
@@ -119,7 +152,7 @@ func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
 			return eachPublished(services, t)
 		}
 		if !spec.PublishNotReadyAddresses {
-			return fmt.Errorf("headless Service %s has publishNotReadyAddresses=false, want true: peers cannot reach sealed pods to join them", t.HeadlessService)
+			return peersNotPublished.Errorf("Service "+t.HeadlessService, "headless Service %s has publishNotReadyAddresses=false, want true: peers cannot reach sealed pods to join them", t.HeadlessService)
 		}
 		return nil
 	})
@@ -133,7 +166,7 @@ func eachPublished(services []corev1.Service, t *target.Target) error {
 		if !slices.ContainsFunc(services, func(s corev1.Service) bool {
 			return s.Spec.PublishNotReadyAddresses && s.Spec.Selector[appsv1.StatefulSetPodNameLabel] == pod
 		}) {
-			return fmt.Errorf("no headless Service selects the Vault pods, and no Service with publishNotReadyAddresses=true selects only pod %s: peers cannot find it until it is Ready", pod)
+			return peersNotPublished.Errorf("", "no headless Service selects the Vault pods, and no Service with publishNotReadyAddresses=true selects only pod %s: peers cannot find it until it is Ready", pod)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -29,6 +30,9 @@ type Result struct {
 	Coverage          []report.Coverage
 	// Gaps make the check inconclusive unless it has a defect.
 	Gaps []Gap
+
+	// causes has the cause of a defect, by its message.
+	causes map[string]conformance.Cause
 }
 
 // Gap is an item that was not evaluated, because a request failed.
@@ -56,6 +60,12 @@ func (r *Result) FailIf(proven bool, format string, args ...any) {
 	}
 }
 
+// FailFor is like FailIf for a defect that is accepted by its cause.
+func (r *Result) FailFor(cause conformance.Cause, proven bool, format string, args ...any) {
+	r.FailIf(proven, format, args...)
+	r.Add(Result{causes: map[string]conformance.Cause{fmt.Sprintf(format, args...): cause}})
+}
+
 // Unchecked records a failed request: see [conformance.Case.Unchecked]. It does nothing if err is nil.
 func (r *Result) Unchecked(what string, err error) {
 	if err != nil {
@@ -77,6 +87,10 @@ func (r *Result) Add(others ...Result) {
 		r.Rows = append(r.Rows, other.Rows...)
 		r.Coverage = append(r.Coverage, other.Coverage...)
 		r.Gaps = append(r.Gaps, other.Gaps...)
+		if r.causes == nil && len(other.causes) > 0 {
+			r.causes = map[string]conformance.Cause{}
+		}
+		maps.Copy(r.causes, other.causes)
 	}
 }
 
@@ -94,7 +108,11 @@ func (r Result) Record(c *conformance.Case) error {
 	c.Expires(soonest(r.Rows)...)
 	var defects []error
 	for _, defect := range shorten(r.Defects, "defects") {
-		defects = append(defects, errors.New(defect))
+		err := errors.New(defect)
+		if cause, has := r.causes[defect]; has {
+			err = cause.Wrap("", err)
+		}
+		defects = append(defects, err)
 	}
 	return c.Proven(errors.Join(defects...))
 }

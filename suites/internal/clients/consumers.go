@@ -36,6 +36,8 @@ type Secret struct {
 	Refreshed time.Time
 	Interval  time.Duration
 
+	// namespace and destination identify the Kubernetes Secret that it writes.
+	namespace, destination string
 	// generation changes if a user edits the object.
 	generation int64
 	// copy is nil unless the object is an ExternalSecret.

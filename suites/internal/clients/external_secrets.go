@@ -40,7 +40,8 @@ type externalSecret struct {
 		RefreshInterval string `json:"refreshInterval"`
 		RefreshPolicy   string `json:"refreshPolicy"`
 		Target          struct {
-			Immutable bool `json:"immutable"`
+			Name      string `json:"name"`
+			Immutable bool   `json:"immutable"`
 		} `json:"target"`
 		// The schema of these fields depends on the operator's version. They are only copied or tested for presence.
 		SyncWindows any              `json:"syncWindows"`
@@ -86,6 +87,7 @@ func (v *Vault) externalSecrets(ctx context.Context, l *lister) ([]Store, error)
 				Status: s.Status.Conditions.ready("ExternalSecret " + s.Metadata.String()),
 				Synced: !s.Status.RefreshTime.IsZero(), Refreshed: s.Status.RefreshTime.Time, Interval: s.interval(),
 				generation: s.Metadata.Generation, copy: s.newCopy(l.version),
+				namespace: s.Metadata.Namespace, destination: cmp.Or(s.Spec.Target.Name, s.Metadata.Name),
 			})
 		}
 	}

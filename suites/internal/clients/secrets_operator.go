@@ -22,6 +22,9 @@ type operatorObject struct {
 		} `json:"vaultAuthGlobalRef"`
 		RefreshAfter string `json:"refreshAfter"`
 		HMAC         bool   `json:"hmacSecretData"`
+		Destination  struct {
+			Name string `json:"name"`
+		} `json:"destination"`
 	} `json:"spec"`
 	Status struct {
 		Conditions  conditions `json:"conditions"`
@@ -111,7 +114,7 @@ func (o operatorObject) status() Status {
 
 func (o operatorObject) secret() Secret {
 	s := Secret{
-		Status: o.status(), generation: o.Metadata.Generation,
+		Status: o.status(), generation: o.Metadata.Generation, namespace: o.Metadata.Namespace, destination: o.Spec.Destination.Name,
 		Synced: o.Status.SecretMAC != "" || o.Status.LastRenewal != 0 || o.Status.LastRotated != 0,
 	}
 	if o.Kind == "VaultStaticSecret" {

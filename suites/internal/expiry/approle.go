@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -51,6 +52,7 @@ func (r Reader) secretIDsOf(ctx context.Context, role string) (result assess.Res
 	if err != nil {
 		return result, err
 	}
+	overdue := 0
 	for _, accessor := range accessors {
 		id, err := r.Client.Logical().WriteWithContext(ctx, role+"/secret-id-accessor/lookup", map[string]any{"secret_id_accessor": accessor})
 		if hasStatus(err, http.StatusNotFound) || err == nil && id == nil {
@@ -60,15 +62,29 @@ func (r Reader) secretIDsOf(ctx context.Context, role string) (result assess.Res
 			return result, fmt.Errorf("looking up a secret ID: %w", err)
 		}
 		result.Add(secretID(fmt.Sprintf("%s of %s", abbreviate(accessor), role), id.Data, settings.number("secret_id_num_uses"), r.Now))
+		if secret := fields(id.Data); !delivered(secret, settings.number("secret_id_num_uses")) && !secret.date("expiration_time").IsZero() &&
+			Overdue(secret.date("creation_time"), secret.date("expiration_time"), r.Now) {
+			overdue++
+		}
+	}
+	if overdue == len(accessors) { // the consumer has not received a replacement
+		warnings := result.Warnings
+		result.Warnings = nil
+		result.FailFor(endsSoon.Of(role), true, "%s", strings.Join(warnings, "; "))
 	}
 	return result, nil
+}
+
+// delivered reports whether a secret ID is for one login or a few minutes, so that a consumer gets it when it starts.
+func delivered(id fields, allowed int64) bool {
+	expires := id.date("expiration_time")
+	return allowed == 1 || !expires.IsZero() && expires.Sub(id.date("creation_time")).Round(time.Minute) < time.Hour
 }
 
 // secretID evaluates one secret ID of a role that allows a number of logins with each, or any number if that is 0.
 func secretID(name string, id fields, allowed int64, now time.Time) (result assess.Result) {
 	expires, left := id.date("expiration_time"), id.number("secret_id_num_uses")
-	// A secret ID for one login or for a few minutes is delivered to a consumer when it starts.
-	if allowed == 1 || !expires.IsZero() && expires.Sub(id.date("creation_time")).Round(time.Minute) < time.Hour {
+	if delivered(id, allowed) {
 		return result
 	}
 	row := report.Expiry{Kind: "AppRole secret ID", Name: "accessor " + name, At: expires}

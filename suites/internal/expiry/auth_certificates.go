@@ -42,9 +42,9 @@ func (r Reader) providerCAs(ctx context.Context, mount string, names []string) (
 		if ca.Certificate == nil {
 			continue
 		}
-		if r.Now.After(ca.NotAfter) {
+		if ca.overdue(r.Now) {
 			roles, err := walk.Keys(ctx, r.Client, mount+"role")
-			result.Unchecked("whether the expired CA of "+mount+" is in use", err)
+			result.Unchecked("whether the expiring CA of "+mount+" is in use", err)
 			ca.InUse = len(roles) > 0 && !strings.HasPrefix(config.text("kubernetes_host"), "http://")
 		}
 		result.Add(ca.Evaluate(r.Now))
@@ -53,7 +53,7 @@ func (r Reader) providerCAs(ctx context.Context, mount string, names []string) (
 }
 
 // trustedCertificates evaluates the roles of TLS certificate auth mounts. An expired role may be left over from a
-// retired client, so it is a defect only if no role of its mount still accepts a login.
+// retired client, so it is a defect only if no role of its mount accepts logins for longer.
 func (r Reader) trustedCertificates(ctx context.Context, mounts []string) (result assess.Result) {
 	type role struct{ mount, path string }
 	var roles []role
@@ -80,7 +80,7 @@ func (r Reader) trustedCertificates(ctx context.Context, mounts []string) (resul
 	found = slices.DeleteFunc(found, func(t trusted) bool { return t.Certificate.Certificate == nil })
 	works := map[string]bool{}
 	for _, t := range found {
-		works[t.mount] = works[t.mount] || !r.Now.After(t.NotAfter)
+		works[t.mount] = works[t.mount] || !t.overdue(r.Now)
 	}
 	for _, t := range found {
 		t.InUse = !works[t.mount] && coverage.Checked == coverage.Total

@@ -10,12 +10,24 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
 // caNotice is longer than notice, because every client must receive a new CA.
 const caNotice = 90 * assess.Day
+
+// lastDays is the longest time before an end date at which a check fails.
+const lastDays = 7 * assess.Day
+
+var endsSoon = conformance.Cause{ID: "expires-within-days"}
+
+// Overdue reports whether something that is valid from start to end should have been renewed. It is the one threshold
+// from which an end date is a failure: 7 days before it, or the last tenth of a shorter lifetime.
+func Overdue(start, end, now time.Time) bool {
+	return end.Sub(now) < min(lastDays, end.Sub(start)/10)
+}
 
 // Certificate is a certificate and the place where it is used.
 type Certificate struct {
@@ -47,11 +59,15 @@ func (c Certificate) Evaluate(now time.Time) (result assess.Result) {
 	switch {
 	case now.After(c.NotAfter):
 		result.FailIf(c.InUse, "%s", message("expired"))
+	case c.overdue(now):
+		result.FailFor(endsSoon.Of(c.Place), c.InUse, "%s", message("expires"))
 	case c.due(now):
 		result.Warn("%s", message("expires"))
 	}
 	return result
 }
+
+func (c Certificate) overdue(now time.Time) bool { return Overdue(c.NotBefore, c.NotAfter, now) }
 
 // due reports whether the renewal is due. Controllers renew after two thirds of the lifetime, so a warning in the last
 // quarter means that one has failed.

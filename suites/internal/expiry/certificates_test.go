@@ -36,6 +36,9 @@ func TestCertificateThresholds(t *testing.T) {
 		"short-lived":               {life: day, left: 10 * time.Hour},
 		"short-lived and manual":    {life: 10 * day, left: 9 * day, manual: true, warning: "in 9 days"},
 		"CA":                        {life: 3650 * day, left: 80 * day, ca: true, warning: "CA certificate"},
+		"last days":                 {life: 365 * day, left: 3 * day, warning: "in 3 days"},
+		"last days and in use":      {life: 365 * day, left: 3 * day, used: true, defect: "in 3 days"},
+		"short-lived and in use":    {life: day, left: 10 * time.Hour, used: true},
 		"expired":                   {life: 90 * day, left: -3 * day, warning: "3 days ago"},
 		"expired and in use":        {life: 90 * day, left: -3 * day, used: true, defect: "3 days ago"},
 	} {

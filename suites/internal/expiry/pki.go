@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/vault/api"
+
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
@@ -23,7 +25,9 @@ func (r Reader) PKI(ctx context.Context) (result assess.Result) {
 		result.Unchecked("PKI issuers", err)
 		return result
 	}
-	return r.each(ctx, "PKI mounts", mountsOf(mounts, "pki"), walk.MaxMounts, r.pkiMount)
+	return r.each(ctx, "PKI mounts", mountsOf(mounts, "pki"), walk.MaxMounts, func(ctx context.Context, path string) (assess.Result, error) {
+		return r.pkiMount(ctx, path, mounts[path])
+	})
 }
 
 // issuer is one CA of a PKI mount.
@@ -34,22 +38,26 @@ type issuer struct {
 	chain []*x509.Certificate
 }
 
-func (r Reader) pkiMount(ctx context.Context, mount string) (result assess.Result, err error) {
+func (r Reader) pkiMount(ctx context.Context, mount string, settings *api.MountOutput) (result assess.Result, err error) {
 	issuers, total, err := r.issuers(ctx, mount)
 	if err != nil || len(issuers) == 0 {
 		return result, err
 	}
 	result.Cover(report.Coverage{What: "issuers of " + mount, Checked: len(issuers), Total: total})
-	var references []string
-	if slices.ContainsFunc(issuers, func(i issuer) bool { return i.firstToExpire().NotAfter.Sub(r.Now) < caNotice }) {
-		references, err = r.issuerReferences(ctx, mount)
-		// The roles decide the result only for an issuer that has expired.
-		if slices.ContainsFunc(issuers, func(i issuer) bool { return r.Now.After(i.chain[0].NotAfter) }) {
-			result.Unchecked("whether an expired issuer of "+mount+" is in use", err)
-		}
+	roles, coverage, err := r.pkiRoles(ctx, mount, settings)
+	result.Cover(coverage)
+	// A policy names each PKI mount. Until an issuer is about to expire, a missing one is not worth an inconclusive result.
+	if walk.Denied(err) && !slices.ContainsFunc(issuers, func(i issuer) bool { return i.chain[0].NotAfter.Sub(r.Now) < notice }) {
+		result.Warn("cannot check whether the certificates of PKI mount %s would outlast their issuer: repeat the PKI lines of the audit policy for it", mount)
+	} else {
+		result.Unchecked("whether an expiring issuer of "+mount+" is in use", err)
 	}
 	for _, one := range issuers {
-		result.Add(one.evaluate(mount, references, r.Now))
+		expires, issuing := one.evaluate(mount, roles, r.Now), r.issuingEnds(ctx, mount, one, roles)
+		if len(issuing.Defects) > 0 { // it has both dates
+			expires.Defects, expires.Warnings = nil, nil
+		}
+		result.Add(expires, issuing)
 	}
 	if !slices.ContainsFunc(issuers, func(i issuer) bool { return i.isDefault }) {
 		return result, nil
@@ -90,17 +98,12 @@ func (r Reader) issuers(ctx context.Context, mount string) (issuers []issuer, to
 	return slices.DeleteFunc(issuers, func(i issuer) bool { return len(i.chain) == 0 }), total, nil
 }
 
-// issuerReferences returns the issuer_ref of the mount's roles, as far as they can be read.
-func (r Reader) issuerReferences(ctx context.Context, mount string) (references []string, failed error) {
-	roles, failed := walk.Keys(ctx, r.Client, mount+"roles")
-	for _, name := range roles[:min(len(roles), maxPerMount)] {
-		if role, err := r.read(ctx, mount+"roles/"+name); err != nil {
-			failed = err
-		} else if role != nil {
-			references = append(references, cmp.Or(role.text("issuer_ref"), "default"))
-		}
-	}
-	return references, failed
+func (i issuer) signsFor(role pkiRole) bool {
+	return role.issuer == i.id || role.issuer == i.name || role.issuer == "default" && i.isDefault
+}
+
+func (i issuer) place(mount string) string {
+	return "PKI issuer " + mount + "issuer/" + cmp.Or(i.name, i.id)
 }
 
 // firstToExpire follows the chain to the root. Where a parent was reissued or cross-signed, the longer one counts.
@@ -119,10 +122,10 @@ func (i issuer) firstToExpire() *x509.Certificate {
 }
 
 // evaluate ignores the expiry of a retired issuer, which is neither the default nor referenced by a role.
-func (i issuer) evaluate(mount string, references []string, now time.Time) assess.Result {
-	used := slices.ContainsFunc(references, func(ref string) bool { return ref == i.id || ref == i.name || ref == "default" && i.isDefault })
+func (i issuer) evaluate(mount string, roles []pkiRole, now time.Time) assess.Result {
+	used := slices.ContainsFunc(roles, i.signsFor)
 	ca := Certificate{
-		Certificate: i.firstToExpire(), Place: "PKI issuer " + mount + "issuer/" + cmp.Or(i.name, i.id), Manual: true,
+		Certificate: i.firstToExpire(), Place: i.place(mount), Manual: true,
 		Fix: "rotate the issuer, because Vault cannot issue a certificate that outlasts it",
 	}
 	// Clients may trust a reissued parent that this mount does not have.

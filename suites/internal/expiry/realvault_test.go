@@ -60,6 +60,8 @@ func TestWithARealVault(t *testing.T) {
 			t.Errorf("got %s, want one warning without the full accessor", text)
 		}
 
+		assesstest.Want(t, Tokens(tokens(), sidecar.Status{}, maxTTL, time.Now().Add(115*time.Minute)), "token-external-secrets", "")
+
 		write(t, "auth/token/create-orphan", data{"policies": "default", "ttl": "48h", "renewable": false})
 		missed, err := in(0).UnsampledTokens(t.Context(), before)
 		if err != nil || len(missed) != 2 {
@@ -78,6 +80,7 @@ func TestWithARealVault(t *testing.T) {
 		write(t, "auth/approle/role/shop", data{"secret_id_ttl": "240h"})
 		write(t, "auth/approle/role/shop/secret-id", nil)
 		assesstest.Want(t, in(0).SecretIDs(t.Context()), "", "of auth/approle/role/shop expires on")
+		assesstest.Want(t, in(235*time.Hour).SecretIDs(t.Context()), "of auth/approle/role/shop expires on", "")
 	})
 
 	t.Run("PKI", func(t *testing.T) {
@@ -94,6 +97,32 @@ func TestWithARealVault(t *testing.T) {
 		assesstest.Want(t, in(400*day).PKI(t.Context()), "", "pki/issuer/root expired")
 		write(t, "pki/roles/web", data{"allow_any_name": true})
 		assesstest.Want(t, in(400*day).PKI(t.Context()), "pki/issuer/root expired", "")
+
+		write(t, "pki/roles/web", data{"allow_any_name": true, "ttl": "720h", "key_type": "ec"})
+		assesstest.Want(t, in(200*day).PKI(t.Context()), "", "")
+		assesstest.Want(t, in(320*day).PKI(t.Context()), "", "issuing with pki/roles/web stops")
+		assesstest.Want(t, in(335*day-6*time.Hour).PKI(t.Context()), "(in 6 hours), because its TTL of 30 days", "")
+		write(t, "pki/issuer/root", data{"issuer_name": "root", "leaf_not_after_behavior": "truncate"})
+		assesstest.Want(t, in(340*day).PKI(t.Context()), "", "pki/issuer/root expires")
+		assesstest.Want(t, in(360*day).PKI(t.Context()), "pki/issuer/root expires", "")
+	})
+
+	t.Run("stored certificates", func(t *testing.T) {
+		want := func(after time.Duration, warning string) {
+			t.Helper()
+			result, _ := in(after).StoredCertificates(t.Context())
+			assesstest.Want(t, result, "", warning)
+		}
+		want(0, "")
+		for range fewCertificates {
+			write(t, "pki/issue/web", data{"common_name": "web"})
+		}
+		want(0, "PKI mount pki/ stores 1002 certificates and grows by about")
+		want(100*day, "")
+		write(t, "pki/config/auto-tidy", data{"enabled": true, "tidy_cert_store": true})
+		want(0, "")
+		write(t, "sys/mounts/unlisted", data{"type": "pki"})
+		want(0, "cannot check how many certificates PKI mount unlisted/")
 	})
 
 	t.Run("auth CAs", func(t *testing.T) {

@@ -64,7 +64,8 @@ func Tokens(tokens []walk.Token, status sidecar.Status, maxTTL time.Duration, no
 		case end.IsZero():
 			row.At, row.Detail = renewal(t, status, now)
 		case end.Sub(now) < notice:
-			result.Warn("token %s expires on %s, because it %s: give its consumer a new token, or let it log in with an auth method", name, assess.When(end, now), why)
+			// Only a name shows that the token has a consumer.
+			result.FailFor(endsSoon.Of(t.DisplayName), named(t) && !replaced && Overdue(t.Created, end, now), "token %s expires on %s, because it %s: give its consumer a new token, or let it log in with an auth method", name, assess.When(end, now), why)
 		}
 		result.Row(row)
 	}

@@ -51,6 +51,9 @@ var defects = []defect{
 	{check: "ACT-03", name: "a client Service routes to sealed pods", introduce: func(d *deployment) {
 		d.replace("publishNotReadyAddresses: false", "publishNotReadyAddresses: true")
 	}},
+	{check: "ACT-03", name: "a client Service has a closed port", introduce: func(d *deployment) {
+		d.add(`{apiVersion: v1, kind: Service, metadata: {name: vault}, spec: {selector: {app: vault}, ports: [{port: 8200, targetPort: 9000}]}}`)
+	}},
 
 	{check: "BOOT-01", name: "two cluster IDs", introduce: func(d *deployment) { d.pods[2].clusterID = "22222222-2222" }},
 	{check: "BOOT-01", name: "a non-voter", sidecar: true, introduce: demote},
@@ -82,6 +85,9 @@ var defects = []defect{
 	{check: "ISO-07", name: "Vault can read a Secret", introduce: func(d *deployment) {
 		d.add(`{apiVersion: v1, kind: Secret, metadata: {name: database}}`)
 		d.permissions["get secrets database"] = true
+	}},
+	{check: "ISO-07", name: "service registration has no token", introduce: func(d *deployment) {
+		d.replace("kind: ServiceAccount\n", "kind: ServiceAccount\nautomountServiceAccountToken: false\n")
 	}},
 	{check: "ISO-08", name: "core dumps", introduce: func(d *deployment) {
 		d.pods[2].output["core_pattern"] = strings.Replace(d.pods[2].output["core_pattern"], "0 0", "unlimited unlimited", 1)
@@ -115,6 +121,9 @@ var defects = []defect{
 		d.replaceData("sys/ha-status", "vault-2.vault-internal", "other.example.com")
 	}},
 	{check: "OPS-12", name: "the liveness probe kills a sealed pod", introduce: func(d *deployment) { d.replace("readinessProbe", "livenessProbe") }},
+	{check: "OPS-12", name: "the liveness probe has a closed port", introduce: func(d *deployment) {
+		d.replace("          readinessProbe:", "          livenessProbe: {tcpSocket: {port: 9000}}\n          readinessProbe:")
+	}},
 	{check: "OPS-13", name: "too many leases", introduce: func(d *deployment) { d.replaceData("sys/metrics", "10", "300000") }},
 	{check: "OPS-14", name: "a TTL of 30 days", introduce: func(d *deployment) { d.replaceData(authRole, "3600", "2592000") }},
 	{check: "OPS-15", name: "1024 open files", introduce: func(d *deployment) {
@@ -175,6 +184,14 @@ var defects = []defect{
 			command: [vault, operator, raft, snapshot, save, /backup], env: [{name: VAULT_ADDR, value: "https://vault-active:8200"}]}]}}}}}}`, ago(day)))
 		d.add(fmt.Sprintf(`{apiVersion: batch/v1, kind: Job, metadata: {name: backup-1, ownerReferences: [{kind: CronJob, name: backup}]},
 			status: {conditions: [{type: Failed, status: "True", lastTransitionTime: %q}]}}`, ago(time.Hour)))
+	}},
+	{check: "OPS-37", name: "a mounted script keeps SIGTERM from Vault", introduce: func(d *deployment) {
+		d.replace("[vault, server, -config=/vault/config]", "[sh, /vault/config/start.sh]")
+		d.replace("  vault.hcl: |", "  start.sh: vault server -config=/vault/config\n  vault.hcl: |")
+	}},
+	{check: "OPS-38", name: "the only audit device is a socket", introduce: func(d *deployment) { d.replaceData("sys/audit", `"type":"file"`, `"type":"socket"`) }},
+	{check: "OPS-38", name: "the transit seal is this Vault", introduce: func(d *deployment) {
+		d.replace(`seal "awskms" {}`, `seal "transit" { address = "https://vault-active:8200" }`)
 	}},
 
 	{check: "TLS-01", name: "the ingress terminates TLS", introduce: func(d *deployment) {

@@ -59,7 +59,7 @@ func (s *store) addPods(vault manifest.Vault, namespace *unstructured.Unstructur
 		return fmt.Errorf("%s:%d: the selector of %s does not match the labels of its pod template, so Kubernetes rejects it: make them match", vault.File, vault.FieldLine("spec", "selector"), vault)
 	}
 	for ordinal := range replicas {
-		fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(podOf(&set, ordinal, namespace))
+		fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(s.admitScheduling(podOf(&set, ordinal, namespace), namespace.GetAnnotations()))
 		if err != nil {
 			return err
 		}

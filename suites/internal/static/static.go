@@ -30,5 +30,16 @@ func OfConfig(evaluate func(*conformance.Case, *nextstart.Start) error) func(con
 // Implied is an annotation on the Namespace that lint adds if the manifests have none. Its labels are unknown.
 const Implied = "vaultproof.dev/implied"
 
+// UnlessHidden returns a body that is skipped if it finds nothing, and hidden explains what it could not evaluate.
+func UnlessHidden(evaluate func(context.Context, *conformance.Case) (failure, hidden error)) func(context.Context, *conformance.Case) error {
+	return func(ctx context.Context, r *conformance.Case) error {
+		failure, hidden := evaluate(ctx, r)
+		if failure == nil && hidden != nil {
+			return r.Skip("%v", hidden)
+		}
+		return failure
+	}
+}
+
 // FirstPod returns the name of a pod for messages that need one.
 func FirstPod(t *target.Target) string { return t.StatefulSet + t.Deployment + "-0" }

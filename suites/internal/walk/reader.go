@@ -96,7 +96,10 @@ func readerToken(ctx context.Context, r *conformance.Case) (token string, err er
 const readerRules = `path "auth/token/revoke-self" { capabilities = ["update"] }
 path "+/roles" { capabilities = ["list"] }
 path "+/roles/+" { capabilities = ["read"] }
+path "+/issuer/+" { capabilities = ["read"] }
+path "+/certs" { capabilities = ["list"] }
 path "+/config/crl" { capabilities = ["read"] }
+path "+/config/auto-tidy" { capabilities = ["read"] }
 `
 
 func createReader(ctx context.Context, c *api.Client) (string, error) {

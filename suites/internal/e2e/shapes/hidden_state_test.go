@@ -13,7 +13,7 @@ import (
 
 // hiddenStateChecks look for outages that have not happened yet: the next start, clients, expiry and keys.
 var hiddenStateChecks = strings.Fields(`BOOT-08 ISO-11 ISO-12 OPS-15 OPS-16 OPS-18 OPS-22 OPS-23 OPS-24 OPS-25 OPS-26 OPS-27
-	OPS-28 OPS-29 OPS-30 OPS-31 OPS-32 OPS-33 OPS-34 OPS-35 OPS-36`)
+	OPS-28 OPS-29 OPS-30 OPS-31 OPS-32 OPS-33 OPS-34 OPS-35 OPS-36 OPS-37 OPS-38`)
 
 // warnings returns a part of the only warning of each of hiddenStateChecks that must have one. None of them may fail.
 func (r row) warnings() map[string]string {

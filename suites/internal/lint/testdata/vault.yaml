@@ -76,6 +76,8 @@ spec:
   egress:
     - to: [{podSelector: {matchLabels: {app: vault}}}]
     - ports: [{port: 53, protocol: UDP}, {port: 443}]
+    - to: [{ipBlock: {cidr: 192.0.2.2/32}}]
+      ports: [{port: 6443}]
 ---
 apiVersion: v1
 kind: ServiceAccount

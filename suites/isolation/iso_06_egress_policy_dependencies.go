@@ -1,0 +1,142 @@
+package isolation
+
+import (
+	"cmp"
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+)
+
+var blockedEgress = conformance.Cause{
+	ID: "required-traffic-blocked", Risk: conformance.RiskOutage,
+	Problem: "The NetworkPolicies block traffic that Vault needs",
+	Fix:     "Add a rule for the reported destination to a NetworkPolicy that selects the Vault pods.",
+}
+
+var (
+	openEgress         = conformance.Cause{ID: "egress-to-internet", Legacy: true}
+	blockedClusterPort = conformance.Cause{ID: "cluster-port-blocked", Legacy: true, Risk: blockedEgress.Risk, Problem: blockedEgress.Problem, Fix: blockedEgress.Fix}
+)
+
+// openShiftDNSPort is the port of OpenShift's DNS pods. Policies match it instead of the port of their Service.
+const openShiftDNSPort = 5353
+
+// egressRules are the rules of the policies that restrict a pod's egress. The evaluations prove only that traffic is
+// blocked, because the addresses and labels of the destinations are unknown.
+type egressRules []peerRule
+
+// egressRulesOf returns one rule that allows everything if no policy restricts egress.
+func (s surroundings) egressRulesOf(pod labels.Set) (rules egressRules, _ error) {
+	policies, err := s.over(pod)
+	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !restricts(p, networkingv1.PolicyTypeEgress) })
+	if len(policies) == 0 {
+		return egressRules{{}}, err
+	}
+	for _, p := range policies {
+		rules = append(rules, peerRules(p, networkingv1.PolicyTypeEgress)...)
+	}
+	return rules, err
+}
+
+// allow reports whether a rule has a matching peer and a matching port.
+func (rules egressRules) allow(peer func(networkingv1.NetworkPolicyPeer) bool, port func(networkingv1.NetworkPolicyPort) bool) bool {
+	return slices.ContainsFunc(rules, func(r peerRule) bool {
+		return (len(r.peers) == 0 || slices.ContainsFunc(r.peers, peer)) && (len(r.ports) == 0 || slices.ContainsFunc(r.ports, port))
+	})
+}
+
+// anyPort matches the entries that include one of the ports. A named port may have any number.
+func anyPort(protocol corev1.Protocol, ports ...int32) func(networkingv1.NetworkPolicyPort) bool {
+	return func(p networkingv1.NetworkPolicyPort) bool {
+		first, last, numeric := span(p)
+		return protocolOf(p) == protocol && (!numeric || slices.ContainsFunc(ports, func(port int32) bool { return first <= port && port <= last }))
+	}
+}
+
+// checkDNS reports policies that block DNS for a Vault that has peers or a remote seal or storage.
+func (rules egressRules) checkDNS(namespace string, spec corev1.PodSpec, traits target.Traits) error {
+	var effect string
+	switch {
+	case traits.Replicas > 1 && traits.Storage == "raft":
+		effect = "resolve the names of their peers, so none joins the cluster"
+	case traits.Seal == "transit" || slices.Contains(cloudSeals, traits.Seal):
+		effect = "resolve the address of the seal, so Vault does not start"
+	case !slices.Contains([]string{"", "raft", "file", "inmem"}, traits.Storage):
+		effect = "resolve the address of the storage, so Vault does not start"
+	default:
+		return nil
+	}
+	mayBeDNS := func(peer networkingv1.NetworkPolicyPeer) bool {
+		if peer.NamespaceSelector == nil {
+			return peer.IPBlock != nil || namespace == dnsNamespace
+		}
+		return mayHaveName(peer.NamespaceSelector, dnsNamespace) || strings.Contains(metav1.FormatLabelSelector(peer.NamespaceSelector), "dns")
+	}
+	// With these fields, the pod may resolve names locally or over TCP.
+	custom := len(spec.HostAliases) > 0 || spec.DNSPolicy == corev1.DNSNone ||
+		spec.DNSConfig != nil && slices.ContainsFunc(spec.DNSConfig.Options, func(o corev1.PodDNSConfigOption) bool { return o.Name == "use-vc" })
+	if custom || rules.allow(mayBeDNS, anyPort(corev1.ProtocolUDP, dnsPort, openShiftDNSPort)) {
+		return nil
+	}
+	return blockedEgress.Of("dns").Errorf("", "no egress rule of the NetworkPolicies allows DNS (UDP port 53 in namespace %s): the Vault pods cannot %s", dnsNamespace, effect)
+}
+
+// checkDestinations evaluates the destinations in Vault's configuration. A storage or a transit Vault often comes with
+// policies of its own, so a blocked one is only a warning.
+func (rules egressRules) checkDestinations(r *conformance.Case, start *nextstart.Start, pod labels.Set) error {
+	config, _ := start.ParsedConfig() // a destination that was not seen is not evaluated
+	if proxy, _ := start.Getenv("HTTPS_PROXY", "https_proxy"); proxy != "" || r.Traits.Mesh != "" {
+		return nil
+	}
+	outside := func(peer networkingv1.NetworkPolicyPeer) bool { return peer.IPBlock != nil }
+	otherNamespace := func(peer networkingv1.NetworkPolicyPeer) bool { return outside(peer) || peer.NamespaceSelector != nil }
+	notDNS := func(p networkingv1.NetworkPolicyPort) bool { // the API server may have any port
+		first, last, _ := span(p)
+		return protocolOf(p) == corev1.ProtocolTCP && (first != last || !slices.Contains([]int{dnsPort, openShiftDNSPort, r.Target.Port(), r.Target.ClusterPort(nil)}, int(first)))
+	}
+	var failures []error
+	if len(config.ServiceRegistration.OfType("kubernetes")) > 0 && !rules.allow(otherNamespace, notDNS) {
+		failures = append(failures, blockedEgress.Of("api-server").Errorf("", "no egress rule of the NetworkPolicies allows the Kubernetes API server (usually TCP port 443 or 6443), so service_registration cannot label the active pod"))
+	}
+	seal, _ := config.Seals.Last()
+	endpoint, _ := start.Getenv("AWS_KMS_ENDPOINT")
+	if slices.Contains(cloudSeals, r.Traits.Seal) && endpoint == "" && !seal.Has("endpoint") && !rules.allow(outside, anyPort(corev1.ProtocolTCP, httpsPort)) {
+		failures = append(failures, blockedEgress.Of("kms").Errorf("", "no egress rule of the NetworkPolicies allows TCP port 443 outside the cluster, so the %s seal cannot reach its KMS and Vault does not start", r.Traits.Seal))
+	}
+	notVault := func(peer networkingv1.NetworkPolicyPeer) bool {
+		ofVault, _ := allowsByLabel(peer, pod) // an invalid selector is no evidence
+		return otherNamespace(peer) || !ofVault
+	}
+	for _, b := range slices.Concat(config.EffectiveStorage(), config.HAStorage, config.Seals) {
+		if port := remotePort(b); port != 0 && !rules.allow(notVault, anyPort(corev1.ProtocolTCP, port)) {
+			r.Warn("no egress rule of the NetworkPolicies allows TCP port %d, which the address of %s has: Vault does not start unless another policy allows it, or a Service maps it to an allowed port", port, b)
+		}
+	}
+	return errors.Join(failures...)
+}
+
+// remotePort returns the port in the address of a storage or seal; 0 if it has none or is in the pod.
+func remotePort(b vaulthcl.Block) int32 {
+	address := cmp.Or(b.Attributes["address"], b.Attributes["connection_url"])
+	if !strings.Contains(address, "://") {
+		address = "//" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || vaulthcl.IsLoopback(u.Hostname()) || u.Hostname() == "HOST_IP" { // a pod can always reach its node
+		return 0
+	}
+	port, _ := strconv.ParseUint(u.Port(), 10, 16)
+	return int32(port)
+}

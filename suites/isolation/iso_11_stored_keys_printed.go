@@ -1,0 +1,84 @@
+package isolation
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+)
+
+var keysInLog = conformance.Cause{
+	ID: "keys-printed-to-log", Risk: conformance.RiskData,
+	Problem: "A workload prints Vault's keys and root token to its log",
+	Fix:     "Send the output of vault operator init only to a key store, or encrypt it with -recovery-pgp-keys or -pgp-keys and -root-token-pgp-key. If the workload has run, rekey Vault and revoke the root token.",
+}
+
+// keepScripts remembers the keys of a ConfigMap in Vault's namespace that may initialize Vault.
+func (s *keySearch) keepScripts(c *corev1.ConfigMap) {
+	for key, text := range c.Data {
+		if c.Namespace == s.namespace && storedkeys.MayInitialize(text) {
+			s.scripts = append(s.scripts, initScript{c.Name, key, text})
+		}
+	}
+}
+
+type initScript struct{ configMap, key, text string }
+
+// findPrintedKeys records a workload that initializes this Vault and logs the result. The workload of a pod, a ReplicaSet
+// or a scheduled Job has the same command.
+func (s *keySearch) findPrintedKeys(id objectID, controller *metav1.OwnerReference, spec corev1.PodSpec) {
+	if controller != nil && slices.Contains([]string{"StatefulSet", "Deployment", "DaemonSet", "ReplicaSet", "CronJob", "Job"}, controller.Kind) {
+		return
+	}
+	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+		command := slices.Concat(c.Command, c.Args)
+		if len(c.Command) == 0 && len(c.Args) > 0 && c.Args[0] == "operator" { // the image's entrypoint runs vault
+			command = slices.Insert(command, 0, "vault")
+		}
+		text := strings.Join(command, " ")
+		scripts := s.mountedScripts(spec, c)
+		if !storedkeys.MayInitialize(text) && len(scripts) == 0 {
+			continue
+		}
+		for _, e := range c.Env {
+			text += " " + e.Value
+		}
+		ours := id.namespace == s.namespace || strings.Contains(text, "."+s.namespace+".svc") || strings.Contains(text, "."+s.namespace+":")
+		if ours && storedkeys.PrintsKeys(command, scripts) {
+			s.printed = append(s.printed, keysInLog.Errorf(id.kind+" "+id.name,
+				"%s: the command of container %s prints the result of vault operator init, so anyone who can read pod logs or the log store gets Vault's keys and root token", id, c.Name))
+		}
+	}
+}
+
+// mountedScripts returns the kept scripts that a container mounts, by their path.
+func (s *keySearch) mountedScripts(spec corev1.PodSpec, c corev1.Container) map[string]string {
+	scripts := map[string]string{}
+	for _, script := range s.scripts {
+		for _, m := range c.VolumeMounts {
+			i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool {
+				return v.Name == m.Name && v.ConfigMap != nil && v.ConfigMap.Name == script.configMap
+			})
+			if i < 0 {
+				continue
+			}
+			name := script.key
+			for _, item := range spec.Volumes[i].ConfigMap.Items {
+				if item.Key == script.key {
+					name = item.Path
+				}
+			}
+			if m.SubPath == "" {
+				scripts[path.Join(m.MountPath, name)] = script.text
+			} else if m.SubPath == name {
+				scripts[m.MountPath] = script.text
+			}
+		}
+	}
+	return scripts
+}

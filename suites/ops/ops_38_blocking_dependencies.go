@@ -1,0 +1,118 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/vaultaddr"
+	"github.com/vaultproof/vaultproof/suites/internal/walk"
+)
+
+var ops38 = conformance.Check{
+	ID: "OPS-38", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
+	Assertion: "no single audit socket or syslog daemon can block every request, and Vault does not need itself to start",
+	Source:    "hashicorp/vault#15932 and #5361: Vault refused every request while its audit socket was unreachable",
+	Observe: "reads sys/audit and the address of a transit seal; warns if External Secrets, the Vault Secrets Operator, cert-manager, " +
+		"the Secrets Store CSI driver or the agent injector gets something that Vault's pods need from this Vault",
+	Remediation: conformance.Remediation{
+		Risk:    conformance.RiskOutage,
+		Problem: "One dependency can block every request",
+		Impact:  "While it is unavailable, Vault refuses all requests, including the one that would remove the dependency.",
+		Fix:     "Enable a second audit device with another destination.",
+		Example: "vault audit enable -path=stdout file file_path=stdout\n",
+	},
+}
+
+var (
+	onlyRemoteAuditDevice = conformance.Cause{ID: "only-audit-device-is-remote"}
+	sealedByItself        = conformance.Cause{ID: "transit-seal-is-this-vault", Problem: "Vault needs itself to unseal", Fix: "Point the transit seal to another Vault."}
+)
+
+var _ = conformance.Assert(ops38, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	r.By("reading the audit devices")
+	var list []device
+	r.Unchecked("the audit devices", walk.Read(ctx, r, func(c *api.Client) (err error) {
+		list, err = devices(ctx, c)
+		return err
+	}))
+	blocking := r.Proven(checkAuditDestinations(list, r.Warn))
+	r.By("following what Vault's pods need to its source")
+	return errors.Join(blocking, checkCycles(ctx, r))
+})
+
+var _ = conformance.Lint(ops38, conformance.Static{Body: checkCycles, Remaining: "the audit devices, and objects that are not in the manifests", Settings: []string{"seal", "secretName", "target"}})
+
+// checkAuditDestinations evaluates the devices that log every request. OPS-02 reports a Vault without any.
+func checkAuditDestinations(list []device, warn func(format string, args ...any)) error {
+	list = unfiltered(list)
+	for _, d := range list {
+		if timeout, err := time.ParseDuration(d.options["write_timeout"]); d.kind == "socket" && err == nil && timeout == 0 && !strings.HasPrefix(d.options["socket_type"], "udp") {
+			warn("audit device %s has write_timeout=0, so a receiver that stops reading blocks every request, even with a second device: set a timeout", d)
+		}
+	}
+	if len(list) == 0 || slices.ContainsFunc(list, func(d device) bool { return d.sink() != list[0].sink() }) {
+		return nil
+	}
+	switch d := list[0]; {
+	case d.kind == "socket" || d.kind == "syslog":
+		return onlyRemoteAuditDevice.Of(d.path).Errorf("", "audit device %s is the only destination of the audit log, so Vault refuses every request while its receiver is unavailable: enable a second device", d)
+	case d.file() != "" && !strings.HasPrefix(d.file(), "/dev/std") && !strings.HasPrefix(d.file(), "/proc/") && d.file() != "/dev/null":
+		warn("audit device %s is the only destination of the audit log, so Vault refuses every request once its volume is full: enable a second device", d)
+	}
+	return nil
+}
+
+// checkCycles finds what Vault's pods get from this Vault. Most cycles are only warnings, because a Secret outlives
+// an outage of its source.
+func checkCycles(ctx context.Context, r *conformance.Case) error {
+	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
+	v := conformance.Observe(clients.Of(r.Target))
+	deliveries, err := v.DeliveriesTo(ctx, conformance.Observe(r.Target.Template(ctx)), secretsToStart(start))
+	r.Unchecked("whether Vault needs itself to start", err)
+	for _, d := range deliveries {
+		r.Warn("%s gets %s from this Vault, and Vault's pods need that to start: in this cycle, nothing can recover it after it is lost or expires while Vault is down; use a source that does not depend on this Vault", d.By, d.What)
+	}
+	config, hidden := start.ParsedConfig()
+	r.Unchecked("the address of the seal", nextstart.RequestFailure(hidden))
+	seal, _ := config.Seals.OfType("transit").Last()
+	if len(config.Seals) != 1 || seal.Type == "" {
+		return nil
+	}
+	fallback, _ := start.Getenv("VAULT_ADDR")
+	u, err := url.Parse(cmp.Or(seal.Attributes["address"], fallback))
+	if err != nil {
+		return nil
+	}
+	if vaultaddr.Of(r.Target).Has(u.Hostname(), r.Target.Namespace) || vaulthcl.IsLoopback(u.Hostname()) && u.Port() == strconv.Itoa(r.Target.Port()) {
+		return sealedByItself.Errorf("", "the transit seal connects to %s, which is this Vault: in this cycle, no pod can start once all have stopped", u.Host)
+	}
+	return nil
+}
+
+// secretsToStart returns the Secrets that the pods need.
+func secretsToStart(start *nextstart.Start) (names []string) {
+	for _, o := range nextstart.Required(start.Spec, start.Namespace) {
+		if o.Kind == nextstart.Secret && o.Namespace == start.Namespace {
+			names = append(names, o.Name)
+		}
+	}
+	for _, pull := range start.Spec.ImagePullSecrets {
+		names = append(names, pull.Name)
+	}
+	return names
+}
