@@ -190,6 +190,8 @@ func (t *Target) learnRoutes(to *Traits, e evidence) {
 	to.ActiveLabel, to.ActiveRoute = t.ActiveLabel, t.activeRoute
 	if t.activeRoute {
 		to.from(TraitActiveRoute, "Service %s", t.ActiveService)
+	} else if t.EmptyService != nil {
+		to.from(TraitActiveRoute, "Service %s has no endpoints, so Service %s is used", t.EmptyService.Name, t.ActiveService)
 	}
 	switch who := t.fenceIn(e.template.Spec); {
 	case t.explicit.Fence != "" && !meansNone(t.explicit.Fence):

@@ -123,6 +123,8 @@ type Target struct {
 	activePort      int  // the Vault API port of ActiveService; 0 means Port
 	activeRoute     bool // ActiveService routes only to the active pod
 	HeadlessService string
+	// EmptyService is set if ActiveService selects all pods because the Service for the active pod has no endpoints.
+	EmptyService *EmptyService
 	// ClientServices are the Services that select Vault pods, except the headless one.
 	ClientServices []string
 	// Ingress lists the public host names and addresses from the target file. Package ingress discovers others.
@@ -242,6 +244,9 @@ func (t *Target) look(ctx context.Context, file File, opts Options) error {
 		return err
 	}
 	if err := t.findScheme(ctx, file.TLS, spec, portsOf(file.Port, configuration, spec, t.Container)); err != nil {
+		return err
+	}
+	if err := t.avoidEmptyService(ctx, services, set, configuration); err != nil {
 		return err
 	}
 	t.findActivePort(services)

@@ -42,8 +42,22 @@ var _ = conformance.Assert(act01, conformance.Conformance, func(ctx ginkgo.SpecC
 	if label != "" {
 		g.Expect(states).To(labelOnlyLeader(label))
 	}
+	if r.Target.EmptyService != nil {
+		g.Expect(states).To(fillEmptyService(r.Target))
+	}
 	return nil
 })
+
+// fillEmptyService reports the Service that discovery found empty, unless a pod has been labeled since. The other checks
+// use a Service that has endpoints, so this is the only finding for that cause.
+func fillEmptyService(t *target.Target) OmegaMatcher {
+	return conformance.Matcher(func(states []target.PodState) error {
+		if labeled, active := labeledAndActive(states, t.EmptyService.Label); slices.Equal(labeled, active) {
+			return nil
+		}
+		return fmt.Errorf("%s; the other checks use Service %s", t.EmptyService, t.ActiveService)
+	})
+}
 
 var _ = conformance.Lint(act01, conformance.Static{Body: staticLabel, Remaining: "the labels of the running pods", Settings: []string{"selector"}})
 

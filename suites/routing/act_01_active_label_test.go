@@ -53,6 +53,17 @@ func TestOneActiveWithoutLabels(t *testing.T) {
 	}
 }
 
+func TestEmptyActiveServiceIsReported(t *testing.T) {
+	vault := &target.Target{ActiveService: "vault", EmptyService: &target.EmptyService{Name: "vault-active", Label: target.ActiveLabel, Cause: "no pod has that label"}}
+	err := mismatch(t, statesOf([]claim{{pod: "vault-0", isSelf: true}, {pod: "vault-1"}}), fillEmptyService(vault))
+	if err == nil || !conformance.IsFailure(err) || !strings.Contains(err.Error(), "Service vault-active has no endpoints") || !strings.HasSuffix(err.Error(), "use Service vault") {
+		t.Errorf("no pod is labeled: %v", err)
+	}
+	if err := mismatch(t, statesOf([]claim{{pod: "vault-0", label: "true", isSelf: true}, {pod: "vault-1"}}), fillEmptyService(vault)); err != nil {
+		t.Errorf("the active pod was labeled after discovery: %v", err)
+	}
+}
+
 // claim is a pod's label vault-active and its response to sys/leader.
 type claim struct {
 	pod, label, err string
