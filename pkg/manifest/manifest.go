@@ -24,6 +24,13 @@ type Set struct {
 	Objects []Object
 	// Skipped has one sentence for each file or subdirectory of a directory that is not a rendered manifest.
 	Skipped []string
+	// Values has the values files that [ReadWithValues] found, as objects without a kind.
+	Values []Object
+	// Notes has one sentence for each assumption that was made to render some of the objects.
+	Notes []string
+	// Origin returns the line of the input from which a line of a rendered object comes. It returns its arguments for
+	// other objects, and is nil if none was rendered.
+	Origin func(file string, line int) (string, int)
 }
 
 // Object is a Kubernetes object with its position in the input. Its namespace is empty if the manifest sets none.
@@ -43,10 +50,15 @@ type Object struct {
 type source struct {
 	content  *content
 	repeated []repeatedKey
+	// standsFor names the custom resource from which the object was derived; empty for an object of the input.
+	standsFor string
 }
 
 // String names the object as messages do, such as "StatefulSet vault/vault". Control characters are escaped.
 func (o Object) String() string {
+	if o.Derived() {
+		return o.source.standsFor
+	}
 	if o.GetNamespace() == "" {
 		return bounded.Printable(o.GetKind() + " " + o.GetName())
 	}

@@ -39,6 +39,8 @@ func newParser() *parser { return &parser{} }
 type noObjects struct {
 	error
 	empty bool
+	// values is the only document of a file that may be a values file.
+	values *yaml.Node
 }
 
 func (p *parser) errorAt(line int, format string, args ...any) error {
@@ -64,6 +66,7 @@ func (p *parser) parse(name string, data []byte) ([]Object, error) {
 	var objects []Object
 	// invalid is the error of the first bad document, and unrelated explains a file in which no document is an object.
 	var invalid, unrelated error
+	var values *yaml.Node
 	isManifest := false
 	for document, err := range documents(text) {
 		if err != nil {
@@ -72,8 +75,11 @@ func (p *parser) parse(name string, data []byte) ([]Object, error) {
 		if isEmpty(document) || isPullNotice(document) {
 			continue
 		}
+		values = nil
 		if isManifest = isManifest || looksLikeObject(document); !isManifest && unrelated == nil {
-			unrelated = p.notManifest(document)
+			if unrelated = p.notManifest(document); errors.Is(unrelated, errValues) {
+				values = document
+			}
 		}
 		if invalid == nil {
 			objects, invalid = p.appendObjects(objects, document, "", "")
@@ -81,11 +87,14 @@ func (p *parser) parse(name string, data []byte) ([]Object, error) {
 	}
 	switch {
 	case !isManifest && unrelated != nil:
-		return nil, noObjects{error: cmp.Or(p.otherOutput(), unrelated)}
+		if other := p.otherOutput(); other != nil {
+			return nil, noObjects{error: other}
+		}
+		return nil, noObjects{error: unrelated, values: values}
 	case invalid != nil:
 		return nil, cmp.Or(p.otherOutput(), invalid)
 	case len(objects) == 0:
-		return nil, noObjects{fmt.Errorf("%s is empty: check that the command that renders the manifests succeeded", name), true}
+		return nil, noObjects{error: fmt.Errorf("%s is empty: check that the command that renders the manifests succeeded", name), empty: true}
 	}
 	return objects, nil
 }
@@ -195,7 +204,7 @@ func (p *parser) notManifest(first *yaml.Node) error {
 	case field(first, "apiVersion") != "" && field(first, "version") != "":
 		return fmt.Errorf("%s describes a Helm chart that has not been rendered: pass the output of helm template", p.name)
 	case first.Kind == yaml.MappingNode:
-		return fmt.Errorf("%s has no apiVersion and kind, so it is not a manifest: if it is a values file, pass the output of helm template --values with it", p.name)
+		return fmt.Errorf("%s %w", p.name, errValues)
 	}
 	return fmt.Errorf("%s contains no Kubernetes object: pass rendered YAML or JSON manifests, such as the output of helm template", p.name)
 }
@@ -239,7 +248,7 @@ func (p *parser) appendObjects(objects []Object, n *yaml.Node, apiVersion, kind 
 		fields["apiVersion"], fields["kind"] = apiVersion, kind
 	}
 	object := Object{Unstructured: &unstructured.Unstructured{Object: fields}, File: p.name, Line: n.Line, Template: p.template(n.Line)}
-	object.source = &source{contentOf(n), p.repeated}
+	object.source = &source{content: contentOf(n), repeated: p.repeated}
 	if err := cmp.Or(p.checkTrailer(object), p.validate(object)); err != nil {
 		return nil, err
 	}

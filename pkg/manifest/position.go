@@ -99,3 +99,35 @@ func (o Object) TextLine(line int, path ...string) int {
 	}
 	return at.content.start + min(line, at.content.lines)
 }
+
+// FieldAt is the reverse of [Object.FieldLine] and [Object.TextLine]. It returns the path of the first field on a
+// line, with list items by index, and the line within that field's literal block; 0 if the line is not in one.
+func (o Object) FieldAt(line int) (path []string, inText int) {
+	if o.source == nil {
+		return nil, 0
+	}
+	for c := o.source.content; c != nil; {
+		if c.lines > 0 {
+			return path, max(0, line-c.start)
+		}
+		i := slices.IndexFunc(c.children, func(child position) bool { return child.line >= line })
+		if i < 0 {
+			i = len(c.children)
+		}
+		if i == len(c.children) || c.children[i].line > line {
+			i--
+		}
+		if i < 0 {
+			break
+		}
+		name := c.children[i].name
+		if c.list {
+			name = strconv.Itoa(i)
+		}
+		if path = append(path, name); !c.list && c.children[i].line == line {
+			break
+		}
+		c = c.children[i].content
+	}
+	return path, 0
+}

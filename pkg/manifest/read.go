@@ -25,13 +25,25 @@ const (
 
 // Read reads files, directories and, for the path "-", stdin. In a directory it reads every .yaml, .yml and .json file
 // recursively, except hidden ones, and records in [Set.Skipped] what is not a rendered manifest.
-func Read(stdin io.Reader, paths ...string) (*Set, error) {
+func Read(stdin io.Reader, paths ...string) (*Set, error) { return read(stdin, paths, false) }
+
+// ReadWithValues is like [Read], but also accepts Helm values files among the paths. Those in a directory are skipped,
+// because they may belong to any chart.
+func ReadWithValues(stdin io.Reader, paths ...string) (*Set, error) { return read(stdin, paths, true) }
+
+func read(stdin io.Reader, paths []string, values bool) (*Set, error) {
 	if len(paths) == 0 {
 		return nil, errors.New("no manifests were specified: pass a file, a directory, or - for standard input")
 	}
 	r := reader{parser: newParser(), left: MaxSize, seen: map[string]bool{}}
 	for _, path := range paths {
-		if err := r.path(stdin, path); err != nil {
+		err := r.path(stdin, path)
+		if other := (noObjects{}); values && errors.As(err, &other) && other.values != nil {
+			var o Object
+			o, err = r.valuesOf(other.values)
+			r.set.Values = append(r.set.Values, o)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

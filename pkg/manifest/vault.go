@@ -82,7 +82,7 @@ func (s *Set) noVault() error {
 			if indirect == nil || productName.MatchString(o.GetName()) {
 				indirect = fmt.Errorf("%w, because %s at %s only refers to a chart or a repository: pass the output of helm template with its values", ErrNoVault, o, o.Position())
 			}
-		case "Vault.vault.banzaicloud.com":
+		case bankVaults:
 			return fmt.Errorf("%w, because an operator creates it from %s at %s: pass the output of kubectl get statefulset,service,configmap,pdb,networkpolicy -o yaml", ErrNoVault, o, o.Position())
 		}
 	}

@@ -84,7 +84,7 @@ func (c *Call) checkKindFlags() error {
 
 // The flags that require --manifests, and those that describe a Vault or an upgrade that already exists elsewhere.
 var (
-	manifestOnlyFlags = []string{"allow-privileged", "keep-sandbox", "base"}
+	manifestOnlyFlags = []string{"allow-privileged", "keep-sandbox", "base", "chart", "release"}
 	notManifestFlags  = strings.Fields(`target token-file token-from-env custody-endpoint custody-admin kind-cluster tenant-kubeconfig
 		to from-snapshot allow-seal-access seal-secret seal-address`)
 )

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
@@ -33,6 +32,7 @@ type lintCall struct {
 	*Call
 	opts   lint.Options
 	base   []string
+	chart  chartFlags
 	format format
 }
 
@@ -47,6 +47,9 @@ cluster, Docker, token or network. Findings have a file and a line; checks that 
 Exit codes: 0 no error, 1 an error, such as a configuration that was not seen, 2 invalid input or arguments.`,
 		Example: `  helm template vault hashicorp/vault -n vault -f values.yaml | vaultproof lint -
 
+  # Report the lines of a values file, HelmRelease or Application
+  vaultproof lint --chart vault-0.34.1.tgz values.yaml
+
   # Check a pull request against what is deployed, for code scanning
   vaultproof lint --base old.yaml --accepted accepted.yaml -o sarif new.yaml`,
 		PreRunE: c.readFlags,
@@ -58,6 +61,7 @@ Exit codes: 0 no error, 1 an error, such as a configuration that was not seen, 2
 	flags.Var(parsed(&l.opts.FailOn, lint.ParseRisk), "fail-on", "lowest `RISK` that fails the run: data, outage, exposure or safeguard (default: any finding of a MUST check)")
 	flags.StringVar(&l.opts.To, "to", "", "`VERSION` or image to upgrade to; adds the upgrade checks")
 	flags.StringVar(&l.opts.Changes, "changes", "", "YAML `FILE` of Vault changes to check in addition to the built-in ones")
+	l.chart.addTo(cmd)
 	c.useAs(cmd, "namespace", "`NAMESPACE` of the Vault to check, and of objects that have none (default: that of the only Vault)")
 	return c.use(cmd, "target", "accepted", "write-accepted")
 }
@@ -112,12 +116,12 @@ func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result,
 		return nil, fmt.Errorf("--namespace is %s, but the target file %s specifies %s: remove one of them", flag, l.options.TargetFile, file)
 	}
 	l.opts.Target.Namespace, l.opts.Accepted = cmp.Or(l.options.Namespace, l.opts.Target.Namespace), l.options.Accepted
-	set, err := manifest.Read(cmd.InOrStdin(), paths...)
+	set, err := l.read(l.chart, false, paths...)
 	if err != nil {
 		return nil, err
 	}
 	if len(l.base) > 0 {
-		if l.opts.Base, err = manifest.Read(cmd.InOrStdin(), l.base...); err != nil {
+		if l.opts.Base, err = l.read(l.chart, true, l.base...); err != nil {
 			return nil, fmt.Errorf("--base: %w", err)
 		}
 	}

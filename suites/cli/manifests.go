@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 )
 
@@ -20,28 +21,33 @@ const manifestsFlag = "manifests"
 type manifestFlags struct {
 	path                  string
 	allowPrivileged, keep bool
+	chart                 chartFlags
 }
 
 func (m *manifestFlags) addTo(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&m.path, manifestsFlag, "", usage)
 	cmd.Flags().BoolVar(&m.allowPrivileged, "allow-privileged", false, "with --manifests, also apply hostNetwork, hostPath, privileged containers and cluster-wide permissions; such pods can take over this machine")
 	cmd.Flags().BoolVar(&m.keep, "keep-sandbox", false, "with --manifests, leave Vault running afterward")
+	m.chart.addTo(cmd)
 }
 
 // usesManifests reports whether --manifests was given, even with an empty value.
 func (c *Call) usesManifests() bool { return c.cmd.Flags().Changed(manifestsFlag) }
 
 // readManifests reads the value of a flag.
-func (c *Call) readManifests(flag, path string) (*manifest.Set, error) {
+func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set, error) {
 	if path == "" {
 		return nil, usageErrorf("--%s is empty: set a file, a directory, or - for standard input", flag)
 	}
-	set, err := manifest.Read(c.cmd.InOrStdin(), path)
+	set, err := c.read(m.chart, flag != manifestsFlag, path)
 	if err != nil {
 		return nil, usageErrorf("--%s: %w", flag, asOneLine(err))
 	}
 	for _, skipped := range set.Skipped {
 		slog.Warn("skipped: " + skipped)
+	}
+	for _, note := range set.Notes {
+		slog.Info(bounded.Printable(note))
 	}
 	namespace := c.options.Namespace
 	if vault, err := set.SelectVault(namespace, ""); err == nil { // the sandbox reports the error
@@ -111,7 +117,7 @@ func (c *Call) certifyManifests(ctx context.Context, m manifestFlags) error {
 	if opts.List {
 		return c.list(ctx, opts)
 	}
-	set, err := c.readManifests(manifestsFlag, m.path)
+	set, err := c.readManifests(m, manifestsFlag, m.path)
 	if err != nil {
 		return err
 	}

@@ -21,11 +21,11 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 	case m.path == "-" && basePath == "-":
 		return usageErrorf("only one of --manifests and --base can be standard input: write the other to a file")
 	}
-	base, err := u.readManifests("base", basePath)
+	base, err := u.readManifests(m, "base", basePath)
 	if err != nil {
 		return err
 	}
-	next, err := u.readManifests(manifestsFlag, m.path)
+	next, err := u.readManifests(m, manifestsFlag, m.path)
 	if err != nil {
 		return err
 	}

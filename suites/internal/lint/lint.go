@@ -49,6 +49,9 @@ type subject struct {
 }
 
 func find(ctx context.Context, set *manifest.Set, file target.File) (s subject, err error) {
+	if set, err = set.WithOperatorConfigs(); err != nil {
+		return s, err
+	}
 	if s.vault, err = set.SelectVault(file.Namespace, cmp.Or(file.StatefulSet, file.Deployment)); err != nil {
 		return s, err
 	}
@@ -105,6 +108,7 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 	}
 	b.judged.Accepted, b.FailOn = accepted, opts.FailOn
 	b.finish()
+	b.pointToValues(set)
 	return b.Result, nil
 }
 
@@ -126,7 +130,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 		return nil, err
 	}
 	b := &builder{locator: newLocator(s.store, s.vault, s.start), target: s.target, Result: &Result{
-		Schema: "vaultproof-lint/v1", Findings: append([]Finding{}, s.store.warnings...), Notes: notesOf(set, s),
+		Schema: "vaultproof-lint/v1", Findings: append([]Finding{}, s.store.warnings...), Notes: append(sourceNotes(set, s.vault), notesOf(set, s)...),
 		Vault: Vault{
 			Location: locationOf(s.vault.Object, s.vault.Line),
 			Product:  traits.Product, Version: traits.Version, Replicas: traits.Replicas, Storage: traits.Storage, Seal: traits.Seal,
@@ -137,6 +141,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 	if err != nil {
 		return nil, err
 	}
+	limitToConfig(s.vault, results)
 	b.addUnseen(s.start)
 	for _, result := range results {
 		if !slices.ContainsFunc(results, func(cause conformance.StaticResult) bool {

@@ -87,7 +87,7 @@ func configWriter(start *nextstart.Start) string {
 // notesOf describes what the input lacks, and how to supply it.
 func notesOf(set *manifest.Set, s subject) (notes []string) {
 	const most = 10
-	if namespace := s.store.namespace; s.store.get("", "namespaces", "", namespace).source.Unstructured == nil {
+	if namespace := s.store.namespace; s.store.get("", "namespaces", "", namespace).source.Unstructured == nil && !s.vault.Derived() {
 		notes = append(notes, plain(fmt.Sprintf("Not checked: the Pod Security label of Namespace %[1]s, which is not in the manifests. "+
 			"To check it, also pass its manifest or the output of kubectl get namespace %[1]s -o yaml.", namespace)))
 	}

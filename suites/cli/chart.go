@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
+)
+
+// chartFlags are the flags of the commands that can render their manifests from Helm values.
+type chartFlags struct{ chart, release string }
+
+func (f *chartFlags) addTo(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.chart, "chart", "", "render a values file, Flux HelmRelease or Argo CD Application with the local Helm chart at `PATH`")
+	cmd.Flags().StringVar(&f.release, "release", "", "with --chart, the release `NAME` for a values file (default vault)")
+}
+
+// read reads manifests, and renders the values among them. Those of --base may be rendered already.
+func (c *Call) read(f chartFlags, base bool, paths ...string) (*manifest.Set, error) {
+	switch {
+	case f.chart == "" && c.cmd.Flags().Changed("chart"):
+		return nil, usageErrorf("--chart is empty: set a chart's directory or archive, or omit the flag")
+	case f.chart == "" && f.release != "":
+		return nil, usageErrorf("--release requires --chart")
+	}
+	return helmchart.Read(c.cmd.Context(), c.cmd.InOrStdin(), helmchart.Options{Chart: f.chart, Release: f.release, Namespace: c.options.Namespace, Optional: base}, paths...)
+}

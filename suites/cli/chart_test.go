@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestLintWithAChart(t *testing.T) {
+	const chart, rendered = "../internal/helmchart/testdata/vault", "../internal/lint/testdata/vault.yaml"
+	values := filepath.Join(t.TempDir(), "values.yaml")
+	if err := os.WriteFile(values, []byte("server:\n  config: |\n    storage \"inmem\" {}\n    listener \"tcp\" {\n      address = \"[::]:8200\"\n      tls_disable = true\n    }\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		args []string
+		code int
+		want string
+	}{
+		{[]string{values, "--chart", chart}, 1, values + ":6: error TLS-05"},
+		{[]string{values, "--chart", chart, "--release", "store", "-n", "prod"}, 1, "StatefulSet prod/store"},
+		{[]string{values, "--chart", chart, "--base", rendered}, 1, "upgrade from 2.0.4 to 1.21.4"},
+		{[]string{values}, 2, "pass its chart with --chart"},
+		{[]string{rendered, "--chart", chart}, 2, "or omit --chart"},
+		{[]string{values, "--chart="}, 2, "--chart is empty"},
+		{[]string{rendered, "--release", "store"}, 2, "--release requires --chart"},
+	} {
+		var stdout, stderr strings.Builder
+		err := Run(t.Context(), append([]string{"lint"}, c.args...), &stdout, &stderr)
+		if ExitCode(err) != c.code || !strings.Contains(stdout.String()+err.Error(), c.want) {
+			t.Errorf("lint %q: exit code %d (%v), want %d and %q in:\n%s", c.args, ExitCode(err), err, c.code, c.want, stdout.String())
+		}
+	}
+}

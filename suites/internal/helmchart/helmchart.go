@@ -1,0 +1,89 @@
+// Package helmchart reads manifests in the form in which Git has them: a values file, a Flux HelmRelease or an Argo CD
+// Application. It renders a local chart with the Helm SDK, and neither contacts a host nor opens a path that the input
+// names. Only the program imports it, so that users of the library do not compile Helm.
+package helmchart
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+)
+
+// Options configures [Read].
+type Options struct {
+	// Chart is the path of a chart directory or archive. If it is empty, nothing is rendered.
+	Chart string
+	// Release and Namespace are used if the input specifies none. Namespace also selects one of several releases.
+	Release, Namespace string
+	// Optional accepts input that is already rendered, although Chart is set.
+	Optional bool
+}
+
+// Read is like [manifest.Read], and adds the objects that the chart renders from the values in the input.
+func Read(ctx context.Context, stdin io.Reader, opts Options, paths ...string) (*manifest.Set, error) {
+	if opts.Chart == "" {
+		set, err := manifest.Read(stdin, paths...)
+		if err != nil {
+			return nil, err
+		}
+		return set, requireNoChart(set, opts.Namespace)
+	}
+	set, err := manifest.ReadWithValues(stdin, paths...)
+	if err != nil {
+		return nil, err
+	}
+	c, err := load(opts.Chart)
+	if err != nil {
+		return nil, err
+	}
+	r, err := selectRelease(set, opts.Namespace, c.Name())
+	switch {
+	case err != nil:
+		return nil, err
+	case r == nil && len(set.Values) == 0 && opts.Optional:
+		return set, nil
+	case r == nil && len(set.Values) == 0:
+		return nil, fmt.Errorf("the input has no values file, and no HelmRelease or Application for chart %s: pass one by its file name, or omit --chart", c.Name())
+	case r == nil:
+		r = &release{}
+	}
+	in := &inputs{set: set, chart: c, unused: set.Values}
+	if err := in.collect(r); err != nil {
+		return nil, err
+	}
+	// Both are empty for a values file, and may contain variables that Flux substitutes.
+	if len(validation.IsDNS1123Subdomain(r.name)) > 0 {
+		r.name = cmp.Or(opts.Release, "vault")
+	}
+	if len(validation.IsDNS1123Label(r.namespace)) > 0 {
+		r.namespace = cmp.Or(opts.Namespace, "vault")
+	}
+	return set, in.render(ctx, r)
+}
+
+// requireNoChart returns the command that gets the chart, if the input only has a release of it.
+func requireNoChart(set *manifest.Set, namespace string) error {
+	if len(set.Vaults()) > 0 {
+		return nil
+	}
+	r, err := selectRelease(set, namespace, "vault", "openbao")
+	if r == nil || r.chart == "" {
+		return err
+	}
+	chart := shellWord(r.chart, "CHART") + " --repo " + shellWord(r.repository, "URL")
+	if strings.HasPrefix(r.repository, "oci://") {
+		chart = shellWord(strings.TrimSuffix(r.repository, "/")+"/"+r.chart, "URL")
+	}
+	if r.version != "" {
+		chart += " --version " + shellWord(r.version, "VERSION")
+	}
+	return errors.New(r.String() + " only refers to a chart: run helm pull " + chart + " and pass the archive with --chart, or pass the output of helm template " +
+		shellWord(r.name, "NAME") + " " + chart + " with its values")
+}

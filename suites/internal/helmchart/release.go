@@ -1,0 +1,176 @@
+package helmchart
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+)
+
+const (
+	fluxRelease     = "HelmRelease.helm.toolkit.fluxcd.io"
+	argoApplication = "Application.argoproj.io"
+)
+
+// release is an installation of a chart. Its object is nil for a bare values file.
+type release struct {
+	object          field
+	name, namespace string
+	// chart is empty if the chart is a directory in Git, or is named by another object.
+	chart, version, repository string
+	// source is the entry of an Application that has the chart.
+	source field
+}
+
+func (r *release) String() string { return r.object.Object.String() + " at " + r.object.Position() }
+
+func kindOf(o manifest.Object) string { return o.GroupVersionKind().GroupKind().String() }
+
+// selectRelease returns the release of a chart; nil if there is none. If no release names the chart, one that names no
+// chart is selected by its own name.
+func selectRelease(set *manifest.Set, namespace string, charts ...string) (*release, error) {
+	var all []*release
+	for _, o := range set.Objects {
+		switch kindOf(o) {
+		case fluxRelease:
+			all = append(all, fluxReleaseOf(set, rootOf(o)))
+		case argoApplication:
+			all = append(all, argoReleasesOf(rootOf(o))...)
+		}
+	}
+	where := func(from []*release, keep func(*release) bool) []*release {
+		return slices.DeleteFunc(slices.Clone(from), func(r *release) bool { return !keep(r) })
+	}
+	found := where(all, func(r *release) bool { return slices.Contains(charts, path.Base(r.chart)) })
+	if len(found) == 0 {
+		found = where(all, func(r *release) bool {
+			return r.chart == "" && (len(all) == 1 || slices.Contains(charts, r.object.GetName()))
+		})
+	}
+	if inNamespace := where(found, func(r *release) bool { return r.namespace == namespace }); len(inNamespace) > 0 && namespace != "" {
+		found = inNamespace
+	}
+	switch len(found) {
+	case 0:
+		return nil, nil
+	case 1:
+		return found[0], nil
+	}
+	return nil, fmt.Errorf("%s and %s both install the chart: select one with --namespace, or pass the files of one environment", found[0], found[1])
+}
+
+func fluxReleaseOf(set *manifest.Set, o field) *release {
+	spec := o.at("spec")
+	chart, target := spec.at("chart", "spec"), spec.at("targetNamespace").text()
+	r := &release{
+		object: o, name: cmp.Or(spec.at("releaseName").text(), strings.TrimPrefix(target+"-"+o.GetName(), "-")), namespace: cmp.Or(target, o.GetNamespace()),
+	}
+	if kind := chart.at("sourceRef", "kind").text(); kind == "GitRepository" || kind == "Bucket" {
+		return r
+	}
+	r.chart, r.version = chart.at("chart").text(), chart.at("version").text()
+	for _, other := range set.Objects {
+		if other.GetKind() == "HelmRepository" && other.GetName() == chart.at("sourceRef", "name").text() {
+			repository := rootOf(other).at("spec")
+			r.repository = repository.at("url").text()
+		}
+	}
+	return r
+}
+
+func argoReleasesOf(o field) (all []*release) {
+	sources := o.at("spec", "sources").items()
+	if len(sources) == 0 {
+		sources = []field{o.at("spec", "source")}
+	}
+	for _, s := range sources {
+		r := &release{object: o, source: s, name: cmp.Or(s.at("helm", "releaseName").text(), o.GetName()), namespace: o.at("spec", "destination", "namespace").text()}
+		if r.chart = s.at("chart").text(); r.chart != "" {
+			if r.version, r.repository = s.at("targetRevision").text(), s.at("repoURL").text(); !strings.Contains(r.repository, "://") {
+				r.repository = "oci://" + r.repository
+			}
+		}
+		if r.chart != "" || s.at("helm").value != nil || len(sources) == 1 {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+var (
+	plainWord    = regexp.MustCompile(`^\w[\w./:+-]{0,200}$`)
+	versionRange = regexp.MustCompile(`^[\d<>=~^*][\w.<>=~^*|, +-]{0,60}$`)
+)
+
+// shellWord returns a text of the input for a command that the user may paste into a shell. It returns the placeholder
+// for anything unusual, such as a URL with credentials.
+func shellWord(text, placeholder string) string {
+	switch {
+	case plainWord.MatchString(text):
+		return text
+	case versionRange.MatchString(text):
+		return "'" + text + "'"
+	}
+	return placeholder
+}
+
+// field is a value in an object, with its path. The value is nil if the field is not set.
+type field struct {
+	manifest.Object
+	path  []string
+	value any
+}
+
+func rootOf(o manifest.Object) field { return field{Object: o, value: o.Unstructured.Object} }
+
+func (f field) at(path ...string) field {
+	return field{f.Object, slices.Concat(f.path, path), valueAt(f.value, path)}
+}
+
+func (f field) items() (items []field) {
+	list, _ := f.value.([]any)
+	for i := range list {
+		items = append(items, f.at(strconv.Itoa(i)))
+	}
+	return items
+}
+
+// text returns a scalar as a string; empty for any other value.
+func (f field) text() string {
+	switch f.value.(type) {
+	case string, bool, int64, float64:
+		return fmt.Sprint(f.value)
+	}
+	return ""
+}
+
+func (f field) line() int { return f.FieldLine(f.path...) }
+
+// errorf returns an error about the field, which starts with its position.
+func (f field) errorf(format string, args ...any) error {
+	return fmt.Errorf("%s:%d: %s", f.File, f.line(), fmt.Sprintf(format, args...))
+}
+
+// valueAt follows keys and list indexes; nil if there is no such value.
+func valueAt(value any, path []string) any {
+	for _, name := range path {
+		switch parent := value.(type) {
+		case map[string]any:
+			value = parent[name]
+		case []any:
+			i, err := strconv.Atoi(name)
+			if err != nil || i < 0 || i >= len(parent) {
+				return nil
+			}
+			value = parent[i]
+		default:
+			return nil
+		}
+	}
+	return value
+}

@@ -1,0 +1,191 @@
+package helmchart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"runtime/metrics"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"helm.sh/helm/v3/pkg/chart"
+	"helm.sh/helm/v3/pkg/chart/loader"
+	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v3/pkg/engine"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+)
+
+// Charts evaluate values as templates, so the input can contain a loop.
+const (
+	renderTimeout = 30 * time.Second
+	renderMemory  = 512 << 20
+)
+
+// kubernetes is the version that charts are rendered for. The SDK's default is too old for current API versions.
+var kubernetes = chartutil.KubeVersion{Version: "v1.34.0", Major: "1", Minor: "34"}
+
+type localChart struct {
+	*chart.Chart
+	path string
+}
+
+func load(name string) (*localChart, error) {
+	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("--chart: %s does not exist, and vaultproof downloads nothing: run helm pull, and pass the archive or the chart's directory", name)
+	}
+	defer discardLog()()
+	c, err := loader.Load(name)
+	if err != nil {
+		return nil, fmt.Errorf("--chart: %s is not a Helm chart (%s): pass a directory with a Chart.yaml, or the archive from helm pull", name, bounded.Sentence(err))
+	}
+	for _, needed := range c.Metadata.Dependencies {
+		if !slices.ContainsFunc(c.Dependencies(), func(have *chart.Chart) bool { return have.Name() == needed.Name }) {
+			return nil, fmt.Errorf("--chart: %s lacks its dependency %.60s: run helm dependency build %[1]s", name, needed.Name)
+		}
+	}
+	return &localChart{c, name}, nil
+}
+
+var logOutput sync.Mutex
+
+// discardLog suppresses the SDK's warnings, which quote values, until the result is called.
+func discardLog() (restore func()) {
+	logOutput.Lock()
+	previous := log.Writer()
+	log.SetOutput(io.Discard)
+	return func() { log.SetOutput(previous); logOutput.Unlock() }
+}
+
+// render adds the objects of the release to the set.
+func (in *inputs) render(ctx context.Context, r *release) error {
+	values, err := in.merged()
+	if err != nil {
+		return err
+	}
+	c := in.chart
+	restore := discardLog()
+	err = chartutil.ProcessDependenciesWithMerge(c.Chart, values)
+	if restore(); err != nil {
+		return c.renderError(err)
+	}
+	rendered, err := c.render(ctx, r, values)
+	if err != nil {
+		return err
+	}
+	o := newOrigins(in, r, values, rendered, func(changed map[string]any) (*manifest.Set, error) { return c.render(ctx, r, changed) })
+	in.set.Objects, in.set.Origin = append(in.set.Objects, rendered.Objects...), o.of
+	in.notef("Chart %s %s was rendered as release %s in namespace %s. Findings about its defaults, or about a value whose line is unknown, point to %s:%d",
+		c.Name(), c.Metadata.Version, r.name, r.namespace, o.fallback.file, o.fallback.line)
+	if r.version != "" && !chartutil.IsCompatibleRange(r.version, c.Metadata.Version) {
+		in.notef("%s specifies chart version %s, so what is deployed may differ: pass that version with --chart", r, shellWord(r.version, "of another format"))
+	}
+	return nil
+}
+
+// separator matches as Helm's own does.
+var separator = regexp.MustCompile(`(?:^|\s*\n)---\s*`)
+
+// output is the [manifest.Object.File] of rendered objects.
+func (c *localChart) output() string { return "<output of chart " + c.Name() + ">" }
+
+func (c *localChart) render(ctx context.Context, r *release, values map[string]any) (*manifest.Set, error) {
+	files, err := c.execute(ctx, r, values)
+	if err != nil {
+		return nil, err
+	}
+	var text strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		for _, document := range separator.Split(strings.TrimSpace(files[name]), -1) {
+			if document != "" && path.Base(name) != "NOTES.txt" {
+				fmt.Fprintf(&text, "---\n# Source: %s\n%s\n", bounded.Printable(name), strings.TrimSpace(document))
+			}
+		}
+	}
+	if text.Len() == 0 {
+		return nil, fmt.Errorf("chart %s renders no object from these values: check that they enable the server", c.Name())
+	}
+	set, err := manifest.Parse(c.output(), []byte(text.String()))
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range set.Objects {
+		if o.GetNamespace() == "" && !manifest.ClusterScoped(o.GetKind()) {
+			o.SetNamespace(r.namespace)
+		}
+	}
+	return set, nil
+}
+
+// execute runs the templates. The SDK cannot interrupt them, so they keep running after a limit is exceeded, until the
+// program exits with the error.
+func (c *localChart) execute(ctx context.Context, r *release, values map[string]any) (map[string]string, error) {
+	defer discardLog()()
+	capabilities := chartutil.DefaultCapabilities.Copy()
+	capabilities.KubeVersion = kubernetes
+	// The chart's schema is not used, because the SDK downloads the schemas that it refers to.
+	const skipSchema = true
+	all, err := chartutil.ToRenderValuesWithSchemaValidation(c.Chart, values, chartutil.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: 1, IsInstall: true}, capabilities, skipSchema)
+	if err != nil {
+		return nil, c.renderError(err)
+	}
+	type result struct {
+		files map[string]string
+		err   error
+	}
+	done, limit := make(chan result, 1), heapSize()+renderMemory
+	go func() {
+		files, err := engine.Render(c.Chart, all) // without a client and DNS, so lookup and getHostByName return nothing
+		done <- result{files, err}
+	}()
+	for start := time.Now(); time.Since(start) < renderTimeout && heapSize() < limit; {
+		select {
+		case r := <-done:
+			if r.err != nil {
+				return nil, c.renderError(r.err)
+			}
+			return r.files, nil
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	return nil, fmt.Errorf("chart %s takes more than %s or %s to render: check the templates in the values for loops", c.Name(), renderTimeout, bounded.Size(renderMemory))
+}
+
+func heapSize() uint64 {
+	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+var (
+	templateLine = regexp.MustCompile(`[\w./-]+/templates/[\w./-]+:\d+`)
+	failedValue  = regexp.MustCompile(` at <(\.Values[\w.]*)>`)
+	// chartMessage matches the message of a chart's call of fail or required.
+	chartMessage = regexp.MustCompile(`^execution error at \([^)]*\): (.{1,200})`)
+)
+
+// renderError keeps only the position from an error of the SDK, which can quote an entire Vault configuration.
+func (c *localChart) renderError(err error) error {
+	var details string
+	if at := templateLine.FindString(err.Error()); at != "" {
+		details = " at " + at
+	}
+	if m := chartMessage.FindStringSubmatch(err.Error()); m != nil {
+		details += " (" + bounded.Redact(m[1]) + ")"
+	} else if m := failedValue.FindStringSubmatch(err.Error()); m != nil {
+		details += " (" + m[1] + ")"
+	}
+	return fmt.Errorf("chart %s fails with these values%s: run helm template for the full error", c.Name(), details)
+}
