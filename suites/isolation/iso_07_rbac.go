@@ -62,7 +62,7 @@ var _ = conformance.Assert(iso07, conformance.Conformance, func(ctx ginkgo.SpecC
 	failure := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(reviews).To(allowOnlyOwnLabels(r.Target.Namespace + "/" + account)) }))
 	// The reviews above cover the pods that have the label.
 	unlabeled := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return p.Labels[activeLabel] != "" })
-	return errors.Join(failure, checkRegistration(ctx, r, unlabeled, func(string) bool { return true }))
+	return errors.Join(failure, checkRegistration(ctx, r, unlabeled, func(string) (string, bool) { return "", true }))
 })
 
 var _ = conformance.Lint(iso07, conformance.Static{
@@ -86,7 +86,7 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 		return r.ObservationError(err)
 	}
 	return errors.Join(
-		checkRegistration(ctx, r, pods, func(account string) bool { return declaresPodAccess(ctx, r.Target, account) }),
+		checkRegistration(ctx, r, pods, func(account string) (string, bool) { return declaredPodRole(ctx, r.Target, account) }),
 		checkPermissions(r.Target.Namespace+"/"+account, append(reviews, single...)),
 	)
 }

@@ -34,8 +34,8 @@ var (
 const accountDirectory = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 // checkRegistration verifies that a Vault with Kubernetes service registration has a token, and may label the pods.
-// complete reports whether the access reviews can see all of Vault's permissions.
-func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.Pod, complete func(account string) bool) error {
+// complete reports whether the access reviews can see all of Vault's permissions, and may name the role to fix.
+func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.Pod, complete func(account string) (role string, _ bool)) error {
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	config, hidden := start.ParsedConfig()
 	if len(config.ServiceRegistration.OfType("kubernetes")) == 0 {
@@ -44,8 +44,15 @@ func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.P
 	}
 	account := cmp.Or(start.Spec.ServiceAccountName, "default")
 	failure := checkAccountToken(ctx, r, start, account)
-	if !r.Traits.ActiveRoute || len(pods) == 0 || !complete(account) {
+	if !r.Traits.ActiveRoute || len(pods) == 0 {
 		return failure
+	}
+	role, seen := complete(account)
+	if !seen {
+		return failure
+	}
+	if role != "" {
+		role = "; check " + role + " and its binding"
 	}
 	var needed []accessRequest
 	for _, p := range pods {
@@ -61,8 +68,8 @@ func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.P
 		return failure
 	}
 	slices.Sort(verbs)
-	return errors.Join(failure, cannotLabel.Errorf("", "no RBAC rules allow Vault's service account %s/%s to %s pod %s, so service_registration cannot set the active label, and Service %s has no endpoint while such a pod is active",
-		r.Target.Namespace, account, strings.Join(slices.Compact(verbs), " or "), strings.Join(slices.Compact(names), ", "), r.Target.ActiveService))
+	return errors.Join(failure, cannotLabel.Errorf("", "no RBAC rules allow Vault's service account %s/%s to %s pod %s, so service_registration cannot set the active label, and the active Service has no endpoint while such a pod is active%s",
+		r.Target.Namespace, account, strings.Join(slices.Compact(verbs), " or "), strings.Join(slices.Compact(names), ", "), role))
 }
 
 func checkAccountToken(ctx context.Context, r *conformance.Case, start *nextstart.Start, account string) error {
@@ -88,9 +95,9 @@ func checkAccountToken(ctx context.Context, r *conformance.Case, start *nextstar
 	return noAccountToken.Errorf(object, "%s has automountServiceAccountToken=false, so service_registration finds no token and Vault exits at startup", cmp.Or(object, "the pod template"))
 }
 
-// declaresPodAccess reports whether manifests define Vault's access to pods, as opposed to leaving it to other
-// manifests. They do if a role for pods is bound to Vault, or can patch pods and is bound to no other declared account.
-func declaresPodAccess(ctx context.Context, t *target.Target, account string) bool {
+// declaredPodRole reports whether manifests define Vault's access to pods, as opposed to leaving it to other
+// manifests, and in which role. They do if a role for pods is bound to Vault, or can patch pods and is bound to no other declared account.
+func declaredPodRole(ctx context.Context, t *target.Target, account string) (string, bool) {
 	rbac, all := t.Client.RbacV1(), metav1.ListOptions{}
 	rules := map[rbacv1.RoleRef][]rbacv1.PolicyRule{}
 	for _, role := range conformance.Observe(rbac.Roles(t.Namespace).List(ctx, all)).Items {
@@ -116,16 +123,21 @@ func declaresPodAccess(ctx context.Context, t *target.Target, account string) bo
 			}
 		}
 	}
-	found := false
 	for ref := range ofVault {
 		if _, declared := rules[ref]; !declared && ref.Kind == "ClusterRole" && ref.Name != "system:auth-delegator" {
-			return false // a shared role may grant the rest
+			return "", false // a shared role may grant the rest
 		}
 	}
+	var roles []string
 	for ref, list := range rules {
-		found = found || slices.ContainsFunc(list, func(rule rbacv1.PolicyRule) bool {
+		if slices.ContainsFunc(list, func(rule rbacv1.PolicyRule) bool {
 			return slices.Contains(rule.Resources, "pods") && (ofVault[ref] || ref.Kind == "Role" && !ofOthers[ref] && slices.Contains(rule.Verbs, "patch"))
-		})
+		}) {
+			roles = append(roles, ref.Kind+" "+ref.Name)
+		}
 	}
-	return found
+	if len(roles) == 0 {
+		return "", false
+	}
+	return slices.Min(roles), true
 }

@@ -118,6 +118,7 @@ var defects = []struct {
 	{"ISO-06", "egress:", []string{seal, `seal "transit" {}`}},
 	{"ISO-06", "# of the pods", []string{"ports: [{port: 8200}, {port: 8201}]", "ports: [{port: 8200}]"}},
 	{"ISO-07", "rules:", []string{"resourceNames: [vault-0, vault-1, vault-2], ", ""}},
+	{"ISO-07", "rules:", []string{"[get, patch]", "[get]"}},
 	{"ISO-07", "cluster-admin", []string{"kind: Role, name: vault-labels", "kind: ClusterRole, name: cluster-admin"}},
 	{"ISO-08", `storage "raft"`, []string{mlock, ""}},
 	{"ISO-09", "maxUnavailable: 2", []string{"maxUnavailable: 1", "maxUnavailable: 2"}},
