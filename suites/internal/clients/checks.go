@@ -80,7 +80,7 @@ func guard(ctx context.Context, r *conformance.Case) func(context.Context, bool)
 		samePods := maps.EqualFunc(before, after, func(int32, int32) bool { return true })
 		w.overload = func(from, to time.Time) string { return r.Traffic.Machine(r.Log.Since(from), from, to).Overload() }
 		err := w.After(ctx, !standbyOnly || !samePods)
-		if errors.Is(err, errUnverified) {
+		if errors.Is(err, ErrUnverified) {
 			return r.ObservationError(err)
 		}
 		return err

@@ -22,8 +22,8 @@ const (
 	minRounds = 4
 )
 
-// errUnverified means that clients neither recovered nor were shown to be broken.
-var errUnverified = errors.New("cannot determine whether these clients recovered")
+// ErrUnverified means that clients neither recovered nor were shown to be broken.
+var ErrUnverified = errors.New("cannot determine whether these clients recovered")
 
 // A source tests one kind of clients.
 type source interface {
@@ -116,7 +116,7 @@ func (w *Watch) baseline(ctx context.Context, g *group, deadline time.Time) {
 }
 
 // After waits until the clients that worked at [Watch.Before] work again. Its error names those that do not within the
-// budget. It wraps errUnverified if the result is inconclusive. podsReplaced is false only if no pod can have been
+// budget. It wraps ErrUnverified if the result is inconclusive. podsReplaced is false only if no pod can have been
 // deleted.
 func (w *Watch) After(ctx context.Context, podsReplaced bool) error {
 	w.tested = time.Time{}
@@ -156,17 +156,17 @@ func (w *Watch) After(ctx context.Context, podsReplaced bool) error {
 	switch {
 	case len(stopped) > 0:
 		if len(untested) > 0 {
-			w.warn("%v: %s", errUnverified, List(untested, "; "))
+			w.warn("%v: %s", ErrUnverified, List(untested, "; "))
 		}
 		return fmt.Errorf("clients stopped working, and did not recover within %s: %s", w.budget, List(stopped, "; "))
 	case counted < w.budget && ctx.Err() != nil:
-		return fmt.Errorf("%w, because the check was stopped: %s", errUnverified, List(untested, "; "))
+		return fmt.Errorf("%w, because the check was stopped: %s", ErrUnverified, List(untested, "; "))
 	case counted < w.budget:
-		return fmt.Errorf("%w, because Vault or the API server was unavailable for too long: %s", errUnverified, List(untested, "; "))
+		return fmt.Errorf("%w, because Vault or the API server was unavailable for too long: %s", ErrUnverified, List(untested, "; "))
 	case overload != "":
-		return fmt.Errorf("%w on an overloaded machine, where %s: %s", errUnverified, overload, List(untested, "; "))
+		return fmt.Errorf("%w on an overloaded machine, where %s: %s", ErrUnverified, overload, List(untested, "; "))
 	}
-	return fmt.Errorf("%w: %s", errUnverified, List(untested, "; "))
+	return fmt.Errorf("%w: %s", ErrUnverified, List(untested, "; "))
 }
 
 // await tests the open groups until their clients work or the budget is spent, and leaves the clients that do not work

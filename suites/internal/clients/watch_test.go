@@ -83,7 +83,7 @@ func TestWatch(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(c.cancelAt, time.Hour))
 			defer cancel()
 			err := w.After(ctx, true)
-			if errors.Is(err, errUnverified) != (c.failure == "cannot determine") {
+			if errors.Is(err, ErrUnverified) != (c.failure == "cannot determine") {
 				t.Errorf("%s: got %v, want it inconclusive only if the recovery cannot be determined", name, err)
 			}
 			if (err == nil) != (c.failure == "") || err != nil && (!strings.Contains(err.Error(), c.failure) || strings.Contains(err.Error(), "created later")) {

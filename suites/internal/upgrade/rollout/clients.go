@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"errors"
 
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
@@ -35,9 +36,11 @@ func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *fau
 	}
 }
 
-// judgeWatch fails the upgrade if clients stopped working.
+// judgeWatch fails the upgrade if clients stopped working, and makes it inconclusive if they could not be tested.
 func (r *Result) judgeWatch(ctx context.Context, watch clientWatch) {
-	if err := watch.After(ctx, true); err != nil {
+	if err := watch.After(ctx, true); errors.Is(err, clients.ErrUnverified) {
+		r.object(upgrade.Unsure, err.Error())
+	} else if err != nil {
 		r.object(upgrade.No, err.Error())
 	} else if ctx.Err() != nil {
 		r.object(upgrade.Unsure, "the command was interrupted before it had verified the clients")

@@ -3,9 +3,11 @@ package rollout
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/suites/internal/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -17,14 +19,21 @@ func (finishedWatch) Warnings() []string                  { return []string{"one
 func TestAnUpgradeFailsIfClientsStop(t *testing.T) {
 	interrupted, cancel := context.WithCancel(t.Context())
 	cancel()
-	for want, c := range map[upgrade.Answer]struct {
-		ctx context.Context
-		err error
-	}{upgrade.Go: {t.Context(), nil}, upgrade.No: {t.Context(), errors.New("logins stopped")}, upgrade.Unsure: {interrupted, nil}} {
+	for _, c := range []struct {
+		ctx  context.Context
+		err  error
+		want upgrade.Answer
+	}{
+		{t.Context(), nil, upgrade.Go},
+		{t.Context(), errors.New("logins stopped"), upgrade.No},
+		{interrupted, errors.New("logins stopped"), upgrade.No},
+		{interrupted, nil, upgrade.Unsure},
+		{t.Context(), fmt.Errorf("%w: logins", clients.ErrUnverified), upgrade.Unsure},
+	} {
 		r := &Result{Answer: upgrade.Go}
 		r.judgeWatch(c.ctx, finishedWatch{c.err})
-		if r.Answer != want || !slices.Equal(r.Notes, []string{"one probe was not run"}) {
-			t.Errorf("got %s with the reasons %q and the notes %q, want %s", r.Answer, r.Reasons, r.Notes, want)
+		if r.Answer != c.want || !slices.Equal(r.Notes, []string{"one probe was not run"}) {
+			t.Errorf("got %s with the reasons %q and the notes %q, want %s", r.Answer, r.Reasons, r.Notes, c.want)
 		}
 	}
 }
