@@ -36,6 +36,7 @@ vault token revoke -mode=path auth/kubernetes/login
 }
 
 var _ = conformance.Assert(iso12, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("evaluating the roles and policies of every auth mount")
 	var result assess.Result
 	r.Unchecked("the auth roles", walk.Read(ctx, r, func(c *api.Client) error {
 		var roles int

@@ -44,6 +44,7 @@ const (
 )
 
 var _ = conformance.Assert(ops06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("sampling the clock of every pod")
 	pods := conformance.Observe(r.Target.Pods(ctx))
 	clocks := make([]clock, len(pods))
 	errs := make([]error, len(pods))
@@ -54,6 +55,8 @@ var _ = conformance.Assert(ops06, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	all.Wait()
 	conformance.Prepare(errors.Join(errs...))
+
+	r.By("comparing the clocks")
 	worst := widest(clocks)
 	r.Measure("clock_skew_at_most_ms", math.Ceil(float64(worst.most)/float64(time.Millisecond)))
 	r.Measure("clock_skew_at_least_ms", math.Floor(float64(worst.least)/float64(time.Millisecond)))

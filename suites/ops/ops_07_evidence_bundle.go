@@ -53,11 +53,15 @@ var _ = conformance.Assert(ops07, conformance.Conformance, func(ctx ginkgo.SpecC
 	pods := conformance.Observe(r.Target.Pods(ctx))
 	var faults []report.Fault
 	r.AmendFaults(func(f *report.Fault) { faults = append(faults, *f) })
+
+	r.By("scanning the files of the run for secrets")
 	scanner := conformance.Observe(r.Scanner(ctx))
 	files := conformance.Observe(scanFiles(dir, scanner))
 	r.Measure("files_total", float64(len(files)))
 	r.Measure("files_bytes", totalBytes(files))
 	r.Measure("secrets_searched_total", float64(scanner.Needles()))
+
+	r.By("verifying that the bundle is redacted and complete")
 	failures := expectAll(ctx, r,
 		func(g Gomega) { g.Expect(files).To(beRedacted()) },
 		func(g Gomega) {

@@ -32,12 +32,16 @@ var _ = conformance.Assert(ops09, conformance.Conformance, func(ctx ginkgo.SpecC
 	if r.Traits.Deployment {
 		return r.NotApplicable("%s replaces its pods automatically, so an incomplete rollout does not go unnoticed", r.Target.Workload())
 	}
+
+	r.By("reading the StatefulSet and the state of its pods")
 	set, err := r.Target.Client.AppsV1().StatefulSets(r.Target.Namespace).Get(ctx, r.Target.StatefulSet, metav1.GetOptions{})
 	if err != nil {
 		return r.ObservationError(fmt.Errorf("reading StatefulSet %s/%s: %w", r.Target.Namespace, r.Target.StatefulSet, err))
 	}
 	states, err := r.State(ctx)
 	g.Expect(states).NotTo(BeEmpty(), err)
+
+	r.By("comparing their revisions and versions")
 	g.Expect(states).To(beAtLatestRevision(set))
 	g.Expect(states).To(runOneVersion())
 	for _, s := range states {

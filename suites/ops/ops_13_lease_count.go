@@ -45,6 +45,7 @@ var ops13 = conformance.Check{
 }
 
 var _ = conformance.Assert(ops13, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("counting the leases, and sampling the tokens if there are many")
 	var leases float64
 	var logins []logins
 	err := walk.Read(ctx, r, func(c *api.Client) (err error) {

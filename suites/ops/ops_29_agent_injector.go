@@ -30,6 +30,7 @@ var ops29 = conformance.Check{
 }
 
 var _ = conformance.Assert(ops29, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("finding the injectors and the pods that request an agent")
 	v := conformance.Observe(clients.For(ctx, r))
 	injectors, injectorsErr := v.Injectors(ctx)
 	pods, coverage, podsErr := v.AgentPods(ctx, injectors)
@@ -38,6 +39,8 @@ var _ = conformance.Assert(ops29, conformance.Conformance, func(ctx ginkgo.SpecC
 	if len(injectors)+len(pods) == 0 {
 		return r.NotApplicable("the cluster has no agent injector")
 	}
+
+	r.By("evaluating those that use this Vault")
 	unclear := slices.ContainsFunc(pods, func(p clients.AgentPod) bool { return p.Ownership == clients.Unclear })
 	for _, injector := range injectors {
 		if injector.Ownership != clients.Other {
