@@ -159,7 +159,7 @@ func TestRestore(t *testing.T) {
 	t.Logf("three voters after %s", time.Since(begin).Round(time.Millisecond))
 	// Without a restart, they would take more than a minute to retry.
 	if n := strings.Count(r.pods[0].log.String(), "restarted a pod"); n < asked {
-		t.Errorf("%d pods were restarted, but %d had asked too early", n, asked)
+		t.Errorf("%d pods were restarted, but %d had tried to join too early", n, asked)
 	}
 	ids := map[string]bool{}
 	for _, p := range r.pods {

@@ -99,7 +99,7 @@ func TestRebuild(t *testing.T) {
 		"some shares stored":       {func(b *bench) { ours(b); keep(b, 2) }, "sealed-rebuild", true},
 		"enough shares, root lost": {func(b *bench) { ours(b); keep(b, 3) }, "sealed-rebuild", true},
 		"a restore was cut short":  {func(b *bench) { take(b, "vault-0"); sign(b); keep(b, 5); mark(b, storage.Restore) }, "sealed-rebuild", true},
-		"a peer asked that restore": {func(b *bench) {
+		"a peer reports a restore": {func(b *bench) {
 			take(b, "vault-0")
 			mark(b, storage.Restore)
 			peer(b, &fakeVault{initialised: true, sealed: true})

@@ -187,7 +187,7 @@ func TestTap(t *testing.T) {
 			source io.Reader
 			want   error
 		}{
-			"whole":          {bytes.NewReader(raw), nil},
+			"intact":         {bytes.NewReader(raw), nil},
 			"byte by byte":   {iotest.OneByteReader(bytes.NewReader(raw[:min(len(raw), 5000)])), nil},
 			"torn":           {bytes.NewReader(raw[:len(raw)-20]), ErrBad},
 			"more":           {bytes.NewReader(append(bytes.Clone(raw), "x"...)), ErrBad},

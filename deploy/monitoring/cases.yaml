@@ -9,7 +9,7 @@ cases:
       vaultproof_sealed{namespace="vault",pod="vault-0"}: 0x3 1x8
       vaultproof_held{namespace="vault",pod="vault-0"}: '0x12'
     fires: 2m
-  - name: a pod restarts and is unsealed at once
+  - name: a pod restarts and is unsealed immediately
     alert: VaultSealed
     series:
       vaultproof_sealed{namespace="vault",pod="vault-0"}: 0x3 1 0x8
@@ -34,7 +34,7 @@ cases:
     alert: VaultHeld
     series: {'vaultproof_held{namespace="vault",pod="vault-0"}': 0x3 1x8}
     fires: 2m
-  - name: nobody holds
+  - name: no hold is set
     alert: VaultHeld
     series: {'vaultproof_held{namespace="vault",pod="vault-0"}': '0x12'}
 
@@ -46,7 +46,7 @@ cases:
     alert: VaultSilent
     series: {'vaultproof_vault_up{namespace="vault",pod="vault-0"}': 1x3 0 1x8}
 
-  - name: a node loses its power
+  - name: a node loses power
     alert: VaultPodUnreachable
     series: {'up{job="vault-sidecar",namespace="vault",pod="vault-0"}': 1x3 0x12}
     fires: 3m
@@ -64,23 +64,23 @@ cases:
     alert: VaultUnseen
     series: {'up{job="vault-sidecar",namespace="vault",pod="vault-0"}': 1x3 stale _x16}
     fires: 3m
-  - name: pods are scraped, though in vain
+  - name: every scrape fails
     alert: VaultUnseen
     series: {'up{job="vault-sidecar",namespace="vault",pod="vault-0"}': '0x20'}
 
-  - name: nobody is active
+  - name: no pod is active
     alert: VaultNoActive
     series:
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x3 0x8
       vaultproof_active{namespace="vault",pod="vault-1"}: '0x12'
     fires: 2m
-  - name: every pod is out of reach
+  - name: every pod is unreachable
     alert: VaultNoActive
     series:
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x3 stale _x8
       up{job="vault-sidecar",namespace="vault",pod="vault-0"}: 1x3 0x8
     fires: 2m
-  - name: leadership changes hands, which is seen late
+  - name: a failover is scraped late
     alert: VaultNoActive
     series:
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x3 0x8
@@ -99,12 +99,12 @@ cases:
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x12
       vaultproof_active{namespace="vault",pod="vault-1"}: 0x3 1x8
     fires: 2m
-  - name: leadership changes hands, seen from the new pod first
+  - name: a failover is scraped from the new active pod first
     alert: VaultTwoActive
     series:
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x4 0x7
       vaultproof_active{namespace="vault",pod="vault-1"}: 0x3 1x8
-  - name: the active pod is deleted, and Prometheus remembers it for two scrapes
+  - name: the active pod is deleted, and its series remain for two scrapes
     alert: VaultTwoActive
     series:
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x6 stale _x5
@@ -115,21 +115,21 @@ cases:
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x12
       vaultproof_active{namespace="vault-b",pod="vault-0"}: 1x12
 
-  - name: every write is refused, from the first one on
+  - name: every label update is rejected
     alert: VaultLabelWritesRefused
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="forbidden"}': _x3 7+7x8}
     fires: 2m
-  - name: a webhook refuses once
+  - name: a webhook rejects one update
     alert: VaultLabelWritesRefused
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="invalid"}': 3x3 4x12}
-  - name: refusals of yesterday
+  - name: rejections from the previous day
     alert: VaultLabelWritesRefused
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="forbidden"}': 7x40}
-  - name: two pods were in each other's way
+  - name: two pods had an update conflict
     alert: VaultLabelWritesRefused
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="conflict"}': 0+1x12}
 
-  - name: a label is not what Vault wants
+  - name: a label differs from Vault's state
     alert: VaultLabelsPending
     series: {'vaultproof_labels_pending_seconds{namespace="vault",pod="vault-0"}': 0x3 0+15x12}
     fires: 2m45s
@@ -137,23 +137,23 @@ cases:
     alert: VaultLabelsPending
     series: {'vaultproof_labels_pending_seconds{namespace="vault",pod="vault-0"}': 0x3 15 30 45 0x12}
 
-  - name: the API server does not answer
+  - name: the API server does not respond
     alert: VaultLabelAPIUnavailable
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="unavailable"}': 1x3 8+7x12}
     fires: 3m
-  - name: it missed one call
+  - name: one API request fails
     alert: VaultLabelAPIUnavailable
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="unavailable"}': 1x3 2x20}
 
-  - name: the control plane has new addresses, which the network policy does not know
+  - name: the network policy lacks the new addresses of the control plane
     alert: VaultLabelAPICutOff
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="unavailable"}': 1x3 8+7x60}
     fires: 11m
-  - name: a control plane of one machine is upgraded
+  - name: a single-node control plane is upgraded
     alert: VaultLabelAPICutOff
     series: {'vaultproof_label_errors_total{namespace="vault",pod="vault-0",kind="unavailable"}': 1x3 8+7x28 204x40}
 
-  - name: somebody sets the label again and again
+  - name: the label is reverted repeatedly
     alert: VaultLabelFlapping
     series: {'vaultproof_label_repairs_total{namespace="vault",pod="vault-1"}': 0+2x20}
     fires: 1m30s
@@ -171,19 +171,19 @@ cases:
     alert: VaultAuditDeviceFailing
     series: {'vault_audit_sink_failure{namespace="vault",pod="vault-0"}': 2x3 2+1x8}
     fires: 1m15s
-  - name: every device takes records
+  - name: every device works
     alert: VaultAuditDeviceFailing
     series:
       vault_audit_sink_success{namespace="vault",pod="vault-0"}: 0+9x12
       vault_audit_sink_failure{namespace="vault",pod="vault-1"}: stale _x12
 
-  - name: requests were refused for want of a record
+  - name: requests were rejected because they could not be audited
     alert: VaultAuditBlocked
     series:
       vault_audit_log_request_failure{namespace="vault",pod="vault-0"}: 0x3 3x8
       vault_audit_log_response_failure{namespace="vault",pod="vault-0"}: '0x12'
     fires: 1m
-  - name: an answer was held back for want of a record
+  - name: a response was withheld because it could not be audited
     alert: VaultAuditBlocked
     series:
       vault_audit_log_request_failure{namespace="vault",pod="vault-0"}: '0x12'
@@ -201,14 +201,14 @@ cases:
       up{job="vault",namespace="vault",pod="vault-0"}: 1x3 0x8
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x12
     fires: 2m
-  - name: a pod is not active any more
+  - name: a pod is no longer active
     alert: VaultRefusesRequests
     series:
       up{job="vault",namespace="vault",pod="vault-0"}: 1x3 0x8
       vaultproof_active{namespace="vault",pod="vault-0"}: 1x3 0x8
       vaultproof_active{namespace="vault",pod="vault-1"}: 0x3 1x8
 
-  - name: by Vault's own word
+  - name: Autopilot reports no failure tolerance
     alert: VaultQuorumAtRisk
     series: {'vault_autopilot_failure_tolerance{namespace="vault",pod="vault-0"}': 1x3 0x24}
     fires: 6m
@@ -251,32 +251,32 @@ cases:
       vaultproof_vault_up{namespace="vault",pod="vault-2",instance="10.0.0.9:8210"}: _x4 1x28
       vaultproof_sealed{namespace="vault",pod="vault-2",instance="10.0.0.9:8210"}: _x4 0x28
 
-  - name: only an admin can help
+  - name: a problem requires an admin
     alert: VaultBootstrapBlocked
     series:
       vaultproof_state{namespace="vault",pod="vault-0",state="serving"}: 1x3 stale _x8
       vaultproof_state{namespace="vault",pod="vault-0",state="blocked"}: _x4 1x8
     fires: 2m
-  - name: a sidecar at work
+  - name: the sidecar is making progress
     alert: VaultBootstrapBlocked
     series: {'vaultproof_state{namespace="vault",pod="vault-0",state="keys-stored"}': 1x12}
 
-  - name: custody fails
+  - name: the key store fails
     alert: VaultCustodyFailing
     series: {'vaultproof_custody_errors_total{namespace="vault",pod="vault-0",kind="unavailable"}': _x3 2+3x20}
     fires: 4m
-  - name: a hiccup of half a minute
+  - name: a failure of 30 seconds
     alert: VaultCustodyFailing
     series: {'vaultproof_custody_errors_total{namespace="vault",pod="vault-0",kind="unavailable"}': 0x3 4 7 9x20}
 
-  - name: custody takes no new version of a token
+  - name: the key store denies a new token version
     alert: VaultCustodyDenies
     series: {'vaultproof_custody_errors_total{namespace="vault",pod="vault-0",kind="denied"}': 3x239 6x239 9x239 12x239}
     fires: 3h
-  - name: the right to custody comes ten minutes after the first start
+  - name: key store permissions propagate ten minutes after the first start
     alert: VaultCustodyDenies
     series: {'vaultproof_custody_errors_total{namespace="vault",pod="vault-0",kind="denied"}': 1+1x40 41x800}
-  - name: custody is away for hours
+  - name: the key store is unavailable for hours
     alert: VaultCustodyDenies
     series: {'vaultproof_custody_errors_total{namespace="vault",pod="vault-0",kind="unavailable"}': 1+1x800}
 
@@ -284,15 +284,15 @@ cases:
     alert: VaultTokenExpiring
     series: {'vaultproof_token_ttl_seconds{namespace="vault",pod="vault-0",token="provisioner"}': 43260-15x30}
     fires: 6m15s
-  - name: a token is renewed after a third of its day
+  - name: a token is renewed after a third of its period
     alert: VaultTokenExpiring
     series: {'vaultproof_token_ttl_seconds{namespace="vault",pod="vault-0",token="provisioner"}': 57660-15x4 86400-15x30}
 
-  - name: no snapshot comes through
+  - name: every snapshot fails
     alert: VaultSnapshotOverdue
     series: {'vaultproof_snapshot_overdue_seconds{namespace="vault",pod="vault-0"}': 0x3 3540+15x30}
     fires: 7m15s
-  - name: a snapshot comes through at the third attempt
+  - name: a snapshot succeeds at the third attempt
     alert: VaultSnapshotOverdue
     series: {'vaultproof_snapshot_overdue_seconds{namespace="vault",pod="vault-0"}': 0x3 0+15x8 0x30}
   - name: no snapshots are taken
@@ -307,11 +307,11 @@ cases:
     alert: VaultSnapshotDoesNotRestore
     series: {'vaultproof_snapshot_drill_failed{namespace="vault",pod="vault-0"}': '0x36'}
 
-  - name: no restore drill is made
+  - name: no restore drill runs
     alert: VaultSnapshotDrillOverdue
     series: {'vaultproof_snapshot_drill_overdue_seconds{namespace="vault",pod="vault-0"}': 43140+15x36}
     fires: 6m15s
-  - name: a restore drill comes at its next turn
+  - name: a restore drill runs at its next scheduled time
     alert: VaultSnapshotDrillOverdue
     series: {'vaultproof_snapshot_drill_overdue_seconds{namespace="vault",pod="vault-0"}': 21000+15x20 0x30}
 
@@ -337,13 +337,13 @@ cases:
       vaultproof_storage_free_bytes{namespace="vault",pod="vault-0"}: 300-20x5 190x30
       vaultproof_storage_size_bytes{namespace="vault",pod="vault-0"}: 1000x36
     fires: 6m30s
-  - name: a volume has room
+  - name: a volume has free space
     alert: VaultDiskFilling
     series:
       vaultproof_storage_free_bytes{namespace="vault",pod="vault-0"}: 210x36
       vaultproof_storage_size_bytes{namespace="vault",pod="vault-0"}: 1000x36
 
-  - name: a large disk is nearly full, and has room
+  - name: a large disk is nearly full, but has enough free space
     alert: VaultDiskFilling
     series:
       vaultproof_storage_free_bytes{namespace="vault",pod="vault-0"}: 3e9x36
@@ -353,7 +353,7 @@ cases:
     alert: VaultNotReady
     series: {'vaultproof_ready{namespace="vault",pod="vault-0"}': 1x3 0x30}
     fires: 6m
-  - name: a pod takes its time
+  - name: a pod becomes ready slowly
     alert: VaultNotReady
     series: {'vaultproof_ready{namespace="vault",pod="vault-0"}': 1x3 0x15 1x15}
 
@@ -361,7 +361,7 @@ cases:
     alert: VaultSlowUnseal
     series: {'vaultproof_last_unseal_seconds{namespace="vault",pod="vault-0"}': 0.4x3 42x30}
     fires: 6m
-  - name: a hold was taken away
+  - name: a hold was released
     alert: VaultSlowUnseal
     series:
       vaultproof_last_unseal_seconds{namespace="vault",pod="vault-0"}: 0.4x10 42x30

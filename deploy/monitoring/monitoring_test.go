@@ -30,7 +30,7 @@ func TestPrometheusRuleIsMadeFromTheRules(t *testing.T) {
 		}
 		have, err := FS.ReadFile(name)
 		if err != nil || !bytes.Equal(have, want) {
-			t.Errorf("%s is not what %s says (error %v): run go generate ./deploy/monitoring", name, RulesFile, err)
+			t.Errorf("%s differs from %s (error %v): run go generate ./deploy/monitoring", name, RulesFile, err)
 		}
 	}
 }
@@ -62,7 +62,7 @@ func TestPrometheusRuleHasTheFormOfTheOperator(t *testing.T) {
 	for _, g := range rule.Spec.Groups {
 		for _, r := range g.Rules {
 			if !strings.HasPrefix(r.Alert, "Vault") || r.Annotations["summary"] == "" || r.Annotations["action"] == "" {
-				t.Errorf("alert %q says too little: %v", r.Alert, r.Annotations)
+				t.Errorf("alert %q has incomplete annotations: %v", r.Alert, r.Annotations)
 			}
 			if s := r.Labels["severity"]; s != "page" && s != "ticket" {
 				t.Errorf("alert %s has severity %q, want page or ticket", r.Alert, s)

@@ -217,7 +217,7 @@ func TestValues(t *testing.T) {
 	}
 	for name := range all {
 		if strings.Contains(name, "values") {
-			t.Errorf("%s is applied, and is for kustomize alone", name)
+			t.Errorf("%s is applied, but is only an input for kustomize", name)
 		}
 	}
 }

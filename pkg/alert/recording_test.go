@@ -95,7 +95,7 @@ func TestBlind(t *testing.T) {
 func TestReadingARecording(t *testing.T) {
 	const line = `{"at":"2026-01-01T00:00:00Z","job":"vault-sidecar","pod":"vault-0","up":true,"samples":{"a":1}}` + "\n"
 	for name, c := range map[string]struct{ text, want string }{
-		"whole":                 {line + line, ""},
+		"complete":              {line + line, ""},
 		"cut short at its end":  {line + line[:30], ""},
 		"broken in the middle":  {line[:30] + "\n" + line, "line 1 is not a valid scrape"},
 		"no series of ours":     {strings.Replace(line, `"a"`, `"a{"`, 1), "line 1: series a{"},

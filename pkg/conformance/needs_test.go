@@ -21,7 +21,7 @@ var whole = target.Traits{
 }
 
 func TestNeeds(t *testing.T) {
-	unknown := func(trait string) map[string]string { return map[string]string{trait: "nobody may look"} }
+	unknown := func(trait string) map[string]string { return map[string]string{trait: "permission denied"} }
 	for need, c := range map[Need]struct {
 		lack   func(*target.Traits)
 		want   string // part of the reason
@@ -139,8 +139,8 @@ func TestInapplicableChecksAreNotRequired(t *testing.T) {
 // Unlike a skipped check, one that reports itself as not applicable leaves no gap.
 func TestACheckCanReportItselfNotApplicable(t *testing.T) {
 	for want, verdict := range map[report.Verdict]func(*Case) error{
-		report.Certified:           func(r *Case) error { return r.NotApplicable("nobody is told") },
-		report.VerdictInconclusive: func(r *Case) error { return r.Skip("nobody is told") },
+		report.Certified:           func(r *Case) error { return r.NotApplicable("nothing is notified") },
+		report.VerdictInconclusive: func(r *Case) error { return r.Skip("nothing is notified") },
 	} {
 		withCatalogue(t, checksNamed("ACT-01", "OPS-19")...)
 		catalogue[0].body = passes
@@ -154,7 +154,7 @@ func TestACheckCanReportItselfNotApplicable(t *testing.T) {
 			t.Errorf("%s (%v), want %s", got, err, want)
 		}
 		r, err := report.Load(s.dir)
-		if err != nil || !strings.Contains(strings.Join(r.Reasons, " "), "nobody is told") {
+		if err != nil || !strings.Contains(strings.Join(r.Reasons, " "), "nothing is notified") {
 			t.Errorf("the reasons are %q (%v), want that of OPS-19 among them", r.Reasons, err)
 		}
 	}

@@ -56,7 +56,7 @@ func TestAFailedRehearsalBlocksAllDisruptions(t *testing.T) {
 }
 
 func TestAPassedOrSkippedRehearsalBlocksNothing(t *testing.T) {
-	for _, err := range []error{nil, skipped{"nobody is known to unseal its pods"}} {
+	for _, err := range []error{nil, skipped{"no unsealer was found"}} {
 		s, fault := judged(t, err)
 		s.mustEnd(t, "BOOT-04", report.Passed, "")
 		if err := s.heldBack(fault); err != nil {

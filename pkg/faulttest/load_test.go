@@ -28,7 +28,7 @@ func TestLostWritesAreReported(t *testing.T) {
 		}
 		again, err := l.Stop(t.Context())
 		if err != nil || len(again.Lost) != 1 {
-			t.Errorf("asked again: %s (%v), want the same", again, err)
+			t.Errorf("second call: %s (%v), want the same", again, err)
 		}
 	})
 }

@@ -31,18 +31,18 @@ func TestGone(t *testing.T) {
 		ops  []Op
 		want string
 	}{
-		"alive":                            {[]Op{issued(0, 1, 100), on(Use, 10, 11, OK)}, ""},
-		"denied while it lasts":            {[]Op{issued(0, 1, 100), denied(10, 11)}, gone + " at 00:00:00.011, 89ms before its expiry: bad token"},
-		"denied once it expired":           {[]Op{issued(0, 1, 100), denied(99, 101)}, ""},
-		"denied, renewed before":           {[]Op{issued(0, 1, 100), renewed(50, 51, 150, OK), denied(110, 111)}, gone},
-		"a renewal in doubt is ignored":    {[]Op{issued(0, 1, 100), renewed(50, 51, 150, Unknown), denied(110, 111)}, ""},
-		"a lookup leaves the expiry alone": {[]Op{issued(0, 1, 100), on(Use, 10, 11, OK), denied(20, 21)}, gone},
-		"denied after a revoke":            {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), denied(10, 11)}, ""},
-		"denied during a revoke":           {[]Op{issued(0, 1, 100), on(Revoke, 10, 20, Unknown), denied(9, 11)}, ""},
-		"denied before a revoke":           {[]Op{issued(0, 1, 100), denied(10, 11), on(Revoke, 20, 21, OK)}, gone},
-		"failed, but not denied":           {[]Op{issued(0, 1, 100), on(Use, 10, 11, Fail)}, ""},
-		"never acknowledged":               {[]Op{on(Issue, 0, 1, Unknown), denied(10, 11)}, ""},
-		"denied while being issued":        {[]Op{issued(0, 5, 100), denied(1, 6)}, ""},
+		"alive":                               {[]Op{issued(0, 1, 100), on(Use, 10, 11, OK)}, ""},
+		"denied while it lasts":               {[]Op{issued(0, 1, 100), denied(10, 11)}, gone + " at 00:00:00.011, 89ms before its expiry: bad token"},
+		"denied once it expired":              {[]Op{issued(0, 1, 100), denied(99, 101)}, ""},
+		"denied, renewed before":              {[]Op{issued(0, 1, 100), renewed(50, 51, 150, OK), denied(110, 111)}, gone},
+		"a renewal in doubt is ignored":       {[]Op{issued(0, 1, 100), renewed(50, 51, 150, Unknown), denied(110, 111)}, ""},
+		"a lookup does not extend the expiry": {[]Op{issued(0, 1, 100), on(Use, 10, 11, OK), denied(20, 21)}, gone},
+		"denied after a revoke":               {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), denied(10, 11)}, ""},
+		"denied during a revoke":              {[]Op{issued(0, 1, 100), on(Revoke, 10, 20, Unknown), denied(9, 11)}, ""},
+		"denied before a revoke":              {[]Op{issued(0, 1, 100), denied(10, 11), on(Revoke, 20, 21, OK)}, gone},
+		"failed, but not denied":              {[]Op{issued(0, 1, 100), on(Use, 10, 11, Fail)}, ""},
+		"never acknowledged":                  {[]Op{on(Issue, 0, 1, Unknown), denied(10, 11)}, ""},
+		"denied while being issued":           {[]Op{issued(0, 5, 100), denied(1, 6)}, ""},
 	} {
 		checkFinding(t, name, Gone(c.ops), c.want)
 	}
@@ -56,7 +56,7 @@ func TestUndead(t *testing.T) {
 	}{
 		"revoked":                 {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), denied(10, 11)}, ""},
 		"lives on":                {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 10, 11, OK)}, undead},
-		"asked while revoked":     {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 6, 11, OK)}, ""},
+		"used during revocation":  {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 6, 11, OK)}, ""},
 		"a revoke in doubt":       {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, Unknown), on(Use, 10, 11, OK)}, ""},
 		"a revoke that failed":    {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, Fail), on(Use, 10, 11, OK)}, ""},
 		"no answer after revoked": {[]Op{issued(0, 1, 100), on(Revoke, 5, 6, OK), on(Use, 10, 11, Unknown)}, ""},

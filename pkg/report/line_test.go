@@ -15,7 +15,7 @@ func TestLine(t *testing.T) {
 		"  ✕ ISO-07        2 s  failed: found (token redacted)":                  {ID: "ISO-07", Status: Failed, Seconds: 2, Reason: "found hvs.CAESIHp3Zr9kQ2mXw7Lc1TnVb8sYd5Gf"},
 	} {
 		if got := Line(c); got != want {
-			t.Errorf("it says\n%q, want\n%q", got, want)
+			t.Errorf("got\n%q, want\n%q", got, want)
 		}
 	}
 }

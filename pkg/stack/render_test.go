@@ -157,8 +157,8 @@ func TestPodIsRestricted(t *testing.T) {
 		t.Error(err)
 	}
 	for name, breakIt := range map[string]func(*corev1.PodSpec){
-		"root":          func(p *corev1.PodSpec) { p.SecurityContext.RunAsUser = pointer(int64(0)) },
-		"writable root": func(p *corev1.PodSpec) { p.Containers[1].SecurityContext.ReadOnlyRootFilesystem = pointer(false) },
+		"root":          func(p *corev1.PodSpec) { p.SecurityContext.RunAsUser = new(int64(0)) },
+		"writable root": func(p *corev1.PodSpec) { p.Containers[1].SecurityContext.ReadOnlyRootFilesystem = new(false) },
 		"capability": func(p *corev1.PodSpec) {
 			p.Containers[0].SecurityContext.Capabilities.Add = []corev1.Capability{"IPC_LOCK"}
 		},

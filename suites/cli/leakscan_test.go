@@ -17,7 +17,7 @@ func TestEvaluateScan(t *testing.T) {
 	share := leak.Finding{Place: "the log of vault/vault-0/vault", Needle: "unseal-share-0", Encoding: "hex"}
 	unread := leak.Finding{Place: "x", Encoding: "gzip expands to more than 1 bytes"}
 	gone := leak.Place{Name: "Kubernetes objects", Unseen: "secrets: forbidden"}
-	noDisks := leak.Place{Name: places.DisksPlace, Unseen: "nobody gives access"}
+	noDisks := leak.Place{Name: places.DisksPlace, Unseen: "access is not granted"}
 	for name, c := range map[string]struct {
 		report leak.Report
 		err    error
@@ -31,7 +31,7 @@ func TestEvaluateScan(t *testing.T) {
 		"no control":           {leak.Report{Places: []leak.Place{searched}}, places.ErrControl, true, 2, "did not find its positive control"},
 		"a place not searched": {leak.Report{Places: []leak.Place{searched, gone}}, nil, true, 2, "Kubernetes objects: secrets: forbidden"},
 		"a part not read":      {leak.Report{Places: []leak.Place{searched}, Findings: []leak.Finding{unread}}, nil, true, 2, "could not be read completely (items: 1)"},
-		"disks wanted":         {leak.Report{Places: []leak.Place{searched, noDisks}}, nil, true, 2, "nobody gives access"},
+		"disks wanted":         {leak.Report{Places: []leak.Place{searched, noDisks}}, nil, true, 2, "access is not granted"},
 		"disks left out":       {leak.Report{Places: []leak.Place{searched, noDisks}}, nil, false, 0, ""},
 		"nothing":              {leak.Report{}, nil, true, 2, "no data to search"},
 	} {
@@ -49,13 +49,13 @@ func TestScanIsPrinted(t *testing.T) {
 	var out bytes.Buffer
 	share := leak.Finding{Place: "the log of vault/vault-0/vault", Needle: "unseal-share-0", Encoding: "hex", Within: "gzip", Offset: 5}
 	err := printScan(&out, leak.Report{Needles: 8, Findings: []leak.Finding{share, share, {Place: "y", Encoding: "zip nests too deep"}}, Places: []leak.Place{
-		{Name: "container logs", Bytes: 2_500_000, Control: true}, {Name: "disks of the nodes", Unseen: "nobody gives access"},
+		{Name: "container logs", Bytes: 2_500_000, Control: true}, {Name: "disks of the nodes", Unseen: "access is not granted"},
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"container logs      2.5  found           completely\n", "disks of the nodes  0.0  none            incomplete: nobody gives access\n",
+		"container logs      2.5  found           completely\n", "disks of the nodes  0.0  none            incomplete: access is not granted\n",
 		"FOUND unseal-share-0 (hex) in gzip at byte 5 of the log of vault/vault-0/vault\n", "NOT READ zip nests too deep", "8 secrets in all encodings: 2.5 MB",
 	} {
 		if strings.Count(out.String(), want) != 1 {

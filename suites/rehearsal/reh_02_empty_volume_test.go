@@ -54,7 +54,7 @@ func TestRetainedVolumeIsReported(t *testing.T) {
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/api/v1/persistentvolumes/pvc-1" {
-				t.Errorf("asked for %s", r.URL)
+				t.Errorf("unexpected request for %s", r.URL)
 			}
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(c.code)

@@ -20,13 +20,13 @@ func TestLeadershipRotates(t *testing.T) {
 		"back and forth":   {[]string{"b", "a"}, []string{"a", "b"}, 2, ""},
 		"one reelection":   {[]string{"a", "b"}, []string{"a", "b"}, 2, ""},
 		"no takeover":      {[]string{"a", "a"}, []string{"a"}, 2, "no other pod took over"},
-		"nobody is active": {[]string{"b", ""}, []string{"a", "b"}, 2, "nobody is active"},
+		"no pod is active": {[]string{"b", ""}, []string{"a", "b"}, 2, "no pod is active"},
 	} {
 		moves := 0
 		led, err := round("a", 3, func(string) (string, error) {
 			next := c.next[moves]
 			if moves++; next == "" {
-				return "", errors.New("nobody is active")
+				return "", errors.New("no pod is active")
 			}
 			return next, nil
 		})

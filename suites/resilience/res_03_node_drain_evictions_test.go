@@ -111,7 +111,7 @@ func TestAnEvictionMustWaitUntilTheFirstPodIsUnsealed(t *testing.T) {
 		t.Errorf("back elsewhere: %t, %v", back, err)
 	}
 	if back, err := d.admittedInTime("vault-1", 1, state(true, false, errors.New("EOF"))); back || err != nil {
-		t.Errorf("Ready and silent: %t, %v; want it asked again", back, err)
+		t.Errorf("Ready but unresponsive: %t, %v; want a retry", back, err)
 	}
 	for name, states := range map[string][]target.PodState{
 		"gone": nil, "not Ready": state(false, false, nil), "Ready and sealed": state(true, true, nil),

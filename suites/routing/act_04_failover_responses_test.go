@@ -75,14 +75,14 @@ func TestBudgetsKept(t *testing.T) {
 		faults []report.Fault
 		want   string
 	}{
-		"not judged":                {[]report.Fault{starved}, "but the timing is unreliable"},
-		"another one is not judged": {[]report.Fault{starved, fault("RES-01#4", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#4"},
-		"kept":                      {[]report.Fault{fault("RES-01#1", 2500, 2500)}, ""},
-		"no budget":                 {[]report.Fault{fault("ACT-08#1", 60000, 0)}, ""},
-		"over":                      {[]report.Fault{fault("RES-01#1", 100, 2500), fault("RES-01#2", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#2"},
+		"not evaluated":                {[]report.Fault{starved}, "but the timing is unreliable"},
+		"another one is not evaluated": {[]report.Fault{starved, fault("RES-01#4", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#4"},
+		"kept":                         {[]report.Fault{fault("RES-01#1", 2500, 2500)}, ""},
+		"no budget":                    {[]report.Fault{fault("ACT-08#1", 60000, 0)}, ""},
+		"over":                         {[]report.Fault{fault("RES-01#1", 100, 2500), fault("RES-01#2", 2600, 2500)}, "Vault was unavailable for 2600 ms after RES-01#2"},
 	} {
 		err := mismatch(t, c.faults, meetTheirBudgets(&conformance.Case{}, target.Traits{}))
-		if err != nil && conformance.IsFailure(err) == (name == "not judged") {
+		if err != nil && conformance.IsFailure(err) == (name == "not evaluated") {
 			t.Errorf("%s: %v, want only an unreliable timing to be inconclusive", name, err)
 		}
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {

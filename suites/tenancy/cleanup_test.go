@@ -19,7 +19,7 @@ func TestOnlyOurTenantsAreSweptFromVault(t *testing.T) {
 	mount, path := a.Mount, b.KV
 	auths, engines := tenantMounts([]tenancy.Tenant{a, b}, []string{"token", mount, "tenant-a", "tenant-vaultproof-ab"}, []string{"secret", path, "tenant-a-kv", "sys"})
 	if !slices.Equal(auths, []string{mount}) || !slices.Equal(engines, []string{path}) {
-		t.Errorf("auth methods %v and engines %v, want %s and %s alone", auths, engines, mount, path)
+		t.Errorf("auth methods %v and engines %v, want only %s and %s", auths, engines, mount, path)
 	}
 }
 

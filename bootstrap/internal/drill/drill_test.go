@@ -145,7 +145,7 @@ func TestRestoredVaultReachesNoDatabase(t *testing.T) {
 		c, err := v.As(s.root)
 		must(t, err)
 		if err := ask(c); err == nil || !strings.Contains(err.Error(), "operation not permitted") {
-			t.Errorf("the restored Vault was asked to connect: error %v, want that it is not permitted", err)
+			t.Errorf("the restored Vault tried to connect: error %v, want that it is not permitted", err)
 		}
 	}
 	must(t, d.run(t.Context()))

@@ -103,12 +103,12 @@ spec:
                 fi
                 rm -f bootstrap/rebuild && sync || exit 1
               fi
-              # Where Vault unpacks an uploaded snapshot. One that was cut short leaves its file.
-              # Not worth an exit: a Vault on a full disk must start all the same.
+              # Vault unpacks uploaded snapshots here, and an interrupted upload leaves a file.
+              # Errors are ignored, because Vault must start even on a full disk.
               rm -rf tmp; mkdir tmp
-              # Vault registers itself before it listens: the sidecar must be there to hear it.
-              # It must have put down its certificate too, without which Vault would end: for
-              # that there is no limit but a stop of the pod, which a shell would not hear of.
+              # Vault registers before it listens, so wait for the sidecar's listener. Vault exits
+              # without the sidecar's certificate, so wait for that until the pod stops. The trap is
+              # required because a shell that is PID 1 ignores SIGTERM.
               if [ "$KUBERNETES_SERVICE_HOST" = 127.0.0.1 ]; then
                 trap 'exit 143' TERM
                 until [ -s /var/run/secrets/kubernetes.io/serviceaccount/ca.crt ]; do sleep 0.1; done
@@ -120,23 +120,18 @@ spec:
               fi
               # A core dump would hold the keys.
               ulimit -c 0 || exit 1
-              # On SIGHUP Vault reads its certificate anew, and opens its audit file by its
-              # name again; it has no other way to be told, and nobody outside of this
-              # container can send one. So this watches both, for as long as there is Vault,
-              # whose process is the one that this shell becomes:
-              # - What Vault starts with is remembered before Vault reads it, so no change is
-              #   missed. The kubelet replaces certificate and key in one step.
-              # - The audit file is put aside at 64 MiB, and four old ones are kept. Vault
-              #   writes on to the renamed file until it is told, so no record is lost. What
-              #   goes to the container's log is rotated by the kubelet.
-              # A signal that comes before Vault listens for it is ignored, and nothing is
-              # lost: Vault has read and opened nothing yet.
-              # It also ends a Vault that hangs in the shutdown of raft, as a leader may that
-              # was once cut off for some seconds (hashicorp/raft#612). After sys/seal the
-              # sidecar notices that, and writes "hung". After SIGTERM Vault has closed port
-              # 8200 (2008 in hexadecimal), and gets ten more seconds. SIGQUIT leaves Vault's
-              # goroutines in the log.
-              # Not with two dollar signs: Kubernetes would make one of them.
+              # This shell becomes Vault, and a background loop supervises it. Only SIGHUP makes
+              # Vault reload its certificate and reopen its audit file, and only a process in this
+              # container can send it. Vault ignores an early SIGHUP, which is harmless.
+              # - The certificate is read before Vault starts, so no change is missed. The kubelet
+              #   replaces the certificate and the key atomically.
+              # - The audit file is rotated at 64 MiB, and four old files are kept. Vault writes to
+              #   the renamed file until the signal, so no record is lost.
+              # - A leader that was once partitioned can hang while Raft shuts down
+              #   (hashicorp/raft#612). After sys/seal, the sidecar detects that and writes "hung".
+              #   After SIGTERM, Vault gets ten seconds once it has closed port 8200 (2008 in
+              #   hexadecimal). SIGQUIT logs Vault's goroutines.
+              # Kubernetes would replace two consecutive dollar signs with one.
               vault=${$}
               trap '' HUP
               served=$(cat /vault/tls/tls.crt) || exit 1

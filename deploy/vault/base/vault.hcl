@@ -1,31 +1,31 @@
-# No browser interface: less to attack, and the API does all of it.
+# The UI adds attack surface, and the API provides all of its functions.
 ui = false
 
-# Vault asks for an explicit choice with raft. Locking memory would need CAP_IPC_LOCK,
-# which Pod Security "restricted" forbids; the nodes must run without swap instead.
+# Raft requires an explicit setting. Locking memory needs CAP_IPC_LOCK, which the restricted Pod
+# Security Standard forbids, so the nodes must run without swap.
 disable_mlock = true
 
-# A failure must be readable by a machine; debug and trace may print request contents.
+# Machine-readable logs. The levels debug and trace can log the contents of requests.
 log_format = "json"
 log_level  = "info"
 
-# Short leases by default: a leaked token dies soon, whoever needs longer renews.
+# Short leases limit the use of a leaked token. Clients that need more time renew.
 default_lease_ttl = "1h"
 max_lease_ttl     = "768h"
 
-# Both would let a token with wide rights see storage as it is.
+# Both would let a privileged token read internal data directly.
 raw_storage_endpoint   = false
 introspection_endpoint = false
 
-# Every answer says which pod gave it, so that a client can prove who served it.
+# Each response names the pod that served it, which lets a client verify the routing.
 enable_response_header_hostname     = true
 enable_response_header_raft_node_id = true
 
-# VAULT_API_ADDR, VAULT_CLUSTER_ADDR and VAULT_RAFT_NODE_ID of the pod give the
-# addresses and the node's name: each pod has its own, this file is shared.
+# All pods share this file, so each gets its addresses and node ID from VAULT_API_ADDR,
+# VAULT_CLUSTER_ADDR and VAULT_RAFT_NODE_ID.
 
 listener "tcp" {
-  # IPv4 only, loopback included: the same listener, the same TLS.
+  # IPv4 only. Loopback connections use the same listener, and so the same TLS settings.
   address         = "0.0.0.0:8200"
   cluster_address = "0.0.0.0:8201"
 
@@ -33,11 +33,11 @@ listener "tcp" {
   tls_key_file    = "/vault/tls/tls.key"
   tls_min_version = "tls12"
 
-  # By default a request has 30 s to arrive in full, which cuts the upload of a large
-  # snapshot in two. This is all the time that a restore has. Headers still have 10 s.
+  # The default of 30 s would interrupt the upload of a large snapshot, so this limits the duration
+  # of a restore. The timeout for headers remains 10 s.
   http_read_timeout = "30m"
 
-  # Metrics, profiles and requests in flight only with a token.
+  # Metrics, profiles and in-flight requests require a token.
   telemetry {
     unauthenticated_metrics_access = false
   }
@@ -48,7 +48,7 @@ listener "tcp" {
     unauthenticated_in_flight_requests_access = false
   }
 
-  # A browser that was here once never tries plain HTTP again (one year).
+  # HSTS: browsers do not fall back to plain HTTP for one year.
   custom_response_headers {
     "default" = {
       "Strict-Transport-Security" = ["max-age=31536000; includeSubDomains"]
@@ -59,12 +59,12 @@ listener "tcp" {
 storage "raft" {
   path = "/vault/data"
 
-  # Raft's own timeouts (1 s heartbeat and election) instead of five times as much:
-  # a dead active pod is noticed in 1 to 2 s.
+  # The default multiplies Raft's timeouts (1 s for heartbeat and election) by five. With 1, a
+  # failed active pod is detected in 1 to 2 s.
   performance_multiplier = "1"
 
-  # Every pod knows all three: whoever starts first is found by the others.
-  # The certificate must be for the name that was dialled; nothing is skipped.
+  # Every pod lists all three, so they can start in any order. The certificate is verified for the
+  # name that was dialed.
   retry_join {
     leader_api_addr       = "https://vault-0.vault-internal:8200"
     leader_ca_cert_file   = "/vault/tls/ca.crt"
@@ -82,11 +82,11 @@ storage "raft" {
   }
 }
 
-# Publishes active, sealed and initialised as labels of the pod; vault-active selects by them.
+# Publishes Vault's state as pod labels, by which the Service vault-active selects the active pod.
 service_registration "kubernetes" {}
 
 telemetry {
   prometheus_retention_time = "1h"
-  # The pod's name is a label of the scrape already.
+  # The scrape already adds the pod name as a label.
   disable_hostname = true
 }

@@ -56,12 +56,12 @@ func TestJudgeDetectsWrongLogins(t *testing.T) {
 		t.Errorf("a correct trial: %v", err)
 	}
 	for want, mutate := range map[string]func(*Trial){
-		"somebody got a token": func(b *Trial) { b.Logins[1].Status = http.StatusOK },
-		"an admin got status":  func(b *Trial) { b.Logins[0].Status = http.StatusForbidden },
-		"want only admin":      func(b *Trial) { b.Logins[0].Policies = []string{"admin", "default"} },
-		"did not respond":      func(b *Trial) { b.Logins[1].Status = 0 },
-		"prove nothing":        func(b *Trial) { b.Logins = b.Logins[1:] },
-		"no verdict got":       func(b *Trial) { b.Logins[2].What, b.Logins[2].Verdict = "no verdict", "" },
+		"an outsider got a token": func(b *Trial) { b.Logins[1].Status = http.StatusOK },
+		"an admin got status":     func(b *Trial) { b.Logins[0].Status = http.StatusForbidden },
+		"want only admin":         func(b *Trial) { b.Logins[0].Policies = []string{"admin", "default"} },
+		"did not respond":         func(b *Trial) { b.Logins[1].Status = 0 },
+		"prove nothing":           func(b *Trial) { b.Logins = b.Logins[1:] },
+		"no verdict got":          func(b *Trial) { b.Logins[2].What, b.Logins[2].Verdict = "no verdict", "" },
 	} {
 		broken := good()
 		mutate(&broken)

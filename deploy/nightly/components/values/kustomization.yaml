@@ -9,7 +9,7 @@ configMapGenerator:
     options:
       disableNameSuffixHash: true
       annotations:
-        config.kubernetes.io/local-config: "true" # for kustomize alone, and not applied
+        config.kubernetes.io/local-config: "true" # input for kustomize, not applied
 replacements:
   - source: {kind: ConfigMap, name: vaultproof-nightly-values, fieldPath: data.SCHEDULE}
     targets:

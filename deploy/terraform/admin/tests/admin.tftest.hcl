@@ -1,5 +1,4 @@
-# What the module makes of its input, without a Vault. The messages say what a module that
-# fails would do.
+# Tests the module with a mock provider.
 mock_provider "vault" {}
 
 variables {
@@ -11,15 +10,15 @@ run "who_is_an_admin" {
 
   assert {
     condition     = jsondecode(vault_generic_endpoint.role.data_json).type == "iam" && !jsondecode(vault_generic_endpoint.role.data_json).allow_gce_inference
-    error_message = "A machine can log in as an admin, and so can whoever is on it."
+    error_message = "The role admits VMs, and so anyone with access to them."
   }
   assert {
     condition     = jsondecode(vault_generic_endpoint.role.data_json).bound_service_accounts == ["vault-admin@example.iam.gserviceaccount.com"]
-    error_message = "Other accounts than those listed are admins."
+    error_message = "The role admits accounts other than the listed ones."
   }
   assert {
     condition     = !can(jsondecode(vault_generic_endpoint.role.data_json).bound_projects)
-    error_message = "A whole project is let in, whoever makes accounts in it."
+    error_message = "The role admits every service account of a project."
   }
 }
 
@@ -28,11 +27,11 @@ run "for_how_long" {
 
   assert {
     condition     = jsondecode(vault_generic_endpoint.role.data_json).max_jwt_exp <= 900
-    error_message = "A signed JWT is good for longer than 15 minutes: it is a password."
+    error_message = "A signed JWT is accepted for longer than 15 minutes."
   }
   assert {
     condition     = jsondecode(vault_generic_endpoint.role.data_json).token_explicit_max_ttl == 3600 && jsondecode(vault_generic_endpoint.role.data_json).token_period == 0
-    error_message = "An admin's token can be renewed for ever."
+    error_message = "An admin token can be renewed indefinitely."
   }
 }
 
@@ -41,11 +40,11 @@ run "no_credentials" {
 
   assert {
     condition     = toset(keys(jsondecode(vault_generic_endpoint.config.data_json))) == toset(["custom_endpoint", "iam_alias"])
-    error_message = "More than the alias and the addresses is written: credentials would be in the state."
+    error_message = "The configuration has fields other than the alias and the endpoints, so the state could contain credentials."
   }
   assert {
     condition     = toset(values(jsondecode(vault_generic_endpoint.config.data_json).custom_endpoint)) == toset([""])
-    error_message = "An address that somebody set past Terraform is neither seen nor taken back."
+    error_message = "An endpoint that was set outside Terraform is not detected and reverted."
   }
 }
 
@@ -56,7 +55,7 @@ run "a_restricted_network" {
   }
   assert {
     condition     = jsondecode(vault_generic_endpoint.config.data_json).custom_endpoint.iam == "https://restricted.googleapis.com"
-    error_message = "The addresses of Google's services are not those that were asked for."
+    error_message = "The custom endpoints differ from the configured ones."
   }
 }
 

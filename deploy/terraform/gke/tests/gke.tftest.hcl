@@ -1,5 +1,4 @@
-# What the module makes of its input, without Google. The provider's schema is needed, which
-# only its registry has.
+# Tests the module with a mock provider, which still requires the real provider's schema.
 mock_provider "google" {
   mock_data "google_project" {
     defaults = { number = "123456789" }
@@ -48,11 +47,11 @@ run "disks_are_within_a_new_projects_quota" {
   }
   assert {
     condition     = google_container_cluster.vault.node_config[0].disk_type == "pd-standard"
-    error_message = "The first pool takes SSD, for minutes."
+    error_message = "The temporary default pool uses SSD quota."
   }
 }
 
-run "the_api_server_is_behind_iam_or_nothing" {
+run "the_api_server_is_private_by_default" {
   command = plan
   variables {
     authorized_networks = {}
@@ -60,7 +59,7 @@ run "the_api_server_is_behind_iam_or_nothing" {
 
   assert {
     condition     = !google_container_cluster.vault.control_plane_endpoints_config[0].dns_endpoint_config[0].allow_external_traffic && length(google_container_cluster.vault.master_authorized_networks_config[0].cidr_blocks) == 0
-    error_message = "The API server is reached from outside, and nobody asked for it."
+    error_message = "The API server is public by default."
   }
 }
 
@@ -73,7 +72,7 @@ run "nothing_is_deleted_by_mistake" {
   }
 }
 
-run "an_evaluation_can_end" {
+run "an_evaluation_can_be_destroyed" {
   command = plan
   variables {
     protected = false
@@ -81,7 +80,7 @@ run "an_evaluation_can_end" {
 
   assert {
     condition     = !google_container_cluster.vault.deletion_protection && !anytrue([for secret in google_secret_manager_secret.custody : secret.deletion_protection]) && google_storage_bucket.snapshots.force_destroy
-    error_message = "Terraform could not delete all of it."
+    error_message = "Terraform cannot delete all resources."
   }
 }
 
@@ -93,11 +92,11 @@ run "upgrades_come_after_the_nightly_run" {
 
   assert {
     condition     = google_container_cluster.vault.maintenance_policy[0].recurring_window[0].start_time == "2026-01-05T08:00:00Z" && google_container_cluster.vault.maintenance_policy[0].recurring_window[0].end_time == "2026-01-05T14:00:00Z"
-    error_message = "GKE replaces nodes at another time than from 08:00 to 14:00 UTC."
+    error_message = "The maintenance window is not 08:00 to 14:00 UTC."
   }
 }
 
-run "upgrades_in_the_midst_of_the_nightly_run" {
+run "upgrades_during_the_nightly_run" {
   command = plan
   variables {
     nightly           = true
@@ -118,7 +117,7 @@ run "upgrades_at_night_without_a_nightly_run" {
   }
 }
 
-run "a_time_that_is_none" {
+run "an_invalid_time" {
   command = plan
   variables {
     maintenance_start = "8am"
@@ -131,7 +130,7 @@ run "nodes_take_images_from_the_project" {
 
   assert {
     condition     = google_project_iam_member.images.role == "roles/artifactregistry.reader" && google_project_iam_member.images.project == var.project
-    error_message = "Nodes cannot read the project's own registry, and reach no other."
+    error_message = "Nodes cannot pull from the project's registry, the only one that they can reach."
   }
 }
 
@@ -140,7 +139,7 @@ run "google_is_reached_at_the_addresses_that_are_open" {
 
   assert {
     condition     = google_dns_record_set.googleapis["private.googleapis.com."].rrdatas == tolist([for i in range(4) : cidrhost("199.36.153.8/30", i)]) && google_dns_record_set.googleapis["*.googleapis.com."].rrdatas == tolist(["private.googleapis.com."])
-    error_message = "Secret Manager's name leads elsewhere than to 199.36.153.8/30, which is all that Vault's network policy opens."
+    error_message = "Secret Manager does not resolve to 199.36.153.8/30, the only range that Vault's network policy allows."
   }
 }
 
@@ -149,19 +148,19 @@ run "custody" {
 
   assert {
     condition     = length(google_secret_manager_secret.custody) == 10 && !contains(keys(google_secret_manager_secret.custody), "vault-init-claim")
-    error_message = "The secrets are not those that the sidecar keeps; or the claim is made here, and two Vaults may initialise."
+    error_message = "The secrets differ from those of the sidecar, or include the init claim, which would let two Vaults initialize."
   }
   assert {
     condition     = keys(google_secret_manager_secret_iam_member.vault) == keys(google_secret_manager_secret.custody)
-    error_message = "A secret has no right of its own for Vault."
+    error_message = "A secret lacks an IAM binding for Vault."
   }
   assert {
     condition     = google_project_iam_custom_role.maker.permissions == toset(["secretmanager.secrets.create"])
-    error_message = "Vault's pods can do more to the project's secrets than make one."
+    error_message = "Vault has project-level permissions other than creating secrets."
   }
   assert {
     condition     = toset([for log in google_project_iam_audit_config.secrets["secretmanager.googleapis.com"].audit_log_config : log.log_type]) == toset(["ADMIN_READ", "DATA_READ", "DATA_WRITE"])
-    error_message = "Reads of a share are not logged."
+    error_message = "Reads of unseal keys are not logged."
   }
   assert {
     condition     = contains([for log in google_project_iam_audit_config.secrets["container.googleapis.com"].audit_log_config : log.log_type], "DATA_READ")
@@ -178,20 +177,20 @@ run "snapshots" {
   }
   assert {
     condition     = google_storage_bucket.snapshots.soft_delete_policy[0].retention_duration_seconds >= 604800
-    error_message = "Whoever takes the sidecar's place can delete every snapshot for good."
+    error_message = "An attacker with the sidecar's identity can permanently delete every snapshot."
   }
   assert {
     condition     = google_storage_bucket_iam_member.snapshots.role == "roles/storage.objectUser"
-    error_message = "Vault's pods can do more to the bucket than use its objects."
+    error_message = "Vault has permissions on the bucket other than those for objects."
   }
 }
 
-run "nobody_else_unasked" {
+run "no_optional_permissions_by_default" {
   command = plan
 
   assert {
     condition     = length(google_service_account_iam_member.admins) == 0 && length(google_project_iam_member.nightly) == 0
-    error_message = "Rights are given that nobody asked for."
+    error_message = "Optional permissions are granted by default."
   }
 }
 
@@ -204,7 +203,7 @@ run "admins_and_nightly_runs" {
 
   assert {
     condition     = google_service_account_iam_member.admins["alice-admin@example.iam.gserviceaccount.com"].role == "roles/iam.serviceAccountViewer"
-    error_message = "Vault cannot verify the JWT of an admin, or can do more than that."
+    error_message = "Vault cannot verify an admin's JWT, or has additional permissions."
   }
   assert {
     condition     = google_project_iam_member.nightly[0].role == "roles/secretmanager.viewer"
@@ -249,15 +248,15 @@ run "open_to_the_world" {
 }
 
 # Google keeps the id of a deleted role for weeks.
-run "roles_have_ids_of_their_own" {
+run "role_ids_are_unique" {
   assert {
     condition     = can(regex("^vault_keeper_[0-9]{14}$", google_project_iam_custom_role.keeper.role_id)) && can(regex("^vault_maker_[0-9]{14}$", google_project_iam_custom_role.maker.role_id))
-    error_message = "A cluster that is made after another one was deleted cannot have its roles: ${google_project_iam_custom_role.keeper.role_id}"
+    error_message = "A recreated cluster would reuse a reserved role ID: ${google_project_iam_custom_role.keeper.role_id}"
   }
 }
 
-# With other ids the roles would be made anew, and Vault be without its rights meanwhile.
-run "and_keep_them" {
+# New IDs would recreate the roles, and Vault would lose its permissions in the meantime.
+run "role_ids_are_stable" {
   command = plan
 
   assert {

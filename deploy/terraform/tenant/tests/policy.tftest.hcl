@@ -1,4 +1,4 @@
-# What the policies of a tenant let through.
+# Tests what a tenant's policies allow.
 mock_provider "vault" {}
 
 variables {
@@ -24,23 +24,23 @@ run "paths_of_the_workload" {
         "auth/token/lookup-self", "auth/token/renew-self", "auth/token/revoke-self", "sys/leases/renew", "sys/leases/revoke",
       ], path[0])
     ])
-    error_message = "The workload's policy has a path outside of the tenant's own engines: it could reach another tenant's secrets, or Vault's own."
+    error_message = "The workload's policy has a path outside the tenant's secrets engines."
   }
   assert {
     condition     = length(regexall("path \"tenant-a-[a-z]*\\*", vault_policy.app.policy)) == 0
-    error_message = "A path ends in the middle of a mount's name: tenant-a-* is also the beginning of other tenants' mounts."
+    error_message = "A glob is inside a mount name: tenant-a-* also matches the mounts of other tenants."
   }
   assert {
     condition     = length(regexall("sudo|\"root\"|\"patch\"", vault_policy.app.policy)) == 0
-    error_message = "The workload's policy gives sudo, or a capability that it has no use for."
+    error_message = "The workload's policy grants sudo, or an unnecessary capability."
   }
   assert {
     condition     = length(regexall("transit/(keys|export|backup|rewrap|datakey)", vault_policy.app.policy)) == 0
-    error_message = "The workload could change, export or delete its transit key: what it encrypted would be lost, or readable outside of Vault."
+    error_message = "The workload can change, export or delete its transit key."
   }
   assert {
     condition     = length(regexall("kv/(destroy|undelete|config)", vault_policy.app.policy)) == 0
-    error_message = "The workload could destroy versions of secrets for good."
+    error_message = "The workload can permanently destroy secret versions."
   }
   assert {
     condition = alltrue([
@@ -58,32 +58,32 @@ run "paths_of_the_database_owner" {
       "tenant-database/a/config/tenant-a", "tenant-database/a/rotate-root/tenant-a",
       "auth/token/lookup-self", "auth/token/renew-self", "auth/token/revoke-self",
     ])
-    error_message = "The owner of the database may do more than set the password and have it replaced: it could make itself accounts, or lead Vault to another server."
+    error_message = "The database owner can do more than set and rotate the password."
   }
   assert {
     condition     = strcontains(vault_policy.database_owner[0].policy, "allowed_parameters = { \"password\" = [] }")
-    error_message = "The owner of the database may change more of the connection than its password: it could lead Vault to another server, and take the password there."
+    error_message = "The database owner can change more than the password, and so could redirect Vault to another server."
   }
 }
 
-run "no_secret_is_asked_for" {
+run "no_secret_is_an_input" {
   command = plan
 
   assert {
     condition     = !can(jsondecode(vault_generic_endpoint.connection[0].data_json).password) && !can(jsondecode(vault_generic_endpoint.connection[0].data_json).private_key)
-    error_message = "The password of the database is given to Terraform: it would be in the state."
+    error_message = "The database password is passed to Terraform, so it would be in the state."
   }
   assert {
     condition     = strcontains(jsondecode(vault_generic_endpoint.connection[0].data_json).connection_url, "{{username}}:{{password}}@db.example.com:5432/shop")
-    error_message = "The connection has its user and password written into the URL: they would be in the state."
+    error_message = "The connection URL contains the credentials, so they would be in the state."
   }
   assert {
     condition     = strcontains(jsondecode(vault_generic_endpoint.connection[0].data_json).connection_url, "sslmode=verify-full")
-    error_message = "The database's certificate is not verified in full: passwords of new accounts go to whoever answers."
+    error_message = "The database's certificate is not fully verified, so an impostor could receive new passwords."
   }
   assert {
     condition     = try(jsondecode(vault_generic_endpoint.connection[0].data_json).tls_ca, null) == ""
-    error_message = "A CA that was taken out is not written as empty: Vault would keep it, and refuse the database's new certificate."
+    error_message = "A removed CA is not cleared, so Vault would reject the database's new certificate."
   }
 }
 
@@ -92,21 +92,21 @@ run "accounts" {
 
   assert {
     condition     = jsondecode(vault_generic_endpoint.connection[0].data_json).allowed_roles == ["tenant-a-app"]
-    error_message = "The connection serves other roles than the tenant's own."
+    error_message = "The connection allows roles other than the tenant's."
   }
   assert {
     condition     = strcontains(jsondecode(vault_generic_endpoint.accounts[0].data_json).creation_statements[0], "VALID UNTIL '{{expiration}}'")
-    error_message = "An account has no end of its own: it would outlive its lease if Vault is away when that ends."
+    error_message = "An account does not expire, so it would outlive its lease if Vault is unavailable."
   }
   assert {
     condition     = anytrue([for s in jsondecode(vault_generic_endpoint.accounts[0].data_json).creation_statements : strcontains(s, "\"{{name}}\" SET ROLE \"shop\"")])
-    error_message = "An account owns the tables that it makes: PostgreSQL would not drop it when its lease ends."
+    error_message = "An account owns the tables that it creates, so PostgreSQL could not drop it."
   }
   assert {
     condition = alltrue([
       for seen in [vault_generic_endpoint.connection[0], vault_generic_endpoint.accounts[0]] : seen.disable_delete
     ])
-    error_message = "The connection goes before its mount: Vault could not drop the accounts that are still there."
+    error_message = "The connection is deleted before its mount, so Vault could not drop the remaining accounts."
   }
   assert {
     condition     = vault_mount.database[0].max_lease_ttl_seconds == 3600

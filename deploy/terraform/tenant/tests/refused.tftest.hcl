@@ -1,4 +1,4 @@
-# Input that the module does not take.
+# Tests that the module rejects invalid input.
 mock_provider "vault" {}
 
 variables {
@@ -32,7 +32,7 @@ run "an_api_server_without_tls" {
   expect_failures = [var.kubernetes_host]
 }
 
-run "a_ca_that_is_none" {
+run "an_invalid_ca" {
   command = plan
   variables {
     kubernetes_ca = "no certificate"
@@ -80,7 +80,7 @@ run "a_reviewer_of_its_own" {
   expect_failures = [var.review]
 }
 
-run "tokens_for_ever" {
+run "tokens_that_never_expire" {
   command = plan
   variables {
     token_max_ttl = 31536000

@@ -1,4 +1,4 @@
-# A tenant that is there, and what a later apply may do to it.
+# Tests what a later apply may change in an existing tenant.
 mock_provider "vault" {}
 
 variables {
@@ -11,7 +11,7 @@ variables {
 run "made" {
   assert {
     condition     = alltrue([for mount in [vault_mount.kv, vault_mount.transit, vault_auth_backend.kubernetes] : strcontains(mount.description, terraform_data.state.id)])
-    error_message = "A mount does not say which state made it: another state would take it for its own."
+    error_message = "A mount does not identify the state that created it, so another state could adopt it."
   }
 }
 

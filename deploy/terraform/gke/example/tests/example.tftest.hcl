@@ -1,4 +1,4 @@
-# What the example makes of two inputs, without Google.
+# Tests the example with a mock provider.
 mock_provider "google" {
   mock_data "google_project" {
     defaults = { number = "123456789" }
@@ -19,15 +19,15 @@ variables {
 run "made" {
   assert {
     condition     = module.gke.custody == { project = "example", prefix = "vault", region = "us-central1" }
-    error_message = "Custody is elsewhere than the rest."
+    error_message = "The key store is in another project or region."
   }
   assert {
     condition     = google_kms_crypto_key_iam_member.gke.member == "serviceAccount:service-123456789@container-engine-robot.iam.gserviceaccount.com"
-    error_message = "GKE's agent may not use the key, and makes no cluster."
+    error_message = "The GKE service agent cannot use the key, so it cannot create the cluster."
   }
   assert {
     condition     = length(google_project_service.needed) == 9 && !anytrue([for service in google_project_service.needed : service.disable_on_destroy])
-    error_message = "An API is missing, or others in the project lose theirs when this is deleted."
+    error_message = "An API is missing, or a destroy would disable it for other workloads."
   }
 }
 
@@ -43,7 +43,7 @@ run "the_stacks_file" {
       snapshots = "gs://example-vault-snapshots/vault"
       with      = ["ingress", "chaos"]
     }
-    error_message = "vaultproof deploy would be told something else: ${output.stack}"
+    error_message = "Unexpected settings for vaultproof deploy: ${output.stack}"
   }
 }
 
@@ -53,7 +53,7 @@ run "nothing_changes_the_second_time" {
 
   assert {
     condition     = google_kms_key_ring.vault.name == "vault-${terraform_data.made.output}"
-    error_message = "The key ring would get another name."
+    error_message = "The key ring would be renamed."
   }
 }
 
@@ -84,6 +84,6 @@ run "another_region_has_its_own_zones" {
 
   assert {
     condition     = terraform_data.zones.input == tolist(["europe-west1-b", "europe-west1-c", "europe-west1-d"])
-    error_message = "Nodes would be in ${join(", ", terraform_data.zones.input)}, which are of another region."
+    error_message = "Nodes would be in ${join(", ", terraform_data.zones.input)}, which are in another region."
   }
 }
