@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/vaultproof/vaultproof/deploy/monitoring"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Case is a test case: synthetic series, and when a rule must fire on them.
@@ -122,9 +123,7 @@ func (c Case) series(every time.Duration) (*Series, time.Time, error) {
 		}
 		for i, v := range values {
 			at := beginning.Add(time.Duration(i) * every)
-			if at.After(end) {
-				end = at
-			}
+			end = timeline.Later(end, at)
 			if !v.Omitted {
 				series.add(metric, at, v.Value)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // File is the name of the recording in a run's directory: newline-delimited JSON, one Scrape per line.
@@ -98,9 +99,7 @@ func (p *player) play(s Scrape) error {
 	if rec.From.IsZero() || s.At.Before(rec.From) {
 		rec.From = s.At
 	}
-	if s.At.After(rec.To) {
-		rec.To = s.At
-	}
+	rec.To = timeline.Later(rec.To, s.At)
 	if s.Error != "" && s.Job == VaultJob {
 		rec.Refused[s.Pod] = s.Error
 	}

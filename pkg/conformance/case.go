@@ -167,14 +167,7 @@ func (r *Case) Scanner(ctx context.Context) (*leak.Scanner, error) {
 	if err != nil {
 		return nil, err
 	}
-	scanner, err := leak.New(needles...)
-	if err != nil {
-		return nil, fmt.Errorf("creating the secret scanner: %w", err)
-	}
-	if err := scanner.SelfTest(); err != nil {
-		return nil, fmt.Errorf("the secret scanner failed its self-test: %w", err)
-	}
-	return scanner, nil
+	return leak.NewTested(needles...)
 }
 
 var errPanicked = errors.New("the check panicked")

@@ -67,7 +67,7 @@ func (s *session) guardClients(ctx context.Context, c registered, r *Case) *clie
 	if len(v.verify) == 0 {
 		return nil
 	}
-	// A check may leave the end of its fault to Defer, and clients cannot recover before that.
+	// A check may leave the end of its fault to DeferCleanup, and clients cannot recover before that.
 	later := r.later
 	r.later = func(f func(context.Context) error) {
 		var once sync.Once

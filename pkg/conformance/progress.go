@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -143,11 +144,7 @@ func (p *progress) stop() {
 
 // state returns the status line: the running checks, the number of finished checks, and the remaining time.
 func (p *progress) state(now time.Time) string {
-	var ids []string
-	for id := range p.running {
-		ids = append(ids, id)
-	}
-	slices.SortFunc(ids, func(a, b string) int { return p.running[a].Compare(p.running[b]) })
+	ids := slices.SortedFunc(maps.Keys(p.running), func(a, b string) int { return p.running[a].Compare(p.running[b]) })
 	const most = 4
 	if len(ids) > most {
 		ids = append(ids[:most], fmt.Sprintf("%d more", len(ids)-most))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 const (
@@ -60,9 +61,7 @@ func recoveryWait(states []target.PodState, nodes []corev1.Node, now time.Time) 
 			continue
 		}
 		for _, since := range []time.Time{unreadySince(&s.Pod, now), changedAt(s.Pod.Spec.NodeName, nodes)} {
-			if since.After(last) {
-				last = since
-			}
+			last = timeline.Later(last, since)
 		}
 	}
 	if last.IsZero() { // a pod has yet to be created or to become active

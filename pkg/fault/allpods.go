@@ -10,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // AllPodsDelete force-deletes several pods at once, so that none can transfer leadership to another.
@@ -85,32 +84,22 @@ func (d *allDeleted) Patience() time.Duration { return successorTimeout }
 // Witness waits until every pod has a replacement with a running container. A force-deleted pod disappears from the
 // API server before it is stopped, so its absence proves nothing.
 func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
-	seen := "the API server did not respond in time"
-	var started []string
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		started = started[:0]
+	return witnessPoll{}.await(ctx, func(ctx context.Context) (string, bool, error) {
+		var started []string
 		taken := map[types.UID]bool{}
 		for _, name := range d.fault.Pods {
 			pod, err := d.successor(ctx, name, taken)
 			if err != nil {
-				if ctx.Err() == nil {
-					seen = err.Error()
-				}
-				return false, nil // retry until the deadline
+				return "", false, err
 			}
 			evidence, ok := replacementRunning(pod, d.uids[name], d.fault.Env.Container)
 			if !ok {
-				seen = evidence
-				return false, nil
+				return evidence, false, nil
 			}
 			started, taken[pod.UID] = append(started, evidence), true
 		}
-		return true, nil
+		return strings.Join(started, "; "), true, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s", ErrNoWitness, seen)
-	}
-	return Witness{Evidence: strings.Join(started, "; "), At: time.Now()}, nil
 }
 
 // replacementRunning reports whether pod has a UID other than old and a running container. It ignores the start time,

@@ -51,11 +51,7 @@ func (f *APIPartition) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	cut, err := f.Env.isolate(ctx, f.Env.cutOff("api", f.Pods, addresses, f.Duration), f.Pods)
-	if err != nil {
-		return nil, err // returning cut would make a non-nil interface
-	}
-	return cut, nil
+	return asInjected(f.Env.isolate(ctx, "api", f.Pods, addresses, f.Duration))
 }
 
 // APIServerAddresses returns the addresses at which pods reach the API server: the Service address, which
@@ -65,24 +61,29 @@ func (e *Env) APIServerAddresses(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the API server's Service %s/%s: %w", apiNamespace, apiService, err)
 	}
-	behind, err := e.Client.DiscoveryV1().EndpointSlices(apiNamespace).List(ctx, metav1.ListOptions{
-		LabelSelector: discoveryv1.LabelServiceName + "=" + apiService,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("listing the addresses of the API server: %w", err)
+	addresses, err := e.serviceAddresses(ctx, *service)
+	if err == nil && len(addresses) == 0 {
+		err = fmt.Errorf("%w: Service %s/%s has no address for the API server", ErrUnavailable, apiNamespace, apiService)
 	}
-	addresses := slices.Clone(service.Spec.ClusterIPs)
-	for _, s := range behind.Items {
-		for _, e := range s.Endpoints {
-			addresses = append(addresses, e.Addresses...)
+	return addresses, err
+}
+
+// serviceAddresses returns the sorted addresses of Services and of their endpoints.
+func (e *Env) serviceAddresses(ctx context.Context, services ...corev1.Service) (addresses []string, _ error) {
+	for _, s := range services {
+		behind, err := e.Client.DiscoveryV1().EndpointSlices(s.Namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name})
+		if err != nil {
+			return nil, fmt.Errorf("listing the endpoints of Service %s/%s: %w", s.Namespace, s.Name, err)
+		}
+		addresses = append(addresses, s.Spec.ClusterIPs...)
+		for _, slice := range behind.Items {
+			for _, e := range slice.Endpoints {
+				addresses = append(addresses, e.Addresses...)
+			}
 		}
 	}
 	slices.Sort(addresses)
-	addresses = slices.Compact(addresses)
-	if len(addresses) == 0 {
-		return nil, fmt.Errorf("%w: Service %s/%s has no address for the API server", ErrUnavailable, apiNamespace, apiService)
-	}
-	return addresses, nil
+	return slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == corev1.ClusterIPNone }), nil
 }
 
 // victims reads the pods and checks that Chaos Mesh can partition them.

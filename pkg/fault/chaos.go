@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // daemonLabel selects the pods of Chaos Mesh's daemon, in any namespace.
@@ -166,17 +167,11 @@ func (e *Env) daemonPod(ctx context.Context, node string) (*corev1.Pod, error) {
 		return nil, fmt.Errorf("finding the Chaos Mesh daemon on node %s: %w", node, err)
 	}
 	for i := range list.Items {
-		if ready(&list.Items[i]) {
+		if kube.HasCondition(&list.Items[i], corev1.PodReady) {
 			return &list.Items[i], nil
 		}
 	}
 	return nil, fmt.Errorf("%w: %w labeled %s on node %s; install Chaos Mesh and make its daemon tolerate the node's taints", ErrUnavailable, errNoDaemon, daemonLabel, node)
-}
-
-func ready(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
 }
 
 // diagnostics returns the problems that Chaos Mesh reports for the object, as a suffix for error messages. It is never

@@ -43,11 +43,7 @@ func (f *ClientPartition) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("%w: none of the %d pods with %s is running with its own IP address, so there is no client to partition from the %d Vault pods",
 			ErrUnavailable, len(list.Items), f.Clients, len(f.Pods))
 	}
-	cut, err := f.Env.isolate(ctx, f.Env.cutOff("clients", f.Pods, addresses, f.Duration), f.Pods)
-	if err != nil {
-		return nil, err
-	}
-	return cut, nil
+	return asInjected(f.Env.isolate(ctx, "clients", f.Pods, addresses, f.Duration))
 }
 
 // clientAddresses returns the addresses of the running pods. It excludes the Vault pods, and host network pods, whose

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 var _ = madeOf(v1alpha1.KindTimeChaos)
@@ -109,25 +108,15 @@ type skewed struct {
 
 // Witness waits until the time that Vault reports has shifted by the requested offset.
 func (s *skewed) Witness(ctx context.Context) (Witness, error) {
-	seen := "could not be read"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	poll := witnessPoll{where: "the clock of Vault in pod " + s.fault.Pod + " ", unseen: "could not be read", diagnostics: s.diagnostics}
+	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		now, err := s.fault.offset(ctx)
 		if err != nil {
-			if ctx.Err() == nil {
-				seen = "could not be read: " + err.Error()
-			}
-			return false, nil // retry until the deadline
+			return "", false, fmt.Errorf("could not be read: %w", err)
 		}
 		evidence, moved := movedBy(s.fault.By, s.before, now)
-		seen = evidence
-		witness = Witness{Evidence: "the clock of Vault in pod " + s.fault.Pod + " " + evidence, At: time.Now()}
-		return moved, nil
+		return evidence, moved, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: the clock of Vault in pod %s %s%s", ErrNoWitness, s.fault.Pod, seen, s.diagnostics(ctx))
-	}
-	return witness, nil
 }
 
 // movedBy reports whether the offset changed by the requested amount between two readings.

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // restartTimeout covers the kubelet's backoff for a container that was killed three times in a row.
@@ -59,26 +58,15 @@ func (k *containerKilled) Witness(ctx context.Context) (Witness, error) {
 // awaitRenewed waits until the kubelet runs a replacement for the container before. On a timeout, it appends the
 // injector's diagnostics to the error.
 func (e *Env) awaitRenewed(ctx context.Context, name string, before corev1.ContainerStatus, diagnostics func(context.Context) string) (Witness, error) {
-	seen := "the API server did not respond in time"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	return witnessPoll{where: "in pod " + name + " ", diagnostics: diagnostics}.await(ctx, func(ctx context.Context) (string, bool, error) {
 		pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
-			if ctx.Err() == nil {
-				seen = err.Error()
-			}
-			return false, nil // retry until the deadline
+			return "", false, err
 		}
 		now, _ := containerStatus(pod, before.Name)
 		evidence, renewed := renewed(before, now)
-		seen = evidence
-		witness = Witness{Evidence: evidence, At: time.Now()}
-		return renewed, nil
+		return evidence, renewed, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: in pod %s %s%s", ErrNoWitness, name, seen, diagnostics(ctx))
-	}
-	return witness, nil
 }
 
 // renewed reports whether a newer container than before is running. It compares only times from the node's clock,

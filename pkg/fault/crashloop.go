@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func (c *crashing) loop(ctx context.Context) {
 	defer close(c.over)
 	killed := map[string]bool{c.before.ContainerID: true}
 	_ = wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		status, err := c.status(ctx)
+		status, err := c.fault.Env.vaultStatus(ctx, c.fault.Pod)
 		if err != nil || status.State.Running == nil || killed[status.ContainerID] {
 			return false, nil
 		}
@@ -92,52 +93,41 @@ func (c *crashing) kill(ctx context.Context) error {
 	return nil
 }
 
-func (c *crashing) status(ctx context.Context) (corev1.ContainerStatus, error) {
-	env := c.fault.Env
-	pod, err := env.Client.CoreV1().Pods(env.Namespace).Get(ctx, c.fault.Pod, metav1.GetOptions{})
+// vaultStatus returns the status of Vault's container in a pod.
+func (e *Env) vaultStatus(ctx context.Context, name string) (corev1.ContainerStatus, error) {
+	pod, err := e.Client.CoreV1().Pods(e.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return corev1.ContainerStatus{}, fmt.Errorf("reading pod %s/%s: %w", env.Namespace, c.fault.Pod, err)
+		return corev1.ContainerStatus{}, fmt.Errorf("reading pod %s/%s: %w", e.Namespace, name, err)
 	}
-	status, ok := containerStatus(pod, env.Container)
+	status, ok := containerStatus(pod, e.Container)
 	if !ok {
-		return status, fmt.Errorf("pod %s has no container %s", c.fault.Pod, env.Container)
+		return status, fmt.Errorf("pod %s has no container %s", name, e.Container)
 	}
 	return status, nil
 }
 
 // Witness waits until the kubelet has recorded a crash loop by SIGKILL.
 func (c *crashing) Witness(ctx context.Context) (Witness, error) {
-	var seen string
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		status, err := c.status(ctx)
-		if err != nil {
-			seen = err.Error()
-			return false, nil // retry until the deadline
-		}
+	return witnessPoll{diagnostics: c.diagnostics}.await(ctx, func(ctx context.Context) (string, bool, error) {
+		status, err := c.fault.Env.vaultStatus(ctx, c.fault.Pod)
 		evidence, looping := crashLooped(c.before, status)
-		seen = evidence
-		witness = Witness{Evidence: evidence, At: time.Now()}
-		return looping, nil
+		return evidence, looping, err
 	})
-	if err == nil {
-		return witness, nil
-	}
+}
+
+func (c *crashing) diagnostics(ctx context.Context) (suffix string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.problem != nil {
-		seen += "; " + c.problem.Error()
+		suffix = "; " + c.problem.Error()
 	}
-	return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, c.kills[len(c.kills)-1].diagnostics(ctx))
+	return suffix + c.kills[len(c.kills)-1].diagnostics(ctx)
 }
 
 // crashLooped reports whether SIGKILL has restarted the container often enough since before, or has put it in
 // CrashLoopBackOff.
 func crashLooped(before, now corev1.ContainerStatus) (evidence string, ok bool) {
-	ended := now.LastTerminationState.Terminated
-	if now.State.Terminated != nil {
-		ended = now.State.Terminated
-	}
+	ended := cmp.Or(now.State.Terminated, now.LastTerminationState.Terminated)
 	restarts := now.RestartCount - before.RestartCount
 	waiting := now.State.Waiting != nil && now.State.Waiting.Reason == backOff
 	switch {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // healTimeout bounds restoring the key store after a failed injection.
@@ -72,25 +70,11 @@ type custodyOut struct {
 
 // Witness waits until the key store's access log has a call that failed in the requested mode.
 func (o *custodyOut) Witness(ctx context.Context) (Witness, error) {
-	seen := "the key store's access log was not read in time"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	return witnessPoll{unseen: "the key store's access log was not read in time"}.await(ctx, func(ctx context.Context) (string, bool, error) {
 		calls, err := o.fault.Switch.Calls(ctx, o.at)
-		if err != nil {
-			if ctx.Err() == nil {
-				seen = err.Error()
-			}
-			return false, nil // retry until the deadline
-		}
 		evidence, failed := o.fault.failedCall(calls)
-		seen = evidence
-		witness = Witness{Evidence: evidence, At: time.Now()}
-		return failed, nil
+		return evidence, failed, err
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s", ErrNoWitness, seen)
-	}
-	return witness, nil
 }
 
 // failedCall looks for a call that the fault made fail.

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
-
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 )
 
@@ -159,26 +157,16 @@ const tooLarge = "file too large"
 // Witness reads the file size limit of process 1 from inside the container, through the kubelet. If that process has
 // crashed, a write error in its log is also a witness.
 func (d *diskFilled) Witness(ctx context.Context) (Witness, error) {
-	seen := "the limits were not read"
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	return witnessPoll{where: "in pod " + d.pod.Name + " ", unseen: "the limits were not read"}.await(ctx, func(ctx context.Context) (string, bool, error) {
 		limits, err := d.place.inside(ctx, "grep", "Max file size", "/proc/1/limits")
 		if err == nil && fileSize(limits) == "0" {
-			seen = "the file size limit of process 1 is 0 bytes"
-			return true, nil
+			return "the file size limit of process 1 is 0 bytes", true, nil
 		}
 		if line, found := d.lastMessage(ctx); found {
-			seen = "the log of the previous container contains: " + line
-			return true, nil
+			return "the log of the previous container contains: " + line, true, nil
 		}
-		if ctx.Err() == nil {
-			seen = fmt.Sprintf("the file size limit of process 1 is %s bytes (%v), and no log contains %q", fileSize(limits), err, tooLarge)
-		}
-		return false, nil // retry until the deadline
+		return fmt.Sprintf("the file size limit of process 1 is %s bytes (%v), and no log contains %q", fileSize(limits), err, tooLarge), false, ctx.Err()
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: in pod %s %s", ErrNoWitness, d.pod.Name, seen)
-	}
-	return Witness{Evidence: "in pod " + d.pod.Name + " " + seen, At: time.Now()}, nil
 }
 
 // lastMessage searches the previous container's log, from the start of the fault, for a failed write.

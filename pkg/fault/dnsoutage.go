@@ -3,11 +3,9 @@ package fault
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -44,7 +42,7 @@ func (f *DNSOutage) Inject(ctx context.Context) (Injected, error) {
 	if err := f.checkResolver(ctx); err != nil {
 		return nil, err
 	}
-	cut, err := f.Env.isolate(ctx, f.Env.cutOff("dns", f.Pods, addresses, f.Duration), f.Pods)
+	cut, err := f.Env.isolate(ctx, "dns", f.Pods, addresses, f.Duration)
 	if err != nil {
 		return nil, err
 	}
@@ -75,27 +73,11 @@ func (e *Env) dnsAddresses(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing the cluster DNS Services: %w", err)
 	}
-	var addresses []string
-	for _, s := range services.Items {
-		behind, err := e.Client.DiscoveryV1().EndpointSlices(dnsNamespace).List(ctx, metav1.ListOptions{
-			LabelSelector: discoveryv1.LabelServiceName + "=" + s.Name,
-		})
-		if err != nil {
-			return nil, fmt.Errorf("listing the endpoints of the DNS Service %s: %w", s.Name, err)
-		}
-		addresses = append(addresses, s.Spec.ClusterIPs...)
-		for _, slice := range behind.Items {
-			for _, e := range slice.Endpoints {
-				addresses = append(addresses, e.Addresses...)
-			}
-		}
+	addresses, err := e.serviceAddresses(ctx, services.Items...)
+	if err == nil && len(addresses) == 0 {
+		err = fmt.Errorf("%w: no Service with %s in namespace %s has an address for the cluster DNS", ErrUnavailable, dnsLabel, dnsNamespace)
 	}
-	addresses = slices.DeleteFunc(addresses, func(a string) bool { return a == "None" }) // of a headless Service
-	slices.Sort(addresses)
-	if addresses = slices.Compact(addresses); len(addresses) == 0 {
-		return nil, fmt.Errorf("%w: no Service with %s in namespace %s has an address for the cluster DNS", ErrUnavailable, dnsLabel, dnsNamespace)
-	}
-	return addresses, nil
+	return addresses, err
 }
 
 type withoutDNS struct{ *partitioned }

@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/kubectl/pkg/drain"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -159,24 +158,7 @@ func (d *draining) Patience() time.Duration {
 // Witness waits until the node is unschedulable and none of the evicted pods exists. The API server removes a
 // gracefully deleted pod only after its kubelet has confirmed that the containers have stopped.
 func (d *draining) Witness(ctx context.Context) (Witness, error) {
-	seen := "the API server did not respond in time"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		evidence, drained, err := d.look(ctx)
-		if err != nil {
-			if ctx.Err() == nil {
-				seen = err.Error()
-			}
-			return false, nil // retry until the deadline
-		}
-		seen = evidence
-		witness = Witness{Evidence: evidence, At: time.Now()}
-		return drained, nil
-	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, d.output)
-	}
-	return witness, nil
+	return witnessPoll{diagnostics: func(context.Context) string { return d.output.String() }}.await(ctx, d.look)
 }
 
 func (d *draining) look(ctx context.Context) (evidence string, drained bool, err error) {

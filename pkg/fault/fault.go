@@ -25,6 +25,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,14 +33,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
 )
@@ -177,4 +178,38 @@ func chaosClient(config *rest.Config) (ctrl.Client, error) {
 
 func (e *Env) labels() map[string]string {
 	return map[string]string{managedBy: managedByValue, runLabel: e.RunID}
+}
+
+// witnessPoll describes the wait for a witness.
+type witnessPoll struct {
+	// where precedes each observation, such as "in pod vault-0 ".
+	where string
+	// unseen is the observation until the first one is made. The default blames the API server.
+	unseen string
+	// every is the polling interval. The default is pollEvery.
+	every time.Duration
+	// diagnostics, if set, returns a suffix for ErrNoWitness.
+	diagnostics func(context.Context) string
+}
+
+// await calls observe until it finds the witness or ctx ends. It retries errors, because a fault can disrupt the source
+// of its own witness. An empty observation keeps the previous one.
+func (p witnessPoll) await(ctx context.Context, observe func(context.Context) (evidence string, found bool, err error)) (Witness, error) {
+	seen := cmp.Or(p.unseen, "the API server did not respond in time")
+	err := wait.PollUntilContextCancel(ctx, cmp.Or(p.every, pollEvery), true, func(ctx context.Context) (bool, error) {
+		evidence, found, err := observe(ctx)
+		if err == nil {
+			seen = cmp.Or(evidence, seen)
+		} else if ctx.Err() == nil {
+			seen = err.Error()
+		}
+		return found && err == nil, nil
+	})
+	if err == nil {
+		return Witness{Evidence: p.where + seen, At: time.Now()}, nil
+	}
+	if p.diagnostics != nil {
+		seen += p.diagnostics(ctx)
+	}
+	return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, p.where, seen)
 }

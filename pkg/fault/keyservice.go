@@ -32,7 +32,7 @@ func (f *KeyServiceOutage) Inject(ctx context.Context) (Injected, error) {
 		return nil, fmt.Errorf("%w: the key service %s has no address", ErrUnavailable, f.Host)
 	}
 	pods := []string{f.Pod}
-	cut, err := f.Env.isolate(ctx, f.Env.cutOff("key-service", pods, f.Addresses, f.Duration), pods)
+	cut, err := f.Env.isolate(ctx, "key-service", pods, f.Addresses, f.Duration)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // KindNode is the journal kind of a node that was powered off.
@@ -81,29 +83,19 @@ type poweredOff struct {
 func (o *poweredOff) Witness(ctx context.Context) (Witness, error) {
 	node := o.fault.Node
 	watch := leaseWatch{timeout: o.every + leaseMargin}
-	seen := "the machine's power state was not read"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		running, err := o.fault.Power.State(ctx, node)
-		if err != nil || running {
-			seen = fmt.Sprintf("the machine of node %s is running (%v)", node, err)
-			return false, nil
+	return witnessPoll{unseen: "the machine's power state was not read"}.await(ctx, func(ctx context.Context) (string, bool, error) {
+		if running, err := o.fault.Power.State(ctx, node); err != nil || running {
+			return fmt.Sprintf("the machine of node %s is running (%v)", node, err), false, nil
 		}
 		lease, err := o.fault.Env.lease(ctx, node)
 		if err != nil {
-			seen = err.Error()
-			return false, nil // retry until the deadline
+			return "", false, err
 		}
-		missed := watch.missed(renewedAt(lease), time.Now())
-		seen = fmt.Sprintf("the machine of node %s is not running, but its lease was renewed at %s", node, renewedAt(lease).UTC().Format(time.RFC3339))
-		witness = Witness{At: time.Now(), Evidence: fmt.Sprintf(
-			"the machine of node %s is not running, and its kubelet has not renewed its lease for %s (normally every %s)", node, watch.timeout, o.every)}
-		return missed, nil
+		if !watch.missed(renewedAt(lease), time.Now()) {
+			return fmt.Sprintf("the machine of node %s is not running, but its lease was renewed at %s", node, renewedAt(lease).UTC().Format(time.RFC3339)), false, nil
+		}
+		return fmt.Sprintf("the machine of node %s is not running, and its kubelet has not renewed its lease for %s (normally every %s)", node, watch.timeout, o.every), true, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s", ErrNoWitness, seen)
-	}
-	return witness, nil
 }
 
 // Patience covers a missed renewal and the time that the machine takes to stop.
@@ -179,7 +171,7 @@ func (o *poweredOff) back(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("its Node object cannot be read: %w", err)
 	}
-	if !nodeReady(object) {
+	if !kube.NodeReady(object) {
 		return errors.New("it is not Ready")
 	}
 	pods, err := env.Client.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
@@ -208,15 +200,6 @@ func restarted(pods []corev1.Pod, except string, off time.Time) error {
 		return fmt.Errorf("these containers have not restarted: %s", strings.Join(missing, ", "))
 	}
 	return nil
-}
-
-func nodeReady(node *corev1.Node) bool {
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
 }
 
 func (e *Env) lease(ctx context.Context, node string) (*coordinationv1.Lease, error) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // ZonePartition partitions the Vault pods of one zone from those of the other zones, and from the External
@@ -125,20 +124,28 @@ func (e *Env) cutOff(what string, pods, addresses []string, lasting time.Duratio
 	}
 }
 
-// isolate creates the partition and waits until Chaos Mesh reports that it is applied to all pods, because later steps
-// may depend on it.
-func (e *Env) isolate(ctx context.Context, object *v1alpha1.NetworkChaos, pods []string) (*partitioned, error) {
+// isolate creates the partition of cutOff, and waits until Chaos Mesh reports that it is applied to all pods, because
+// later steps may depend on it.
+func (e *Env) isolate(ctx context.Context, what string, pods, addresses []string, lasting time.Duration) (*partitioned, error) {
 	victims, err := e.victims(ctx, pods)
 	if err != nil {
 		return nil, err
 	}
-	created, err := e.create(ctx, object)
+	created, err := e.create(ctx, e.cutOff(what, pods, addresses, lasting))
 	if err != nil {
 		return nil, err
 	}
-	cut := &partitioned{chaosObject: created, victims: victims, direction: object.Spec.Direction}
+	cut := &partitioned{chaosObject: created, victims: victims, direction: v1alpha1.Both}
 	if err := created.settle(ctx); err != nil {
 		return nil, errors.Join(err, cut.Recover(context.WithoutCancel(ctx)))
+	}
+	return cut, nil
+}
+
+// asInjected keeps a nil pointer from becoming a non-nil interface.
+func asInjected(cut *partitioned, err error) (Injected, error) {
+	if err != nil {
+		return nil, err
 	}
 	return cut, nil
 }
@@ -162,39 +169,24 @@ func (p *partitioned) Recover(ctx context.Context) error {
 // Witness waits until a DROP rule of Chaos Mesh in a partitioned pod's network namespace has dropped more packets than
 // at the first reading. It ignores chains that nothing jumps to, because those remain after a recovery.
 func (p *partitioned) Witness(ctx context.Context) (Witness, error) {
-	var (
-		first   = map[string]map[string]uint64{} // by pod
-		seen    = "no rule was read"
-		witness Witness
-	)
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	first := map[string]map[string]uint64{} // by pod
+	return witnessPoll{unseen: "no rule was read", diagnostics: p.diagnostics}.await(ctx, func(ctx context.Context) (seen string, _ bool, failed error) {
 		for _, victim := range p.victims {
 			drops, err := p.drops(ctx, victim)
 			if err != nil {
-				if ctx.Err() == nil {
-					seen = err.Error()
-				}
-				continue // the daemon may be busy or the pod restarting; retry until the deadline
-			}
-			if len(first[victim.Name]) == 0 {
+				failed = err // the daemon may be busy or the pod restarting, but another pod can be the witness
+			} else if len(first[victim.Name]) == 0 {
 				first[victim.Name] = drops
 				seen = fmt.Sprintf("no DROP rule is hooked into CHAOS-INPUT or CHAOS-OUTPUT of pod %s", victim.Name)
 				if len(drops) > 0 {
 					seen = fmt.Sprintf("the DROP rules of pod %s have dropped no packets since the first reading", victim.Name)
 				}
-				continue
-			}
-			if evidence, rising := risingDrops(first[victim.Name], drops); rising {
-				witness = Witness{Evidence: fmt.Sprintf("in the network namespace of pod %s %s", victim.Name, evidence), At: time.Now()}
-				return true, nil
+			} else if evidence, rising := risingDrops(first[victim.Name], drops); rising {
+				return fmt.Sprintf("in the network namespace of pod %s %s", victim.Name, evidence), true, nil
 			}
 		}
-		return false, nil
+		return seen, false, failed
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, p.diagnostics(ctx))
-	}
-	return witness, nil
 }
 
 // drops returns a pod's drop counters for the direction of the partition.

@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/retry"
 )
@@ -177,20 +175,12 @@ func (d *denied) cut(ctx context.Context, role *rbacv1.Role) error {
 // Witness waits until the API server's authorizer denies the patch.
 func (d *denied) Witness(ctx context.Context) (Witness, error) {
 	f := d.fault
-	seen := "the API server was not queried"
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		allowed, err := f.allowed(ctx)
-		if err != nil {
-			seen = err.Error()
-			return false, nil // retry until the deadline
+	return witnessPoll{}.await(ctx, func(ctx context.Context) (string, bool, error) {
+		if allowed, err := f.allowed(ctx); err != nil || allowed {
+			return fmt.Sprintf("service account %s/%s may still patch pod %s", f.Env.Namespace, f.ServiceAccount, f.Pod), false, err
 		}
-		seen = fmt.Sprintf("service account %s/%s may still patch pod %s", f.Env.Namespace, f.ServiceAccount, f.Pod)
-		return !allowed, nil
+		return fmt.Sprintf("the API server denies service account %s/%s permission to patch pod %s", f.Env.Namespace, f.ServiceAccount, f.Pod), true, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s", ErrNoWitness, seen)
-	}
-	return Witness{At: time.Now(), Evidence: fmt.Sprintf("the API server denies service account %s/%s permission to patch pod %s", f.Env.Namespace, f.ServiceAccount, f.Pod)}, nil
 }
 
 // Recover restores the original rules.

@@ -9,7 +9,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // PodDelete deletes a pod with its own grace period, as an eviction or a
@@ -72,31 +71,19 @@ func (d *podDeleted) Patience() time.Duration {
 // Witness waits until no pod with the deleted UID exists. A force-deleted pod disappears from the API server before it
 // is stopped, so in that case Witness waits until the replacement's container is running.
 func (d *podDeleted) Witness(ctx context.Context) (Witness, error) {
-	seen := "the API server did not respond in time"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	return witnessPoll{}.await(ctx, func(ctx context.Context) (string, bool, error) {
 		pod, err := d.fault.Env.Client.CoreV1().Pods(d.fault.Env.Namespace).Get(ctx, d.fault.Pod, metav1.GetOptions{})
-		if err != nil && !apierrors.IsNotFound(err) {
-			if ctx.Err() == nil {
-				seen = err.Error()
-			}
-			return false, nil // the fault may disrupt the API server; retry until the deadline
-		}
-		if err != nil {
+		if apierrors.IsNotFound(err) {
 			pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: d.fault.Pod}} // not recreated yet
+		} else if err != nil {
+			return "", false, err
 		}
 		evidence, gone := replaced(d.fault.Pod, d.uid, pod.UID)
 		if d.fault.Force {
 			evidence, gone = replacementRunning(pod, d.uid, d.fault.Env.Container)
 		}
-		seen = evidence
-		witness = Witness{Evidence: evidence, At: time.Now()}
-		return gone, nil
+		return evidence, gone, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s", ErrNoWitness, seen)
-	}
-	return witness, nil
 }
 
 // replaced reports whether the deleted pod is gone. current is empty if no pod has its name.

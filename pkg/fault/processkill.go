@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // sigkillExit is the exit code of a container whose process got SIGKILL: 128+9.
@@ -59,37 +59,17 @@ func (k *processKilled) Witness(ctx context.Context) (Witness, error) {
 
 // witness waits for the kubelet to record the kill. On a timeout, it appends the injector's diagnostics to the error.
 func (f *ProcessKill) witness(ctx context.Context, before corev1.ContainerStatus, diagnostics func(context.Context) string) (Witness, error) {
-	var seen string
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, f.Pod, metav1.GetOptions{})
-		if err != nil {
-			seen = err.Error()
-			return false, nil // retry until the deadline
-		}
-		status, ok := containerStatus(pod, f.Env.Container)
-		if !ok {
-			seen = fmt.Sprintf("pod %s has no container %s", f.Pod, f.Env.Container)
-			return false, nil
-		}
+	return witnessPoll{diagnostics: diagnostics}.await(ctx, func(ctx context.Context) (string, bool, error) {
+		status, err := f.Env.vaultStatus(ctx, f.Pod)
 		evidence, killed := killedBySignal(before.ContainerID, status)
-		seen = evidence
-		witness = Witness{Evidence: evidence, At: time.Now()}
-		return killed, nil
+		return evidence, killed, err
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, diagnostics(ctx))
-	}
-	return witness, nil
 }
 
 // killedBySignal reports whether the container with the ID before exited with code 137. It ignores the exit time, which
 // comes from the node's clock.
 func killedBySignal(before string, now corev1.ContainerStatus) (evidence string, ok bool) {
-	ended := now.LastTerminationState.Terminated
-	if now.State.Terminated != nil { // ended, and not yet restarted
-		ended = now.State.Terminated
-	}
+	ended := cmp.Or(now.State.Terminated, now.LastTerminationState.Terminated)
 	switch {
 	case ended == nil:
 		return fmt.Sprintf("container %s has not exited", short(before)), false

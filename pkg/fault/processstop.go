@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // KindStoppedProcess is the journal kind of a container whose processes were stopped. Its name is
@@ -76,29 +74,18 @@ type processStopped struct {
 
 // Witness reads the state of the processes from inside the container, through the kubelet.
 func (s *processStopped) Witness(ctx context.Context) (Witness, error) {
-	files := make([]string, len(s.inside))
-	for i, id := range s.inside {
-		files[i] = "/proc/" + id + "/stat"
+	command := []string{"cat"}
+	for _, id := range s.inside {
+		command = append(command, "/proc/"+id+"/stat")
 	}
-	seen := "its processes were not read"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
-		// cat fails for a process that has exited, but still prints the others.
-		stats, err := s.place.inside(ctx, append([]string{"cat"}, files...)...)
+	return witnessPoll{where: "in pod " + s.pod.Name + " ", unseen: "its processes were not read"}.await(ctx, func(ctx context.Context) (string, bool, error) {
+		stats, err := s.place.inside(ctx, command...) // cat fails for a process that has exited, but still prints the others
 		evidence, stopped := allStopped(stats)
-		if ctx.Err() == nil {
-			seen = evidence
-			if stats == "" {
-				seen = errors.Join(errors.New(evidence), err).Error()
-			}
+		if stats == "" {
+			return "", false, errors.Join(errors.New(evidence), err)
 		}
-		witness = Witness{Evidence: "in pod " + s.pod.Name + " " + evidence, At: time.Now()}
-		return stopped, nil
+		return evidence, stopped, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: in pod %s %s", ErrNoWitness, s.pod.Name, seen)
-	}
-	return witness, nil
 }
 
 // allStopped reports whether, according to /proc/PID/stat, at least one process is stopped and all others are stopped

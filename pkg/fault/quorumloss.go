@@ -12,7 +12,6 @@ import (
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // QuorumLoss partitions every pod from every other pod, in both directions, so that none has a majority.
@@ -88,22 +87,15 @@ func (q *quorumLost) part(ctx context.Context) error {
 // Witness waits until packets between every two pods have been dropped since the counters
 // were first read, in the network namespaces of the pods.
 func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
-	var (
-		first   = map[string]map[string]uint64{} // by pod
-		now     = map[string]map[string]uint64{}
-		parted  = map[string]bool{}
-		pairs   = len(q.fault.Pods) * (len(q.fault.Pods) - 1) / 2
-		seen    = "no rule was read"
-		witness Witness
-	)
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	first, now := map[string]map[string]uint64{}, map[string]map[string]uint64{} // by pod
+	parted, pairs := map[string]bool{}, len(q.fault.Pods)*(len(q.fault.Pods)-1)/2
+	poll := witnessPoll{where: "in the network namespaces of the pods: ", unseen: "no rule was read", diagnostics: q.cuts[0].diagnostics}
+	return poll.await(ctx, func(ctx context.Context) (_ string, _ bool, failed error) {
 		for _, victim := range q.victims {
 			drops, err := q.cuts[0].drops(ctx, victim) // includes the rules of all partitions
 			if err != nil {
-				if ctx.Err() == nil {
-					seen = err.Error()
-				}
-				continue // the daemon may be busy; retry until the deadline
+				failed = err // the daemon may be busy
+				continue
 			}
 			if first[victim.Name] == nil {
 				first[victim.Name] = drops
@@ -111,18 +103,12 @@ func (q *quorumLost) Witness(ctx context.Context) (Witness, error) {
 			now[victim.Name] = drops
 		}
 		if len(now) < len(q.victims) {
-			return false, nil
+			return "", false, failed
 		}
 		maps.Copy(parted, partedPairs(q.fault.Pods, first, now))
-		seen = fmt.Sprintf("packets are dropped between %d of %d pairs of the pods %s (%s)", len(parted), pairs, q.fault.Target(),
-			strings.Join(slices.Sorted(maps.Keys(parted)), ", "))
-		witness = Witness{At: time.Now(), Evidence: "in the network namespaces of the pods: " + seen}
-		return len(parted) >= pairs, nil
+		return fmt.Sprintf("packets are dropped between %d of %d pairs of the pods %s (%s)", len(parted), pairs, q.fault.Target(),
+			strings.Join(slices.Sorted(maps.Keys(parted)), ", ")), len(parted) >= pairs, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: %s%s", ErrNoWitness, seen, q.cuts[0].diagnostics(ctx))
-	}
-	return witness, nil
 }
 
 // partedPairs returns the pairs of pods between which packets were dropped since the first reading. A partition's chain

@@ -233,16 +233,8 @@ func removeChaos(ctx context.Context, r *recovery, ref Ref) (removed bool, err e
 
 // sweepChaos deletes all objects of a kind that have the label of a dead run.
 func (r *recovery) sweepChaos(ctx context.Context, kind string) error {
-	selector, err := metav1.ParseToLabelSelector(leftovers)
-	if err != nil {
-		return fmt.Errorf("parsing the selector for leftover objects: %w", err)
-	}
-	labels, err := metav1.LabelSelectorAsSelector(selector)
-	if err != nil {
-		return fmt.Errorf("parsing the selector for leftover objects: %w", err)
-	}
 	list := chaosKinds[kind].SpawnList()
-	err = r.chaos.List(ctx, list, ctrl.MatchingLabelsSelector{Selector: labels})
+	err := r.chaos.List(ctx, list, ctrl.MatchingLabels{managedBy: managedByValue}, ctrl.HasLabels{runLabel})
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
 		return nil // Chaos Mesh is not installed
 	}
@@ -271,24 +263,23 @@ func (r *recovery) sweepPods(ctx context.Context) error {
 		if kube.Needed(p.Annotations) || r.spares(ctx, p.Labels[runLabel]) {
 			continue
 		}
-		ref := Ref{Kind: KindPod, Namespace: p.Namespace, Name: p.Name}
 		err := r.client.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{})
-		if apierrors.IsForbidden(err) {
-			warnForbidden(ref, err)
-			continue
-		}
-		if err != nil && !apierrors.IsNotFound(err) {
-			r.fail(fmt.Errorf("deleting %s: %w", ref, err))
-			continue
-		}
-		r.removed(ref)
+		r.deleted(Ref{Kind: KindPod, Namespace: p.Namespace, Name: p.Name}, err)
 	}
 	return nil
 }
 
-// warnForbidden logs an object left by a run with more permissions. It is not a fault and does not block other runs.
-func warnForbidden(ref Ref, err error) {
-	slog.Warn("cannot delete an object left by an earlier run: permission denied", "object", ref.String(), "why", err.Error())
+// deleted records the result of deleting an object that a run left behind.
+func (r *recovery) deleted(ref Ref, err error) {
+	switch {
+	case apierrors.IsForbidden(err):
+		// A run with more permissions left it. It is not a fault and does not block other runs.
+		slog.Warn("cannot delete an object left by an earlier run: permission denied", "object", ref.String(), "why", err.Error())
+	case err != nil && !apierrors.IsNotFound(err):
+		r.fail(fmt.Errorf("deleting %s: %w", ref, err))
+	default:
+		r.removed(ref)
+	}
 }
 
 // RecoverNamespaces deletes the namespaces with this name prefix that earlier runs left behind, and undoes
@@ -312,7 +303,6 @@ func (r *recovery) sweepNamespaces(ctx context.Context, prefix string) error {
 		if !strings.HasPrefix(n.Name, prefix) || r.spares(ctx, n.Labels[runLabel]) {
 			continue
 		}
-		ref := Ref{Kind: KindNamespace, Name: n.Name}
 		var err error
 		if n.Labels[RehearsalLabel] != "" {
 			err = StopCopies(ctx, r.client, n.Name)
@@ -320,15 +310,7 @@ func (r *recovery) sweepNamespaces(ctx context.Context, prefix string) error {
 		if err == nil {
 			err = r.client.CoreV1().Namespaces().Delete(ctx, n.Name, metav1.DeleteOptions{})
 		}
-		if apierrors.IsForbidden(err) {
-			warnForbidden(ref, err)
-			continue
-		}
-		if err != nil && !apierrors.IsNotFound(err) {
-			r.fail(fmt.Errorf("deleting %s: %w", ref, err))
-			continue
-		}
-		r.removed(ref)
+		r.deleted(Ref{Kind: KindNamespace, Name: n.Name}, err)
 	}
 	return nil
 }

@@ -15,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	ctrl "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // successorTimeout is how long a replacement pod may take to start or become Ready, because moving a cloud disk to
@@ -93,7 +95,7 @@ func (e *Env) replaceAffected(ctx context.Context, object ctrl.Object) (pods []s
 // another object, because a quorum loss has one object per pod.
 func othersBack(object ctrl.Object, pod *corev1.Pod, siblings map[types.UID]corev1.Pod) error {
 	for _, p := range siblings {
-		if p.UID != pod.UID && !predatesFault(object, &p) && !ready(&p) {
+		if p.UID != pod.UID && !predatesFault(object, &p) && !kube.HasCondition(&p, corev1.PodReady) {
 			return fmt.Errorf("not replacing another pod until %s/%s is Ready: unseal it if it is not unsealed automatically", p.Namespace, p.Name)
 		}
 	}
@@ -166,7 +168,7 @@ func (e *Env) awaitSuccessor(ctx context.Context, pod *corev1.Pod, known map[typ
 	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
 		now, _ := e.siblings(ctx, pod) // retry until the deadline
 		for uid, p := range now {
-			if _, old := known[uid]; !old && ready(&p) {
+			if _, old := known[uid]; !old && kube.HasCondition(&p, corev1.PodReady) {
 				return true, nil
 			}
 		}

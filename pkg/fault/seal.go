@@ -12,7 +12,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
@@ -123,29 +122,18 @@ func (s *sealed) logged(ctx context.Context, previous bool, message string) (str
 // Witness waits until Vault's log shows that it has sealed, which works even if it was unsealed again immediately. If
 // Vault was terminated, it waits for the new process, which starts sealed.
 func (s *sealed) Witness(ctx context.Context) (Witness, error) {
-	env := s.fault.Env
-	seen := "the log was not read in time"
 	awaited, before := sealedMessage, ""
 	if s.ended != "" {
 		awaited, before = startedMessage, s.ended+"; then: "
 	}
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	poll := witnessPoll{where: fmt.Sprintf("the log of container %s in pod %s: ", s.fault.Env.Container, s.fault.Pod), unseen: "it was not read in time"}
+	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		line, err := s.logged(ctx, false, awaited)
-		if err != nil {
-			if ctx.Err() == nil {
-				seen = err.Error()
-			}
-			return false, nil // retry until the deadline
+		if line == "" {
+			return "since the seal request, it does not contain: " + awaited, false, err
 		}
-		seen = "its log since then does not contain: " + awaited
-		witness = Witness{Evidence: fmt.Sprintf("the log of container %s in pod %s: %s", env.Container, s.fault.Pod, before+line), At: time.Now()}
-		return line != "", nil
+		return before + line, true, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: pod %s received a seal request, but %s", ErrNoWitness, s.fault.Pod, seen)
-	}
-	return witness, nil
 }
 
 // lineWith returns the first line of a log with that message, as JSON or as text, or "".

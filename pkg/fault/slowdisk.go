@@ -1,13 +1,12 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
-
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // KindThrottledDisk is the journal kind of a container whose disk writes are throttled. Its name is
@@ -132,29 +131,17 @@ func (d *diskSlowed) Patience() time.Duration { return 10 * slowFor }
 // Vault writes less than that.
 func (d *diskSlowed) Witness(ctx context.Context) (Witness, error) {
 	var first writes
-	seen := "the writes were not counted"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, slowFor, true, func(ctx context.Context) (bool, error) {
+	poll := witnessPoll{where: fmt.Sprintf("on device %s of pod %s ", d.device, d.pod.Name), unseen: "the writes were not counted", every: slowFor}
+	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		output, err := d.run(ctx, countScript, d.device)
 		now := writes{at: time.Now()}
-		if err == nil {
-			err = now.read(output)
-		}
-		if err != nil {
-			if ctx.Err() == nil {
-				seen = err.Error()
-			}
-			return false, nil // retry until the deadline
+		if err = cmp.Or(err, now.read(output)); err != nil {
+			return "", false, err
 		}
 		evidence, slow := atTheLimit(first, now, d.fault.Writes)
-		first, seen = now, evidence
-		witness = Witness{Evidence: fmt.Sprintf("on device %s of pod %s %s", d.device, d.pod.Name, evidence), At: now.at}
-		return slow, nil
+		first = now
+		return evidence, slow, nil
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: on device %s of pod %s %s", ErrNoWitness, d.device, d.pod.Name, seen)
-	}
-	return witness, nil
 }
 
 // writes is one reading of the kernel's counters.

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +10,6 @@ import (
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
-	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // The kernel's packet schedulers that make a network slow.
@@ -173,32 +173,17 @@ func schedulerOf(output, kind string) (scheduler, error) {
 // namespace held packets back.
 func (s *slowed) Witness(ctx context.Context) (Witness, error) {
 	var first scheduler
-	seen := "the packet schedulers were not read"
-	var witness Witness
-	err := wait.PollUntilContextCancel(ctx, pollEvery, true, func(ctx context.Context) (bool, error) {
+	poll := witnessPoll{where: "in the network namespace of pod " + s.fault.Pod + " ", unseen: "the packet schedulers were not read", diagnostics: s.diagnostics}
+	return poll.await(ctx, func(ctx context.Context) (string, bool, error) {
 		where, err := s.env.place(ctx, s.fault.Pod)
-		var now scheduler
-		if err == nil {
-			now, err = s.fault.counted(ctx, where)
-		}
 		if err != nil {
-			if ctx.Err() == nil {
-				seen = err.Error()
-			}
-			return false, nil // retry until the deadline
+			return "", false, err
 		}
-		if !first.there() {
-			first = now
-		}
+		now, err := s.fault.counted(ctx, where)
+		first = cmp.Or(first, now)
 		evidence, slow := heldBack(first, now, s.fault.scheduler())
-		seen = evidence
-		witness = Witness{Evidence: "in the network namespace of pod " + s.fault.Pod + " " + evidence, At: time.Now()}
-		return slow, nil
+		return evidence, slow, err
 	})
-	if err != nil {
-		return Witness{}, fmt.Errorf("%w: in pod %s %s%s", ErrNoWitness, s.fault.Pod, seen, s.diagnostics(ctx))
-	}
-	return witness, nil
 }
 
 // heldBack reports whether a scheduler delayed packets between two readings. tbf counts the packets that it throttled,

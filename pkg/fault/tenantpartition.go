@@ -43,11 +43,7 @@ func (f *TenantPartition) Inject(ctx context.Context) (Injected, error) {
 	if err != nil {
 		return nil, err
 	}
-	cut, err := f.Env.isolate(ctx, f.Env.cutOff("tenant", f.Pods, []string{address}, f.Duration), f.Pods)
-	if err != nil {
-		return nil, err // returning cut would make a non-nil interface
-	}
-	return cut, nil
+	return asInjected(f.Env.isolate(ctx, "tenant", f.Pods, []string{address}, f.Duration))
 }
 
 // address returns the tenant API server's address. It rejects Vault's own API server, because blocking that is a

@@ -1,8 +1,11 @@
 package fault
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chaos-mesh/chaos-mesh/api/v1alpha1"
@@ -111,4 +114,25 @@ func TestChaosFailuresAreReported(t *testing.T) {
 	if got := chaosFailures(&v1alpha1.ChaosStatus{}); got != "" {
 		t.Errorf("complaint without failures: %q", got)
 	}
+}
+
+func TestWitnessPollKeepsTheLastObservation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		calls := 0
+		_, err := witnessPoll{where: "in pod vault-0 "}.await(ctx, func(ctx context.Context) (string, bool, error) {
+			switch calls++; calls {
+			case 1:
+				return "ignored", true, errors.New("connection refused") // an error is never a witness
+			case 2:
+				return "the container is running", false, nil
+			}
+			<-ctx.Done()
+			return "", false, ctx.Err()
+		})
+		if !errors.Is(err, ErrNoWitness) || !strings.HasSuffix(err.Error(), ": in pod vault-0 the container is running") {
+			t.Errorf("got %v, want ErrNoWitness with the last observation", err)
+		}
+	})
 }

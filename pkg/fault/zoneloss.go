@@ -29,9 +29,5 @@ func (f *ZoneLoss) Inject(ctx context.Context) (Injected, error) {
 	if len(f.Pods) == 0 {
 		return nil, fmt.Errorf("%w: there is no Vault pod in zone %s to partition", ErrUnavailable, f.Zone)
 	}
-	cut, err := f.Env.isolate(ctx, f.Env.cutOff("everything", f.Pods, nil, f.Duration), f.Pods)
-	if err != nil {
-		return nil, err // returning cut would make a non-nil interface
-	}
-	return cut, nil
+	return asInjected(f.Env.isolate(ctx, "everything", f.Pods, nil, f.Duration))
 }

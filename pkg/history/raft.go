@@ -54,19 +54,12 @@ func changedBefore(events []timeline.Event, back Finding) bool {
 		switch {
 		case e.Subject != back.Key || e.At.After(back.At):
 		case e.Kind == timeline.Index && e.At.Before(back.At):
-			last = latest(last, e.At)
+			last = timeline.Later(last, e.At)
 		case e.Kind == timeline.Leader || e.Kind == timeline.Seal:
-			changed = latest(changed, e.At)
+			changed = timeline.Later(changed, e.At)
 		}
 	}
 	return changed.After(last)
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // Terms finds pods whose raft term decreased. seen is the number of events with a term.

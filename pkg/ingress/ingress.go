@@ -176,18 +176,11 @@ func Remove(ctx context.Context, config *rest.Config, opts Options) error {
 	if err != nil {
 		return err
 	}
-	// Deleting the namespace, if vaultproof created it, also deletes its objects.
-	var outer kube.Objects
-	for _, object := range objects {
-		if object.GetNamespace() == "" {
-			outer = append(outer, object)
-		}
-	}
 	client, err := kube.New(config)
 	if err != nil {
 		return err
 	}
-	return client.DeleteSparing(ctx, outer)
+	return client.DeleteSparing(ctx, objects.ClusterScoped()) // deleting the namespace also deletes its objects
 }
 
 // vaultShown returns an error unless every route that Deploy created presents Vault's certificate.

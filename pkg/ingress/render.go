@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -26,38 +27,25 @@ const checksumAnnotation = "vaultproof.dev/config-checksum"
 // cluster can provide are replaced by documentation addresses.
 func Render(opts Options) (kube.Objects, error) { return render(opts.withDefaults(), documented) }
 
-// fill sets one field of one object to a value from the cluster or the options.
-type fill struct {
-	kind, name string
-	value      any
-	at         []string
-}
-
 func render(opts Options, f facts) (kube.Objects, error) {
 	objects, err := build(opts, f.vault.IsValid())
 	if err != nil {
 		return nil, err
 	}
 	objects.Manage()
-	fills := []fill{
-		{"Service", "vault", opts.VaultService + "." + opts.VaultNamespace + ".svc.cluster.local", []string{"spec", "externalName"}},
-		{"NetworkPolicy", "vault", toVault(opts), []string{"spec", "egress"}},
-		{"NetworkPolicy", "api-server", toServers(f.servers), []string{"spec", "egress"}},
-	}
+	err = cmp.Or(
+		objects.Set("Service", "vault", opts.VaultService+"."+opts.VaultNamespace+".svc.cluster.local", "spec", "externalName"),
+		objects.Set("NetworkPolicy", "vault", toVault(opts), "spec", "egress"),
+		objects.Set("NetworkPolicy", "api-server", toServers(f.servers), "spec", "egress"),
+	)
 	if f.vault.IsValid() {
-		fills = append(fills,
-			fill{"EndpointSlice", "vault-address", string(familyOf(f.vault)), []string{"addressType"}},
-			fill{"EndpointSlice", "vault-address", toAddress(f.vault), []string{"endpoints"}},
-			fill{"TLSRoute", "vault", []any{opts.Host}, []string{"spec", "hostnames"}})
+		err = cmp.Or(err,
+			objects.Set("EndpointSlice", "vault-address", string(familyOf(f.vault)), "addressType"),
+			objects.Set("EndpointSlice", "vault-address", toAddress(f.vault), "endpoints"),
+			objects.Set("TLSRoute", "vault", []any{opts.Host}, "spec", "hostnames"))
 	}
-	for _, f := range fills {
-		object := objects.Find(f.kind, f.name)
-		if object == nil {
-			return nil, fmt.Errorf("the manifests have no %s %s", f.kind, f.name)
-		}
-		if err := unstructured.SetNestedField(object.Object, f.value, f.at...); err != nil {
-			return nil, fmt.Errorf("configuring %s: %w", kube.String(object), err)
-		}
+	if err != nil {
+		return nil, err
 	}
 	if err := setHost(objects, opts.Host); err != nil {
 		return nil, err

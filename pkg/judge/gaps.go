@@ -36,7 +36,7 @@ func gaps(run Run) []string {
 		if !h.witnessed {
 			out = append(out, fmt.Sprintf("%s (%s) has no witness: nothing confirms that it took effect", h.id, h.what))
 		}
-		span := probe.Span{Start: later(first, h.from.Add(-loadMargin)), Fault: h.from, Recovered: h.to, End: earlier(last, h.to.Add(loadMargin))}
+		span := probe.Span{Start: timeline.Later(first, h.from.Add(-loadMargin)), Fault: h.from, Recovered: h.to, End: timeline.Earlier(last, h.to.Add(loadMargin))}
 		if run.Final == nil {
 			continue // already reported as a gap, and the rate of the load is unknown
 		}
@@ -89,23 +89,9 @@ func hitsIn(events []timeline.Event) []hit {
 			hits = append(hits, hit{id: e.Subject, what: e.Detail, from: from, to: from.Add(minFaultSpan)})
 		}
 		if i, ok := injected[e.Subject]; ok {
-			hits[i].to = later(hits[i].to, e.At)
+			hits[i].to = timeline.Later(hits[i].to, e.At)
 			hits[i].witnessed = hits[i].witnessed || e.Value == "witnessed"
 		}
 	}
 	return hits
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
-}
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
 }

@@ -162,3 +162,20 @@ func (o Objects) YAML() ([]byte, error) {
 	}
 	return out.Bytes(), nil
 }
+
+// ClusterScoped returns the objects that have no namespace.
+func (o Objects) ClusterScoped() Objects {
+	return slices.DeleteFunc(slices.Clone(o), func(object *unstructured.Unstructured) bool { return object.GetNamespace() != "" })
+}
+
+// Set sets a nested field of the object with this kind and name.
+func (o Objects) Set(kind, name string, value any, fields ...string) error {
+	object := o.Find(kind, name)
+	if object == nil {
+		return fmt.Errorf("the manifests have no %s %s", kind, name)
+	}
+	if err := unstructured.SetNestedField(object.Object, value, fields...); err != nil {
+		return fmt.Errorf("configuring %s: %w", String(object), err)
+	}
+	return nil
+}

@@ -49,3 +49,23 @@ func DescribePod(pod *corev1.Pod) string {
 	}
 	return cmp.Or(waiting, completed, unready, "the pod is "+string(cmp.Or(status.Phase, corev1.PodPending)))
 }
+
+// HasCondition reports whether a condition of a pod is true.
+func HasCondition(pod *corev1.Pod, kind corev1.PodConditionType) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == kind && c.Status == corev1.ConditionTrue })
+}
+
+// NodeReady reports whether a node is Ready.
+func NodeReady(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// Container returns the container of a pod that has this name, or the zero value.
+func Container(spec corev1.PodSpec, name string) corev1.Container {
+	if i := slices.IndexFunc(spec.Containers, func(c corev1.Container) bool { return c.Name == name }); i >= 0 {
+		return spec.Containers[i]
+	}
+	return corev1.Container{}
+}

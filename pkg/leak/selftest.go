@@ -174,3 +174,15 @@ func (s *Scanner) hide(needle int) control {
 	c.text = all.Bytes()
 	return c
 }
+
+// NewTested returns a scanner for the needles that has passed its SelfTest.
+func NewTested(needles ...Needle) (*Scanner, error) {
+	scanner, err := New(needles...)
+	if err != nil {
+		return nil, fmt.Errorf("preparing the secret scanner: %w", err)
+	}
+	if err := scanner.SelfTest(); err != nil {
+		return nil, fmt.Errorf("the secret scanner failed its positive control: %w", err)
+	}
+	return scanner, nil
+}

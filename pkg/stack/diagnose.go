@@ -94,7 +94,7 @@ func lastWarnings(events []corev1.Event) map[string]corev1.Event {
 func lastLine(ctx context.Context, client kubernetes.Interface, pod *corev1.Pod) string {
 	text, err := client.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &corev1.PodLogOptions{
 		Container: sidecarName,
-		TailLines: pointer(int64(1)),
+		TailLines: new(int64(1)),
 	}).DoRaw(ctx)
 	if err != nil {
 		return ""

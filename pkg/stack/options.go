@@ -12,6 +12,7 @@
 package stack
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -129,21 +130,11 @@ type Custody struct {
 }
 
 func (o Options) withDefaults() (Options, error) {
-	if o.Namespace == "" {
-		o.Namespace = DefaultNamespace
-	}
-	if o.Overlay == "" {
-		o.Overlay = DefaultOverlay
-	}
-	if o.Host == "" {
-		o.Host = DefaultHost
-	}
-	if o.Custody.Prefix == "" {
-		o.Custody.Prefix = DefaultPrefix
-	}
-	if o.Timeout == 0 {
-		o.Timeout = readyTimeout
-	}
+	o.Namespace = cmp.Or(o.Namespace, DefaultNamespace)
+	o.Overlay = cmp.Or(o.Overlay, DefaultOverlay)
+	o.Host = cmp.Or(o.Host, DefaultHost)
+	o.Custody.Prefix = cmp.Or(o.Custody.Prefix, DefaultPrefix)
+	o.Timeout = cmp.Or(o.Timeout, readyTimeout)
 	if v, err := version.ParseSemantic(o.VaultVersion); o.VaultVersion != "" && (err != nil || v.String() != o.VaultVersion || v.BuildMetadata() != "") {
 		return o, fmt.Errorf("invalid Options.VaultVersion %q: use MAJOR.MINOR.PATCH, such as 1.21.4", o.VaultVersion)
 	}

@@ -87,10 +87,8 @@ func unusable(node *corev1.Node, pod corev1.PodSpec) string {
 			}
 		}
 	}
-	for _, condition := range node.Status.Conditions {
-		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
-			return ""
-		}
+	if kube.NodeReady(node) {
+		return ""
 	}
 	return "not ready"
 }

@@ -179,7 +179,7 @@ func podState(pod *corev1.Pod, revision string) string {
 		return "terminating"
 	case outdated(pod, revision):
 		return "on an older revision"
-	case pod.Status.Phase == corev1.PodPending && !condition(pod, corev1.PodScheduled):
+	case pod.Status.Phase == corev1.PodPending && !kube.HasCondition(pod, corev1.PodScheduled):
 		return "unscheduled"
 	case pod.Status.Phase == corev1.PodPending:
 		return "starting"
@@ -196,19 +196,10 @@ func podState(pod *corev1.Pod, revision string) string {
 		return "not initialized"
 	case pod.Labels[labelSealed] != "false":
 		return "sealed"
-	case !condition(pod, corev1.PodReady):
+	case !kube.HasCondition(pod, corev1.PodReady):
 		return "unsealed but not ready"
 	}
 	return ""
-}
-
-func condition(pod *corev1.Pod, kind corev1.PodConditionType) bool {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == kind {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
 }
 
 // hasProvisionerToken checks that the token has an enabled version, without reading it.

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -205,8 +206,8 @@ func allow(objects kube.Objects, name string, addresses []address) error {
 		rule := networkingv1.NetworkPolicyEgressRule{
 			To: []networkingv1.NetworkPolicyPeer{{IPBlock: &networkingv1.IPBlock{CIDR: a.cidr}}},
 			Ports: []networkingv1.NetworkPolicyPort{{
-				Protocol: pointer(corev1.ProtocolTCP),
-				Port:     pointer(intstr.FromInt32(a.port)),
+				Protocol: new(corev1.ProtocolTCP),
+				Port:     new(intstr.FromInt32(a.port)),
 			}},
 		}
 		content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&rule)
@@ -301,16 +302,9 @@ func checksum(objects kube.Objects, builds string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("reading ConfigMap %s: %w", name, err)
 		}
-		var keys []string
-		for key := range data {
-			keys = append(keys, key)
-		}
-		slices.Sort(keys)
-		for _, key := range keys {
+		for _, key := range slices.Sorted(maps.Keys(data)) {
 			fmt.Fprintf(digest, "%s/%s\x00%s\x00", name, key, data[key])
 		}
 	}
 	return hex.EncodeToString(digest.Sum(nil))[:16], nil
 }
-
-func pointer[T any](value T) *T { return &value }

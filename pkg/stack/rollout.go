@@ -135,7 +135,7 @@ func blockingPod(namespace string, pods []corev1.Pod) *corev1.Pod {
 		switch {
 		case at < 0:
 			down = append(down, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
-		case pods[at].DeletionTimestamp != nil || !condition(&pods[at], corev1.PodReady):
+		case pods[at].DeletionTimestamp != nil || !kube.HasCondition(&pods[at], corev1.PodReady):
 			down = append(down, &pods[at])
 		}
 	}

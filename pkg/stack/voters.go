@@ -55,7 +55,7 @@ func countWith(ctx context.Context, vault *api.Client, store custody.Store, pref
 		vault.SetToken(string(secret.Payload))
 		answer, err := vault.Logical().ReadWithContext(ctx, raftConfiguration)
 		vault.ClearToken()
-		if denied := (*api.ResponseError)(nil); errors.As(err, &denied) && denied.StatusCode == http.StatusForbidden {
+		if target.HasStatus(err, http.StatusForbidden) {
 			problems = append(problems, fmt.Errorf("the token in %s lacks permission to read %s", id, raftConfiguration))
 			continue
 		}

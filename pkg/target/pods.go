@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // stateTimeout limits the queries to one pod, so that a dead pod does not delay the state of the others.
@@ -46,15 +47,7 @@ func (s PodState) Unsealed() bool { return s.Err == nil && s.Initialized && !s.S
 
 // PodReady reports whether a pod is Ready and not being deleted.
 func PodReady(pod *corev1.Pod) bool {
-	if pod.DeletionTimestamp != nil {
-		return false
-	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
+	return pod.DeletionTimestamp == nil && kube.HasCondition(pod, corev1.PodReady)
 }
 
 // Pods lists the Vault pods, sorted by name. It omits test pods that a run creates with the same labels, such as that

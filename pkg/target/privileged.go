@@ -58,7 +58,7 @@ func (t *Target) WithProvisioner(ctx context.Context, do func(*api.Client) error
 		return err
 	}
 	defer clear(token)
-	client, done, err := t.reachActive(ctx)
+	client, done, err := t.ActiveClient(ctx)
 	if err != nil {
 		return err
 	}
@@ -100,9 +100,8 @@ func (t *Target) ReadPrivilegedOn(ctx context.Context, pod, path string) (*api.S
 		}
 		client.SetToken(string(token))
 		secret, err := client.Logical().ReadWithContext(ctx, path)
-		var answer *api.ResponseError
 		switch {
-		case errors.As(err, &answer) && answer.StatusCode == http.StatusForbidden:
+		case HasStatus(err, http.StatusForbidden):
 			refused = append(refused, fmt.Errorf("the token %s was denied", name))
 		case err != nil:
 			return nil, fmt.Errorf("reading %s from pod %s: %w", path, pod, err)

@@ -33,7 +33,7 @@ const (
 // a request with the admin token.
 func (t *Target) WithRoot(ctx context.Context, do func(context.Context, *api.Client) error) error {
 	if len(t.admin) > 0 {
-		return lend(ctx, t.reachActive, t.admin, do)
+		return lend(ctx, t.ActiveClient, t.admin, do)
 	}
 	if err := t.unusableToken(); err != nil {
 		return err
@@ -54,7 +54,7 @@ func (t *Target) BreakGlass(ctx context.Context, do func(context.Context, *api.C
 		return err
 	}
 	defer clear(starter)
-	r := rootAccess{reach: t.reachActive, shares: shares, starter: starter}
+	r := rootAccess{reach: t.ActiveClient, shares: shares, starter: starter}
 	return r.use(ctx, do)
 }
 
@@ -71,8 +71,7 @@ func lend(ctx context.Context, to reach, given []byte, do func(context.Context, 
 	defer done()
 	client.SetToken(string(given))
 	err = do(ctx, client)
-	var refusal *api.ResponseError
-	if errors.As(err, &refusal) && refusal.StatusCode == http.StatusForbidden {
+	if HasStatus(err, http.StatusForbidden) {
 		return fmt.Errorf("%w: the token %s was denied: %w", ErrNoPrivilege, givenToken, err)
 	}
 	return err
@@ -186,7 +185,8 @@ func (r rootAccess) revokeOnce(ctx context.Context, token []byte) error {
 	return ceremony.Revoke(ctx, client)
 }
 
-func (t *Target) reachActive(ctx context.Context) (*api.Client, func(), error) {
+// ActiveClient returns an unauthenticated client for the active pod, and a function that closes it.
+func (t *Target) ActiveClient(ctx context.Context) (*api.Client, func(), error) {
 	active, err := t.Active(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -110,32 +110,26 @@ func serverIn(slices []discoveryv1.EndpointSlice) (string, error) {
 // Token requests a service account token for an audience, or for the API server if audience is empty. ttl must be at
 // least ShortestToken. Only deleting the service account revokes the token earlier.
 func (c *Cluster) Token(ctx context.Context, namespace, account, audience string, ttl time.Duration) (string, error) {
-	made, err := c.request(ctx, namespace, account, authenticationv1.TokenRequestSpec{
-		Audiences: []string{cmp.Or(audience, c.Audience)}, ExpirationSeconds: seconds(ttl),
-	})
-	if err != nil {
-		return "", err
-	}
-	return made.Status.Token, nil
+	return c.token(ctx, namespace, account, audience, nil, ttl)
 }
 
 // PodToken requests a token for a pod's service account, with the API server's audience. Like the kubelet's tokens,
 // it is bound to the pod.
 func (c *Cluster) PodToken(ctx context.Context, pod *corev1.Pod, ttl time.Duration) (string, error) {
 	owner := &authenticationv1.BoundObjectReference{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}
-	return c.boundToken(ctx, pod.Namespace, pod.Spec.ServiceAccountName, owner, ttl)
+	return c.token(ctx, pod.Namespace, pod.Spec.ServiceAccountName, "", owner, ttl)
 }
 
 // SecretToken requests a token for a service account in the Secret's namespace. The token is bound to the Secret, so
 // deleting the Secret revokes it. The Secret may be empty.
 func (c *Cluster) SecretToken(ctx context.Context, secret *corev1.Secret, account string, ttl time.Duration) (string, error) {
 	owner := &authenticationv1.BoundObjectReference{APIVersion: "v1", Kind: "Secret", Name: secret.Name, UID: secret.UID}
-	return c.boundToken(ctx, secret.Namespace, account, owner, ttl)
+	return c.token(ctx, secret.Namespace, account, "", owner, ttl)
 }
 
-func (c *Cluster) boundToken(ctx context.Context, namespace, account string, owner *authenticationv1.BoundObjectReference, ttl time.Duration) (string, error) {
+func (c *Cluster) token(ctx context.Context, namespace, account, audience string, owner *authenticationv1.BoundObjectReference, ttl time.Duration) (string, error) {
 	made, err := c.request(ctx, namespace, account, authenticationv1.TokenRequestSpec{
-		Audiences: []string{c.Audience}, ExpirationSeconds: seconds(ttl), BoundObjectRef: owner,
+		Audiences: []string{cmp.Or(audience, c.Audience)}, ExpirationSeconds: seconds(ttl), BoundObjectRef: owner,
 	})
 	if err != nil {
 		return "", err
@@ -151,7 +145,4 @@ func (c *Cluster) request(ctx context.Context, namespace, account string, spec a
 	return made, nil
 }
 
-func seconds(d time.Duration) *int64 {
-	n := int64(d / time.Second)
-	return &n
-}
+func seconds(d time.Duration) *int64 { return new(int64(d / time.Second)) }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 const (
@@ -43,12 +44,10 @@ func (a *admission) wait(ctx context.Context) (discarded bool, err error) {
 		if a.waited >= admissionTimeout {
 			return true, a.r.Overloaded("%w for %s, because the machine was still overloaded after %s: %s; rerun with less load on it", errNotAdmitted, a.id, admissionTimeout, why)
 		}
-		select {
-		case <-ctx.Done():
-			return true, a.r.ObservationError(context.Cause(ctx))
-		case <-time.After(admissionInterval):
-			a.waited += admissionInterval
+		if err := timeline.Sleep(ctx, admissionInterval); err != nil {
+			return true, a.r.ObservationError(err)
 		}
+		a.waited += admissionInterval
 	}
 	return true, nil
 }

@@ -17,9 +17,7 @@ func calmSince(events []timeline.Event, now time.Time) time.Time {
 	for _, e := range events {
 		switch e.Kind {
 		case timeline.Fault, timeline.Leader, timeline.Seal, timeline.Label, timeline.Endpoints:
-			if e.At.After(since) {
-				since = e.At
-			}
+			since = timeline.Later(since, e.At)
 		}
 	}
 	return since

@@ -72,9 +72,7 @@ func Lulls(events []timeline.Event, from, to time.Time) []QuietPeriod {
 		if d.From.After(from) {
 			quiet = append(quiet, QuietPeriod{From: from, To: d.From})
 		}
-		if d.To.After(from) {
-			from = d.To
-		}
+		from = timeline.Later(from, d.To)
 	}
 	quiet = append(quiet, QuietPeriod{From: from, To: to})
 	return slices.DeleteFunc(quiet, func(l QuietPeriod) bool { return !l.From.Before(l.To) || l.From.After(to) })

@@ -55,12 +55,7 @@ func timedOut(r *conformance.Case, err error, overload string) error {
 
 // mayHaveStarted reports whether an injection may have affected Vault before it failed with the given error.
 func mayHaveStarted(why error) bool {
-	for _, refusal := range []error{fault.ErrUnavailable, target.ErrNoPrivilege, target.ErrNoCustody} {
-		if errors.Is(why, refusal) {
-			return false
-		}
-	}
-	return true
+	return !errors.Is(why, fault.ErrUnavailable) && !errors.Is(why, target.ErrNoPrivilege) && !errors.Is(why, target.ErrNoCustody)
 }
 
 // partialInjection returns the report entry for a fault that may have partly taken effect.

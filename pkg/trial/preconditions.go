@@ -54,7 +54,7 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 
 		now := time.Now()
 		// Exclude the previous attempt, which ended at span.Fault.
-		span = probe.Span{Start: later(calmSince(r.Log.Since(now), now), span.Fault)}
+		span = probe.Span{Start: timeline.Later(calmSince(r.Log.Since(now), now), span.Fault)}
 		// Add seeded jitter so that faults do not synchronize with one of Vault's timers.
 		jitter := time.Duration(r.Rand.Int64N(int64(time.Second)))
 		if err := FlowUntil(ctx, r, span.Start.Add(minBaseline+jitter)); err != nil {
@@ -96,11 +96,4 @@ func checkStable(events []timeline.Event, span probe.Span, active string) error 
 		return fmt.Errorf("only %.1f %% of the operations succeeded in %s, want at least %.0f %%", 100*seen.Ratio, Round(span.Fault.Sub(span.Start)), 100*calmRatio)
 	}
 	return nil
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

@@ -35,7 +35,7 @@ var boot07 = conformance.Check{
 
 var _ = conformance.Assert(boot07, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("looking up every readable version of the root token")
-	client, done, err := activeClient(ctx, r.Target)
+	client, done, err := r.Target.ActiveClient(ctx)
 	conformance.Prepare(err)
 	defer done()
 	versions := conformance.Observe(rootVersions(ctx, r.Target, client))
@@ -136,15 +136,6 @@ func beRevoked(secret string) OmegaMatcher {
 	})
 }
 
-// activeClient returns an unauthenticated client for the active pod, and a function that closes it.
-func activeClient(ctx context.Context, t *target.Target) (*api.Client, func(), error) {
-	active, err := t.Active(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	return t.Pod(ctx, active.Pod.Name)
-}
-
 // errTokenRefused means that the token is invalid or is not allowed to look itself up.
 var errTokenRefused = errors.New("auth/token/lookup-self returns 403")
 
@@ -152,9 +143,8 @@ func lookupSelf(ctx context.Context, client *api.Client, token []byte) (map[stri
 	client.SetToken(strings.TrimSpace(string(token)))
 	defer client.ClearToken()
 	secret, err := client.Auth().Token().LookupSelfWithContext(ctx)
-	var answer *api.ResponseError
 	switch {
-	case errors.As(err, &answer) && answer.StatusCode == http.StatusForbidden:
+	case target.HasStatus(err, http.StatusForbidden):
 		return nil, errTokenRefused
 	case err != nil:
 		return nil, fmt.Errorf("requesting auth/token/lookup-self: %w", err)

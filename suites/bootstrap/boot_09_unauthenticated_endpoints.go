@@ -261,7 +261,7 @@ func readPrivileged(ctx context.Context, t *target.Target, path string) (map[str
 }
 
 func readAsProvisioner(ctx context.Context, t *target.Target, path string) (*api.Secret, error) {
-	client, done, err := activeClient(ctx, t)
+	client, done, err := t.ActiveClient(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -273,8 +273,7 @@ func readAsProvisioner(ctx context.Context, t *target.Target, path string) (*api
 	defer clear(token)
 	client.SetToken(strings.TrimSpace(string(token)))
 	secret, err := client.Logical().ReadWithContext(ctx, path)
-	var refusal *api.ResponseError
-	if errors.As(err, &refusal) && refusal.StatusCode == http.StatusForbidden {
+	if target.HasStatus(err, http.StatusForbidden) {
 		return nil, fmt.Errorf("%w: the provisioner token is rejected", target.ErrNoPrivilege)
 	}
 	return secret, err

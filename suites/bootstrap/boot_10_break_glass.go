@@ -99,7 +99,7 @@ func (c *breakGlassResult) use(ctx context.Context, root *api.Client) error {
 
 // observeRevocation records the state after revocation. If the token is still valid, it is revoked when the check ends.
 func (c *breakGlassResult) observeRevocation(ctx context.Context, r *conformance.Case, token []byte) error {
-	client, done, err := activeClient(ctx, r.Target)
+	client, done, err := r.Target.ActiveClient(ctx)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (c *breakGlassResult) observeRevocation(ctx context.Context, r *conformance
 
 func revoke(ctx context.Context, t *target.Target, token []byte) error {
 	defer clear(token)
-	client, done, err := activeClient(ctx, t)
+	client, done, err := t.ActiveClient(ctx)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ var boot12 = conformance.Check{
 
 var _ = conformance.Assert(boot12, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("looking up the provisioner token")
-	client, done, err := activeClient(ctx, r.Target)
+	client, done, err := r.Target.ActiveClient(ctx)
 	conformance.Prepare(err)
 	defer done()
 	token, err := provisionerToken(ctx, r.Target, client)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 const (
@@ -53,10 +54,8 @@ var _ = conformance.Assert(boot14, conformance.Conformance, func(ctx ginkgo.Spec
 	}
 
 	r.By("counting what the sidecar sends in %s", rogueFor)
-	select {
-	case <-time.After(rogueFor):
-	case <-ctx.Done():
-		return r.Inconclusive("observing the sidecar with the rogue listener: %w", context.Cause(ctx))
+	if err := timeline.Sleep(ctx, rogueFor); err != nil {
+		return r.Inconclusive("observing the sidecar with the rogue listener: %w", err)
 	}
 	received := conformance.Observe(tw.received(ctx))
 	r.Measure("rogue_handshakes_total", float64(received.Handshakes))

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -152,10 +153,7 @@ func postBogus(ctx context.Context, client *api.Client, reached func()) []post {
 		} else {
 			pause = bogusRetry
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = timeline.Sleep(ctx, pause) // the loop ends with ctx
 	}
 	return posts
 }

@@ -174,7 +174,7 @@ func advertisedAPIAddresses(ctx context.Context, r *conformance.Case) ([]place, 
 		// The certificate cannot be fetched from a node that is named after its host or is outside this StatefulSet.
 		return slices.DeleteFunc(advertised, func(p place) bool { return podAt(pods, p.id) == "" }), nil
 	}
-	if hasStatus(err, http.StatusNotFound) { // before Vault 1.10
+	if target.HasStatus(err, http.StatusNotFound) { // before Vault 1.10
 		r.Warn("only the active pod's address was checked: this Vault does not have sys/ha-status")
 	} else {
 		r.Unchecked("the addresses of the standbys", err)

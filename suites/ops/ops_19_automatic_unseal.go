@@ -69,7 +69,7 @@ var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecC
 		conformance.Prepare(err)
 		defer done()
 		state, err := readBackends(ctx, client)
-		if reportsSealHealth(r.Traits) || !hasStatus(err, http.StatusBadRequest, http.StatusForbidden) {
+		if reportsSealHealth(r.Traits) || !target.HasStatus(err, http.StatusBadRequest, http.StatusForbidden) {
 			conformance.Prepare(err)
 		}
 		if state == nil {
@@ -221,7 +221,7 @@ type backends struct {
 // readBackends returns nil for a Vault that does not know the path.
 func readBackends(ctx context.Context, c *api.Client) (*backends, error) {
 	response, err := c.Logical().ReadRawWithContext(ctx, "sys/seal-backend-status")
-	if hasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) {
+	if target.HasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) {
 		return nil, nil
 	}
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
@@ -59,7 +60,7 @@ var _ = conformance.Assert(reh03, conformance.Conformance, func(ctx ginkgo.SpecC
 	var slowest time.Duration
 	var last time.Time
 	led, err := round(active.Pod.Name, len(states), func(from string) (string, error) {
-		if err := pause(ctx, time.Until(last.Add(stepDownSleep))); err != nil {
+		if err := timeline.Sleep(ctx, time.Until(last.Add(stepDownSleep))); err != nil {
 			return "", r.ObservationError(err)
 		}
 		last = time.Now()
@@ -116,16 +117,6 @@ func includeSuccessor(stepDowns int) OmegaMatcher {
 		}
 		return nil
 	})
-}
-
-// pause waits for d or until the context ends.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 // move makes the active pod step down and returns the pod that is active afterward, which may be the same one. Its

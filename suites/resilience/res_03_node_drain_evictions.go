@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // evictionInterval is how often evictions are tried while a drained pod recovers.
@@ -35,12 +36,10 @@ func (d drainedPod) checkEvictions(ctx context.Context, r *conformance.Case) (do
 	if done, err = d.tryEvictions(ctx, r); !conformance.IsFailure(err) {
 		return done, err
 	}
-	select {
-	case <-time.After(evictionInterval):
-		return d.tryEvictions(ctx, r)
-	case <-ctx.Done():
+	if timeline.Sleep(ctx, evictionInterval) != nil {
 		return false, r.ObservationError(err)
 	}
+	return d.tryEvictions(ctx, r)
 }
 
 func (d drainedPod) tryEvictions(ctx context.Context, r *conformance.Case) (done bool, err error) {

@@ -92,11 +92,7 @@ func oldReads(ctx context.Context, r *conformance.Case) history.OldReads {
 	if !trial.TraitsOf(ctx, r).StandbyReads {
 		return ""
 	}
-	active, err := r.Target.Active(ctx)
-	if err != nil {
-		return history.OfAll
-	}
-	client, closeClient, err := r.Target.Pod(ctx, active.Pod.Name)
+	client, closeClient, err := r.Target.ActiveClient(ctx)
 	if err != nil {
 		return history.OfAll
 	}

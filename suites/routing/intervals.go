@@ -27,10 +27,7 @@ func held(events []timeline.Event, kind timeline.Kind, subject string, is func(v
 		if e.Kind != kind || e.Subject != subject || !e.At.Before(to) {
 			continue
 		}
-		at := e.At
-		if at.Before(from) {
-			at = from
-		}
+		at := timeline.Later(e.At, from)
 		switch holds := is(e.Value); {
 		case holds && since.IsZero():
 			since = at
@@ -58,9 +55,7 @@ func listed(events []timeline.Event, service, pod string, from, to time.Time) []
 func lastEnd(spans []span, from time.Time) time.Time {
 	last := from
 	for _, s := range spans {
-		if s.to.After(last) {
-			last = s.to
-		}
+		last = timeline.Later(last, s.to)
 	}
 	return last
 }

@@ -65,15 +65,3 @@ func (f *flow) end() []outcome {
 	f.ended.Wait()
 	return f.completed()
 }
-
-// pause waits for d, or returns the context's error if that ends first.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

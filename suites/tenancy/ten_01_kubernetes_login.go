@@ -13,6 +13,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
 const (
@@ -141,7 +142,7 @@ func (x *expiry) take(o outcome) (over bool, err error) {
 	x.last = nil
 	switch {
 	case o.status() == http.StatusForbidden && o.began.Before(x.ends.Add(-time.Minute)):
-		return false, fmt.Errorf("a token valid until %s was rejected at %s: %w", clock(x.ends), clock(o.began), o.err)
+		return false, fmt.Errorf("a token valid until %s was rejected at %s: %w", trial.Clock(x.ends), trial.Clock(o.began), o.err)
 	case o.status() == http.StatusForbidden && o.began.Before(x.ends):
 		return false, nil // a clock may be ahead
 	case o.status() == http.StatusForbidden:
@@ -152,10 +153,7 @@ func (x *expiry) take(o outcome) (over bool, err error) {
 	}
 	x.good = o.began
 	if x.good.After(x.ends.Add(leeway)) {
-		return false, fmt.Errorf("a token that expired at %s is still accepted at %s, want 403 within %s", clock(x.ends), clock(x.good), leeway)
+		return false, fmt.Errorf("a token that expired at %s is still accepted at %s, want 403 within %s", trial.Clock(x.ends), trial.Clock(x.good), leeway)
 	}
 	return false, nil
 }
-
-// clock formats a time for use in a message.
-func clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }

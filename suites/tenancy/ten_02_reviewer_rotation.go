@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -74,12 +75,12 @@ var _ = conformance.Assert(ten02, conformance.Conformance, func(ctx ginkgo.SpecC
 		}
 	}()
 	for _, step := range rotation.steps() {
-		conformance.Prepare(pause(ctx, stepInterval))
+		conformance.Prepare(timeline.Sleep(ctx, stepInterval))
 		r.By("%s", step.what)
 		r.Note("%s", step.what)
 		conformance.Prepare(withPrefix(step.what, step.do(ctx)))
 	}
-	conformance.Prepare(pause(ctx, stepInterval))
+	conformance.Prepare(timeline.Sleep(ctx, stepInterval))
 
 	r.By("evaluating the logins during the rotation")
 	lasted := time.Since(began)
@@ -268,7 +269,7 @@ func allSucceeded(outcomes []outcome) error {
 		return errors.New("no login was attempted during the rotation")
 	case len(failed) > 0:
 		return fmt.Errorf("%d of %d logins at auth/%s failed during the rotation, want none; the first at %s with status %d: %w",
-			len(failed), len(outcomes), failed[0].mount, clock(failed[0].began), failed[0].status(), failed[0].err)
+			len(failed), len(outcomes), failed[0].mount, trial.Clock(failed[0].began), failed[0].status(), failed[0].err)
 	}
 	return nil
 }

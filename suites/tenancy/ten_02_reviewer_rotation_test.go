@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Revoking the old reviewer token before Vault has the new one makes logins fail.
@@ -33,7 +35,7 @@ func testRotationThatFailsLoginsIsDetected(t *testing.T) {
 			return answered(http.StatusForbidden)
 		})
 		for _, do := range c.order {
-			if err := pause(t.Context(), 20*time.Millisecond); err != nil {
+			if err := timeline.Sleep(t.Context(), 20*time.Millisecond); err != nil {
 				t.Fatal(err)
 			}
 			switch do {

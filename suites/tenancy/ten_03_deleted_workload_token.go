@@ -175,6 +175,6 @@ func beRejectedInTime(r *conformance.Case) OmegaMatcher {
 			return nil
 		}
 		return fmt.Errorf("the token of the %s deleted at %s was still accepted at %s, %s later; want 403 within %s",
-			f.kind, clock(f.gone), clock(f.good), f.outlived().Round(time.Millisecond), invalidWithin)
+			f.kind, trial.Clock(f.gone), trial.Clock(f.good), f.outlived().Round(time.Millisecond), invalidWithin)
 	})
 }

@@ -85,12 +85,9 @@ func (c canaries) search(needles []leak.Needle) (*search, error) {
 	for name, value := range c {
 		needles = append(needles, leak.Needle{Name: "canary: " + name, Value: []byte(value)})
 	}
-	scanner, err := leak.New(needles...)
+	scanner, err := leak.NewTested(needles...)
 	if err != nil {
-		return nil, fmt.Errorf("preparing the secret scanner: %w", err)
-	}
-	if err := scanner.SelfTest(); err != nil {
-		return nil, fmt.Errorf("the scanner failed its positive control: %w", err)
+		return nil, err
 	}
 	return &search{scanner}, nil
 }

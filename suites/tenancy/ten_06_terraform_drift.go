@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
 var ten06 = conformance.Check{
@@ -192,7 +193,7 @@ func (d drift) found(at time.Time, changes []terraform.Change) error {
 		seen = seen || slices.Contains(c.Fields, d.field)
 	}
 	if !seen {
-		return fmt.Errorf("%s, written to %s at %s, is not in the plan (%s), want a change to %s in %s: the drift would go undetected", d.what, d.path, clock(at), cmp.Or(describeChanges(changes), "no changes"), d.field, d.resource)
+		return fmt.Errorf("%s, written to %s at %s, is not in the plan (%s), want a change to %s in %s: the drift would go undetected", d.what, d.path, trial.Clock(at), cmp.Or(describeChanges(changes), "no changes"), d.field, d.resource)
 	}
 	return errors.Join(others...)
 }

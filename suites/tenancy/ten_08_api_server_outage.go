@@ -15,6 +15,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -73,7 +74,7 @@ var _ = conformance.Assert(ten08, conformance.Chaos, func(ctx ginkgo.SpecContext
 			return cut, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			outage.closed = later(time.Now(), hit.At.Add(closedAfter)) // the witness has been found
+			outage.closed = timeline.Later(time.Now(), hit.At.Add(closedAfter)) // the witness has been found
 			defer outage.endPartition(ctx, r)
 			return trial.FlowUntil(ctx, r, time.Now().Add(partitionDuration))
 		},
@@ -163,7 +164,7 @@ func (s *apiOutage) endPartition(ctx context.Context, r *conformance.Case) {
 // expectLoginsRecover waits for a login to succeed after the partition ended at the given time.
 func (s *apiOutage) expectLoginsRecover(g Gomega, ended time.Time) {
 	g.Eventually(s.tryLogin).Within(backWithin).ProbeEvery(retryInterval).Should(conformance.Matcher(func(o outcome) error {
-		return withPrefix(fmt.Sprintf("%s after the tenants' API server became reachable again at %s, Vault still accepts no logins", backWithin, clock(ended)), o.err)
+		return withPrefix(fmt.Sprintf("%s after the tenants' API server became reachable again at %s, Vault still accepts no logins", backWithin, trial.Clock(ended)), o.err)
 	}))
 }
 
@@ -188,12 +189,12 @@ func failClosedAndServeReads(r *conformance.Case, overloaded overloadFunc) Omega
 		var delayed error // by an overloaded machine
 		for _, o := range tried {
 			if o.auth != nil {
-				return fmt.Errorf("a login at auth/%s succeeded at %s although the API server that reviews its token had been unreachable since %s: want Vault to fail closed", o.mount, clock(o.began), clock(s.closed))
+				return fmt.Errorf("a login at auth/%s succeeded at %s although the API server that reviews its token had been unreachable since %s: want Vault to fail closed", o.mount, trial.Clock(o.began), trial.Clock(s.closed))
 			}
 			if o.took <= requestTimeout+overdue {
 				continue
 			}
-			late := fmt.Errorf("a login at auth/%s with a timeout of %s, started at %s, took %s to return", o.mount, requestTimeout, clock(o.began), o.took.Round(time.Millisecond))
+			late := fmt.Errorf("a login at auth/%s with a timeout of %s, started at %s, took %s to return", o.mount, requestTimeout, trial.Clock(o.began), o.took.Round(time.Millisecond))
 			if !overloaded(o.began, o.began.Add(o.took)) {
 				return late
 			}
@@ -210,7 +211,7 @@ func failClosedAndServeReads(r *conformance.Case, overloaded overloadFunc) Omega
 				served = true
 				continue
 			}
-			useless := fmt.Errorf("with the API server unreachable since %s, a read with a tenant's existing token failed at %s, want the token to work until it expires: %w", clock(s.closed), clock(o.began), o.err)
+			useless := fmt.Errorf("with the API server unreachable since %s, a read with a tenant's existing token failed at %s, want the token to work until it expires: %w", trial.Clock(s.closed), trial.Clock(o.began), o.err)
 			if isDefinite(tenancy.Status(o.err)) {
 				return useless
 			}
@@ -239,11 +240,4 @@ func (s *apiOutage) measure(r *conformance.Case) {
 	r.Measure("logins_answered_total", float64(answered))
 	r.Measure("slowest_login_ms", float64(slowest(tried).Milliseconds()))
 	r.Measure("slowest_read_ms", float64(slowest(s.during(s.read)).Milliseconds()))
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
 var ten09 = conformance.Check{
@@ -243,7 +244,7 @@ func allBeRejected() OmegaMatcher {
 			if a.status == http.StatusForbidden || a.badRequest && a.status == http.StatusBadRequest {
 				continue
 			}
-			wrong = append(wrong, fmt.Errorf("%s with the provisioner token got status %d at %s, want 403", a.request, a.status, clock(a.at)))
+			wrong = append(wrong, fmt.Errorf("%s with the provisioner token got status %d at %s, want 403", a.request, a.status, trial.Clock(a.at)))
 		}
 		return errors.Join(wrong...)
 	})

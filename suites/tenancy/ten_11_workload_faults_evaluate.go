@@ -36,7 +36,7 @@ func began(res trial.Result) time.Time { return res.At.Add(-trial.Calm) }
 // enough returns an error unless the operations are sufficient evidence: nearly all scheduled ones were recorded, and
 // none failed before the fault.
 func (s series) enough(res trial.Result) error {
-	from := later(began(res), s.since) // earlier operations belong to the previous trial
+	from := timeline.Later(began(res), s.since) // earlier operations belong to the previous trial
 	length := res.End.Sub(from)
 	got := probe.Measure(s.events, from, res.End)
 	if want := int(s.rate * length.Seconds() * 9 / 10); got.Total < want {
@@ -80,12 +80,8 @@ func (s series) figures(res trial.Result) map[string]float64 {
 		if e.OK {
 			continue
 		}
-		if e.At.Before(first) {
-			first = e.At
-		}
-		if e.At.After(last) {
-			last = e.At
-		}
+		first = timeline.Earlier(first, e.At)
+		last = timeline.Later(last, e.At)
 	}
 	if got.Total > got.OK {
 		all["first_failed_ms"], all["last_failed_ms"] = milliseconds(first.Sub(res.At)), milliseconds(last.Sub(res.At))

@@ -58,7 +58,7 @@ var _ = conformance.Assert(ten12, conformance.Chaos, func(ctx ginkgo.SpecContext
 			return err
 		}
 		if !overlapped {
-			r.Note("the apply finished at %s, before the active pod went down: retrying", clock(interrupted.ended))
+			r.Note("the apply finished at %s, before the active pod went down: retrying", trial.Clock(interrupted.ended))
 			conformance.Prepare(w.Destroy(ctx))
 			continue
 		}
@@ -165,7 +165,7 @@ func (a apply) String() string {
 	if a.err != nil {
 		result = fmt.Sprintf("with an error (%v)", a.err)
 	}
-	return fmt.Sprintf("an apply during which the active pod was killed ended at %s %s", clock(a.ended), result)
+	return fmt.Sprintf("an apply during which the active pod was killed ended at %s %s", trial.Clock(a.ended), result)
 }
 
 // notResumed returns the failure for an error of the next apply.

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -76,7 +77,7 @@ type readiness struct {
 }
 
 func readinessOf(spec corev1.PodSpec, container string, environments map[string]environment) readiness {
-	probe := named(spec, container).ReadinessProbe
+	probe := kube.Container(spec, container).ReadinessProbe
 	if probe == nil || probe.Exec == nil {
 		return readiness{}
 	}

@@ -62,16 +62,6 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 	return i, r.ObservationError(err)
 }
 
-// named returns the container with the given name, or the zero value.
-func named(spec corev1.PodSpec, container string) corev1.Container {
-	for _, c := range spec.Containers {
-		if c.Name == container {
-			return c
-		}
-	}
-	return corev1.Container{}
-}
-
 // manifest builds the impostor pod.
 func (i *impostor) manifest(template corev1.PodTemplateSpec, name, run string) *corev1.Pod {
 	marks := map[string]string{}

@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 const (
@@ -94,11 +96,7 @@ func (o *overlapping) Witness(ctx context.Context) (fault.Witness, error) {
 	if err != nil {
 		return fault.Witness{}, fmt.Errorf("%s of %s: %w", o.fault.Second.Kind(), o.fault.Second.Target(), err)
 	}
-	at := first.At
-	if second.At.After(at) {
-		at = second.At
-	}
-	return fault.Witness{Evidence: first.Evidence + "; then " + second.Evidence, At: at}, nil
+	return fault.Witness{Evidence: first.Evidence + "; then " + second.Evidence, At: timeline.Later(first.At, second.At)}, nil
 }
 
 // Recover undoes both faults, even if one of them fails.
@@ -141,10 +139,8 @@ func unsealing(pod *corev1.Pod, old types.UID, container string) (yes bool, stat
 	if pod.UID == old {
 		return false, "it has not been replaced yet"
 	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue {
-			return false, "it is already Ready"
-		}
+	if kube.HasCondition(pod, corev1.PodReady) {
+		return false, "it is already Ready"
 	}
 	for _, c := range pod.Status.ContainerStatuses {
 		if c.Name == container && c.State.Running != nil {

@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Step is one fault of a schedule.
@@ -50,7 +52,7 @@ func Rounds(kind string, targets []string, rounds int, random *rand.Rand) []Step
 func Run(ctx context.Context, steps []Step, strike func(context.Context, Step) error) error {
 	start := time.Now()
 	for _, s := range steps {
-		if err := until(ctx, start.Add(s.At)); err != nil {
+		if err := timeline.Sleep(ctx, time.Until(start.Add(s.At))); err != nil {
 			return fmt.Errorf("waiting for %s: %w", s, err)
 		}
 		if err := strike(ctx, s); err != nil {
@@ -58,16 +60,4 @@ func Run(ctx context.Context, steps []Step, strike func(context.Context, Step) e
 		}
 	}
 	return nil
-}
-
-// until waits until a time, which may be in the past.
-func until(ctx context.Context, at time.Time) error {
-	timer := time.NewTimer(time.Until(at))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return ctx.Err()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

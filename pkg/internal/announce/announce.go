@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // Places lists the destinations. Empty fields are skipped.
@@ -83,12 +84,7 @@ func twice(ctx context.Context, address string, pause time.Duration, deliver fun
 		return withoutURL(deliver(ctx), address)
 	}
 	err := once()
-	if err == nil {
-		return nil
-	}
-	select {
-	case <-time.After(pause):
-	case <-ctx.Done():
+	if err == nil || timeline.Sleep(ctx, pause) != nil {
 		return err
 	}
 	return once()

@@ -25,11 +25,7 @@ type custodian interface{ API() *secretmanager.Client }
 func records(custody custodian, t *target.Target) Source {
 	return Source{Name: "key store metadata", Each: func(ctx context.Context, visit Visit) error {
 		all := custody.API().ListSecrets(ctx, &secretmanagerpb.ListSecretsRequest{Parent: "projects/" + t.CustodyProject})
-		for {
-			secret, err := all.Next()
-			if errors.Is(err, iterator.Done) {
-				return nil
-			}
+		for secret, err := range all.All() {
 			if err != nil {
 				return fmt.Errorf("listing the secrets in the key store: %w", err)
 			}
@@ -45,6 +41,7 @@ func records(custody custodian, t *target.Target) Source {
 				return err
 			}
 		}
+		return nil
 	}}
 }
 

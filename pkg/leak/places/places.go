@@ -70,12 +70,9 @@ func Scan(ctx context.Context, opts Options) (leak.Report, error) {
 		}
 		needles = append(needles, planted.needle)
 	}
-	scanner, err := leak.New(needles...)
+	scanner, err := leak.NewTested(needles...)
 	if err != nil {
-		return report, fmt.Errorf("preparing the secret scan: %w", err)
-	}
-	if err := scanner.SelfTest(); err != nil {
-		return report, fmt.Errorf("the scanner failed its positive control: %w", err)
+		return report, err
 	}
 	if planted != nil {
 		defer planted.remove(context.WithoutCancel(ctx))

@@ -12,6 +12,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 )
 
@@ -60,9 +61,7 @@ func (s Search) FoundNone() bool { return !s.incomplete() && len(s.Sources)+len(
 // Newest returns the time of the newest backup, or zero if none is known.
 func (s Search) Newest() (newest time.Time) {
 	for _, source := range s.Sources {
-		if source.Succeeded.After(newest) {
-			newest = source.Succeeded
-		}
+		newest = timeline.Later(newest, source.Succeeded)
 	}
 	return newest
 }

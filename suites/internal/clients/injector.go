@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	certutil "k8s.io/client-go/util/cert"
 
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -102,9 +103,7 @@ func (v *Vault) testInjector(ctx context.Context, injector *Injector, config adm
 // Expiry returns when the last certificate of a bundle expires; zero for an empty bundle.
 func Expiry(bundle []*x509.Certificate) (last time.Time) {
 	for _, cert := range bundle {
-		if cert.NotAfter.After(last) {
-			last = cert.NotAfter
-		}
+		last = timeline.Later(last, cert.NotAfter)
 	}
 	return last
 }

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 const (
@@ -94,7 +96,7 @@ func (w *Watch) baseline(ctx context.Context, g *group, deadline time.Time) {
 	g.working = map[string]bool{}
 	statuses, err := g.test(ctx)
 	pending := func(s Status) bool { return s.State == Pending }
-	for pause := firstPause; slices.ContainsFunc(statuses, pending) && time.Now().Before(deadline) && sleep(ctx, pause); pause = min(2*pause, maxPause) {
+	for pause := firstPause; slices.ContainsFunc(statuses, pending) && time.Now().Before(deadline) && timeline.Sleep(ctx, pause) == nil; pause = min(2*pause, maxPause) {
 		statuses, err = g.test(ctx)
 	}
 	// A pending client does not count: testing it again would cost the timeout every time.
@@ -121,7 +123,7 @@ func (w *Watch) baseline(ctx context.Context, g *group, deadline time.Time) {
 func (w *Watch) After(ctx context.Context, podsReplaced bool) error {
 	w.tested = time.Time{}
 	if podsReplaced && w.storedReviewer && slices.ContainsFunc(w.groups, func(g *group) bool { return g.logsIn && len(g.working) > 0 }) {
-		sleep(ctx, reviewCache)
+		_ = timeline.Sleep(ctx, reviewCache) // await reports a cancellation
 	}
 	open := map[*group]map[string]Status{}
 	for _, g := range w.groups {
@@ -186,7 +188,7 @@ func (w *Watch) await(ctx context.Context, open map[*group]map[string]Status) (c
 		if len(open) == 0 || counted >= w.budget && round >= minRounds || time.Now().After(deadline) {
 			return counted
 		}
-		if !sleep(ctx, pause) {
+		if timeline.Sleep(ctx, pause) != nil {
 			return counted
 		}
 		if w.reach(ctx) == nil && w.serving(ctx) == nil {
@@ -218,14 +220,4 @@ func (g *group) retest(ctx context.Context, last map[string]Status) map[string]S
 		failing[s.Client] = s
 	}
 	return failing
-}
-
-// sleep reports whether the time passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

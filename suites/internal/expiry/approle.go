@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -55,7 +56,7 @@ func (r Reader) secretIDsOf(ctx context.Context, role string) (result assess.Res
 	overdue := 0
 	for _, accessor := range accessors {
 		id, err := r.Client.Logical().WriteWithContext(ctx, role+"/secret-id-accessor/lookup", map[string]any{"secret_id_accessor": accessor})
-		if hasStatus(err, http.StatusNotFound) || err == nil && id == nil {
+		if target.HasStatus(err, http.StatusNotFound) || err == nil && id == nil {
 			continue // it expired after the list
 		}
 		if err != nil {

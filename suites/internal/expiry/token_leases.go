@@ -2,15 +2,13 @@ package expiry
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/hashicorp/vault/api"
-
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
@@ -48,7 +46,7 @@ func (r Reader) UnsampledTokens(ctx context.Context, sampled []walk.Token) ([]wa
 
 func (r Reader) tokenOfLease(ctx context.Context, id string) (walk.Token, error) {
 	secret, err := r.Client.Logical().WriteWithContext(ctx, leaseLookup, map[string]any{"lease_id": id})
-	if hasStatus(err, http.StatusBadRequest) || err == nil && secret == nil {
+	if target.HasStatus(err, http.StatusBadRequest) || err == nil && secret == nil {
 		return walk.Token{}, nil // it expired after the list
 	}
 	if err != nil {
@@ -61,9 +59,4 @@ func (r Reader) tokenOfLease(ctx context.Context, id string) (walk.Token, error)
 	}
 	t.CreationTTL = t.Expires.Sub(t.Created).Round(time.Minute)
 	return t, nil
-}
-
-func hasStatus(err error, codes ...int) bool {
-	var response *api.ResponseError
-	return errors.As(err, &response) && slices.Contains(codes, response.StatusCode)
 }

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 const chartPod = `
@@ -97,7 +98,7 @@ func newScenario(t *testing.T, pod, config string) *scenario {
 	must(t, yaml.UnmarshalStrict([]byte(pod), &s.Spec))
 	s.files = map[string]string{"/tmp/copy.hcl": config, "/vault/data/vault.db": ""}
 	s.current = running{pod: corev1.Pod{Spec: *s.Spec.DeepCopy()}, status: api.SealStatusResponse{StorageType: raft, Type: "transit", RecoverySeal: true}}
-	s.current.pod.Name, s.current.vault = "vault-0", containerNamed(s.current.pod.Spec, "vault")
+	s.current.pod.Name, s.current.vault = "vault-0", kube.Container(s.current.pod.Spec, "vault")
 	s.current.pod.Spec.Volumes = append(s.current.pod.Spec.Volumes, claim("data", "data-vault-0"))
 	s.current.shell = func(_ context.Context, script string, args ...string) (out string, _ error) {
 		if s.files == nil {

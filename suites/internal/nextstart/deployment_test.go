@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/issuer"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -109,7 +110,7 @@ func (d *deployment) start() {
 			Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(d.now.Add(-time.Hour))},
 		}}}
 		one := running{
-			pod: pod, vault: containerNamed(pod.Spec, "vault"), active: i == 0, shell: d.current.shell,
+			pod: pod, vault: kube.Container(pod.Spec, "vault"), active: i == 0, shell: d.current.shell,
 			status: api.SealStatusResponse{StorageType: raft, Type: "transit", RecoverySeal: true, Version: "1.21.4"},
 			chain:  parseChain(d.Contents[tlsObject].Data["tls.crt"]), environment: map[string]string{},
 		}

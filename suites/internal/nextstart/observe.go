@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -72,7 +73,7 @@ func (s *Start) Observe(ctx context.Context, t *target.Target, traits target.Tra
 }
 
 func (s *Start) observePod(ctx context.Context, t *target.Target, state target.PodState) running {
-	r := running{pod: state.Pod, vault: containerNamed(state.Pod.Spec, t.Container)}
+	r := running{pod: state.Pod, vault: kube.Container(state.Pod.Spec, t.Container)}
 	switch {
 	case state.Err != nil:
 		r.err = podFailed(&r, state.Err)

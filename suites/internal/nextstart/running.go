@@ -73,7 +73,7 @@ func readRunning(ctx context.Context, t *target.Target) running {
 
 // readPod reads the seal status and the configuration of a pod.
 func readPod(ctx context.Context, t *target.Target, pod corev1.Pod) running {
-	r := running{pod: pod, vault: containerNamed(pod.Spec, t.Container)}
+	r := running{pod: pod, vault: kube.Container(pod.Spec, t.Container)}
 	client, done, err := t.Pod(ctx, pod.Name)
 	if err != nil {
 		r.err = podFailed(&r, err)

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -140,13 +141,4 @@ func lastChange(object metav1.ObjectMeta) time.Time {
 }
 
 // Vault returns Vault's container. Its name is empty if the template has none.
-func (s *Start) Vault() corev1.Container { return containerNamed(s.Spec, s.Container) }
-
-func containerNamed(spec corev1.PodSpec, name string) corev1.Container {
-	for _, c := range spec.Containers {
-		if c.Name == name {
-			return c
-		}
-	}
-	return corev1.Container{}
-}
+func (s *Start) Vault() corev1.Container { return kube.Container(s.Spec, s.Container) }

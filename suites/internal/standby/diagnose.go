@@ -127,12 +127,7 @@ func diagnoseLog(log string) (line, remediation string) {
 }
 
 func hasAll(text string, words []string) bool {
-	for _, w := range words {
-		if !strings.Contains(text, w) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) })
 }
 
 // quote redacts a log line and truncates it.

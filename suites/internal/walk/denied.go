@@ -1,10 +1,7 @@
 package walk
 
 import (
-	"errors"
 	"net/http"
-
-	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -13,7 +10,4 @@ import (
 func Denied(err error) bool { return target.Denied(err) }
 
 // forbidden reports whether Vault denied a request.
-func forbidden(err error) bool {
-	var response *api.ResponseError
-	return errors.As(err, &response) && response.StatusCode == http.StatusForbidden
-}
+func forbidden(err error) bool { return target.HasStatus(err, http.StatusForbidden) }

@@ -2,7 +2,6 @@ package walk
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
 // maxLeasePaths limits the lists of [Leases]. Methods such as userpass and LDAP have one path for each user.
@@ -71,9 +71,8 @@ type Lease struct {
 func LookupLeases(ctx context.Context, c *api.Client, random *rand.Rand, what string, ids []string, limit int) ([]Lease, report.Coverage, error) {
 	leases, coverage, err := Sample(ctx, random, what, ids, limit, func(ctx context.Context, id string) (Lease, error) {
 		secret, err := c.Logical().WriteWithContext(ctx, leaseLookup, map[string]any{"lease_id": id})
-		var response *api.ResponseError
 		switch {
-		case errors.As(err, &response) && response.StatusCode == http.StatusBadRequest, err == nil && secret == nil:
+		case target.HasStatus(err, http.StatusBadRequest), err == nil && secret == nil:
 			return Lease{}, nil // it has expired or was revoked
 		case err != nil:
 			return Lease{}, fmt.Errorf("looking up one of the %s: %w", what, err)

@@ -3,6 +3,7 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -109,22 +110,14 @@ func (c Config) WithDefaults() Config {
 	set(&c.DialTimeout, 500*time.Millisecond)
 	set(&c.SampleEvery, 50*time.Millisecond)
 	set(&c.SampleTimeout, 400*time.Millisecond)
-	if c.SamplePort == 0 {
-		c.SamplePort = 8200
-	}
-	if c.WriteShare == 0 {
-		c.WriteShare = 0.5
-	}
+	c.SamplePort = cmp.Or(c.SamplePort, 8200)
+	c.WriteShare = cmp.Or(c.WriteShare, 0.5)
 	for i, s := range c.Streams {
 		c.Streams[i] = s.withDefaults(c)
 	}
 	enough := inFlightLimit(c.Rate, c.Timeout, 64)
-	if c.MaxInFlight == 0 {
-		c.MaxInFlight = enough
-	}
-	if c.Keys == 0 {
-		c.Keys = enough
-	}
+	c.MaxInFlight = cmp.Or(c.MaxInFlight, enough)
+	c.Keys = cmp.Or(c.Keys, enough)
 	return c
 }
 
