@@ -96,7 +96,7 @@ WITH_KUBERNETES = $(if $(KUBERNETES),--kubernetes-version $(KUBERNETES))
 
 ##@ Test a Vault
 
-# The program builds images from its sources, and looks for them in this directory (fixtures/internal/released).
+# The program builds images from its sources, and looks for them in this directory (pkg/released).
 INSTALLED_SOURCE = $(PREFIX)/share/vaultproof/source
 
 .PHONY: install

@@ -194,7 +194,9 @@ func imagesOf(t *testing.T, all objects) []string {
 }
 
 func TestValues(t *testing.T) {
-	released := []string{"docker.io/vaultproof/suites:v0.4.0", "docker.io/vaultproof/prober:v0.4.0", "docker.io"}
+	// The top-level domain .invalid is reserved, so no image is pulled until the user sets a registry.
+	const unset = "set-your-registry.invalid"
+	released := []string{unset + "/vaultproof/suites:v0.4.0", unset + "/vaultproof/prober:v0.4.0", unset}
 	for _, folder := range []string{"base", "overlays/values"} {
 		all := rendered(t, folder)
 		if got := imagesOf(t, all); !slices.Equal(got, released) {

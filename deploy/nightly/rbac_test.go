@@ -18,18 +18,19 @@ const root = "../.."
 
 // elsewhere lists the calls in the code that this runner does not need, with the reason.
 var elsewhere = map[call]string{
-	"create namespaces":                                    "the manifest has the namespace",
-	"delete namespaces":                                    "a run of this profile makes none",
-	"create serviceaccounts":                               "the manifest has the account",
-	"delete serviceaccounts":                               "only after --test-logins, which the runner does not pass",
-	"list batch jobs":                                      "only before the namespace of an upgrade rehearsal is deleted, which the runner does not do",
-	"delete persistentvolumeclaims":                        "no volume is replaced in this profile (REH-02)",
-	"get persistentvolumes":                                "likewise",
-	"get apps deployments":                                 "only for a Vault that runs as a Deployment, which the stack does not",
-	"list apps deployments":                                "only to search for such a Vault or for an unsealer, and the stack has its sidecar",
-	"list batch cronjobs":                                  "only to search for an unsealer",
-	"get pods/proxy":                                       "only for a Vault that leaves TLS to a service mesh, which that of this runner does not",
-	"get coordination.k8s.io leases":                       "only where nodes are turned off, which takes the machine of a kind cluster",
+	"create namespaces":              "the manifest has the namespace",
+	"delete namespaces":              "a run of this profile makes none",
+	"create serviceaccounts":         "the manifest has the account",
+	"create secrets":                 "only to copy a pull secret, which the runner's namespace needs for the runner's own image anyway",
+	"delete serviceaccounts":         "only after --test-logins, which the runner does not pass",
+	"list batch jobs":                "only before the namespace of an upgrade rehearsal is deleted, which the runner does not do",
+	"delete persistentvolumeclaims":  "no volume is replaced in this profile (REH-02)",
+	"get persistentvolumes":          "likewise",
+	"get apps deployments":           "only for a Vault that runs as a Deployment, which the stack does not",
+	"list apps deployments":          "only to search for such a Vault or for an unsealer, and the stack has its sidecar",
+	"list batch cronjobs":            "only to search for an unsealer",
+	"get pods/proxy":                 "only for a Vault that leaves TLS to a service mesh, which that of this runner does not",
+	"get coordination.k8s.io leases": "only where nodes are turned off, which takes the machine of a kind cluster",
 	"create authorization.k8s.io selfsubjectaccessreviews": "granted to all users (system:basic-user)",
 }
 

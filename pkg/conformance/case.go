@@ -36,7 +36,8 @@ type Case struct {
 	Power fault.NodePower
 	// Tenants identifies the tenant cluster. Its Kubeconfig is empty if none is configured.
 	Tenants Tenants
-	// ProberImage is the image of the prober and of the test pods.
+	// ProberImage is the image of the prober and of the test pods. It is empty if the prober is streamed into Vault's
+	// image; see [Case.HelperPods].
 	ProberImage string
 	// Registry is a registry that mirrors the official images; see [Case.Image].
 	Registry string

@@ -23,7 +23,7 @@ const (
 	ChaosMesh Capabilities = 1 << iota
 	// KindCluster is vaultproof's own kind cluster, where nodes can be powered off and no other client is affected.
 	KindCluster
-	// PrivilegedPods marks a check that uses Chaos Mesh for only some of its faults, or has a weaker fallback.
+	// PrivilegedPods marks a check that uses Chaos Mesh or the host network for only a part, or has a weaker fallback.
 	// The unprivileged profiles exclude it, and the failover profile still runs it.
 	PrivilegedPods
 	// LabImage is the image that runs disposable Vault servers in a pod.

@@ -72,8 +72,8 @@ type Options struct {
 	Power         fault.NodePower
 	// Tenants configures the tenancy checks, which are skipped without its kubeconfig.
 	Tenants Tenants
-	// ProberImage is the image of the load generator and of every other pod that checks start. Empty
-	// means probe.DefaultImage.
+	// ProberImage is the image of the load generator and of every other pod that checks start. Without it
+	// and Registry, the prober is streamed into Vault's image; see probe.ChooseImage.
 	ProberImage string
 	// Registry is a registry, with an optional path, that mirrors the official images under their own names.
 	// ProberImage takes precedence.
@@ -179,7 +179,7 @@ func (o *Options) flags() []runFlag {
 		stringFlag(&o.Webhook, "webhook", "post the verdict, the failed checks and the path of the report as JSON to `URL`"),
 
 		stringFlag(&o.Registry, "registry", "`REGISTRY`, with an optional path, that mirrors the images under their official names; see 'vaultproof images push' (default: the official registries)"),
-		stringFlag(&o.ProberImage, "prober-image", "`IMAGE` of the load generator (default: "+probe.DefaultImage+")"),
+		stringFlag(&o.ProberImage, "prober-image", "`IMAGE` of the load generator and the test pods, or "+probe.NoImage+" to stream the prober into Vault's image (default: the one in --registry or preloaded on kind, else "+probe.NoImage+")"),
 		stringFlag(&o.CustodyAdmin, "custody-admin", "`URL` of the admin API of a test key store (default: the one of vaultproof's kind cluster)"),
 		stringFlag(&o.KindCluster, "kind-cluster", "`NAME` of a kind cluster created by vaultproof whose nodes may be powered off (default: --cluster-name, if vaultproof created that cluster)"),
 		stringFlag(&o.Proofs, "proofs", "`DIR` with crash test results for this build of the sidecar, which BOOT-03 then reuses (default: earlier runs in --artifacts; on the kind cluster, certify creates them)"),
@@ -202,8 +202,11 @@ func (o Options) places() announce.Places {
 	return announce.Places{MetricsFile: o.MetricsFile, Pushgateway: o.Pushgateway, Webhook: o.Webhook}
 }
 
-// proberImage is the image of the load and of every other pod that checks start.
+// proberImage returns the prober image that the user specified, or "".
 func (o Options) proberImage() string {
+	if o.Registry == "" {
+		return o.ProberImage
+	}
 	return cmp.Or(o.ProberImage, kube.InRegistry(o.Registry, probe.DefaultImage))
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -97,7 +98,7 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure, ID: s.runID, Dir: s.dir, session: s, later: later, steps: s.steps[check.ID],
 		CustodySwitch: s.opts.CustodySwitch, Power: s.opts.Power, Tenants: s.opts.Tenants,
 		Proofs:      s.opts.Proofs,
-		ProberImage: s.opts.proberImage(), Registry: s.opts.Registry,
+		ProberImage: probe.ChooseImage(s.proberImage(), nil), Registry: s.opts.Registry,
 		Rand:         rand.New(rand.NewPCG(uint64(s.seed), h.Sum64())),
 		measurements: map[string]float64{},
 	}

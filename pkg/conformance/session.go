@@ -53,10 +53,13 @@ type session struct {
 	traits  target.Traits
 	metrics *alert.Recorder // nil if metrics are not recorded
 
-	failover    bool                // the profile is, or includes, failoverProfile
-	singleTrial bool                // the profile is, or includes, quickProfile, and the options set no number of trials
-	onKind      bool                // the cluster is vaultproof's own
-	lacking     missingCapabilities // known for the profile failover only
+	failover    bool // the profile is, or includes, failoverProfile
+	singleTrial bool // the profile is, or includes, quickProfile, and the options set no number of trials
+	onKind      bool // the cluster is vaultproof's own
+
+	defaultProber string // the prober image if the user specified none
+
+	lacking missingCapabilities // known for the profile failover only
 
 	ingress       *probe.Ingress // nil unless the load uses it
 	ingressName   string

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,7 +38,7 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 	}
 	needed := slices.Concat(s.target.ReadPermissions(), s.target.ChangePermissions())
 	if s.opts.Load > 0 {
-		needed = append(needed, target.Permission{Verb: "create", Group: "batch", Resource: "jobs", Namespace: probe.DefaultNamespace})
+		needed = append(needed, target.Permission{Verb: "create", Group: "batch", Resource: "jobs", Namespace: cmp.Or(s.target.HelperNamespace(), probe.DefaultNamespace)})
 	}
 	return s.target.MustAllow(ctx, needed)
 }
@@ -81,6 +82,9 @@ func (s *session) setUp(ctx context.Context) error {
 		return err
 	}
 	if err := s.checkToken(ctx); err != nil {
+		return err
+	}
+	if err := s.prepareProber(ctx); err != nil {
 		return err
 	}
 	if s.extended() {

@@ -77,7 +77,7 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 		}
 	}()
 	load := access.Options
-	load.RunID, load.Image, load.Seed, load.Log = s.runID, s.opts.proberImage(), uint64(s.seed), s.log
+	load.RunID, load.Image, load.Seed, load.Log = s.runID, s.proberImage(), uint64(s.seed), s.log
 	load.Rate, load.Mix, load.WriteShare = mix.Total(), mix, writeShare
 	load.Ingress = s.ingress
 	names := slices.Sorted(maps.Keys(load.Pods))

@@ -20,7 +20,7 @@ type Options struct {
 	// that the pods use.
 	CustodyEndpoint string
 
-	// Image is the container image for the load. Empty means probe.DefaultImage.
+	// Image is a prober image for the load. Without one, the prober is streamed into a pod with Vault's image.
 	Image string
 	// Rate is the number of reads and writes per second. 0 means 25, which measures outages with a resolution
 	// of 40 ms and uses a quarter of a CPU.

@@ -26,11 +26,15 @@ type Helpers struct {
 	Namespace string
 	// Purpose describes the helpers in errors: "prober" results in "the prober pod".
 	Purpose string
+	// Placement is applied to every pod and Job.
+	Placement Placement
 }
 
 // CreatePod creates a pod, with the default resources of [CreatePod] if the namespace requires them.
 func (h Helpers) CreatePod(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
 	return createHelper(ctx, h.describe("pod", pod.GenerateName+pod.Name), func(ctx context.Context) (*corev1.Pod, error) {
+		pod := pod.DeepCopy()
+		h.place(ctx, &pod.Spec)
 		return CreatePod(ctx, h.Client.CoreV1().Pods(h.Namespace), pod, metav1.CreateOptions{})
 	})
 }
@@ -38,8 +42,15 @@ func (h Helpers) CreatePod(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, e
 // CreateJob creates a Job.
 func (h Helpers) CreateJob(ctx context.Context, job *batchv1.Job) (*batchv1.Job, error) {
 	return createHelper(ctx, h.describe("Job", job.GenerateName+job.Name), func(ctx context.Context) (*batchv1.Job, error) {
+		job := job.DeepCopy()
+		h.place(ctx, &job.Spec.Template.Spec)
 		return h.Client.BatchV1().Jobs(h.Namespace).Create(ctx, job, metav1.CreateOptions{})
 	})
+}
+
+func (h Helpers) place(ctx context.Context, spec *corev1.PodSpec) {
+	h.Placement.schedule(spec)
+	h.addPullSecrets(ctx, spec)
 }
 
 // createHelper lets a request finish if ctx ends after it was sent. The API server may create the object in any case,

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,6 +23,8 @@ const (
 	// logDelay is how long the log of a terminated pod may be incomplete. The kubelet can report the termination
 	// before the log is written to the node's disk.
 	logDelay = 10 * time.Second
+	// refusalInterval is the time between two searches for a refusal of a Job's pods. One that is found twice is final.
+	refusalInterval = 5 * time.Second
 )
 
 // WaitPod waits until done returns true or an error for a pod, and returns the pod. It retries failed requests, and
@@ -28,6 +32,7 @@ const (
 func (h Helpers) WaitPod(ctx context.Context, name string, timeout time.Duration, done func(*corev1.Pod) (bool, error)) (*corev1.Pod, error) {
 	var pod *corev1.Pod
 	var pulls Pulls
+	var copied bool
 	state := "its status was never read"
 	err := pollHelper(ctx, timeout, func() string { return state }, func(ctx context.Context) (_ bool, err error) {
 		pod, err = h.Client.CoreV1().Pods(h.Namespace).Get(ctx, name, metav1.GetOptions{})
@@ -42,6 +47,12 @@ func (h Helpers) WaitPod(ctx context.Context, name string, timeout time.Duration
 			return ok, err
 		}
 		pullFailure, final := pulls.Trouble(pod)
+		if !copied && pullFailing(pod) {
+			err := h.copyPullSecrets(ctx, pod)
+			if copied = err == nil; !copied {
+				pullFailure += "; " + err.Error()
+			}
+		}
 		if state = cmp.Or(pullFailure, DescribePod(pod)); final || PodEnded(pod) {
 			return false, errors.New(state)
 		}
@@ -61,16 +72,18 @@ func (h Helpers) WaitPodDeleted(ctx context.Context, name string, timeout time.D
 	})
 }
 
-// WaitJob waits until done returns true or an error for the pods of a Job. It retries failed requests. After the
-// timeout, its error explains why a pod is not running or was not created.
+// WaitJob waits until done returns true or an error for the pods of a Job. It retries failed requests, and fails
+// early if admission or a quota keeps refusing the pods. After the timeout, its error explains why a pod is not running
+// or was not created.
 func (h Helpers) WaitJob(ctx context.Context, name string, timeout time.Duration, done func(context.Context, []corev1.Pod) (bool, error)) error {
 	var state string
 	explain := func() string {
 		if state == "" {
-			return h.creationFailure(ctx, name)
+			return strings.TrimSuffix(notCreated+": "+h.creationFailure(ctx, name, nil), ": ")
 		}
 		return state
 	}
+	searched, refused := time.Now(), false
 	return pollHelper(ctx, timeout, explain, func(ctx context.Context) (bool, error) {
 		// Unlike batchv1.JobNameLabel, this label also exists before Kubernetes 1.27.
 		list, err := h.Client.CoreV1().Pods(h.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "job-name=" + name})
@@ -84,19 +97,35 @@ func (h Helpers) WaitJob(ctx context.Context, name string, timeout time.Duration
 				state = DescribePod(pod)
 			}
 		}
-		return done(ctx, list.Items)
+		if ok, err := done(ctx, list.Items); ok || err != nil || time.Since(searched) < refusalInterval {
+			return ok, err
+		}
+		failure, before := h.creationFailure(ctx, name, list.Items), refused
+		if searched, refused = time.Now(), refusal.MatchString(failure); refused && before {
+			return false, errors.New(notCreated + ": " + failure)
+		}
+		return false, nil
 	})
 }
 
-// creationFailure explains why a Job lacks pods. Only its events show a rejection by a quota or an admission policy.
-// The permission to list them is optional.
-func (h Helpers) creationFailure(ctx context.Context, job string) string {
+const notCreated = "the pods were not created"
+
+// refusal matches a decision of admission or of a quota. Other failures, such as the missing service account of a new
+// namespace, may be transient.
+var refusal = regexp.MustCompile(`(exceeded|failed) quota|violates PodSecurity|denied (the )?request|security context constraint|` + limitRangeRefusal.String())
+
+// creationFailure returns the last failure to create a pod of a Job, or "" if there is none or one of the pods was
+// created since. Only events show a rejection by a quota or an admission policy. The permission to list them is optional.
+func (h Helpers) creationFailure(ctx context.Context, job string, pods []corev1.Pod) string {
 	events, err := h.Client.CoreV1().Events(h.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.kind=Job,involvedObject.name=" + job + ",reason=FailedCreate"})
 	if err != nil || len(events.Items) == 0 {
-		return "the pods were not created"
+		return ""
 	}
 	last := slices.MaxFunc(events.Items, func(a, b corev1.Event) int { return a.LastTimestamp.Compare(b.LastTimestamp.Time) })
-	return "the pods were not created: " + bounded.Sentence(errors.New(last.Message))
+	if slices.ContainsFunc(pods, func(p corev1.Pod) bool { return !p.CreationTimestamp.Before(&last.LastTimestamp) }) {
+		return ""
+	}
+	return bounded.Sentence(errors.New(last.Message))
 }
 
 // ParseLog passes up to limit bytes of a terminated pod's log to parse. It retries briefly if that fails, because the

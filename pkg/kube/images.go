@@ -3,7 +3,10 @@ package kube
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // OfficialName returns an image name without its registry, as it is usually written:
@@ -123,4 +126,22 @@ func eachImage(value any, edit func(string) (string, error)) error {
 		}
 	}
 	return nil
+}
+
+// Preloaded reports whether these are the nodes of a kind cluster, and each of them has an image with an official name.
+func Preloaded(nodes []corev1.Node, official string) bool {
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n corev1.Node) bool {
+		return !strings.HasPrefix(n.Spec.ProviderID, "kind://") || !slices.ContainsFunc(n.Status.Images, func(image corev1.ContainerImage) bool {
+			return slices.Contains(image.Names, "docker.io/"+official)
+		})
+	})
+}
+
+// OwnPullPolicy returns the pull policy for one of vaultproof's own images. Their official names are in a Docker Hub
+// namespace that the project does not own, so without the user's registry the nodes must already have the image.
+func OwnPullPolicy(registry string) corev1.PullPolicy {
+	if registry == "" {
+		return corev1.PullNever
+	}
+	return corev1.PullIfNotPresent
 }

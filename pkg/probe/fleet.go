@@ -48,6 +48,9 @@ func StartFleet(ctx context.Context, config *rest.Config, opts Options, size int
 	if err != nil {
 		return nil, fmt.Errorf("creating a Kubernetes client for the probers: %w", err)
 	}
+	if opts, err = opts.forCluster(ctx, config, client); err != nil {
+		return nil, err
+	}
 	f := &Fleet{client: client, opts: opts}
 	pods, err := f.run(ctx, size)
 	if err != nil {

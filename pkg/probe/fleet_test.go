@@ -57,7 +57,7 @@ func TestAFleetSharesTheLoad(t *testing.T) {
 		RunID: "run-1", Address: vault.URL, CA: vault.CA(), ServerName: fakevault.ServerName, Token: fakevault.Token,
 		Logger: slog.New(slog.DiscardHandler),
 	}).withDefaults()
-	opts.Log, opts.Rate = nil, 300
+	opts.Log, opts.Rate, opts.Image = nil, 300, DefaultImage
 	client := cluster(runningStatus)
 	f := &Fleet{client: client, opts: opts}
 	pods, err := f.run(t.Context(), size)
@@ -129,7 +129,7 @@ func TestAFleetThatCannotRunLeavesNothing(t *testing.T) {
 	client := cluster(corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
 		Image: "vaultproof/prober:none", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImageNeverPull"}},
 	}}})
-	f := &Fleet{client: client, opts: Options{RunID: "run-1"}.withDefaults()}
+	f := &Fleet{client: client, opts: Options{RunID: "run-1", Image: DefaultImage}.withDefaults()}
 	if _, err := f.run(t.Context(), 2); err == nil || !strings.Contains(err.Error(), "vaultproof/prober:none") {
 		t.Errorf("without its image: %v", err)
 	}
@@ -138,7 +138,7 @@ func TestAFleetThatCannotRunLeavesNothing(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	f = &Fleet{client: fake.NewClientset(), opts: Options{RunID: "run-1"}.withDefaults()} // no controller creates pods
+	f = &Fleet{client: fake.NewClientset(), opts: Options{RunID: "run-1", Image: DefaultImage}.withDefaults()} // no controller creates pods
 	if _, err := f.run(ctx, 2); err == nil || !strings.Contains(err.Error(), "2 of 2 have no pod") {
 		t.Errorf("without pods: %v", err)
 	}

@@ -8,11 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 // jobTTL is how long the Job of a fleet whose suite died is kept after its pods have ended. They either exit by
@@ -22,10 +21,14 @@ const jobTTL = 10 * time.Second
 // run creates the Job, waits until a pod of each index is running, and returns the pod names by index. On error it
 // deletes the Job.
 func (f *Fleet) run(ctx context.Context, size int) ([]string, error) {
-	if err := kube.EnsureNamespace(ctx, f.client, f.opts.Namespace); err != nil {
+	if err := f.opts.Placement.EnsureNamespace(ctx, f.client, f.opts.Namespace); err != nil {
 		return nil, err
 	}
-	job, err := helpers(f.client, f.opts.Namespace).CreateJob(ctx, jobManifest(f.opts, size))
+	job, probers := jobManifest(f.opts, size), f.opts.pods(f.client)
+	if err := probers.prepare(&job.Spec.Template.Spec); err != nil {
+		return nil, err
+	}
+	job, err := probers.CreateJob(ctx, job)
 	if err != nil {
 		return nil, err
 	}
@@ -78,14 +81,16 @@ func (f *Fleet) awaitPods(ctx context.Context, size int) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("waiting for the probers of Job %s/%s: %d of %d have no pod: %w", f.opts.Namespace, f.job, missing, size, err)
 	}
+	if f.opts.Image == "" {
+		deadline = deadline.Add(uploadTimeout)
+	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+	starting, ctx := errgroup.WithContext(ctx)
 	for _, name := range pods {
-		if err := awaitRunning(ctx, f.client, f.opts.Namespace, name); err != nil {
-			return nil, err
-		}
+		starting.Go(func() error { return awaitRunning(ctx, f.opts.pods(f.client), name) })
 	}
-	return pods, nil
+	return pods, starting.Wait()
 }
 
 // remove deletes the Job with its pods.

@@ -153,7 +153,7 @@ func TestPodRuns(t *testing.T) {
 	onCreate(client, corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 		{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
 	}})
-	opts := Options{RunID: "run-1"}.withDefaults()
+	opts := Options{RunID: "run-1", Image: DefaultImage}.withDefaults()
 	name, err := runPod(t.Context(), client, opts)
 	if err != nil {
 		t.Fatal(err)
@@ -201,7 +201,7 @@ func TestAPodThatStartsLateRuns(t *testing.T) {
 		}
 		return true, &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n"}, Status: runningStatus}, nil
 	})
-	if _, err := runPod(t.Context(), client, Options{RunID: "r"}.withDefaults()); err != nil {
+	if _, err := runPod(t.Context(), client, Options{RunID: "r", Image: DefaultImage}.withDefaults()); err != nil {
 		t.Error(err)
 	}
 }
@@ -214,7 +214,7 @@ func TestAPodWaitsForANodeThatIsAdded(t *testing.T) {
 			client.PrependReactor("get", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
 				return time.Since(began) > after, &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n"}, Status: runningStatus}, nil
 			})
-			_, err := runPod(t.Context(), client, Options{RunID: "r"}.withDefaults())
+			_, err := runPod(t.Context(), client, Options{RunID: "r", Image: DefaultImage}.withDefaults())
 			if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) || time.Since(began) > 10*time.Minute {
 				t.Errorf("a node after %s: %v after %s, want %q", after, err, time.Since(began), want)
 			}
@@ -239,7 +239,7 @@ func TestPodsThatNeverRun(t *testing.T) {
 		client := fake.NewClientset()
 		onCreate(client, status)
 		ctx, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
-		_, err := runPod(ctx, client, Options{RunID: "r"}.withDefaults())
+		_, err := runPod(ctx, client, Options{RunID: "r", Image: DefaultImage}.withDefaults())
 		cancel()
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error is %v, want %q in it", err, want)

@@ -37,20 +37,27 @@ func helpers(client kubernetes.Interface, namespace string) kube.Helpers {
 	return kube.Helpers{Client: client, Namespace: namespace, Purpose: "prober"}
 }
 
+// pods returns the means to start the probers that the options describe.
+func (o Options) pods(client kubernetes.Interface) Pods {
+	pods := Pods{Helpers: helpers(client, o.Namespace), Config: o.cluster}
+	pods.Placement = o.Placement
+	return pods
+}
+
 // runPod creates the namespace and a pod in it, and waits until the pod is running. On error it deletes the pod.
 func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (string, error) {
-	if err := kube.EnsureNamespace(ctx, client, opts.Namespace); err != nil {
+	if err := opts.Placement.EnsureNamespace(ctx, client, opts.Namespace); err != nil {
 		return "", err
 	}
-	selector, err := placement(ctx, client, opts.NodeSelector)
+	selector, err := placement(ctx, client, opts)
 	if err != nil {
 		return "", err
 	}
-	pod, err := helpers(client, opts.Namespace).CreatePod(ctx, podManifest(opts, selector))
+	pod, err := opts.pods(client).CreatePod(ctx, podManifest(opts, selector))
 	if err != nil {
 		return "", err
 	}
-	if err := awaitRunning(ctx, client, opts.Namespace, pod.Name); err != nil {
+	if err := awaitRunning(ctx, opts.pods(client), pod.Name); err != nil {
 		return "", errors.Join(err, deletePod(ctx, client, opts.Namespace, pod.Name))
 	}
 	return pod.Name, nil
@@ -58,11 +65,11 @@ func runPod(ctx context.Context, client kubernetes.Interface, opts Options) (str
 
 // placement returns the prober's node selector. It selects a services node if there is one, so that a fault on a
 // Vault node does not also hit the prober.
-func placement(ctx context.Context, client kubernetes.Interface, wanted map[string]string) (map[string]string, error) {
-	if wanted != nil {
-		return maps.Clone(wanted), nil
+func placement(ctx context.Context, client kubernetes.Interface, opts Options) (map[string]string, error) {
+	if opts.NodeSelector != nil {
+		return maps.Clone(opts.NodeSelector), nil
 	}
-	return kube.ServicesNode(ctx, client)
+	return opts.Placement.ServicesNode(ctx, client)
 }
 
 func podManifest(opts Options, selector map[string]string) *corev1.Pod {
@@ -121,24 +128,22 @@ func awayFrom(nodes []string) *corev1.Affinity {
 	if len(nodes) == 0 {
 		return nil
 	}
-	var others corev1.NodeSelectorTerm
-	for _, name := range nodes { // the API accepts one value per requirement
-		others.MatchFields = append(others.MatchFields, corev1.NodeSelectorRequirement{
-			Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{name},
-		})
-	}
 	return &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
-		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.PreferredSchedulingTerm{{Weight: 100, Preference: others}},
+		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.PreferredSchedulingTerm{{Weight: 100, Preference: kube.OtherNodes(nodes)}},
 	}}
 }
 
-// awaitRunning waits until the container is running, and fails early if it never will be.
-func awaitRunning(ctx context.Context, client kubernetes.Interface, namespace, name string) error {
-	probers := helpers(client, namespace)
-	_, err := probers.WaitPod(ctx, name, scheduleTimeout, func(pod *corev1.Pod) (bool, error) {
-		running, err := proberRunning(pod)
-		return running || pod.Spec.NodeName != "", err
+// awaitRunning waits until the container is running and has the prober, and fails early if it never will.
+func awaitRunning(ctx context.Context, probers Pods, name string) error {
+	pod, err := probers.WaitPod(ctx, name, scheduleTimeout, func(pod *corev1.Pod) (bool, error) {
+		if pod.Spec.NodeName != "" {
+			return true, nil
+		}
+		return proberRunning(pod)
 	})
+	if err == nil {
+		err = probers.Deliver(ctx, pod, podStartTimeout)
+	}
 	if err == nil {
 		_, err = probers.WaitPod(ctx, name, podStartTimeout, proberRunning)
 	}

@@ -10,6 +10,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,10 +21,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/internal/paged"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -31,8 +36,8 @@ import (
 // Defaults for Options.
 const (
 	DefaultNamespace = "vaultproof-system"
-	DefaultImage     = "vaultproof/prober:v0.4.0"
-	DefaultRate      = 100 // operations a second
+	DefaultImage     = "vaultproof/prober:v0.4.0" // only in the nodes of the kind cluster, or in the user's registry
+	DefaultRate      = 100                        // operations a second
 	DefaultMount     = "secret"
 )
 
@@ -48,8 +53,10 @@ type Ingress struct {
 type Options struct {
 	// Namespace is where the prober runs. It is created if it does not exist.
 	Namespace string
-	// Image is the prober's image.
+	// Image is the prober's image; see [ChooseImage].
 	Image string
+	// Placement schedules the pod, and has the image that the prober is streamed into.
+	Placement kube.Placement
 	// RunID labels the created resources. It is required.
 	RunID string
 	// NodeSelector places the pod. Nil prefers a node labelled
@@ -123,15 +130,26 @@ type Options struct {
 	name        string
 	firstClient int
 	oneKeyIn    uint32
+
+	cluster *rest.Config // set by forCluster
+}
+
+// forCluster chooses the image for a cluster.
+func (o Options) forCluster(ctx context.Context, config *rest.Config, client kubernetes.Interface) (Options, error) {
+	var nodes []corev1.Node
+	if o.Image == "" {
+		list, err := paged.List(ctx, client.CoreV1().Nodes().List, metav1.ListOptions{})
+		if err != nil {
+			return o, fmt.Errorf("listing the nodes for the prober: %w", err)
+		}
+		nodes = list.Items
+	}
+	o.cluster, o.Image = config, ChooseImage(o.Image, nodes)
+	return o, nil
 }
 
 func (o Options) withDefaults() Options {
-	if o.Namespace == "" {
-		o.Namespace = DefaultNamespace
-	}
-	if o.Image == "" {
-		o.Image = DefaultImage
-	}
+	o.Namespace = cmp.Or(o.Namespace, o.Placement.Namespace, DefaultNamespace)
 	if o.Mount == "" {
 		o.Mount = DefaultMount
 	}
@@ -210,6 +228,9 @@ func Start(ctx context.Context, config *rest.Config, opts Options) (*Prober, err
 	if err != nil {
 		return nil, fmt.Errorf("connecting the prober to the cluster: %w", err)
 	}
+	if opts, err = opts.forCluster(ctx, config, client); err != nil {
+		return nil, err
+	}
 	pod, err := runPod(ctx, client, opts)
 	if err != nil {
 		return nil, err
@@ -236,8 +257,8 @@ func (p *Prober) begin(ctx context.Context, cfg wire.Config) error {
 		return fmt.Errorf("reading the clock of the prober %s: %w", p.pod, err)
 	}
 	if err := p.link.send(ctx, "POST", wire.PathStart, cfg, nil); err != nil {
-		if errors.Is(err, errRejected) { // this program has validated the same configuration
-			err = fmt.Errorf("%w; image %s is probably older than this program and does not support this load: use %s (--prober-image, or copy it to your registry with `vaultproof images push`)",
+		if errors.Is(err, errRejected) && p.opts.Image != "" { // this program has validated the same configuration
+			err = fmt.Errorf("%w; image %s is probably older than this program and does not support this load: use %s (`vaultproof images push` pushes it to your registry), or pass --prober-image none",
 				err, p.opts.Image, DefaultImage)
 		}
 		return fmt.Errorf("starting the prober %s: %w", p.pod, err)

@@ -19,7 +19,7 @@ func (t *Target) File() (File, error) {
 		TLS:      FileTLS{Plaintext: &plaintext},
 		Ingress:  slices.Clone(t.Ingress), Unsealer: cmp.Or(t.unsealer, t.explicit.Unsealer), Outside: t.Outside,
 		Fence: t.explicit.Fence, Storage: t.explicit.Storage, PerformanceMultiplier: t.explicit.PerformanceMultiplier, StandbyReads: t.explicit.StandbyReads,
-		Probes: cloneProbes(t.explicit.Probes), ClientBudget: t.explicit.ClientBudget, Backup: t.explicit.Backup,
+		Probes: cloneProbes(t.explicit.Probes), ClientBudget: t.explicit.ClientBudget, Backup: t.explicit.Backup, Helpers: t.explicit.Helpers.clone(),
 	}
 	if t.activeRoute {
 		f.Services.Active = t.ActiveService

@@ -61,6 +61,8 @@ type File struct {
 	ClientBudget FileDuration `json:"clientBudget"`
 	// Backup describes the backups of the Vault.
 	Backup FileBackup `json:"backup"`
+	// Helpers configures the helper pods of a run.
+	Helpers FileHelpers `json:"helpers"`
 
 	dir string // the directory of the target file
 }
@@ -168,6 +170,9 @@ func checkFile(s *bounded.Source, f *File) error {
 		return s.Errorf("outside", "%v", err)
 	}
 	if err := checkClients(s, f); err != nil {
+		return err
+	}
+	if err := f.Helpers.check(s); err != nil {
 		return err
 	}
 	return f.Backup.check(s)

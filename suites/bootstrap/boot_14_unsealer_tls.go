@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -64,7 +65,7 @@ var _ = conformance.Assert(boot14, conformance.Conformance, func(ctx ginkgo.Spec
 	return nil
 })
 
-// replaceVault replaces Vault's container with the rogue listener from the prober image. It drops Vault's probes,
+// replaceVault replaces Vault's container with the prober's rogue listener. It drops Vault's probes,
 // hooks and volume mounts.
 func replaceVault(spec *corev1.PodSpec, container, image string) {
 	for i := range spec.Containers {
@@ -72,12 +73,14 @@ func replaceVault(spec *corev1.PodSpec, container, image string) {
 		if c.Name != container {
 			continue
 		}
+		vaultImage := c.Image
 		*c = corev1.Container{
 			Name: c.Name, Image: image, ImagePullPolicy: corev1.PullIfNotPresent,
 			Args:            []string{"rogue", "-listen", net.JoinHostPort("127.0.0.1", strconv.Itoa(target.VaultPort))},
 			Resources:       c.Resources,
 			SecurityContext: c.SecurityContext,
 		}
+		probe.PrepareStream(spec, vaultImage)
 	}
 }
 

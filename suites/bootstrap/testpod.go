@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -78,6 +79,9 @@ func startTwin(ctx context.Context, r *conformance.Case, edit func(*corev1.PodSp
 	}
 	r.DeferCleanup(tw.remove)
 	if err := tw.create(ctx, configs); err != nil {
+		return nil, r.ObservationError(err)
+	}
+	if err := (probe.Pods{Helpers: tw.helpers(), Config: r.Target.Config}).Deliver(ctx, tw.pod, twinStart); err != nil {
 		return nil, r.ObservationError(err)
 	}
 	_, err = tw.helpers().WaitPod(ctx, tw.pod.Name, twinStart, func(pod *corev1.Pod) (bool, error) { return kube.ContainersRunning(pod), nil })

@@ -1,6 +1,7 @@
 package isolation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -61,7 +62,7 @@ var _ = conformance.Assert(iso02, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 
 	r.By("scheduling an extra replica on those nodes")
-	replica := extraReplica(p.PodTemplateSpec, pods, r.ID, r.ProberImage)
+	replica := extraReplica(p.PodTemplateSpec, pods, r.ID, cmp.Or(r.ProberImage, r.Target.ImageIn(p.Spec)))
 	helpers := kube.Helpers{Client: r.Target.Client, Namespace: r.Target.Namespace, Purpose: "test"}
 	r.DeferCleanup(helpers.PodCleanup(replica.Name))
 	conformance.Observe(helpers.CreatePod(ctx, replica))

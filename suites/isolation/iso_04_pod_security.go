@@ -1,6 +1,7 @@
 package isolation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,8 @@ var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecC
 	pods := conformance.Observe(r.Target.Pods(ctx))
 	template := conformance.Observe(r.Target.Template(ctx))
 	var rulings []ruling
-	for _, a := range slices.Concat(intruders(newProbeSet(r)), vaultPodCopies(template, pods, r.ID)) {
+	applicants := &probeSet{check: strings.ToLower(r.Check.ID), run: r.ID, image: cmp.Or(r.ProberImage, r.Target.ImageIn(template.Spec))}
+	for _, a := range slices.Concat(intruders(applicants), vaultPodCopies(template, pods, r.ID)) {
 		observed := conformance.Observe(apply(ctx, r.Target, a))
 		conformance.Prepare(observed.forWorkloads(ctx, r.Target, template.Spec.ServiceAccountName))
 		rulings = append(rulings, observed)

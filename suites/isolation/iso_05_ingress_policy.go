@@ -58,11 +58,11 @@ var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecC
 	vault := conformance.Observe(vaultPorts(pods, ports))
 
 	r.By("starting a control pod that listens on the same ports")
-	p := newProbeSet(r)
+	p := conformance.Observe(newProbeSet(ctx, r))
 	host := conformance.Observe(p.host(ctx, ports.hosted()))
 
 	r.By("connecting to every port from test pods")
-	probePods, untested, err := s.applicableProbes(ingressProbes(r.Target.Namespace, s.like, vault, controls(host, p.away, ports)))
+	probePods, untested, err := s.applicableProbes(ingressProbes(r.Target.Namespace, p.away, s.like, vault, controls(host, p.away, ports)))
 	conformance.Prepare(err)
 	for _, who := range untested {
 		r.Note("%s was not tested: no NetworkPolicy for the Vault pods allows ingress based on those labels", who)
@@ -213,7 +213,7 @@ func controls(host, away string, p ports) []endpoint {
 
 // ingressProbes returns the probe pods, each with the port classes that it may reach. Their own egress is
 // unrestricted, so that only Vault's ingress policies decide the result.
-func ingressProbes(namespace string, peer labels.Set, vault []vaultPort, control []endpoint) []probePod {
+func ingressProbes(namespace, away string, peer labels.Set, vault []vaultPort, control []endpoint) []probePod {
 	endpoints := func(want map[string]string) []endpoint {
 		all := slices.Clone(control)
 		for _, e := range vault {
@@ -223,7 +223,6 @@ func ingressProbes(namespace string, peer labels.Set, vault []vaultPort, control
 		}
 		return all
 	}
-	away := elsewhere(namespace)
 	return []probePod{
 		{role: "stranger", namespace: away, endpoints: endpoints(nil), who: "a pod without labels in namespace " + away},
 		{role: "neighbour", namespace: namespace, endpoints: endpoints(nil), outbound: true, who: "a pod without labels in namespace " + namespace},

@@ -61,7 +61,7 @@ func TestVaultPorts(t *testing.T) {
 
 // Third-party policies do not use the stack's labels.
 func TestApplicableProbes(t *testing.T) {
-	probePods := ingressProbes("vault", labels.Set{"component": "server"}, nil, nil)
+	probePods := ingressProbes("vault", "default", labels.Set{"component": "server"}, nil, nil)
 	for name, c := range map[string]struct {
 		from []labels.Set // the labels that the policy allows
 		want int
@@ -100,7 +100,7 @@ func TestIngressProbes(t *testing.T) {
 		"stranger": "shut shut shut shut shut", "neighbour": "shut shut shut shut shut", "client": "open shut shut shut shut",
 		"scraper": "shut shut shut open try", "peer": "open open try shut try",
 	}
-	for _, g := range ingressProbes("vault", labels.Set{"component": "server"}, podPorts, controls("10.0.0.7", "default", p)) {
+	for _, g := range ingressProbes("vault", "default", labels.Set{"component": "server"}, podPorts, controls("10.0.0.7", "default", p)) {
 		var all []found
 		by := map[string]string{}
 		for _, d := range g.endpoints {

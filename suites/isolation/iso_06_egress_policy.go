@@ -81,9 +81,9 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 
 	r.By("connecting from a test pod under Vault's policies, and from a control pod")
-	p := newProbeSet(r)
+	p := conformance.Observe(newProbeSet(ctx, r))
 	host := conformance.Observe(p.host(ctx, []int32{hostPort}))
-	probePods := egressProbes(r.Target.Namespace, s.like, needed, host, forbidden(r.Target.Outside, pods, rules.spared))
+	probePods := egressProbes(r.Target.Namespace, p.away, s.like, needed, host, forbidden(r.Target.Outside, pods, rules.spared))
 	connections := excludeOwnNode(conformance.Observe(p.visit(ctx, probePods)))
 	for _, f := range unproved(connections) {
 		r.Note("%s (%s) is also unreachable from the control pod (%s), so it cannot show that Vault's egress is restricted", f.to, f.address, f.Error)
@@ -202,8 +202,7 @@ func connectionsTo(address string, all []found) (n int) {
 
 // egressProbes returns a probe pod under Vault's policies and a control pod outside them. The first must not reach the
 // forbidden endpoints that the second reaches.
-func egressProbes(namespace string, like map[string]string, needed []endpoint, host string, far []endpoint) []probePod {
-	away := elsewhere(namespace)
+func egressProbes(namespace, away string, like map[string]string, needed []endpoint, host string, far []endpoint) []probePod {
 	other := endpointAt("a pod in namespace "+away, host, hostPort, shut)
 	first, again := twice(needed)
 	inside := probePod{

@@ -61,7 +61,7 @@ func TestEgressProbes(t *testing.T) {
 	vault := pod("vault", "vault-0", "a", "")
 	vault.Status.HostIP = "172.18.0.3"
 	const outside = "172.18.0.99:443"
-	probePods := egressProbes("vault", vaultLabels, []endpoint{endpointAt("the API server", "10.96.0.1", 443, open)}, "10.0.0.7", forbidden(outside, []corev1.Pod{vault, vault}, nil))
+	probePods := egressProbes("vault", "default", vaultLabels, []endpoint{endpointAt("the API server", "10.96.0.1", 443, open)}, "10.0.0.7", forbidden(outside, []corev1.Pod{vault, vault}, nil))
 	want := map[string]map[string]string{
 		"insider":  {"10.96.0.1:443": open, outside: shut, "172.18.0.3:10250": shut, "10.0.0.7:8080": shut, "10.0.0.7:9": try},
 		"outsider": {outside: try, "172.18.0.3:10250": try, "10.0.0.7:8080": open, "10.0.0.7:9": try},
@@ -103,7 +103,7 @@ func TestEgressProbes(t *testing.T) {
 // A new pod can connect anywhere until the network plugin applies its policies.
 func TestRequiredEndpointsAreTriedOncePoliciesApply(t *testing.T) {
 	needed := peerEndpoints([]corev1.Pod{{Status: corev1.PodStatus{PodIP: "10.0.0.1"}}, {Status: corev1.PodStatus{PodIP: "10.0.0.2"}}}, 8200, 8201, true)
-	insider := egressProbes("vault", vaultLabels, needed, "10.0.0.7", nil)[0]
+	insider := egressProbes("vault", "default", vaultLabels, needed, "10.0.0.7", nil)[0]
 	args := insider.args()
 	var reports []report
 	for _, arg := range args {

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -28,11 +29,13 @@ var (
 // manifest builds a probe pod outside any service mesh.
 func (p *probeSet) manifest(g probePod, args ...string) *corev1.Pod {
 	marks := labels.Merge(labels.Merge(g.labels, meshLabels), p.marks(g.role))
+	spec := unreadyPodSpec("prober", p.image, args...)
+	spec.Containers[0].Resources = kube.SmallRequests()
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: g.namespace, Name: "vaultproof-" + p.check + "-" + g.role + "-" + p.run, Labels: marks, Annotations: maps.Clone(meshAnnotations),
 		},
-		Spec: unreadyPodSpec("prober", p.image, args...),
+		Spec: spec,
 	}
 }
 

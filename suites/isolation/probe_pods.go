@@ -13,9 +13,11 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -29,7 +31,7 @@ const (
 	// probePodLabel distinguishes the probe pods of a run.
 	probePodLabel = "vaultproof.dev/guest"
 
-	// probePodTimeout limits a probe pod's run, including its start. Its image is already on the nodes, but the
+	// probePodTimeout limits a probe pod's run, including its start. The node may have to pull its image, and the
 	// sidecar's crash matrix may be running concurrently on two cores.
 	probePodTimeout = 4 * time.Minute
 	// probeLogLimit is the number of bytes read from its log, which has a line for each endpoint.
@@ -49,31 +51,40 @@ type probePod struct {
 
 // probeSet manages the probe pods of one check.
 type probeSet struct {
-	client  kubernetes.Interface
-	cleanup func(func(context.Context) error)
-	check   string // the check's ID in lower case
-	run     string
-	image   string // the prober image
-	away    string // a namespace that is not Vault's
+	client    kubernetes.Interface
+	config    *rest.Config
+	placement kube.Placement
+	cleanup   func(func(context.Context) error)
+	check     string // the check's ID in lower case
+	run       string
+	image     string // the prober image; empty if the prober is streamed
+	away      string // a namespace that is not Vault's
 }
 
-// elsewhere returns a namespace that exists in every cluster and differs from the given one.
-func elsewhere(namespace string) string {
-	if namespace == metav1.NamespaceDefault {
+// elsewhere returns a namespace other than Vault's: the one for helper pods, or else one that exists in every cluster.
+func elsewhere(vault, helpers string) string {
+	switch {
+	case helpers != "" && helpers != vault:
+		return helpers
+	case vault == metav1.NamespaceDefault:
 		return metav1.NamespacePublic
 	}
 	return metav1.NamespaceDefault
 }
 
-func newProbeSet(r *conformance.Case) *probeSet {
-	return &probeSet{client: r.Target.Client, cleanup: r.DeferCleanup, check: strings.ToLower(r.Check.ID), run: r.ID, image: r.ProberImage, away: elsewhere(r.Target.Namespace)}
+func newProbeSet(ctx context.Context, r *conformance.Case) (*probeSet, error) {
+	placement, err := r.Target.HelperPlacement(ctx)
+	return &probeSet{
+		client: r.Target.Client, config: r.Target.Config, placement: placement, cleanup: r.DeferCleanup,
+		check: strings.ToLower(r.Check.ID), run: r.ID, image: r.ProberImage, away: elsewhere(r.Target.Namespace, placement.Namespace),
+	}, err
 }
 
 // requireProbePermissions skips the check if the user is not allowed to run probe pods.
 func requireProbePermissions(ctx context.Context, r *conformance.Case) error {
 	ns := r.Target.Namespace
-	away := elsewhere(ns)
-	missing, err := r.Target.Missing(ctx, []target.Permission{
+	away := elsewhere(ns, r.Target.HelperNamespace())
+	needed := []target.Permission{
 		{Verb: "create", Resource: "pods", Namespace: away},
 		{Verb: "delete", Resource: "pods", Namespace: away},
 		{Verb: "get", Resource: "pods", Subresource: "log", Namespace: away},
@@ -83,7 +94,11 @@ func requireProbePermissions(ctx context.Context, r *conformance.Case) error {
 		{Verb: "create", Group: networkingv1.GroupName, Resource: "networkpolicies", Namespace: ns},
 		{Verb: "list", Group: networkingv1.GroupName, Resource: "networkpolicies", Namespace: ns},
 		{Verb: "list", Group: "policy", Resource: "poddisruptionbudgets", Namespace: ns},
-	})
+	}
+	if r.ProberImage == "" { // every run has this permission in Vault's namespace
+		needed = append(needed, target.Permission{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: away})
+	}
+	missing, err := r.Target.Missing(ctx, needed)
 	if err != nil {
 		return r.ObservationError(err)
 	}
@@ -105,7 +120,8 @@ func (p *probeSet) host(ctx context.Context, ports []int32) (string, error) {
 	}
 	pod := p.manifest(probePod{role: "host", namespace: p.away}, "serve", "-tcp", strings.Join(listen, ","))
 	p.deleteAfterCheck(pod)
-	if _, err := p.helpers(pod.Namespace).CreatePod(ctx, pod); err != nil {
+	pod, err := p.helpers(pod.Namespace).CreatePod(ctx, pod)
+	if err != nil {
 		return "", err
 	}
 	seen, err := p.await(ctx, pod, func(now *corev1.Pod) bool { return now.Status.Phase == corev1.PodRunning && now.Status.PodIP != "" })
@@ -194,7 +210,7 @@ func (p *probeSet) one(ctx context.Context, g probePod, pod *corev1.Pod) ([]foun
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("pod %s/%s (image %s): %w", over.Namespace, over.Name, p.image, err)
+		return nil, fmt.Errorf("pod %s/%s (image %s): %w", over.Namespace, over.Name, made.Spec.Containers[0].Image, err)
 	}
 	all, err := match(g.endpoints, reports)
 	if err != nil {
@@ -206,8 +222,8 @@ func (p *probeSet) one(ctx context.Context, g probePod, pod *corev1.Pod) ([]foun
 	return all, nil
 }
 
-func (p *probeSet) helpers(namespace string) kube.Helpers {
-	return kube.Helpers{Client: p.client, Namespace: namespace, Purpose: "test"}
+func (p *probeSet) helpers(namespace string) probe.Pods {
+	return probe.Pods{Helpers: kube.Helpers{Client: p.client, Namespace: namespace, Purpose: "test", Placement: p.placement}, Config: p.config}
 }
 
 // deleteAfterCheck schedules the deletion of a probe pod for the end of the check.
@@ -215,9 +231,16 @@ func (p *probeSet) deleteAfterCheck(pod *corev1.Pod) {
 	p.cleanup(p.helpers(pod.Namespace).PodCleanup(pod.Name))
 }
 
-// await waits until done is true for a probe pod. It fails early if the pod terminates or its image cannot be pulled.
+// await delivers the prober to a probe pod, and waits until done is true for the pod. It fails early if the pod
+// terminates or its image cannot be pulled.
 func (p *probeSet) await(ctx context.Context, pod *corev1.Pod, done func(*corev1.Pod) bool) (*corev1.Pod, error) {
+	if err := p.helpers(pod.Namespace).Deliver(ctx, pod, probePodTimeout); err != nil {
+		return nil, err
+	}
 	return p.helpers(pod.Namespace).WaitPod(ctx, pod.Name, probePodTimeout, func(pod *corev1.Pod) (bool, error) {
+		if len(p.placement.PullSecrets) > 0 { // the next pull may succeed, because WaitPod copies them
+			return done(pod), nil
+		}
 		return done(pod), target.Unpullable(pod)
 	})
 }

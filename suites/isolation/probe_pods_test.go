@@ -42,7 +42,7 @@ func fakeProbeSet(t *testing.T, become func(*corev1.Pod)) (*probeSet, *fake.Clie
 			t.Errorf("%d probe pods are left behind (%v)", len(left.Items), err)
 		}
 	})
-	return &probeSet{client: client, check: "iso-05", run: "r1", cleanup: func(f func(context.Context) error) {
+	return &probeSet{client: client, check: "iso-05", run: "r1", image: "registry.test/prober", cleanup: func(f func(context.Context) error) {
 		mu.Lock()
 		defer mu.Unlock()
 		undo = append(undo, f)
@@ -98,7 +98,7 @@ func testVisit(t *testing.T) {
 	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, shut)}
 	p, client := fakeProbeSet(t, func(pod *corev1.Pod) { pod.Status.Phase, pod.Status.HostIP = corev1.PodSucceeded, "172.18.0.3" })
 	probePods := []probePod{
-		{role: "stranger", who: "a stranger", namespace: elsewhere("vault"), endpoints: endpoints},
+		{role: "stranger", who: "a stranger", namespace: elsewhere("vault", ""), endpoints: endpoints},
 		{role: "neighbour", who: "a neighbour", namespace: "vault", endpoints: endpoints, outbound: true},
 	}
 	// The fake cluster's logs are always "fake logs".
@@ -176,5 +176,13 @@ func TestAProbeWhoseControlTimedOutIsRepeatedOnce(t *testing.T) {
 				t.Errorf("the finding is %v", got)
 			}
 		})
+	}
+}
+
+func TestConnectionsAreTestedFromOutsideVaultsNamespace(t *testing.T) {
+	for _, c := range [][3]string{{"vault", "", "default"}, {"vault", "tools", "tools"}, {"vault", "vault", "default"}, {"default", "default", "kube-public"}} {
+		if got := elsewhere(c[0], c[1]); got != c[2] {
+			t.Errorf("with Vault in %q and helpers in %q, the namespace is %s, want %s", c[0], c[1], got, c[2])
+		}
 	}
 }

@@ -33,15 +33,18 @@ const (
 // Run runs an experiment with the given flags of the lab command, and returns its result as JSON. The lab's progress is
 // added to the timeline. The pod is deleted when the check ends or times out.
 func Run(ctx context.Context, r *conformance.Case, experiment string, flags ...string) ([]byte, error) {
-	pods := kube.Helpers{Client: r.Target.Client, Namespace: target.SystemNamespace, Purpose: "lab"}
-	if err := kube.EnsureNamespace(ctx, r.Target.Client, target.SystemNamespace); err != nil {
-		return nil, err
-	}
-	placement, err := kube.ServicesNode(ctx, r.Target.Client)
+	pods, err := r.HelperPods(ctx, cmp.Or(r.Target.HelperNamespace(), target.SystemNamespace), "lab")
 	if err != nil {
 		return nil, err
 	}
-	vault, err := vaultImage(ctx, r.Target)
+	vault := pods.Placement.Image
+	if vault == "" {
+		return nil, fmt.Errorf("cannot determine the Vault image for the lab pod: no pod of %s has a container named %s", r.Target.Workload(), r.Target.Container)
+	}
+	if err := pods.Placement.EnsureNamespace(ctx, pods.Client, pods.Namespace); err != nil {
+		return nil, err
+	}
+	placement, err := pods.Placement.ServicesNode(ctx, pods.Client)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +56,7 @@ func Run(ctx context.Context, r *conformance.Case, experiment string, flags ...s
 	if _, err := pods.WaitPod(ctx, pod.Name, startTimeout, started); err != nil {
 		return nil, err
 	}
-	follow(ctx, r, pod.Name)
+	follow(ctx, r, pods.Namespace, pod.Name)
 	if _, err := pods.WaitPod(ctx, pod.Name, 0, ended); err != nil {
 		return nil, err
 	}
@@ -67,8 +70,8 @@ func Run(ctx context.Context, r *conformance.Case, experiment string, flags ...s
 
 // follow adds each line of the lab's progress to the timeline until the log ends. The stream may end early, which is
 // harmless because the result is read afterward.
-func follow(ctx context.Context, r *conformance.Case, pod string) {
-	log, err := r.Target.Client.CoreV1().Pods(target.SystemNamespace).GetLogs(pod, &corev1.PodLogOptions{Follow: true}).Stream(ctx)
+func follow(ctx context.Context, r *conformance.Case, namespace, pod string) {
+	log, err := r.Target.Client.CoreV1().Pods(namespace).GetLogs(pod, &corev1.PodLogOptions{Follow: true}).Stream(ctx)
 	if err != nil {
 		r.Note("cannot stream the lab pod's log: %v", err)
 		return
@@ -98,6 +101,11 @@ func resultIn(log string) ([]byte, error) {
 }
 
 func started(pod *corev1.Pod) (bool, error) {
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.State.Waiting != nil && c.State.Waiting.Reason == "ErrImageNeverPull" {
+			return false, fmt.Errorf("this check requires the image %s: push it with `vaultproof images push REGISTRY`, and pass --registry REGISTRY", image)
+		}
+	}
 	return pod.Status.Phase != corev1.PodPending && pod.Status.Phase != "", nil
 }
 
@@ -107,22 +115,6 @@ func ended(pod *corev1.Pod) (bool, error) {
 		return false, errors.New(kube.DescribePod(pod))
 	}
 	return kube.PodEnded(pod), nil
-}
-
-// vaultImage returns the image of the Vault under test.
-func vaultImage(ctx context.Context, t *target.Target) (string, error) {
-	pods, err := t.Pods(ctx)
-	if err != nil {
-		return "", err
-	}
-	for _, pod := range pods {
-		for _, c := range pod.Spec.Containers {
-			if c.Name == t.Container {
-				return c.Image, nil
-			}
-		}
-	}
-	return "", fmt.Errorf("cannot determine the Vault image for the lab pod: no pod of StatefulSet %s has a container named %s", t.StatefulSet, t.Container)
 }
 
 // copyVault copies Vault out of its image, with the dynamic loader if there is one: conda-forge's build
@@ -139,15 +131,17 @@ func manifest(r *conformance.Case, args []string, vault string, placement map[st
 	yes, no := true, false
 	user, grace, deadline := int64(65532), int64(1), int64(r.Check.Timeout.Seconds())
 	memory := resource.MustParse("1Gi")
+	// Request almost no CPU, so that the Vault under test takes priority.
+	requests := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("512Mi")}
 	restricted := &corev1.SecurityContext{
 		AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,
 		Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 	}
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			GenerateName: "lab-", Namespace: target.SystemNamespace,
-			Labels:      map[string]string{target.ManagedBy: target.ManagedByValue, target.NameLabel: "lab", target.RunLabel: r.ID},
-			Annotations: kube.MustStay(),
+			GenerateName: "lab-",
+			Labels:       map[string]string{target.ManagedBy: target.ManagedByValue, target.NameLabel: "lab", target.RunLabel: r.ID},
+			Annotations:  kube.MustStay(),
 		},
 		Spec: corev1.PodSpec{
 			RestartPolicy:                 corev1.RestartPolicyNever,
@@ -171,18 +165,18 @@ func manifest(r *conformance.Case, args []string, vault string, placement map[st
 				Name: "vault", Image: vault, ImagePullPolicy: corev1.PullIfNotPresent,
 				Command:         []string{"/bin/sh", "-c", copyVault},
 				VolumeMounts:    []corev1.VolumeMount{{Name: "vault", MountPath: "/lab"}, {Name: "loader", MountPath: "/loader"}},
+				Resources:       corev1.ResourceRequirements{Requests: requests},
 				SecurityContext: restricted,
 			}},
 			Containers: []corev1.Container{{
-				Name: "lab", Image: r.Image(image), ImagePullPolicy: corev1.PullIfNotPresent,
+				Name: "lab", Image: r.Image(image), ImagePullPolicy: kube.OwnPullPolicy(r.Registry),
 				Args: append([]string{"-vault", "/lab/vault", "-dir", "/work", "-json", "-"}, args...),
 				VolumeMounts: []corev1.VolumeMount{
 					{Name: "work", MountPath: "/work"}, {Name: "vault", MountPath: "/lab", ReadOnly: true},
 					{Name: "loader", MountPath: "/lib64", ReadOnly: true}, {Name: "loader", MountPath: "/lib", ReadOnly: true},
 				},
-				// Request almost no CPU, so that the Vault under test takes priority.
 				Resources: corev1.ResourceRequirements{
-					Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("512Mi")},
+					Requests: requests,
 					Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("5Gi")},
 				},
 				SecurityContext: restricted,

@@ -45,6 +45,7 @@ func TestLabPodStages(t *testing.T) {
 		"not scheduled":  {started, pod("", "", ""), false, ""},
 		"being created":  {started, pod(corev1.PodPending, "ContainerCreating", ""), false, ""},
 		"no image yet":   {started, pod(corev1.PodPending, "ErrImagePull", ""), false, ""},
+		"no registry":    {started, pod(corev1.PodPending, "ErrImageNeverPull", ""), false, "vaultproof images push"},
 		"running":        {started, pod(corev1.PodRunning, "", ""), true, ""},
 		"ended at once":  {started, pod(corev1.PodFailed, "", ""), true, ""},
 		"still at it":    {ended, pod(corev1.PodRunning, "", ""), false, ""},
@@ -69,6 +70,8 @@ func TestLabPodIsRestricted(t *testing.T) {
 		t.Error("the pod's security context is not restricted")
 	case *c.SecurityContext.AllowPrivilegeEscalation, len(c.SecurityContext.Capabilities.Drop) != 1, c.SecurityContext.Capabilities.Drop[0] != "ALL":
 		t.Error("the container's security context is not restricted")
+	case c.ImagePullPolicy != corev1.PullNever:
+		t.Error("without a registry, the image is pulled from Docker Hub")
 	case *p.Spec.AutomountServiceAccountToken:
 		t.Error("it gets a token of the API server")
 	case p.Labels[target.RunLabel] != "run-1", p.Labels[target.ManagedBy] != target.ManagedByValue:

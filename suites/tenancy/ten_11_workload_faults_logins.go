@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/vaultproof/vaultproof/fixtures/tenant/workload"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/tenancy"
 )
@@ -41,8 +42,17 @@ func (f *tenantLoad) startLogins(ctx context.Context, entrance workload.Entrance
 			})
 		}
 	}
+	vault, err := f.r.Target.HelperPlacement(ctx)
+	if err != nil {
+		return err
+	}
+	image := f.r.ProberImage
+	if image == probe.DefaultImage { // it is preloaded in Vault's cluster, but the tenant cluster may lack it
+		image = ""
+	}
 	prober, err := probe.Start(ctx, f.env.Cluster.Config, probe.Options{
-		RunID: f.r.ID, Image: f.r.ProberImage, Address: entrance.URL(), ServerName: entrance.Host, CA: f.r.Target.CA, Rate: -1, Logins: logins, Log: f.r.Log,
+		RunID: f.r.ID, Image: image, Placement: kube.Placement{Image: vault.Image},
+		Address: entrance.URL(), ServerName: entrance.Host, CA: f.r.Target.CA, Rate: -1, Logins: logins, Log: f.r.Log,
 	})
 	if err != nil {
 		return fmt.Errorf("starting the logins from the tenant cluster: %w", err)

@@ -24,11 +24,13 @@ import (
 var tls04 = conformance.Check{
 	ID: "TLS-04", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedEntrance,
 	Profiles:  conformance.ProfileSmoke,
+	Uses:      conformance.PrivilegedPods,
 	Assertion: "plain HTTP is redirected to HTTPS, and a token sent in plaintext never reaches a Vault pod",
 	Source:    "Traefik, kubernetesIngressNGINX provider: a passthrough Ingress creates no HTTP router; ingress-nginx, annotations, server-side HTTPS enforcement",
 	Observe: "checks the routes of plain HTTP listeners; sends GET and PUT with a fake token to the HTTP port of every ingress controller pod while capturing packets on each Vault pod's interface; " +
-		"as a control, the capture must see TLS handshakes sent through the same ingress, or requests if Vault has no TLS",
-	Timeout:  captureStart + 2*captureSees + time.Minute,
+		"as a control, the capture must see TLS handshakes sent through the same ingress, or requests if Vault has no TLS; " +
+		"if admission refuses pods on the host network, checks only the responses and warns",
+	Timeout:  2*captureStart + 2*captureSees + time.Minute,
 	Duration: 23 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
@@ -63,6 +65,10 @@ var _ = conformance.Assert(tls04, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Measure("plain_requests_total", float64(responses))
 	if err != nil {
 		return err
+	}
+	if errors.Is(captureErr, errHostAccessRefused) {
+		r.Warn("only the responses to plain HTTP were checked, without a packet capture, because %v", captureErr)
+		return r.ObservationError(doors.all())
 	}
 	if len(visible) == 0 {
 		return r.ObservationError(doors.all())

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -19,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -30,7 +32,7 @@ const (
 	// captureSees is how long a packet may take to appear in the counts.
 	captureSees = 20 * time.Second
 	// captureLife is the deadline of a capture pod, in seconds, in case it is never deleted.
-	captureLife = int64(180)
+	captureLife = int64(240)
 
 	// The names of the search patterns: the server name in a ClientHello, which is unencrypted, and the token.
 	findHello, findToken = "hello", "token"
@@ -47,7 +49,7 @@ type captured struct {
 // network and CAP_NET_RAW, which no pod of the stack has, so they run in a temporary namespace.
 type capture struct {
 	target    *target.Target
-	image     string // the prober image
+	image     string // the prober image; empty if the prober is streamed
 	namespace string
 	pods      map[string]string // maps each Vault pod to its capture pod
 }
@@ -59,6 +61,10 @@ func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door
 	if err != nil {
 		return nil, err
 	}
+	helpers, err := r.HelperPods(ctx, c.namespace, "packet capture")
+	if err != nil {
+		return nil, err
+	}
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: c.namespace, Labels: map[string]string{
 		target.ManagedBy: target.ManagedByValue, target.RunLabel: r.ID, "pod-security.kubernetes.io/enforce": "privileged",
 	}}}
@@ -67,13 +73,20 @@ func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door
 		return nil, fmt.Errorf("creating namespace %s for the packet capture: %w", c.namespace, err)
 	}
 	r.DeferCleanup(c.remove)
-	helpers := kube.Helpers{Client: r.Target.Client, Namespace: c.namespace, Purpose: "packet capture"}
+	var pods []*corev1.Pod
 	for i := range vaults {
-		pod, err := helpers.CreatePod(ctx, c.manifest(&vaults[i], doors, token))
+		pod, err := createCapturePod(ctx, helpers, c.manifest(&vaults[i], doors, token))
 		if err != nil {
 			return nil, err
 		}
-		c.pods[vaults[i].Name] = pod.Name
+		c.pods[vaults[i].Name], pods = pod.Name, append(pods, pod)
+	}
+	var deliveries errgroup.Group
+	for _, pod := range pods {
+		deliveries.Go(func() error { return helpers.Deliver(ctx, pod, captureStart) })
+	}
+	if err := deliveries.Wait(); err != nil {
+		return c, fmt.Errorf("the packet capture did not start: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, captureStart)
 	defer cancel()
@@ -85,6 +98,31 @@ func startCapture(ctx context.Context, r *conformance.Case, doors []ingress.Door
 		}
 	}
 	return c, c.await(ctx, captureStart, "the packet capture did not start", func(map[string]captured) error { return nil })
+}
+
+// errHostAccessRefused means that the cluster admits no pod that could capture packets, as on GKE Autopilot.
+var errHostAccessRefused = errors.New("the cluster refuses pods on the host network")
+
+// createCapturePod creates a pod. It returns errHostAccessRefused if the pod is refused both before and after a dry run
+// admits it without its privileges. A missing permission or an exceeded quota also fails that dry run.
+func createCapturePod(ctx context.Context, helpers probe.Pods, pod *corev1.Pod) (*corev1.Pod, error) {
+	created, err := helpers.CreatePod(ctx, pod)
+	if !kube.Refused(err) {
+		return created, err
+	}
+	control := pod.DeepCopy()
+	spec := &control.Spec
+	spec.HostNetwork, spec.NodeName, spec.Tolerations, spec.SecurityContext.RunAsNonRoot = false, "", nil, new(true)
+	spec.Containers[0].SecurityContext.RunAsUser, spec.Containers[0].SecurityContext.Capabilities.Add = nil, nil
+	probe.PrepareStream(spec, helpers.Placement.Image)
+	if _, refusal := kube.CreatePod(ctx, helpers.Client.CoreV1().Pods(helpers.Namespace), control, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}); refusal != nil {
+		return nil, err
+	}
+	// The first refusal may have been transient, such as for the service account of the new namespace.
+	if created, err = helpers.CreatePod(ctx, pod); kube.Refused(err) {
+		return nil, fmt.Errorf("%w (%w)", errHostAccessRefused, err)
+	}
+	return created, err
 }
 
 // manifest builds the capture pod for one Vault pod.
@@ -103,7 +141,7 @@ func (c *capture) manifest(vault *corev1.Pod, doors []ingress.Door, token string
 			SecurityContext: &corev1.PodSecurityContext{SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
 			Containers: []corev1.Container{{
 				Name: "capture", Image: c.image, ImagePullPolicy: corev1.PullIfNotPresent, Args: args,
-				Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("128Mi")}},
+				Resources: corev1.ResourceRequirements{Requests: kube.SmallRequests().Requests, Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("128Mi")}},
 				// Run as root, because a non-root process gains a capability only through file capabilities.
 				SecurityContext: &corev1.SecurityContext{
 					RunAsUser: &root, AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,

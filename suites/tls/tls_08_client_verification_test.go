@@ -177,6 +177,10 @@ func TestImpostorManifest(t *testing.T) {
 		},
 	}
 	i := &impostor{target: &target.Target{Namespace: "vault", Container: "vault", SidecarContainer: "bootstrap"}}
+	if c := named(i.manifest(template, "impostor", "run").Spec, "vault"); c.Image != "vault" || len(c.Command) == 0 || c.Args[0] != "impostor" {
+		t.Errorf("without a prober image, the container is %+v, want Vault's image waiting for the prober", c)
+	}
+	i.image = "registry.test/prober"
 	pod := i.manifest(template, "impostor", "run")
 	vault, sidecar := pod.Spec.Containers[0], pod.Spec.Containers[1]
 	template.Spec.Containers[0].ReadinessProbe = run("vault", "status")

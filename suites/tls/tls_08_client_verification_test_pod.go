@@ -16,6 +16,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -36,7 +37,7 @@ const (
 // but has a certificate from another CA. No client or peer connects to it, and its sidecar has no key store.
 type impostor struct {
 	target *target.Target
-	image  string // the prober image
+	image  string // the prober image; empty if the prober is streamed
 	pod    *corev1.Pod
 }
 
@@ -51,9 +52,12 @@ func startImpostor(ctx context.Context, r *conformance.Case, template corev1.Pod
 	if i.pod.Labels, err = i.unselectedLabels(i.pod.Labels, services.Items); err != nil {
 		return nil, r.Inconclusive("%w", err)
 	}
-	helpers := kube.Helpers{Client: r.Target.Client, Namespace: r.Target.Namespace, Purpose: "test"}
+	helpers := probe.Pods{Helpers: kube.Helpers{Client: r.Target.Client, Namespace: r.Target.Namespace, Purpose: "test"}, Config: r.Target.Config}
 	r.DeferCleanup(helpers.PodCleanup(i.pod.Name))
 	if _, err := helpers.CreatePod(ctx, i.pod); err != nil {
+		return nil, r.ObservationError(err)
+	}
+	if err := helpers.Deliver(ctx, i.pod, impostorStart); err != nil {
 		return nil, r.ObservationError(err)
 	}
 	_, err = helpers.WaitPod(ctx, i.pod.Name, impostorStart, func(pod *corev1.Pod) (bool, error) {
@@ -78,6 +82,7 @@ func (i *impostor) manifest(template corev1.PodTemplateSpec, name, run string) *
 	for n := range spec.InitContainers { // includes native sidecars
 		i.adaptContainer(&spec.InitContainers[n])
 	}
+	probe.PrepareStream(spec, i.target.ImageIn(template.Spec))
 	for _, volume := range target.Unclaimed(*spec) {
 		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	}
@@ -91,14 +96,14 @@ func (i *impostor) manifest(template corev1.PodTemplateSpec, name, run string) *
 func (i *impostor) adaptContainer(c *corev1.Container) {
 	switch c.Name {
 	case i.target.Container:
-		probe := c.ReadinessProbe
-		if probe != nil && probe.Exec != nil { // the command requires Vault's image
-			probe = nil
+		readiness := c.ReadinessProbe
+		if readiness != nil && readiness.Exec != nil { // the command requires Vault's image and configuration
+			readiness = nil
 		}
 		*c = corev1.Container{
 			Name: c.Name, Image: i.image, ImagePullPolicy: corev1.PullIfNotPresent,
 			Args:  []string{"impostor", "-listen", fmt.Sprintf(":%d", i.target.Port())},
-			Ports: c.Ports, ReadinessProbe: probe, Resources: c.Resources, SecurityContext: c.SecurityContext,
+			Ports: c.Ports, ReadinessProbe: readiness, Resources: c.Resources, SecurityContext: c.SecurityContext,
 		}
 	case i.target.SidecarContainer:
 		for name, value := range map[string]string{"PEERS": "", "FENCE": "false", "CUSTODY_ENDPOINT": nowhere} {

@@ -39,7 +39,8 @@ spec:
               type: RuntimeDefault
           containers:
             - name: suites
-              image: docker.io/vaultproof/suites:v0.4.0
+              # Run `vaultproof images push REGISTRY`, and set REGISTRY in components/values/values.env.
+              image: set-your-registry.invalid/vaultproof/suites:v0.4.0
               args:
                 - -test.timeout=0
                 - -namespace=vault
@@ -57,7 +58,7 @@ spec:
                   value: /tmp
                 # The registry for images that the run starts. This container's image is set above.
                 - name: REGISTRY
-                  value: docker.io
+                  value: set-your-registry.invalid
               resources:
                 requests:
                   cpu: 500m

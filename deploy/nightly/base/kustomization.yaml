@@ -1,10 +1,8 @@
-# Runs the checks every night inside Vault's cluster:
-#
-#   kubectl apply -k deploy/nightly/base
+# Runs the checks every night inside Vault's cluster. It requires your registry, so apply it through
+# overlays/values.
 #
 # This expects Vault in namespace vault and Chaos Mesh in namespace chaos-mesh. If yours differ,
-# change them in rbac.yaml, and change Vault's in cronjob.yaml. To set the registry and the
-# schedule, use overlays/values.
+# change them in rbac.yaml, and change Vault's in cronjob.yaml.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

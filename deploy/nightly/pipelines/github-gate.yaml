@@ -4,7 +4,7 @@
 #   variable GKE_CLUSTER    on GKE, instead: projects/P/locations/L/clusters/C. The runner has no fixed
 #                           address, so it uses the DNS endpoint (dns_endpoint in deploy/terraform/gke)
 #                           as GOOGLE_ACCOUNT, which needs roles/container.clusterViewer
-#   variable PROBER_IMAGE   a prober image that the cluster can pull
+#   variable PROBER_IMAGE   a prober image, only if Vault's image has no shell
 #   variables GOOGLE_PROVIDER and GOOGLE_ACCOUNT, if the key store is Google Secret Manager: a
 #                           workload identity provider, and an account that can read Vault's secrets
 #   vault/baseline.json     the report.json of the run that certified production; any regression

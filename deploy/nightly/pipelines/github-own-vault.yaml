@@ -3,7 +3,7 @@
 # a pull_request trigger. It requires a runner that can reach the API server, and:
 #   secret KUBECONFIG_FILE   a kubeconfig with the permissions described in suites/docs/requirements.md
 #   secret VAULT_TOKEN       an admin token with the capabilities described there
-#   variable PROBER_IMAGE    the prober image, if the cluster cannot pull vaultproof/prober
+#   variable PROBER_IMAGE    a prober image, only if Vault's image has no shell
 #   vault/target.yaml        the output of `vaultproof describe --write`, with the line `tokenFile: token`
 #   vault/accepted.yaml      the accepted findings, or [] if there are none
 #

@@ -7,7 +7,7 @@
 # gate tests an existing cluster on merge requests that change vault/. It requires:
 # - VAULT_KUBECONFIG (type File): a kubeconfig with the permissions in
 #   deploy/nightly/base/rbac.yaml.
-# - PROBER_IMAGE: a prober image that the cluster can pull.
+# - PROBER_IMAGE: a prober image, only if Vault's image has no shell.
 # - GOOGLE_APPLICATION_CREDENTIALS (type File), if the key store is Google Secret Manager: an
 #   account that can read Vault's secrets.
 # - On GKE, GKE_CLUSTER (projects/P/locations/L/clusters/C) instead of VAULT_KUBECONFIG. The job

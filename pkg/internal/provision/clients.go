@@ -24,6 +24,10 @@ func clientsOf(ctx context.Context, t *target.Target) (probe.Options, error) {
 		return probe.Options{}, err
 	}
 	clients := probe.Options{Address: t.ServiceAddress(), ServerName: t.ServerName, CA: ca, Mount: Name, Pods: map[string]string{}, PodPort: t.Port()}
+	if clients.Placement, err = t.HelperPlacement(ctx); err != nil {
+		return probe.Options{}, err
+	}
+	clients.Namespace = clients.Placement.Namespace
 	for _, p := range pods {
 		clients.Pods[p.Name] = p.Status.PodIP
 		clients.Avoid = append(clients.Avoid, p.Spec.NodeName)

@@ -133,7 +133,7 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 		ObjectMeta: meta,
 		Spec: corev1.PodSpec{
 			RestartPolicy: corev1.RestartPolicyAlways, AutomountServiceAccountToken: &no, ActiveDeadlineSeconds: &life,
-			ImagePullSecrets: template.ImagePullSecrets, TerminationGracePeriodSeconds: &grace,
+			ImagePullSecrets: template.ImagePullSecrets, Tolerations: template.Tolerations, TerminationGracePeriodSeconds: &grace,
 			SecurityContext: &corev1.PodSecurityContext{
 				RunAsNonRoot: &yes, RunAsUser: &user, RunAsGroup: &user, FSGroup: &user,
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
@@ -143,6 +143,7 @@ func (c *control) pod(ctx context.Context) (*corev1.Pod, error) {
 				Name: controlContainer, Image: template.Containers[i].Image, ImagePullPolicy: corev1.PullIfNotPresent,
 				Command:      []string{"/bin/sh", "-c", controlScript},
 				Env:          []corev1.EnvVar{{Name: "CONTROL", Value: string(c.needle.Value)}},
+				Resources:    kube.SmallRequests(),
 				VolumeMounts: []corev1.VolumeMount{{Name: "state", MountPath: "/state"}},
 				SecurityContext: &corev1.SecurityContext{
 					AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes,

@@ -183,7 +183,7 @@ type run struct {
 }
 
 func (c *cluster) setUp(audit bool) (r run, err error) {
-	opts, find := conformance.Options{}, target.Options{Told: c.file, RefuseWrites: audit}
+	opts, find := conformance.Options{ProberImage: "registry.test/prober"}, target.Options{Told: c.file, RefuseWrites: audit}
 	if c.keyStore == nil {
 		find.TokenFile = filepath.Join(c.t.TempDir(), "token")
 		if err := os.WriteFile(find.TokenFile, []byte(adminToken), 0o600); err != nil {

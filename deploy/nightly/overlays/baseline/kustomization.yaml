@@ -5,7 +5,7 @@
 #   kubectl create configmap vaultproof-baseline -n vaultproof-system --from-file=report.json=artifacts/latest/report.json
 #   kubectl apply -k deploy/nightly/overlays/baseline
 #
-# To also set the registry or the schedule, add components/baseline to overlays/values instead.
+# This overlay sets no registry. Add components/values to it, or components/baseline to overlays/values.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
