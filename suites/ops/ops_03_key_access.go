@@ -23,7 +23,7 @@ var ops03 = conformance.Check{
 	Assertion: "the key store logs every read of an unseal key, and each read matches the unsealing of a Vault pod, a restore drill or the test runner",
 	Source:    "Secret Manager audit logging (AccessSecretVersion is DATA_READ); Vault does not audit sys/unseal",
 	Observe: "correlates the last hour of the key store's access log with the periods in the sidecar logs from when Vault was found sealed until \"vault unsealed\"; the runner reads a key itself as a positive control. " +
-		"Reads by deleted pods cannot be correlated, so only the principal is checked for reads older than the newest pod's log",
+		"Reads by deleted pods cannot be correlated, so only the principal is checked for reads older than the newest pod's log. It applies only to the test Secret Manager, because vaultproof does not read Cloud Audit Logs",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Access to the unseal keys cannot be accounted for",
@@ -44,7 +44,9 @@ const (
 
 var _ = conformance.Assert(ops03, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if r.CustodySwitch == nil {
-		return r.Skip("cannot read the key store's access log: the runner has no access to it")
+		r.Warn("reads of the unseal keys were not checked: review the %s calls for the secrets %s-%s* in the key store's audit log (on Google Cloud, the Data Access logs)",
+			access, r.Target.CustodyPrefix, target.ShareSecret)
+		return r.NotApplicable("only the test Secret Manager provides its access log, through --custody-admin")
 	}
 	if r.Target.SidecarContainer == "" {
 		return r.Skip("the pods of StatefulSet %s have no bootstrap container", r.Target.StatefulSet)

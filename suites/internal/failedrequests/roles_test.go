@@ -87,6 +87,20 @@ func TestNightlyRoleOpensTheRestartGates(t *testing.T) {
 	})
 }
 
+// Google Secret Manager has no admin interface, and the profile smoke must still certify the stack on GKE.
+func TestKeyStoreWithoutAnAccessLogIsReported(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		vault := healthy(t)
+		vault.withSidecar()
+		r := vault.start().mustSetUp(false)
+		r.Evaluator = must(conformance.NewEvaluator(t.Context(), r.target, conformance.Options{}))
+		got := r.evaluate("OPS-03", injection{})
+		if !got.Inapplicable || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "vault-unseal-share-*") {
+			t.Errorf("OPS-03 is %s (%s) with warnings %q, want not applicable with a warning that names the secrets", got.Outcome(), got.Reason, got.Warnings)
+		}
+	})
+}
+
 // audit evaluates the profile audit.
 func (r run) audit() *report.Report {
 	var all report.Report
