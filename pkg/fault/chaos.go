@@ -168,6 +168,7 @@ func (e *Env) daemonPod(ctx context.Context, node string) (*corev1.Pod, error) {
 	}
 	for i := range list.Items {
 		if kube.HasCondition(&list.Items[i], corev1.PodReady) {
+			warnIfOutdated(&list.Items[i])
 			return &list.Items[i], nil
 		}
 	}

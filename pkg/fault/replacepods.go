@@ -180,7 +180,7 @@ func (e *Env) awaitSuccessor(ctx context.Context, pod *corev1.Pod, known map[typ
 	return nil
 }
 
-// replaceStuck replaces pods that prevent Chaos Mesh from undoing a partition. Up to version 2.8, Chaos Mesh enters a
+// replaceStuck replaces pods that prevent Chaos Mesh from undoing a partition. Before version 2.8.3, Chaos Mesh enters a
 // pod's network namespace through a running container, so it fails during the kubelet's backoff of up to five minutes.
 // Such a pod serves no clients, and its replacement has no rules.
 func (e *Env) replaceStuck(ctx context.Context, object ctrl.Object) {
