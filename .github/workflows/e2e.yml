@@ -43,3 +43,20 @@ jobs:
         with:
           arguments: e2e NAME=${{ matrix.name }}
           artifact: e2e-${{ matrix.name }}
+
+  # Pulled images bring kind's network agent and the released Chaos Mesh, and built ones our agent and a later commit.
+  # IMAGES=auto would silently test only one of them.
+  images:
+    strategy:
+      fail-fast: false
+      matrix:
+        images: [pull, build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/make
+        with:
+          arguments: certify e2e NAME=rehearse IMAGES=${{ matrix.images }}
+          artifact: images-${{ matrix.images }}
