@@ -1,6 +1,7 @@
 package terraform
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,7 +34,7 @@ esac`,
 	"terraform": `case $* in
 "output -raw region") if [[ -e $DESK/region ]]; then cat "$DESK/region"; else echo "Warning: No outputs found"; fi ;;
 "output -raw registry") echo r-docker.pkg.dev/p/vault ;;
-"output -raw stack") echo "namespace: vault" ;;
+"output -raw stack") printf '"custody":\n  "project": "%s"\n"with":\n- "ingress"\n"zones": 3\n' "$(cat "$DESK/project")" ;;
 "state pull") [[ ! -e $DESK/resources ]] || cat "$DESK/resources" ;;
 *)
   echo "terraform[${TF_WORKSPACE:-}] $*" >>"$DESK/calls"
@@ -55,7 +56,7 @@ esac`,
 esac`,
 	"vaultproof": `echo "vaultproof $*" >>"$DESK/calls"
 [[ $1 != deploy ]] || echo >"$DESK/claim"
-[[ $1 != deploy ]] || [[ $(cat "$5") == "namespace: vault" ]]`,
+[[ $1 != deploy ]] || [[ -s $5 ]]`,
 	"gke-gcloud-auth-plugin": "",
 }
 
@@ -72,6 +73,7 @@ func newWorkstation(t *testing.T) *workstation {
 		d.write(name, "#!"+filepath.Join(d.dir, "bash")+"\nset -e\n"+text+"\n")
 	}
 	d.write("login", "")
+	d.write("project", "first")
 	return d
 }
 
@@ -127,7 +129,7 @@ var (
 		reaches,
 		"gcloud auth configure-docker r-docker.pkg.dev --quiet",
 		"vaultproof images push -arch amd64 -lock DIR/out/my-project/images.yaml r-docker.pkg.dev/p/vault",
-		"vaultproof deploy -kubeconfig DIR/out/my-project/kubeconfig -config DIR/out/my-project/stack.yaml -digests DIR/out/my-project/images.yaml -host vault.example.com",
+		"vaultproof deploy -kubeconfig DIR/out/my-project/kubeconfig -config DIR/out/my-project/stack.yaml",
 	}
 )
 
@@ -178,6 +180,32 @@ func TestClusterUpAndDown(t *testing.T) {
 				t.Errorf("%s: it does not say how to prove Vault:\n%s", name, output)
 			}
 		}
+	}
+}
+
+// The user edits stack.yaml and deploys with it, so it must be complete, and the next run must keep the edits.
+func TestStackFileIsCompleteAndKeepsEdits(t *testing.T) {
+	d := newWorkstation(t)
+	const file = "out/my-project/stack.yaml"
+	up := func(host, want string) string {
+		t.Helper()
+		if output, _, err := d.cluster("up", asked[0], asked[1], "HOST="+host); err != nil {
+			t.Fatalf("%v: %s", err, output)
+		}
+		got, err := os.ReadFile(filepath.Join(d.dir, file))
+		if err != nil || string(got) != want {
+			t.Fatalf("stack.yaml (error %v):\n%s\nwant:\n%s", err, got, want)
+		}
+		return string(got)
+	}
+	const defaults, own = "\"with\":\n- \"ingress\"\n\"zones\": 3\n", "\"custody\":\n  \"project\": %q\nhost: %q\ndigests: images.yaml\n"
+	written := up("vault.example.com", defaults+fmt.Sprintf(own, "first", "vault.example.com"))
+
+	const edit = "# the office\nallowFrom:\n  - 198.51.100.0/24"
+	d.write(file, strings.Replace(written, "ingress", "chaos", 1)+edit)
+	d.write("project", "second")
+	for range 2 {
+		up("new.example.com", strings.Replace(defaults, "ingress", "chaos", 1)+edit+"\n"+fmt.Sprintf(own, "second", "new.example.com"))
 	}
 }
 

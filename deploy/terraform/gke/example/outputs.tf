@@ -18,7 +18,7 @@ output "credentials" {
 }
 
 output "stack" {
-  description = "Contents of the file for `vaultproof deploy --config`, except for Vault's public host name."
+  description = "Contents of the file for `vaultproof deploy --config`, except for host and digests."
   value = yamlencode({
     registry  = local.registry
     namespace = "vault"
