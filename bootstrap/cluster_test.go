@@ -208,10 +208,10 @@ func sharesLost(t *testing.T, r *rig) {
 			t.Errorf("the reason %q does not contain %q", s.Why, want)
 		}
 	}
-	must(t, r.Store.Enable(t.Context(), r.Ring.Share(2), "1"))
+	must(t, r.Operator().Enable(t.Context(), r.Ring.Share(2), "1"))
 	p.await("ready", settle, ready)
-	must(t, r.Store.Enable(t.Context(), r.Ring.Share(0), "1"))
-	must(t, r.Store.Enable(t.Context(), r.Ring.Share(4), "1"))
+	must(t, r.Operator().Enable(t.Context(), r.Ring.Share(0), "1"))
+	must(t, r.Operator().Enable(t.Context(), r.Ring.Share(4), "1"))
 }
 
 func cleanLogs(t *testing.T, r *rig) {

@@ -244,7 +244,7 @@ func (r *rig) secret(id string) string {
 // versions counts all versions of all secrets.
 func (r *rig) versions() map[string]int {
 	r.T.Helper()
-	ids, err := r.Store.List(r.T.Context())
+	ids, err := r.Operator().List(r.T.Context())
 	must(r.T, err)
 	out := map[string]int{}
 	for _, id := range ids {

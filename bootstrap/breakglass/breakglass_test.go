@@ -33,7 +33,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	t.Helper()
 	r := &rig{t: t, real: vaulttest.Start(t), custody: secretmanagertest.Start(t)}
-	r.custody.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	r.custody.GrantSidecar()
 	r.store = r.custody.Client(r.custody.Config("vault", "vault"))
 	r.ring = &keys.Ring{Store: r.store, Prefix: "vault", Shares: vaulttest.Shares}
 	for i, share := range r.real.Keys.KeysB64 {
@@ -168,7 +168,7 @@ func TestBreakGlass(t *testing.T) {
 		r.must(r.ring.Put(t.Context(), r.ring.Share(1), []byte("AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyAh")))
 		defer func() { r.must(r.store.Disable(context.WithoutCancel(t.Context()), r.ring.Share(1), "2")) }()
 		for _, i := range []int{0, 3} {
-			r.must(r.store.Enable(t.Context(), r.ring.Share(i), "1"))
+			r.must(r.custody.Operator().Enable(t.Context(), r.ring.Share(i), "1"))
 		}
 		if _, err := r.run(); err != nil || !r.real.Alive(r.root()) {
 			t.Errorf("error %v, want a root token out of the others", err)

@@ -18,7 +18,7 @@ import (
 func newRing(t *testing.T) (*Ring, *secretmanagertest.Harness, *custody.Client) {
 	t.Helper()
 	h := secretmanagertest.Start(t)
-	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	h.GrantSidecar()
 	c := h.Client(h.Config("vault", "vault"))
 	return &Ring{Store: c, Prefix: "vault", Shares: 5}, h, c
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
-	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 )
@@ -27,7 +26,7 @@ func (stale) Read(context.Context, string) (custody.Secret, error) {
 // A sidecar that renews tokens has them in memory.
 func TestRenewReportsSecretUse(t *testing.T) {
 	h := secretmanagertest.Start(t)
-	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	h.GrantSidecar()
 	store := h.Client(h.Config("vault", "vault"))
 	used := 0
 	p := &Provisioner{Ring: &keys.Ring{Store: store, Prefix: "vault", Used: func() { used++ }}, Custody: store, Log: slog.New(slog.DiscardHandler)}
@@ -56,7 +55,7 @@ func TestIssueNeedsNoLatest(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := secretmanagertest.Start(t)
-	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	h.GrantSidecar()
 	store := h.Client(h.Config("vault", "vault"))
 	p := &Provisioner{Vault: own, Ring: &keys.Ring{Store: store, Prefix: "vault"}, Custody: stale{store}, Period: 24 * time.Hour, Log: slog.New(slog.DiscardHandler)}
 	got, err := p.issue(t.Context(), maker, provisioner)

@@ -13,7 +13,6 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/policies"
 	"github.com/vaultproof/vaultproof/bootstrap/vault"
-	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/ceremony"
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
@@ -32,7 +31,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	t.Helper()
 	r := &rig{t: t, real: vaulttest.Start(t), custody: secretmanagertest.Start(t)}
-	r.custody.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	r.custody.GrantSidecar()
 	r.store = r.custody.Client(r.custody.Config("vault", "vault"))
 	own, err := vault.New(r.real.Address, r.real.CAFile, "localhost")
 	r.must(err)
@@ -91,7 +90,7 @@ func (r *rig) states(id string) string {
 // everything is the state of each version of each secret.
 func (r *rig) everything() map[string]string {
 	r.t.Helper()
-	ids, err := r.store.List(r.t.Context())
+	ids, err := r.custody.Operator().List(r.t.Context())
 	r.must(err)
 	all := map[string]string{}
 	for _, id := range ids {

@@ -96,7 +96,7 @@ func sealedCluster(t *testing.T) (*simulation, *custody.Client) {
 	for range 3 {
 		vaults = append(vaults, &fakeVault{initialised: true, sealed: true})
 	}
-	return simulate(b, vaults...), b.ring.Store.(*custody.Client)
+	return simulate(b, vaults...), b.custody.Operator()
 }
 
 // A sealed cluster with disabled keys uses little quota, and unseals within seconds once they are enabled.

@@ -97,7 +97,7 @@ type bench struct {
 func newBench(t *testing.T, pod string, ordinal int) *bench {
 	t.Helper()
 	h := secretmanagertest.Start(t)
-	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	h.GrantSidecar()
 	b := &bench{t: t, vault: &fakeVault{sealed: true}, custody: h, pod: &fakePod{}}
 	store := h.Client(h.Config("vault", "vault"))
 	b.ring = &keys.Ring{Store: store, Prefix: "vault", Shares: 5}

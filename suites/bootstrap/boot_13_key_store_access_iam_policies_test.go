@@ -70,7 +70,7 @@ func TestConditionsOnNames(t *testing.T) {
 // emulator with those that the emulator reports to each account.
 func TestPolicyEvaluationMatchesTheServer(t *testing.T) {
 	h := secretmanagertest.Start(t)
-	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	h.GrantSidecar()
 	h.Grant("ops", "auditor", secretmanager.RoleViewer, "")
 	owner := h.Client(h.Config("vault", "vault"))
 	v := &accessTest{config: h.Config("ops", "auditor"), prefix: "vault", secrets: []string{"vault-unseal-share-0", "vault-root-token"}, vault: account{"vault", "vault"}}

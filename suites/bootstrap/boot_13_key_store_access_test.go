@@ -78,7 +78,7 @@ func TestOtherAccountsExcludeVault(t *testing.T) {
 // and then with excessive ones.
 func TestMatrixOverTheRealAPI(t *testing.T) {
 	h := secretmanagertest.Start(t)
-	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	h.GrantSidecar()
 	owner := h.Client(h.Config("vault", "vault"))
 	names := []string{"vault-unseal-share-0", "vault-root-token"}
 	for _, name := range names {

@@ -189,7 +189,7 @@ func TestRestoreFailures(t *testing.T) {
 	t.Run("shares of another Vault", func(t *testing.T) {
 		reset(t)
 		d := s.drill()
-		d.ring = &keys.Ring{Store: s.Store, Prefix: "vault-other", Shares: 5}
+		d.ring = &keys.Ring{Store: s.Operator(), Prefix: "vault-other", Shares: 5}
 		source, err := s.Ring.Get(t.Context(), s.Ring.Share(0))
 		must(t, err)
 		for i := range 5 {
@@ -207,7 +207,7 @@ func TestRestoreFailures(t *testing.T) {
 	t.Run("too few shares", func(t *testing.T) {
 		reset(t)
 		d := s.drill()
-		d.ring = &keys.Ring{Store: s.Store, Prefix: "vault-none", Shares: 5}
+		d.ring = &keys.Ring{Store: s.Operator(), Prefix: "vault-none", Shares: 5}
 		if err := d.run(t.Context()); err == nil || !strings.Contains(s.outcome(t).Error, "too few unseal keys") {
 			t.Errorf("error %v, outcome %+v; want that there are too few shares", err, s.outcome(t))
 		}
@@ -247,7 +247,7 @@ func TestRestoreFailures(t *testing.T) {
 	t.Run("only snapshots of other clusters", func(t *testing.T) {
 		reset(t)
 		d := s.drill()
-		d.ring = &keys.Ring{Store: s.Store, Prefix: "vault-none", Shares: 5}
+		d.ring = &keys.Ring{Store: s.Operator(), Prefix: "vault-none", Shares: 5}
 		if err := d.run(t.Context()); !errors.Is(err, errUntried) || !strings.Contains(err.Error(), "vault-none-unseal-share-0") {
 			t.Errorf("error %v, want that it was not tried, and which shares are missing", err)
 		}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
-	"github.com/vaultproof/vaultproof/fixtures/secretmanager"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/secretmanagertest"
 	"github.com/vaultproof/vaultproof/pkg/custody"
 	"github.com/vaultproof/vaultproof/pkg/issuer"
@@ -63,7 +62,7 @@ type Custody struct {
 func (g *Ground) Custody() *Custody {
 	g.T.Helper()
 	h := secretmanagertest.Start(g.T)
-	h.Grant("vault", "vault", secretmanager.RoleAdmin, "vault-")
+	h.GrantSidecar()
 	g.File("custody-ca.crt", h.CAPEM)
 	g.File("token", []byte(h.Token("vault", "vault")))
 	store := h.Client(h.Config("vault", "vault"))

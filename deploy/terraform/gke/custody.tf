@@ -68,6 +68,27 @@ resource "google_secret_manager_secret_iam_member" "vault" {
   member    = local.vault
 }
 
+# A Vault that was restored from a snapshot accepts only an older handover token, which break-glass
+# enables again. The sidecar cannot enable an unseal key that an operator has disabled.
+resource "google_project_iam_custom_role" "enabler" {
+  project     = var.project
+  role_id     = "${replace(var.name, "-", "_")}_enabler_${local.made}"
+  title       = "Vault's bootstrap sidecar, on its handover token"
+  description = "Enables versions."
+  permissions = ["secretmanager.versions.enable"]
+
+  lifecycle {
+    ignore_changes = [role_id]
+  }
+}
+
+resource "google_secret_manager_secret_iam_member" "handover" {
+  project   = var.project
+  secret_id = google_secret_manager_secret.custody["${var.name}-handover-token"].secret_id
+  role      = google_project_iam_custom_role.enabler.id
+  member    = local.vault
+}
+
 # Creating secrets is a project-level permission. It does not allow reading them.
 resource "google_project_iam_custom_role" "maker" {
   project     = var.project

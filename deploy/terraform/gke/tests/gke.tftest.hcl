@@ -155,6 +155,10 @@ run "custody" {
     error_message = "A secret lacks an IAM binding for Vault."
   }
   assert {
+    condition     = google_secret_manager_secret_iam_member.handover.secret_id == "vault-handover-token" && !contains(google_project_iam_custom_role.keeper.permissions, "secretmanager.versions.enable")
+    error_message = "Vault's pods must be able to enable versions of the handover token, and of no other secret."
+  }
+  assert {
     condition     = google_project_iam_custom_role.maker.permissions == toset(["secretmanager.secrets.create"])
     error_message = "Vault has project-level permissions other than creating secrets."
   }
