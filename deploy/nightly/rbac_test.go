@@ -12,9 +12,20 @@ import (
 	"testing"
 
 	rbacv1 "k8s.io/api/rbac/v1"
+
+	"github.com/vaultproof/vaultproof/deploy/internal/apicalls"
 )
 
 const root = "../.."
+
+// sourceOfRun are the packages whose code talks to the API server in a run of the
+// profile cluster, relative to this directory.
+var sourceOfRun = []string{
+	"pkg/alert", "pkg/conformance", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target",
+	"pkg/trial", "suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/standby",
+}
+
+type call = apicalls.Call
 
 // elsewhere lists the calls in the code that this runner does not need, with the reason.
 var elsewhere = map[call]string{
@@ -65,7 +76,7 @@ func grants(all objects) map[call]bool {
 			for _, group := range rule.APIGroups {
 				for _, resource := range rule.Resources {
 					for _, verb := range rule.Verbs {
-						granted[callTo(verb, group, resource)+call(mark)] = true
+						granted[apicalls.To(verb, group, resource)+call(mark)] = true
 					}
 				}
 			}
@@ -124,7 +135,7 @@ func asked(t *testing.T) []call {
 		if fields["Subresource"] != "" {
 			resource += "/" + fields["Subresource"]
 		}
-		c := callTo(fields["Verb"], fields["Group"], resource)
+		c := apicalls.To(fields["Verb"], fields["Group"], resource)
 		if fields["Namespace"] == "" {
 			c += " *"
 		}
@@ -164,7 +175,7 @@ func gaps(granted map[call]bool, called map[call]string, beforehand []call) (mis
 
 // The manifest grants exactly the permissions that a run uses.
 func TestPermissionsMatchTheCode(t *testing.T) {
-	granted, called, beforehand := grants(rendered(t, "base")), calls(t, root), asked(t)
+	granted, called, beforehand := grants(rendered(t, "base")), apicalls.Under(t, root, sourceOfRun...), asked(t)
 	if len(called) < 20 || len(beforehand) < 10 {
 		t.Fatalf("only %d calls and %d permissions were found in the code: is it read as it should be?", len(called), len(beforehand))
 	}
@@ -198,7 +209,7 @@ var _ = madeOf(v1alpha1.KindTimeChaos)`
 	if err != nil {
 		t.Fatal(err)
 	}
-	called := callsIn(files, file)
+	called := apicalls.In(files, file)
 	want := []call{"create chaos-mesh.org timechaos", "create pods/eviction", "create pods/exec", "delete chaos-mesh.org timechaos",
 		"get apps statefulsets", "get chaos-mesh.org timechaos", "list chaos-mesh.org timechaos *", "list pods *", "patch chaos-mesh.org timechaos"}
 	if got := slices.Sorted(maps.Keys(called)); !slices.Equal(got, want) {
@@ -212,5 +223,26 @@ var _ = madeOf(v1alpha1.KindTimeChaos)`
 	}
 	if !slices.Equal(needless, []string{"delete nodes *", "list pods"}) {
 		t.Errorf("needless %q", needless)
+	}
+}
+
+func TestTheGateOverlayBindsAUser(t *testing.T) {
+	gate := rendered(t, "overlays/gate")
+	for name := range rendered(t, "base") {
+		var subjects []rbacv1.Subject
+		switch o := gate[name].(type) {
+		case *rbacv1.RoleBinding:
+			subjects = o.Subjects
+		case *rbacv1.ClusterRoleBinding:
+			subjects = o.Subjects
+		default:
+			if job := strings.HasPrefix(name, "CronJob/") || strings.HasPrefix(name, "PersistentVolumeClaim/"); job != (o == nil) {
+				t.Errorf("%s: omitted: %t, want %t", name, o == nil, job)
+			}
+			continue
+		}
+		if !slices.ContainsFunc(subjects, func(s rbacv1.Subject) bool { return s.Kind == rbacv1.UserKind }) {
+			t.Errorf("%s does not bind the user: %v", name, subjects)
+		}
 	}
 }

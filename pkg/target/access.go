@@ -52,14 +52,17 @@ func (t *Target) ReadPermissions() []Permission {
 
 // ChangePermissions returns the additional permissions of checks that restart or add a pod.
 func (t *Target) ChangePermissions() []Permission {
-	return []Permission{
+	needed := []Permission{
 		{Verb: "create", Resource: "pods", Namespace: t.Namespace},
 		{Verb: "delete", Resource: "pods", Namespace: t.Namespace},
 		{Verb: "patch", Resource: "pods", Namespace: t.Namespace},
 		{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: t.Namespace},
 		{Verb: "create", Resource: "configmaps", Namespace: t.Namespace},
-		{Verb: "create", Resource: "serviceaccounts", Subresource: "token", Namespace: SystemNamespace},
 	}
+	if t.keyStore.Endpoint != "" { // Google Secret Manager uses the user's own credentials
+		needed = append(needed, Permission{Verb: "create", Resource: "serviceaccounts", Subresource: "token", Namespace: SystemNamespace})
+	}
+	return needed
 }
 
 // Missing returns the permissions in needed that the kubeconfig user does not have.

@@ -3,7 +3,8 @@
 #   secret KUBECONFIG_FILE  a kubeconfig with the permissions in deploy/nightly/base/rbac.yaml
 #   variable GKE_CLUSTER    on GKE, instead: projects/P/locations/L/clusters/C. The runner has no fixed
 #                           address, so it uses the DNS endpoint (dns_endpoint in deploy/terraform/gke)
-#                           as GOOGLE_ACCOUNT, which needs roles/container.clusterViewer
+#                           as GOOGLE_ACCOUNT, which needs roles/container.clusterViewer and the
+#                           bindings in deploy/nightly/overlays/gate
 #   variable PROBER_IMAGE   a prober image, only if Vault's image has no shell
 #   variables GOOGLE_PROVIDER and GOOGLE_ACCOUNT, if the key store is Google Secret Manager: a
 #                           workload identity provider, and an account that can read Vault's secrets

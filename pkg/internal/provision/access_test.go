@@ -16,6 +16,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
+	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -317,5 +319,30 @@ path "auth/token/create/` + Name + `-*" { capabilities = ["create", "update"] }
 	}
 	if err := p.removeOnce(t.Context(), provisioner); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestTheShippedPolicyIsSufficient(t *testing.T) {
+	root := devVault(t)
+	c := withToken(t, root, accesstest.Token(t, root, access.Failover))
+	if err := target.Grants(t.Context(), c, "sys/mounts/"+Name, "update", "delete"); err != nil {
+		t.Error(err)
+	}
+	p := &Access{run: time.Hour}
+	for range 2 { // the second run replaces what the first left
+		if err := p.prepare(t.Context(), c); err != nil || len(p.LeftOut) > 0 {
+			t.Fatalf("error %v, left out %q", err, p.LeftOut)
+		}
+	}
+	const metrics = "vaultproof-metrics"
+	_, err := target.MakeToken(t.Context(), c, metrics, `path "sys/metrics" { capabilities = ["read"] }`, "1h")
+	if err := errors.Join(err, target.RemoveRole(t.Context(), c, metrics), p.removeOnce(t.Context(), c)); err != nil {
+		t.Error(err)
+	}
+	_, err = c.Logical().Read("secret/data/app")
+	for what, err := range map[string]error{"reading a secret": err, "unmounting another engine": c.Sys().Unmount("secret")} {
+		if !hasStatus(err, http.StatusForbidden) {
+			t.Errorf("%s: got %v, want HTTP 403", what, err)
+		}
 	}
 }

@@ -19,10 +19,12 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/fixtures/suite"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rehearse"
@@ -121,7 +123,9 @@ func rehearsalNamespaces(ctx context.Context, client kubernetes.Interface) ([]st
 
 func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 	vault := find(t)
-	result := rehearsed(t, vault, rehearse.Options{Kubeconfig: kubeconfig()})
+	user := granted.For(t, vault, access.UpgradeRehearse.WithKeyStore())
+	limited := user.Find(t, target.Options{Namespace: vault.Namespace, CustodyEndpoint: vault.KeyStoreConfig().Endpoint})
+	result := rehearsed(t, limited, rehearse.Options{Kubeconfig: kubeconfig()})
 	if result.Answer != upgrade.Go || result.Outage <= 0 || result.Back.Open <= 0 {
 		t.Errorf("%+v, want go, with the outage and rollback times", result)
 	}

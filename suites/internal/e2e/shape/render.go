@@ -52,7 +52,6 @@ func (s Shape) render() (manifests, error) {
 		used            bool
 		group           *kube.Objects
 	}{
-		{"account.yaml", s.HelperNamespace(), true, &m.helpers},
 		{"kms.yaml", s.HelperNamespace(), s.Unsealer == AWSKMS, &m.helpers},
 		{"operator.yaml", s.Namespace(), s.Operator, &m.helpers},
 		{"vault.yaml", s.Namespace(), true, &m.vault},

@@ -14,9 +14,13 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/client-go/rest"
 	"mvdan.cc/sh/v3/syntax"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
 
@@ -27,7 +31,7 @@ type command struct {
 }
 
 // prepare writes the files that a user of the shape would have, and returns the command.
-func (r row) prepare(t *testing.T, vault *shape.Vault) command {
+func (r row) prepare(t *testing.T, config *rest.Config, vault *shape.Vault) command {
 	// Credentials stay out of the reports directory, which pipelines publish.
 	dir, err := os.MkdirTemp("", vault.Namespace()+"-")
 	must(t, err)
@@ -47,14 +51,20 @@ func (r row) prepare(t *testing.T, vault *shape.Vault) command {
 
 	c := command{artifacts: absolute(filepath.Join(cmp.Or(*reports, dir), r.name))}
 	c.args = []string{cmp.Or(*program, "vaultproof"), "certify"}
+	c.args = append(c.args, "--namespace", vault.Namespace())
+	parts := access.Failover
 	if r.full {
-		c.args = append(c.args, "--kubeconfig", absolute(kubeconfig()), "--kind-cluster", *clusterName)
-	} else {
-		restricted := filepath.Join(dir, "kubeconfig")
-		must(t, vault.WriteKubeconfig(t.Context(), restricted))
-		c.args = append(c.args, "--kubeconfig", restricted)
+		parts, c.args = parts.WithChaosMesh(), append(c.args, "--kind-cluster", *clusterName)
 	}
-	c.args = append(c.args, "--namespace", vault.Namespace(), "--token-file", write("token", vault.Token))
+	user := granted.Access{Kubeconfig: absolute(kubeconfig()), TokenFile: write("token", vault.Token)}
+	if !r.admin {
+		admin, err := target.Find(t.Context(), config, target.Options{Namespace: vault.Namespace(), TokenFile: user.TokenFile})
+		must(t, err)
+		if user = granted.Keep(t, admin, parts, dir); !*keep {
+			t.Cleanup(func() { user.Revoke(t) })
+		}
+	}
+	c.args = append(c.args, "--kubeconfig", user.Kubeconfig, "--token-file", user.TokenFile)
 	if r.unseal {
 		write("unseal-keys", strings.Join(vault.Keys, "\n"))
 		c.args = append(c.args, "--target", write("target.yaml", "namespace: "+vault.Namespace()+"\nsharesFile: unseal-keys"), "--unseal")

@@ -75,12 +75,12 @@ func (r row) test(t *testing.T, config *rest.Config, removals *errgroup.Group, g
 	if *verifyUnsealer {
 		timed(t, "verifying the unsealer", vault.VerifyUnsealer)
 	}
-	run := r.prepare(t, vault)
-	if *deployOnly {
-		return
-	}
 	if r.full {
 		installChaosMesh(t, config)
+	}
+	run := r.prepare(t, config, vault)
+	if *deployOnly {
+		return
 	}
 	_ = removals.Wait() // they would disturb the measurements; TestShapes reports their errors
 	before, err := vault.Restarts(t.Context())

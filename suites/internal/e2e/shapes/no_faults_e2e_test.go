@@ -33,8 +33,8 @@ func TestChecksWithoutFaults(t *testing.T) {
 		}
 		t.Run(r.name, func(t *testing.T) {
 			// The checks need all permissions, and lint is not given the unseal keys either.
-			r.full, r.unseal, r.viaIngress = true, false, false
-			run := r.prepare(t, r.deploy(t, config, &removals))
+			r.admin, r.full, r.unseal, r.viaIngress = true, true, false, false
+			run := r.prepare(t, config, r.deploy(t, config, &removals))
 			// In one run, the probe pods of the isolation checks would starve Vault on a small machine.
 			t.Run("hidden-state", func(t *testing.T) {
 				must(t, r.verifyHiddenState(run.only(t, hiddenStateChecks)))

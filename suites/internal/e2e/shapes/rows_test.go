@@ -11,6 +11,9 @@ import (
 
 // row is one shape, the way vaultproof is run on it, and the expected result.
 type row struct {
+	// admin gives the run cluster-admin and the root token, instead of the permissions in deploy/access.
+	admin bool
+
 	name, version string
 	// shape gets its name and image from the row.
 	shape shape.Shape

@@ -19,12 +19,14 @@ import (
 	"github.com/hashicorp/vault/api"
 	"k8s.io/client-go/rest"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/suite"
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/rollout"
@@ -46,6 +48,8 @@ const outage = 30 * time.Second
 type installed struct {
 	*thirdparty.Vault
 	found *faulttest.Vault
+	// limited has only the permissions in deploy/access.
+	limited *faulttest.Vault
 }
 
 func install(t *testing.T) installed {
@@ -76,7 +80,17 @@ func installSetup(t *testing.T, setup thirdparty.Setup) installed {
 		}
 	}
 	vault, path := setup.ForTest(t, config)
-	return installed{vault, find(t, config, path)}
+	found := find(t, config, path)
+	user := granted.For(t, found.Target, access.UpgradeRun)
+	settings, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path = filepath.Join(filepath.Dir(user.TokenFile), "vault.yaml")
+	if err := os.WriteFile(path, []byte(strings.Replace(string(settings), "tokenFile: token", "tokenFile: "+user.TokenFile, 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return installed{vault, found, find(t, user.Config, path)}
 }
 
 // find discovers the Vault with its owner's credentials.
@@ -95,7 +109,7 @@ func (v installed) goTo(t *testing.T, opts rollout.Options) *rollout.Result {
 	opts.Outage, opts.Say, opts.Check.Twin = outage, t.Logf, true
 	// The commands in the result run on the control plane node.
 	opts.Kubeconfig = "/etc/kubernetes/admin.conf"
-	r, err := rollout.Run(t.Context(), v.found, opts)
+	r, err := rollout.Run(t.Context(), v.limited, opts)
 	if r != nil {
 		show(t, r)
 	}

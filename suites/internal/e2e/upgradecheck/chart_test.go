@@ -11,14 +11,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/shape"
 )
 
 // TestChartDefaults runs the command on the defaults of HashiCorp's chart: one pod, no TLS and no audit device, here
-// with auto-unseal.
+// with auto-unseal. The command has only the permissions in deploy/access.
 func TestChartDefaults(t *testing.T) {
 	must := func(t *testing.T, err error) {
 		t.Helper()
@@ -65,6 +68,9 @@ func TestChartDefaults(t *testing.T) {
 			must(t, vault.Deploy(t.Context()))
 			token := filepath.Join(t.TempDir(), "token")
 			must(t, os.WriteFile(token, []byte(vault.Token), 0o600))
+			admin, err := target.Find(t.Context(), config, target.Options{Namespace: vault.Namespace(), TokenFile: token})
+			must(t, err)
+			user := granted.For(t, admin, access.UpgradeCheck)
 
 			for _, c := range []expectation{
 				withTestPod,
@@ -74,7 +80,7 @@ func TestChartDefaults(t *testing.T) {
 				{"--to example.invalid/openbao:2.5.0 --twin=false", 2, []string{"to OpenBao 2.5.0", "does not cover OpenBao"}},
 			} {
 				cmd := exec.CommandContext(t.Context(), *tool, append([]string{
-					"upgrade", "check", "--kubeconfig", kubeconfig(), "--namespace", vault.Namespace(), "--token-file", token,
+					"upgrade", "check", "--kubeconfig", user.Kubeconfig, "--namespace", vault.Namespace(), "--token-file", user.TokenFile,
 				}, strings.Fields(c.flags)...)...)
 				out, err := cmd.CombinedOutput()
 				if exit := new(exec.ExitError); !errors.As(err, &exit) {

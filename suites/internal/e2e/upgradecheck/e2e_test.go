@@ -14,11 +14,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/fixtures/cluster"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/fixtures/suite"
 	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/e2e/granted"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
@@ -77,8 +79,9 @@ func (l *lab) configure(t *testing.T, change func(string) string) {
 // an outage on any version.
 func TestBrokenConfigurationBlocksTheUpgrade(t *testing.T) {
 	l := install(t)
+	limited := granted.For(t, l.Target, access.UpgradeCheck).Find(t, target.Options{File: l.file})
 	opts := upgrade.Options{To: images.DefaultVault, Twin: true}
-	if r, err := upgrade.Check(t.Context(), l.Target, opts); err != nil || r.Answer() == upgrade.No || r.Twin.Reached != "" {
+	if r, err := upgrade.Check(t.Context(), limited, opts); err != nil || r.Answer() == upgrade.No || r.Twin.Reached != "" {
 		t.Fatalf("before anything is broken: %+v, with the twin %+v (%v)", r, r.Twin, err)
 	}
 	good := ""
@@ -90,7 +93,7 @@ func TestBrokenConfigurationBlocksTheUpgrade(t *testing.T) {
 		"an open block":   {func(text string) string { return text + "\nseal \"transit\" {\n" }, ", line ", "object"},
 	} {
 		l.configure(t, func(text string) string { good = text; return c.change(text) })
-		r, err := upgrade.Check(t.Context(), l.Target, opts)
+		r, err := upgrade.Check(t.Context(), limited, opts)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -85,7 +85,7 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 		return nil, fmt.Errorf("%w: creating a namespace for the copies: %w", ErrCluster, err)
 	}
 	for _, step := range []func(context.Context) error{
-		p.takeClaim, p.isolate, p.letKeeperDelete,
+		p.bindUser, p.takeClaim, p.isolate, p.letKeeperDelete,
 		func(ctx context.Context) error { return p.copyPullSecrets(ctx, pull) },
 		func(ctx context.Context) error { return p.run(ctx, keeper, keeper, 1, p.keeperSpec()) },
 		func(ctx context.Context) error {

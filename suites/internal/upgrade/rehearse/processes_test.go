@@ -15,6 +15,8 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
+	"github.com/vaultproof/vaultproof/deploy/access/accesstest"
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
@@ -130,7 +132,8 @@ func (p *processes) exited(_ context.Context, name string) bool {
 
 func (p *processes) reachable(context.Context) error { return nil }
 
-// startOriginal runs a Vault with data of every part of an inventory, and returns it with a root client.
+// startOriginal runs a Vault with data of every part of an inventory, and returns it with a root client. The
+// rehearsal gets only the shipped policy.
 func startOriginal(t *testing.T, l launch) (*original, *api.Client) {
 	t.Helper()
 	l.count, l.isolated = 1, true
@@ -150,7 +153,10 @@ func startOriginal(t *testing.T, l launch) (*original, *api.Client) {
 	root.SetToken(made.RootToken)
 	o.clusterID, err = c.awaitActive(t.Context(), "the original becomes active")
 	must(t, err)
-	o.withRoot = func(ctx context.Context, do func(context.Context, *api.Client) error) error { return do(ctx, root) }
+	limited, err := root.Clone()
+	must(t, err)
+	limited.SetToken(accesstest.Token(t, root, access.UpgradeRehearse))
+	o.withRoot = func(ctx context.Context, do func(context.Context, *api.Client) error) error { return do(ctx, limited) }
 	write := func(path string, data map[string]any) {
 		t.Helper()
 		// A new kv engine upgrades itself first.

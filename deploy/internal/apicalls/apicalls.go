@@ -1,4 +1,5 @@
-package nightly
+// Package apicalls finds the Kubernetes API calls in Go sources, so that tests can compare them with RBAC manifests.
+package apicalls
 
 import (
 	"go/ast"
@@ -11,18 +12,11 @@ import (
 	"testing"
 )
 
-// sourceOfRun are the packages whose code talks to the API server in a run of the
-// profile cluster, relative to this directory.
-var sourceOfRun = []string{
-	"pkg/alert", "pkg/conformance", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target",
-	"pkg/trial", "suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/standby",
-}
-
 // groups are the API groups of the typed client by the name of their accessor.
 var groups = map[string]string{
 	"CoreV1": "", "AppsV1": "apps", "BatchV1": "batch", "PolicyV1": "policy", "NetworkingV1": "networking.k8s.io",
 	"DiscoveryV1": "discovery.k8s.io", "RbacV1": "rbac.authorization.k8s.io", "CoordinationV1": "coordination.k8s.io",
-	"AuthorizationV1": "authorization.k8s.io",
+	"AuthorizationV1": "authorization.k8s.io", "AuthenticationV1": "authentication.k8s.io", "StorageV1": "storage.k8s.io",
 }
 
 // verbs maps typed client methods to RBAC verbs. A subresource follows the slash.
@@ -31,14 +25,15 @@ var verbs = map[string]string{
 	"DeleteCollection": "deletecollection", "GetLogs": "get/log", "ProxyGet": "get/proxy", "CreateToken": "create/token", "Evict": "create/eviction", "EvictV1": "create/eviction",
 }
 
-// call is a request in RBAC terms, such as "get apps statefulsets". A trailing * means across namespaces.
-type call string
+// Call is a request in RBAC terms, such as "get apps statefulsets". A trailing * means across namespaces.
+type Call string
 
-func callTo(verb, group, resource string) call {
+// To returns the call with a verb on a resource.
+func To(verb, group, resource string) Call {
 	if verb, sub, is := strings.Cut(verb, "/"); is {
-		return callTo(verb, group, resource+"/"+sub)
+		return To(verb, group, resource+"/"+sub)
 	}
-	return call(strings.Join(strings.Fields(verb+" "+group+" "+resource), " "))
+	return Call(strings.Join(strings.Fields(verb+" "+group+" "+resource), " "))
 }
 
 // handle is a typed client, narrowed to a group or resource.
@@ -50,7 +45,7 @@ type handle struct {
 // reader collects the calls of one function.
 type reader struct {
 	known map[string]handle // by the name of the variable
-	found map[call]string   // where
+	found map[Call]string   // where
 	files *token.FileSet
 }
 
@@ -115,33 +110,41 @@ func (r *reader) note(verb string, h handle, n ast.Node) {
 	if h.resource == "evictions" { // a client of its own, for a subresource of pods
 		h.group, h.resource = "", "pods"
 	}
-	c := callTo(verb, h.group, h.resource)
+	c := To(verb, h.group, h.resource)
 	if h.everywhere {
 		c += " *"
 	}
 	r.found[c] = r.files.Position(n.Pos()).String()
 }
 
-// calls parses the sources of a run and returns each API call with one source position.
-func calls(t *testing.T, root string) map[call]string {
+// Files returns the Go files other than tests at the given paths below root.
+func Files(t testing.TB, root string, paths ...string) (all []string) {
 	t.Helper()
-	found := map[call]string{}
-	for _, dir := range sourceOfRun {
-		err := filepath.WalkDir(filepath.Join(root, dir), func(path string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-				return err
+	for _, start := range paths {
+		err := filepath.WalkDir(filepath.Join(root, start), func(path string, entry fs.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
+				all = append(all, path)
 			}
-			files := token.NewFileSet()
-			file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
-			if err != nil {
-				return err
-			}
-			maps.Copy(found, callsIn(files, file))
-			return nil
+			return err
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
+	}
+	return all
+}
+
+// Under parses the sources at the given paths below root, and returns each API call with one source position.
+func Under(t testing.TB, root string, paths ...string) map[Call]string {
+	t.Helper()
+	found := map[Call]string{}
+	for _, path := range Files(t, root, paths...) {
+		files := token.NewFileSet()
+		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		maps.Copy(found, In(files, file))
 	}
 	return found
 }
@@ -151,7 +154,7 @@ func calls(t *testing.T, root string) map[call]string {
 var chaosVerbs = []string{"get", "create", "patch", "delete"}
 
 // chaos notes the kinds that are named as in madeOf(v1alpha1.KindPodChaos).
-func chaos(files *token.FileSet, found map[call]string) func(ast.Node) bool {
+func chaos(files *token.FileSet, found map[Call]string) func(ast.Node) bool {
 	return func(n ast.Node) bool {
 		made, is := n.(*ast.CallExpr)
 		if !is || len(made.Args) != 1 {
@@ -165,15 +168,16 @@ func chaos(files *token.FileSet, found map[call]string) func(ast.Node) bool {
 		resource := strings.ToLower(strings.TrimPrefix(kind.Sel.Name, "Kind"))
 		where := files.Position(n.Pos()).String()
 		for _, verb := range chaosVerbs {
-			found[callTo(verb, "chaos-mesh.org", resource)] = where
+			found[To(verb, "chaos-mesh.org", resource)] = where
 		}
-		found[callTo("list", "chaos-mesh.org", resource)+" *"] = where
+		found[To("list", "chaos-mesh.org", resource)+" *"] = where
 		return true
 	}
 }
 
-func callsIn(files *token.FileSet, file *ast.File) map[call]string {
-	found := map[call]string{}
+// In returns the API calls of one file.
+func In(files *token.FileSet, file *ast.File) map[Call]string {
+	found := map[Call]string{}
 	ast.Inspect(file, chaos(files, found))
 	for _, d := range file.Decls {
 		if function, is := d.(*ast.FuncDecl); is && function.Body != nil {

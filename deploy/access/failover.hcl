@@ -1,0 +1,16 @@
+# For `vaultproof certify --profile failover`, with base.hcl and load.hcl. `--test-logins` requires an admin token, and
+# so does `--unseal` on Vault 2.0 or later with one pod.
+
+# Record metrics with a token of their own.
+path "sys/policies/acl/vaultproof-metrics*" { capabilities = ["create", "update", "delete"] }
+path "auth/token/roles/vaultproof-metrics*" { capabilities = ["create", "update", "delete"] }
+path "auth/token/create/vaultproof-metrics*" { capabilities = ["update"] }
+
+# Find the Kubernetes auth mounts that Vault's clients use.
+path "auth/+/config" { capabilities = ["read"] }
+path "auth/+/+/config" { capabilities = ["read"] }
+
+# Verify before any restart that a pod could start Vault's plugins.
+path "sys/plugins/catalog" { capabilities = ["read"] }
+path "sys/plugins/catalog/*" { capabilities = ["read", "sudo"] }
+

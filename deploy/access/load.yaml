@@ -1,0 +1,62 @@
+# For the commands that replace Vault's pods under load, with base.yaml. A pod in vaultproof-system can run as any
+# service account there, including that of the nightly job.
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: vaultproof-load
+rules:
+  # Find what killed runs left, and which runs are still active.
+  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [list]}
+  - {apiGroups: [rbac.authorization.k8s.io], resources: [roles], verbs: [list]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: vaultproof-load
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: vaultproof-load}
+subjects: [{kind: ServiceAccount, name: vaultproof, namespace: vaultproof-system}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: vaultproof-load
+  namespace: vault
+rules:
+  - {apiGroups: [""], resources: [pods], verbs: [watch, delete]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [watch]}
+  # Show other runs that this one is active.
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create, patch, delete]}
+  # Reach a Vault whose TLS is provided by a service mesh.
+  - {apiGroups: [""], resources: [pods/proxy], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: vaultproof-load
+  namespace: vault
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: vaultproof-load}
+subjects: [{kind: ServiceAccount, name: vaultproof, namespace: vaultproof-system}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: vaultproof-load
+  namespace: vaultproof-system
+rules:
+  # Run the prober, stream the program into its pod, and copy Vault's pull secrets for it.
+  - {apiGroups: [""], resources: [pods], verbs: [get, create, delete]}
+  - {apiGroups: [batch], resources: [jobs], verbs: [create, delete]}
+  - {apiGroups: [""], resources: [pods/exec, pods/portforward], verbs: [get, create]}
+  - {apiGroups: [""], resources: [pods/log], verbs: [get]}
+  - {apiGroups: [""], resources: [events], verbs: [list]}
+  - {apiGroups: [""], resources: [secrets], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: vaultproof-load
+  namespace: vaultproof-system
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: vaultproof-load}
+subjects: [{kind: ServiceAccount, name: vaultproof, namespace: vaultproof-system}]
