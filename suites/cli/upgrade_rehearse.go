@@ -78,6 +78,7 @@ deploy the old manifests, store test data, apply the new ones, and replace the p
 	u.step(cmd, validate, func(ctx context.Context, t *target.Target) error { return u.rehearse(ctx, t, opts) })
 	cmd.Flags().Lookup("to").Usage = "`VERSION` or image to upgrade to, such as 2.0.4 (required unless --from-snapshot or --manifests is set)"
 	u.use(cmd, "images")
+	u.useAs(cmd, "prober-image", "`IMAGE` of the proxy for a gcpckms or azurekeyvault seal (default: the prober is streamed into Vault's image)")
 	return cmd
 }
 
@@ -87,6 +88,7 @@ func (u *upgradeCall) rehearse(ctx context.Context, t *target.Target, opts rehea
 		return coded{err, exitInfrastructure}
 	}
 	opts.To, opts.Registry, opts.Kubeconfig, opts.Context = u.check.To, u.Registry, kubeconfig, u.options.Context
+	opts.ProberImage = u.options.ProberImage
 	result, err := rehearse.Rehearse(ctx, t, opts)
 	switch {
 	case errors.Is(err, rehearse.ErrCluster):

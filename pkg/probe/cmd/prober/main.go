@@ -38,6 +38,7 @@ const usage = `usage: prober COMMAND
   capture -ip ADDRESS -find NAME=TEXT...
                                  print, as JSON, the traffic volume of a pod on this node
                                  and how often each text appears in plaintext
+  proxy HOST...                  tunnel HTTPS to these hosts only, on port 3128
   sleep                          wait for a signal`
 
 // Exit codes.
@@ -74,6 +75,9 @@ func command(ctx context.Context, log *slog.Logger, args []string) error {
 	}
 	if name == "capture" { // it has many texts
 		return capture(ctx, os.Stdout, args)
+	}
+	if name == "proxy" { // it has many hosts
+		return proxy(ctx, log, args)
 	}
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
 	ports := flags.String("tcp", "8080", "")

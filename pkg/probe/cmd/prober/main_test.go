@@ -43,7 +43,7 @@ func TestConnectAndServe(t *testing.T) {
 }
 
 func TestUsage(t *testing.T) {
-	for _, args := range [][]string{nil, {"fly"}, {"connect"}, {"connect", "nowhere"}, {"connect", "a:1", "-timeout", "soon"}, {"run", "-x"}} {
+	for _, args := range [][]string{nil, {"fly"}, {"proxy"}, {"connect"}, {"connect", "nowhere"}, {"connect", "a:1", "-timeout", "soon"}, {"run", "-x"}} {
 		if err := command(t.Context(), slog.New(slog.DiscardHandler), args); !errors.Is(err, errUsage) {
 			t.Errorf("%q returned %v, want a usage error", args, err)
 		}

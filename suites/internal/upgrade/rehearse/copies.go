@@ -73,7 +73,9 @@ func (p *rehearsalNamespace) newCopies(ctx context.Context, o *original, job, im
 	schedule(spec, o.pod)
 	removeProxies(&spec.Containers[0])
 	if p.seal != nil {
-		p.seal.applyTo(spec)
+		if err := p.storeSeal(ctx, job, spec); err != nil {
+			return nil, err
+		}
 	}
 	setEnv(&spec.Containers[0], corev1.EnvVar{Name: mlockVariable, Value: "true"})
 	p.advertisePodIP(&spec.Containers[0], o.pod.Status.PodIP, clusterPort(pod.Files, p.t.Port()))
@@ -117,7 +119,7 @@ func (p *rehearsalNamespace) advertisePodIP(vault *corev1.Container, like string
 		corev1.EnvVar{Name: "VAULT_RAFT_NODE_ID", ValueFrom: field("metadata.name")})
 }
 
-// removeProxies lets a copy connect directly to its peers and the key service, because it cannot reach a proxy.
+// removeProxies lets a copy connect directly to its peers and the key service, because it cannot reach Vault's proxy.
 func removeProxies(vault *corev1.Container) {
 	proxies := []string{"HTTP_PROXY", "HTTPS_PROXY", "VAULT_HTTP_PROXY", "VAULT_PROXY_ADDR", "VAULT_AGENT_ADDR"}
 	vault.Env = slices.DeleteFunc(vault.Env, func(e corev1.EnvVar) bool { return slices.Contains(proxies, strings.ToUpper(e.Name)) })

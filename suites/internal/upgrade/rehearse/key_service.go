@@ -32,12 +32,20 @@ type keyService struct {
 	// ips replace DNS for host.
 	ips  []netip.Addr
 	rule networkingv1.NetworkPolicyEgressRule
+	// proxied are the host names that the proxy allows; nil if a copy connects to ips.
+	proxied []string
 	// unchecked lists the kinds of objects that could not be searched for the address.
 	unchecked []string
 }
 
 // findKeyService resolves the address of a seal. given are the IP addresses from --seal-address.
 func findKeyService(ctx context.Context, t *target.Target, s *seal, given []netip.Addr) (*keyService, error) {
+	if s.hosts != nil {
+		if len(given) > 0 {
+			return nil, fmt.Errorf("--seal-address does not apply to seal %s, whose hosts a proxy resolves: omit the flag", s.kind)
+		}
+		return proxiedKeyService(s), nil
+	}
 	address, err := url.Parse(s.address())
 	if err != nil || address.Hostname() == "" || address.Scheme != "http" && address.Scheme != "https" {
 		return nil, errors.New("the address of the key service is not an HTTP or HTTPS URL: " + dedicatedAddress(s.kind))

@@ -73,7 +73,7 @@ func TestCredentialsStayOutOfThePodSpec(t *testing.T) {
 	must(t, err)
 	spec := corev1.PodSpec{Containers: []corev1.Container{{Env: []corev1.EnvVar{{Name: "https_proxy", Value: "unreachable"}, {Name: "VAULT_CACERT", Value: "unreachable"}}}}}
 	removeProxies(&spec.Containers[0])
-	(&sealAccess{seal: s, service: &keyService{host: "transit.keys", ips: []netip.Addr{netip.MustParseAddr("10.96.0.5")}}}).applyTo(&spec)
+	(&sealAccess{seal: s, service: &keyService{host: "transit.keys", ips: []netip.Addr{netip.MustParseAddr("10.96.0.5")}}}).applyTo(&spec, sealSecret)
 	encoded, err := json.Marshal(spec)
 	must(t, err)
 	got := string(encoded) + s.stanza().HCL()

@@ -27,7 +27,7 @@ import (
 const (
 	// NamePrefix is the name prefix of rehearsal namespaces.
 	NamePrefix = "vaultproof-rehearse-"
-	// roleLabel identifies the role of a pod: roleCopy, keeper or listener.
+	// roleLabel identifies the role of a pod: roleCopy, roleProxy, keeper or listener.
 	roleLabel = fault.RehearsalLabel
 	roleCopy  = fault.RehearsalCopy
 	// keeper is the pod that deletes the namespace at the deadline. It is also the control of the isolation test.

@@ -61,7 +61,9 @@ func (r *Result) Print(w io.Writer) error {
 	if r.SnapshotBytes > 0 {
 		line("  Network isolation was confirmed before the restore: a control pod reached a listener that simulates a database, and no pod of a copy reached it or the Kubernetes API server.")
 	}
-	if r.KeyService != "" {
+	if len(r.ProxiedHosts) > 0 {
+		line("  The copies had the seal's credentials, and their NetworkPolicy allowed egress to a proxy for %s.", strings.Join(r.ProxiedHosts, " and "))
+	} else if r.KeyService != "" {
 		line("  The copies had the seal's credentials, and their NetworkPolicy allowed egress to the key service %s.", r.KeyService)
 	}
 	if r.Backup != nil && !r.Backup.Taken.IsZero() {

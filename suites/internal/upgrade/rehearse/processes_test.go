@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +49,8 @@ type launch struct {
 	edit func(config string) string
 	// seal is nil for a Shamir seal.
 	seal *seal
+	// env has additional variables, as NAME=VALUE.
+	env []string
 	// isolated advertises a cluster address on which nothing listens. It replaces the NetworkPolicy that keeps a copy
 	// from reaching the original.
 	isolated bool
@@ -76,11 +79,15 @@ listener "tcp" {
   tls_disable = true
 }
 `, address, peer, dir, advertised)
-		env := []string{"HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true"}
+		env := append([]string{"HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true"}, l.env...)
 		if l.seal != nil {
-			config = adding(t, l.seal.stanza())(config)
+			mount := t.TempDir() // replaces sealDir
+			config = strings.ReplaceAll(adding(t, l.seal.stanza())(config), sealDir, mount)
 			for name, value := range l.seal.variables {
-				env = append(env, name+"="+value)
+				env = append(env, name+"="+strings.ReplaceAll(value, sealDir, mount))
+			}
+			for name, content := range l.seal.files {
+				must(t, os.WriteFile(filepath.Join(mount, name), []byte(content), 0o600))
 			}
 		}
 		if l.edit != nil {

@@ -33,6 +33,8 @@ type Options struct {
 	SealSecret string
 	// SealAddresses are the IP addresses of a key service outside the cluster. They must serve nothing else.
 	SealAddresses []netip.Addr
+	// ProberImage runs the proxy for a gcpckms or azurekeyvault seal. Without it, the prober is streamed into Vault's image.
+	ProberImage string
 	// Registry is a mirror of the new image, with an optional path. It defaults to the current image's registry.
 	Registry string
 	// Timeout ends the rehearsal. Its resources are then deleted, even if this process was killed.

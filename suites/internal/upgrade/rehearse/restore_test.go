@@ -9,7 +9,7 @@ import (
 )
 
 // restoreAndCompare takes a snapshot, restores it into a new copy, and fails the test if the copy differs.
-func restoreAndCompare(t *testing.T, o *original, l launch) {
+func restoreAndCompare(t *testing.T, o *original, l launch) *raftCopy {
 	t.Helper()
 	p, err := o.takeSnapshot(t.Context(), time.Hour)
 	must(t, err)
@@ -40,6 +40,7 @@ func restoreAndCompare(t *testing.T, o *original, l launch) {
 	if len(trial.Refused) > 0 {
 		t.Errorf("the copy of a healthy Vault differs: %v", trial.Refused)
 	}
+	return c
 }
 
 func TestACopyOfAHealthyVaultComparesEqual(t *testing.T) {

@@ -63,6 +63,8 @@ type Result struct {
 	Backup *Backup `json:"backup,omitempty"`
 	// KeyService is the HOST:PORT that the copies of an auto-unsealed Vault could reach.
 	KeyService string `json:"keyService,omitempty"`
+	// ProxiedHosts are the key service and its token source, if the copies reached them through a proxy.
+	ProxiedHosts []string `json:"proxiedHosts,omitempty"`
 	// Outage is for how many seconds no write succeeded while another pod became active; zero if it was not measured.
 	Outage float64 `json:"outageSeconds"`
 	// Compared counts the compared entries of each part.
@@ -135,7 +137,7 @@ func (r *Result) count(reference *inventory) {
 
 // noteAutoUnseal records the key service, and what an auto-unsealed copy cannot test.
 func (r *Result) noteAutoUnseal(k *keyService) {
-	r.KeyService = net.JoinHostPort(k.host, strconv.Itoa(int(k.port)))
+	r.KeyService, r.ProxiedHosts = net.JoinHostPort(k.host, strconv.Itoa(int(k.port))), k.proxied
 	r.Unread = append(r.Unread, Unread{Part: "standbys and the outage of a leader change", Why: "an auto-unsealed copy has only one pod"})
 	if len(k.unchecked) > 0 {
 		r.Unread = append(r.Unread, Unread{Part: "other users of the key service's address", Why: "no permission to list " + strings.Join(k.unchecked, " and ")})

@@ -16,6 +16,8 @@ import (
 const (
 	transitSeal = "transit"
 	awsSeal     = "awskms"
+	googleSeal  = "gcpckms"
+	azureSeal   = "azurekeyvault"
 )
 
 // sealVariables maps the environment variables of each seal to its settings.
@@ -33,11 +35,24 @@ var sealVariables = map[string]map[string]string{
 		"AWS_REGION": "region", "AWS_DEFAULT_REGION": "region", "AWS_KMS_ENDPOINT": "endpoint",
 		"VAULT_AWSKMS_SEAL_KEY_ID": "kms_key_id", "AWSKMS_WRAPPER_KEY_ID": "kms_key_id",
 	},
+	googleSeal: {
+		"GOOGLE_CREDENTIALS": "credentials", "GOOGLE_APPLICATION_CREDENTIALS": defaultCredentials,
+		"GOOGLE_PROJECT": "project", "GOOGLE_REGION": "region",
+		"VAULT_GCPCKMS_SEAL_KEY_RING": "key_ring", "GCPCKMS_WRAPPER_KEY_RING": "key_ring",
+		"VAULT_GCPCKMS_SEAL_CRYPTO_KEY": "crypto_key", "GCPCKMS_WRAPPER_CRYPTO_KEY": "crypto_key",
+	},
+	azureSeal: {
+		"AZURE_TENANT_ID": "tenant_id", "AZURE_CLIENT_ID": "client_id", "AZURE_CLIENT_SECRET": "client_secret",
+		federatedTokenVariable: federatedToken, "AZURE_AUTHORITY_HOST": authorityHost,
+		"AZURE_ENVIRONMENT": "environment", "AZURE_AD_RESOURCE": "resource",
+		"VAULT_AZUREKEYVAULT_VAULT_NAME": "vault_name", "AZUREKEYVAULT_WRAPPER_VAULT_NAME": "vault_name",
+		"VAULT_AZUREKEYVAULT_KEY_NAME": "key_name", "AZUREKEYVAULT_WRAPPER_KEY_NAME": "key_name",
+	},
 }
 
 var (
 	// credentialSettings reach a copy as variables from a Secret, and never through its ConfigMap.
-	credentialSettings = []string{"token", "access_key", "secret_key", "session_token"}
+	credentialSettings = []string{"token", "access_key", "secret_key", "session_token", "tenant_id", "client_id", "client_secret", authorityHost}
 	// fileSettings name files that a copy needs.
 	fileSettings = []string{"tls_ca_cert", "tls_client_cert", "tls_client_key"}
 	// awsIdentitySettings select credentials that require STS or a shared file.
@@ -54,6 +69,10 @@ type seal struct {
 	settings map[string]string
 	// variables are the credentials by variable name, and files the contents of sealDir by file name.
 	variables, files map[string]string
+	// hosts are the key service and its token source, if a copy reaches them through the proxy.
+	hosts []string
+	// renewToken reads the current federated token of the original. It is nil if the seal uses none.
+	renewToken func() (string, error)
 }
 
 // sealSource is where the original gets its seal's configuration.
@@ -67,19 +86,13 @@ type sealSource struct {
 	overrides map[string]string
 }
 
-// supportedSeal refuses a seal whose key service cannot be separated from other services.
+// supportedSeal refuses a seal whose key service and credentials a copy cannot be given.
 func supportedSeal(kind string) error {
 	if sealVariables[kind] != nil {
 		return nil
 	}
-	reason := "a copy supports only the seals transit and awskms"
-	switch kind {
-	case "gcpckms":
-		reason = "Cloud KMS shares its addresses with the other Google APIs, where a copy would delete live service account keys"
-	case "azurekeyvault":
-		reason = "it requires a login to Microsoft Entra ID, whose addresses are shared with services in which a copy would delete live credentials"
-	}
-	return fmt.Errorf("cannot rehearse a Vault with seal %s: %s. Restore a snapshot manually instead, behind an egress proxy that allows only the host names of the key service and its login", kind, reason)
+	return fmt.Errorf("cannot rehearse a Vault with seal %s: a copy supports only %s. Restore a snapshot manually instead, behind an egress proxy that allows only the host names of the key service and its login",
+		kind, strings.Join(slices.Sorted(maps.Keys(sealVariables)), ", "))
 }
 
 // read resolves the seal that the original runs with.
@@ -116,7 +129,15 @@ func (from sealSource) read(kind string) (*seal, error) {
 		settings[key] = strings.TrimSpace(from.overrides[name])
 	}
 	s := &seal{kind: kind, settings: settings, variables: map[string]string{}, files: map[string]string{}}
-	if err := s.checkComplete(); err != nil {
+	switch kind {
+	case googleSeal:
+		err = s.prepareGoogle(from)
+	case azureSeal:
+		err = s.prepareAzure(from)
+	default:
+		err = s.checkComplete()
+	}
+	if err != nil {
 		return nil, err
 	}
 	return s, s.separate(from)
@@ -142,9 +163,11 @@ func stanzaOf(config map[string]string, kind string) (map[string]string, error) 
 	return settings, nil
 }
 
-// checkComplete says what to provide if the seal depends on something that a copy cannot have.
+// provide ends the errors for a setting that the user can supply.
+const provide = "in a Secret in Vault's namespace, and pass its name to --seal-secret"
+
+// checkComplete reports what to provide if a transit or awskms seal depends on something that a copy cannot have.
 func (s *seal) checkComplete() error {
-	const provide = "in a Secret in Vault's namespace, and pass its name to --seal-secret"
 	required := []string{"VAULT_ADDR", "VAULT_TRANSIT_SEAL_KEY_NAME", "VAULT_TRANSIT_SEAL_MOUNT_PATH"}
 	switch {
 	case s.kind == transitSeal && s.settings["token"] == "":
@@ -157,7 +180,12 @@ func (s *seal) checkComplete() error {
 	default:
 		required = []string{"AWS_REGION", "VAULT_AWSKMS_SEAL_KEY_ID"}
 	}
-	for _, name := range required {
+	return s.require(required...)
+}
+
+// require returns an error unless the settings of these variables are known.
+func (s *seal) require(variables ...string) error {
+	for _, name := range variables {
 		if key := sealVariables[s.kind][name]; s.settings[key] == "" {
 			return fmt.Errorf("cannot find %s of seal %s in Vault's configuration or environment: store it as %s %s", key, s.kind, name, provide)
 		}

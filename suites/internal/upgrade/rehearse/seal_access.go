@@ -15,13 +15,17 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// sealSecret is the name of the Secret and the volume with the seal's credentials in a rehearsal's namespace.
+// sealSecret is the name of the volume with the seal's credentials, and the prefix of each copy's Secret.
 const sealSecret = "vaultproof-seal"
 
 // sealAccess is what a copy needs for auto-unseal.
 type sealAccess struct {
 	*seal
 	service *keyService
+	// proxy is the URL of the running proxy, if the key service requires one.
+	proxy string
+	// proberImage is Options.ProberImage.
+	proberImage string
 }
 
 // readSealAccess reads the seal's credentials from a running pod, which has them whatever their source is.
@@ -55,7 +59,7 @@ func readSealAccess(ctx context.Context, t *target.Target, pod, kind string, opt
 	if err != nil {
 		return nil, err
 	}
-	return &sealAccess{seal: s, service: service}, nil
+	return &sealAccess{seal: s, service: service, proberImage: opts.ProberImage}, nil
 }
 
 // readVariables reads only the named variables, so that no other secret leaves the container.
@@ -77,13 +81,18 @@ func readVariables(run func(args ...string) (string, error), names []string) (ma
 	return found, nil
 }
 
-// grantSeal verifies the key service from the control pod, and then stores the seal's credentials in the namespace.
+// grantSeal verifies that the key service is reachable from the namespace, and adds the seal to the copies' settings.
 func (p *rehearsalNamespace) grantSeal(ctx context.Context) error {
 	control, err := p.await(ctx, keeper, 1)
 	if err != nil {
 		return err
 	}
 	pods, service := p.namespacePods(), p.seal.service
+	if service.proxied != nil {
+		if p.seal.proxy, err = p.startProxy(ctx, &control[0]); err != nil {
+			return err
+		}
+	}
 	for _, address := range service.endpoints() {
 		if err := pods.Connects(ctx, &control[0], address, true); err != nil {
 			return fmt.Errorf("the key service %s is unreachable from the rehearsal's namespace: %w: allow connections to it from namespaces with the label %s", service.host, err, roleLabel)
@@ -98,17 +107,26 @@ func (p *rehearsalNamespace) grantSeal(ctx context.Context) error {
 			}
 		}
 	}
-	data := maps.Clone(p.seal.variables)
-	maps.Copy(data, p.seal.files)
-	if _, err := p.t.Client.CoreV1().Secrets(p.name).Create(ctx, &corev1.Secret{ObjectMeta: p.meta(sealSecret), StringData: data}, metav1.CreateOptions{}); err != nil {
-		return fmt.Errorf("%w: storing the seal's credentials for the copies: %w", ErrCluster, err)
-	}
 	p.additions = append(p.additions, p.seal.stanza())
 	return nil
 }
 
-// applyTo gives a pod the seal's credentials and the addresses of the key service.
-func (a *sealAccess) applyTo(spec *corev1.PodSpec) {
+// storeSeal stores the seal's current credentials for a copy, and gives them to its pod.
+func (p *rehearsalNamespace) storeSeal(ctx context.Context, job string, spec *corev1.PodSpec) error {
+	if err := p.seal.renew(); err != nil {
+		return fmt.Errorf("%w: %w", ErrCluster, err)
+	}
+	name, data := sealSecret+"-"+job, maps.Clone(p.seal.variables)
+	maps.Copy(data, p.seal.files)
+	if _, err := p.t.Client.CoreV1().Secrets(p.name).Create(ctx, &corev1.Secret{ObjectMeta: p.meta(name), StringData: data}, metav1.CreateOptions{}); err != nil {
+		return fmt.Errorf("%w: storing the seal's credentials for the copies: %w", ErrCluster, err)
+	}
+	p.seal.applyTo(spec, name)
+	return nil
+}
+
+// applyTo gives a pod the seal's credentials from a Secret, and the addresses of the key service.
+func (a *sealAccess) applyTo(spec *corev1.PodSpec, secret string) {
 	vault := &spec.Containers[0]
 	// These would override the stanza, or name files that the copy lacks.
 	// VAULT_ADDR overrides nothing, and start scripts use it.
@@ -116,13 +134,16 @@ func (a *sealAccess) applyTo(spec *corev1.PodSpec) {
 		return e.Name != "VAULT_ADDR" && sealVariables[a.kind][e.Name] != ""
 	})
 	setEnv(vault, corev1.EnvVar{Name: "AWS_EC2_METADATA_DISABLED", Value: "true"})
+	if a.proxy != "" {
+		setEnv(vault, proxyVariables(a.proxy)...)
+	}
 	for _, name := range slices.Sorted(maps.Keys(a.variables)) {
 		setEnv(vault, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-			LocalObjectReference: corev1.LocalObjectReference{Name: sealSecret}, Key: name,
+			LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: name,
 		}}})
 	}
 	if len(a.files) > 0 {
-		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: sealSecret, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: sealSecret}}})
+		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: sealSecret, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}}})
 		vault.VolumeMounts = append(vault.VolumeMounts, corev1.VolumeMount{Name: sealSecret, MountPath: sealDir, ReadOnly: true})
 	}
 	spec.HostAliases = nil

@@ -54,8 +54,8 @@ func TestTheSealOfACopy(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
-	if err := supportedSeal("gcpckms"); err == nil || !strings.Contains(err.Error(), "shares its addresses") {
-		t.Errorf("gcpckms: got %v, want a refusal", err)
+	if err := supportedSeal("ocikms"); err == nil || !strings.Contains(err.Error(), "supports only awskms, azurekeyvault, gcpckms, transit") {
+		t.Errorf("ocikms: got %v, want a refusal", err)
 	}
 }
 

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/probe/egress"
+)
+
+// proxyAttempts is how often the hosts are tried at startup. The network of a new pod may not be ready at once.
+const proxyAttempts = 3
+
+// proxy serves an HTTPS proxy until ctx is done. It listens only after it has connected to every host.
+func proxy(ctx context.Context, log *slog.Logger, hosts []string) error {
+	if len(hosts) == 0 {
+		return fmt.Errorf("%w: proxy requires a host name", errUsage)
+	}
+	p := egress.Proxy{Hosts: hosts, Log: log}
+	err := p.Check(ctx)
+	for attempt := 1; err != nil && attempt < proxyAttempts && ctx.Err() == nil; attempt++ {
+		time.Sleep(time.Second)
+		err = p.Check(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	server := &http.Server{Addr: fmt.Sprintf(":%d", egress.Port), Handler: p, ReadHeaderTimeout: 5 * time.Second}
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serving the proxy: %w", err)
+	}
+	return nil
+}
