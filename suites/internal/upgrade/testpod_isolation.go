@@ -60,7 +60,12 @@ func (tw *twin) startNeighbors(ctx context.Context, image string, pull []corev1.
 	two, none, life := int32(2), int32(0), int64(twinDeadline.Seconds())
 	labels := maps.Clone(own.MatchLabels)
 	labels[target.ManagedBy] = target.ManagedByValue
-	_, err := tw.namespacePods().Helpers().CreateJob(ctx, &batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{
+	helpers := tw.namespacePods().Helpers()
+	var err error
+	if helpers.Placement, err = isolation.Scheduling(ctx, tw.target); err != nil {
+		return err
+	}
+	_, err = helpers.CreateJob(ctx, &batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{
 		Parallelism: &two, Completions: &two, BackoffLimit: &none, ActiveDeadlineSeconds: &life,
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: kube.NeededFor(twinDeadline)}, Spec: spec},
 	}})

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -51,6 +52,8 @@ type rehearsalNamespace struct {
 	until time.Time
 	pull  []corev1.LocalObjectReference // pull secrets for that image
 	claim *fault.Claim
+	// scheduling places the pods other than copies, which keep the placement of Vault.
+	scheduling kube.Placement
 	// hasCopies means that the Job of a copy may have been created.
 	hasCopies bool
 	// ipcLock means that the pods get IPC_LOCK, as Vault's do. Some images cannot execute Vault without it.
@@ -76,7 +79,11 @@ func newNamespace(ctx context.Context, t *target.Target, template corev1.PodSpec
 	if p.ipcLock {
 		level = "privileged" // the only level that admits IPC_LOCK; the pods are otherwise restricted
 	}
-	_, err := t.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+	var err error
+	if p.scheduling, err = isolation.Scheduling(ctx, t); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCluster, err)
+	}
+	_, err = t.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name:        p.name,
 		Labels:      map[string]string{target.ManagedBy: target.ManagedByValue, target.RunLabel: p.name, roleLabel: "namespace", "pod-security.kubernetes.io/enforce": level},
 		Annotations: map[string]string{"vaultproof.dev/until": until.UTC().Format(time.RFC3339)},
@@ -188,7 +195,11 @@ func (p *rehearsalNamespace) run(ctx context.Context, role, name string, pods in
 	if p.ipcLock {
 		spec.Containers[0].SecurityContext.Capabilities.Add = []corev1.Capability{ipcLock}
 	}
-	_, err := p.namespacePods().Helpers().CreateJob(ctx, &batchv1.Job{
+	helpers := p.namespacePods().Helpers()
+	if role != roleCopy {
+		helpers.Placement = p.scheduling
+	}
+	_, err := helpers.CreateJob(ctx, &batchv1.Job{
 		ObjectMeta: meta,
 		Spec: batchv1.JobSpec{
 			Parallelism: &pods, Completions: &pods, ActiveDeadlineSeconds: &life, BackoffLimit: &again,
