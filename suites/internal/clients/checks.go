@@ -100,7 +100,8 @@ func watchFor(ctx context.Context, r *conformance.Case) (*Watch, error) {
 	if r.MayLogIn() {
 		logins = func() (*Logins, error) { return SharedLogins(ctx, r, mounts.All) }
 	}
-	return v.newWatch(ctx, r.Faults, mounts.All, err, logins)
+	w, failed := v.newWatch(ctx, r.Faults, mounts.All, err, logins)
+	return w, errors.Join(failed...)
 }
 
 // restarts returns the number of container restarts of each Vault pod; nil if the pods cannot be listed.

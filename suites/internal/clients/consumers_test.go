@@ -37,10 +37,8 @@ func vso(kind, namespace, name, spec, status string) string {
 // watchOf returns a watch that has recorded the state before a disruption.
 func watchOf(t *testing.T, v *Vault, faults *fault.Env) *Watch {
 	t.Helper()
-	w, err := v.newWatch(t.Context(), faults, nil, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w, failed := v.newWatch(t.Context(), faults, nil, nil, nil)
+	must(t, errors.Join(failed...))
 	w.reach = func(context.Context) error { return nil }
 	w.serving = w.reach
 	w.Before(t.Context())

@@ -13,6 +13,9 @@ import (
 
 // NewWatch finds the clients of a Vault. With logIn, it creates a role at each Kubernetes auth mount of this cluster.
 // What it creates is recorded in the journal of faults, and removed with it.
+//
+// The permissions to find clients are optional, so a denied request is only a warning. After any other failed request,
+// NewWatch returns an error together with a watch of the clients that it did find.
 func NewWatch(ctx context.Context, t *target.Target, faults *fault.Env, logIn bool) (*Watch, error) {
 	v, err := Of(t)
 	if err != nil {
@@ -23,13 +26,19 @@ func NewWatch(ctx context.Context, t *target.Target, faults *fault.Env, logIn bo
 	if logIn {
 		logins = func() (*Logins, error) { return v.createLogins(ctx, faults, mounts.All) }
 	}
-	w, _ := v.newWatch(ctx, faults, mounts.All, err, logins) // its warnings describe the failed requests
-	return w, nil
+	w, failed := v.newWatch(ctx, faults, mounts.All, err, logins)
+	return w, failed.exceptDenials()
 }
 
-// newWatch creates a group for each kind of client that exists. logins is nil if the run may not log in. The error has
-// the failed requests, whose clients the watch lacks.
-func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount, mountsErr error, logins func() (*Logins, error)) (*Watch, error) {
+// searchErrors has the error of each search for clients, which is nil if that search was complete.
+type searchErrors []error
+
+func (e searchErrors) exceptDenials() error {
+	return errors.Join(slices.DeleteFunc(slices.Clone(e), target.Denied)...)
+}
+
+// newWatch creates a group for each kind of client that exists. logins is nil if the run may not log in.
+func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount, mountsErr error, logins func() (*Logins, error)) (*Watch, searchErrors) {
 	w := &Watch{budget: v.ClientBudget(), warned: map[string]bool{}, reach: v.Reach, serving: func(ctx context.Context) error {
 		_, done, err := v.active(ctx)
 		if err == nil {
@@ -41,20 +50,20 @@ func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount,
 	if mountsErr != nil {
 		w.warn("logins are not verified after disruptions, because the auth mounts cannot be read: %s", oneLine(mountsErr.Error()))
 	}
-	failed := errors.Join(mountsErr, w.addLogins(mounts, logins))
+	failed := searchErrors{mountsErr, w.addLogins(mounts, logins)}
 	if probes := v.Probes(); len(probes) > 0 {
 		w.groups = append(w.groups, &group{what: "the probes", logsIn: true, source: stateless(func(ctx context.Context) ([]Status, error) {
 			return v.testProbes(ctx, probes), nil
 		})})
 	}
 	consumers, err := v.Consumers(ctx)
-	if failed = errors.Join(failed, err); err != nil {
+	if failed = append(failed, err); err != nil {
 		w.warn("synced secrets are not verified after disruptions: %s", oneLine(err.Error()))
 	} else if slices.ContainsFunc(consumers.Stores, func(s Store) bool { return s.Ownership == Ours }) {
 		w.groups = append(w.groups, &group{what: "the synced secrets", logsIn: true, source: &syncSource{vault: v, faults: faults, warn: w.warn}})
 	}
 	injectors, err := v.Injectors(ctx)
-	if failed = errors.Join(failed, err); err != nil {
+	if failed = append(failed, err); err != nil {
 		w.warn("the agent injector is not verified after disruptions: %s", oneLine(err.Error()))
 	} else if slices.ContainsFunc(injectors, func(i Injector) bool { return i.Ownership == Ours }) {
 		w.groups = append(w.groups, &group{what: "the agent injector", source: &injectorSource{vault: v}})

@@ -20,7 +20,9 @@ type clientWatch interface {
 func (r *Result) watchClients(ctx context.Context, v *faulttest.Vault, load *faulttest.Load, testLogins bool, say func(string, ...any)) (verify func()) {
 	watch, err := clients.NewWatch(ctx, v.Target, load.Faults(), testLogins)
 	if err != nil {
-		r.Notes = append(r.Notes, "clients are not verified after the upgrade: "+upgrade.Why(err))
+		r.object(upgrade.Unsure, "not all clients are verified after the upgrade, because the search for them failed: "+upgrade.Why(err))
+	}
+	if watch == nil {
 		return func() {}
 	}
 	working := watch.Before(ctx)
