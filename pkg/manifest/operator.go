@@ -139,6 +139,12 @@ func operatorWorkload(resource Object, spec map[string]any) Object {
 		"volumeMounts":    list("volumeMounts", map[string]any{"name": "vault-config", "mountPath": "/vault/config"}),
 		"securityContext": map[string]any{"capabilities": map[string]any{"add": []any{"IPC_LOCK"}}},
 	}
+	if spec["raftLeaderAddress"] != nil { // across clusters, the operator advertises the address of the load balancer
+		for _, name := range []string{"VAULT_API_ADDR", "VAULT_CLUSTER_ADDR"} {
+			env, _ := container["env"].([]any)
+			container["env"] = append(env, map[string]any{"name": name, "value": "$(LOAD_BALANCER)"})
+		}
+	}
 	fields := map[string]any{
 		"replicas": spec["size"], "selector": map[string]any{"matchLabels": labels}, "volumeClaimTemplates": list("volumeClaimTemplates"),
 		"template": map[string]any{"metadata": map[string]any{"labels": labels}, "spec": map[string]any{

@@ -86,7 +86,7 @@ func SourceOf(file string) string {
 	if name, is := strings.CutPrefix(file, fromVariable); is {
 		return fromVariable + strings.TrimSuffix(name, ".hcl")
 	}
-	if strings.HasPrefix(file, fromSecret) {
+	if strings.HasPrefix(file, fromSecret) || strings.HasPrefix(file, fromCommand) {
 		return file
 	}
 	return "ConfigMap " + file
@@ -96,6 +96,8 @@ func SourceOf(file string) string {
 const (
 	fromVariable = "variable "
 	fromSecret   = "Secret "
+	// fromCommand is for a file that a script writes. ConfigFiles has none, but lint passes them to the same checks.
+	fromCommand = "the command of "
 )
 
 // configFilesOf implements ConfigFiles. On error, it also returns the files read so far.

@@ -87,14 +87,45 @@ func DataPath(files map[string]string, spec corev1.PodSpec, container string) st
 	if storage.Type == "" || storage.Type == raftStorage {
 		for _, name := range []string{"VAULT_RAFT_PATH", "BAO_RAFT_PATH"} { // takes precedence over the file
 			if at := variable(spec, container, name); at != "" {
-				return at
+				return absolute(at, spec, container)
 			}
 		}
 	}
 	if inFolder(storage.Type) {
-		return expandVariables(storage.Attributes["path"], spec, container)
+		return absolute(expandVariables(storage.Attributes["path"], spec, container), spec, container)
 	}
 	return ""
+}
+
+var (
+	changesDirectory = regexp.MustCompile(`(?:^|[\s;&(])cd\s+["']?([^\s"';&|)]+)`)
+	// startsInRoot matches the official images, which set no working directory.
+	startsInRoot = regexp.MustCompile(`(^|/)(vault|vault-enterprise|openbao)[:@]`)
+)
+
+// absolute resolves a path against the directory in which Vault starts. The path stays relative if that is unknown.
+func absolute(at string, spec corev1.PodSpec, container string) string {
+	i := slices.IndexFunc(spec.Containers, func(c corev1.Container) bool { return c.Name == container })
+	if at == "" || path.IsAbs(at) || i < 0 || strings.Contains(at, "$") {
+		return at
+	}
+	c := spec.Containers[i]
+	dir := c.WorkingDir
+	if dir == "" && startsInRoot.MatchString(c.Image) {
+		dir = "/"
+	}
+	for _, cd := range changesDirectory.FindAllStringSubmatch(strings.Join(slices.Concat(c.Command, c.Args), " "), -1) {
+		if path.IsAbs(cd[1]) {
+			dir = ""
+		}
+		if dir = path.Join(dir, cd[1]); strings.ContainsAny(dir, "$~`") {
+			return at
+		}
+	}
+	if !path.IsAbs(dir) {
+		return at
+	}
+	return path.Join(dir, at)
 }
 
 // ofEnvironment matches a bank-vaults reference to an environment variable in a configuration.

@@ -49,6 +49,22 @@ func TestDataPath(t *testing.T) {
 	}
 }
 
+func TestRelativeDataPath(t *testing.T) {
+	for want, c := range map[string]corev1.Container{
+		"/vault/data":      {WorkingDir: "/vault"},
+		"/data":            {Image: "mirror.example.com/hashicorp/vault:1.21.4"},
+		"./data":           {Image: "example.com/custom:1", Args: []string{"cd $HOME && vault server"}},
+		"/srv/vault/data":  {WorkingDir: "/vault", Args: []string{"cd /srv; cd vault && vault server"}},
+		"/vault/raft/data": {WorkingDir: "/vault", Args: []string{"cd raft\nvault server"}},
+	} {
+		c.Name = "vault"
+		files := map[string]string{"vault-config/vault.hcl": `storage "raft" { path = "./data" }`}
+		if got := DataPath(files, corev1.PodSpec{Containers: []corev1.Container{c}}, c.Name); got != want {
+			t.Errorf("the data is at %q, want %q", got, want)
+		}
+	}
+}
+
 func TestVolumeAt(t *testing.T) {
 	spec := dataSpec(nil, "/vault", "/vault/data/", "/vault/database")
 	for path, want := range map[string]string{"/vault/data": "at/vault/data/", "/vault/data/raft": "at/vault/data/", "/vault/audit": "at/vault", "/tmp": "", "": ""} {

@@ -19,6 +19,10 @@ import (
 // ErrKeyServiceUnknown means that the addresses of the service behind Vault's auto-unseal are not known.
 var ErrKeyServiceUnknown = errors.New("Vault's configuration does not specify the key service of its seal as a Service or an IP address")
 
+// StandInSuffix is appended to the name of a sandbox's namespace for the namespace of the services that replace its
+// key service and its database.
+const StandInSuffix = "-stand-ins"
+
 // AutoUnseal reports whether a key service unseals Vault: a KMS, an HSM or another Vault.
 func (t Traits) AutoUnseal() bool { return t.Seal != "" && t.Seal != "shamir" }
 

@@ -11,12 +11,14 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var boot01 = conformance.Check{
 	ID: "BOOT-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "Vault was initialized exactly once: every pod reports the same cluster_id and, in a stack that vaultproof deployed, every Raft server is a voter",
+	Assertion: "Vault was initialized exactly once: several pods have a storage with high availability, every pod reports the same cluster_id and, in a stack that vaultproof deployed, every Raft server is a voter",
 	Source:    "hashicorp/vault#19952",
 	Observe:   "GET sys/health on every pod; GET sys/storage/raft/configuration",
 	Remediation: conformance.Remediation{
@@ -31,6 +33,10 @@ vault operator raft remove-peer NODE
 }
 
 var _ = conformance.Assert(boot01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	if err := electOneActive(r.Traits); err != nil {
+		return err
+	}
+
 	r.By("comparing the cluster_id of every pod")
 	states, err := r.State(ctx)
 	if err != nil {
@@ -56,6 +62,31 @@ var _ = conformance.Assert(boot01, conformance.Conformance, func(ctx ginkgo.Spec
 	g.Expect(servers).To(allBeVoters(r.Target.Replicas))
 	return nil
 })
+
+var _ = conformance.Lint(boot01, conformance.Static{
+	Body: static.OfConfig(func(r *conformance.Case, _ *nextstart.Start) error { return electOneActive(r.Traits) }),
+
+	Remaining: "the cluster IDs and the Raft servers", Settings: []string{"storage", "replicas"},
+})
+
+var noHighAvailability = conformance.Cause{
+	ID: "no-high-availability", Risk: conformance.RiskData, Problem: "Several pods run on a storage without high availability",
+	Fix: "Use Raft storage, set ha_enabled if the storage supports it, or run one replica.",
+}
+
+// electOneActive verifies that several pods have a storage that elects one of them. OPS-21 reports storage in memory.
+func electOneActive(t target.Traits) error {
+	if !t.Standalone || t.Replicas < 2 || t.Unknown[target.TraitHA] != "" || t.DataInMemory() {
+		return nil
+	}
+	problem, consequence := "has no high availability", "every pod is active at once, and they overwrite each other's data"
+	if nextstart.HasOptionalHA(t.Storage) {
+		problem = "has no high availability without ha_enabled"
+	} else if t.DataInFolder() {
+		consequence = "each pod is a separate Vault with its own data, or they overwrite each other's on a shared volume"
+	}
+	return noHighAvailability.Errorf("", "storage %q %s, but Vault has %d replicas: %s", t.Storage, problem, t.Replicas, consequence)
+}
 
 func allBeVoters(replicas int) OmegaMatcher {
 	return conformance.Matcher(func(servers []target.RaftServer) error { return target.AllVote(servers, replicas) })

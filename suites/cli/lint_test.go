@@ -33,7 +33,7 @@ func TestLint(t *testing.T) {
 		{[]string{broken, "--accepted", accepted, "--base", validYAML, "-o", "json"}, 0, `"id": "immutable-fields"`},
 		{[]string{validYAML, "--to", "2.0.5"}, 0, "upgrade from 2.0.4 to 2.0.5"},
 		{[]string{broken, "--fail-on", "data"}, 0, "warning OPS-10"},
-		{[]string{broken, "--fail-on", "outage", "--base", validYAML}, 1, "1 introduced by this change"},
+		{[]string{broken, "--fail-on", "outage", "--base", validYAML}, 1, "2 introduced by this change"},
 		{[]string{broken, "--fail-on", "high"}, 2, "data, outage, exposure or safeguard"},
 		{nil, 2, "requires a file"},
 		{[]string{validYAML, "-o", "xml"}, 2, "sarif"},

@@ -1,13 +1,11 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"strings"
 	"testing"
 
-	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/fake"
@@ -20,20 +18,6 @@ import (
 // match returns the result of a check that asserts on one value.
 func match[T any](t *testing.T, value T, matcher OmegaMatcher) error {
 	return new(conformance.Case).Intercept(t.Context(), func(g Gomega) { g.Expect(value).To(matcher) })
-}
-
-// specContext provides only the context methods of a ginkgo.SpecContext.
-type specContext struct {
-	context.Context
-	ginkgoMethods
-}
-
-type ginkgoMethods struct{ ginkgo.SpecContext }
-
-func runBody(t *testing.T, body conformance.Assertions, r *conformance.Case) error {
-	var returned error
-	failed := r.Intercept(t.Context(), func(g Gomega) { returned = body(specContext{t.Context(), ginkgoMethods{}}, g, r) })
-	return cmp.Or(failed, returned)
 }
 
 func warningsAndFailure(result assess.Result) ([]string, error) {

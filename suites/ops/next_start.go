@@ -3,7 +3,6 @@ package ops
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -121,30 +120,36 @@ var reportedByOtherCheck = map[nextstart.Topic]string{
 // nextRestartFinding describes the defects. If another check of the run reports them all, the result is part of that
 // check's finding.
 func nextRestartFinding(defects []nextstart.Defect, runs func(id string) bool) error {
-	var own, others []string
+	var own []error
+	var others []string
 	var cause string
 	for _, d := range defects {
 		if id := reportedByOtherCheck[d.Topic]; id != "" && runs(id) {
 			others, cause = append(others, d.Where+": "+d.What), id
 		} else {
-			own = append(own, d.Where+": "+d.What)
+			own = append(own, d.Err())
 		}
 	}
 	switch {
 	case len(own) > 0:
-		return errors.New(strings.Join(own, "; "))
+		return conformance.Join("; ", own...)
 	case len(others) > 0:
 		return report.BlockedError{By: cause, Reason: strings.Join(others, "; ")}
 	}
 	return nil
 }
 
+// withoutPods is the input of a check that needs only the pod template and its objects.
+func withoutPods(ctx context.Context, r *conformance.Case, start *nextstart.Start) nextRestart {
+	return nextRestart{Start: start, live: nextstart.NotRunning(r.Traits), cluster: nextstart.NewCluster(ctx, r.Target.Client, r.Target.Namespace)}
+}
+
 // ofNextStart evaluates the first start of a Vault that does not run yet. Gaps are no warnings, because the result
 // already states that a part requires a cluster.
-func ofNextStart(check func(context.Context, *nextstart.Start, nextstart.Cluster) nextstart.Report) func(context.Context, *conformance.Case) error {
+func ofNextStart(check func(context.Context, nextRestart) nextstart.Report) func(context.Context, *conformance.Case) error {
 	return func(ctx context.Context, r *conformance.Case) error {
 		return static.OfConfig(func(r *conformance.Case, start *nextstart.Start) error {
-			found := check(ctx, start, nextstart.NewCluster(ctx, r.Target.Client, r.Target.Namespace))
+			found := check(ctx, withoutPods(ctx, r, start))
 			for _, warning := range found.Warnings {
 				if !strings.Contains(warning, "cannot be verified") {
 					r.Warn("%s", warning)
@@ -153,7 +158,7 @@ func ofNextStart(check func(context.Context, *nextstart.Start, nextstart.Cluster
 			var defects []error
 			for _, d := range found.Defects {
 				if d.Topic != nextstart.ServiceAccount && d.Topic != nextstart.Volumes { // they may be created elsewhere
-					defects = append(defects, fmt.Errorf("%s: %s", d.Where, d.What))
+					defects = append(defects, d.Err())
 				}
 			}
 			return errors.Join(defects...)

@@ -9,28 +9,26 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/ingress"
-	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
 var ops11 = conformance.Check{
 	ID: "OPS-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "each pod's cluster address resolves to that pod, and its certificate is valid for the API address that it advertises to clients",
+	Assertion: "each pod's cluster address resolves to that pod, also after a restart, and its certificate is valid for the API address that it advertises to clients",
 	Source:    "hashicorp/vault-helm#491: clients were redirected to an address that no certificate covered",
-	Observe:   "compares the addresses in sys/storage/raft/configuration with Services, EndpointSlices and pods; verifies api_address from sys/ha-status (or leader_address from sys/leader) against the pod's certificate",
+	Observe:   "compares the addresses in sys/storage/raft/configuration with Services, EndpointSlices and pods; follows the configured cluster_addr and api_addr to the listeners; verifies api_address from sys/ha-status (or leader_address from sys/leader) against the pod's certificate",
 	Duration:  6 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
@@ -69,6 +67,11 @@ var _ = conformance.Assert(ops11, conformance.Conformance, func(ctx ginkgo.SpecC
 		}
 	}
 	g.Expect(defects).To(BeEmpty(), conformance.Because("%w", errors.Join(defects...)))
+	r.By("evaluating the addresses in the configuration")
+	next := withoutPods(ctx, r, conformance.Observe(nextstart.Read(ctx, r.Target)))
+	if err := static.Record(r, next.CheckPeers(next.cluster, next.live)); err != nil {
+		return err
+	}
 	r.By("verifying the API addresses against the certificates")
 	advertised := conformance.Observe(advertisedAPIAddresses(ctx, r))
 	r.Measure("addresses_total", float64(len(peers)+len(advertised)))
@@ -89,47 +92,13 @@ var _ = conformance.Assert(ops11, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(ops11, conformance.Static{
-	Body: staticClusterAddresses, Remaining: "the addresses that Raft has stored, and the certificates", Settings: []string{"VAULT_CLUSTER_ADDR", "BAO_CLUSTER_ADDR"},
-})
+	Body: ofNextStart(func(_ context.Context, next nextRestart) nextstart.Report {
+		return next.CheckPeers(next.cluster, next.live)
+	}),
 
-// staticClusterAddresses resolves each pod's cluster address with the DNS records that the Services would create.
-func staticClusterAddresses(ctx context.Context, r *conformance.Case) error {
-	pods, err := r.Pods(ctx)
-	if err != nil {
-		return err
-	}
-	services, err := r.Target.Client.CoreV1().Services(r.Target.Namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return r.ObservationError(err)
-	}
-	names := dnsNames{namespace: r.Target.Namespace, pods: pods, endpoints: map[string][]discoveryv1.Endpoint{}}
-	for _, s := range services.Items {
-		names.services = append(names.services, s.Name)
-		for _, p := range pods {
-			if !kube.ServiceSelects(&s, p.Labels) {
-				continue
-			}
-			endpoint := discoveryv1.Endpoint{Addresses: []string{p.Status.PodIP}}
-			if p.Spec.Subdomain == s.Name {
-				endpoint.Hostname = &p.Name
-			}
-			names.endpoints[s.Name] = append(names.endpoints[s.Name], endpoint)
-		}
-	}
-	for _, p := range pods {
-		known := variables(p.Spec, r.Target.Container, &p)
-		for _, name := range []string{"VAULT_CLUSTER_ADDR", "BAO_CLUSTER_ADDR"} {
-			address, err := url.Parse(known[name])
-			if err != nil || address.Port() == "" || strings.ContainsAny(address.Host, "${") || r.Traits.Storage != "raft" {
-				continue // OPS-17 evaluates the syntax, and only Raft stores the address
-			}
-			if err := names.checkResolves(p.Name, address.Host); err != nil && !errors.Is(err, errExternalHost) {
-				return fmt.Errorf("%s of pod %s: %w", name, p.Name, err)
-			}
-		}
-	}
-	return nil
-}
+	Remaining: "the addresses that Raft has stored, and the certificates",
+	Settings:  []string{"VAULT_CLUSTER_ADDR", "BAO_CLUSTER_ADDR", "cluster_addr", "cluster_address", "VAULT_API_ADDR", "BAO_API_ADDR", "api_addr", "listener"},
+})
 
 // place is an advertised address. id is the pod's name or its Raft node ID.
 type place struct{ id, address string }

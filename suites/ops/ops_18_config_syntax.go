@@ -24,7 +24,7 @@ var ops18 = conformance.Check{
 	Gate:      conformance.GateAlways,
 	Assertion: "Vault's current configuration will load at the next start, and keeps the storage, seal, listener and Raft identity that the pods run with",
 	Source:    "hashicorp/vault#31634: both a chart and its user set disable_mlock, and the next restart failed; devantler-tech/platform#1982: the ConfigMap named another storage than the pods ran on",
-	Observe:   "parses the configuration and the variables of the pod template as Vault does, or the template that an init container writes the configuration from; compares them with sys/seal-status, the Raft configuration, and the files and variables that the pods started with",
+	Observe:   "parses the configuration and the variables of the pod template as Vault does, or the template that an init container writes the configuration from; applies Vault's startup rules for types, required settings, values and mlock; compares them with sys/seal-status, the Raft configuration, and the files and variables that the pods started with",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The configuration will break the next restart",
@@ -62,7 +62,9 @@ var _ = conformance.Assert(ops18, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(ops18, conformance.Static{
 	Body: staticConfig, Remaining: "the differences from the running configuration",
-	Settings: []string{"tls_min_version", "tls_max_version", "default_lease_ttl", "max_lease_ttl", "max_request_duration", "node_id", "ha_storage", "listener", "storage", "seal", "service_registration", "retry_join"},
+	Settings: append([]string{
+		"storage", "ha_storage", "listener", "seal", "service_registration", "retry_join", "node_id", "VAULT_RAFT_NODE_ID", "cluster_addr", "VAULT_CLUSTER_ADDR", "VAULT_DISABLE_MLOCK", "tls_cipher_suites",
+	}, nextstart.ValidatedSettings()...),
 })
 
 func staticConfig(ctx context.Context, r *conformance.Case) error {
@@ -80,8 +82,8 @@ func staticConfig(ctx context.Context, r *conformance.Case) error {
 	if err := checkSyntax(r, start, files, strict); err != nil {
 		return err
 	}
-	return ofNextStart(func(ctx context.Context, start *nextstart.Start, c nextstart.Cluster) nextstart.Report {
-		return start.CheckConfig(ctx, c, &nextstart.Running{}, strict)
+	return ofNextStart(func(ctx context.Context, next nextRestart) nextstart.Report {
+		return next.CheckConfig(ctx, next.cluster, next.live, strict)
 	})(ctx, r)
 }
 

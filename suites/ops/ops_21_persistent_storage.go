@@ -1,6 +1,8 @@
 package ops
 
 import (
+	"cmp"
+	"context"
 	"errors"
 
 	"github.com/onsi/ginkgo/v2"
@@ -8,15 +10,17 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
 var ops21 = conformance.Check{
 	ID: "OPS-21", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedData,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Gate:      conformance.GatePersistence,
-	Assertion: "Vault's data is on a persistent volume that outlives the pod",
+	Assertion: "Vault's data is on a persistent volume that outlives the pod and its StatefulSet",
 	Source:    "vault operator diagnose, Raft folder check; dataStorage.enabled=false in HashiCorp's chart",
-	Observe:   "reads the path of storage \"raft\" or \"file\" from Vault's configuration, and checks which volume each pod mounts there",
+	Observe:   "reads the path of storage \"raft\" or \"file\" from Vault's configuration, and checks which volume each pod mounts there; looks for a PVC retention policy or a command that deletes it, an unpinned hostPath, and a PVC that Raft servers share",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's data is not on a persistent volume",
@@ -25,16 +29,47 @@ var ops21 = conformance.Check{
 	},
 }
 
-var _ = conformance.Assert(ops21, conformance.Conformance, assertPersistentStorage)
+var _ = conformance.Assert(ops21, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	return dataSurvives(ctx, r, nextstart.Read)
+})
 
-func assertPersistentStorage(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	pods := conformance.Observe(r.Target.Pods(ctx))
-	dataLoss, err := r.Target.DataLossReason(ctx, r.Traits, pods)
-	if errors.Is(err, target.ErrDataUnseen) {
-		return r.Undecidable("%v", err)
+var _ = conformance.Lint(ops21, conformance.Static{
+	Body: func(ctx context.Context, r *conformance.Case) error {
+		return dataSurvives(ctx, r, nextstart.ReadManifests)
+	},
+
+	Decisive: true, Settings: []string{"storage", "args", "whenDeleted", "whenScaled", "hostPath"},
+})
+
+func dataSurvives(ctx context.Context, r *conformance.Case, read func(context.Context, *target.Target) (*nextstart.Start, error)) error {
+	var deleted error
+	cause := nextstart.DataInPod
+	start, err := read(ctx, r.Target)
+	if r.Unchecked("what deletes the data", err); err == nil {
+		deleted = static.Record(r, start.CheckData())
+		if start.DevMode() {
+			cause = nextstart.DevServer
+		}
 	}
-	g.Expect(dataLoss, err).To(BeEmpty(), conformance.Because("%s", dataLoss))
-	return nil
+	err = cause.Wrap("", onPersistentVolume(ctx, r))
+	if conformance.IsFailure(err) {
+		return errors.Join(err, deleted)
+	}
+	return cmp.Or(deleted, err)
 }
 
-var _ = conformance.Lint(ops21, conformance.Static{Decisive: true, Settings: []string{"storage", "args"}})
+func onPersistentVolume(ctx context.Context, r *conformance.Case) error {
+	pods, err := r.Target.Pods(ctx)
+	if err != nil {
+		return r.ObservationError(err)
+	}
+	switch dataLoss, err := r.Target.DataLossReason(ctx, r.Traits, pods); {
+	case errors.Is(err, target.ErrDataUnseen):
+		return r.Undecidable("%v", err)
+	case err != nil:
+		return r.ObservationError(err)
+	case dataLoss != "":
+		return errors.New(dataLoss)
+	}
+	return nil
+}

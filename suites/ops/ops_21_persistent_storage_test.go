@@ -40,7 +40,7 @@ func TestCheckPersistence(t *testing.T) {
 			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "vault-config"}, Data: map[string]string{"vault.hcl": c.config}},
 			&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Spec: spec},
 		)
-		err := runBody(t, assertPersistentStorage, &conformance.Case{Target: &target.Target{Client: client, StatefulSet: "vault", Container: "vault", Selector: labels.Everything()}})
+		err := onPersistentVolume(t.Context(), &conformance.Case{Target: &target.Target{Client: client, StatefulSet: "vault", Container: "vault", Selector: labels.Everything()}})
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

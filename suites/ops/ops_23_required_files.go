@@ -37,7 +37,7 @@ var _ = conformance.Assert(ops23, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(ops23, conformance.Static{
 	Remaining: "objects that are not in the manifests, and plugins",
-	Body: ofNextStart(func(ctx context.Context, start *nextstart.Start, c nextstart.Cluster) nextstart.Report {
-		return start.CheckFiles(ctx, c, &nextstart.Running{}, nextstart.Catalog{}, time.Now())
+	Body: ofNextStart(func(ctx context.Context, next nextRestart) nextstart.Report {
+		return next.CheckFiles(ctx, next.cluster, next.live, nextstart.Catalog{}, time.Now())
 	}),
 })

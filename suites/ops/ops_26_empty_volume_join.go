@@ -39,7 +39,7 @@ var _ = conformance.Assert(ops26, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(ops26, conformance.Static{
 	Remaining: "the StorageClass, and the certificates that the pods serve", Settings: []string{"retry_join", "storage"},
-	Body: ofNextStart(func(_ context.Context, start *nextstart.Start, c nextstart.Cluster) nextstart.Report {
-		return start.CheckJoin(c, &nextstart.Running{}, time.Now())
+	Body: ofNextStart(func(_ context.Context, next nextRestart) nextstart.Report {
+		return next.CheckJoin(next.cluster, next.live, time.Now())
 	}),
 })

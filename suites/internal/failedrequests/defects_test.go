@@ -104,6 +104,9 @@ var defects = []defect{
 	{check: "ISO-12", name: "any service account gets sudo", introduce: func(d *deployment) {
 		d.replaceData(authRole, `["web"],"bound_service_account_namespaces":["vault"]`, `["*"],"bound_service_account_namespaces":["*"]`)
 	}},
+	{check: "ISO-13", name: "a ConfigMap has the seal's credentials", introduce: func(d *deployment) {
+		d.replace(`seal "awskms" {}`, `seal "awskms" { secret_key = "hunter2" }`)
+	}},
 
 	{check: "OPS-03", name: "another principal read a key", introduce: func(d *deployment) { d.accessLog = append(d.accessLog, keyRead("default/default")) }},
 	{check: "OPS-05", name: "the raw endpoint is enabled", introduce: func(d *deployment) { d.replaceData(sanitized, `endpoint":false`, `endpoint":true`) }},
@@ -119,6 +122,10 @@ var defects = []defect{
 	{check: "OPS-11", name: "a cluster address does not resolve", introduce: func(d *deployment) { d.replaceData(raftServers, "vault-2.vault-internal", "vault-2.vault") }},
 	{check: "OPS-11", name: "an API address is not in the certificate", tls: true, introduce: func(d *deployment) {
 		d.replaceData("sys/ha-status", "vault-2.vault-internal", "other.example.com")
+	}},
+	{check: "OPS-11", name: "the next cluster address is an IP address", introduce: func(d *deployment) {
+		d.replace("            - {name: VAULT_CLUSTER_ADDR", "            - {name: UNUSED")
+		d.replace("disable_mlock", "cluster_addr = \"https://{{ GetPrivateIP }}:8201\"\n    disable_mlock")
 	}},
 	{check: "OPS-12", name: "the liveness probe kills a sealed pod", introduce: func(d *deployment) { d.replace("readinessProbe", "livenessProbe") }},
 	{check: "OPS-12", name: "the liveness probe has a closed port", introduce: func(d *deployment) {
@@ -144,6 +151,9 @@ var defects = []defect{
 	{check: "OPS-19", name: "the key store has no unseal key", sidecar: true, introduce: func(d *deployment) { delete(d.keyStore, "vault-unseal-share-0") }},
 	{check: "OPS-20", name: "a disconnected standby", introduce: func(d *deployment) { d.pods[2].disconnected = true }},
 	{check: "OPS-21", name: "data outside the volume", introduce: func(d *deployment) { d.replace(`path = "/vault/data"`, `path = "/tmp"`) }},
+	{check: "OPS-21", name: "the PVCs are deleted with the StatefulSet", introduce: func(d *deployment) {
+		d.replace("  replicas: 3\n", "  replicas: 3\n  persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}\n")
+	}},
 	{check: "OPS-22", name: "a certificate expires tomorrow", tls: true, introduce: func(d *deployment) { d.pods[2].listener = listener(d.issue(day)) }},
 	{check: "OPS-23", name: "the private key is missing", tls: true, introduce: func(d *deployment) { d.replace("tls.key: ", "other.key: ") }},
 	{check: "OPS-23", name: "the ServiceAccount is missing", introduce: func(d *deployment) { d.replace("serviceAccountName: vault", "serviceAccountName: other") }},

@@ -105,6 +105,7 @@ var defects = []struct {
 	{"ACT-01", "vault-active", []string{`service_registration "kubernetes" {}`, ""}},
 	{"ACT-02", "selector: {app: vault} # all", []string{`{app: vault, vault-active: "true"}`, "{app: vault} # all"}},
 	{"ACT-03", "publishNotReadyAddresses: yes", []string{"publishNotReadyAddresses: false", "publishNotReadyAddresses: yes"}},
+	{"BOOT-01", `storage "s3"`, []string{`storage "raft" {`, "storage \"s3\" {\n      bucket = \"vault\""}},
 	{"BOOT-09", "enable_unauthenticated_access", addSetting(`enable_unauthenticated_access = ["rekey"]`)},
 	{"ISO-01", "# of the pods", []string{"nodeSelector: {dedicated: vault}", ""}},
 	{"ISO-01", "nodeSelector", []string{"tolerations: [{key: dedicated, value: vault, effect: NoSchedule}]", ""}},
@@ -126,6 +127,7 @@ var defects = []struct {
 	{"ISO-10", "shareProcessNamespace", []string{containers, "      shareProcessNamespace: true\n" + containers +
 		"        - {name: bootstrap, image: sidecar, securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}}\n"}},
 	{"ISO-11", "stringData", []string{"", "apiVersion: v1\nkind: Secret\nmetadata: {name: init}\nstringData:\n  init.json: '" + initOutput + "'"}},
+	{"ISO-13", "secret_key", []string{seal, "seal \"awskms\" {\n      secret_key = \"Zk3Qw8\"\n    }"}},
 	{"OPS-05", "raw_storage_endpoint", addSetting("raw_storage_endpoint = true")},
 	{"OPS-05", "unauthenticated_metrics_access", addListener("telemetry { unauthenticated_metrics_access = true }")},
 	{"OPS-08", "log_level", addSetting(`log_level = "trace"`)},
@@ -309,7 +311,7 @@ func TestUpgrade(t *testing.T) {
 		"other storage":     {base: []string{`storage "raft"`, `storage "file"`}, check: "next-start", at: `storage "raft"`},
 		"renamed workload":  {base: []string{"  name: vault\n  namespace", "  name: old\n  namespace"}, check: "next-start", at: "image:"},
 		"downgrade":         {next: []string{image, "vault:2.0.3"}, check: "downgrade", at: "image:"},
-		"breaking, by flag": {next: append(addSetting("disable_mlock = false"), image, "vault:1.20.4"), to: "1.21.4", check: "duplicate-settings", at: "disable_mlock = false"},
+		"breaking, by flag": {next: append(addSetting("disable_mlock = 1"), image, "vault:1.20.4"), to: "1.21.4", check: "duplicate-settings", at: "disable_mlock = 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text, opts := edited(t, c.next...), Options{To: c.to}

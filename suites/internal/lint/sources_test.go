@@ -21,7 +21,7 @@ spec:
     cluster_addr: "https://${.Env.POD_NAME}:8201"
     storage:
       raft: {path: /vault/file}
-
+    api_addr: https://vault:8200
     listener:
       - tcp:
           # The operator issues the certificate.
@@ -34,6 +34,10 @@ func TestOperatorResourceGetsTheChecksOfItsConfiguration(t *testing.T) {
 	result := run(t, operatorResource, Options{})
 	if len(result.Findings) > 0 || result.Vault.Storage != "raft" || result.Vault.Object != "Vault vault/vault" || !slices.Contains(result.Notes, operatorNote) {
 		t.Errorf("got %+v with the notes %q and the findings:%s", result.Vault, result.Notes, describe(result.Findings))
+	}
+	behindBalancer := strings.NewReplacer("  config:", "  raftLeaderAddress: self\n  config:", "api_addr", "# api_addr", "cluster_addr", "# cluster_addr")
+	if found := run(t, behindBalancer.Replace(operatorResource), Options{}).Findings; len(found) > 0 {
+		t.Errorf("the operator sets the addresses, but got:%s", describe(found))
 	}
 	if got := result.check("ISO-09").Status; got != NotChecked {
 		t.Errorf("the PodDisruptionBudget is %s", got)

@@ -2,6 +2,7 @@ package nextstart
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -23,6 +24,8 @@ type Cluster struct {
 	claim          func(name string) (*corev1.PersistentVolumeClaim, error)
 	storageClasses func() ([]storagev1.StorageClass, error)
 	quotas         func() ([]corev1.ResourceQuota, error)
+	// certificates returns cert-manager's Certificates. Only manifests are queried, where an error means there are none.
+	certificates func() []certificateRequest
 	// dryRun sends a pod through admission without creating it.
 	dryRun func(corev1.Pod) error
 }
@@ -64,6 +67,14 @@ func NewCluster(ctx context.Context, client kubernetes.Interface, namespace stri
 			}
 			return list.Items, nil
 		},
+		certificates: sync.OnceValue(func() []certificateRequest {
+			var list struct{ Items []certificateRequest }
+			text, err := core.RESTClient().Get().AbsPath("/apis/cert-manager.io/v1/namespaces", namespace, "certificates").DoRaw(ctx)
+			if err != nil || json.Unmarshal(text, &list) != nil {
+				return nil
+			}
+			return list.Items
+		}),
 		dryRun: func(pod corev1.Pod) error {
 			_, err := core.Pods(namespace).Create(ctx, &pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 			return err

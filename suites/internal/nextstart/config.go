@@ -29,6 +29,8 @@ var (
 type Config struct {
 	// Files are the configuration files, or the templates that they are generated from, in the order of their flags.
 	Files []File
+	// Scripted are the files whose text is in a script. That script may change them further, so Incomplete is set.
+	Scripted []File
 	// Generated is true if a script or an init container processes some of them.
 	Generated bool
 	// Incomplete explains why Files may lack settings; nil if it is complete.
@@ -46,7 +48,7 @@ func (s *Start) script(c corev1.Container) string {
 	script := command
 	files, _ := s.mountedFiles(c)
 	for _, f := range files {
-		if strings.Contains(command, f.Path) && (path.Ext(f.Path) == ".sh" || strings.HasPrefix(string(f.Data), "#!")) {
+		if strings.Contains(command, f.Path) && f.isScript() {
 			script += string(f.Data) + "\n"
 		}
 	}
@@ -113,6 +115,9 @@ func (s *Start) Config() Config {
 	vault := s.Vault()
 	mounted, _ := s.mountedFiles(vault)
 	named, implied := configPaths(s.script(vault))
+	for i, at := range named {
+		named[i] = s.absolute(at)
+	}
 	var generated []string
 	var localOrder, generatedOrder int
 	for order, at := range slices.Concat(implied, named) {
@@ -143,7 +148,7 @@ func (s *Start) Config() Config {
 	if v := s.variable("VAULT_LOCAL_CONFIG", "BAO_LOCAL_CONFIG"); v.Err != nil {
 		c.Incomplete = v.Err
 	} else if v.Value != "" {
-		c.Files = append(c.Files, File{Key: v.Name, Data: []byte(v.Value), order: localOrder})
+		c.Files = append(c.Files, File{Key: v.Name, Data: []byte(v.Value), order: localOrder, secret: v.Source.Kind == Secret})
 		generated = slices.DeleteFunc(generated, func(at string) bool { return slices.Contains(entrypointDirs, at) && len(s.Generators()) == 0 })
 	}
 	if len(generated) > 0 || len(c.Files) == 0 && len(named) == 0 {
@@ -152,6 +157,9 @@ func (s *Start) Config() Config {
 		for i := first; i < len(c.Files); i++ {
 			c.Files[i].order = generatedOrder
 		}
+	}
+	if c.Scripted = s.scriptedFiles(slices.Concat(implied, named)); len(c.Scripted) > 0 {
+		c.Generated, c.Incomplete = true, fmt.Errorf("the command of container %s writes %s at startup", c.Scripted[0].writer, c.Scripted[0].Path)
 	}
 	slices.SortStableFunc(c.Files, func(a, b File) int { return cmp.Compare(a.order, b.order) })
 	if c.Incomplete == nil && len(c.Files) == 0 {
@@ -163,10 +171,16 @@ func (s *Start) Config() Config {
 // addTemplates adds the files that the configuration is copied or generated from at startup.
 func (s *Start) addTemplates(c *Config, generated []string) {
 	containers := s.Generators()
+	c.Generated = true
 	if len(containers) == 0 {
 		containers = []corev1.Container{s.Vault()}
+		own, _ := s.templatesOf(s.Vault())
+		if writer, found := s.writerOf(generated); found && len(own) == 0 && s.hiddenInput(s.Vault(), generated) == nil {
+			_, err := s.mountedFiles(writer) // its template may be in an object that could not be read
+			c.Incomplete = cmp.Or(err, fmt.Errorf("init container %s writes %s at startup", writer.Name, strings.Join(generated, " and ")))
+			return
+		}
 	}
-	c.Generated = true
 	added := 0
 	for _, container := range containers {
 		templates, err := s.templatesOf(container)

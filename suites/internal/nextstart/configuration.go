@@ -5,13 +5,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
-	"slices"
 	"strings"
-
-	"k8s.io/apimachinery/pkg/util/version"
-
-	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
 const entireConfig = "the entire configuration"
@@ -40,7 +34,10 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	s.checkConfigFiles(&r)
 	s.checkCopiedFiles(&r)
 	checkRepeated(&r, next)
-	checkValues(&r, next)
+	s.checkValues(&r, next)
+	s.checkDataWritable(&r, next)
+	s.checkMlockPermitted(ctx, &r, next, live)
+	s.checkAddressSettings(&r, next, *current)
 	s.checkReplacedStanzas(&r, next, *current)
 	if current.err != nil {
 		if len(live.pods) > 0 {
@@ -49,6 +46,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 		if next.incomplete == nil && len(next.Storage) == 0 && !s.devMode() {
 			r.fail(Storage, "Vault's configuration", "has no storage stanza, so Vault would not start")
 		}
+		s.checkReachable(&r, next, live)
 	} else {
 		s.checkStorage(ctx, &r, next, *current)
 		s.checkSeal(&r, next, *current)
@@ -112,69 +110,6 @@ func (s *Start) checkCopiedFiles(r *Report) {
 	}
 }
 
-var (
-	tlsVersions = regexp.MustCompile(`^tls1[0-3]$`)
-	duration    = regexp.MustCompile(`^-?(\d+(\.\d+)?d?|(\d*\.?\d+(ns|us|µs|ms|s|m|h))+)$`)
-
-	// validValues are settings for which Vault refuses to start with any other value. None is a credential.
-	validValues = map[string]*regexp.Regexp{
-		"tls_min_version":      tlsVersions,
-		"tls_max_version":      tlsVersions,
-		"default_lease_ttl":    duration,
-		"max_lease_ttl":        duration,
-		"max_request_duration": duration,
-	}
-)
-
-// checkValues reports settings that are valid HCL, but that Vault rejects.
-func checkValues(r *Report, next stanzas) {
-	for _, one := range slices.Concat(next.Files, next.Listeners) {
-		for _, name := range sortedNames(one.Attributes) {
-			value, valid := one.Attributes[name], validValues[name]
-			unused := strings.HasPrefix(name, "tls_") && (one.Enabled("tls_disable") || !literal(one.Attributes["tls_disable"]))
-			if valid != nil && !unused && value != "" && literal(value) && !valid.MatchString(value) {
-				r.fail(Settings, one.File.Name, "%q is not a valid value for %s, so Vault would not start", value, name)
-			}
-		}
-	}
-	all, known := tcpListeners(next.Listeners)
-	for i, l := range all {
-		if known && !l.Plaintext && (l.Attributes["tls_cert_file"] == "" || l.Attributes["tls_key_file"] == "") && l.Attributes["tls_acme_ca_directory"] == "" && l.Attributes["tls_acme_domains"] == "" {
-			r.fail(Settings, l.File.Name, "the listener on %s has neither tls_disable nor tls_cert_file and tls_key_file, so Vault would not start", l.Address)
-		}
-		if known && slices.ContainsFunc(all[:i], func(other vaulthcl.Listener) bool { return other.Address == l.Address }) {
-			r.fail(Settings, l.File.Name, "has a second listener on %s, so Vault would not start", l.Address)
-		}
-	}
-}
-
-// requiresMlockSetting is the first version of Vault that does not start on Raft without disable_mlock.
-var requiresMlockSetting = version.MustParseGeneric("1.20")
-
-func (s *Start) checkMlock(r *Report, next stanzas, live *Running) {
-	current := live.current()
-	have, err := version.ParseGeneric(current.status.Version)
-	if err != nil || have.LessThan(requiresMlockSetting) || live.traits.Product == target.ProductOpenBao || s.Vault().Image != current.vault.Image {
-		return
-	}
-	storage, only := next.OnlyStorage()
-	value, _ := next.Setting("disable_mlock")
-	override := s.variable("VAULT_DISABLE_MLOCK")
-	if only && storage.Type == raft && value == "" && next.incomplete == nil && override.Name == "" && override.Err == nil && !s.scriptsMention("disable_mlock") {
-		r.fail(Settings, storage.File.Name, "does not set disable_mlock, which Vault %s requires with storage %q, so it would not start", current.status.Version, raft)
-	}
-}
-
-// scriptsMention reports whether the command of Vault's container or of an init container contains a text.
-func (s *Start) scriptsMention(text string) bool {
-	for _, c := range s.Spec.InitContainers {
-		if strings.Contains(s.script(c), text) {
-			return true
-		}
-	}
-	return strings.Contains(s.script(s.Vault()), text)
-}
-
 // checkHighAvailability reports a next start that would not take part in elections, or not announce that it has won.
 func (s *Start) checkHighAvailability(r *Report, next stanzas, live *Running) {
 	current := live.current()
@@ -182,10 +117,7 @@ func (s *Start) checkHighAvailability(r *Report, next stanzas, live *Running) {
 	if !only || next.incomplete != nil || s.workload.replicas < 2 || live.traits.Standalone {
 		return
 	}
-	value := storage.Attributes["ha_enabled"]
-	byVariable := slices.ContainsFunc(s.Variables(s.Vault()), func(v Variable) bool { return v.Err != nil && v.Name == "" || strings.HasSuffix(v.Name, "_HA_ENABLED") })
-	if optional := []string{"postgresql", "mysql", "dynamodb", "gcs", "spanner", "etcd", "oci"}; slices.Contains(optional, storage.Type) &&
-		storage.Type == current.status.StorageType && !storage.Enabled("ha_enabled") && literal(value) && !byVariable && len(next.HAStorage) == 0 {
+	if HasOptionalHA(storage.Type) && storage.Type == current.status.StorageType && s.standalone(next) {
 		r.fail(Storage, storage.File.Name, "ha_enabled of storage %q is false, but the pods run with high availability, so a restarted pod would become a second active pod", storage.Type)
 	}
 	registered := current.config.Has("service_registration") || !current.hasConfig() && current.pod.Labels[live.traits.Product+"-version"] != ""

@@ -32,8 +32,12 @@ func decisiveVariables() []string {
 	return names
 }
 
-// podIP stands for the address that a pod gets at its start.
-const podIP = "pod-ip.invalid"
+const (
+	// podIP stands for the address of a pod or its node, which is known only at its start.
+	podIP = "pod-ip.invalid"
+	// generatedName stands for a pod's UID, and for its name in a Deployment.
+	generatedName = "generated-by-kubernetes"
+)
 
 var variableReference = regexp.MustCompile(`\$\((\w+)\)`)
 
@@ -46,7 +50,12 @@ type effective struct {
 
 // expand returns the values of variables as the kubelet sets them for a pod. A value that is not known is unresolved.
 func expand(variables []corev1.EnvVar, pod corev1.Pod) map[string]string {
-	fields := map[string]string{"metadata.name": pod.Name, "metadata.namespace": pod.Namespace, "status.podIP": podIP}
+	fields := map[string]string{
+		"metadata.name": pod.Name, "metadata.namespace": pod.Namespace, "metadata.uid": generatedName, "status.podIP": podIP, "status.hostIP": podIP,
+	}
+	if pod.Name == "" && pod.GenerateName != "" {
+		fields["metadata.name"] = generatedName
+	}
 	values := map[string]string{}
 	for _, v := range variables {
 		switch {

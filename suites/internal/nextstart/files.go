@@ -22,10 +22,19 @@ type File struct {
 
 	// order is the position of the --config flag that loads a configuration file. The files of a directory share it.
 	order int
+	// writer is the container whose script contains the file. Source then has that script, unless it is in the command.
+	writer string
+	// secret marks a variable that comes from a Secret.
+	secret bool
 }
+
+func (f File) inSecret() bool { return f.secret || f.Source.Kind == Secret }
 
 // Name returns the name of the file for messages.
 func (f File) Name() string {
+	if f.writer != "" {
+		return "the command of container " + f.writer + ", file " + f.Path
+	}
 	if f.Source.Name == "" {
 		return "variable " + f.Key
 	}
@@ -88,7 +97,7 @@ var errNoFile = errors.New("the file does not exist")
 
 // open returns the file at a path of Vault's container. With errNoFile it returns the object that lacks the file.
 func (s *Start) open(name string) (File, error) {
-	mount, inVolume := MountOf(s.Vault(), name)
+	mount, inVolume := MountOf(s.Vault(), s.absolute(name))
 	if mount == nil || !literal(name) || mount.SubPathExpr != "" {
 		return File{}, fmt.Errorf("%s does not come from a Secret or ConfigMap", name)
 	}
@@ -108,6 +117,14 @@ func (s *Start) open(name string) (File, error) {
 		return File{}, fmt.Errorf("%s is on volume %s and does not come from a Secret or ConfigMap", name, volume.Name)
 	}
 	return File{Source: sources[0].Object}, errNoFile
+}
+
+// absolute resolves a relative path against the workingDir of Vault's container, unless a script changes the directory.
+func (s *Start) absolute(name string) string {
+	if vault := s.Vault(); name != "" && !path.IsAbs(name) && literal(name) && vault.WorkingDir != "" && !strings.Contains(s.script(vault), "cd ") {
+		return path.Join(vault.WorkingDir, name)
+	}
+	return name
 }
 
 // MountOf returns the mount that contains a path of a container, and the path relative to its volume. The mount is nil

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -71,6 +72,7 @@ func (s *Start) joinsByScript() bool {
 // checkJoins requires one working retry_join block for each pod that leads to another pod. Vault tries them all.
 func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, where string, now time.Time) {
 	var reachable, broken []string
+	var cause conformance.Cause
 	certain := next.incomplete == nil && !s.joinsByScript()
 	for _, join := range joinsOf(next) {
 		name := "retry_join with auto_join" // whose value may contain a credential
@@ -85,7 +87,9 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 			certain = false
 			r.warn("%s: %s %v", where, name, err)
 		case err != nil:
-			broken = append(broken, name+": "+err.Error())
+			if broken = append(broken, name+": "+err.Error()); errors.Is(err, errNoClientCert) {
+				cause = noClientCert
+			}
 		default:
 			reachable = append(reachable, pods...)
 		}
@@ -99,13 +103,15 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 	problems := strings.Join(broken[:min(len(broken), 3)], "; ")
 	switch {
 	case certain && len(stranded) > 0 && len(broken) > 0:
-		r.fail(Join, where, "with an empty volume, %s could not join the Raft cluster: %s", strings.Join(stranded, ", "), problems)
+		r.failFor(cause, Join, where, "with an empty volume, %s could not join the Raft cluster: %s", strings.Join(stranded, ", "), problems)
 	case certain && len(stranded) > 0:
 		r.warn("%s: retry_join names no other pod than %s, which therefore cannot join with an empty volume; add a retry_join block for each pod", where, strings.Join(stranded, ", "))
 	case len(broken) > 0:
 		r.warn("%s: %d of %d retry_join blocks cannot work: %s", where, len(broken), len(joinsOf(next)), problems)
 	}
 }
+
+var errNoClientCert = errors.New("the listener sets tls_require_and_verify_client_cert, but the block has no leader_client_cert_file")
 
 // tryJoin returns the pods that a retry_join block can connect to.
 func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.RetryJoin, now time.Time) ([]string, error) {
@@ -132,6 +138,11 @@ func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.Re
 		return nil, fmt.Errorf("the scheme is http, but the listener on port %d uses TLS", to.port)
 	case l.Plaintext:
 		return to.pods, nil
+	case l.Enabled("tls_require_and_verify_client_cert") && !join.Has(joinTLS.cert) && !join.Has("leader_client_cert"):
+		return nil, errNoClientCert
+	}
+	if err := s.requestedCertificate(c, l).lacks(joinServerName(join, u)); err != nil {
+		return nil, fmt.Errorf("%w; set leader_tls_servername to one of its dnsNames, or add the name there", err)
 	}
 	chain, _ := s.nextChain(next, to.port)
 	var pods []string

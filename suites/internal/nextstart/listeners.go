@@ -33,6 +33,19 @@ func (live *Running) runningListeners() []vaulthcl.Listener {
 	return vaulthcl.TCPListeners(loaded)
 }
 
+// checkReachable reports a configuration without a listener for other pods. A running Vault has checkListeners instead.
+func (s *Start) checkReachable(r *Report, next stanzas, live *Running) {
+	all := vaulthcl.TCPListeners(next.Listeners)
+	if next.incomplete != nil || len(next.Storage) == 0 || s.devMode() || s.proxied(live) || slices.ContainsFunc(all, func(l vaulthcl.Listener) bool { return !l.Loopback || s.substitutes(l.Address) }) {
+		return
+	}
+	if len(next.Listeners) == 0 {
+		r.failFor(noListener, Settings, "Vault's configuration", "has no listener, so clients could not reach Vault")
+	} else if len(all) > 0 && len(s.Spec.Containers) == 1 {
+		r.failFor(noListener, Settings, all[0].File.Name, "the listener's address is %s, which accepts only local connections, so clients could not reach Vault", all[0].Address)
+	}
+}
+
 // checkListeners compares the listener of Vault's API with the one that responds now.
 func checkListeners(r *Report, next stanzas, live *Running) {
 	all, known := tcpListeners(next.Listeners)

@@ -35,6 +35,11 @@ func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
 	return s, nil
 }
 
+// NotRunning returns the state of a Vault whose pods are not queried, or exist only in manifests.
+func NotRunning(traits target.Traits) *Running {
+	return &Running{traits: target.Traits{Storage: traits.Storage, Mesh: traits.Mesh}}
+}
+
 // Absent returns the required objects that the manifests do not contain.
 func (s *Start) Absent() []Object {
 	return slices.DeleteFunc(Required(s.Spec, s.Namespace), func(o Object) bool { return !errors.Is(s.Contents[o].Err, ErrNotInManifests) })
@@ -60,7 +65,7 @@ func (s *Start) Declared(port int) target.Declared {
 	} else if s.DevMode() {
 		d.Storage = "inmem"
 	}
-	d.Standalone = (d.Storage == "file" || d.Storage == "inmem") && !s.Configures("ha_storage")
+	d.Standalone = s.standalone(all) || d.Storage == "inmem" && !s.Configures("ha_storage")
 	if listener := s.APIListener(port); listener != nil && literal(listener["tls_disable"]) {
 		d.Plaintext = new(vaulthcl.Attributes(listener).Enabled("tls_disable"))
 	} else if s.DevMode() {
@@ -109,7 +114,8 @@ func (s *Start) APIListener(port int) map[string]string {
 
 // Configures reports whether the configuration has a top-level stanza with this name.
 func (s *Start) Configures(name string) bool {
-	return slices.ContainsFunc(s.Config().Files, func(f File) bool { return vaulthcl.Declares(string(f.Data), name) })
+	config := s.Config()
+	return slices.ContainsFunc(slices.Concat(config.Files, config.Scripted), func(f File) bool { return vaulthcl.Declares(string(f.Data), name) })
 }
 
 // filledAtStartup matches a line of a template whose value is not known yet.
@@ -119,12 +125,14 @@ var filledAtStartup = regexp.MustCompile(`(?m)^[ \t]*\w+[ \t]*=.*(\$|\{\{|%\w|__
 // that are filled in at startup are left out of templates.
 func (s *Start) ConfigTexts() map[string]string {
 	config, texts := s.Config(), map[string]string{}
-	for _, f := range config.Files {
+	for _, f := range slices.Concat(config.Files, config.Scripted) {
 		name := f.Source.Name + "/" + f.Key
-		switch f.Source.Kind {
-		case Secret:
+		switch {
+		case f.writer != "":
+			name = f.Name()
+		case f.Source.Kind == Secret:
 			name = "Secret " + name
-		case "":
+		case f.Source.Kind == "":
 			name = "variable " + f.Key + ".hcl"
 		}
 		if texts[name] = string(f.Data); config.Generated {

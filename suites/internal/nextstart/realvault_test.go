@@ -138,10 +138,24 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		{"disable_mlock", "service_registration \"k8s\" {}\ndisable_mlock"},
 		{"leader_api_addr", "auto_join = \"provider=none\"\nleader_api_addr"},
 		{"leader_api_addr", "auto_join_scheme = \"tls\"\nleader_api_addr"},
+		{"disable_mlock", "max_lease_ttl = \"24h\"\ndisable_mlock"},
+		{"disable_mlock", "ui = \"yes\"\ndisable_mlock"},
+		{"disable_mlock", "ui = 1\nlog_level = \"Warning\"\ndisable_mlock"},
+		{"disable_mlock", "log_level = \"verbose\"\ndisable_mlock"},
+		{"disable_mlock", "disable_clustering = true\ndisable_mlock"},
+		{"disable_mlock", "listener \"http\" {}\ndisable_mlock"},
+		{"disable_mlock", "seal \"pkcs11\" {}\ndisable_mlock"},
+		{"disable_mlock", "seal \"transit\" { key_name = \"unseal\" }\ndisable_mlock"},
+		{"tls_key_file", "tls_max_version = \"tls11\"\ntls_key_file"},
+		{"tls_key_file", "tls_cipher_suites = \"ECDHE-RSA-AES128-GCM-SHA256\"\ntls_key_file"},
+		{"tls_key_file", "proxy_protocol_behavior = \"allow_authorized\"\ntls_key_file"},
+		{"retry_join {", "max_entry_size = \"1MiB\"\nretry_join {"},
 	} {
 		s := prepare()
 		s.current.status = *status
 		s.edit(c.old, c.replacement)
+		s.Spec.Containers[0].Image, s.current.vault.Image = "hashicorp/vault:1.21.4", "hashicorp/vault:1.21.4"
+		s.setEnv(apiAddrVariable, "https://"+address)
 		live := &Running{pods: []running{s.current}}
 		_, live.traits.Port = vaulthcl.SplitAddress(address)
 		r := s.CheckConfig(t.Context(), Cluster{}, live, true)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -31,6 +32,7 @@ const (
 	Audit          Topic = "audit devices"
 	Version        Topic = "version"
 	Voters         Topic = "voters"
+	Credentials    Topic = "credentials"
 )
 
 // Defect is a proven reason why a restarted pod would not serve Vault's clients.
@@ -38,6 +40,8 @@ type Defect struct {
 	Topic Topic
 	// Where names the object, and What its problem.
 	Where, What string
+	// Cause is optional: see [Defect.Err].
+	Cause conformance.Cause
 }
 
 // Gap is something that was not checked.
@@ -67,7 +71,11 @@ func (r *Report) warn(format string, args ...any) {
 }
 
 func (r *Report) fail(topic Topic, where, format string, args ...any) {
-	if d := (Defect{topic, where, fmt.Sprintf(format, args...)}); !slices.Contains(r.Defects, d) {
+	r.failFor(conformance.Cause{}, topic, where, format, args...)
+}
+
+func (r *Report) failFor(cause conformance.Cause, topic Topic, where, format string, args ...any) {
+	if d := (Defect{topic, where, fmt.Sprintf(format, args...), cause}); !slices.Contains(r.Defects, d) {
 		r.Defects = append(r.Defects, d)
 	}
 }

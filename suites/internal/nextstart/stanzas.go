@@ -3,6 +3,7 @@ package nextstart
 import (
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -16,11 +17,11 @@ type stanzas struct {
 
 func (c Config) stanzas() stanzas {
 	all := stanzas{incomplete: c.Incomplete}
-	for _, f := range c.Files {
-		if root, err := vaulthcl.Parse(vaulthcl.File{Name: f.Name(), Path: f.Path, Order: f.order}, string(f.Data)); err != nil {
-			all.incomplete = fmt.Errorf("%s is not valid HCL or JSON", f.Name())
-		} else {
+	for _, f := range slices.Concat(c.Files, c.Scripted) {
+		if root, err := vaulthcl.Parse(vaulthcl.File{Name: f.Name(), Path: f.Path, Order: f.order}, string(f.Data)); err == nil {
 			all.Add(root)
+		} else if f.writer == "" {
+			all.incomplete = fmt.Errorf("%s is not valid HCL or JSON", f.Name())
 		}
 	}
 	return all

@@ -15,21 +15,26 @@ import (
 // remove or replace. No test start can show that Vault rejects them.
 func (s *Start) checkReplacedStanzas(r *Report, next stanzas, current running) {
 	s.checkSealCount(r, next, current)
-	s.checkSealTypes(r, next, current)
+	s.checkTypes(r, next, current)
+	s.checkRequiredSettings(r, next, current)
+	s.checkHAStorage(r, next)
 	s.checkServiceRegistration(r, next, current)
 	storage, only := next.OnlyStorage()
 	if !only || storage.Type != raft {
 		return
 	}
 	if len(next.HAStorage) > 0 {
-		r.fail(Storage, storage.File.Name, "combines storage %q with ha_storage, so Vault would not start", raft)
+		r.failFor(legacy(conflict.Of("ha_storage")), Storage, storage.File.Name, "combines storage %q with ha_storage, so Vault would not start", raft)
+	}
+	if next.Enabled("disable_clustering") || storage.Enabled("disable_clustering") && !next.Has("disable_clustering") {
+		r.failFor(conflict.Of("disable_clustering"), Storage, storage.File.Name, "combines storage %q with disable_clustering, so Vault would not start", raft)
 	}
 	for _, join := range vaulthcl.RetryJoins(storage) {
 		if join.LeaderAddress != "" && join.AutoJoin != "" {
-			r.fail(Join, storage.File.Name, "has a retry_join block with both %s and %s, so Vault would not start", joinAddress, autoJoin)
+			r.failFor(conflict.Of("retry_join"), Join, storage.File.Name, "has a retry_join block with both %s and %s, so Vault would not start", joinAddress, autoJoin)
 		}
 		if scheme := join.Attributes["auto_join_scheme"]; scheme != "" && scheme != "http" && scheme != "https" && literal(scheme) {
-			r.fail(Join, storage.File.Name, "has a retry_join block whose auto_join_scheme is neither http nor https, so Vault would not start")
+			r.failFor(invalidValue.Of("auto_join_scheme"), Join, storage.File.Name, "has a retry_join block whose auto_join_scheme is neither http nor https, so Vault would not start")
 		}
 	}
 }
@@ -49,31 +54,104 @@ func (s *Start) checkSealCount(r *Report, next stanzas, current running) {
 		sealHA := next.Enabled("enable_multiseal") || !literal(multiseal) || beta.Name != ""
 		switch enterprise, unknown := s.isEnterprise(next, current); {
 		case len(seals) > 1 && !slices.ContainsFunc(seals, func(seal vaulthcl.Block) bool { return !seal.Enabled("disabled") }):
-			r.fail(Seal, where, "has %d seals and disables all of them, so Vault would not start", len(seals))
+			r.failFor(severalSeals, Seal, where, "has %d seals and disables all of them, so Vault would not start", len(seals))
 		case len(enabled) < 2 && len(seals) <= 2, enterprise && (sealHA || len(enabled) < 2):
 		case unknown != nil && sealHA:
 			r.skip(Seal, "whether this edition supports several seals", unknown)
 		case enterprise && next.incomplete != nil:
 			r.skip(Seal, "whether enable_multiseal is set", next.incomplete)
 		case len(enabled) > 1:
-			r.fail(Seal, where, "enables %d seals (%s), so Vault would not start: remove one, or set disabled = true in the old one to migrate; only Vault Enterprise with enable_multiseal supports several",
+			r.failFor(severalSeals, Seal, where, "enables %d seals (%s), so Vault would not start: remove one, or set disabled = true in the old one to migrate; only Vault Enterprise with enable_multiseal supports several",
 				len(enabled), strings.Join(enabled, ", "))
 		default:
-			r.fail(Seal, where, "has %d seals, but Vault permits at most two and would not start", len(seals))
+			r.failFor(severalSeals, Seal, where, "has %d seals, but Vault permits at most two and would not start", len(seals))
 		}
 	}
 }
 
-var sealTypes = []string{shamir, "aead", "alicloudkms", "awskms", "azurekeyvault", "gcpckms", "ocikms", "pkcs11", "transit"}
+var (
+	// officialImage matches the images, also in a mirror, that set none of Vault's variables.
+	officialImage = regexp.MustCompile(`(^|/)(vault|vault-enterprise|openbao)[:@]`)
+	// knownRelease matches the releases of Vault Community whose types of storage and seal are all known.
+	knownRelease = regexp.MustCompile(`(^|/)vault:(1\.\d+|2\.0)\.\d+(@|$)`)
+)
 
-// checkSealTypes only warns, because a newer Vault may have more types. OpenBao loads further ones as plugins.
-func (s *Start) checkSealTypes(r *Report, next stanzas, current running) {
-	if strings.Contains(s.Vault().Image, "bao") {
-		return
+func (s *Start) isOpenBao() bool { return strings.Contains(s.Vault().Image, "bao") }
+
+// checkTypes only warns for other releases, which may have more types. OpenBao loads further ones as plugins.
+func (s *Start) checkTypes(r *Report, next stanzas, current running) {
+	storage, _ := next.OnlyStorage()
+	community := knownRelease.MatchString(s.Vault().Image)
+	for _, b := range slices.Concat(vaulthcl.Blocks{storage}, next.HAStorage, next.DeclaredSeals) {
+		_, known := storageBackends[b.Type]
+		if !strings.HasSuffix(b.Name, "storage") && !strings.HasSuffix(b.Name, "backend") {
+			_, known = sealBackends[b.Type]
+		}
+		switch {
+		case b.Type == "" || !literal(b.Label) || s.isOpenBao() || b.Type == current.status.Type || b.Type == current.status.StorageType:
+		case b.Type == "pkcs11" && community:
+			r.failFor(unknownType.Of(b.Name), Settings, b.File.Name, "has %s, which requires the HSM build of Vault Enterprise, so Vault would not start", b)
+		case known:
+		case community:
+			r.failFor(unknownType.Of(b.Name), Settings, b.File.Name, "has a %s of the unknown type %q, so Vault would not start: check its spelling", b.Name, b.Type)
+		default:
+			r.warn("%s has a %s of the unknown type %q, with which Vault would not start: check its spelling", b.File.Name, b.Name, b.Type)
+		}
 	}
-	for _, seal := range next.DeclaredSeals {
-		if kind := seal.Type; literal(kind) && !slices.Contains(sealTypes, kind) && kind != current.status.Type {
-			r.warn("%s has a seal of the unknown type %q, with which Vault would not start: check its spelling", seal.File.Name, kind)
+}
+
+// checkHAStorage leaves Raft storage, which permits no ha_storage at all, to its caller.
+func (s *Start) checkHAStorage(r *Report, next stanzas) {
+	lock, found := next.HAStorage.Last()
+	if provides, known := s.providesHA(lock); found && known && !provides && len(next.EffectiveStorage().OfType(raft)) == 0 {
+		r.failFor(conflict.Of("ha_enabled"), Storage, lock.File.Name, "%s does not support high availability, or lacks ha_enabled, so Vault would not start", lock)
+	}
+}
+
+// runsUnchanged reports whether a pod has started with the current template and objects, which proves that they work.
+func (s *Start) runsUnchanged(current running) bool {
+	started := current.started()
+	if current.err != nil || started.IsZero() || !s.upToDate(current.pod) {
+		return false
+	}
+	for o := range s.usedByVault() {
+		if s.Contents[o].changed.After(started) {
+			return false
+		}
+	}
+	return true
+}
+
+// provenUnset reports whether Vault cannot get a setting from a variable, a script, its image or an admission webhook.
+func (s *Start) provenUnset(next stanzas, current running, in input) bool {
+	if next.incomplete != nil || !officialImage.MatchString(s.Vault().Image) || s.loadsVariables() || s.scriptsMention(in[0]) || s.runsUnchanged(current) {
+		return false
+	}
+	var names []string
+	for _, name := range in[1:] {
+		names = append(names, spellings(name)...)
+	}
+	if len(names) == 0 {
+		return true
+	}
+	injected := s.upToDate(current.pod) && (len(current.vault.EnvFrom) > len(s.Vault().EnvFrom) ||
+		slices.ContainsFunc(current.vault.Env, func(e corev1.EnvVar) bool { return slices.Contains(names, e.Name) }))
+	v := s.variable(names...)
+	return v.Name == "" && v.Err == nil && !injected && !slices.ContainsFunc(names, s.scriptsMention)
+}
+
+// checkAddressSettings applies Vault's rules to api_addr and cluster_addr.
+func (s *Start) checkAddressSettings(r *Report, next stanzas, current running) {
+	lock, _ := next.lockStorage()
+	// Consul detects the address.
+	if provides, _ := s.providesHA(lock); provides && lock.Type != "consul" && !next.Has("api_addr") && !lock.Has("redirect_addr") && !lock.Has("advertise_addr") &&
+		s.provenUnset(next, current, input{"api_addr", apiAddrVariable, "VAULT_REDIRECT_ADDR", "VAULT_ADVERTISE_ADDR"}) {
+		r.failFor(missingSetting.Of("api_addr"), Settings, lock.File.Name, "sets neither api_addr nor %s, which %s requires, so Vault would not start", apiAddrVariable, lock)
+	}
+	if pods := s.pods(); len(pods) > 0 && lock.Type == raft {
+		api, cluster := s.advertised(next, pods[0], apiAddrVariable, "api_addr"), s.advertised(next, pods[0], clusterAddrVariable, "cluster_addr")
+		if api.known && cluster.known && api.value != "" && api.value == cluster.value {
+			r.failFor(conflict.Of("cluster_addr"), Settings, cluster.where, "cluster_addr is the same as api_addr, so Vault would not start: use the cluster port, usually 8201")
 		}
 	}
 }
@@ -115,7 +193,7 @@ func (s *Start) isEnterprise(next stanzas, current running) (bool, error) {
 func (s *Start) checkServiceRegistration(r *Report, next stanzas, current running) {
 	one, _ := next.ServiceRegistration.Last()
 	if one.Type != "" && one.Type != "consul" && one.Type != "kubernetes" && literal(one.Type) {
-		r.fail(Settings, one.File.Name, "has the unknown service_registration %q, so Vault would not start: use kubernetes or consul", one.Type)
+		r.failFor(unknownType.Of("service_registration"), Settings, one.File.Name, "has the unknown service_registration %q, so Vault would not start: use kubernetes or consul", one.Type)
 	}
 	for _, setting := range []string{"namespace", "pod_name"} {
 		suffix := "_K8S_" + strings.ToUpper(setting)
@@ -124,7 +202,7 @@ func (s *Start) checkServiceRegistration(r *Report, next stanzas, current runnin
 		injected := s.upToDate(current.pod) && slices.ContainsFunc(current.vault.Env, func(e corev1.EnvVar) bool { return strings.HasSuffix(e.Name, suffix) })
 		mayBeSet := one.Attributes[setting] != "" || v.Name != "" || v.Err != nil || injected || next.incomplete != nil || s.scriptsMention(suffix)
 		if one.Type == "kubernetes" && !mayBeSet {
-			r.fail(Settings, one.File.Name, "has service_registration %q without %s, and the container does not set VAULT%s, so Vault would not start", one.Type, setting, suffix)
+			r.failFor(missingSetting.Of(setting), Settings, one.File.Name, "has service_registration %q without %s, and the container does not set VAULT%s, so Vault would not start", one.Type, setting, suffix)
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package nextstart
 
 import (
+	"context"
 	"testing"
+	"time"
 )
 
 func TestStartupRulesOfReplacedStanzas(t *testing.T) {
@@ -19,7 +21,7 @@ func TestStartupRulesOfReplacedStanzas(t *testing.T) {
 			}
 		}
 	}
-	enterprise := func(d *deployment) { d.Spec.Containers[0].Image = "hashicorp/vault-enterprise:1.21.4-ent" }
+	enterprise := func(d *deployment) { d.Spec.Containers[0].Image = "example.com/our-vault:1.21.4-ent" }
 	all := cases{
 		"two seals":                {with(second), []string{twoSeals + " (awskms, transit)"}},
 		"two seals in two files":   {func(d *deployment) { d.loadDirectly(); d.addFile("seal.hcl", second) }, []string{twoSeals}},
@@ -59,6 +61,52 @@ func TestUnknownSealType(t *testing.T) {
 	misspelled := func(d *deployment) { d.manifestsOnly(); d.edit(`"transit"`, `"aws-kms"`) }
 	cases{
 		"Vault":   {misspelled, []string{`warn unknown type "aws-kms"`}},
-		"OpenBao": {func(d *deployment) { misspelled(d); d.Spec.Containers[0].Image = "openbao/openbao:2.5.0" }, nil},
+		"OpenBao": {func(d *deployment) { misspelled(d); d.Spec.Containers[0].Image = "example.com/our-openbao:2.5.0" }, nil},
 	}.run(t, func(d *deployment) Report { return d.CheckConfig(d.t.Context(), d.cluster, d.live, true) })
+}
+
+// OPS-18 blocks restarts, so a running pod must be able to refute what manifests can only suspect.
+func TestRunningPodsRefuteStartupRules(t *testing.T) {
+	locked := func(limit string, err error) func(*deployment) {
+		return func(d *deployment) {
+			d.touch(tlsObject, 2*time.Hour)
+			d.replace("disable_mlock = true", "disable_mlock = false")
+			d.live.pods[0].shell = func(context.Context, string, ...string) (string, error) { return limit + "\n", err }
+		}
+	}
+	// The seal of the deployment has no mount_path.
+	official := func(d *deployment) {
+		d.Spec.Containers[0].Image = "hashicorp/vault:1.21.4"
+		d.setEnv(apiAddrVariable, "https://$(POD).vault-internal:8200")
+		d.start()
+	}
+	const drift = "warn disable_mlock from"
+	cases{
+		"a low memlock limit":    {locked("8192", nil), []string{"fail the memlock limit is 8192 KiB"}},
+		"no memlock limit":       {locked("unlimited", nil), []string{drift}},
+		"an unreadable limit":    {locked("", errForbidden), []string{drift, "gap the limit of locked memory"}},
+		"pods that lock already": {func(d *deployment) { locked("64", nil)(d); d.touch(configObject, 2*time.Hour) }, nil},
+
+		"a setting is missing":         {official, []string{`fail seal "transit" has no mount_path`}},
+		"pods that started without it": {func(d *deployment) { official(d); d.touch(tlsObject, 2*time.Hour) }, nil},
+		"a variable from a webhook": {func(d *deployment) {
+			d.setEnv("TRANSIT_WRAPPER_MOUNT_PATH", "transit/")
+			official(d)
+			d.changeEnv("TRANSIT_WRAPPER_MOUNT_PATH", "")
+			d.workload.revision = "1"
+		}, nil},
+	}.run(t, func(d *deployment) Report {
+		return d.CheckConfig(d.t.Context(), d.cluster, d.live, true)
+	})
+}
+
+func TestNodeIDOfADeployment(t *testing.T) {
+	cases{
+		"the name of the pod": {func(*deployment) {}, []string{"fail changes when a pod is recreated"}},
+		"a fixed ID":          {func(d *deployment) { d.changeEnv(nodeIDVariable, "vault") }, nil},
+	}.run(t, func(d *deployment) Report {
+		d.manifestsOnly()
+		d.workload.kind, d.workload.replicas = "Deployment", 1
+		return d.CheckConfig(d.t.Context(), d.cluster, d.live, true)
+	})
 }

@@ -50,7 +50,7 @@ func (s *Start) checkCandidates(ctx context.Context, r *Report, candidates vault
 	}
 	for _, d := range defects {
 		if proven {
-			r.fail(d.Topic, d.Where, "%s", d.What)
+			r.failFor(d.Cause, d.Topic, d.Where, "%s", d.What)
 			continue
 		}
 		r.Gaps = append(r.Gaps, Gap{Topic: Storage, What: "the storage", Ambiguous: true, Why: fmt.Sprintf(
@@ -85,7 +85,8 @@ func (s *Start) DataPath() string {
 }
 
 func (s *Start) dataPath(storage vaulthcl.Block) string {
-	vault := corev1.Container{Name: s.Container}
+	vault := s.Vault()
+	vault.Env = nil
 	for _, v := range s.Variables(s.Vault()) {
 		vault.Env = append([]corev1.EnvVar{v.EnvVar}, vault.Env...) // target.DataPath takes the first
 	}

@@ -32,6 +32,7 @@ type workload struct {
 	firstOrdinal      int
 	service, revision string
 	claims            []corev1.PersistentVolumeClaim
+	retention         appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy
 }
 
 func readWorkload(ctx context.Context, t *target.Target) (workload, error) {
@@ -50,6 +51,9 @@ func readWorkload(ctx context.Context, t *target.Target) (workload, error) {
 	}
 	w.ObjectMeta, w.template, w.claims = set.ObjectMeta, set.Spec.Template, set.Spec.VolumeClaimTemplates
 	w.service, w.revision = set.Spec.ServiceName, set.Status.UpdateRevision
+	if policy := set.Spec.PersistentVolumeClaimRetentionPolicy; policy != nil {
+		w.retention = *policy
+	}
 	if set.Spec.Ordinals != nil {
 		w.firstOrdinal = int(set.Spec.Ordinals.Start)
 	}

@@ -134,6 +134,14 @@ spec:
             - {name: VAULT_API_ADDR, value: "https://$(VAULT_K8S_POD_NAME).vault-internal:8200"}
             - {name: VAULT_CLUSTER_ADDR, value: "https://$(VAULT_K8S_POD_NAME).vault-internal:8201"}
             - {name: VAULT_CACERT, value: /vault/tls/ca.crt}
+            - {name: VAULT_AWSKMS_SEAL_KEY_ID, value: alias/vault}
+            # The tests also use other seals.
+            - {name: VAULT_TRANSIT_SEAL_MOUNT_PATH, value: transit/}
+            - {name: VAULT_TRANSIT_SEAL_KEY_NAME, value: unseal}
+            - {name: GOOGLE_PROJECT, value: example}
+            - {name: GOOGLE_REGION, value: global}
+            - {name: VAULT_GCPCKMS_SEAL_KEY_RING, value: vault}
+            - {name: VAULT_GCPCKMS_SEAL_CRYPTO_KEY, value: unseal}
           readinessProbe:
             exec: {command: [vault, status]}
           volumeMounts:

@@ -1,0 +1,75 @@
+package nextstart
+
+import (
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+)
+
+const doesNotStart = "Vault does not start with this configuration"
+
+// The reasons for which Vault exits at startup, or never serves a client.
+var (
+	invalidValue    = conformance.Cause{ID: "invalid-value", Problem: doesNotStart, Fix: "Correct the value."}
+	missingSetting  = conformance.Cause{ID: "missing-setting", Problem: doesNotStart, Fix: "Add the setting to its stanza, or set its environment variable."}
+	conflict        = conformance.Cause{ID: "conflicting-settings", Problem: doesNotStart, Fix: "Remove or change one of the settings."}
+	unknownType     = conformance.Cause{ID: "unknown-type", Problem: doesNotStart, Fix: "Use a type that this edition of Vault supports."}
+	severalSeals    = conformance.Cause{ID: "several-seals", Problem: doesNotStart, Fix: "Keep one seal. During a seal migration, set disabled = true in the old one."}
+	readOnlyData    = conformance.Cause{ID: "read-only-data", Problem: "Vault cannot write to its data directory", Fix: "Mount a writable PVC at the storage path."}
+	cannotLockPages = conformance.Cause{ID: "mlock-not-permitted", Problem: "Vault cannot lock its memory", Fix: "Set disable_mlock = true, and disable swap on the nodes."}
+	noListener      = conformance.Cause{ID: "no-reachable-listener", Problem: "Clients cannot connect to Vault", Fix: `Add a TCP listener with address = "[::]:8200".`}
+)
+
+const (
+	nodeIDFix  = "Set VAULT_RAFT_NODE_ID to the name of the StatefulSet's pod, or remove node_id so that Vault stores a generated ID with its data."
+	addressFix = "Set VAULT_CLUSTER_ADDR to the pod's DNS name in the headless Service, such as https://$(VAULT_K8S_POD_NAME).vault-internal:8201."
+)
+
+// The reasons for which the pods do not form a cluster, or do not return to it.
+var (
+	sharedNodeID       = conformance.Cause{ID: "shared-node-id", Problem: "All pods have the same Raft node ID", Fix: nodeIDFix}
+	changingNodeID     = conformance.Cause{ID: "changing-node-id", Problem: "The Raft node ID changes at every restart", Fix: nodeIDFix}
+	sharedAddress      = conformance.Cause{ID: "shared-cluster-address", Problem: "The cluster address does not identify one pod", Fix: addressFix}
+	changingAddress    = conformance.Cause{ID: "changing-cluster-address", Problem: "The Raft address changes at every restart", Fix: addressFix}
+	unreachableAddress = conformance.Cause{ID: "unreachable-cluster-address", Problem: "The pods cannot reach each other at their cluster addresses", Fix: addressFix}
+	wrongClusterPort   = conformance.Cause{ID: "cluster-port", Problem: "Vault does not listen at its cluster address", Fix: `Set cluster_address = "[::]:8201" in the listener, and use the same port in cluster_addr.`}
+	wrongAPIAddress    = conformance.Cause{ID: "api-address", Problem: "Standbys redirect clients to an address that does not work", Fix: "Set VAULT_API_ADDR to a URL with the listener's scheme and a name in its certificate."}
+	noClientCert       = conformance.Cause{ID: "join-without-client-certificate", Fix: "Set leader_client_cert_file and leader_client_key_file in each retry_join block."}
+)
+
+// DataInPod means that the data is in memory, or on a volume that is deleted with its pod.
+var DataInPod = conformance.Cause{ID: "data-in-pod", Legacy: true}
+
+// The other reasons for which Vault loses its data.
+var (
+	claimsDeleted = conformance.Cause{ID: "pvc-deleted", Problem: "Kubernetes deletes Vault's data automatically", Fix: "Set whenDeleted and whenScaled to Retain in persistentVolumeClaimRetentionPolicy."}
+	dataOnNode    = conformance.Cause{ID: "data-on-host-path", Problem: "Vault's data does not move with its pod"}
+	sharedData    = conformance.Cause{ID: "shared-data-directory", Risk: conformance.RiskOutage, Problem: "All pods use the same data directory"}
+	dataWiped     = conformance.Cause{ID: "data-deleted-by-command", Problem: "A command of the pod deletes Vault's data", Fix: "Remove the command, or restrict it to files that are not Vault's data."}
+)
+
+// The ways in which the credentials of the seal or the storage are disclosed.
+var (
+	plainCredential = conformance.Cause{ID: "plaintext-credential", Problem: "A credential is stored in plain text outside a Secret", Fix: "Use workload identity, or pass the value from a Secret. Then rotate it, because Git and Helm keep the old one."}
+	unverified      = conformance.Cause{ID: "unverified-connection", Problem: "Vault does not verify the certificate of its seal or storage", Fix: "Enable verification, and configure the CA certificate of the server."}
+	unencrypted     = conformance.Cause{ID: "unencrypted-connection", Problem: "Vault connects to its seal or storage without TLS", Fix: "Enable TLS on the server, and use it in the stanza."}
+)
+
+var forgedCertificate = conformance.Cause{
+	ID: "forged-client-certificate", Problem: "Any client can claim another's TLS certificate", Fix: "Limit x_forwarded_for_authorized_addrs to the addresses of the proxy.",
+}
+
+// legacy marks a cause that an acceptance of the entire check covers.
+func legacy(c conformance.Cause) conformance.Cause {
+	c.Legacy = true
+	return c
+}
+
+// Err returns the defect as the failure of a check. Without a cause of its own, its topic is the cause.
+func (d Defect) Err() error {
+	cause := d.Cause
+	if cause.ID == "" {
+		cause = conformance.Cause{ID: strings.ToLower(strings.ReplaceAll(string(d.Topic), " ", "-")), Legacy: true}
+	}
+	return cause.Errorf("", "%s: %s", d.Where, d.What)
+}

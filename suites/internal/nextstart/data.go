@@ -1,0 +1,152 @@
+package nextstart
+
+import (
+	"path"
+	"regexp"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// CheckData reports what deletes the data directory, or separates it from its pod. [target.Target.DataLossReason] covers
+// the volumes that are deleted with a pod, unless a script writes the configuration.
+func (s *Start) CheckData() Report {
+	var r Report
+	config := s.Config()
+	next := config.stanzas()
+	storage, found := next.EffectiveStorage().Last()
+	if !found && next.incomplete != nil {
+		r.skip(Storage, "what deletes the data", next.incomplete)
+	}
+	if !found || !(target.Traits{Storage: storage.Type}).DataInFolder() {
+		return r
+	}
+	at, exact := s.dataPath(storage), true
+	if at == "" { // a directory for each pod is on the volume of its parent
+		at, exact = literalParent(storage.Attributes["path"]), false
+	}
+	if at == "" {
+		return r
+	}
+	mount, _ := MountOf(s.Vault(), at)
+	var volume corev1.Volume
+	if mount != nil {
+		volume = volumeNamed(s.Spec, mount.Name)
+	}
+	switch where := s.workloadName(); {
+	case mount == nil, volume.EmptyDir != nil, volume.Ephemeral != nil:
+		if exact && slices.ContainsFunc(config.Scripted, func(f File) bool { return f.Name() == storage.File.Name }) {
+			r.failFor(DataInPod, Storage, storage.File.Name, "the storage path %s is not on a PVC, so the data is deleted with the pod", at)
+		}
+		return r
+	case slices.ContainsFunc(s.workload.claims, func(claim corev1.PersistentVolumeClaim) bool { return claim.Name == mount.Name }):
+		s.checkRetention(&r, mount.Name)
+	case volume.HostPath != nil && !s.pinnedToNode():
+		r.failFor(dataOnNode, Storage, where, "the storage path %s is on hostPath volume %s, and nothing binds a pod to its node, so a pod that moves starts without its data", at, volume.Name)
+	case volume.PersistentVolumeClaim != nil && storage.Type == raft && s.workload.replicas > 1 && exact && mount.SubPathExpr == "":
+		r.failFor(sharedData, Storage, where, "all %d pods keep their Raft data in %s on PVC %s, but Raft locks its database, so only one pod starts", s.workload.replicas, at, volume.PersistentVolumeClaim.ClaimName)
+	}
+	s.checkDeletions(&r, storage.Type, at)
+	return r
+}
+
+// literalParent returns the directories of an absolute path up to its first placeholder; empty if there are none.
+func literalParent(at string) string {
+	for path.IsAbs(at) && at != "/" {
+		if literal(at) {
+			return at
+		}
+		at = path.Dir(at)
+	}
+	return ""
+}
+
+func (s *Start) checkRetention(r *Report, claim string) {
+	const deletes, policy = appsv1.DeletePersistentVolumeClaimRetentionPolicyType, "persistentVolumeClaimRetentionPolicy"
+	if s.workload.retention.WhenDeleted == deletes {
+		r.failFor(claimsDeleted.Of("whenDeleted"), Volumes, s.workloadName(),
+			"whenDeleted of %s is Delete, so deleting the StatefulSet, as an uninstall or a forced replacement does, deletes every PVC of volume %s", policy, claim)
+	}
+	if s.workload.retention.WhenScaled == deletes {
+		r.failFor(claimsDeleted.Of("whenScaled"), Volumes, s.workloadName(),
+			"whenScaled of %s is Delete, so scaling to zero replicas, as for maintenance, deletes every PVC of volume %s", policy, claim)
+	}
+}
+
+// pinnedToNode reports whether the pods may be bound to nodes by name.
+func (s *Start) pinnedToNode() bool {
+	if s.Spec.NodeName != "" || s.Spec.NodeSelector[corev1.LabelHostname] != "" {
+		return true
+	}
+	if s.Spec.Affinity == nil || s.Spec.Affinity.NodeAffinity == nil || s.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+		return false
+	}
+	return slices.ContainsFunc(s.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms, func(term corev1.NodeSelectorTerm) bool {
+		return slices.ContainsFunc(slices.Concat(term.MatchExpressions, term.MatchFields), func(r corev1.NodeSelectorRequirement) bool {
+			return (r.Key == corev1.LabelHostname || r.Key == "metadata.name") && r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1
+		})
+	})
+}
+
+var recursiveFlag = regexp.MustCompile(`^(-[a-zA-Z]*[rR]|--recursive)`)
+
+// checkDeletions reports a command or a lifecycle hook that always deletes the data directory.
+func (s *Start) checkDeletions(r *Report, storage, at string) {
+	data := []string{path.Join(at, "core"), path.Join(at, "logical")}
+	if storage == raft {
+		data = []string{path.Join(at, "vault.db"), path.Join(at, "raft/raft.db")}
+	}
+	for _, c := range slices.Concat(s.Spec.InitContainers, s.Spec.Containers) {
+		commands := s.commandsOf(c)
+		if hooks := c.Lifecycle; hooks != nil {
+			for _, hook := range []*corev1.LifecycleHandler{hooks.PostStart, hooks.PreStop} {
+				if hook != nil && hook.Exec != nil {
+					commands = append(commands, unconditional(hook.Exec.Command, Object{})...)
+				}
+			}
+		}
+		for _, one := range commands {
+			if len(one.words) < 2 || path.Base(one.words[0]) != "rm" {
+				continue
+			}
+			recursive := slices.ContainsFunc(one.words, recursiveFlag.MatchString)
+			for _, word := range one.words[1:] {
+				if path.IsAbs(word) && removesData(s.pathInVault(c, word), data, recursive) {
+					r.failFor(dataWiped.Of(c.Name), Storage, s.workloadName(), "a command of container %s deletes %.80s unconditionally, so every restart of a pod deletes its data", c.Name, word)
+				}
+			}
+		}
+	}
+}
+
+// removesData reports whether rm deletes one of the files and directories that hold the data.
+func removesData(pattern string, data []string, recursive bool) bool {
+	for _, name := range data {
+		for ; name != "/"; name = path.Dir(name) {
+			if matches, _ := path.Match(pattern, name); matches && (recursive || path.Ext(name) == ".db") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkDataWritable reports a data directory on a read-only volume.
+func (s *Start) checkDataWritable(r *Report, next stanzas) {
+	storage, only := next.OnlyStorage()
+	if !only || !(target.Traits{Storage: storage.Type}).DataInFolder() {
+		return
+	}
+	at := s.dataPath(storage)
+	mount, _ := MountOf(s.Vault(), at)
+	if at == "" || mount == nil {
+		return
+	}
+	v := volumeNamed(s.Spec, mount.Name)
+	if mount.ReadOnly || len(volumeReferences(v, s.Namespace)) > 0 || v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ReadOnly {
+		r.failFor(readOnlyData, Storage, storage.File.Name, "the storage path %s is on volume %s, which is read-only, so Vault could not store its data", at, mount.Name)
+	}
+}
