@@ -17,6 +17,7 @@ import (
 	ktesting "k8s.io/client-go/testing"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
@@ -177,7 +178,7 @@ func TestImpostorManifest(t *testing.T) {
 		},
 	}
 	i := &impostor{target: &target.Target{Namespace: "vault", Container: "vault", SidecarContainer: "bootstrap"}}
-	if c := named(i.manifest(template, "impostor", "run").Spec, "vault"); c.Image != "vault" || len(c.Command) == 0 || c.Args[0] != "impostor" {
+	if c := kube.Container(i.manifest(template, "impostor", "run").Spec, "vault"); c.Image != "vault" || len(c.Command) == 0 || c.Args[0] != "impostor" {
 		t.Errorf("without a prober image, the container is %+v, want Vault's image waiting for the prober", c)
 	}
 	i.image = "registry.test/prober"
