@@ -46,6 +46,7 @@ func TestOperatorResourceGetsTheChecksOfItsConfiguration(t *testing.T) {
 		{"TLS-05", "tls_key_file: /vault/tls/server.key", "tls_disable: true", "tls_disable"},
 		{"TLS-06", "# The operator issues the certificate.", "tls_min_version: tls10", "tls_min_version"},
 		{"OPS-10", "size: 3", "size: 4", "size"},
+		{"OPS-11", "${.Env.POD_NAME}", "vault", "cluster_addr"},
 		{"OPS-21", "path: /vault/file", "path: /tmp/raft", "storage"},
 	} {
 		text := strings.Replace(operatorResource, c.old, c.new, 1)
