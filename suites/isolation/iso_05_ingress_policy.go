@@ -46,6 +46,11 @@ spec:
 	},
 }
 
+var (
+	noPolicy    = conformance.Cause{ID: "no-network-policy", Legacy: true, Problem: "No NetworkPolicy selects the Vault pods", Fix: "Add NetworkPolicies that allow only the ingress and the egress that Vault needs."}
+	openIngress = conformance.Cause{ID: "open-ingress", Legacy: true}
+)
+
 var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := requireProbePermissions(ctx, r); err != nil {
 		return err
@@ -70,7 +75,10 @@ var _ = conformance.Assert(iso05, conformance.Conformance, func(ctx ginkgo.SpecC
 	connections := conformance.Observe(p.visit(ctx, probePods))
 	r.Measure("connections_shut_total", float64(count(connections, shut)))
 	r.Measure("connections_open_total", float64(count(connections, open)))
-	g.Expect(connections).To(blockForbiddenEndpoints(s.guard))
+	reached := r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) })
+	if reached != nil {
+		return r.Proven(s.around.unlessNoPolicy(s.template.Labels, openIngress).Wrap("", reached))
+	}
 	g.Expect(s.around).To(allowOnlyPeers(s.template, clusterPort))
 	g.Expect(connections).To(beConclusive(r))
 	return nil
@@ -86,8 +94,9 @@ func staticIngress(_ context.Context, r *conformance.Case, s surroundings, templ
 	policies = slices.DeleteFunc(policies, func(p networkingv1.NetworkPolicy) bool { return !restricts(p, networkingv1.PolicyTypeIngress) })
 	apiPort, clusterPort := int32(r.Target.Port()), int32(r.Target.ClusterPort(nil))
 	if len(policies) == 0 {
-		return fmt.Errorf("no NetworkPolicy in the manifests restricts ingress to the Vault pods, so every pod can reach ports %d and %d", apiPort, clusterPort)
+		return s.unlessNoPolicy(template.Labels, openIngress).Errorf("", "no NetworkPolicy in the manifests restricts ingress to the Vault pods, so every pod can reach ports %d and %d", apiPort, clusterPort)
 	}
+	var errs []error
 	for _, p := range policies {
 		for _, rule := range peerRules(p, networkingv1.PolicyTypeIngress) {
 			// The check on a cluster connects from a pod without labels.
@@ -97,12 +106,21 @@ func staticIngress(_ context.Context, r *conformance.Case, s surroundings, templ
 			}
 			for _, port := range []int32{apiPort, clusterPort} {
 				if unlabeled && opens(rule.ports, port, declared(template.Spec)) {
-					return fmt.Errorf("NetworkPolicy %s allows a pod without labels to connect to port %d of the Vault pods, want only the Vault pods and selected clients (server.networkPolicy.ingress in HashiCorp's chart)", p.Name, port)
+					errs = append(errs, openIngress.Of(fmt.Sprint(port)).Errorf("NetworkPolicy "+p.Name,
+						"NetworkPolicy %s allows a pod without labels to connect to port %d of the Vault pods, want only the Vault pods and selected clients (server.networkPolicy.ingress in HashiCorp's chart)", p.Name, port))
 				}
 			}
 		}
 	}
-	return s.onlyPeersAllowed(template.Labels, clusterPort, declared(template.Spec))
+	return errors.Join(append(errs, s.onlyPeersAllowed(template.Labels, clusterPort, declared(template.Spec)))...)
+}
+
+// unlessNoPolicy returns the cause for one direction, or the one that both share if no policy selects the Vault pods.
+func (s surroundings) unlessNoPolicy(vault labels.Set, cause conformance.Cause) conformance.Cause {
+	if policies, err := s.over(vault); err == nil && len(policies) == 0 {
+		return noPolicy
+	}
+	return cause
 }
 
 // declared returns the ports that the pod's containers declare.

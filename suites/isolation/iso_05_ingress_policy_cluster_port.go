@@ -41,7 +41,7 @@ func (s surroundings) onlyPeersAllowed(vault labels.Set, clusterPort int32, decl
 					return fmt.Errorf("reading the ingress rules of NetworkPolicy %s: %w", p.Name, err)
 				}
 				if !like {
-					return fmt.Errorf("NetworkPolicy %s (created %s) allows %s to connect to port %d of the Vault pods, want only the Vault pods: the port is for Raft and request forwarding",
+					return openIngress.Of(fmt.Sprint(clusterPort)).Errorf("NetworkPolicy "+p.Name, "NetworkPolicy %s (created %s) allows %s to connect to port %d of the Vault pods, want only the Vault pods: the port is for Raft and request forwarding",
 						p.Name, p.CreationTimestamp.UTC().Format(time.RFC3339), describePeer(from), clusterPort)
 				}
 			}

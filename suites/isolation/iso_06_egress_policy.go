@@ -99,11 +99,14 @@ var _ = conformance.Assert(iso06, conformance.Conformance, func(ctx ginkgo.SpecC
 	if !slices.ContainsFunc(connections, func(f found) bool { return f.to == "DNS" && f.Open }) { // the test pod tries only TCP
 		blocked = errors.Join(blocked, conformance.Observe(s.around.egressRulesOf(s.template.Labels)).checkDNS(r.Target.Namespace, s.template.Spec, traits))
 	}
-	reached := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) }))
+	tooOpen := s.around.unlessNoPolicy(s.template.Labels, openEgress)
+	reached := r.Proven(tooOpen.Wrap("", r.Intercept(ctx, func(g Gomega) { g.Expect(connections).To(blockForbiddenEndpoints(s.guard)) })))
 	if err := errors.Join(conformance.Observe(unlessOthersOpen(ctx, r, blocked)), reached); err != nil {
 		return err
 	}
-	g.Expect(rules).To(blockInternet(r, connections))
+	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(rules).To(blockInternet(r, connections)) }); err != nil {
+		return r.Proven(tooOpen.Wrap("", err))
+	}
 	g.Expect(connections).To(beConclusive(r))
 	return nil
 })
@@ -119,6 +122,7 @@ func staticEgress(ctx context.Context, r *conformance.Case, s surroundings, temp
 		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 	}
 	_, open := evaluateEgress(r, written, nil, "")
+	open = s.unlessNoPolicy(template.Labels, openEgress).Wrap("", open)
 	rules := conformance.Observe(s.egressRulesOf(template.Labels))
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	return errors.Join(rules.checkDNS(r.Target.Namespace, template.Spec, r.Traits), rules.checkDestinations(r, start, template.Labels), staticPeers(r, s, template), open)
@@ -187,7 +191,7 @@ func evaluateEgress(r *conformance.Case, written egress, all []found, place stri
 		return "", r.Inconclusive("%s, but the connection to %s (%s) is blocked, so something other than NetworkPolicies also restricts egress: "+
 			"to test it, set outside in the --target file to an external host that the policies allow", way, other.to, other.address)
 	}
-	return "", openEgress.Errorf("", "%s, want only the API server, the key store, DNS and NTP; this result is based on reading the NetworkPolicies", way)
+	return "", fmt.Errorf("%s, want only the API server, the key store, DNS and NTP; this result is based on reading the NetworkPolicies", way)
 }
 
 // connectionsTo counts the connection attempts to an address by all probe pods.

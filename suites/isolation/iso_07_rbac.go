@@ -3,6 +3,8 @@ package isolation
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -43,6 +45,8 @@ var iso07 = conformance.Check{
 `,
 	},
 }
+
+var excessivePermissions = conformance.Cause{ID: "excessive-rbac-permissions", Legacy: true}
 
 var _ = conformance.Assert(iso07, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	r.By("reading the service account of the Vault pods")
@@ -230,28 +234,40 @@ func allowOnlyOwnLabels(account string) OmegaMatcher {
 
 // checkPermissions verifies that a service account has the required permissions and no others.
 func checkPermissions(account string, reviews []accessReview) error {
-	var wrong []string
+	var wrong []error
 	excess := map[string][]accessReview{} // by the rule that allows it
 	for _, a := range reviews {
 		switch {
 		case a.allowed && !a.may:
 			excess[a.reason] = append(excess[a.reason], a)
 		case !a.allowed && a.may:
-			wrong = append(wrong, fmt.Sprintf("cannot %s, which Vault needs to publish its state", a))
+			cause := cannotLabel
+			cause.Legacy = true // for pods that have the label
+			wrong = append(wrong, cause.Errorf("", "cannot %s, which Vault needs to publish its state", a))
 		}
 	}
 	for _, reason := range slices.Sorted(maps.Keys(excess)) {
-		wrong = append(wrong, fmt.Sprintf("can %s (%s)", grouped(excess[reason]), cmp.Or(reason, "no reason given")))
+		wrong = append(wrong, excessivePermissions.Of(digestOf(excess[reason])).Errorf("", "can %s (%s)", grouped(excess[reason]), cmp.Or(reason, "no reason given")))
 	}
 	if len(wrong) == 0 {
 		return nil
 	}
-	cause := conformance.Cause{ID: "excessive-rbac-permissions", Legacy: true}
-	if len(excess) == 0 {
-		cause = cannotLabel
-		cause.Legacy = true // for pods that have the label
+	return fmt.Errorf("Vault's service account %s %w; want only get and patch on the Vault pods, limited by resourceNames (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, conformance.Join("; ", wrong...))
+}
+
+// digestOf identifies a set of permissions, so that an acceptance does not cover one that is added later. It ignores the
+// names of the namespace and the pods.
+func digestOf(all []accessReview) string {
+	var permissions []string
+	for _, a := range all {
+		if a.Resource == "pods" {
+			a.Name = ""
+		}
+		permissions = append(permissions, fmt.Sprintln(a.Verb, a.Group, a.Resource, a.Subresource, a.Name, a.Namespace == ""))
 	}
-	return cause.Errorf("", "Vault's service account %s %s; want only get and patch on the Vault pods, limited by resourceNames (in HashiCorp's chart, set server.serviceAccount.serviceDiscovery.enabled=false and bind your own Role)", account, strings.Join(wrong, "; "))
+	slices.Sort(permissions)
+	digest := sha256.Sum256([]byte(strings.Join(slices.Compact(permissions), "")))
+	return hex.EncodeToString(digest[:4])
 }
 
 // grouped lists each object once, with all verbs that are allowed on it.

@@ -53,6 +53,8 @@ var iso08 = conformance.Check{
 	},
 }
 
+var mlockNotSet = conformance.Cause{ID: "mlock-not-set", Legacy: true, Problem: "disable_mlock is not set"}
+
 var _ = conformance.Assert(iso08, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading disable_mlock")
 	choice := conformance.Observe(mlockChoice(ctx, r)).of(conformance.Observe(r.Target.Traits(ctx)))
@@ -182,7 +184,7 @@ func setExplicitly(m mlock) error {
 	if m.disabled != nil {
 		inForce = fmt.Sprintf("it defaults to %t", *m.disabled)
 	}
-	return fmt.Errorf("disable_mlock is not set in any of Vault's configuration files, and %s: set it, to true for Raft storage on nodes without swap; Vault 1.20 and later do not start without it", inForce)
+	return mlockNotSet.Errorf("", "disable_mlock is not set in any of Vault's configuration files, and %s: set it, to true for Raft storage on nodes without swap; Vault 1.20 and later do not start without it", inForce)
 }
 
 // memory is the kernel's data on one Vault process.

@@ -53,7 +53,7 @@ spec:
 var (
 	noBudget          = conformance.Cause{ID: "pdb-missing", Legacy: true, Problem: "No PodDisruptionBudget protects the quorum"}
 	severalBudgets    = conformance.Cause{ID: "pdb-overlaps", Legacy: true, Problem: "Several PodDisruptionBudgets block every drain"}
-	noSparePod        = conformance.Cause{ID: "pdb-without-spare-pod", Legacy: true}
+	noSparePod        = conformance.Cause{ID: "two-pod-quorum", Legacy: true} // as in OPS-10
 	noEviction        = conformance.Cause{ID: "pdb-allows-no-eviction", Legacy: true, Problem: "The PodDisruptionBudget blocks every drain"}
 	tooManyEvictions  = conformance.Cause{ID: "pdb-allows-too-many-evictions", Legacy: true}
 	unhealthyPodStays = conformance.Cause{ID: "pdb-keeps-unhealthy-pods", Legacy: true, Risk: conformance.RiskSafeguard, Problem: "A sealed pod can block the drain of its node", Fix: "Set unhealthyPodEvictionPolicy to AlwaysAllow in the PodDisruptionBudget."}
@@ -195,7 +195,7 @@ func limitDisruptions(replicas, spare int) OmegaMatcher {
 		object := "PodDisruptionBudget " + b.Name
 		switch most := disruptions(b, replicas); {
 		case spare < 1:
-			return noSparePod.Errorf(object, "%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", observed, replicas)
+			return noSparePod.Errorf("", "%s, but a cluster of %d Vault pods is unavailable while one of them is down: want at least three pods, and maxUnavailable 1", observed, replicas)
 		case most < 1:
 			return noEviction.Errorf(object, "%s, so no pod can be evicted and no node can be drained, want maxUnavailable 1", observed)
 		case most > spare:
@@ -226,7 +226,7 @@ func countsSealed(spec corev1.PodSpec, t *target.Target) error {
 	if why == "" {
 		return err
 	}
-	return fmt.Errorf("a sealed pod counts as ready because %s: the PodDisruptionBudget considers it healthy, so a drain can evict another pod", why)
+	return readiness.SealedIsReady.Errorf("", "a sealed pod counts as ready because %s: the PodDisruptionBudget considers it healthy, so a drain can evict another pod", why)
 }
 
 // mayEvict returns an error if the user is not allowed to restart and evict pods.

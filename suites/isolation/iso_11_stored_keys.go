@@ -42,6 +42,8 @@ vault token revoke -self                                    # with the root toke
 	},
 }
 
+var keysInObject = conformance.Cause{ID: "keys-stored-in-object", Legacy: true}
+
 var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("searching the Kubernetes objects for keys and tokens")
 	needles, err := r.Target.Needles(ctx)
@@ -78,8 +80,12 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 	readers := newObjectReaders(r.Target.Client)
 	describe := func(f keyFinding) string { return f.String() + "; " + readers.describe(ctx, f.holder.objectID) }
 	exposed := search.printed
-	for _, failure := range describeFirst(failures, "objects", describe) {
-		exposed = append(exposed, errors.New(failure))
+	for i, failure := range describeFirst(failures, "objects", describe) {
+		object := failures[i].holder.objectID.String()
+		if i == mostFindings {
+			object = fmt.Sprintf("%d more objects", len(failures)-i)
+		}
+		exposed = append(exposed, keysInObject.Wrap(object, errors.New(failure)))
 	}
 	for _, warning := range describeFirst(warnings, "objects", describe) {
 		r.Warn("%s", warning)

@@ -37,6 +37,14 @@ vault operator raft remove-peer NODE
 // maxVoters is the limit that vault operator diagnose applies, because each write waits for a majority.
 const maxVoters = 7
 
+var (
+	deadServer      = conformance.Cause{ID: "dead-raft-server", Legacy: true}
+	unhealthyServer = conformance.Cause{ID: "unhealthy-raft-server", Legacy: true}
+	evenVoters      = conformance.Cause{ID: "even-voters", Legacy: true, Problem: "The Raft cluster has an even number of voters"}
+	tooManyVoters   = conformance.Cause{ID: "too-many-voters", Legacy: true, Problem: "The Raft cluster has too many voters"}
+	twoVoters       = conformance.Cause{ID: "two-pod-quorum", Legacy: true, Problem: "A cluster of two pods is unavailable while either is down", Fix: "Run three pods."} // as in ISO-09
+)
+
 var _ = conformance.Assert(ops10, conformance.Conformance, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
 	r.By("listing the Vault pods")
 	pods := conformance.Observe(r.Target.Pods(ctx))
@@ -137,16 +145,20 @@ func checkQuorum(servers []target.RaftServer, pods []string, healthy map[string]
 	}
 	switch {
 	case len(dead) > 0:
-		return fmt.Errorf("the Raft cluster has %d servers (%d voters) for %d pods, and %s %s dead: each dead voter counts as a failed pod toward quorum; remove it with `vault operator raft remove-peer %s`",
+		return deadServer.Errorf("", "the Raft cluster has %d servers (%d voters) for %d pods, and %s %s dead: each dead voter counts as a failed pod toward quorum; remove it with `vault operator raft remove-peer %s`",
 			len(servers), voters, len(pods), strings.Join(dead, ", "), verb(len(dead)), dead[0])
 	case len(servers) > len(pods) && len(healthy) == 0:
-		return fmt.Errorf("the Raft cluster has %d servers for %d pods: find the dead servers with `vault operator raft list-peers` and remove them with `vault operator raft remove-peer`", len(servers), len(pods))
+		return deadServer.Errorf("", "the Raft cluster has %d servers for %d pods: find the dead servers with `vault operator raft list-peers` and remove them with `vault operator raft remove-peer`", len(servers), len(pods))
 	case len(unhealthy) > 0:
-		return fmt.Errorf("autopilot reports Raft server %s as unhealthy: check its log and the active pod's log to find out why it is lagging", strings.Join(unhealthy, ", "))
+		return unhealthyServer.Errorf("", "autopilot reports Raft server %s as unhealthy: check its log and the active pod's log to find out why it is lagging", strings.Join(unhealthy, ", "))
 	case voters > 1 && voters%2 == 0:
-		return fmt.Errorf("the Raft cluster has %d voters, expected an odd number: a cluster of %d tolerates no more failures than a cluster of %d; run %d or %d pods", voters, voters, voters-1, voters-1, voters+1)
+		cause := evenVoters
+		if voters == 2 {
+			cause = twoVoters
+		}
+		return cause.Errorf("", "the Raft cluster has %d voters, expected an odd number: a cluster of %d tolerates no more failures than a cluster of %d; run %d or %d pods", voters, voters, voters-1, voters-1, voters+1)
 	case voters > maxVoters:
-		return fmt.Errorf("the Raft cluster has %d voters, expected at most %d: every write waits for %d of them", voters, maxVoters, voters/2+1)
+		return tooManyVoters.Errorf("", "the Raft cluster has %d voters, expected at most %d: every write waits for %d of them", voters, maxVoters, voters/2+1)
 	}
 	return nil
 }

@@ -32,6 +32,8 @@ var ops17 = conformance.Check{
 // addressVariables are read at startup. OpenBao prefers the BAO_ variables.
 var addressVariables = []string{"VAULT_API_ADDR", "VAULT_CLUSTER_ADDR", "BAO_API_ADDR", "BAO_CLUSTER_ADDR"}
 
+var invalidAddress = conformance.Cause{ID: "invalid-address", Legacy: true}
+
 var _ = conformance.Assert(ops17, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	template := conformance.Observe(r.Target.Template(ctx))
 	pods := requirePods(ctx, g, r)
@@ -49,7 +51,7 @@ func restartWithValidAddresses(spec corev1.PodSpec, container string) OmegaMatch
 			for _, name := range addressVariables {
 				if value, set := known[name]; set {
 					if err := isAddress(value); err != nil {
-						defects = append(defects, fmt.Errorf("pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
+						defects = append(defects, invalidAddress.Of(name).Errorf("", "pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
 					}
 				}
 			}

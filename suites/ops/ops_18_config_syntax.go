@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -32,6 +33,8 @@ var ops18 = conformance.Check{
 		Fix:     "Fix or revert the reported setting before any pod restarts. Changing the storage or the seal requires a migration.",
 	},
 }
+
+var unparsable = conformance.Cause{ID: "configuration-does-not-parse", Legacy: true}
 
 var _ = conformance.Assert(ops18, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the configuration")
@@ -137,7 +140,7 @@ func readable(files map[string]string, strict bool) error {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("%s will fail to load at the next pod start: %w; running pods are not affected, but every pod that restarts will stay down, so fix it before any restart", target.SourceOf(name), err)
+			return unparsable.Of(path.Base(name)).Errorf("", "%s will fail to load at the next pod start: %w; running pods are not affected, but every pod that restarts will stay down, so fix it before any restart", target.SourceOf(name), err)
 		}
 	}
 	return repeated

@@ -35,6 +35,11 @@ var ops19 = conformance.Check{
 	},
 }
 
+var (
+	manualUnseal    = conformance.Cause{ID: "manual-unseal", Legacy: true}
+	keysUnavailable = conformance.Cause{ID: "unseal-keys-unavailable", Legacy: true}
+)
+
 var _ = conformance.Assert(ops19, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("looking up the Secrets and ConfigMaps that Vault pods require")
 	template := conformance.Observe(r.Target.Template(ctx))
@@ -113,7 +118,7 @@ func withoutUnsealer(r *conformance.Case, why error) error {
 	case target.UnsealInferred:
 		return r.NotApplicable("%s appears to unseal restarted pods. Only a restart can confirm that, and this run restarts no pods; use --profile failover", r.Traits.Unsealer)
 	case target.UnsealManual:
-		return fmt.Errorf("this Vault needs manual unseal after every restart, so a crash, a drain or an upgrade takes pods out until an operator enters the unseal keys (%s)", r.Traits.Unknown[target.TraitUnsealer])
+		return manualUnseal.Errorf("", "this Vault needs manual unseal after every restart, so a crash, a drain or an upgrade takes pods out until an operator enters the unseal keys (%s)", r.Traits.Unknown[target.TraitUnsealer])
 	}
 	return r.Inconclusive("cannot determine whether the unseal keys are available; ask the key holders: %s", cmp.Or(r.Traits.Unknown[target.TraitUnsealer], why.Error()))
 }
@@ -192,9 +197,9 @@ func meetUnsealThreshold(seal *api.SealStatusResponse, unread error) OmegaMatche
 		case !seal.Initialized && readable > 0:
 			return fmt.Errorf("Vault is uninitialized, but the key store holds %d unseal keys from a previous installation: the volumes are new and the keys are old; restore a snapshot, or clear the key store if the old data is not needed", readable)
 		case readable < seal.T && unread != nil:
-			return fmt.Errorf("only %d unseal keys can be read from the key store, but the unseal threshold is %d (%w): enable or restore their secret versions before any pod restarts", readable, seal.T, unread)
+			return keysUnavailable.Errorf("", "only %d unseal keys can be read from the key store, but the unseal threshold is %d (%w): enable or restore their secret versions before any pod restarts", readable, seal.T, unread)
 		case readable < seal.T:
-			return fmt.Errorf("the key store holds %d unseal keys, but the unseal threshold is %d: a pod that restarts stays sealed", readable, seal.T)
+			return keysUnavailable.Errorf("", "the key store holds %d unseal keys, but the unseal threshold is %d: a pod that restarts stays sealed", readable, seal.T)
 		default:
 			return nil
 		}
@@ -240,11 +245,11 @@ func reachAutoUnsealKey() OmegaMatcher {
 	return conformance.Matcher(func(b *backends) error {
 		for _, one := range b.Backends {
 			if !one.Healthy {
-				return fmt.Errorf("Vault has been unable to reach the auto-unseal key of seal %q since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", one.Name, one.UnhealthySince)
+				return keysUnavailable.Errorf("", "Vault has been unable to reach the auto-unseal key of seal %q since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", one.Name, one.UnhealthySince)
 			}
 		}
 		if !b.Healthy {
-			return fmt.Errorf("Vault has been unable to reach its auto-unseal key since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", b.UnhealthySince)
+			return keysUnavailable.Errorf("", "Vault has been unable to reach its auto-unseal key since %s, so a pod that restarts stays sealed: check whether the seal's credentials have expired", b.UnhealthySince)
 		}
 		return nil
 	})

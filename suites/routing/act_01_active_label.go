@@ -32,6 +32,8 @@ var act01 = conformance.Check{
 	},
 }
 
+var labelNeverSet = conformance.Cause{ID: "active-label-never-set", Legacy: true, Problem: "The active Service has no endpoints"}
+
 var _ = conformance.Assert(act01, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the label and sys/leader of every pod")
 	states := conformance.Observe(r.Target.State(ctx))
@@ -55,7 +57,7 @@ func fillEmptyService(t *target.Target) OmegaMatcher {
 		if labeled, active := labeledAndActive(states, t.EmptyService.Label); slices.Equal(labeled, active) {
 			return nil
 		}
-		return fmt.Errorf("%s; the other checks use Service %s", t.EmptyService, t.ActiveService)
+		return labelNeverSet.Errorf("Service "+t.EmptyService.Name, "%s; the other checks use Service %s", t.EmptyService, t.ActiveService)
 	})
 }
 
@@ -73,7 +75,7 @@ func staticLabel(ctx context.Context, r *conformance.Case) error {
 	if hidden := start.Config().Incomplete; hidden != nil {
 		return r.Skip("%v", hidden)
 	}
-	finding := fmt.Errorf(`Service %s selects the label %s=true, but Vault's configuration has no service_registration "kubernetes" stanza, so Vault does not set that label and the Service has no endpoints`,
+	finding := labelNeverSet.Errorf("Service "+r.Target.ActiveService, `Service %s selects the label %s=true, but Vault's configuration has no service_registration "kubernetes" stanza, so Vault does not set that label and the Service has no endpoints`,
 		r.Target.ActiveService, r.Traits.ActiveLabel)
 	if len(start.Spec.Containers) > 1 {
 		r.Warn("%v, unless a sidecar sets it", finding)

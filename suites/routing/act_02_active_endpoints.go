@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -34,6 +35,11 @@ var act02 = conformance.Check{
 `,
 	},
 }
+
+var (
+	serviceMissing   = conformance.Cause{ID: "no-client-service", Legacy: true, Problem: "No Service selects the Vault pods"}
+	routesToStandbys = conformance.Cause{ID: "active-service-selects-standbys", Legacy: true}
+)
 
 var _ = conformance.Assert(act02, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	g.Expect(r.Target.ActiveService).NotTo(BeEmpty(), noService(r.Target))
@@ -89,6 +95,7 @@ func staticActiveService(ctx context.Context, r *conformance.Case) error {
 	if err != nil {
 		return r.ObservationError(err)
 	}
+	var errs []error
 	for _, s := range services {
 		if !strings.HasSuffix(s.Name, activeSuffix) {
 			continue
@@ -99,15 +106,13 @@ func staticActiveService(ctx context.Context, r *conformance.Case) error {
 				endpoints = append(endpoints, target.Endpoint{Service: s.Name, Pod: pod})
 			}
 		}
-		if err := noStandby(s.Name, endpoints, pods[0].Name); err != nil {
-			return err
-		}
+		errs = append(errs, noStandby(s.Name, endpoints, pods[0].Name))
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 func noService(t *target.Target) error {
-	return fmt.Errorf("no Service in namespace %s selects the Vault pods; want one that routes clients to the active pod", t.Namespace)
+	return serviceMissing.Errorf("", "no Service in namespace %s selects the Vault pods; want one that routes clients to the active pod", t.Namespace)
 }
 
 // activeSuffix ends the name of the Service that the common charts create for the active pod.
@@ -124,7 +129,7 @@ func noStandby(service string, endpoints []target.Endpoint, active string) error
 	if len(standbys) == 0 {
 		return nil
 	}
-	return fmt.Errorf("Service %s routes to the standbys %s, want only the active pod %s: its selector must have %s: \"true\"", service, strings.Join(standbys, ", "), active, target.ActiveLabel)
+	return routesToStandbys.Errorf("Service "+service, "Service %s routes to the standbys %s, want only the active pod %s: its selector must have %s: \"true\"", service, strings.Join(standbys, ", "), active, target.ActiveLabel)
 }
 
 func excludeStandbys(service, active string) OmegaMatcher {

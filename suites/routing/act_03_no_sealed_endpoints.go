@@ -36,7 +36,6 @@ var act03 = conformance.Check{
 }
 
 var (
-	sealedPodIsReady  = conformance.Cause{ID: "sealed-pod-is-ready", Legacy: true}
 	publishesNotReady = conformance.Cause{ID: "service-publishes-unready-pods", Legacy: true}
 	peersNotPublished = conformance.Cause{ID: "unready-peers-not-published", Legacy: true, Problem: "The Vault pods cannot find a peer that is not Ready"}
 )
@@ -117,7 +116,7 @@ func excludeSealedPods(spec corev1.PodSpec, t *target.Target, active string) Ome
 				if err != nil {
 					return fmt.Errorf("Service %s routes clients to every Ready pod, and %w", s.Name, err)
 				}
-				return sealedPodIsReady.Errorf("", "a sealed pod counts as Ready, because %s: Service %s routes clients to it", why, s.Name)
+				return readiness.SealedIsReady.Errorf("", "a sealed pod counts as Ready, because %s: Service %s routes clients to it", why, s.Name)
 			}
 		}
 		return nil
@@ -132,29 +131,32 @@ func publishNotReadyOnlyToPeers(t *target.Target) OmegaMatcher {
 			specs[s.Name] = s.Spec
 		}
 		if len(t.ClientServices) == 0 {
-			return errors.New("no client Service selects the Vault pods")
+			return serviceMissing.Errorf("", "no client Service selects the Vault pods")
 		}
 		browsers := uiServices(services, t.ClientServices)
+		var errs []error
 		for _, name := range t.ClientServices {
 			spec, ok := specs[name]
 			if !ok {
 				return fmt.Errorf("Service %s no longer exists", name)
 			}
 			if spec.PublishNotReadyAddresses && !slices.Contains(browsers, name) {
-				return publishesNotReady.Errorf("Service "+name, "Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name)
+				errs = append(errs, publishesNotReady.Errorf("Service "+name,
+					"Service %s has publishNotReadyAddresses=true, want false (server.service.publishNotReadyAddresses in HashiCorp's chart): it routes clients to sealed pods (vault-helm#430)", name))
 			}
 		}
 		if t.Deployment != "" || t.Replicas == 1 { // no peer needs to resolve a pod's name
-			return nil
+			return errors.Join(errs...)
 		}
 		spec, ok := specs[t.HeadlessService]
 		if t.HeadlessService == "" || !ok {
-			return eachPublished(services, t)
+			return errors.Join(append(errs, eachPublished(services, t))...)
 		}
 		if !spec.PublishNotReadyAddresses {
-			return peersNotPublished.Errorf("Service "+t.HeadlessService, "headless Service %s has publishNotReadyAddresses=false, want true: peers cannot reach sealed pods to join them", t.HeadlessService)
+			errs = append(errs, peersNotPublished.Errorf("Service "+t.HeadlessService,
+				"headless Service %s has publishNotReadyAddresses=false, want true: peers cannot reach sealed pods to join them", t.HeadlessService))
 		}
-		return nil
+		return errors.Join(errs...)
 	})
 }
 

@@ -37,6 +37,8 @@ var tls07 = conformance.Check{
 	},
 }
 
+var plainJoin = conformance.Cause{ID: "join-without-tls", Legacy: true, Problem: "A pod joins the cluster without TLS", Fix: "Use https in leader_api_addr."}
+
 var _ = conformance.Assert(tls07, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	if err := blockedByPlaintext(r.Target, "clients and peers cannot verify Vault's identity"); err != nil {
 		return err
@@ -140,7 +142,7 @@ func peerNames(joins []vaulthcl.RetryJoin) (map[string][]string, error) {
 	for _, j := range joins {
 		u, err := url.Parse(j.LeaderAddress)
 		if err != nil || u.Scheme != "https" {
-			return nil, fmt.Errorf("%s has retry_join with leader_api_addr %q; use https, or a pod sends its join request to an unverified server", j.File.Name, j.LeaderAddress)
+			return nil, plainJoin.Errorf("", "%s has retry_join with leader_api_addr %q; use https, or a pod sends its join request to an unverified server", j.File.Name, j.LeaderAddress)
 		}
 		name, pod := u.Hostname(), ""
 		if match := ofPod.FindStringSubmatch(name); match != nil {

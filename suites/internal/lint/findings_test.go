@@ -51,6 +51,7 @@ func TestAcceptanceDoesNotHideANewProblem(t *testing.T) {
 		"object":     {secondIngress("first"), secondIngress("second"), "Ingress vault/second"},
 		"listener":   {plainListener("127.0.0.1:8100"), plainListener("127.0.0.1:8300"), "127.0.0.1:8300"},
 		"setting":    {addListener("telemetry { unauthenticated_metrics_access = true }"), addSetting("raw_storage_endpoint = true"), "raw_storage_endpoint"},
+		"permission": {[]string{"verbs: [get, patch]", "verbs: [get, patch, create, list]", "resourceNames: [vault-0, vault-1, vault-2], ", ""}, []string{"resources: [pods]", "resources: [pods, secrets]"}, "secrets"},
 		"capability": {[]string{"allowPrivilegeEscalation: false", "allowPrivilegeEscalation: true"}, []string{"drop: [ALL]", "drop: [ALL], add: [SYS_ADMIN]"}, "SYS_ADMIN"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -78,6 +79,8 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 	for want, edits := range map[string][]string{
 		"error TLS-01+TLS-02":               secondIngress("first"),
 		"error TLS-01+TLS-01+TLS-02+TLS-02": slices.Concat(secondIngress("first"), secondIngress("second")),
+		"error ACT-03+ISO-09":               {"exec: {command: [vault, status]}", "exec: {command: [\"true\"]}", "", "{apiVersion: v1, kind: Service, metadata: {name: all}, spec: {selector: {app: vault}, ports: [{port: 8200}]}}"},
+		"error ISO-05+ISO-06":               {"podSelector: {matchLabels: {app: vault}}", "podSelector: {matchLabels: {app: other}}"},
 		"error TLS-05+TLS-02":               slices.Concat(withoutTLS(), secondIngress("first")),
 		"error TLS-05+TLS-05":               slices.Concat(plainListener("127.0.0.1:8100"), plainListener("127.0.0.1:8300")),
 	} {
@@ -119,7 +122,7 @@ func TestUnseenConfiguration(t *testing.T) {
 	}{
 		"absent Secret":  {[]string{"configMap: {name: vault-config}", "secret: {secretName: elsewhere}"}, "cause: configuration-not-in-input, object: Secret elsewhere"},
 		"absent part":    {[]string{"-config=/vault/config]", "-config=/vault/config, -config=/vault/tls/seal.hcl]"}, "object: Secret vault-tls"},
-		"init container": {[]string{"configMap: {name: vault-config}", "emptyDir: {}", containers, initContainer + containers}, "so it was not seen"},
+		"init container": {[]string{"configMap: {name: vault-config}", "emptyDir: {}", containers, initContainer + containers}, "written at run time by init container fetch"},
 		"CSI volume":     {[]string{"configMap: {name: vault-config}", "csi: {driver: example.com}"}, "cause: configuration-written-at-run-time"},
 	} {
 		t.Run(name, func(t *testing.T) {

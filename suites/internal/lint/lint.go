@@ -228,7 +228,7 @@ func (b *builder) addCheck(c report.Check, remaining string, settings []string) 
 var (
 	digits = regexp.MustCompile(`\d+`)
 	// ofCluster matches the parts of messages that only make sense for a cluster.
-	ofCluster = regexp.MustCompile(` \(created 0001-01-01T00:00:00Z\)|: the request failed\b|, and its effective value could not be read`)
+	ofCluster = regexp.MustCompile(` \(created 0001-01-01T00:00:00Z\)|: the request failed\b|, and its effective value could not be read|: allow the kubeconfig user to read the ConfigMap .*`)
 )
 
 // plain prepares a message that may quote the manifests: one line without control characters, tokens or keys.

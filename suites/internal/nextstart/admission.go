@@ -54,9 +54,9 @@ func (s *Start) CheckAdmission(c Cluster, live *Running) Report {
 	case strings.Contains(message, "status unknown for quota"): // Forbidden, but only until the quota controller has run
 		r.skip(Admission, what, requestFailed("send a dry run", errors.New(message)))
 	case missingAccount.MatchString(message):
-		r.fail(ServiceAccount, s.workloadName(), "the API server would reject a new pod: %s", bounded.Sentence(err))
+		r.fail("service-account-missing", ServiceAccount, s.workloadName(), "the API server would reject a new pod: %s", bounded.Sentence(err))
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err), rejectedBy.MatchString(message):
-		r.fail(Admission, s.workloadName(), "the API server would reject a new pod: %s", bounded.Sentence(err))
+		r.fail("pod-not-admitted", Admission, s.workloadName(), "the API server would reject a new pod: %s", bounded.Sentence(err))
 	default:
 		r.skip(Admission, what, requestFailed("send a dry run", err))
 	}
@@ -104,7 +104,7 @@ func (s *Start) checkQuotas(r *Report, c Cluster, exceeded quota, existing []cor
 			hard := q.hard[name]
 			if peak, known := q.peak(name, existing); known && peak.Cmp(hard) > 0 && !reported[q.name] {
 				reported[q.name] = true
-				r.fail(Admission, "ResourceQuota "+s.Namespace+"/"+q.name, "limits %s to %s, but replacing the pods needs %s after subtracting what they use now, so the API server would reject a new pod", name, &hard, &peak)
+				r.fail("pod-not-admitted", Admission, "ResourceQuota "+s.Namespace+"/"+q.name, "limits %s to %s, but replacing the pods needs %s after subtracting what they use now, so the API server would reject a new pod", name, &hard, &peak)
 			}
 		}
 	}

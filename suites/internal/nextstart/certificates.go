@@ -85,7 +85,7 @@ func (s *Start) checkReplacement(r *Report, next stanzas, live *Running, now tim
 	}
 	for _, name := range slices.Sorted(maps.Keys(authorities)) {
 		if err := verifyChain(chain, authorities[name], now); err != nil && verifyChain(served, authorities[name], now) == nil {
-			r.fail(TLS, f.Name(), "%s accepts the certificate that pod %s serves, but would reject this one: %s", name, live.pods[i].pod.Name, bounded.Sentence(err))
+			r.fail("certificate-not-trusted", TLS, f.Name(), "%s accepts the certificate that pod %s serves, but would reject this one: %s", name, live.pods[i].pod.Name, bounded.Sentence(err))
 			break
 		}
 	}
@@ -96,7 +96,7 @@ func (s *Start) checkReplacement(r *Report, next stanzas, live *Running, now tim
 		return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")
 	}
 	if used := uncovered(names); used != "" {
-		r.fail(TLS, f.Name(), "the certificate is not valid for %s, unlike the one that pod %s serves, so clients and peers would reject a restarted pod", used, live.pods[i].pod.Name)
+		r.fail("certificate-lacks-name", TLS, f.Name(), "the certificate is not valid for %s, unlike the one that pod %s serves, so clients and peers would reject a restarted pod", used, live.pods[i].pod.Name)
 	} else if other := uncovered(slices.Clone(served[0].DNSNames)); other != "" {
 		r.warn("%s: the certificate is not valid for %s, unlike the one that pod %s serves; clients that use such a name would reject a restarted pod", f.Name(), other, live.pods[i].pod.Name)
 	}
@@ -221,7 +221,7 @@ func (s *Start) reportStale(r *Report, l vaulthcl.Listener, pods []*running, fil
 	case reloader != "" && now.Sub(file.changed) < reloadWithin:
 		r.warn("%s %s; it changed less than %d minutes ago, and %s is expected to reload it", file.where, facts, int(reloadWithin.Minutes()), reloader)
 	default:
-		r.fail(TLS, file.where, "%s; %s", facts, s.howToReload(l, pods[0]))
+		r.fail("certificate-not-reloaded", TLS, file.where, "%s; %s", facts, s.howToReload(l, pods[0]))
 	}
 }
 

@@ -44,7 +44,7 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 			r.skip(Settings, "the differences from the running configuration", current.err)
 		}
 		if next.incomplete == nil && len(next.Storage) == 0 && !s.devMode() {
-			r.fail(Storage, "Vault's configuration", "has no storage stanza, so Vault would not start")
+			r.fail("no-storage", Storage, "Vault's configuration", "has no storage stanza, so Vault would not start")
 		}
 		s.checkReachable(&r, next, live)
 	} else {
@@ -92,7 +92,7 @@ func checkFileSyntax(r *Report, config Config, rejectsRepeated bool) {
 		if at := errorPosition.FindStringSubmatch(err.Error()); at != nil {
 			problem += " at line " + at[1]
 		}
-		r.fail(ConfigFiles, f.Name(), "%s, so Vault would not start", problem)
+		r.fail("invalid-configuration/"+f.Key, ConfigFiles, f.Name(), "%s, so Vault would not start", problem)
 	}
 }
 
@@ -118,10 +118,10 @@ func (s *Start) checkHighAvailability(r *Report, next stanzas, live *Running) {
 		return
 	}
 	if HasOptionalHA(storage.Type) && storage.Type == current.status.StorageType && s.standalone(next) {
-		r.fail(Storage, storage.File.Name, "ha_enabled of storage %q is false, but the pods run with high availability, so a restarted pod would become a second active pod", storage.Type)
+		r.fail("ha-disabled", Storage, storage.File.Name, "ha_enabled of storage %q is false, but the pods run with high availability, so a restarted pod would become a second active pod", storage.Type)
 	}
 	registered := current.config.Has("service_registration") || !current.hasConfig() && current.pod.Labels[live.traits.Product+"-version"] != ""
 	if registered && live.traits.ActiveRoute && !next.Has("service_registration") {
-		r.fail(Settings, storage.File.Name, "has no service_registration, but the pods run with it, so a restarted pod would not get the label %s and clients of the active Service could not reach it", live.traits.ActiveLabel)
+		r.fail("service-registration-removed", Settings, storage.File.Name, "has no service_registration, but the pods run with it, so a restarted pod would not get the label %s and clients of the active Service could not reach it", live.traits.ActiveLabel)
 	}
 }

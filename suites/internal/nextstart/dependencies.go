@@ -55,12 +55,12 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, cur
 			}
 			if mount, _ := MountOf(current.vault, name); mount != nil {
 				if !s.upToDate(current.pod) && slices.ContainsFunc(volumeReferences(volumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref reference) bool { return ref.Name != "" }) {
-					r.fail(TLS, s.workloadName(), "no longer mounts volume %s, which provides %s for %s", mount.Name, name, setting)
+					r.fail("tls-volume-removed/"+setting, TLS, s.workloadName(), "no longer mounts volume %s, which provides %s for %s", mount.Name, name, setting)
 				}
 			} else if found, err := current.shell(ctx, fileExists, name); err != nil {
 				r.skip(TLS, tlsFiles, execFailed(current, err))
 			} else if strings.TrimSpace(found) == "no" && s.upToDate(current.pod) {
-				r.fail(TLS, l.File.Name, "%s is %s, which is on no volume and does not exist in pod %s", setting, name, current.pod.Name)
+				r.fail("tls-file-missing/"+setting, TLS, l.File.Name, "%s is %s, which is on no volume and does not exist in pod %s", setting, name, current.pod.Name)
 			}
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Start) checkServiceAccount(r *Report, c Cluster) {
 	}
 	switch err := c.serviceAccount(name); {
 	case apierrors.IsNotFound(err):
-		r.fail(ServiceAccount, "ServiceAccount "+s.Namespace+"/"+name, "does not exist, so Kubernetes would not create a new pod")
+		r.fail("service-account-missing", ServiceAccount, "ServiceAccount "+s.Namespace+"/"+name, "does not exist, so Kubernetes would not create a new pod")
 	case err != nil:
 		r.skip(ServiceAccount, "ServiceAccount "+name, requestFailed("get serviceaccounts", err))
 	}
@@ -124,14 +124,14 @@ func (s *Start) checkClaims(r *Report, c Cluster, live *Running) {
 			switch claim, err := c.claim(name); {
 			case apierrors.IsNotFound(err) && fromTemplate:
 			case apierrors.IsNotFound(err):
-				r.fail(Volumes, where, "does not exist, so a new pod would stay Pending")
+				r.fail("pvc-missing", Volumes, where, "does not exist, so a new pod would stay Pending")
 			case err != nil:
 				r.skip(Volumes, "the PVCs", requestFailed("get persistentvolumeclaims", err))
 				return
 			case claim.DeletionTimestamp != nil:
-				r.fail(Volumes, where, "is Terminating, so Kubernetes deletes it as soon as its pod stops; set the reclaim policy of PersistentVolume %s to Retain to keep the data", claim.Spec.VolumeName)
+				r.fail("pvc-terminating", Volumes, where, "is Terminating, so Kubernetes deletes it as soon as its pod stops; set the reclaim policy of PersistentVolume %s to Retain to keep the data", claim.Spec.VolumeName)
 			case claim.Status.Phase == corev1.ClaimLost:
-				r.fail(Volumes, where, "has lost its PersistentVolume %s, so a new pod could not mount it", claim.Spec.VolumeName)
+				r.fail("pvc-lost", Volumes, where, "has lost its PersistentVolume %s, so a new pod could not mount it", claim.Spec.VolumeName)
 			}
 		}
 	}

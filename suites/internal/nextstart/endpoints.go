@@ -47,9 +47,9 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 		_, _, err := s.serviceOf(c, live, to.Hostname())
 		switch changed := known && from != nil; {
 		case changed && one.Type == "postgresql" && from.Path != to.Path:
-			r.fail(Storage, now.where, "the database in %s is %q, but the pods run with %q, so a restarted pod would not find Vault's data", e.name, strings.TrimPrefix(to.Path, "/"), strings.TrimPrefix(from.Path, "/"))
+			r.fail("database-changed", Storage, now.where, "the database in %s is %q, but the pods run with %q, so a restarted pod would not find Vault's data", e.name, strings.TrimPrefix(to.Path, "/"), strings.TrimPrefix(from.Path, "/"))
 		case changed && err != nil && !errors.Is(err, errUnknown):
-			r.fail(Settings, now.where, "%s of %s names host %s, but the pods run with %s, and %v", e.name, one, to.Host, from.Host, err)
+			r.fail("host-unreachable/"+e.name, Settings, now.where, "%s of %s names host %s, but the pods run with %s, and %v", e.name, one, to.Host, from.Host, err)
 		case changed:
 			r.warn("%s: %s of %s names host %s, but the pods run with %s; confirm that it leads to the same data before a pod restarts", now.where, e.name, one, to.Host, from.Host)
 		case err != nil && !errors.Is(err, errUnknown):

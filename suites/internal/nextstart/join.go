@@ -277,7 +277,7 @@ func (s *Start) checkStorageClasses(r *Report, c Cluster) {
 			r.skip(Volumes, "the StorageClass", requestFailed("get persistentvolumeclaims", err))
 		}
 		if err == nil && claim.Annotations["volume.kubernetes.io/storage-provisioner"]+claim.Annotations["volume.beta.kubernetes.io/storage-provisioner"] != "" {
-			r.fail(Volumes, s.workloadName(), "volumeClaimTemplate %s %s, so a new PVC would stay Pending", template.Name, problem)
+			r.fail("claim-not-provisioned/"+template.Name, Volumes, s.workloadName(), "volumeClaimTemplate %s %s, so a new PVC would stay Pending", template.Name, problem)
 		} else if err == nil || len(classes) > 0 { // manifests have neither
 			r.warn("%s: volumeClaimTemplate %s %s, so a new PVC stays Pending until an administrator creates a PersistentVolume", s.workloadName(), template.Name, problem)
 		}

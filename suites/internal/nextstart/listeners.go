@@ -57,14 +57,14 @@ func checkListeners(r *Report, next stanzas, live *Running) {
 	before, hadListener := listenerOn(live.runningListeners(), port)
 	switch {
 	case !found && len(all) == 0:
-		r.fail(Settings, "Vault's configuration", "has no TCP listener, but the pods listen on port %d, so clients could not reach a restarted pod", port)
+		r.fail("listener-removed", Settings, "Vault's configuration", "has no TCP listener, but the pods listen on port %d, so clients could not reach a restarted pod", port)
 	case !found:
-		r.fail(Settings, all[0].File.Name, "the listener's address is %q, but the pods listen on port %d, so clients could not reach a restarted pod", all[0].Address, port)
+		r.fail("listener-address-changed", Settings, all[0].File.Name, "the listener's address is %q, but the pods listen on port %d, so clients could not reach a restarted pod", all[0].Address, port)
 	case l.Plaintext != live.traits.Plaintext:
-		r.fail(Settings, l.File.Name, "tls_disable of the listener on port %d is %t, but the pods run with %t, so clients would use the wrong protocol with a restarted pod", port, l.Plaintext, live.traits.Plaintext)
+		r.fail("listener-protocol-changed", Settings, l.File.Name, "tls_disable of the listener on port %d is %t, but the pods run with %t, so clients would use the wrong protocol with a restarted pod", port, l.Plaintext, live.traits.Plaintext)
 	case l.Loopback && hadListener && !before.Loopback && live.traits.Mesh == "":
-		r.fail(Settings, l.File.Name, "the listener's address is %q, but the pods run with %q, so clients could not reach a restarted pod", l.Address, before.Address)
+		r.fail("listener-address-changed", Settings, l.File.Name, "the listener's address is %q, but the pods run with %q, so clients could not reach a restarted pod", l.Address, before.Address)
 	case !l.Plaintext && l.Enabled("tls_require_and_verify_client_cert"): // the pods have just responded to a client without one
-		r.fail(Settings, l.File.Name, "tls_require_and_verify_client_cert of the listener on port %d is true, but the pods run with false, so a restarted pod would reject clients without a certificate", port)
+		r.fail("client-certificate-required", Settings, l.File.Name, "tls_require_and_verify_client_cert of the listener on port %d is true, but the pods run with false, so a restarted pod would reject clients without a certificate", port)
 	}
 }

@@ -162,7 +162,7 @@ func (s *Start) CompareManifests(ctx context.Context, previous *Start, pods []co
 	case old.Storage == "":
 		r.skip(Storage, "the storage", errors.New("the previous manifests do not show it"))
 	case old.Storage != "inmem" && s.Declared(target.VaultPort).Storage == "inmem":
-		r.fail(Storage, "Vault's command", "starts dev mode, but the pods run on storage %q", old.Storage)
+		r.fail("storage-changed", Storage, "Vault's command", "starts dev mode, but the pods run on storage %q", old.Storage)
 	default:
 		s.checkStorage(ctx, &r, next, current)
 	}

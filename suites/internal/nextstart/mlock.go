@@ -28,7 +28,7 @@ func (s *Start) checkMlock(r *Report, next stanzas, live *Running) {
 	value, _ := next.Setting("disable_mlock")
 	override := s.variable(mlockVariable)
 	if only && storage.Type == raft && value == "" && next.incomplete == nil && override.Name == "" && override.Err == nil && !s.scriptsMention("disable_mlock") {
-		r.fail(Settings, storage.File.Name, "does not set disable_mlock, which Vault %s requires with storage %q, so it would not start", current.status.Version, raft)
+		r.fail("mlock-not-set", Settings, storage.File.Name, "does not set disable_mlock, which Vault %s requires with storage %q, so it would not start", current.status.Version, raft)
 	}
 }
 

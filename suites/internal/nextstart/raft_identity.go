@@ -58,11 +58,11 @@ func checkNodeID(r *Report, id effective, current *running, servers []target.Raf
 	switch {
 	case !known, id.value == before, id.value == podIP:
 	case id.value == "" && !generatedID.MatchString(before):
-		r.fail(Settings, id.where, "sets no node_id, but pod %s runs with %q, %s", current.pod.Name, before, consequence)
+		r.fail("node-id-changed", Settings, id.where, "sets no node_id, but pod %s runs with %q, %s", current.pod.Name, before, consequence)
 	case id.value != "" && before != "":
-		r.fail(Settings, id.where, "node_id is %q, but pod %s runs with %q, %s", id.value, current.pod.Name, before, consequence)
+		r.fail("node-id-changed", Settings, id.where, "node_id is %q, but pod %s runs with %q, %s", id.value, current.pod.Name, before, consequence)
 	case id.value != "" && !member && !generatedID.MatchString(id.value):
-		r.fail(Settings, id.where, "node_id is %q, but pod %s runs with a generated ID, %s", id.value, current.pod.Name, consequence)
+		r.fail("node-id-changed", Settings, id.where, "node_id is %q, but pod %s runs with a generated ID, %s", id.value, current.pod.Name, consequence)
 	}
 }
 
@@ -85,7 +85,7 @@ func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Ru
 		return
 	}
 	if address.value == "" {
-		r.fail(Settings, address.where, "sets neither cluster_addr nor %s, which storage %q requires, so Vault would not start", clusterAddrVariable, raft)
+		r.fail("no-cluster-address", Settings, address.where, "sets neither cluster_addr nor %s, which storage %q requires, so Vault would not start", clusterAddrVariable, raft)
 		return
 	}
 	u, err := url.Parse(address.value)
@@ -107,7 +107,7 @@ func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Ru
 			err = errors.New("it leads to pod " + to.pods[0])
 		}
 		if err != nil && !errors.Is(err, errUnknown) {
-			r.fail(Settings, address.where, "cluster_addr is %q, but pod %s runs with %q, and the other pods could not reach the new address: %v", address.value, pod.Name, before, err)
+			r.fail("cluster-address-changed", Settings, address.where, "cluster_addr is %q, but pod %s runs with %q, and the other pods could not reach the new address: %v", address.value, pod.Name, before, err)
 			return
 		}
 		if current == live.current() {
@@ -120,6 +120,6 @@ func (s *Start) checkClusterAddress(r *Report, c Cluster, next stanzas, live *Ru
 	old, hadListener := listenerOn(live.runningListeners(), live.traits.Port)
 	if _, advertised := vaulthcl.SplitAddress(before); listenersKnown && found && l.ClusterPort != 0 && hadListener && known && advertised == old.ClusterPort &&
 		!slices.ContainsFunc(all, func(l vaulthcl.Listener) bool { return l.ClusterPort == port }) {
-		r.fail(Settings, l.File.Name, "the listener's cluster_address has port %d and cluster_addr has port %d, but the pods run with %d for both, so the other pods could not reach a restarted pod", l.ClusterPort, port, advertised)
+		r.fail("cluster-port-changed", Settings, l.File.Name, "the listener's cluster_address has port %d and cluster_addr has port %d, but the pods run with %d for both, so the other pods could not reach a restarted pod", l.ClusterPort, port, advertised)
 	}
 }

@@ -70,8 +70,9 @@ func (r *Report) warn(format string, args ...any) {
 	}
 }
 
-func (r *Report) fail(topic Topic, where, format string, args ...any) {
-	r.failFor(conformance.Cause{}, topic, where, format, args...)
+// fail records a defect whose cause is [conformance.Cause.Legacy]. A new cause requires failFor.
+func (r *Report) fail(cause string, topic Topic, where, format string, args ...any) {
+	r.failFor(conformance.Cause{ID: cause, Legacy: true}, topic, where, format, args...)
 }
 
 func (r *Report) failFor(cause conformance.Cause, topic Topic, where, format string, args ...any) {
@@ -116,13 +117,13 @@ func (s *Start) check(ctx context.Context, current running, now time.Time) Repor
 
 func checkRepeated(r *Report, next stanzas) {
 	for _, one := range next.Repeated {
-		r.fail(ConfigFiles, one.File.Name, "has more than one %s stanza, but Vault permits only one per file and would not start", one.Name)
+		r.fail("repeated-stanza/"+one.Name, ConfigFiles, one.File.Name, "has more than one %s stanza, but Vault permits only one per file and would not start", one.Name)
 	}
 }
 
 // failMissingFile reports a file that an object lacks, unless that object is already reported.
 func (r *Report) failMissingFile(topic Topic, source Object, file, user string) {
 	if !slices.ContainsFunc(r.Defects, func(d Defect) bool { return d.Topic == RequiredObjects && d.Where == source.String() }) {
-		r.fail(topic, source.String(), "does not provide the file %s, which %s requires", file, user)
+		r.fail("file-missing/"+file, topic, source.String(), "does not provide the file %s, which %s requires", file, user)
 	}
 }

@@ -33,7 +33,7 @@ func (s *Start) checkStorage(ctx context.Context, r *Report, next stanzas, curre
 	case next.incomplete != nil:
 		r.skip(Storage, "the storage", next.incomplete)
 	case !strings.HasPrefix(kind, "inmem"): // dev mode needs no stanza
-		r.fail(Storage, "Vault's configuration", "has no storage stanza, but the pods run on storage %q", kind)
+		r.fail("no-storage", Storage, "Vault's configuration", "has no storage stanza, but the pods run on storage %q", kind)
 	}
 }
 
@@ -71,7 +71,7 @@ func (s *Start) checkStanza(ctx context.Context, r *Report, storage vaulthcl.Blo
 	case incomplete != nil:
 		r.skip(Storage, "the storage", incomplete)
 	default:
-		r.fail(Storage, storage.File.Name, "configures storage %q, but the pods run on storage %q, so a restarted pod would not find Vault's data", storage.Type, kind)
+		r.fail("storage-changed", Storage, storage.File.Name, "configures storage %q, but the pods run on storage %q, so a restarted pod would not find Vault's data", storage.Type, kind)
 	}
 }
 
@@ -149,12 +149,12 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage vaulthcl.B
 	}
 	next := locate(s.Spec, s.Vault(), pod.Name, at)
 	if current.onlyCopy && (next.volume == emptyDir || next.volume == containerFiles) {
-		r.fail(Storage, where, "the storage path is %s on %s, and %s is the only pod, so a recreated pod would start without Vault's data", at, next.volume, pod.Name)
+		r.fail("storage-path-changed", Storage, where, "the storage path is %s on %s, and %s is the only pod, so a recreated pod would start without Vault's data", at, next.volume, pod.Name)
 		return
 	}
 	if before := current.dataPath(storage.Type); before != "" && override.Source.Name == "" {
 		if old := locate(pod.Spec, current.vault, pod.Name, before); old != next {
-			r.fail(Storage, where, "the storage path is %s on %s, but pod %s runs with %s on %s, so a restarted pod would not find Vault's data", at, next.volume, pod.Name, before, old.volume)
+			r.fail("storage-path-changed", Storage, where, "the storage path is %s on %s, but pod %s runs with %s on %s, so a restarted pod would not find Vault's data", at, next.volume, pod.Name, before, old.volume)
 		}
 		return
 	}
@@ -167,7 +167,7 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage vaulthcl.B
 		}
 	}
 	if strings.TrimSpace(found) == "no" {
-		r.fail(Storage, where, "the storage path is %s on %s, but pod %s has no Vault data there, so a restarted pod would not find it", at, next.volume, pod.Name)
+		r.fail("storage-path-changed", Storage, where, "the storage path is %s on %s, but pod %s has no Vault data there, so a restarted pod would not find it", at, next.volume, pod.Name)
 	}
 }
 

@@ -62,7 +62,7 @@ func (s *Start) checkStandbys(ctx context.Context, r *Report, live *Running, dev
 		checkAuditFiles(ctx, r, standby, devices)
 		for j, problem := range s.pluginProblemsOf(ctx, r, standby, plugins) {
 			if problem != "" && onActive != nil && onActive[j] == "" {
-				r.fail(Plugins, "pod "+standby.pod.Name, "could not start plugin %s after a failover, unlike the active pod: %s", plugins.plugins[j].name, problem)
+				r.fail("standby-lacks-plugin/"+plugins.plugins[j].name, Plugins, "pod "+standby.pod.Name, "could not start plugin %s after a failover, unlike the active pod: %s", plugins.plugins[j].name, problem)
 			}
 		}
 		compareWithActive(r, standby, active)
@@ -70,7 +70,7 @@ func (s *Start) checkStandbys(ctx context.Context, r *Report, live *Running, dev
 			if live.traits.MayHaveSpares() || now.Sub(standby.started()) < promotedWithin {
 				r.warn("pod %s is not a Raft voter, so it cannot become active until it is promoted", standby.pod.Name)
 			} else {
-				r.fail(Voters, "pod "+standby.pod.Name, "is not a Raft voter, so it cannot become active; find the reason with `vault operator raft autopilot state`")
+				r.fail("standby-not-voter", Voters, "pod "+standby.pod.Name, "is not a Raft voter, so it cannot become active; find the reason with `vault operator raft autopilot state`")
 			}
 		}
 	}
@@ -158,9 +158,9 @@ func checkAuditFiles(ctx context.Context, r *Report, standby *running, devices m
 	switch len(problems) {
 	case 0:
 	case len(devices):
-		r.fail(Audit, "pod "+standby.pod.Name, "could not become active, because Vault requires one working audit device: %s", strings.Join(problems, "; "))
+		r.fail("standby-has-no-audit-device", Audit, "pod "+standby.pod.Name, "could not become active, because Vault requires one working audit device: %s", strings.Join(problems, "; "))
 	default:
-		r.fail(Audit, "pod "+standby.pod.Name, "would lose audit records after a failover: %s", strings.Join(problems, "; "))
+		r.fail("standby-loses-audit-records", Audit, "pod "+standby.pod.Name, "would lose audit records after a failover: %s", strings.Join(problems, "; "))
 	}
 }
 
@@ -172,18 +172,18 @@ func compareWithActive(r *Report, standby, active *running) {
 	switch {
 	case ownErr != nil || otherErr != nil:
 	case own.LessThan(other):
-		r.fail(Version, name, "runs Vault %s, and must not take over from the active pod, which runs %s", standby.status.Version, active.status.Version)
+		r.fail("standby-version-differs", Version, name, "runs Vault %s, and must not take over from the active pod, which runs %s", standby.status.Version, active.status.Version)
 	case other.LessThan(own):
 		r.warn("%s runs Vault %s and the active pod runs %s, so the next failover upgrades Vault", name, standby.status.Version, active.status.Version)
 	default: // versions differ in what they report
 		if standby.status.Type != active.status.Type && (standby.status.Migration || active.status.Migration) {
 			r.warn("%s runs with seal %q and the active pod with %q, so the next failover continues a seal migration", name, standby.status.Type, active.status.Type)
 		} else if standby.status.Type != active.status.Type {
-			r.fail(Seal, name, "runs with seal %q, but the active pod runs with %q", standby.status.Type, active.status.Type)
+			r.fail("standby-seal-differs", Seal, name, "runs with seal %q, but the active pod runs with %q", standby.status.Type, active.status.Type)
 		}
 	}
 	if standby.status.StorageType != active.status.StorageType && standby.status.StorageType != "" && active.status.StorageType != "" {
-		r.fail(Storage, name, "runs on storage %q, but the active pod runs on %q", standby.status.StorageType, active.status.StorageType)
+		r.fail("standby-storage-differs", Storage, name, "runs on storage %q, but the active pod runs on %q", standby.status.StorageType, active.status.StorageType)
 	}
 	if standby.hasConfig() && active.hasConfig() {
 		if found := differences(active.sharedSettings(), standby.sharedSettings()); len(found) > 0 {

@@ -13,13 +13,13 @@ import (
 // lintFailures lists, by row, the checks with a static part that fail on the running Vault, without those that another
 // check blocks. TestChecksWithoutFaults verifies the lists.
 var lintFailures = map[string]string{
-	"chart-kms":            "ACT-03 ISO-03 ISO-04 ISO-05 ISO-06 ISO-07 ISO-09 TLS-05",
-	"chart-manual":         "ISO-03 ISO-04 ISO-05 ISO-06 ISO-07 ISO-09 OPS-19 TLS-05",
-	"chart-script-cronjob": "ISO-03 ISO-04 ISO-05 ISO-06 ISO-07 ISO-09 TLS-05",
-	"chart-tls":            "ISO-02 ISO-04 ISO-05 ISO-06 ISO-07 ISO-09 TLS-05 TLS-08",
-	"single-file":          "ISO-04 ISO-05 ISO-06 TLS-05",
-	"external":             "ISO-03 ISO-04 ISO-05 ISO-06 ISO-09 TLS-05",
-	"operator":             "ISO-03 ISO-04 ISO-05 ISO-06 ISO-07 ISO-09 TLS-08",
+	"chart-kms":            "ACT-03 ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 TLS-05",
+	"chart-manual":         "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 OPS-19 TLS-05",
+	"chart-script-cronjob": "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 TLS-05",
+	"chart-tls":            "ISO-02 ISO-04 ISO-05 ISO-07 ISO-09 TLS-05 TLS-08",
+	"single-file":          "ISO-04 ISO-05 TLS-05",
+	"external":             "ISO-03 ISO-04 ISO-05 ISO-09 TLS-05",
+	"operator":             "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 TLS-08",
 }
 
 // lint evaluates the manifests of the row's shape.
