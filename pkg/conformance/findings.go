@@ -111,6 +111,24 @@ func linkCauses(results []report.Check, chosen []string) {
 		l.finding.BlockedBy = first.check.ID
 		if !slices.ContainsFunc(l.check.Findings, func(f report.Finding) bool { return f.BlockedBy == "" }) {
 			l.check.BlockedBy = first.check.ID
+			redirect(results, l.check.ID, first.check.ID)
+		}
+	}
+}
+
+// redirect moves the consequences of a check that has become a consequence itself to the check that blocks it.
+func redirect(results []report.Check, from, to string) {
+	for i, c := range results {
+		if c.Status != report.Failed || c.ID == to {
+			continue
+		}
+		if c.BlockedBy == from {
+			results[i].BlockedBy = to
+		}
+		for j, f := range c.Findings {
+			if f.BlockedBy == from {
+				c.Findings[j].BlockedBy = to
+			}
 		}
 	}
 }

@@ -50,10 +50,11 @@ func TestOneCauseInTwoChecks(t *testing.T) {
 	results := []report.Check{
 		resultOfError("OWN-01", shared.Errorf("", "a")), resultOfError("OWN-02", shared.Errorf("", "b")),
 		resultOfError("OWN-03", shared.Errorf("Service s", "c")), resultOfError("OWN-04", errors.New("d")), resultOfError("OWN-05", errors.New("e")),
+		resultOfError("OWN-06", report.BlockedError{By: "OWN-02", Reason: "f"}),
 	}
 	advise(results, []Check{{ID: "OWN-01", Remediation: Remediation{Risk: RiskOutage, Problem: "headline", Impact: "impact", Fix: "Fix it."}}})
 	linkCauses(results, nil)
-	for i, want := range []string{"", "OWN-01", "", "", ""} {
+	for i, want := range []string{"", "OWN-01", "", "", "", "OWN-01"} {
 		if results[i].BlockedBy != want {
 			t.Errorf("%s is blocked by %q, want %q", results[i].ID, results[i].BlockedBy, want)
 		}

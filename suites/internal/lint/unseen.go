@@ -37,8 +37,8 @@ func (b *builder) addUnseen(start *nextstart.Start) {
 		if errors.Is(reason, nextstart.ErrNotInManifests) {
 			f.Cause, f.Advice.Problem = configAbsent, "Vault's configuration is in an object that the input lacks, so it was not seen"
 			f.Advice.Mend = "Pass the manifest of that object as another argument, decrypted if it is encrypted. Or accept this finding."
-		} else if name := configWriter(start); name != "" {
-			f.Advice.Problem = fmt.Sprintf("Vault's configuration is written at run time by init container %s, so it was not seen", name)
+		} else if i := slices.IndexFunc(start.Spec.InitContainers, func(c corev1.Container) bool { return strings.Contains(reason.Error(), "container "+c.Name+" ") }); i >= 0 {
+			f.Advice.Problem = fmt.Sprintf("Vault's configuration is written at run time by init container %s, so it was not seen", start.Spec.InitContainers[i].Name)
 		}
 		c.Status, c.Reason, c.Findings = report.Failed, reason.Error(), []report.Finding{f}
 	}
@@ -65,23 +65,6 @@ func hiddenConfig(start *nextstart.Start) error {
 		})
 	}
 	return known.Config().Incomplete
-}
-
-// configWriter returns the name of the first init container that can write to a directory from which Vault's command
-// loads its configuration.
-func configWriter(start *nextstart.Start) string {
-	vault := start.Vault()
-	command := strings.Join(slices.Concat(vault.Command, vault.Args), " ")
-	for _, c := range start.Spec.InitContainers {
-		for _, written := range c.VolumeMounts {
-			if !written.ReadOnly && slices.ContainsFunc(vault.VolumeMounts, func(m corev1.VolumeMount) bool {
-				return m.Name == written.Name && strings.Contains(command, "config="+strings.TrimSuffix(m.MountPath, "/"))
-			}) {
-				return c.Name
-			}
-		}
-	}
-	return ""
 }
 
 // notesOf describes what the input lacks, and how to supply it.
