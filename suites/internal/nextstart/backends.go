@@ -89,7 +89,7 @@ var sealBackends = map[string]backend{
 func (s *Start) providesHA(storage vaulthcl.Block) (provides, known bool) {
 	kind, known := storageBackends[storage.Type]
 	if !known || kind.ha != optionalHA {
-		return kind.ha == alwaysHA, known
+		return kind.ha != noHA, known
 	}
 	value := storage.Attributes["ha_enabled"]
 	if kind.haVariable != "" {
