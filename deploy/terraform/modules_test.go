@@ -153,37 +153,37 @@ func TestModulesByTheirOwnTests(t *testing.T) {
 func TestAWrongModuleIsCaught(t *testing.T) {
 	for name, wrongs := range map[string][]struct{ from, to, says string }{
 		Tenant: {
-			{`path "${local.kv}/data/*"`, `path "tenant-*/data/*"`, "it could reach another tenant's"},
-			{`path "${local.kv}/data/*"`, `path "secret/data/*"`, "it could reach another tenant's"},
+			{`path "${local.kv}/data/*"`, `path "tenant-*/data/*"`, "a path outside the tenant's secrets engines"},
+			{`path "${local.kv}/data/*"`, `path "secret/data/*"`, "a path outside the tenant's secrets engines"},
 			{`"lease_id" = ["${local.postgres}/creds/${local.role}/*"], "increment" = []`, `"lease_id" = [], "increment" = []`, "leases that are not its own"},
 			{`path "${local.transit}/decrypt/app"`, `path "${local.transit}/export/encryption-key/app"`, "export or delete its transit key"},
-			{`token_no_default_policy = true`, `token_no_default_policy = false`, "other policies than tenant-a-app"},
-			{`audience                                 = var.audience`, `audience = ""`, "asks for no audience"},
-			{`bound_service_account_namespaces = [local.namespace]`, `bound_service_account_namespaces = ["*"]`, "an account of the same name elsewhere"},
-			{`bound_service_account_names = [var.service_account]`, `bound_service_account_names = ["*"]`, "other pods could log in"},
-			{`token_period           = 0`, `token_period = 86400`, "live longer than token_max_ttl"},
-			{`token_reviewer_jwt_set = false`, `token_reviewer_jwt = "eyJhbGciOi"`, "A reviewer JWT is part of the configuration"},
+			{`token_no_default_policy = true`, `token_no_default_policy = false`, "policies other than tenant-a-app"},
+			{`audience                                 = var.audience`, `audience = ""`, "requires no audience"},
+			{`bound_service_account_namespaces = [local.namespace]`, `bound_service_account_namespaces = ["*"]`, "exactly one namespace"},
+			{`bound_service_account_names = [var.service_account]`, `bound_service_account_names = ["*"]`, "exactly one service account"},
+			{`token_period           = 0`, `token_period = 86400`, "outlive token_max_ttl"},
+			{`token_reviewer_jwt_set = false`, `token_reviewer_jwt = "eyJhbGciOi"`, "The configuration has a reviewer JWT"},
 			{`disable_local_ca_jwt = var.review == "client"`, `disable_local_ca_jwt = false`, "its own pod's token"},
 			{`  ignore_absent_fields = true
 
   # Set every field`, `  ignore_absent_fields = true
   disable_read = true
 
-  # Set every field`, "drift would not be seen"},
-			{`allowed_parameters = { "password" = [] }`, `allowed_parameters = { "*" = [] }`, "lead Vault to another server"},
-			{`tls_ca = var.database.ca == null ? "" : var.database.ca`, ``, "Vault would keep it"},
+  # Set every field`, "drift is not detected"},
+			{`allowed_parameters = { "password" = [] }`, `allowed_parameters = { "*" = [] }`, "redirect Vault to another server"},
+			{`tls_ca = var.database.ca == null ? "" : var.database.ca`, ``, "A removed CA is not cleared"},
 			{`condition     = trim(self.path, "/") == local.prefix`, `condition = self.path != ""`, "another_name"},
-			{`(state ${terraform_data.state.id})."`, `."`, "another state would take it for its own"},
-			{`sslmode=verify-full`, `sslmode=require`, "not verified in full"},
+			{`(state ${terraform_data.state.id})."`, `."`, "another state could adopt it"},
+			{`sslmode=verify-full`, `sslmode=require`, "not fully verified"},
 			{`VALID UNTIL '{{expiration}}'`, ``, "outlive its lease"},
-			{`SET ROLE`, `RESET ROLE`, "would not drop it when its lease ends"},
-			{`allowed_roles           = [local.role]`, `allowed_roles = ["*"]`, "other roles than the tenant's own"},
+			{`SET ROLE`, `RESET ROLE`, "PostgreSQL could not drop it"},
+			{`allowed_roles           = [local.role]`, `allowed_roles = ["*"]`, "roles other than the tenant's"},
 		},
 		Admin: {
-			{`type                   = "iam"`, `type = "gce"`, "A machine can log in"},
-			{`bound_service_accounts = sort(var.service_accounts)`, `bound_service_accounts = ["*"]`, "Other accounts than those listed"},
-			{`{ iam_alias = "unique_id" }`, `{ iam_alias = "unique_id", credentials = "{}" }`, "credentials would be in the state"},
-			{`token_explicit_max_ttl  = var.token_ttl`, `token_explicit_max_ttl = 0`, "renewed for ever"},
+			{`type                   = "iam"`, `type = "gce"`, "The role admits VMs"},
+			{`bound_service_accounts = sort(var.service_accounts)`, `bound_service_accounts = ["*"]`, "accounts other than the listed ones"},
+			{`{ iam_alias = "unique_id" }`, `{ iam_alias = "unique_id", credentials = "{}" }`, "the state could contain credentials"},
+			{`token_explicit_max_ttl  = var.token_ttl`, `token_explicit_max_ttl = 0`, "renewed indefinitely"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

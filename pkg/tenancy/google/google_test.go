@@ -48,7 +48,7 @@ func TestJudgeDetectsWrongLogins(t *testing.T) {
 	good := func() Trial {
 		return Trial{Version: "v", Logins: []Login{
 			{What: "an admin", Verdict: admit, Status: http.StatusOK, Policies: []string{"admin"}},
-			{What: "somebody", Verdict: refuse, Status: http.StatusBadRequest, Reason: "no"},
+			{What: "an outsider", Verdict: refuse, Status: http.StatusBadRequest, Reason: "no"},
 			{What: "an admin for nobody", Verdict: show, Status: http.StatusOK, Policies: []string{"admin"}},
 		}}
 	}
