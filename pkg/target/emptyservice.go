@@ -69,15 +69,14 @@ func whyUnlabeled(pods []corev1.Pod, label string, configuration settings) strin
 			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue && !c.LastTransitionTime.IsZero() && time.Since(c.LastTransitionTime.Time) > labelDelay
 		})
 	}
-	registers := len(configuration.ServiceRegistration.OfType("kubernetes")) > 0
 	switch {
 	case len(pods) == 0, slices.ContainsFunc(pods, func(p corev1.Pod) bool { return p.Labels[label] != "" }):
 		return ""
-	case !registers && len(configuration.Storage) > 0 && len(configuration.problems) == 0:
+	case configuration.lacksRegistration():
 		return `Vault's configuration has no service_registration "kubernetes" stanza to set it`
 	case !slices.ContainsFunc(pods, settled):
 		return ""
-	case registers:
+	case configuration.registers():
 		return "service registration has labeled no pod, for which it needs the RBAC permissions to get and patch pods"
 	}
 	return "no pod has that label"

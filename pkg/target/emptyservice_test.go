@@ -53,6 +53,9 @@ func TestServiceWithoutEndpointsIsNotUsed(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
+		if want := c.config == storage; found.NoRegistration != want {
+			t.Errorf("%s: got NoRegistration %t, want %t", name, found.NoRegistration, want)
+		}
 		replaced := c.want != ""
 		if want := "http://" + cmp.Or(c.want, "vault-active") + ".vault.svc:8200"; found.Address() != want || found.activeRoute == replaced || (found.EmptyService != nil) != replaced {
 			t.Errorf("%s: got the address %s and the empty Service %v, want %s", name, found.Address(), found.EmptyService, want)

@@ -47,6 +47,14 @@ func (t *Target) settingsOf(ctx context.Context, spec corev1.PodSpec) settings {
 	return s
 }
 
+// registers reports whether Vault labels its own pod.
+func (s settings) registers() bool { return len(s.ServiceRegistration.OfType("kubernetes")) > 0 }
+
+// lacksRegistration is the opposite of registers, except that it is false if the configuration was not read completely.
+func (s settings) lacksRegistration() bool {
+	return !s.registers() && len(s.Storage) > 0 && len(s.problems) == 0
+}
+
 // templatedStorage returns the storage blocks in the templates that can be read. Without them, a trait is unknown.
 func (t *Target) templatedStorage(ctx context.Context, spec corev1.PodSpec) vaulthcl.Blocks {
 	var s settings

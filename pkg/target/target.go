@@ -125,6 +125,8 @@ type Target struct {
 	HeadlessService string
 	// EmptyService is set if ActiveService selects all pods because the Service for the active pod has no endpoints.
 	EmptyService *EmptyService
+	// NoRegistration is true if Vault's configuration was read and has no service_registration "kubernetes" stanza.
+	NoRegistration bool
 	// ClientServices are the Services that select Vault pods, except the headless one.
 	ClientServices []string
 	// Ingress lists the public host names and addresses from the target file. Package ingress discovers others.
@@ -246,6 +248,7 @@ func (t *Target) look(ctx context.Context, file File, opts Options) error {
 	if err := t.findScheme(ctx, file.TLS, spec, portsOf(file.Port, configuration, spec, t.Container)); err != nil {
 		return err
 	}
+	t.NoRegistration = configuration.lacksRegistration()
 	if err := t.avoidEmptyService(ctx, services, set, configuration); err != nil {
 		return err
 	}

@@ -55,6 +55,10 @@ var act08 = conformance.Check{
 }
 
 var _ = conformance.Assert(act08, conformance.Chaos, func(ctx ginkgo.SpecContext, _ Gomega, r *conformance.Case) error {
+	if err := usesAPIServer(r); err != nil {
+		return err
+	}
+
 	r.By("killing the active Vault while the pods cannot reach the API server")
 	o := &apiOut{r: r}
 	res, err := trial.Run(ctx, r, 1, trial.Plan{Make: o.start, Hold: o.hold})
@@ -84,6 +88,15 @@ var _ = conformance.Assert(act08, conformance.Chaos, func(ctx ginkgo.SpecContext
 		return expectAll(ctx, r, res, activateStandby(o.back, budget), acceptDirectWrite(o), correctLabels(o.back), endOutage())
 	}))
 })
+
+// usesAPIServer makes the check not applicable if nothing labels the pods. They then send no request during a takeover,
+// so the partition would have no effect and no witness.
+func usesAPIServer(r *conformance.Case) error {
+	if r.Target.NoRegistration && !r.Traits.ActiveRoute && !r.Traits.Fence {
+		return r.NotApplicable(`Vault has no service_registration "kubernetes" stanza, so a takeover does not depend on the API server`)
+	}
+	return nil
+}
 
 // apiOut partitions only the Vault pods from the API server while the active Vault is killed.
 type apiOut struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
@@ -96,6 +97,24 @@ func TestPartitionIsUndoneIfNoPodWasKilled(t *testing.T) {
 	for range 2 { // the second call does nothing
 		if err := o.end(t.Context()); err != nil || !slices.Equal(did, []string{"witness", "undo", "report"}) {
 			t.Errorf("got the calls %v (%v)", did, err)
+		}
+	}
+}
+
+func TestAPIServerOutageAppliesOnlyIfPodsAreLabeled(t *testing.T) {
+	for name, c := range map[string]struct {
+		noRegistration bool
+		traits         target.Traits
+		applies        bool
+	}{
+		"service registration":       {false, target.Traits{}, true},
+		"a sidecar labels the pods":  {true, target.Traits{ActiveRoute: true}, true},
+		"a sidecar corrects a label": {true, target.Traits{Fence: true}, true},
+		"nothing labels the pods":    {true, target.Traits{}, false},
+	} {
+		err := usesAPIServer(&conformance.Case{Target: &target.Target{NoRegistration: c.noRegistration}, Traits: c.traits})
+		if (err == nil) != c.applies || conformance.IsFailure(err) {
+			t.Errorf("%s: got %v, want applies=%t and no failure", name, err, c.applies)
 		}
 	}
 }
