@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/machine"
 	"github.com/vaultproof/vaultproof/bootstrap/snapshot"
@@ -26,10 +27,16 @@ func TestSnapshots(t *testing.T) {
 	for _, p := range r.pods {
 		p.await("ready", settle, ready)
 	}
-	took := func(s status.Status) bool { return s.Snapshot != nil && s.Snapshot.Name != "" }
-	first := r.active()
-	s := first.await("having taken a snapshot", settle, took)
-	if s.Snapshot.LastError != "" || s.Snapshot.SizeBytes == 0 || s.Snapshot.Next.Before(s.Snapshot.At) || s.TokenTTLSeconds["snapshot"] <= 0 {
+	// Raft refuses a snapshot while a peer joins, so only those after the join count.
+	tookAfter := func(since time.Time) func(status.Status) bool {
+		return func(s status.Status) bool {
+			return s.Snapshot != nil && s.Snapshot.At.After(since) && s.Snapshot.LastError == ""
+		}
+	}
+	first, joined := r.active(), time.Now()
+	s := first.await("having taken a snapshot", settle, tookAfter(joined))
+	// The next one is due a second after this one began, which on a busy machine is before it got its name.
+	if s.Snapshot.SizeBytes == 0 || s.Snapshot.Next.IsZero() || s.TokenTTLSeconds["snapshot"] <= 0 {
 		t.Errorf("snapshot %+v, tokens %v", s.Snapshot, s.TokenTTLSeconds)
 	}
 	if got := len(r.versions()); got != 11 {
@@ -37,7 +44,7 @@ func TestSnapshots(t *testing.T) {
 	}
 	must(t, first.Client(r.secret(r.Ring.Root())).Sys().StepDown())
 	first.await("standby without tokens", settle, func(s status.Status) bool { return s.Role == "standby" && len(s.TokenTTLSeconds) == 0 })
-	r.active().await("having taken a snapshot", settle, took)
+	r.active().await("having taken another snapshot", settle, tookAfter(time.Now()))
 	for _, p := range r.pods {
 		must(t, p.stop())
 	}
