@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/catchup"
 	"github.com/vaultproof/vaultproof/bootstrap/connect"
 	"github.com/vaultproof/vaultproof/bootstrap/fence"
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/hosts"
 	"github.com/vaultproof/vaultproof/bootstrap/keys"
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
 	"github.com/vaultproof/vaultproof/bootstrap/podtls"
@@ -38,6 +41,7 @@ type parts struct {
 	// registrar serves Vault's service registration. It is nil if Vault uses the API server directly.
 	registrar *registrar.Server
 	taker     *snapshot.Taker // nil if no snapshots are taken
+	hosts     *hosts.Updater  // nil if peers are found only through DNS
 	close     func()
 }
 
@@ -94,6 +98,7 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		p.sidecar.Self, p.sidecar.HoldFile = &ownPod{client: client, name: c.pod}, filepath.Join(os.TempDir(), "hold")
 		p.sidecar.Namespace, p.sidecar.Provisioner.Namespace = client.Namespace(), client.Namespace()
 		p.sidecar.Holder = keys.Holder(c.pod, client.Namespace(), client.Cluster())
+		p.hosts = c.hostsUpdater(client, log)
 		err = c.labels(&p, client, fence.Options{Pod: c.pod, Pods: podNames(c.pod, peers), Kube: client, Self: own,
 			Peers: fence.Askers(peers), Board: board, Log: log})
 	case c.registrar != "":
@@ -107,6 +112,21 @@ func (c *config) connect(ctx context.Context, board *status.Board, used func(), 
 		return parts{}, err
 	}
 	return p, nil
+}
+
+// hostsUpdater returns nil without --hosts-file.
+func (c *config) hostsUpdater(client *kube.Client, log *slog.Logger) *hosts.Updater {
+	if c.hostsFile == "" {
+		return nil
+	}
+	u := &hosts.Updater{Path: c.hostsFile, Pod: c.pod, Peers: map[string]string{}, Address: client.Address, Log: log}
+	for _, address := range connect.List(c.peers) {
+		peer, _ := url.Parse(address) // checked by Peers
+		if pod, _, _ := strings.Cut(peer.Hostname(), "."); pod != c.pod {
+			u.Peers[pod] = peer.Hostname()
+		}
+	}
+	return u
 }
 
 // labels creates the fence and the registrar, as configured. With fencing disabled, the fence labels only this pod.

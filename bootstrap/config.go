@@ -25,7 +25,7 @@ type config struct {
 	handoverPeriod            time.Duration
 	shedAfter                 time.Duration
 	auditFiles, policyDir     string
-	handoverDone              string
+	handoverDone, hostsFile   string
 	storageDir, kubeTokenFile string
 	fence, keepRoot           bool
 	registrar                 string
@@ -56,6 +56,7 @@ func parse(args []string, env func(string) (string, bool)) (config, error) {
 	fs.StringVar(&c.handoverDone, "handover-done", handover.DefaultDone, "file that signals to Vault's preStop hook that the leadership handover is complete; must be on a volume that both containers mount")
 	fs.StringVar(&c.storageDir, "storage-dir", "", "directory on Vault's data volume for two marker files; if set, a Vault whose keys were lost before its first unseal is wiped and initialized again")
 	fs.StringVar(&c.kubeTokenFile, "kube-token-file", kube.DefaultTokenFile, "file with the Kubernetes API token, in the same directory as ca.crt and namespace; without it, the sidecar ignores hold annotations and does not correct labels")
+	fs.StringVar(&c.hostsFile, "hosts-file", "", "hosts file that both containers mount, in which the sidecar lists the addresses of restarted peers until DNS caches have expired; empty disables this")
 	fs.BoolVar(&c.fence, "fence", true, "correct the vault-active label of all Vault pods while this pod is active")
 	fs.StringVar(&c.registrar, "registrar-listen", "", "loopback address on which to serve Vault's service registration in place of the API server; leave empty if Vault labels its own pod")
 	fs.StringVar(&c.access.Dir, "registrar-access", "/run/registrar", "directory that the Vault container mounts in place of a service account; the sidecar writes the files that Vault needs to trust the registrar there")

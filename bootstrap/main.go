@@ -4,6 +4,7 @@
 //
 // Subcommands:
 //
+//   - copy-hosts is the init container, which copies /etc/hosts to a file that the sidecar can write.
 //   - handover is the preStop hook, which makes an active Vault transfer leadership before it stops.
 //   - break-glass generates a root token from the unseal keys.
 //   - restore restores a snapshot into an empty cluster.
@@ -28,6 +29,7 @@ import (
 	"github.com/vaultproof/vaultproof/bootstrap/breakglass"
 	"github.com/vaultproof/vaultproof/bootstrap/handover"
 	"github.com/vaultproof/vaultproof/bootstrap/internal/drill"
+	"github.com/vaultproof/vaultproof/bootstrap/internal/hosts"
 	"github.com/vaultproof/vaultproof/bootstrap/restore"
 	"github.com/vaultproof/vaultproof/bootstrap/sidecar"
 	"github.com/vaultproof/vaultproof/bootstrap/status"
@@ -61,6 +63,11 @@ func main() {
 // dispatch runs the subcommand that the arguments begin with, or the sidecar.
 func dispatch(ctx context.Context, args []string) error {
 	switch subcommand(args) {
+	case "copy-hosts":
+		if len(args) != 2 {
+			return errors.New("usage: bootstrap copy-hosts FILE")
+		}
+		return hosts.Copy("/etc/hosts", args[1])
 	case "handover":
 		log := handover.PodLog()
 		defer log.Close()

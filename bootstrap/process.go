@@ -68,6 +68,9 @@ func (p *process) startBackground(ctx, serving context.Context, end context.Canc
 	if p.fence != nil {
 		wg.Go(func() { p.fence.Run(serving) })
 	}
+	if p.hosts != nil {
+		wg.Go(func() { p.hosts.Run(serving) })
+	}
 	if p.taker != nil {
 		wg.Go(func() { p.taker.Run(ctx) })
 	}

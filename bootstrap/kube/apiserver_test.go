@@ -120,6 +120,8 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(w, apierrors.NewUnauthorized("Unauthorized"))
 	case !ours || pod == nil:
 		fail(w, apierrors.NewNotFound(podResource, name))
+	case r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata"):
+		send(w, http.StatusOK, metav1.PartialObjectMetadata{ObjectMeta: pod.ObjectMeta})
 	case r.Method == http.MethodGet:
 		send(w, http.StatusOK, pod)
 	case r.Method == http.MethodPatch:

@@ -116,6 +116,7 @@ type call struct {
 	method, pod string
 	contentType string
 	body        any
+	status      bool   // the response must include the status
 	doing       string // for errors: what was being done
 }
 
@@ -172,7 +173,7 @@ func (c *Client) request(ctx context.Context, what call) (*http.Request, error) 
 		return nil, fmt.Errorf("building the request: %w", err)
 	}
 	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	req.Header.Set("Accept", accept(what.method))
+	req.Header.Set("Accept", what.accept())
 	req.Header.Set("User-Agent", "vaultproof-bootstrap")
 	if what.contentType != "" {
 		req.Header.Set("Content-Type", what.contentType)
@@ -181,8 +182,8 @@ func (c *Client) request(ctx context.Context, what call) (*http.Request, error) 
 }
 
 // accept requests only metadata where possible, because spec and status are large. Errors arrive as plain JSON.
-func accept(method string) string {
-	if method == http.MethodDelete {
+func (c call) accept() string {
+	if c.method == http.MethodDelete || c.status {
 		return "application/json"
 	}
 	return "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json"

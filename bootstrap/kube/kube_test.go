@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,6 +28,16 @@ func TestPod(t *testing.T) {
 	}
 	if _, err := s.client().Pod(t.Context(), "vault-9"); !errors.Is(err, ErrNotFound) || !strings.Contains(err.Error(), "vault-9") {
 		t.Errorf("error %v; want ErrNotFound that names the pod", err)
+	}
+}
+
+func TestAddress(t *testing.T) {
+	s := newAPIServer(t, "vault-0", "vault-1")
+	s.pods["vault-0"].Status.PodIP = "10.0.0.7"
+	for pod, want := range map[string]netip.Addr{"vault-0": netip.MustParseAddr("10.0.0.7"), "vault-1": {}} {
+		if got, err := s.client().Address(t.Context(), pod); err != nil || got != want {
+			t.Errorf("%s has the address %v (%v), want %v", pod, got, err, want)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -41,6 +42,17 @@ func (c *Client) Pod(ctx context.Context, name string) (Pod, error) {
 		return Pod{}, fmt.Errorf("reading pod %s: %w: the response describes %q, resource version %q", name, ErrUnavailable, m.Name, m.ResourceVersion)
 	}
 	return Pod{Name: m.Name, UID: m.UID, ResourceVersion: m.ResourceVersion, Labels: m.Labels, Annotations: m.Annotations}, nil
+}
+
+// Address returns a pod's IP address, or the zero value if it has none yet.
+func (c *Client) Address(ctx context.Context, name string) (netip.Addr, error) {
+	var pod struct {
+		Status struct {
+			PodIP netip.Addr `json:"podIP"`
+		} `json:"status"`
+	}
+	err := c.do(ctx, call{method: http.MethodGet, pod: name, status: true, doing: "reading the address of pod " + name}, &pod)
+	return pod.Status.PodIP, err
 }
 
 // patchOp is one operation of a JSON patch (RFC 6902).

@@ -4,8 +4,9 @@ metadata:
   name: vault-service-registration
 rules:
   # The sidecar publishes Vault's service registration as pod labels (get, patch), corrects stale
-  # labels on other Vault pods, reads the hold annotation, and deletes its own pod when a Vault that
-  # was never unsealed must be reinitialized. resourceNames limits this to the Vault pods.
+  # labels on other Vault pods, reads their addresses and the hold annotation, and deletes its own
+  # pod when a Vault that was never unsealed must be reinitialized. resourceNames limits this to the
+  # Vault pods.
   - apiGroups: [""]
     resources: ["pods"]
     resourceNames: ["vault-0", "vault-1", "vault-2"]

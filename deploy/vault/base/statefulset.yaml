@@ -82,6 +82,30 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      initContainers:
+        # DNS caches keep the old address of a restarted peer for up to 30 s, so the sidecar lists
+        # new addresses in /etc/hosts. It can write only a copy of the kubelet's file.
+        - name: copy-hosts
+          image: vaultproof/bootstrap:v0.4.0
+          imagePullPolicy: IfNotPresent
+          args: ["copy-hosts", "/run/hosts/hosts"]
+          resources:
+            requests:
+              cpu: 100m
+              memory: 32Mi
+            limits:
+              memory: 128Mi
+          securityContext: &restricted
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            runAsNonRoot: true
+            capabilities:
+              drop: ["ALL"]
+            seccompProfile:
+              type: RuntimeDefault
+          volumeMounts:
+            - name: hosts
+              mountPath: /run/hosts
       containers:
         - name: vault
           image: hashicorp/vault:1.21.4
@@ -277,14 +301,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 18
-          securityContext: &restricted
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            runAsNonRoot: true
-            capabilities:
-              drop: ["ALL"]
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: *restricted
           volumeMounts:
             - name: data
               mountPath: /vault/data
@@ -300,6 +317,10 @@ spec:
               mountPath: /tmp
             - name: handover
               mountPath: /run/handover
+            - name: hosts
+              mountPath: /etc/hosts
+              subPath: hosts
+              readOnly: true
             - name: registrar-access
               mountPath: /var/run/secrets/kubernetes.io/serviceaccount
               readOnly: true
@@ -315,6 +336,8 @@ spec:
             # An empty Vault is never initialized while one of these peers has data.
             - name: PEERS
               value: https://vault-0.vault-internal:8200,https://vault-1.vault-internal:8200,https://vault-2.vault-internal:8200
+            - name: HOSTS_FILE
+              value: /etc/hosts
             - name: LISTEN
               value: ":8210"
             - name: TLS_CERT
@@ -443,6 +466,9 @@ spec:
               mountPath: /tmp
             - name: handover
               mountPath: /run/handover
+            - name: hosts
+              mountPath: /etc/hosts
+              subPath: hosts
             - name: registrar-access
               mountPath: /run/registrar
             # Mount only this directory, because the sidecar must not access Vault's data. The
@@ -485,6 +511,10 @@ spec:
           emptyDir:
             medium: Memory
             sizeLimit: 16Mi
+        - name: hosts
+          emptyDir:
+            medium: Memory
+            sizeLimit: 1Mi
         # The two preStop hooks synchronize through three empty files here.
         - name: handover
           emptyDir:

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -104,6 +105,11 @@ func (m *Pod) isolateContainer(next *nextstart.Start, original corev1.Container,
 	}
 	c.LivenessProbe, c.ReadinessProbe, c.StartupProbe, c.Lifecycle, c.Ports = nil, nil, nil, nil, nil
 	isolation.RequestLittle(c)
+	// The copy of a volume is an empty directory, which cannot replace this file.
+	if i := slices.IndexFunc(c.VolumeMounts, func(v corev1.VolumeMount) bool { return path.Clean(v.MountPath) == "/etc/hosts" }); i >= 0 {
+		c.VolumeMounts = slices.Delete(c.VolumeMounts, i, i+1)
+		m.replace("container %s: the kubelet's /etc/hosts", c.Name)
+	}
 	c.EnvFrom, c.Env, c.VolumeDevices = nil, nil, nil
 	var removed []string
 	for _, v := range next.Variables(original) {

@@ -222,7 +222,7 @@ func TestTestPodOfTheHardenedStack(t *testing.T) {
 	if ca, _ := fileIn(made, made.Spec.Containers[0], "/vault/tls/ca.crt"); ca != string(made.CA) || !made.sameConfig {
 		t.Errorf("the CA is %q, and sameConfig is %t", ca, made.sameConfig)
 	}
-	wantReplaced(t, made, "removed retry_join, service_registration", "container bootstrap: not started")
+	wantReplaced(t, made, "removed retry_join, service_registration", "container bootstrap: not started", "container vault: the kubelet's /etc/hosts")
 }
 
 func TestRejectedConfig(t *testing.T) {

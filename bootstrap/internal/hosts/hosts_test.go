@@ -1,0 +1,86 @@
+package hosts
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const kubeletFile = "# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n10.0.0.1\tvault-0.vault-internal.vault.svc.example\tvault-0\n"
+
+// peer is the pod vault-1, as the API server reports it.
+type peer struct {
+	mu  sync.Mutex
+	ip  netip.Addr
+	err error
+}
+
+func (p *peer) set(ip string, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ip, _ = netip.ParseAddr(ip)
+	p.err = err
+}
+
+func (p *peer) address(context.Context, string) (netip.Addr, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.ip, p.err
+}
+
+func TestNewAddressesOverrideDNSForAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kubelet, path := filepath.Join(t.TempDir(), "kubelet"), filepath.Join(t.TempDir(), "hosts")
+		if err := errors.Join(os.WriteFile(kubelet, []byte(kubeletFile), 0o444), Copy(kubelet, path)); err != nil {
+			t.Fatal(err)
+		}
+		var p peer
+		u := Updater{Path: path, Pod: "vault-0", Peers: map[string]string{"vault-1": "vault-1.vault-internal"}, Address: p.address, Log: slog.Default()}
+		go u.Run(t.Context())
+		synctest.Wait()
+		const names = "\tvault-1.vault-internal vault-1.vault-internal.vault.svc.example"
+		for _, step := range []struct {
+			what, ip string
+			err      error
+			after    time.Duration
+			want     string
+		}{
+			{"the peer gets an address", "10.0.100.200", nil, pollStarting, "10.0.100.200" + names},
+			{"the peer gets a shorter one", "10.0.1.2", nil, pollEvery, "10.0.1.2" + names},
+			{"the API server fails", "", errors.New("timeout"), pollEvery, "10.0.1.2" + names},
+			{"the API server fails for a minute", "", errors.New("timeout"), overrideFor, ""},
+			{"the address is unchanged", "10.0.1.2", nil, pollEvery, ""},
+			{"the peer restarts", "10.0.1.3", nil, pollEvery, "10.0.1.3" + names},
+			{"the peer's replacement is pending", "", nil, pollEvery, ""},
+		} {
+			p.set(step.ip, step.err)
+			time.Sleep(step.after)
+			synctest.Wait()
+			content, err := os.ReadFile(path)
+			if want := kubeletFile + marker + step.want; err != nil || strings.TrimSpace(string(content)) != strings.TrimSpace(want) {
+				t.Fatalf("%s: the file contains\n%s\nwant\n%s\nerror: %v", step.what, content, want, err)
+			}
+		}
+	})
+}
+
+func TestMissingFileIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		(&Updater{Path: filepath.Join(t.TempDir(), "missing"), Log: slog.New(slog.NewTextHandler(&log, nil))}).Run(ctx)
+		if got := strings.Count(log.String(), "only through DNS"); got != 1 {
+			t.Errorf("logged %d warnings, want 1:\n%s", got, &log)
+		}
+	})
+}
