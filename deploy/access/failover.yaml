@@ -38,6 +38,23 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: vaultproof-failover
+  namespace: vaultproof-system
+rules:
+  # Measure how long the cluster takes to apply a change of a Service.
+  - {apiGroups: [""], resources: [services], verbs: [create, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: vaultproof-failover
+  namespace: vaultproof-system
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: vaultproof-failover}
+subjects: [{kind: ServiceAccount, name: vaultproof, namespace: vaultproof-system}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: vaultproof-failover
   namespace: vault
 rules:
   - {apiGroups: [""], resources: [pods], verbs: [create, patch]}

@@ -15,8 +15,8 @@ import (
 // successful one through the active Service.
 //
 // The built-in budgets, in [Check].Budget, assume the hardened stack: Raft with performance_multiplier = 1, and the
-// sidecar that corrects labels. A run extends them for a Vault that has neither, and its report states by how much and
-// why. A budget from a budgets file is never extended.
+// sidecar that corrects labels. A run extends them for a Vault that has neither and for a cluster with slow routing, and
+// its report states by how much and why. A budget from a budgets file is never extended.
 type Budget struct {
 	// P95 limits the 95th percentile of the trials, which is the longest one if there are fewer than twenty.
 	P95 time.Duration
@@ -33,6 +33,9 @@ type Budget struct {
 	Unsure time.Duration
 	// Unseal means that P95 includes unsealing restarted pods, so it is extended if the unsealer runs on a schedule.
 	Unseal bool
+	// BeforeRouting means that P95 ends with an election, a label or an EndpointSlice. Other budgets with Election end
+	// when clients are served, so they are extended on a cluster that is slow to apply a change of a Service.
+	BeforeRouting bool
 }
 
 // Budgets maps check IDs to their budgets.

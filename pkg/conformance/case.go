@@ -52,6 +52,9 @@ type Case struct {
 	// Unsure is the margin above Budget in which an outage is inconclusive instead of a failure. It is 0 unless the
 	// target's election time is unknown.
 	Unsure time.Duration
+	// RoutingDelay is how much longer than usual this cluster takes to apply a change of a Service. A fault that must
+	// outlast the failover has to be held that much longer.
+	RoutingDelay time.Duration
 	// Proofs is a directory with stored test results for sidecar builds. It is empty if none is configured.
 	Proofs string
 	// ID identifies the run, and is a label on every object that the run creates. Dir is the run's directory.

@@ -97,7 +97,7 @@ func (s *session) newCase(check Check, later func(func(context.Context) error)) 
 		Traits: s.traits, audit: s.target != nil && s.target.ReadsOnly(),
 		Budget: s.budgets[check.ID].P95, Usual: s.budgets[check.ID].Median, Unsure: s.budgets[check.ID].Unsure, ID: s.runID, Dir: s.dir, session: s, later: later, steps: s.steps[check.ID],
 		CustodySwitch: s.opts.CustodySwitch, Power: s.opts.Power, Tenants: s.opts.Tenants,
-		Proofs:      s.opts.Proofs,
+		Proofs: s.opts.Proofs, RoutingDelay: s.routing,
 		ProberImage: probe.ChooseImage(s.proberImage(), nil), Registry: s.opts.Registry,
 		Rand:         rand.New(rand.NewPCG(uint64(s.seed), h.Sum64())),
 		measurements: map[string]float64{},

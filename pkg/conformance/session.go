@@ -39,6 +39,7 @@ type session struct {
 	accepted           []report.Acceptance
 	signer             dsse.Signer // signs the evidence; nil if it is unsigned
 	budgets, promised  Budgets
+	routing            time.Duration  // see Case.RoutingDelay
 	ownBudgets         Budgets        // from the budgets file
 	longer             []string       // the budgets from the file that exceed the built-in ones
 	baseline           *report.Report // nil without a baseline

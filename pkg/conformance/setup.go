@@ -87,6 +87,9 @@ func (s *session) setUp(ctx context.Context) error {
 	if err := s.prepareProber(ctx); err != nil {
 		return err
 	}
+	if err := s.allowForRouting(ctx); err != nil {
+		return err
+	}
 	if s.extended() {
 		s.target.TrustTemplates()
 	}

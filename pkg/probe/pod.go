@@ -74,6 +74,10 @@ func placement(ctx context.Context, client kubernetes.Interface, opts Options) (
 
 func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 	yes, no := true, false
+	args := opts.args
+	if args == nil {
+		args = []string{"run"}
+	}
 	grace, life := int64(1), int64(podDeadline/time.Second)
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
@@ -100,7 +104,7 @@ func podManifest(opts Options, selector map[string]string) *corev1.Pod {
 			Containers: []corev1.Container{{
 				Name: container, Image: opts.Image, ImagePullPolicy: corev1.PullIfNotPresent,
 				// Only the subcommand is set, so the name of the image's entry point does not matter.
-				Args: []string{"run"},
+				Args: args,
 				Env:  []corev1.EnvVar{{Name: "GOMAXPROCS", Value: strconv.Itoa(processors(opts.Rate))}},
 				Resources: corev1.ResourceRequirements{
 					// More than the prober uses, because waiting for CPU would be measured as Vault latency.

@@ -132,6 +132,7 @@ type Options struct {
 	oneKeyIn    uint32
 
 	cluster *rest.Config // set by forCluster
+	args    []string     // of the prober, in place of "run"
 }
 
 // forCluster chooses the image for a cluster.

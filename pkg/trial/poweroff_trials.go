@@ -59,7 +59,7 @@ func Blackouts(ctx context.Context, r *conformance.Case) ([]Blackout, error) {
 				if HasTraits(r.Traits) && (!r.Traits.Fence || !r.Traits.ActiveRoute) {
 					return FlowUntilBypassed(ctx, r, hit, hit.At.Add(unfencedPowerOffDuration))
 				}
-				return FlowUntilBypassed(ctx, r, hit, hit.At.Add(powerOffDuration))
+				return FlowUntilBypassed(ctx, r, hit, hit.At.Add(powerOffDuration+r.RoutingDelay))
 			},
 			Outage: r.BudgetOf(powerOffCheck),
 		}, func(res Result) error {

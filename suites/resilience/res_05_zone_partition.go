@@ -70,7 +70,7 @@ var _ = conformance.Assert(res05, conformance.Chaos, func(ctx ginkgo.SpecContext
 				return nil // failOverToStandby reports it
 			}
 			r.By("writing directly to the partitioned pod %s", hit.Active)
-			for end := time.Now().Add(afterElection); err == nil && time.Now().Before(end); {
+			for end := time.Now().Add(afterElection + r.RoutingDelay); err == nil && time.Now().Before(end); {
 				key := fmt.Sprintf("cut-off/%d-%d", hit.Trial, time.Now().UnixMilli())
 				directWrites = append(directWrites, tryWrite(ctx, r, hit.Active, key, refusalTimeout)...)
 				err = r.Traffic.Flow(ctx, 500*time.Millisecond)

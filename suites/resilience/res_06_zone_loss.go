@@ -97,7 +97,7 @@ func watchSurvivors(ctx context.Context, r *conformance.Case, hit trial.ActiveFa
 		return nil, nil // failOverToStandby reports it
 	}
 	var samples []zoneSample
-	for end := time.Now().Add(zoneAfter); time.Now().Before(end); {
+	for end := time.Now().Add(zoneAfter + r.RoutingDelay); time.Now().Before(end); {
 		if err := r.Traffic.Flow(ctx, zonePollInterval); err != nil {
 			return samples, r.ObservationError(err)
 		}

@@ -57,10 +57,10 @@ var _ = conformance.Assert(res11, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.By("freezing the active Vault under load, and resuming it")
 	return runOnceWithinBudget(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: freezeDuration(trial.TraitsOf(ctx, r)) + stopMargin}, nil
+			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: freezeDuration(trial.TraitsOf(ctx, r)) + r.RoutingDelay + stopMargin}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(freezeDuration(trial.TraitsOf(ctx, r))))
+			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(freezeDuration(trial.TraitsOf(ctx, r))+r.RoutingDelay))
 		},
 		Outage: r.Budget,
 	}, func(g Gomega, res trial.Result) {

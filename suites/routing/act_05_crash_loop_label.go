@@ -34,7 +34,7 @@ var act05 = conformance.Check{
 	Duration:        18 * time.Second,
 	// Measured from the first SIGKILL until the label is off the crash-looping pod and the Service routes only
 	// to the new active pod. That takes the same election as in RES-02, where 5.1 s was measured on two cores.
-	Budget: conformance.Budget{P95: 7 * time.Second, Election: 6 * time.Second},
+	Budget: conformance.Budget{P95: 7 * time.Second, Election: 6 * time.Second, BeforeRouting: true},
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The Service keeps routing to a crash-looping pod",

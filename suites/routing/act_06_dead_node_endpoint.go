@@ -29,7 +29,7 @@ var act06 = conformance.Check{
 	// Measured from the power-off until the dead pod is no longer a ready endpoint, which is what clients wait
 	// for (RES-04): an election, plus 0.3 s for the label fence on the new active pod. 3.5 to 5.5 s is
 	// typical.
-	Budget: conformance.Budget{P95: 8 * time.Second, Election: 6 * time.Second},
+	Budget: conformance.Budget{P95: 8 * time.Second, Election: 6 * time.Second, BeforeRouting: true},
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The Service keeps routing to a pod on a failed node",

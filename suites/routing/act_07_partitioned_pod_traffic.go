@@ -69,7 +69,7 @@ var _ = conformance.Assert(act07, conformance.Chaos, func(ctx ginkgo.SpecContext
 			election, cancel := context.WithTimeout(ctx, trial.ElectionTime(trial.TraitsOf(ctx, r), isolationElection))
 			defer cancel()
 			trial.AwaitSuccessor(election, r.Target, hit.Active) // trial.TookOver reports a missing successor
-			return trial.FlowUntil(ctx, r, time.Now().Add(isolationAfter))
+			return trial.FlowUntil(ctx, r, time.Now().Add(isolationAfter+r.RoutingDelay))
 		},
 	}, func(res trial.Result) error {
 		r.By("checking the takeover, and the traffic that the partitioned pod received")
@@ -155,7 +155,7 @@ func receiveNoTraffic(r *conformance.Case, ops []probe.Operation, budget time.Du
 		if conformance.IsFailure(success) {
 			return success
 		}
-		left := c.labeled.Add(budget + disconnectTime)
+		left := c.labeled.Add(budget + disconnectTime + r.RoutingDelay)
 		for _, op := range ops {
 			called := time.Unix(0, op.Call)
 			register := op.Route == probe.RouteService && (op.Kind == history.Read || op.Kind == history.Write)

@@ -45,7 +45,7 @@ var act08 = conformance.Check{
 	Duration:        63 * time.Second,
 	// Measured from SIGKILL until another pod is active, while the API server is unreachable. That takes the
 	// same election as in RES-02, where 5.1 s was measured on two cores.
-	Budget: conformance.Budget{P95: 7 * time.Second, Election: 6 * time.Second},
+	Budget: conformance.Budget{P95: 7 * time.Second, Election: 6 * time.Second, BeforeRouting: true},
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "No standby takes over while the API server is unreachable",

@@ -52,13 +52,13 @@ var _ = conformance.Assert(act10, conformance.Chaos, func(ctx ginkgo.SpecContext
 			return &fault.LabelTamper{Env: r.Faults, Pod: standby.Name, Label: trial.ActiveLabel(trial.TraitsOf(ctx, r))}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
-			return trial.FlowUntil(ctx, r, hit.At.Add(r.Budget+settle))
+			return trial.FlowUntil(ctx, r, hit.At.Add(r.Budget+settle+r.RoutingDelay))
 		},
 	}, func(res trial.Result) error {
 		n++
 		wrong := lastEnd(labeled(res.Events, res.Target, res.At, res.Undone), res.At)
 		r.Measure(trial.Name(r, n, "repair_ms"), float64(wrong.Sub(res.At).Milliseconds()))
-		seen := probe.Measure(res.Events, res.At, wrong.Add(settle))
+		seen := probe.Measure(res.Events, res.At, wrong.Add(settle+r.RoutingDelay))
 		return errors.Join(expectAll(ctx, r, res, revertLabel(r.Budget)), expectAll(ctx, r, seen, haveNoFailedOperation(res.Target)))
 	})
 	return err

@@ -161,6 +161,10 @@ rules:
   - apiGroups: [""]
     resources: ["pods"]
     verbs: ["get", "list", "create", "delete"]
+  # Measure how long the cluster takes to apply a change of a Service.
+  - apiGroups: [""]
+    resources: ["services"]
+    verbs: ["create", "patch"]
   - apiGroups: ["batch"]
     resources: ["jobs"]
     verbs: ["create", "delete"]

@@ -1,0 +1,79 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+const (
+	// usualRouting is the routing delay that the built-in budgets include: kube-proxy's default minSyncPeriod.
+	usualRouting = time.Second
+	// routingTimeout bounds the measurement, including the start of its pod.
+	routingTimeout = 4 * time.Minute
+)
+
+// allowForRouting measures the cluster's routing delay before any fault, and adds it to the built-in budgets.
+func (s *session) allowForRouting(ctx context.Context) error {
+	selected := s.asked(Checks())
+	if !slices.ContainsFunc(selected, func(id string) bool { return isChaos(id) && lookup(id).check.Budget.Election > 0 }) {
+		return nil
+	}
+	placement, err := s.target.HelperPlacement(ctx)
+	if err != nil {
+		return err
+	}
+	measuring, cancel := context.WithTimeout(ctx, routingTimeout)
+	defer cancel()
+	delay, err := probe.RoutingDelay(measuring, s.target.Config, probe.Options{RunID: s.runID, Image: s.proberImage(), Placement: placement})
+	if err != nil {
+		s.remark("The budgets assume that the cluster applies a change of a Service within " + usualRouting.String() + ", because that could not be measured: " + bounded.Sentence(err) + ".")
+		return ctx.Err()
+	}
+	if s.routing = routingAllowance(delay); s.routing > 0 {
+		s.remark(fmt.Sprintf("This cluster takes %s to apply a change of a Service, as measured without Vault before any fault; kube-proxy's minSyncPeriod is the usual cause. %s",
+			delay.Round(100*time.Millisecond), s.budgets.waitForRouting(s.routing, s.traits, s.ownBudgets, selected)))
+	}
+	return nil
+}
+
+// routingAllowance returns the whole seconds by which a measured delay exceeds the usual one. The measurement starts
+// slightly after the change, so it is rounded up. Up to twice the usual delay may be noise.
+func routingAllowance(delay time.Duration) time.Duration {
+	if delay <= 2*usualRouting {
+		return 0
+	}
+	return (delay + time.Second - 1).Truncate(time.Second) - usualRouting
+}
+
+// waitForRouting adds an allowance to the built-in budgets of outages that end when the Service routes to another
+// pod. It returns the remark for the selected checks.
+func (b Budgets) waitForRouting(allowance time.Duration, t target.Traits, own Budgets, selected []string) string {
+	var changes []string
+	for _, id := range slices.Sorted(maps.Keys(b)) {
+		one := b[id]
+		if _, given := own[id]; given || one.Election == 0 || one.BeforeRouting {
+			continue
+		}
+		one.P95 += allowance
+		// With the sidecar's handover, the old pod forwards requests until the Service has switched.
+		if one.Median > 0 && !t.Fence {
+			one.Median += allowance
+		}
+		if slices.Contains(selected, id) {
+			changes = append(changes, fmt.Sprintf("%s %s instead of %s", id, one.P95, b[id].P95))
+		}
+		b[id] = one
+	}
+	if len(changes) == 0 {
+		return "No budget is extended for it."
+	}
+	return fmt.Sprintf("Clients wait that much longer in a failover, so the built-in budgets include an allowance of %s: %s.", allowance, strings.Join(changes, ", "))
+}
