@@ -81,6 +81,9 @@ spec:
                 claimName: vaultproof-artifacts
             - name: tmp
               emptyDir: {}
+          # For a cluster whose other nodes have the same taint as Vault's.
+          tolerations:
+            - {key: dedicated, value: vault, effect: NoSchedule}
           # A fault on Vault's nodes must not affect the runner. If Vault has no dedicated nodes,
           # prefer a node without a Vault pod.
           affinity:
