@@ -25,6 +25,7 @@ HOST      ?=
 DELETE    ?=
 STEP      ?= cluster
 KEEP      ?= no
+FLAVOR    ?= standard
 NAME      ?=
 PREFIX    ?= $(HOME)/.local
 
@@ -430,9 +431,9 @@ deploy-test: up ## Deploy and remove a second Vault, and test that a redeploymen
 	go test -count=1 -timeout 20m -tags e2e -run '$(DEPLOYMENTS)' ./fixtures/environment/e2e -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) $(ARGS)
 
 .PHONY: own-cluster-test
-own-cluster-test: images ## Run the documented commands on a new kind cluster with its own registry (STEP=cluster|push|deploy|certify|nightly|remove, KEEP=yes)
+own-cluster-test: images ## Run the documented commands on a new kind cluster with its own registry (FLAVOR=standard|managed|autopilot, STEP=cluster|push|deploy|certify|nightly|remove, KEEP=yes)
 	$(VP) pause-during go test -count=1 -timeout 0 -tags e2e ./suites/internal/e2e/owncluster -v -args --vaultproof "$(abspath $(TOOL))" \
-	  --dir "$(abspath $(BIN))/own-cluster" --images $(IMAGES) --step $(STEP) $(if $(filter yes,$(KEEP)),--keep) --more "$(ARGS)"
+	  --dir "$(abspath $(BIN))/own-cluster" --images $(IMAGES) --flavor $(FLAVOR) --step $(STEP) $(if $(filter yes,$(KEEP)),--keep) --more "$(ARGS)"
 
 .PHONY: install-test
 install-test: go ## Follow the README from a Git URL: install, run certify --manifests, and test a module that imports the library

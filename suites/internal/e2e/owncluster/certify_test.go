@@ -1,0 +1,119 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/vaultproof/vaultproof/fixtures/install"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// smoke is the command that `make gke` prints.
+const smoke = "vaultproof certify --kubeconfig ~/.kube/config --registry REGISTRY --profile smoke"
+
+// libraryTest is the README's test.
+const libraryTest = `package vault_test
+
+import (
+	"os"
+	"testing"
+
+	"` + install.Module + `/suites"
+)
+
+func TestMain(m *testing.M) { os.Exit(suites.Main(m)) }
+
+func TestVault(t *testing.T) { suites.Run(t) }
+`
+
+// certify uses the program on the standard flavor. On the others, it uses `go test` in another module and no registry,
+// so the prober is streamed into Vault's image.
+func (p *place) certify(t *testing.T) {
+	if p.flavor == standard {
+		p.certifies(t, "cluster", certify+" "+*more)
+		return
+	}
+	p.certifies(t, "smoke", smoke)
+	p.interrupt(t)
+	p.certifies(t, p.flavor.profile(), "go test -C "+p.externalModule(t)+" . -v -timeout 0 -ldflags=-s -args --kubeconfig ~/.kube/config --artifacts ~/artifacts --profile "+p.flavor.profile()+" "+*more)
+}
+
+// certifies runs a command, which must certify the profile and leave nothing behind.
+func (p *place) certifies(t *testing.T, profile, command string) {
+	t.Helper()
+	_, code := p.runCommand(t, strings.TrimSpace(command))
+	p.expectNoLeftovers(t)
+	r, err := report.Load(filepath.Join(p.dir, "artifacts", "latest"))
+	if err != nil {
+		t.Fatalf("the command exited with code %d and wrote no report: %v", code, err)
+	}
+	if code == 0 && r.Verdict == report.Certified && r.Profile == profile {
+		return
+	}
+	t.Errorf("the command exited with code %d, and the verdict of profile %s is %s:\n%s", code, r.Profile, r.Verdict, strings.Join(r.Reasons, "\n"))
+	for _, check := range r.Checks {
+		if check.Status != report.Passed && !check.Inapplicable {
+			t.Errorf("%s %s: %s", check.ID, check.Status, check.Reason)
+		}
+	}
+}
+
+// externalModule creates a module outside the checkout. It has the checkout's dependencies, so nothing is downloaded.
+func (p *place) externalModule(t *testing.T) string {
+	t.Helper()
+	root, err := filepath.Abs("../../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	module := t.TempDir()
+	if err := os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(libraryTest), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	create := exec.CommandContext(p.ctx, "sh", "-ec", `cp "$0/go.mod" "$0/go.sum" .; go mod edit -module=example.org/vault-tests -require="$1@v0.0.0" -replace="$1=$0"`, root, install.Module)
+	create.Dir = module
+	if out, err := create.CombinedOutput(); err != nil {
+		t.Fatalf("creating a module: %v: %s", err, out)
+	}
+	return module
+}
+
+// interrupt sends Ctrl-C to a run once it has a helper pod and a Service.
+func (p *place) interrupt(t *testing.T) {
+	t.Helper()
+	run := exec.CommandContext(p.ctx, *program, "certify", "--kubeconfig", p.kubeconfig(), "--run-checks", "RES-01", "--yes")
+	run.Dir, run.Env, run.Stdout, run.Stderr = p.dir, p.environment(t), os.Stdout, os.Stderr
+	if err := run.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if !p.eventually(5*time.Minute, func() bool { return strings.Contains(p.runObjects(t), "service/") }) {
+		t.Error("the run created no Service")
+	}
+	if err := run.Process.Signal(syscall.SIGINT); err != nil {
+		t.Error(err)
+	}
+	if err := run.Wait(); err == nil {
+		t.Error("an interrupted run exited with code 0")
+	}
+	p.expectNoLeftovers(t)
+}
+
+// runObjects lists the objects that runs have created.
+func (p *place) runObjects(t *testing.T) string {
+	t.Helper()
+	return p.kubectl(t, "get", "-A", "-o", "name", "-l", target.RunLabel, "namespaces,pods,jobs,services,secrets,configmaps,networkpolicies,roles,rolebindings")
+}
+
+func (p *place) expectNoLeftovers(t *testing.T) {
+	t.Helper()
+	if !p.eventually(time.Minute, func() bool { return p.runObjects(t) == "" }) {
+		t.Errorf("the run left these objects:\n%s", p.runObjects(t))
+	}
+}
