@@ -98,10 +98,7 @@ func (t *Target) HelperPlacement(ctx context.Context) (kube.Placement, error) {
 
 // ImageIn returns the image of the Vault container in a pod, or "" if the pod has no such container.
 func (t *Target) ImageIn(spec corev1.PodSpec) string {
-	if i := slices.IndexFunc(spec.Containers, func(c corev1.Container) bool { return c.Name == t.Container }); i >= 0 {
-		return spec.Containers[i].Image
-	}
-	return ""
+	return kube.Container(spec, t.Container).Image
 }
 
 // tolerate gives helper pods Vault's tolerations if they inherit them and need them. Those tolerations also admit a
@@ -112,10 +109,7 @@ func tolerate(p *kube.Placement, inherit bool, tolerations []corev1.Toleration, 
 	}
 	otherNodeAvailable := func() bool {
 		return slices.ContainsFunc(nodes, func(n corev1.Node) bool {
-			ready := slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
-				return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-			})
-			return ready && !n.Spec.Unschedulable && !runsVault(n) && kube.TakesPods(&n, corev1.PodSpec{NodeSelector: p.NodeSelector, Tolerations: p.Tolerations})
+			return kube.NodeReady(&n) && !n.Spec.Unschedulable && !runsVault(n) && kube.TakesPods(&n, corev1.PodSpec{NodeSelector: p.NodeSelector, Tolerations: p.Tolerations})
 		})
 	}
 	if inherit && !otherNodeAvailable() {
