@@ -50,7 +50,7 @@ func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount,
 	if mountsErr != nil {
 		w.warn("logins are not verified after disruptions, because the auth mounts cannot be read: %s", oneLine(mountsErr.Error()))
 	}
-	failed := searchErrors{mountsErr, w.addLogins(mounts, logins)}
+	failed := append(w.addLogins(mounts, logins), mountsErr)
 	if probes := v.Probes(); len(probes) > 0 {
 		w.groups = append(w.groups, &group{what: "the probes", logsIn: true, source: stateless(func(ctx context.Context) ([]Status, error) {
 			return v.testProbes(ctx, probes), nil
@@ -71,12 +71,12 @@ func (v *Vault) newWatch(ctx context.Context, faults *fault.Env, mounts []Mount,
 	return w, failed
 }
 
-func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) (failed error) {
+func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) (failed searchErrors) {
 	var local, unreadable, selfReviewed, stored []string
 	for _, m := range mounts {
 		switch path := "auth/" + m.Path; {
 		case m.Denied != nil:
-			unreadable, failed = append(unreadable, path), errors.Join(failed, m.Denied)
+			unreadable, failed = append(unreadable, path), append(failed, m.Denied)
 		case m.Location == Elsewhere:
 		case m.ReviewsWithClientToken():
 			selfReviewed = append(selfReviewed, path)
@@ -107,7 +107,7 @@ func (w *Watch) addLogins(mounts []Mount, create func() (*Logins, error)) (faile
 	logins, err := create()
 	if err != nil {
 		w.warn(prefix+": %s", List(local, ", "), oneLine(err.Error()))
-		return errors.Join(failed, err)
+		return append(failed, err)
 	}
 	w.groups = append(w.groups, &group{what: "logins", logsIn: true, source: stateless(logins.Test)})
 	return failed

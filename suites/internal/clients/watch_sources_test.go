@@ -31,3 +31,12 @@ func TestAnUpgradeExcusesOnlyDeniedSearchesForClients(t *testing.T) {
 		}
 	}
 }
+
+func TestADeniedMountDoesNotExcuseAFailedLoginSetup(t *testing.T) {
+	broken := errors.New("connection refused")
+	mounts := []Mount{{Path: "denied/", Denied: apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("no permission"))}, {Path: "kubernetes/", Location: Internal}}
+	_, failed := vaultWith(t).newWatch(t.Context(), nil, mounts, nil, func() (*Logins, error) { return nil, broken })
+	if err := failed.exceptDenials(); !errors.Is(err, broken) {
+		t.Errorf("got %v, want the error of the login setup", err)
+	}
+}
