@@ -77,8 +77,8 @@ type Options struct {
 	// StorageClass is the storage class of new PVCs. If it is empty, the overlay's value applies.
 	StorageClass string
 	// Registry is a registry host and optional path that mirrors the images under their original
-	// names, such as REGISTRY/hashicorp/vault. Use it if the nodes cannot reach Docker Hub, which is
-	// the default.
+	// names, such as REGISTRY/hashicorp/vault. Without it, Vault is pulled from Docker Hub, and the
+	// nodes must already have the sidecar's image, which no public registry has.
 	Registry string
 	// Digests pins the images in Registry. It maps original names, such as hashicorp/vault:1.21.4, to
 	// the digests that `vaultproof images push` records. If it is nil, images are pulled by tag.

@@ -139,7 +139,7 @@ func unrestricted(pod corev1.PodSpec) error {
 			s.Capabilities == nil || !slices.Equal(s.Capabilities.Drop, []corev1.Capability{"ALL"}) || len(s.Capabilities.Add) > 0 {
 			complain("the security context of container %s is %+v", c.Name, s)
 		}
-		if c.ImagePullPolicy != corev1.PullIfNotPresent || c.Resources.Requests.Cpu().IsZero() || c.Resources.Requests.Memory().IsZero() || !c.Resources.Limits.Cpu().IsZero() {
+		if c.ImagePullPolicy != corev1.PullIfNotPresent && c.ImagePullPolicy != corev1.PullNever || c.Resources.Requests.Cpu().IsZero() || c.Resources.Requests.Memory().IsZero() || !c.Resources.Limits.Cpu().IsZero() {
 			complain("container %s: pull policy %s, resources %+v", c.Name, c.ImagePullPolicy, c.Resources)
 		}
 	}
@@ -546,6 +546,27 @@ func TestCustodyConfigMapHasEveryReferencedKey(t *testing.T) {
 			if _, there := settings[e.ValueFrom.ConfigMapKeyRef.Key]; !there {
 				t.Errorf("ConfigMap %s lacks %s, which %s reads", custodyMap, e.ValueFrom.ConfigMapKeyRef.Key, e.Name)
 			}
+		}
+	}
+}
+
+// The sidecar's name on Docker Hub is in a namespace that the project does not own.
+func TestSidecarIsPulledOnlyFromTheUsersRegistry(t *testing.T) {
+	for registry, want := range map[string]string{"": "Never", "registry.example.com/team": "IfNotPresent"} {
+		objects, err := build(Options{Namespace: "vault", Overlay: "minimal", Registry: registry})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []any
+		for _, object := range objects {
+			eachContainer(object.Object, func(container map[string]any, image string) {
+				if strings.Contains(image, sidecarImage) {
+					got = append(got, container["imagePullPolicy"])
+				}
+			})
+		}
+		if len(got) < 3 || slices.ContainsFunc(got, func(policy any) bool { return policy != want }) {
+			t.Errorf("with registry %q, the pull policies are %v, want %s for the sidecar, its init container and the restore drill", registry, got, want)
 		}
 	}
 }

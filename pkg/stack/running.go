@@ -130,19 +130,28 @@ func imageOf(spec corev1.PodSpec) string {
 	return ""
 }
 
-// replaceImage recursively replaces an image in every container of an object.
+// replaceImage replaces an image in every container of an object.
 func replaceImage(content any, from, to string) {
+	eachContainer(content, func(container map[string]any, image string) {
+		if image == from {
+			container["image"] = to
+		}
+	})
+}
+
+// eachContainer recursively visits the containers of an object.
+func eachContainer(content any, visit func(container map[string]any, image string)) {
 	switch c := content.(type) {
 	case map[string]any:
-		if c["image"] == from {
-			c["image"] = to
+		if image, ok := c["image"].(string); ok {
+			visit(c, image)
 		}
 		for _, inner := range c {
-			replaceImage(inner, from, to)
+			eachContainer(inner, visit)
 		}
 	case []any:
 		for _, inner := range c {
-			replaceImage(inner, from, to)
+			eachContainer(inner, visit)
 		}
 	}
 }
