@@ -118,6 +118,9 @@ func (p *place) verifyFlavor(t *testing.T) {
 	if p.flavor == standard {
 		return
 	}
+	if taints := p.kubectl(t, "get", "nodes", "-o", "custom-columns=NODE:.metadata.name,TAINTS:.spec.taints[*].key"); strings.Contains(taints, "<none>") {
+		t.Fatalf("the cluster is not of flavor %s: a node has no taint:\n%s", p.flavor, taints)
+	}
 	refusal, overrides := "violates PodSecurity", "{}"
 	if p.flavor == autopilot {
 		p.apply(t, refusePrivileges)
