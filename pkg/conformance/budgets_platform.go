@@ -33,9 +33,12 @@ func (s *session) allowForRouting(ctx context.Context) error {
 	measuring, cancel := context.WithTimeout(ctx, routingTimeout)
 	defer cancel()
 	delay, err := probe.RoutingDelay(measuring, s.target.Config, probe.Options{RunID: s.runID, Image: s.proberImage(), Placement: placement})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if err != nil {
 		s.remark("The budgets assume that the cluster applies a change of a Service within " + usualRouting.String() + ", because that could not be measured: " + bounded.Sentence(err) + ".")
-		return ctx.Err()
+		return nil
 	}
 	if s.routing = routingAllowance(delay); s.routing > 0 {
 		s.remark(fmt.Sprintf("This cluster takes %s to apply a change of a Service, as measured without Vault before any fault; kube-proxy's minSyncPeriod is the usual cause. %s",
