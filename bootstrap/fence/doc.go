@@ -21,6 +21,10 @@
 // Other pods are relabeled at least 100 ms after the local pod: two changes in quick succession delay the Service's
 // EndpointSlice by a second.
 //
+// A terminating pod leaves its own true to its successor. It is no longer a ready endpoint, but kube-proxy uses it while
+// the Service has no other, and its Vault forwards requests. Without the label, a kube-proxy that syncs before the
+// successor is labeled would refuse all connections until its next sync, which on GKE is ten seconds later.
+//
 // The majority is counted over all pods of the StatefulSet, including this one. A pod counts if its sys/leader,
 // queried over TLS, reports this Vault's API address.
 //

@@ -45,7 +45,7 @@ func (f *Fence) round(ctx context.Context) result {
 		return result{again: 0}
 	}
 	f.heard = now.Seq
-	r := result{desired: f.desired(e), trouble: f.failed(pods), again: every}
+	r := result{desired: f.desired(e, pods[f.o.Pod].pod), trouble: f.failed(pods), again: every}
 	if e.trouble.kind != "" {
 		r.trouble = e.trouble
 	}
@@ -133,7 +133,7 @@ func (f *Fence) lead(active bool) {
 }
 
 // desired returns the labels implied by the evidence. A standby determines only its own label.
-func (f *Fence) desired(e evidence) map[string]string {
+func (f *Fence) desired(e evidence, own kube.Pod) map[string]string {
 	switch {
 	case e.trouble.kind != "":
 		return nil
@@ -143,6 +143,8 @@ func (f *Fence) desired(e evidence) map[string]string {
 			d[pod] = fmt.Sprint(pod == f.o.Pod)
 		}
 		return d
+	case e.notActive && own.Terminating && own.Labels[Label] == "true":
+		return nil // until the successor has the label; see doc.go
 	case e.notActive:
 		return map[string]string{f.o.Pod: "false"}
 	}
@@ -218,6 +220,8 @@ func (f *Fence) repair(ctx context.Context, wrong []change, e evidence, r *resul
 			r.trouble = f.note(errs[i])
 		case f.carried(c):
 			f.published(ctx, c, e)
+		case c.pod.Terminating && to == "false":
+			delete(f.wrongSince, c.pod.Name) // the end of a handover, which is no repair
 		default:
 			f.repaired(ctx, c.pod, to, e)
 		}

@@ -289,3 +289,33 @@ func (w *world) of(pod string) map[string]string {
 	defer w.mu.Unlock()
 	return w.pods[pod].Labels // replaced with each change
 }
+
+// The Service must have an endpoint whenever kube-proxy syncs.
+func TestTerminatingPodKeepsItsLabelUntilTheSuccessorHasIt(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.register()
+		w.elect("vault-0", "vault-1", "vault-2")
+		w.run(w.fence("vault-0"))
+		w.run(w.fence("vault-1"))
+		time.Sleep(longEnough)
+		w.mu.Lock()
+		leaving := w.pods["vault-0"]
+		leaving.Terminating = true
+		w.pods["vault-0"] = leaving
+		w.mu.Unlock()
+		w.set("vault-0", func(v *fakeVault) { v.active, v.names = false, "" })
+		w.announce("vault-0", "false")
+		time.Sleep(longEnough)
+		if got := w.labels(); got != "vault-0" {
+			t.Errorf("labeled %q after the step-down; want vault-0", got)
+		}
+		w.elect("vault-1", "vault-0", "vault-2")
+		time.Sleep(longEnough)
+		if got, want := w.wrote(), []string{"vault-1: vault-1=true", "vault-1: vault-0=false"}; !slices.Equal(got[len(got)-2:], want) {
+			t.Errorf("wrote %q; want it to end with %q", got, want)
+		}
+		if m := w.metrics("vault-1"); strings.Contains(m, `vaultproof_label_repairs_total{pod="vault-0"} 1`) {
+			t.Errorf("the handover was counted as a repair:\n%s", m)
+		}
+	})
+}

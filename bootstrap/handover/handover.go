@@ -13,11 +13,11 @@ const (
 	// Budget is the timeout of a handover. Vault's hook waits slightly longer than Budget plus Settle.
 	Budget = 6 * time.Second
 	// Settle is how long Vault stays up after a handover so that clients can follow. Traffic arrives here until
-	// every kube-proxy has synced, at most once a second, and longer on keep-alive connections; this Vault, now a
-	// standby, forwards it. For ten seconds after a step-down Vault sleeps uninterruptibly (manualStepDownSleepPeriod
-	// in vault/core.go). Stopping it then would be no faster and would block every request until the sleep ends.
-	// There is no observable condition to wait for.
-	Settle = 10500 * time.Millisecond
+	// every kube-proxy has synced, on GKE up to ten seconds after the successor is labeled; this Vault, now a standby,
+	// forwards it. A pod cannot observe the other nodes' routing. Stopping sooner would not be faster either: for ten
+	// seconds after a step-down Vault sleeps uninterruptibly (manualStepDownSleepPeriod in vault/core.go), and once
+	// stopped it would block every request until the sleep ends.
+	Settle = 11 * time.Second
 
 	pollEvery = 50 * time.Millisecond
 	// leaderTimeout bounds one sys/leader request. Vault delays responses while it changes role.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/vaultproof/vaultproof/pkg/issuer"
@@ -25,6 +26,10 @@ func TestPod(t *testing.T) {
 	must(t, err)
 	if p.Name != "vault-0" || p.UID != "uid-of-pod" || p.ResourceVersion != "1" || p.Labels[label] != "false" || p.Annotations["vaultproof.dev/hold"] != "audit" {
 		t.Errorf("read %+v", p)
+	}
+	s.pods["vault-0"].DeletionTimestamp = new(metav1.Now())
+	if deleted := reread(t, s.client()); p.Terminating || !deleted.Terminating {
+		t.Errorf("Terminating is %t before the deletion and %t after it", p.Terminating, deleted.Terminating)
 	}
 	if _, err := s.client().Pod(t.Context(), "vault-9"); !errors.Is(err, ErrNotFound) || !strings.Contains(err.Error(), "vault-9") {
 		t.Errorf("error %v; want ErrNotFound that names the pod", err)

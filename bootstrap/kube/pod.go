@@ -18,6 +18,8 @@ type Pod struct {
 	// changes nothing leaves it as it is.
 	ResourceVersion     string
 	Labels, Annotations map[string]string
+	// Terminating means that the pod has been deleted, and is within its grace period.
+	Terminating bool
 }
 
 // wirePod is the part of the API's object that matters here.
@@ -28,6 +30,7 @@ type wirePod struct {
 		ResourceVersion string            `json:"resourceVersion"`
 		Labels          map[string]string `json:"labels"`
 		Annotations     map[string]string `json:"annotations"`
+		Deleted         string            `json:"deletionTimestamp"`
 	} `json:"metadata"`
 }
 
@@ -41,7 +44,7 @@ func (c *Client) Pod(ctx context.Context, name string) (Pod, error) {
 	if m.Name != name || m.ResourceVersion == "" {
 		return Pod{}, fmt.Errorf("reading pod %s: %w: the response describes %q, resource version %q", name, ErrUnavailable, m.Name, m.ResourceVersion)
 	}
-	return Pod{Name: m.Name, UID: m.UID, ResourceVersion: m.ResourceVersion, Labels: m.Labels, Annotations: m.Annotations}, nil
+	return Pod{Name: m.Name, UID: m.UID, ResourceVersion: m.ResourceVersion, Labels: m.Labels, Annotations: m.Annotations, Terminating: m.Deleted != ""}, nil
 }
 
 // Address returns a pod's IP address, or the zero value if it has none yet.
