@@ -90,7 +90,7 @@ func TestBrokenConfigurationBlocksTheUpgrade(t *testing.T) {
 		where, what string
 	}{
 		"a setting twice": {func(text string) string { return strings.Replace(text, "ui = true", "ui = true\nui = true", 1) }, ", line 3", `"ui" is set twice`},
-		"an open block":   {func(text string) string { return text + "\nseal \"transit\" {\n" }, ", line ", "object"},
+		"an open block":   {func(text string) string { return text + "\nseal \"transit\" {\n" }, ", line ", "a closing brace is missing"},
 	} {
 		l.configure(t, func(text string) string { good = text; return c.change(text) })
 		r, err := upgrade.Check(t.Context(), limited, opts)
