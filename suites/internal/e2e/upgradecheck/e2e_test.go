@@ -81,7 +81,7 @@ func TestBrokenConfigurationBlocksTheUpgrade(t *testing.T) {
 	l := install(t)
 	limited := granted.For(t, l.Target, access.UpgradeCheck).Find(t, target.Options{File: l.file})
 	opts := upgrade.Options{To: images.DefaultVault, Twin: true}
-	if r, err := upgrade.Check(t.Context(), limited, opts); err != nil || r.Answer() == upgrade.No || r.Twin.Reached != "" {
+	if r, err := upgrade.Check(t.Context(), limited, opts); err != nil || r.Answer() != upgrade.Go || r.Twin.Reached != "" {
 		t.Fatalf("before anything is broken: %+v, with the twin %+v (%v)", r, r.Twin, err)
 	}
 	good := ""
