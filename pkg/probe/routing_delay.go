@@ -2,7 +2,6 @@ package probe
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -106,17 +105,12 @@ func awaitRoute(ctx context.Context, prober func(context.Context, ...string) (st
 	if err != nil {
 		return 0, err
 	}
-	var result struct {
-		Endpoints []struct {
-			Open   bool  `json:"open"`
-			Millis int64 `json:"ms"`
-		} `json:"doors"`
+	results, err := ParseConnections(out)
+	if err != nil {
+		return 0, err
 	}
-	if err := json.Unmarshal([]byte(out), &result); err != nil || len(result.Endpoints) != 1 {
-		return 0, fmt.Errorf("the prober printed %.80q instead of the result of one connection", out)
-	}
-	if result.Endpoints[0].Open != open {
+	if results[0].Open != open {
 		return 0, fmt.Errorf("the test Service %s for %s", problem, longestDelay)
 	}
-	return time.Duration(result.Endpoints[0].Millis) * time.Millisecond, nil
+	return time.Duration(results[0].Millis) * time.Millisecond, nil
 }

@@ -1,17 +1,16 @@
 package isolation
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 )
 
 // The expected states of an endpoint. The values are arguments of "prober matrix".
@@ -71,31 +70,8 @@ type found struct {
 	report
 }
 
-// report is the prober's JSON output for one endpoint.
-type report struct {
-	Address string `json:"address"`
-	Want    string `json:"want"`
-	Open    bool   `json:"open"`
-	// Silent means that connections were accepted but got no response. Older probers do not set it.
-	Silent   bool   `json:"silent"`
-	Error    string `json:"error"`
-	Attempts int    `json:"attempts"`
-	Millis   int64  `json:"ms"`
-}
-
-// parseReports returns the results from the last JSON line in a prober's log that has any.
-func parseReports(log string) ([]report, error) {
-	var observed struct {
-		Doors []report `json:"doors"`
-	}
-	lines := strings.Split(strings.TrimSpace(log), "\n")
-	for _, line := range slices.Backward(lines) {
-		if json.Unmarshal([]byte(line), &observed) == nil && len(observed.Doors) > 0 {
-			return observed.Doors, nil
-		}
-	}
-	return nil, fmt.Errorf("the prober reported no results; its log is %.300q", log)
-}
+// report is the prober's result for one endpoint.
+type report = probe.Connection
 
 // match joins a probe pod's endpoints with its reports. Every endpoint must have a report.
 func match(endpoints []endpoint, reports []report) ([]found, error) {

@@ -121,21 +121,6 @@ func TestCount(t *testing.T) {
 	}
 }
 
-func TestParseReports(t *testing.T) {
-	log := `{"time":"2026-01-01T00:00:00Z","level":"INFO","msg":"starting"}
-{"doors":[{"address":"10.0.0.9:8200","want":"shut","open":false,"error":"i/o timeout","attempts":2,"ms":1200}]}
-{"level":"INFO","msg":"done"}
-`
-	reports, err := parseReports(log)
-	if err != nil || len(reports) != 1 || reports[0] != (report{Address: "10.0.0.9:8200", Want: "shut", Error: "i/o timeout", Attempts: 2, Millis: 1200}) {
-		t.Errorf("read %+v (%v)", reports, err)
-	}
-	for name, broken := range map[string]string{"empty": "", "no doors": `{"doors":[]}`, "an older prober": "usage: prober COMMAND", "cut short": log[:100]} {
-		_, err := parseReports(broken)
-		expectError(t, name, err, "the prober reported no results")
-	}
-}
-
 func TestMatch(t *testing.T) {
 	endpoints := []endpoint{endpointAt("vault-0", "10.0.0.9", 8200, shut), endpointAt("vault-1", "fd00::9", 8200, shut)}
 	reports := []report{{Address: "[fd00::9]:8200", Want: shut, Open: true}, {Address: "10.0.0.9:8200", Want: shut}}

@@ -206,7 +206,7 @@ func (p *probeSet) one(ctx context.Context, g probePod, pod *corev1.Pod) ([]foun
 	}
 	var reports []report
 	err = p.helpers(pod.Namespace).ParseLog(ctx, pod.Name, probeLogLimit, func(log string) (err error) {
-		reports, err = parseReports(log)
+		reports, err = probe.ParseConnections(log)
 		return err
 	})
 	if err != nil {

@@ -2,11 +2,9 @@ package isolation
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -121,19 +119,6 @@ func testVisit(t *testing.T) {
 	})
 	_, err = refused.visit(t.Context(), probePods[:1])
 	expectError(t, "a rejected probe pod", err, "creating the test pod default/vaultproof-iso-05-stranger-r1", "exceeded quota")
-}
-
-// The fields of report match the prober's output.
-func TestReportsReadWhatTheProberPrints(t *testing.T) {
-	line := `{"doors":[{"address":"a:1","want":"open","open":true,"attempts":1,"ms":3}]}`
-	decoder := json.NewDecoder(strings.NewReader(line))
-	decoder.DisallowUnknownFields()
-	var observed struct {
-		Doors []report `json:"doors"`
-	}
-	if err := decoder.Decode(&observed); err != nil || !observed.Doors[0].Open || observed.Doors[0].Want != open {
-		t.Errorf("read %+v (%v)", observed, err)
-	}
 }
 
 func TestAProbeWhoseControlTimedOutIsRepeatedOnce(t *testing.T) {

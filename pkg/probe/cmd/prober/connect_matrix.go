@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
 // The expectations for an endpoint, which determine how it is tested.
@@ -22,25 +24,6 @@ const (
 
 // retryInterval is the pause between two attempts on one endpoint.
 const retryInterval = 250 * time.Millisecond
-
-// endpoint is an address, the expectation for it, and the result.
-type endpoint struct {
-	Address string `json:"address"`
-	Want    string `json:"want"`
-	// Open reports whether the last attempt opened a TCP connection. If not, Error is the reason.
-	Open  bool   `json:"open"`
-	Error string `json:"error,omitempty"`
-	// Silent means that there was no response on any connection that opened.
-	Silent   bool `json:"silent,omitempty"`
-	Attempts int  `json:"attempts"`
-	// Millis is the time from the first attempt to the end of the last one.
-	Millis int64 `json:"ms"`
-}
-
-// matrixResult is the output of matrix, printed as one line of JSON.
-type matrixResult struct {
-	Doors []endpoint `json:"doors"`
-}
 
 // timeouts bounds one attempt, and all attempts on one endpoint.
 type timeouts struct{ timeout, retryTimeout time.Duration }
@@ -64,23 +47,23 @@ func matrix(ctx context.Context, out io.Writer, args []string) error {
 	}
 	p := timeouts{timeout: *timeout, retryTimeout: *retryTimeout}
 	for _, want := range []string{wantOpen, wantShut, wantNone} {
-		checkEndpoints(ctx, p, found, func(d endpoint) bool { return d.Want == want })
+		checkEndpoints(ctx, p, found, func(d wire.Connection) bool { return d.Want == want })
 	}
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("trying %d addresses: %w", len(found), err)
 	}
-	if err := json.NewEncoder(out).Encode(matrixResult{Doors: found}); err != nil {
+	if err := json.NewEncoder(out).Encode(wire.Matrix{Connections: found}); err != nil {
 		return fmt.Errorf("printing the results: %w", err)
 	}
 	return nil
 }
 
 // parseEndpoints parses arguments such as open=10.1.2.3:8200.
-func parseEndpoints(args []string) ([]endpoint, error) {
+func parseEndpoints(args []string) ([]wire.Connection, error) {
 	if len(args) == 0 {
 		return nil, fmt.Errorf("%w: matrix requires addresses, such as open=10.1.2.3:8200", errUsage)
 	}
-	found := make([]endpoint, 0, len(args))
+	found := make([]wire.Connection, 0, len(args))
 	for _, arg := range args {
 		want, address, _ := strings.Cut(arg, "=")
 		if want != wantOpen && want != wantShut && want != wantNone {
@@ -89,13 +72,13 @@ func parseEndpoints(args []string) ([]endpoint, error) {
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			return nil, fmt.Errorf("%w: %q is not HOST:PORT", errUsage, address)
 		}
-		found = append(found, endpoint{Address: address, Want: want})
+		found = append(found, wire.Connection{Address: address, Want: want})
 	}
 	return found, nil
 }
 
 // checkEndpoints tests the chosen endpoints concurrently.
-func checkEndpoints(ctx context.Context, p timeouts, all []endpoint, chosen func(endpoint) bool) {
+func checkEndpoints(ctx context.Context, p timeouts, all []wire.Connection, chosen func(wire.Connection) bool) {
 	var wait sync.WaitGroup
 	for i := range all {
 		if chosen(all[i]) {
@@ -106,7 +89,7 @@ func checkEndpoints(ctx context.Context, p timeouts, all []endpoint, chosen func
 }
 
 // checkEndpoint retries one endpoint until the result is as expected or the retry timeout expires.
-func checkEndpoint(ctx context.Context, p timeouts, d endpoint) endpoint {
+func checkEndpoint(ctx context.Context, p timeouts, d wire.Connection) wire.Connection {
 	began := time.Now()
 	tick := time.NewTicker(retryInterval)
 	defer tick.Stop()

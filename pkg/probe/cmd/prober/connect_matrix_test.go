@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/deploy/deploytest/testprogram"
+
+	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
 // listening returns an address that accepts connections until the test ends.
@@ -40,7 +42,7 @@ func listening(t *testing.T) net.Listener {
 
 // found runs the matrix. In a synctest bubble the clock stands still during network I/O, so the
 // number of attempts does not depend on the machine.
-func found(t *testing.T, args ...string) map[string]endpoint {
+func found(t *testing.T, args ...string) map[string]wire.Connection {
 	t.Helper()
 	var out bytes.Buffer
 	if err := matrix(t.Context(), &out, append([]string{"-timeout", "1m", "-patience", "600ms"}, args...)); err != nil {
@@ -49,12 +51,12 @@ func found(t *testing.T, args ...string) map[string]endpoint {
 	if strings.Count(out.String(), "\n") != 1 {
 		t.Errorf("printed %q, want one line", out.String())
 	}
-	var decoded matrixResult
+	var decoded wire.Matrix
 	if err := json.Unmarshal(out.Bytes(), &decoded); err != nil {
 		t.Fatal(err)
 	}
-	by := map[string]endpoint{}
-	for _, d := range decoded.Doors {
+	by := map[string]wire.Connection{}
+	for _, d := range decoded.Connections {
 		by[d.Want+"="+d.Address] = d
 	}
 	return by
@@ -62,7 +64,7 @@ func found(t *testing.T, args ...string) map[string]endpoint {
 
 func TestMatrix(t *testing.T) {
 	open, shut := listening(t).Addr().String(), testprogram.Address(t)
-	var by map[string]endpoint
+	var by map[string]wire.Connection
 	synctest.Test(t, func(t *testing.T) {
 		by = found(t, "open="+open, "shut="+shut, "shut="+open, "open="+shut, "try="+shut, "try="+open)
 	})
