@@ -41,8 +41,10 @@ func (s *session) allowForRouting(ctx context.Context) error {
 		return nil
 	}
 	if s.routing = routingAllowance(delay); s.routing > 0 {
+		before := s.budgets
+		s.budgets, s.longer, _ = s.builtIn.held(s.ownBudgets, s.traits, s.routing, selected)
 		s.remark(fmt.Sprintf("This cluster takes %s to apply a change of a Service, as measured without Vault before any fault; kube-proxy's minSyncPeriod is the usual cause. %s",
-			delay.Round(100*time.Millisecond), s.budgets.waitForRouting(s.routing, s.traits, s.ownBudgets, selected)))
+			delay.Round(100*time.Millisecond), routingRemark(s.routing, before, s.budgets, selected)))
 	}
 	return nil
 }
@@ -56,13 +58,11 @@ func routingAllowance(delay time.Duration) time.Duration {
 	return (delay + time.Second - 1).Truncate(time.Second) - usualRouting
 }
 
-// waitForRouting adds an allowance to the built-in budgets of outages that end when the Service routes to another
-// pod. It returns the remark for the selected checks.
-func (b Budgets) waitForRouting(allowance time.Duration, t target.Traits, own Budgets, selected []string) string {
-	var changes []string
-	for _, id := range slices.Sorted(maps.Keys(b)) {
-		one := b[id]
-		if _, given := own[id]; given || one.Election == 0 || one.BeforeRouting {
+// withRouting adds an allowance to the budgets of outages that end when the Service routes to another pod.
+func (b Budgets) withRouting(allowance time.Duration, t target.Traits) Budgets {
+	extended := maps.Clone(b)
+	for id, one := range b {
+		if one.Election == 0 || one.BeforeRouting {
 			continue
 		}
 		one.P95 += allowance
@@ -70,10 +70,18 @@ func (b Budgets) waitForRouting(allowance time.Duration, t target.Traits, own Bu
 		if one.Median > 0 && !t.Fence {
 			one.Median += allowance
 		}
-		if slices.Contains(selected, id) {
-			changes = append(changes, fmt.Sprintf("%s %s instead of %s", id, one.P95, b[id].P95))
+		extended[id] = one
+	}
+	return extended
+}
+
+// routingRemark describes how the allowance changed the budgets of the selected checks.
+func routingRemark(allowance time.Duration, before, after Budgets, selected []string) string {
+	var changes []string
+	for _, id := range slices.Sorted(slices.Values(selected)) {
+		if after[id].P95 != before[id].P95 {
+			changes = append(changes, fmt.Sprintf("%s %s instead of %s", id, after[id].P95, before[id].P95))
 		}
-		b[id] = one
 	}
 	if len(changes) == 0 {
 		return "No budget is extended for it."

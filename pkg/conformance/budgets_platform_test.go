@@ -28,9 +28,18 @@ func TestAllowanceExtendsOnlyBuiltInBudgetsOfRoutedOutages(t *testing.T) {
 		"fixed":    {P95: s},
 	}
 	for fence, median := range map[bool]time.Duration{true: 2 * s, false: 11 * s} {
-		got, want := maps.Clone(before), maps.Clone(before)
+		traits, own := target.Traits{Fence: fence, Standalone: true}, Budgets{"own": {P95: 12 * s}}
+		selected := []string{"graceful", "own", "label", "fixed"}
+		usual, longer, _ := before.held(own, traits, 0, selected)
+		if len(longer) != 1 {
+			t.Errorf("without an allowance, the longer budgets are %q, want the one from the file", longer)
+		}
+		got, longer, _ := before.held(own, traits, 9*s, selected)
+		if len(longer) > 0 {
+			t.Errorf("%q are reported as longer, although they are within the allowance", longer)
+		}
+		want, remark := maps.Clone(usual), routingRemark(9*s, usual, got, selected)
 		want["graceful"] = Budget{P95: 17 * s, Median: median, Election: 6 * s}
-		remark := got.waitForRouting(9*s, target.Traits{Fence: fence}, Budgets{"own": {P95: 8 * s}}, []string{"graceful", "own", "label", "fixed"})
 		if !maps.Equal(got, want) || !strings.HasSuffix(remark, "an allowance of 9s: graceful 17s instead of 8s.") {
 			t.Errorf("with fence=%t, got %v and %q, want %v", fence, got, remark, want)
 		}

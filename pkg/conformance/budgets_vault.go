@@ -19,11 +19,12 @@ const (
 	lostHandover = 14 * time.Second
 )
 
-// held returns the effective budgets for a Vault with these traits: those from the file unchanged, and the others as
-// adjusted by forVault. longer lists the budgets from the file that allow longer outages than forVault.
-func (b Budgets) held(own Budgets, t target.Traits, selected []string) (_ Budgets, longer []string, remark string) {
+// held returns the effective budgets for a Vault with these traits on a cluster with this routing allowance: those from
+// the file unchanged, and the others extended. longer lists the budgets from the file that exceed the extended ones.
+func (b Budgets) held(own Budgets, t target.Traits, routing time.Duration, selected []string) (_ Budgets, longer []string, remark string) {
 	fitted, _ := b.forVault(t, selected) // a check in the file may inherit its median from these
-	_, remark = b.forVault(t, slices.DeleteFunc(slices.Clone(selected), func(id string) bool { _, given := own[id]; return given }))
+	fitted = fitted.withRouting(routing, t)
+	_, remark = b.forVault(t, own.omitFrom(selected))
 	all := fitted.with(own)
 	for _, id := range slices.Sorted(slices.Values(selected)) {
 		ours, held := fitted[id], all[id]
@@ -35,6 +36,11 @@ func (b Budgets) held(own Budgets, t target.Traits, selected []string) (_ Budget
 		}
 	}
 	return all, longer, remark
+}
+
+// omitFrom returns the IDs that have no budget in b.
+func (b Budgets) omitFrom(ids []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { _, given := b[id]; return given })
 }
 
 // forVault returns the budgets for a Vault with these traits, which may take longer to fail over than the hardened

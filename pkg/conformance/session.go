@@ -41,6 +41,7 @@ type session struct {
 	budgets, promised  Budgets
 	routing            time.Duration  // see Case.RoutingDelay
 	ownBudgets         Budgets        // from the budgets file
+	builtIn            Budgets        // before they are extended for this Vault and cluster
 	longer             []string       // the budgets from the file that exceed the built-in ones
 	baseline           *report.Report // nil without a baseline
 

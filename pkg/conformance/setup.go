@@ -145,8 +145,8 @@ func (s *session) learnTraits(ctx context.Context) (err error) {
 		s.remarks = append(s.remarks, s.budgets.waitForUnsealer(s.traits))
 	}
 	var remark string
-	s.promised = s.budgets.with(s.ownBudgets)
-	if s.budgets, s.longer, remark = s.budgets.held(s.ownBudgets, s.traits, s.asked(Checks())); remark != "" {
+	s.builtIn, s.promised = s.budgets, s.budgets.with(s.ownBudgets)
+	if s.budgets, s.longer, remark = s.builtIn.held(s.ownBudgets, s.traits, 0, s.asked(Checks())); remark != "" {
 		s.remarks = append(s.remarks, remark)
 	}
 	return nil
