@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/catchup"
@@ -122,7 +121,7 @@ func (c *config) hostsUpdater(client *kube.Client, log *slog.Logger) *hosts.Upda
 	u := &hosts.Updater{Path: c.hostsFile, Pod: c.pod, Peers: map[string]string{}, Address: client.Address, Log: log}
 	for _, address := range connect.List(c.peers) {
 		peer, _ := url.Parse(address) // checked by Peers
-		if pod, _, _ := strings.Cut(peer.Hostname(), "."); pod != c.pod {
+		if pod := connect.PodOf(peer); pod != "" && pod != c.pod {
 			u.Peers[pod] = peer.Hostname()
 		}
 	}

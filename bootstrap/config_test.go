@@ -74,3 +74,10 @@ func TestDefaults(t *testing.T) {
 		t.Errorf("error %v; want one that names the flag", err)
 	}
 }
+
+func TestHostsFileListsOnlyOtherPods(t *testing.T) {
+	c := config{hostsFile: "hosts", pod: "vault-0", peers: "https://vault-0.vault-internal:8200,https://vault-1.vault-internal:8200,https://10.0.0.9:8200"}
+	if got := c.hostsUpdater(nil, nil).Peers; len(got) != 1 || got["vault-1"] != "vault-1.vault-internal" {
+		t.Errorf("the peers are %v, want only vault-1", got)
+	}
+}

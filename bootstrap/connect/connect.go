@@ -4,6 +4,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -97,10 +98,7 @@ func (o Options) Peers(pod, addresses string) (map[string]*vault.Client, error) 
 		if err != nil {
 			return nil, fmt.Errorf("peer address %q in --peers: %w", addr, err)
 		}
-		name, _, _ := strings.Cut(u.Hostname(), ".")
-		if net.ParseIP(u.Hostname()) != nil {
-			name = u.Host // an IP address names no pod
-		}
+		name := cmp.Or(PodOf(u), u.Host)
 		if name == pod {
 			continue
 		}
@@ -109,6 +107,15 @@ func (o Options) Peers(pod, addresses string) (map[string]*vault.Client, error) 
 		}
 	}
 	return peers, nil
+}
+
+// PodOf returns the pod that a peer's address names. It is empty for an IP address.
+func PodOf(peer *url.URL) string {
+	if net.ParseIP(peer.Hostname()) != nil {
+		return ""
+	}
+	pod, _, _ := strings.Cut(peer.Hostname(), ".")
+	return pod
 }
 
 // List splits a flag value at commas and drops empty elements.
