@@ -36,7 +36,7 @@ func TestSnapshots(t *testing.T) {
 	first, joined := r.active(), time.Now()
 	s := first.await("having taken a snapshot", settle, tookAfter(joined))
 	// The next one is due a second after this one began, which on a busy machine is before it got its name.
-	if s.Snapshot.SizeBytes == 0 || s.Snapshot.Next.IsZero() || s.TokenTTLSeconds["snapshot"] <= 0 {
+	if s.Snapshot.SizeBytes == 0 || time.Until(s.Snapshot.Next).Abs() > settle || s.TokenTTLSeconds["snapshot"] <= 0 {
 		t.Errorf("snapshot %+v, tokens %v", s.Snapshot, s.TokenTTLSeconds)
 	}
 	if got := len(r.versions()); got != 11 {

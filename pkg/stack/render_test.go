@@ -139,7 +139,11 @@ func unrestricted(pod corev1.PodSpec) error {
 			s.Capabilities == nil || !slices.Equal(s.Capabilities.Drop, []corev1.Capability{"ALL"}) || len(s.Capabilities.Add) > 0 {
 			complain("the security context of container %s is %+v", c.Name, s)
 		}
-		if c.ImagePullPolicy != corev1.PullIfNotPresent && c.ImagePullPolicy != corev1.PullNever || c.Resources.Requests.Cpu().IsZero() || c.Resources.Requests.Memory().IsZero() || !c.Resources.Limits.Cpu().IsZero() {
+		policy := corev1.PullIfNotPresent
+		if strings.HasPrefix(c.Image, sidecarImage+":") {
+			policy = corev1.PullNever // no public registry has this image
+		}
+		if c.ImagePullPolicy != policy || c.Resources.Requests.Cpu().IsZero() || c.Resources.Requests.Memory().IsZero() || !c.Resources.Limits.Cpu().IsZero() {
 			complain("container %s: pull policy %s, resources %+v", c.Name, c.ImagePullPolicy, c.Resources)
 		}
 	}
