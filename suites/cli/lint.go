@@ -85,12 +85,8 @@ func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
 	if err := l.print(result); err != nil {
 		return coded{err, exitInconclusive}
 	}
-	if path := l.options.WriteAccepted; path != "" {
-		n, err := report.WriteAccepted(path, result.Report(), time.Now())
-		if err != nil {
-			return coded{err, exitUsage}
-		}
-		_, _ = fmt.Fprintf(l.stderr, "Findings recorded in %s: %d. Pass that file with --accepted to fail only on new findings.\n", path, n)
+	if err := l.writeAccepted(result.Report()); err != nil {
+		return err
 	}
 	if result.Verdict == lint.Failed {
 		return coded{errors.New("the manifests have errors: fix them, or accept them with --write-accepted and --accepted"), exitFailed}
@@ -140,4 +136,18 @@ func (l *lintCall) print(result *lint.Result) error {
 		return result.WriteGitHub(l.rawOut)
 	}
 	return result.WriteText(l.Out)
+}
+
+// writeAccepted writes the findings to the file of --write-accepted, if that flag is set.
+func (c *Call) writeAccepted(r *report.Report) error {
+	path := c.options.WriteAccepted
+	if path == "" {
+		return nil
+	}
+	n, err := report.WriteAccepted(path, r, time.Now())
+	if err != nil {
+		return coded{err, exitUsage}
+	}
+	_, _ = fmt.Fprintf(c.stderr, "Findings recorded in %s: %d. Pass that file with --accepted to fail only on new findings.\n", path, n)
+	return nil
 }

@@ -22,6 +22,7 @@ does not change Vault.`,
 		Example: "  vaultproof upgrade check --context staging --token-from-env --to 2.0.4",
 	}
 	u.addCheckFlags(cmd)
+	u.use(cmd, "write-accepted")
 	return u.step(cmd, u.validateCheck, u.checkUpgrade)
 }
 
@@ -64,6 +65,9 @@ func (u *upgradeCall) checkUpgrade(ctx context.Context, t *target.Target) error 
 	}
 	if err := u.record(ctx, result.Report()); err != nil {
 		return coded{err, exitInconclusive}
+	}
+	if err := u.writeAccepted(result.Report()); err != nil {
+		return err
 	}
 	switch result.Answer() {
 	case upgrade.Go:

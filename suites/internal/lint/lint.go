@@ -6,7 +6,6 @@ package lint
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"slices"
@@ -182,8 +181,8 @@ func (b *builder) addUpgrade(ctx context.Context, base *builder, to string, chan
 	return nil
 }
 
-// upgradeFindings returns a finding for each hit. A hit has no name, so a digest of its text identifies it.
-func upgradeFindings(f upgrade.Finding, workload string) (findings []report.Finding) {
+// upgradeFindings returns a finding for each hit.
+func upgradeFindings(f upgrade.Finding, workload string) []report.Finding {
 	advice := &report.Advice{Rank: int(conformance.RiskSafeguard), Problem: plain(capitalized(f.Title)), Mend: plain(capitalized(f.Mend)) + "."}
 	switch {
 	case slices.Contains(upgradesThatLoseData, f.ID):
@@ -191,12 +190,9 @@ func upgradeFindings(f upgrade.Finding, workload string) (findings []report.Find
 	case f.Effect.Blocks():
 		advice.Rank = int(conformance.RiskOutage)
 	}
-	for _, hit := range f.Hits {
-		message := hit.Where + ": " + hit.What
-		digest := sha256.Sum256([]byte(lineInText.ReplaceAllString(message, "")))
-		findings = append(findings, report.Finding{
-			Cause: fmt.Sprintf("%s/%x", f.ID, digest[:4]), Object: workload, Observed: []string{message}, Advice: advice, Legacy: true,
-		})
+	findings := upgrade.Causes(f.ID, f.Hits, workload)
+	for i := range findings {
+		findings[i].Advice = advice
 	}
 	return findings
 }

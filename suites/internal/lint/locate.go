@@ -10,6 +10,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
 // locator finds the line that a message is about. Checks are written for clusters, so their messages name objects and
@@ -65,17 +66,14 @@ func locationOf(o manifest.Object, line int) Location {
 	return Location{File: o.File, Line: line, Object: o.String(), Template: o.Template}
 }
 
-var (
-	// objectName matches "Service vault", "Secret vault/tls, key tls.crt" and "ConfigMap vault-config/vault.hcl".
-	objectName = regexp.MustCompile(`\b([A-Z][A-Za-z]+) ([a-z0-9][a-z0-9.:-]*[a-z0-9]|[a-z0-9])(?:/([\w.-]*\w))?(?:, key ([\w.-]*\w))?`)
-	lineInText = regexp.MustCompile(`\bline (\d+)|\b[Aa]t (\d+):\d+`)
-)
+// objectName matches "Service vault", "Secret vault/tls, key tls.crt" and "ConfigMap vault-config/vault.hcl".
+var objectName = regexp.MustCompile(`\b([A-Z][A-Za-z]+) ([a-z0-9][a-z0-9.:-]*[a-z0-9]|[a-z0-9])(?:/([\w.-]*\w))?(?:, key ([\w.-]*\w))?`)
 
 // locate prefers, in this order: a line of a file that the message cites, a setting that it mentions, an object that it
 // names, any of the settings, and Vault's pod template.
 func (l *locator) locate(message string, settings []string) Location {
 	texts := slices.DeleteFunc(slices.Clone(l.config), func(t text) bool { return !strings.Contains(message, t.name) })
-	if m := lineInText.FindStringSubmatch(message); m != nil && len(texts) > 0 {
+	if m := upgrade.LineInText.FindStringSubmatch(message); m != nil && len(texts) > 0 {
 		line, _ := strconv.Atoi(m[1] + m[2])
 		return texts[0].at(line)
 	}

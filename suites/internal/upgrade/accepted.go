@@ -1,0 +1,54 @@
+package upgrade
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// LineInText matches a line number in a message, as "line 3" or as HCL's "At 3:14".
+var LineInText = regexp.MustCompile(`\bline (\d+)|\b[Aa]t (\d+):\d+`)
+
+// Causes returns what the user can accept of a failed check: each of its hits. A hit has no name, so a digest of its
+// text, without line numbers, identifies it.
+func Causes(id string, hits []Hit, workload string) (findings []report.Finding) {
+	for _, hit := range hits {
+		message := hit.Where + ": " + hit.What
+		digest := sha256.Sum256([]byte(LineInText.ReplaceAllString(message, "")))
+		findings = append(findings, report.Finding{Cause: fmt.Sprintf("%s/%x", id, digest[:4]), Object: workload, Observed: []string{message}, Legacy: true})
+	}
+	return findings
+}
+
+// undecided marks a check as not fully decided. It counts as failed if that is accepted, so that the acceptance applies,
+// or if it has hits, whose acceptances do not cover what was not seen.
+func (r *Result) undecided(c report.Check, reason string) report.Check {
+	unseen := report.Finding{Cause: c.ID + "/unchecked", Object: r.workload, Observed: []string{reason}, Legacy: true}
+	if c.Status == report.Passed {
+		c.Status, c.Reason = report.Inconclusive, reason
+	}
+	if _, accepted := (&report.Report{Accepted: r.accepted}).AcceptanceOf(c.ID, unseen); accepted || c.Status == report.Failed {
+		c.Status, c.Findings = report.Failed, append(c.Findings, unseen)
+	}
+	return c
+}
+
+// acceptance describes the acceptance of a finding, or returns "" if there is none.
+func (r *Result) acceptance(id string) string {
+	i := slices.IndexFunc(r.accepted, func(a report.Acceptance) bool { return a.Check == id })
+	if i < 0 {
+		return ""
+	}
+	a, all := r.accepted[i], r.Report()
+	switch {
+	case slices.ContainsFunc(all.Checks, func(c report.Check) bool { return c.ID == id && c.Status == report.Failed && all.Accepts(c) }):
+		return "This finding is " + strings.TrimSuffix(a.String(), ".")
+	case all.Expired(a):
+		return fmt.Sprintf("The acceptance by %s was valid until %s and has expired, so the finding counts again", a.Owner, a.Until)
+	}
+	return fmt.Sprintf("The acceptance by %s does not cover all of this finding", a.Owner)
+}
