@@ -42,6 +42,28 @@ func (c Cause) Wrap(object string, err error) error {
 	return causedError{err, c, object}
 }
 
+// Causes are the causes of one failure, such as a message that lists several objects.
+type Causes []Cause
+
+// Wrap is like [Cause.Wrap]. The failure has one message, and a finding for each cause.
+func (all Causes) Wrap(object string, err error) error {
+	if !IsFailure(err) || len(all) == 0 {
+		return err
+	}
+	shared := sharedError{error: err}
+	for _, c := range all {
+		shared.parts = append(shared.parts, c.Wrap(object, err))
+	}
+	return shared
+}
+
+type sharedError struct {
+	error
+	parts []error
+}
+
+func (e sharedError) Unwrap() []error { return e.parts }
+
 // causedError is a failure with its cause and its object.
 type causedError struct {
 	error

@@ -30,6 +30,10 @@ func TestFindingsOfAnError(t *testing.T) {
 			Violation(old.Wrap("", fmt.Errorf("pod: %w; fix it", Join("; ", errors.New("a"), nil, added.Errorf("", "b"))))),
 			[]string{"old, StatefulSet vault, true: pod: a; fix it", "added, StatefulSet vault, false: pod: b; fix it"}, "",
 		},
+		"one message for two causes": {
+			errors.Join(Causes{old, added}.Wrap("", errors.New("a and b"))),
+			[]string{"old, StatefulSet vault, true: a and b", "added, StatefulSet vault, false: a and b"}, "",
+		},
 		"blocked":        {blocked, []string{"other, StatefulSet vault, true: no TLS"}, "TLS-05"},
 		"partly blocked": {errors.Join(blocked, added.Errorf("", "b")), []string{"other, StatefulSet vault, true: no TLS", "added, StatefulSet vault, false: b"}, ""},
 		"no failure":     {added.Wrap("", skipped{"later"}), nil, ""},

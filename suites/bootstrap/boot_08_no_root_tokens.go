@@ -3,7 +3,6 @@ package bootstrap
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -13,6 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
+
+var validRootToken = conformance.Cause{ID: "root-token", Legacy: true}
 
 var boot08 = conformance.Check{
 	ID: "BOOT-08", Area: area, Level: conformance.Must,
@@ -68,14 +69,15 @@ func permanentRoot(t walk.Token) bool { return t.Root() && t.Expires.IsZero() }
 // findNoRootToken evaluates a search. The list of accessors proves nothing unless it includes the token that requested it.
 func findNoRootToken() OmegaMatcher {
 	return conformance.Matcher(func(s rootSearch) error {
-		var found []string
+		var found []error
 		for _, t := range s.roots {
-			found = append(found, fmt.Sprintf("%q with accessor %s, created at %s by %s", t.DisplayName, t.Accessor, t.Created.Format(time.RFC3339), t.Path))
+			cause := validRootToken.Of(t.DisplayName + " " + t.Created.UTC().Format(time.RFC3339))
+			found = append(found, cause.Errorf("", "%q with accessor %s, created at %s by %s", t.DisplayName, t.Accessor, t.Created.Format(time.RFC3339), t.Path))
 		}
 		switch own := s.sample.Own.Accessor; {
 		case len(found) > 0:
-			return fmt.Errorf("%d of %d valid tokens have the root policy (%s), want none other than the token used by this check: revoke them by accessor (production hardening, \"Avoid root tokens\")",
-				len(found), s.coverage.Checked, strings.Join(found, "; "))
+			return fmt.Errorf("%d of %d valid tokens have the root policy (%w), want none other than the token used by this check: revoke them by accessor (production hardening, \"Avoid root tokens\")",
+				len(found), s.coverage.Checked, conformance.Join("; ", found...))
 		case !slices.Contains(s.sample.Accessors, own):
 			return fmt.Errorf("%w: the list of %d tokens does not include the token that requested it", errNoEvidence, len(s.sample.Accessors))
 		}

@@ -18,6 +18,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
+var openRootRole = conformance.Cause{ID: "open-root-role", Legacy: true}
+
 var iso12 = conformance.Check{
 	ID: "ISO-12", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
@@ -74,13 +76,7 @@ func searchOpenRoles(ctx context.Context, c *api.Client, random *rand.Rand, hasN
 			coverage.What += suffix
 			result.Cover(coverage)
 		}
-		failures, warnings := settings.evaluate()
-		for _, failure := range failures {
-			result.Fail("%s%s", prefix, failure)
-		}
-		for _, warning := range warnings {
-			result.Warn("%s%s", prefix, warning)
-		}
+		result.Add(settings.evaluate(prefix))
 		roles += settings.roles
 	}
 	return result, roles
@@ -195,10 +191,11 @@ func readEach[V any](ctx context.Context, s *accessSettings, random *rand.Rand, 
 	return values
 }
 
-// evaluate fails a role only if it accepts any client and its policies are known to be equivalent to root.
-func (s accessSettings) evaluate() (failures, warnings []string) {
+// evaluate fails a role only if it accepts any client and its policies are known to be equivalent to root. prefix
+// names a child namespace.
+func (s accessSettings) evaluate(prefix string) (result assess.Result) {
 	for _, role := range s.open {
-		subject := "role " + role.path + " accepts " + role.accepts
+		subject := prefix + "role " + role.path + " accepts " + role.accepts
 		var rules []aclRule
 		var unknown []string
 		for _, name := range role.policies {
@@ -210,15 +207,12 @@ func (s accessSettings) evaluate() (failures, warnings []string) {
 		power, proven := newACL(rules).power(role, s.rolePaths)
 		switch {
 		case slices.Contains(role.policies, "root"):
-			warnings = append(warnings, subject+" and has the root policy, so Vault refuses its logins: delete the role")
+			result.Warn("%s and has the root policy, so Vault refuses its logins: delete the role", subject)
 		case len(unknown) > 0: // one of them may deny what the others allow
-			warnings = append(warnings, subject+", and these of its policies could not be read: "+enumerate(unknown))
-		case power == "":
-		case role.anyone && proven:
-			failures = append(failures, subject+", and its "+power)
-		default:
-			warnings = append(warnings, subject+", and its "+power)
+			result.Warn("%s, and these of its policies could not be read: %s", subject, enumerate(unknown))
+		case power != "":
+			result.FailIf(openRootRole.Of(prefix+role.path), role.anyone && proven, "%s, and its %s", subject, power)
 		}
 	}
-	return failures, warnings
+	return result
 }

@@ -121,9 +121,9 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		"a common name":   {"auth/cert/certs/r", certificate(data{"allowed_common_names": "ann"}), "", ""},
 	} {
 		write(c.path, c.role)
-		failures, warnings := read(root).evaluate()
-		wantOne(t, name+": failures", failures, c.fails)
-		wantOne(t, name+": warnings", warnings, c.warn)
+		got := read(root).evaluate("")
+		wantOne(t, name+": failures", got.Defects, c.fails)
+		wantOne(t, name+": warnings", got.Warnings, c.warn)
 		_, err := root.Logical().Delete(c.path)
 		must(err)
 	}
@@ -160,7 +160,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		if _, err := v.Client("").Logical().Write("auth/approle/login", data{"role_id": "id"}); err == nil || !strings.Contains(err.Error(), "root") {
 			t.Errorf("got %v, want a refused login", err)
 		}
-		_, warnings := read(root).evaluate()
+		warnings := read(root).evaluate("").Warnings
 		wantOne(t, "warnings", warnings, "has the root policy")
 		_, err := root.Logical().Delete("auth/approle/role/r")
 		must(err)
@@ -170,9 +170,9 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		write(k8s, accounts("*", "*", "admin,deny-all"))
 		must(root.Sys().PutPolicy("limited", allow("*", "read", "list")+allow("sys/policies/acl/deny-all", "deny")+allow("auth/cert/*", "deny")))
 		settings := read(v.Client(write("auth/token/create", data{"policies": []string{"limited"}}).Auth.ClientToken))
-		failures, warnings := settings.evaluate()
-		wantOne(t, "failures", failures, "")
-		wantOne(t, "warnings", warnings, "could not be read: deny-all")
+		got := settings.evaluate("")
+		wantOne(t, "failures", got.Defects, "")
+		wantOne(t, "warnings", got.Warnings, "could not be read: deny-all")
 		if failed := fmt.Sprint(settings.failed); !strings.Contains(failed, "auth/cert/certs") || !strings.Contains(failed, "acl/deny-all") {
 			t.Errorf("got the failed requests %s, want the list of certificates and the policy", failed)
 		}
@@ -193,7 +193,7 @@ func TestOpenRolesWithARealVault(t *testing.T) {
 		must(root.Sys().PutPolicy("default", testPolicies["admin"]))
 		for omitted, want := range map[bool]string{false: "policy default", true: ""} {
 			write(k8s, with(accounts("*", "*", "app"), data{"token_no_default_policy": omitted}))
-			failures, _ := read(root).evaluate()
+			failures := read(root).evaluate("").Defects
 			wantOne(t, fmt.Sprint("token_no_default_policy=", omitted), failures, want)
 		}
 	})

@@ -2,8 +2,6 @@ package ops
 
 import (
 	"context"
-	"errors"
-	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -21,10 +19,7 @@ func match[T any](t *testing.T, value T, matcher OmegaMatcher) error {
 }
 
 func warningsAndFailure(result assess.Result) ([]string, error) {
-	if len(result.Defects) == 0 {
-		return result.Warnings, nil
-	}
-	return result.Warnings, errors.New(strings.Join(result.Defects, "\n"))
+	return result.Warnings, result.Err()
 }
 
 func TestVaultWithoutPodsFails(t *testing.T) {

@@ -29,6 +29,11 @@ const (
 	maxMetricsBytes = 16 << 20
 )
 
+var (
+	longLivedTokens = conformance.Cause{ID: "long-lived-tokens", Legacy: true}
+	tooManyLeases   = conformance.Cause{ID: "too-many-leases", Legacy: true}
+)
+
 var ops13 = conformance.Check{
 	ID: "OPS-13", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
@@ -118,16 +123,17 @@ func (all gauges) leases() (float64, error) {
 // beWithinLeaseLimits evaluates the number of leases that a new active pod must load.
 func beWithinLeaseLimits(all []logins) OmegaMatcher {
 	return conformance.Matcher(func(leases float64) error {
+		var defects []error
 		for _, l := range all {
 			if long := l.long(); long > maxLongTokens {
-				return fmt.Errorf("about %d tokens created at %s have a TTL of more than a week (up to %.0f days), expected at most %d: they accumulate until a failover takes minutes; "+
-					"find the client that logs in there repeatedly, make it reuse its token, and set its role's token_ttl to about an hour", long, l.at, l.longest.Hours()/24, maxLongTokens)
+				defects = append(defects, longLivedTokens.Of(l.at).Errorf("", "about %d tokens created at %s have a TTL of more than a week (up to %.0f days), expected at most %d: they accumulate until a failover takes minutes; "+
+					"find the client that logs in there repeatedly, make it reuse its token, and set its role's token_ttl to about an hour", long, l.at, l.longest.Hours()/24, maxLongTokens))
 			}
 		}
 		if leases > maxLeases {
-			return fmt.Errorf("Vault has %.0f leases, expected at most %d: a new active pod loads all of them before it serves requests; "+
-				"find the client that logs in repeatedly (auth/*/login in the audit log), make it reuse its token, and set its role's token_ttl to about an hour", leases, maxLeases)
+			defects = append(defects, tooManyLeases.Errorf("", "Vault has %.0f leases, expected at most %d: a new active pod loads all of them before it serves requests; "+
+				"find the client that logs in repeatedly (auth/*/login in the audit log), make it reuse its token, and set its role's token_ttl to about an hour", leases, maxLeases))
 		}
-		return nil
+		return errors.Join(defects...)
 	})
 }

@@ -56,6 +56,12 @@ for file; do
 done 2>/dev/null
 true`
 
+var (
+	lowFileLimit = conformance.Cause{ID: "low-open-file-limit", Legacy: true}
+	diskFull     = conformance.Cause{ID: "disk-full", Legacy: true}
+	noInodes     = conformance.Cause{ID: "no-inodes", Legacy: true}
+)
+
 var ops15 = conformance.Check{
 	ID: "OPS-15", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
@@ -256,18 +262,18 @@ func (d disk) full() bool {
 // haveFileAndDiskHeadroom evaluates the open file limit and disk space of one pod.
 func haveFileAndDiskHeadroom(pod string) OmegaMatcher {
 	return conformance.Matcher(func(seen resourceUsage) error {
-		var defects []string
+		var defects []error
 		if seen.files >= 0 && seen.files <= minOpenFiles {
-			defects = append(defects, fmt.Sprintf("has an open file limit of %d, expected more than %d: each client connection uses a file descriptor; raise the container runtime's limit (LimitNOFILE)", seen.files, minOpenFiles))
+			defects = append(defects, lowFileLimit.Errorf("", "has an open file limit of %d, expected more than %d: each client connection uses a file descriptor; raise the container runtime's limit (LimitNOFILE)", seen.files, minOpenFiles))
 		}
 		for _, d := range seen.disks {
 			if d.full() {
-				defects = append(defects, fmt.Sprintf("has %d MiB free of %d MiB at %s: Vault stops when the disk is full; expand the volume or find out what is filling it", d.free>>20, d.size>>20, d.at))
+				defects = append(defects, diskFull.Of(d.at).Errorf("", "has %d MiB free of %d MiB at %s: Vault stops when the disk is full; expand the volume or find out what is filling it", d.free>>20, d.size>>20, d.at))
 			}
 		}
 		if len(defects) == 0 {
 			return nil
 		}
-		return fmt.Errorf("Vault in pod %s %s", pod, strings.Join(defects, "; it "))
+		return fmt.Errorf("Vault in pod %s %w", pod, conformance.Join("; it ", defects...))
 	})
 }

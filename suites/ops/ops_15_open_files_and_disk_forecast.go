@@ -78,7 +78,7 @@ func (d disk) forecast(name string, volume *corev1.Volume, claims map[string]int
 	if d.inodes > 0 {
 		row := capacityRow("inodes", name, d.inodes-d.freeInodes, d.inodes, fmt.Sprintf("%d of %d free%s", d.freeInodes, d.inodes, note))
 		if result.Row(row); *row.Used >= threshold {
-			result.FailIf(d.freeInodes == 0, "%s has used %.0f%% of its inodes (%s), and Vault cannot create a file without one: delete files, or expand the volume", name, 100**row.Used, row.Detail)
+			result.FailIf(noInodes.Of(d.at), d.freeInodes == 0, "%s has used %.0f%% of its inodes (%s), and Vault cannot create a file without one: delete files, or expand the volume", name, 100**row.Used, row.Detail)
 		}
 	}
 	// df does not show the size limit of an emptyDir on disk, at which the kubelet evicts the pod.

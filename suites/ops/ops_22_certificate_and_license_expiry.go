@@ -32,6 +32,11 @@ const (
 	licenseNotice = 90 * assess.Day
 )
 
+var (
+	renewalOverdue = conformance.Cause{ID: "renewal-overdue", Legacy: true}
+	licenseExpires = conformance.Cause{ID: "license-expires", Legacy: true}
+)
+
 var ops22 = conformance.Check{
 	ID: "OPS-22", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
@@ -108,7 +113,7 @@ func servedCertificates(chains []servedChain, trusted, manual []*x509.Certificat
 		}.Evaluate(now)
 		if err := renewed(c, now); err != nil {
 			one.Warnings = nil
-			one.Fail("%s presents %v", place, err)
+			one.Fail(renewalOverdue.Of(c.Subject.String()), "%s presents %v", place, err)
 		}
 		result.Add(one)
 		root := expiry.Last(slices.DeleteFunc(slices.Clone(trusted), func(ca *x509.Certificate) bool { return c.CheckSignatureFrom(ca) != nil }))
@@ -158,7 +163,7 @@ func license(ends, now time.Time) (result assess.Result) {
 	}
 	result.Row(report.Expiry{Kind: "license", Name: "Vault Enterprise", At: ends})
 	if err := licensed(ends, now); err != nil {
-		result.Fail("%v", err)
+		result.Fail(licenseExpires, "%v", err)
 	} else if ends.Sub(now) < licenseNotice {
 		result.Warn("the Vault license expires on %s: renew it", assess.When(ends, now))
 	}

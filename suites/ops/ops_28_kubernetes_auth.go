@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,9 +11,12 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
+
+var loginsFail = conformance.Cause{ID: "logins-fail", Legacy: true}
 
 var ops28 = conformance.Check{
 	ID: "OPS-28", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
@@ -48,7 +50,8 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 	signer, err := readTokenSigner(ctx, r.Target, mounts.All)
 	r.Unchecked("the issuer and the keys of the mounts", err)
 	unused := checkAuthRoles(ctx, r, mounts.All)
-	var defects, stored []string
+	var result assess.Result
+	var stored []string
 	var candidates []clients.Mount
 	for _, m := range mounts.All {
 		r.Unchecked("auth/"+m.Path, m.Denied)
@@ -60,7 +63,7 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 		case defect != "" && unused[m.Path]:
 			r.Warn("auth/%s has no role, and no client could log in: %s", m.Path, defect)
 		case defect != "":
-			defects = append(defects, fmt.Sprintf("no client can log in at auth/%s: %s", m.Path, defect))
+			result.Fail(loginsFail.Of("auth/"+m.Path), "no client can log in at auth/%s: %s", m.Path, defect)
 		default:
 			candidates = append(candidates, m)
 		}
@@ -71,19 +74,17 @@ var _ = conformance.Assert(ops28, conformance.Conformance, func(ctx ginkgo.SpecC
 	if len(stored) > 0 {
 		r.Warn("%s", clients.StoredReviewerWarning(stored))
 	}
-	if len(defects) > 0 {
-		_ = r.Proven(errors.New(clients.List(defects, "; "))) // the logins may use up the check's time
-	}
+	_ = r.Proven(result.Err()) // the logins may use up the check's time
 	if r.MayLogIn() {
 		r.By("logging in with a temporary role")
-		defects = append(defects, failedLogins(ctx, r, mounts.All, candidates, unused)...)
+		result.Add(failedLogins(ctx, r, mounts.All, candidates, unused))
 	}
-	g.Expect(defects).To(BeEmpty(), conformance.Because("%s", clients.List(defects, "; ")))
+	g.Expect(result).To(haveNoDefects(r))
 	return nil
 })
 
 // failedLogins logs in at the mounts, and describes the candidates that provably reject a valid token.
-func failedLogins(ctx context.Context, r *conformance.Case, all, candidates []clients.Mount, unused map[string]bool) (defects []string) {
+func failedLogins(ctx context.Context, r *conformance.Case, all, candidates []clients.Mount, unused map[string]bool) (result assess.Result) {
 	logins, err := clients.SharedLogins(ctx, r, all)
 	var statuses []clients.Status
 	if err == nil {
@@ -91,7 +92,7 @@ func failedLogins(ctx context.Context, r *conformance.Case, all, candidates []cl
 	}
 	if err != nil {
 		r.Unchecked("logins", err)
-		return nil
+		return result
 	}
 	for i, status := range statuses {
 		m := logins.Mounts[i]
@@ -102,12 +103,12 @@ func failedLogins(ctx context.Context, r *conformance.Case, all, candidates []cl
 		case status.State != clients.Broken:
 			r.Unchecked("the "+status.Client, errors.New(status.Detail))
 		case m.Reviewer:
-			defects = append(defects, status.String()+" for a valid token; its token_reviewer_jwt may have expired, or belong to a deleted pod or ServiceAccount")
+			result.Fail(loginsFail.Of("auth/"+m.Path), "%s for a valid token; its token_reviewer_jwt may have expired, or belong to a deleted pod or ServiceAccount", status)
 		default:
-			defects = append(defects, status.String()+" for a valid token; Vault's log has the reason at level debug")
+			result.Fail(loginsFail.Of("auth/"+m.Path), "%s for a valid token; Vault's log has the reason at level debug", status)
 		}
 	}
-	return defects
+	return result
 }
 
 // confirmed repeats a test that found a broken client, so that one lost request is no finding.

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,11 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
+)
+
+var (
+	injectorDown = conformance.Cause{ID: "injector-down", Legacy: true}
+	agentMissing = conformance.Cause{ID: "agent-not-injected", Legacy: true}
 )
 
 var ops29 = conformance.Check{
@@ -61,10 +67,11 @@ var _ = conformance.Assert(ops29, conformance.Conformance, func(ctx ginkgo.SpecC
 // evaluateInjection fails only for injectors and pods that are known to use this Vault.
 func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (result assess.Result) {
 	var defects []string
-	add := func(ownership clients.Ownership, problem string) {
+	var causes conformance.Causes
+	add := func(ownership clients.Ownership, cause conformance.Cause, problem string) {
 		switch ownership {
 		case clients.Ours:
-			defects = append(defects, problem)
+			defects, causes = append(defects, problem), append(causes, cause)
 		case clients.Unclear:
 			result.Warn("%s (this may concern another Vault)", problem)
 		case clients.Other:
@@ -73,9 +80,9 @@ func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (r
 	for _, injector := range injectors {
 		switch {
 		case injector.State == clients.Broken && injector.FailsOpen:
-			add(injector.Ownership, fmt.Sprintf("the %s is down: %s, and with failurePolicy Ignore, new pods start without an agent", injector.Client, injector.Detail))
+			add(injector.Ownership, injectorDown.Of(injector.Client), fmt.Sprintf("the %s is down: %s, and with failurePolicy Ignore, new pods start without an agent", injector.Client, injector.Detail))
 		case injector.State == clients.Broken:
-			add(injector.Ownership, fmt.Sprintf("the %s is down: %s, so new pods that it selects are rejected", injector.Client, injector.Detail))
+			add(injector.Ownership, injectorDown.Of(injector.Client), fmt.Sprintf("the %s is down: %s, so new pods that it selects are rejected", injector.Client, injector.Detail))
 		case injector.State != clients.Working && injector.Ownership != clients.Other && injector.Err == nil:
 			result.Warn("cannot verify the %s", injector.String())
 		}
@@ -97,14 +104,12 @@ func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (r
 			if webhook == "" {
 				cause = "no injector webhook selects them"
 			}
-			add(ownership, fmt.Sprintf("these pods requested an agent and have none, because %s: %s", cause, clients.List(missing[webhook], ", ")))
+			add(ownership, agentMissing.Of(cmp.Or(webhook, "no webhook")), fmt.Sprintf("these pods requested an agent and have none, because %s: %s", cause, clients.List(missing[webhook], ", ")))
 		}
 		if len(stuck) > 0 {
 			result.Warn("the agent's init container does not finish in these pods, usually because it cannot log in or read a secret: %s", clients.List(stuck, ", "))
 		}
 	}
-	if len(defects) > 0 {
-		result.Fail("%s", clients.List(defects, "; "))
-	}
+	result.FailAll(causes, "%s", clients.List(defects, "; "))
 	return result
 }

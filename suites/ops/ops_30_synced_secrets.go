@@ -14,6 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
+var notSynced = conformance.Cause{ID: "not-synced", Legacy: true}
+
 var ops30 = conformance.Check{
 	ID: "OPS-30", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
@@ -50,6 +52,10 @@ var _ = conformance.Assert(ops30, conformance.Conformance, func(ctx ginkgo.SpecC
 // manifest, and an unused store harms nothing, so those are warnings.
 func evaluateSync(stores []clients.Store, now time.Time) (result assess.Result) {
 	var defects, neverWorked, unknown, unclear []string
+	var causes conformance.Causes
+	fail := func(client, message string) {
+		defects, causes = append(defects, message), append(causes, notSynced.Of(client))
+	}
 	for _, store := range stores {
 		if store.Ownership != clients.Ours {
 			host := "no known address"
@@ -61,18 +67,18 @@ func evaluateSync(stores []clients.Store, now time.Time) (result assess.Result) 
 		}
 		switch {
 		case store.State == clients.Broken && len(store.Secrets) > 0:
-			defects = append(defects, store.String())
+			fail(store.Client, store.String())
 		case store.State == clients.Broken:
 			neverWorked = append(neverWorked, store.String())
 		}
 		for _, secret := range store.Secrets {
 			switch {
 			case secret.State == clients.Broken && secret.Synced:
-				defects = append(defects, secret.String())
+				fail(secret.Client, secret.String())
 			case secret.State == clients.Broken:
 				neverWorked = append(neverWorked, secret.String())
 			case secret.Overdue(now):
-				defects = append(defects, fmt.Sprintf("%s: last refreshed at %s although its interval is %s, so the operator is not processing it",
+				fail(secret.Client, fmt.Sprintf("%s: last refreshed at %s although its interval is %s, so the operator is not processing it",
 					secret.Client, secret.Refreshed.UTC().Format(time.RFC3339), secret.Interval))
 			case secret.State != clients.Working:
 				unknown = append(unknown, secret.Client)
@@ -89,8 +95,6 @@ func evaluateSync(stores []clients.Store, now time.Time) (result assess.Result) 
 		}
 	}
 	slices.Sort(result.Warnings)
-	if len(defects) > 0 {
-		result.Fail("secrets are not synced from this Vault: %s", clients.List(defects, "; "))
-	}
+	result.FailAll(causes, "secrets are not synced from this Vault: %s", clients.List(defects, "; "))
 	return result
 }

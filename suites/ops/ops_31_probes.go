@@ -12,6 +12,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/clients"
 )
 
+var probeFails = conformance.Cause{ID: "probe-fails", Legacy: true}
+
 var ops31 = conformance.Check{
 	ID: "OPS-31", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
@@ -45,7 +47,7 @@ func evaluateProbes(statuses []clients.Status) (result assess.Result) {
 		switch {
 		case status.State == clients.Working:
 		case status.State == clients.Broken:
-			result.Fail("%s", status)
+			result.Fail(probeFails.Of(status.Client), "%s", status)
 		case status.Detail == clients.ErrLoginProbe.Error():
 			result.Unchecked(status.Client, clients.ErrLoginProbe)
 		default:

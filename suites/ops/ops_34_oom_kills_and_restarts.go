@@ -26,6 +26,11 @@ const (
 	dependencyWait = 10 * time.Minute
 )
 
+var (
+	oomKilled = conformance.Cause{ID: "oom-killed", Legacy: true}
+	crashLoop = conformance.Cause{ID: "crash-loop", Legacy: true}
+)
+
 var ops34 = conformance.Check{
 	ID: "OPS-34", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
@@ -81,10 +86,10 @@ func containerExits(pod *corev1.Pod, status corev1.ContainerStatus, now time.Tim
 	atStartup := ended.Sub(exit.StartedAt.Time) < time.Minute
 	switch {
 	case exit.Reason == "OOMKilled" && exit.ExitCode == exitKilled:
-		result.FailIf(recent, "%s was OOM-killed (OOMKilled) %s, and %s", subject, history, limit)
+		result.FailIf(oomKilled.Of(status.Name), recent, "%s was OOM-killed (OOMKilled) %s, and %s", subject, history, limit)
 	case !recent:
 	case !stopped && down && status.RestartCount >= repeatedRestarts:
-		result.Fail("%s is in a crash loop: it exited with code %d %s; see kubectl logs --previous -n %s %s -c %s", subject, exit.ExitCode, history, pod.Namespace, pod.Name, status.Name)
+		result.Fail(crashLoop.Of(status.Name), "%s is in a crash loop: it exited with code %d %s; see kubectl logs --previous -n %s %s -c %s", subject, exit.ExitCode, history, pod.Namespace, pod.Name, status.Name)
 	case exit.Reason == "OOMKilled": // containerd reports this if any process was killed, such as one from kubectl exec
 		result.Warn("a child process in %s was OOM-killed, and %s; the container exited later with code %d %s", subject, limit, exit.ExitCode, history)
 	case stopped && status.RestartCount >= repeatedRestarts && !completed:

@@ -19,6 +19,8 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
 
+var revocationFailed = conformance.Cause{ID: "irrevocable-leases", Legacy: true}
+
 var ops35 = conformance.Check{
 	ID: "OPS-35", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
@@ -86,15 +88,17 @@ func evaluateIrrevocableLeases(counts map[string]int64) (result assess.Result) {
 	const named = 10
 	var total int64
 	var mounts []string
+	var causes conformance.Causes
 	for _, mount := range slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) }) {
 		total += counts[mount]
+		causes = append(causes, revocationFailed.Of(mount))
 		mounts = append(mounts, fmt.Sprintf("%d at %s", counts[mount], mount))
 	}
 	if len(mounts) > named {
 		mounts = append(mounts[:named], fmt.Sprintf("others at %d more mounts", len(mounts)-named))
 	}
 	if total > 0 {
-		result.Fail("Vault has %d irrevocable leases (%s), whose credentials may still be valid; vault read sys/leases type=irrevocable shows why their revocation failed", total, strings.Join(mounts, ", "))
+		result.FailAll(causes, "Vault has %d irrevocable leases (%s), whose credentials may still be valid; vault read sys/leases type=irrevocable shows why their revocation failed", total, strings.Join(mounts, ", "))
 	}
 	return result
 }

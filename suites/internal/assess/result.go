@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -31,8 +30,8 @@ type Result struct {
 	// Gaps make the check inconclusive unless it has a defect.
 	Gaps []Gap
 
-	// causes has the cause of a defect, by its message.
-	causes map[string]conformance.Cause
+	// causes has the causes of a defect, by its message.
+	causes map[string]conformance.Causes
 }
 
 // Gap is an item that was not evaluated, because a request failed.
@@ -41,9 +40,17 @@ type Gap struct {
 	Err  error
 }
 
-// Fail records a proven defect.
-func (r *Result) Fail(format string, args ...any) {
-	r.Defects = append(r.Defects, fmt.Sprintf(format, args...))
+// Fail records a proven defect. The cause names its item, so that accepting it does not hide a defect of another.
+func (r *Result) Fail(cause conformance.Cause, format string, args ...any) {
+	r.FailAll(conformance.Causes{cause}, format, args...)
+}
+
+// FailAll records one message for the defects of several items. It does nothing without causes.
+func (r *Result) FailAll(causes conformance.Causes, format string, args ...any) {
+	if len(causes) > 0 {
+		message := fmt.Sprintf(format, args...)
+		r.Add(Result{Defects: []string{message}, causes: map[string]conformance.Causes{message: causes}})
+	}
 }
 
 // Warn records advice.
@@ -52,18 +59,12 @@ func (r *Result) Warn(format string, args ...any) {
 }
 
 // FailIf records a defect if it is proven, and otherwise a warning.
-func (r *Result) FailIf(proven bool, format string, args ...any) {
+func (r *Result) FailIf(cause conformance.Cause, proven bool, format string, args ...any) {
 	if proven {
-		r.Fail(format, args...)
+		r.Fail(cause, format, args...)
 	} else {
 		r.Warn(format, args...)
 	}
-}
-
-// FailFor is like FailIf for a defect that is accepted by its cause.
-func (r *Result) FailFor(cause conformance.Cause, proven bool, format string, args ...any) {
-	r.FailIf(proven, format, args...)
-	r.Add(Result{causes: map[string]conformance.Cause{fmt.Sprintf(format, args...): cause}})
 }
 
 // Unchecked records a failed request: see [conformance.Case.Unchecked]. It does nothing if err is nil.
@@ -87,10 +88,12 @@ func (r *Result) Add(others ...Result) {
 		r.Rows = append(r.Rows, other.Rows...)
 		r.Coverage = append(r.Coverage, other.Coverage...)
 		r.Gaps = append(r.Gaps, other.Gaps...)
-		if r.causes == nil && len(other.causes) > 0 {
-			r.causes = map[string]conformance.Cause{}
+		for message, causes := range other.causes {
+			if r.causes == nil {
+				r.causes = map[string]conformance.Causes{}
+			}
+			r.causes[message] = slices.Concat(r.causes[message], causes)
 		}
-		maps.Copy(r.causes, other.causes)
 	}
 }
 
@@ -106,15 +109,22 @@ func (r Result) Record(c *conformance.Case) error {
 		c.Cover(coverage)
 	}
 	c.Expires(soonest(r.Rows)...)
+	return c.Proven(r.Err())
+}
+
+// Err returns the defects as one failure, or nil if there are none.
+func (r Result) Err() error {
 	var defects []error
-	for _, defect := range shorten(r.Defects, "defects") {
-		err := errors.New(defect)
-		if cause, has := r.causes[defect]; has {
-			err = cause.Wrap("", err)
+	for i, message := range shorten(r.Defects, "defects") {
+		causes := r.causes[message]
+		if i == maxMessages { // the defects that are not shown must be accepted too
+			for _, omitted := range r.Defects[i:] {
+				causes = append(causes, r.causes[omitted]...)
+			}
 		}
-		defects = append(defects, err)
+		defects = append(defects, causes.Wrap("", errors.New(message)))
 	}
-	return c.Proven(errors.Join(defects...))
+	return errors.Join(defects...)
 }
 
 func shorten(messages []string, what string) []string {

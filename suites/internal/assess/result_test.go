@@ -2,9 +2,11 @@ package assess
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -20,5 +22,17 @@ func TestLongListsKeepTheSoonestRows(t *testing.T) {
 	}
 	if got := shorten(slices.Repeat([]string{"w"}, maxMessages+2), "warnings"); got[len(got)-1] != "2 more warnings are not shown" {
 		t.Errorf("got %q, want a count of the omitted warnings", got)
+	}
+}
+
+func TestDefectsThatAreNotShownKeepTheirCauses(t *testing.T) {
+	var result Result
+	for n := range maxMessages + 3 {
+		result.Fail(conformance.Cause{ID: "expired"}.Of(strconv.Itoa(n)), "certificate %d has expired", n)
+	}
+	type list interface{ Unwrap() []error }
+	last := result.Err().(list).Unwrap()[maxMessages]
+	if causes, ok := last.(list); !ok || len(causes.Unwrap()) != 3 || last.Error() != "3 more defects are not shown" {
+		t.Errorf("got %#v, want one message with three causes", last)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
@@ -66,6 +67,12 @@ func (s Search) Newest() (newest time.Time) {
 	return newest
 }
 
+var (
+	noRecentBackup = conformance.Cause{ID: "no-recent-backup", Legacy: true}
+	backupFails    = conformance.Cause{ID: "backup-fails", Legacy: true}
+	backupOverdue  = conformance.Cause{ID: "backup-overdue", Legacy: true}
+)
+
 // Evaluate applies the schedules of the sources, and the settings of the target file.
 func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result assess.Result) {
 	result.Add(s.Result)
@@ -76,7 +83,7 @@ func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result asse
 		}
 		switch {
 		case !s.incomplete():
-			result.FailIf(maxAge > 0, "no backup of this Vault was found: schedule one, such as a CronJob that runs vault operator raft snapshot save, or declare an existing one as backup.external in the target file")
+			result.FailIf(noRecentBackup, maxAge > 0, "no backup of this Vault was found: schedule one, such as a CronJob that runs vault operator raft snapshot save, or declare an existing one as backup.external in the target file")
 		case maxAge > 0:
 			result.Unchecked("backup.maxAge", errors.New("the places that could be read have no backup"))
 		default:
@@ -93,9 +100,9 @@ func (s Search) Evaluate(settings target.FileBackup, now time.Time) (result asse
 		relied := !source.Suspended || !hasOther
 		switch {
 		case source.Failure != "":
-			result.FailIf(relied, "%s: %s", source.state(), source.Failure)
+			result.FailIf(backupFails.Of(source.Name), relied, "%s: %s", source.state(), source.Failure)
 		case source.overdue(now):
-			result.FailIf(relied && !recent, "%s has missed its schedule: %s", source.state(), source.age(now))
+			result.FailIf(backupOverdue.Of(source.Name), relied && !recent, "%s has missed its schedule: %s", source.state(), source.age(now))
 		case source.Suspended:
 			result.Warn("%s is suspended: %s", source.Name, source.age(now))
 		case source.Succeeded.IsZero() && !source.AgeUnknown:
@@ -124,7 +131,7 @@ func (s Search) withoutRecentBackup(settings target.FileBackup, now time.Time) (
 	if list := strings.Join(ages, "; "); unknown && settings.External == "" {
 		result.Unchecked(fmt.Sprintf("whether a backup is newer than backup.maxAge (%s)", settings.MaxAge), errors.New(list))
 	} else {
-		result.FailIf(settings.External == "", "no backup is newer than backup.maxAge (%s): %s", settings.MaxAge, list)
+		result.FailIf(noRecentBackup, settings.External == "", "no backup is newer than backup.maxAge (%s): %s", settings.MaxAge, list)
 	}
 	return result
 }

@@ -71,7 +71,7 @@ func (r Reader) secretIDsOf(ctx context.Context, role string) (result assess.Res
 	if overdue == len(accessors) { // the consumer has not received a replacement
 		warnings := result.Warnings
 		result.Warnings = nil
-		result.FailFor(endsSoon.Of(role), true, "%s", strings.Join(warnings, "; "))
+		result.Fail(endsSoon.Of(role), "%s", strings.Join(warnings, "; "))
 	}
 	return result, nil
 }

@@ -21,7 +21,11 @@ const caNotice = 90 * assess.Day
 // lastDays is the longest time before an end date at which a check fails.
 const lastDays = 7 * assess.Day
 
-var endsSoon = conformance.Cause{ID: "expires-within-days"}
+var (
+	endsSoon  = conformance.Cause{ID: "expires-within-days"}
+	expired   = conformance.Cause{ID: "expired", Legacy: true}
+	exhausted = conformance.Cause{ID: "quota-exhausted", Legacy: true}
+)
 
 // Overdue reports whether something that is valid from start to end should have been renewed. It is the one threshold
 // from which an end date is a failure: 7 days before it, or the last tenth of a shorter lifetime.
@@ -58,9 +62,9 @@ func (c Certificate) Evaluate(now time.Time) (result assess.Result) {
 	}
 	switch {
 	case now.After(c.NotAfter):
-		result.FailIf(c.InUse, "%s", message("expired"))
+		result.FailIf(expired.Of(c.Place), c.InUse, "%s", message("expired"))
 	case c.overdue(now):
-		result.FailFor(endsSoon.Of(c.Place), c.InUse, "%s", message("expires"))
+		result.FailIf(endsSoon.Of(c.Place), c.InUse, "%s", message("expires"))
 	case c.due(now):
 		result.Warn("%s", message("expires"))
 	}

@@ -56,7 +56,7 @@ func leaseQuota(name string, leases, limit int64) (result assess.Result) {
 	used := float64(leases) / float64(limit)
 	result.Row(report.Expiry{Kind: "lease count quota", Name: name, Used: new(min(used, 1)), Detail: fmt.Sprintf("%d of %d leases", leases, limit)})
 	if used >= nearlyUsedUp {
-		result.FailIf(leases >= limit, "lease count quota %s has %d of %d leases, and Vault rejects logins and new leases at the limit: shorten the TTLs under its path, or raise max_leases", name, leases, limit)
+		result.FailIf(exhausted.Of(name), leases >= limit, "lease count quota %s has %d of %d leases, and Vault rejects logins and new leases at the limit: shorten the TTLs under its path, or raise max_leases", name, leases, limit)
 	}
 	return result
 }

@@ -65,7 +65,7 @@ func (r Reader) issuingEnds(ctx context.Context, mount string, i issuer, roles [
 		verb = "stopped"
 	}
 	result.Row(report.Expiry{Kind: "PKI role", Name: longest.path, At: ends, Detail: "its certificates would outlast the issuer"})
-	result.FailFor(endsSoon.Of(longest.path), overdue && err == nil, "issuing with %s %s on %s, because its TTL of %s would outlast %s, which expires on %s: rotate the issuer",
+	result.FailIf(endsSoon.Of(longest.path), overdue && err == nil, "issuing with %s %s on %s, because its TTL of %s would outlast %s, which expires on %s: rotate the issuer",
 		longest.path, verb, assess.When(ends, r.Now), assess.Span(longest.ttl), i.place(mount), assess.When(own.NotAfter, r.Now))
 	return result
 }

@@ -65,7 +65,7 @@ func Tokens(tokens []walk.Token, status sidecar.Status, maxTTL time.Duration, no
 			row.At, row.Detail = renewal(t, status, now)
 		case end.Sub(now) < notice:
 			// Only a name shows that the token has a consumer.
-			result.FailFor(endsSoon.Of(t.DisplayName), named(t) && !replaced && Overdue(t.Created, end, now), "token %s expires on %s, because it %s: give its consumer a new token, or let it log in with an auth method", name, assess.When(end, now), why)
+			result.FailIf(endsSoon.Of(t.DisplayName), named(t) && !replaced && Overdue(t.Created, end, now), "token %s expires on %s, because it %s: give its consumer a new token, or let it log in with an auth method", name, assess.When(end, now), why)
 		}
 		result.Row(row)
 	}
@@ -98,7 +98,7 @@ func SidecarTokens(status sidecar.Status, now time.Time) (result assess.Result) 
 		if ttl := status.TokenTTLSeconds[name]; ttl < 0 {
 			at := now.Add(time.Duration(ttl * float64(time.Second)))
 			result.Row(report.Expiry{Kind: "token", Name: "the sidecar's " + name + " token", At: at})
-			result.Fail("the sidecar's %s token expired on %s: see the renewal error in the sidecar's log in pod %s", name, assess.When(at, now), status.Pod)
+			result.Fail(expired.Of("sidecar token "+name), "the sidecar's %s token expired on %s: see the renewal error in the sidecar's log in pod %s", name, assess.When(at, now), status.Pod)
 		}
 	}
 	return result
