@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,7 +69,7 @@ func checkProbes(ctx context.Context, r *conformance.Case) (failure, hidden erro
 			}
 			states := errors.Join(tolerates("liveness", c.LivenessProbe), tolerates("startup", c.StartupProbe))
 			failure, hidden = probeAddresses(ctx, r, c)
-			return errors.Join(states, r.Proven(failure)), hidden
+			return errors.Join(states, r.Proven(failure), r.Proven(standbysBlockStart(ctx, r, c.ReadinessProbe))), hidden
 		}
 	}
 	return r.Inconclusive("StatefulSet %s no longer has a container named %s", r.Target.StatefulSet, r.Target.Container), nil
@@ -133,13 +134,16 @@ func reportsConnection(t target.Traits) bool {
 	return t.Product != target.ProductOpenBao && (err != nil || have.AtLeast(connectionStatusSince))
 }
 
+// servedWhileSealed matches the API paths that a sealed Vault may serve.
+var servedWhileSealed = regexp.MustCompile(`^v1/sys/(seal-status|seal-backend-status|init|metrics|in-flight-req|pprof|replication)`)
+
 // failsFor returns the states in which path returns an error status on a Vault with these traits.
 func failsFor(path string, traits target.Traits) (states []string) {
 	u, err := url.Parse(path)
 	if err != nil {
 		return nil
 	}
-	switch strings.Trim(u.Path, "/") {
+	switch at := strings.Trim(u.Path, "/"); at {
 	case "v1/sys/health":
 		query := u.Query()
 		for _, s := range healthStates {
@@ -150,8 +154,10 @@ func failsFor(path string, traits target.Traits) (states []string) {
 				states = append(states, fmt.Sprintf("%s (%d)", s.is, s.code))
 			}
 		}
-	case "v1/sys/leader":
-		states = append(states, "sealed (503)")
+	default:
+		if strings.HasPrefix(at, "v1/") && !servedWhileSealed.MatchString(at) {
+			states = append(states, "sealed (503)")
+		}
 	}
 	return states
 }

@@ -92,6 +92,7 @@ func TestConfigurationDefects(t *testing.T) {
 		"one PVC for all pods":      {dataOn("persistentVolumeClaim: {claimName: shared}"), "OPS-21", "only one pod starts", ""},
 		"a script wipes the data":   {initScript("data", "chown 100 /out && rm -rf /out/*"), "OPS-21", "container prepare deletes /out/*", ""},
 		"a hook wipes the data":     {[]string{probe, "          lifecycle: {preStop: {exec: {command: [rm, /vault/data/vault.db]}}}\n" + probe}, "OPS-21", "deletes /vault/data/vault.db", ""},
+		"a directory for each UID":  {and(fieldEnv("UID", "metadata.uid"), []string{"mountPath: /vault/data}", `mountPath: /vault/data, subPathExpr: "$(UID)"}`}), "OPS-21", "changes when a pod is recreated", ""},
 		"a relative path elsewhere": {[]string{raftPath, `path = "data"`}, "OPS-21", "/data of its container", ""},
 		"read-only data":            {[]string{dataMount, "{name: data, mountPath: /vault/data, readOnly: true}"}, "OPS-18", "read-only", `storage "raft"`},
 
@@ -143,6 +144,8 @@ func TestConfigurationDefects(t *testing.T) {
 		"a redirect to another name": {withCertificate("vault-0.vault-internal"), "OPS-11", "does not request the name vault-2.vault-internal", ""},
 		"a server name that is not requested": {and(withCertificate(`"*.vault-internal"`), []string{joinLeader, joinLeader + "\n        leader_tls_servername = \"vault.example.com\""}),
 			"OPS-26", "Certificate server does not request the name vault.example.com", ""},
+		"another serviceName":                 {[]string{"serviceName: vault-internal", "serviceName: vault"}, "OPS-11", "pods have DNS names only in Service vault,", ""},
+		"only non-voters join":                {[]string{raftPath, raftPath + "\n      retry_join_as_non_voter = true"}, "OPS-26", "the only voter", ""},
 		"a join without a client certificate": {addListener("tls_require_and_verify_client_cert = true"), "OPS-26", "no leader_client_cert_file", "retry_join"},
 
 		"a script writes a plaintext listener":  {scripted(persistent + "listener \"tcp\" { address = \"0.0.0.0:8300\", tls_disable = true }\nEND"), "TLS-05", "the command of container prepare, file /vault/config/vault.hcl sets tls_disable", ""},
@@ -200,6 +203,37 @@ func TestSoundConfigurations(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			if found := configFindings(run(t, edited(t, edits...), Options{})); len(found) > 0 {
 				t.Errorf("findings:%s", describe(found))
+			}
+		})
+	}
+}
+
+// Other checks may list these causes as their consequences.
+func TestStartupDefects(t *testing.T) {
+	const activeOnly = "httpGet: {scheme: HTTPS, port: 8200, path: /v1/sys/health}"
+	status, ordered := "exec: {command: [vault, status]}", []string{"podManagementPolicy: Parallel", "podManagementPolicy: OrderedReady"}
+	for name, c := range map[string]struct {
+		edits        []string
+		cause, never string
+	}{
+		"dev mode ignores the mounted file": {edits: []string{"-config=/vault/config", "-dev"}, cause: "dev-mode"},
+		"no -config":                        {edits: []string{", -config=/vault/config", ""}, cause: "configuration-"},
+		"the node's resolver":               {edits: []string{containers, "      dnsPolicy: Default\n" + containers}, cause: "no-cluster-dns"},
+		"the host's network":                {edits: []string{containers, "      hostNetwork: true\n" + containers}, cause: "no-cluster-dns"},
+		"the host's network with DNS":       {edits: []string{containers, "      hostNetwork: true\n      dnsPolicy: ClusterFirstWithHostNet\n" + containers}, never: "no-cluster-dns"},
+		"a key on no volume":                {edits: []string{`"/vault/tls/tls.key"`, `"/vault/userconfig/tls.key"`}, cause: "file-not-mounted"},
+		"a key from a webhook":              {edits: []string{`"/vault/tls/tls.key"`, `"/var/run/autocert/site.key"`}, never: "file-not-mounted"},
+		"a key in a custom image":           {edits: []string{`"/vault/tls/tls.key"`, `"/opt/tls.key"`, "hashicorp/vault:", "example.com/our-vault:"}, never: "file-not-mounted"},
+		"a misspelled liveness path":        {edits: []string{probe, "          livenessProbe: {httpGet: {scheme: HTTPS, port: 8200, path: /v1/sys/healthz}}\n" + probe}, cause: "probe-kills-vault"},
+		"pods wait for a standby":           {edits: append(ordered, status, activeOnly), cause: "standbys-never-ready"},
+		"pods start in parallel":            {edits: []string{status, activeOnly}, never: "standbys-never-ready"},
+		"standbys are ready":                {edits: append(ordered, status, strings.Replace(activeOnly, "/v1/sys/health", `"/v1/sys/health?standbyok=true"`, 1)), never: "standbys-never-ready"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			result := run(t, edited(t, c.edits...), Options{})
+			found := slices.ContainsFunc(result.Findings, func(f Finding) bool { return f.Severity == Error && strings.HasPrefix(f.Cause, c.cause+c.never) })
+			if found != (c.cause != "") {
+				t.Errorf("want the cause %q and not %q, got:%s", c.cause, c.never, describe(result.Findings))
 			}
 		})
 	}

@@ -112,7 +112,7 @@ var defects = []struct {
 	{"ISO-02", "podAntiAffinity", []string{"hostname, labelSelector: {matchLabels: {app: vault", "hostname, labelSelector: {matchLabels: {app: other"}},
 	{"ISO-03", "topologySpreadConstraints", []string{"DoNotSchedule", "ScheduleAnyway"}},
 	{"ISO-04", "allowPrivilegeEscalation: true", []string{"allowPrivilegeEscalation: false", "allowPrivilegeEscalation: true"}},
-	{"ISO-04", "hostNetwork", []string{podSpec, podSpec + "      hostNetwork: true\n"}},
+	{"ISO-04", "hostNetwork", []string{podSpec, podSpec + "      hostNetwork: true\n      dnsPolicy: ClusterFirstWithHostNet\n"}},
 	{"ISO-05", "ingress:", []string{`namespaceSelector: {matchLabels: {vault-client: "true"}}`, "namespaceSelector: {}"}},
 	{"ISO-05", "ingress:", []string{"ports: [{port: 8200}]\n  egress", "ports: [{port: 8201}]\n  egress"}},
 	{"ISO-05", "ingress", []string{"[Ingress, Egress]", "[Egress]", "# of the pods", "# without ingress rules"}},

@@ -17,6 +17,7 @@ var (
 	severalSeals    = conformance.Cause{ID: "several-seals", Problem: doesNotStart, Fix: "Keep one seal. During a seal migration, set disabled = true in the old one."}
 	readOnlyData    = conformance.Cause{ID: "read-only-data", Problem: "Vault cannot write to its data directory", Fix: "Mount a writable PVC at the storage path."}
 	cannotLockPages = conformance.Cause{ID: "mlock-not-permitted", Problem: "Vault cannot lock its memory", Fix: "Set disable_mlock = true, and disable swap on the nodes."}
+	notMounted      = conformance.Cause{ID: "file-not-mounted", Problem: doesNotStart, Fix: "Mount the Secret that has the file, or correct the path."}
 	noListener      = conformance.Cause{ID: "no-reachable-listener", Problem: "Clients cannot connect to Vault", Fix: `Add a TCP listener with address = "[::]:8200".`}
 )
 
@@ -32,8 +33,10 @@ var (
 	sharedAddress      = conformance.Cause{ID: "shared-cluster-address", Problem: "The cluster address does not identify one pod", Fix: addressFix}
 	changingAddress    = conformance.Cause{ID: "changing-cluster-address", Problem: "The Raft address changes at every restart", Fix: addressFix}
 	unreachableAddress = conformance.Cause{ID: "unreachable-cluster-address", Problem: "The pods cannot reach each other at their cluster addresses", Fix: addressFix}
+	noClusterDNS       = conformance.Cause{ID: "no-cluster-dns", Problem: "The pods cannot resolve each other's names", Fix: "Set dnsPolicy to ClusterFirst, or to ClusterFirstWithHostNet with hostNetwork."}
 	wrongClusterPort   = conformance.Cause{ID: "cluster-port", Problem: "Vault does not listen at its cluster address", Fix: `Set cluster_address = "[::]:8201" in the listener, and use the same port in cluster_addr.`}
 	wrongAPIAddress    = conformance.Cause{ID: "api-address", Problem: "Standbys redirect clients to an address that does not work", Fix: "Set VAULT_API_ADDR to a URL with the listener's scheme and a name in its certificate."}
+	noVoters           = conformance.Cause{ID: "join-as-non-voter", Problem: "No pod that joins can vote", Fix: "Remove retry_join_as_non_voter, or run read replicas in a separate StatefulSet."}
 	noClientCert       = conformance.Cause{ID: "join-without-client-certificate", Fix: "Set leader_client_cert_file and leader_client_key_file in each retry_join block."}
 )
 
@@ -42,10 +45,11 @@ var DataInPod = conformance.Cause{ID: "data-in-pod", Legacy: true}
 
 // The other reasons for which Vault loses its data.
 var (
-	claimsDeleted = conformance.Cause{ID: "pvc-deleted", Problem: "Kubernetes deletes Vault's data automatically", Fix: "Set whenDeleted and whenScaled to Retain in persistentVolumeClaimRetentionPolicy."}
-	dataOnNode    = conformance.Cause{ID: "data-on-host-path", Problem: "Vault's data does not move with its pod"}
-	sharedData    = conformance.Cause{ID: "shared-data-directory", Risk: conformance.RiskOutage, Problem: "All pods use the same data directory"}
-	dataWiped     = conformance.Cause{ID: "data-deleted-by-command", Problem: "A command of the pod deletes Vault's data", Fix: "Remove the command, or restrict it to files that are not Vault's data."}
+	claimsDeleted     = conformance.Cause{ID: "pvc-deleted", Problem: "Kubernetes deletes Vault's data automatically", Fix: "Set whenDeleted and whenScaled to Retain in persistentVolumeClaimRetentionPolicy."}
+	dataOnNode        = conformance.Cause{ID: "data-on-host-path", Problem: "Vault's data does not move with its pod"}
+	sharedData        = conformance.Cause{ID: "shared-data-directory", Risk: conformance.RiskOutage, Problem: "All pods use the same data directory"}
+	changingDirectory = conformance.Cause{ID: "changing-data-directory", Problem: "A recreated pod gets a new data directory", Fix: "Use a fixed directory, or the name of the StatefulSet's pod."}
+	dataWiped         = conformance.Cause{ID: "data-deleted-by-command", Problem: "A command of the pod deletes Vault's data", Fix: "Remove the command, or restrict it to files that are not Vault's data."}
 )
 
 // The ways in which the credentials of the seal or the storage are disclosed.

@@ -85,6 +85,8 @@ func NewCluster(ctx context.Context, client kubernetes.Interface, namespace stri
 // errUnknown marks an address or a connection that the cluster's objects can neither confirm nor refute.
 var errUnknown = errors.New("cannot be verified")
 
+var errNoClusterDNS = errors.New("the pods do not resolve the names of Services")
+
 // destination is where an address leads.
 type destination struct {
 	// pods are Vault's pods behind the address, and port is the port in them.
@@ -155,6 +157,10 @@ func (s *Start) serviceOf(c Cluster, live *Running, host string) (_ corev1.Servi
 	case len(labels) > 1:
 		return corev1.Service{}, "", outside
 	}
+	// The node's resolver may forward a fully qualified name to the cluster's DNS.
+	if setting := s.withoutClusterDNS(); setting != "" && !strings.Contains(host, ".svc.") {
+		return corev1.Service{}, "", fmt.Errorf("%w, because of %s", errNoClusterDNS, setting)
+	}
 	name := labels[len(labels)-1]
 	if len(labels) == 2 {
 		pod = labels[0]
@@ -172,6 +178,17 @@ func (s *Start) serviceOf(c Cluster, live *Running, host string) (_ corev1.Servi
 		}
 	}
 	return corev1.Service{}, "", fmt.Errorf("Service %s/%s does not exist", namespace, name)
+}
+
+// withoutClusterDNS returns the setting that gives the pods the resolver of their node; empty if there is none.
+func (s *Start) withoutClusterDNS() string {
+	switch policy := s.Spec.DNSPolicy; {
+	case policy == corev1.DNSDefault:
+		return "dnsPolicy Default"
+	case s.Spec.HostNetwork && (policy == "" || policy == corev1.DNSClusterFirst):
+		return "hostNetwork without dnsPolicy ClusterFirstWithHostNet"
+	}
+	return ""
 }
 
 func (s *Start) hasService(c Cluster, name string) bool {

@@ -19,6 +19,8 @@ var (
 	appendsTo  = regexp.MustCompile(`>>\s*["']?([^\s"';&|]+)`)
 	// viaEntrypoint matches the commands to which the official entrypoint adds its configuration directory.
 	viaEntrypoint = regexp.MustCompile(`^\s*(server\s|$)|entrypoint\.sh\s+server\s`)
+	// literalServer matches a start of Vault without variables, so that all of its flags are visible.
+	literalServer = regexp.MustCompile(`(?m)\b(vault|bao) +server\b[^$` + "`" + `\\\n]*$`)
 	// writesStanza matches a script that contains, or sets by variable, a storage or a seal.
 	writesStanza = regexp.MustCompile(`\b(storage|ha_storage|backend|seal)(\s+\\?"\w+\\?"\s*\{|\\?"\s*:)|_SEAL_TYPE=`)
 
@@ -151,7 +153,8 @@ func (s *Start) Config() Config {
 		c.Files = append(c.Files, File{Key: v.Name, Data: []byte(v.Value), order: localOrder, secret: v.Source.Kind == Secret})
 		generated = slices.DeleteFunc(generated, func(at string) bool { return slices.Contains(entrypointDirs, at) && len(s.Generators()) == 0 })
 	}
-	if len(generated) > 0 || len(c.Files) == 0 && len(named) == 0 {
+	loadsNothing := len(named)+len(implied) == 0 && literalServer.MatchString(s.script(vault))
+	if len(generated) > 0 || len(c.Files) == 0 && len(named) == 0 && !loadsNothing {
 		first := len(c.Files)
 		s.addTemplates(&c, generated)
 		for i := first; i < len(c.Files); i++ {
@@ -162,7 +165,11 @@ func (s *Start) Config() Config {
 		c.Generated, c.Incomplete = true, fmt.Errorf("the command of container %s writes %s at startup", c.Scripted[0].writer, c.Scripted[0].Path)
 	}
 	slices.SortStableFunc(c.Files, func(a, b File) int { return cmp.Compare(a.order, b.order) })
-	if c.Incomplete == nil && len(c.Files) == 0 {
+	switch {
+	case c.Incomplete != nil, len(c.Files) > 0:
+	case loadsNothing:
+		c.Incomplete = errors.New("Vault's command has no -config flag, so Vault loads no configuration")
+	default:
 		c.Incomplete = errors.New("cannot find Vault's configuration in a Secret, a ConfigMap or VAULT_LOCAL_CONFIG")
 	}
 	return c

@@ -49,8 +49,22 @@ func (s *Start) CheckData() Report {
 	case volume.PersistentVolumeClaim != nil && storage.Type == raft && s.workload.replicas > 1 && exact && mount.SubPathExpr == "":
 		r.failFor(sharedData, Storage, where, "all %d pods keep their Raft data in %s on PVC %s, but Raft locks its database, so only one pod starts", s.workload.replicas, at, volume.PersistentVolumeClaim.ClaimName)
 	}
+	s.checkSubPath(&r, *mount)
 	s.checkDeletions(&r, storage.Type, at)
 	return r
+}
+
+// checkSubPath reports a data volume whose mounted directory is named after something that a new pod does not inherit.
+func (s *Start) checkSubPath(r *Report, mount corev1.VolumeMount) {
+	var variables []corev1.EnvVar
+	for _, v := range s.Variables(s.Vault()) {
+		variables = append(variables, v.EnvVar)
+	}
+	for _, pod := range s.pods() {
+		if s.changesWithPod(expand(append(variables, corev1.EnvVar{Name: "subPathExpr", Value: mount.SubPathExpr}), pod)["subPathExpr"]) {
+			r.failFor(changingDirectory, Storage, s.workloadName(), "subPathExpr %q of volume %s changes when a pod is recreated, so that pod starts without its data", mount.SubPathExpr, mount.Name)
+		}
+	}
 }
 
 // literalParent returns the directories of an absolute path up to its first placeholder; empty if there are none.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -41,9 +42,12 @@ func (s *Start) CheckFiles(ctx context.Context, c Cluster, live *Running, plugin
 
 const fileExists = `if [ -e "$1" ]; then echo yes; else echo no; fi`
 
+// injectedFile matches the directories in which admission webhooks mount volumes.
+var injectedFile = regexp.MustCompile(`^(/var)?/run/|^/(vault|openbao)/secrets/|^/etc/(certs|ssl)/`)
+
 // checkUnmounted reports a listener's TLS file that is on no volume and not in the image.
 func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, current *running) {
-	if current.err != nil || s.Vault().Image != current.vault.Image {
+	if current.err == nil && s.Vault().Image != current.vault.Image {
 		return
 	}
 	all := vaulthcl.TCPListeners(next.Listeners)
@@ -53,7 +57,11 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, cur
 			if mount, _ := MountOf(s.Vault(), name); l.Plaintext || mount != nil || !path.IsAbs(name) || !literal(name) || s.scriptsMention(path.Dir(name)) {
 				continue
 			}
-			if mount, _ := MountOf(current.vault, name); mount != nil {
+			if current.err != nil {
+				if stockImage.MatchString(s.Vault().Image) && !injectedFile.MatchString(name) {
+					r.failFor(notMounted.Of(path.Dir(name)), TLS, l.File.Name, "%s is %s, which is on no volume, and the image has no such file", setting, name)
+				}
+			} else if mount, _ := MountOf(current.vault, name); mount != nil {
 				if !s.upToDate(current.pod) && slices.ContainsFunc(volumeReferences(volumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref reference) bool { return ref.Name != "" }) {
 					r.fail("tls-volume-removed/"+setting, TLS, s.workloadName(), "no longer mounts volume %s, which provides %s for %s", mount.Name, name, setting)
 				}

@@ -72,6 +72,11 @@ func expand(variables []corev1.EnvVar, pod corev1.Pod) map[string]string {
 	return values
 }
 
+// changesWithPod reports whether an expanded value differs after a pod is recreated.
+func (s *Start) changesWithPod(value string) bool {
+	return strings.Contains(value, generatedName) || strings.Contains(value, podIP) && !s.Spec.HostNetwork
+}
+
 const unresolved = "$(unresolved)"
 
 func spellings(variable string) []string {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -59,6 +60,10 @@ func (s *Start) CheckJoin(c Cluster, live *Running, now time.Time) Report {
 		r.warn("%s has no retry_join, so a pod with an empty volume stays uninitialized until an operator runs `vault operator raft join`; add a retry_join block for each pod", storage.File.Name)
 	default:
 		s.checkJoins(&r, c, next, live, storage.File.Name, now)
+		joinsOwnPods := func(join vaulthcl.RetryJoin) bool { _, _, err := s.joinDestination(c, live, join); return err == nil }
+		if storage.Enabled("retry_join_as_non_voter") && s.workload.replicas > 1 && slices.ContainsFunc(joins, joinsOwnPods) {
+			r.failFor(noVoters, Join, storage.File.Name, "retry_join_as_non_voter applies to every pod that joins, so the first pod remains the only voter, and no other can replace it")
+		}
 	}
 	return r
 }
@@ -73,6 +78,7 @@ func (s *Start) joinsByScript() bool {
 func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, where string, now time.Time) {
 	var reachable, broken []string
 	var cause conformance.Cause
+	peers := sync.OnceValue(func() Report { return s.CheckPeers(c, live) })
 	certain := next.incomplete == nil && !s.joinsByScript()
 	for _, join := range joinsOf(next) {
 		name := "retry_join with auto_join" // whose value may contain a credential
@@ -87,9 +93,7 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 			certain = false
 			r.warn("%s: %s %v", where, name, err)
 		case err != nil:
-			if broken = append(broken, name+": "+err.Error()); errors.Is(err, errNoClientCert) {
-				cause = noClientCert
-			}
+			broken, cause = append(broken, name+": "+err.Error()), cmp.Or(joinCause(err, peers), cause)
 		default:
 			reachable = append(reachable, pods...)
 		}
@@ -109,6 +113,22 @@ func (s *Start) checkJoins(r *Report, c Cluster, next stanzas, live *Running, wh
 	case len(broken) > 0:
 		r.warn("%s: %d of %d retry_join blocks cannot work: %s", where, len(broken), len(joinsOf(next)), problems)
 	}
+}
+
+// joinCause returns the cause of a failed join; the zero value if it has no name. A problem that also breaks the cluster
+// address shares its cause, so that it is one finding.
+func joinCause(err error, peers func() Report) conformance.Cause {
+	switch {
+	case errors.Is(err, errNoClientCert):
+		return noClientCert
+	case errors.Is(err, errNoClusterDNS):
+		return noClusterDNS
+	case slices.ContainsFunc(peers().Defects, func(d Defect) bool {
+		return d.Cause.ID == unreachableAddress.ID && strings.HasSuffix(d.What, err.Error())
+	}):
+		return legacy(unreachableAddress)
+	}
+	return conformance.Cause{}
 }
 
 var errNoClientCert = errors.New("the listener sets tls_require_and_verify_client_cert, but the block has no leader_client_cert_file")

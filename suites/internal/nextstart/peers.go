@@ -115,7 +115,11 @@ func (s *Start) checkPeerAddress(r *Report, c Cluster, next stanzas, live *Runni
 		err = errors.New("it leads to pod " + to.pods[0])
 	}
 	if err != nil {
-		r.failFor(legacyIfVariable(unreachableAddress, address), Settings, address.where, "cluster_addr of pod %s is %q, where the other pods cannot reach it: %v", pod.Name, u.Redacted(), err)
+		cause := legacyIfVariable(unreachableAddress, address)
+		if errors.Is(err, errNoClusterDNS) {
+			cause = noClusterDNS
+		}
+		r.failFor(cause, Settings, address.where, "cluster_addr of pod %s is %q, where the other pods cannot reach it: %v", pod.Name, u.Redacted(), err)
 		return
 	}
 	s.checkClusterPort(r, next, live, to.port)

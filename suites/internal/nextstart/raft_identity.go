@@ -33,7 +33,7 @@ func (s *Start) checkRaftIdentity(r *Report, c Cluster, next stanzas, live *Runn
 		}
 		id := s.nextValue(pod, current, nodeIDVariable, storage.Attributes["node_id"], storage.File)
 		id.known = id.known && !s.scriptsMention("node_id") && (id.where != storage.File.Name || !s.substitutes(id.value))
-		if id.known && (strings.Contains(id.value, generatedName) || strings.Contains(id.value, podIP) && !s.Spec.HostNetwork) {
+		if id.known && s.changesWithPod(id.value) {
 			r.failFor(changingNodeID, Settings, id.where, "node_id is a name or an address that changes when a pod is recreated, so that pod would not return as the same Raft server, and could neither vote nor lead")
 		} else if other, taken := owners[id.value]; taken && id.known && id.value != "" && !strings.Contains(id.value, podIP) {
 			r.failFor(sharedNodeID, Settings, id.where, "node_id is %q for both %s and %s, but each Raft server needs its own", id.value, cmp.Or(other, "one pod"), cmp.Or(pod.Name, "the next"))
