@@ -48,7 +48,7 @@ func TestOneCluster(t *testing.T) {
 	found, _ = Clusters(append(one, event(timeline.Cluster, "vault-2", "c2", 5)))
 	checkFinding(t, "two clusters", found, "reported 2 cluster IDs, want one for the whole run: c1 reported by vault-0 since 00:00:00.000, c2 reported by vault-2 since 00:00:00.005")
 	if _, seen := Clusters(nil); seen != 0 {
-		t.Errorf("seen %d answers where there are none", seen)
+		t.Errorf("got %d responses, want none", seen)
 	}
 }
 

@@ -243,7 +243,7 @@ func TestRegistrarVolumes(t *testing.T) {
 	}
 	for _, c := range pod.Containers {
 		if c.Name != "bootstrap" && slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == private.Name }) || private.Name == "" {
-			t.Errorf("container %s sees the registrar's key, or there is none: it is in %+v", c.Name, private)
+			t.Errorf("container %s can read the registrar's key, or the key has no volume: %+v", c.Name, private)
 		}
 	}
 }
@@ -264,7 +264,7 @@ func TestRestoreDrill(t *testing.T) {
 		}
 	}
 	if labels.SelectorFromSet(set.Spec.Selector.MatchLabels).Matches(labels.Set(template.Labels)) {
-		t.Errorf("labels %v are those of a server", template.Labels)
+		t.Errorf("the labels %v match a Vault server", template.Labels)
 	}
 	if pod.Containers[0].Image != set.Spec.Template.Spec.Containers[0].Image || pod.InitContainers[0].Image != set.Spec.Template.Spec.Containers[1].Image {
 		t.Errorf("images %s and %s are not those of the servers: snapshots are of their version", pod.Containers[0].Image, pod.InitContainers[0].Image)

@@ -60,7 +60,7 @@ func install(t *testing.T) installed {
 func installSetup(t *testing.T, setup thirdparty.Setup) installed {
 	t.Helper()
 	if kubeconfig() == "" {
-		t.Fatal("nothing to run on: give -kubeconfig, or run `make upgrade-test`")
+		t.Fatal("--kubeconfig is required: run `make e2e NAME=upgrade`")
 	}
 	config, err := cluster.NewExisting(kubeconfig(), "").Config()
 	if err != nil {

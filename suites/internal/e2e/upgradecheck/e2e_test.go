@@ -42,7 +42,7 @@ type lab struct {
 func install(t *testing.T) *lab {
 	t.Helper()
 	if kubeconfig() == "" || *tool == "" {
-		t.Fatal("nothing to run: give -vaultproof and -kubeconfig, or run `make upgrade-check-test`")
+		t.Fatal("--vaultproof and --kubeconfig are required: run `make e2e NAME=upgrade-check`")
 	}
 	config, err := cluster.NewExisting(kubeconfig(), "").Config()
 	if err != nil {
