@@ -25,7 +25,7 @@ func (s *Start) CheckFiles(ctx context.Context, c Cluster, live *Running, plugin
 	if s.checkTLS(&r, next, now); len(r.Defects) == objects {
 		s.checkReplacement(&r, next, live, now)
 	}
-	s.checkUnmounted(ctx, &r, next, live.current())
+	s.checkUnmounted(ctx, &r, next, live)
 	s.checkOtherFiles(&r, next)
 	s.checkPluginDirectory(ctx, &r, next, live.current(), plugins)
 	s.checkServiceAccount(&r, c)
@@ -46,8 +46,9 @@ const fileExists = `if [ -e "$1" ]; then echo yes; else echo no; fi`
 var injectedFile = regexp.MustCompile(`^(/var)?/run/|^/(vault|openbao)/secrets/|^/etc/(certs|ssl)/`)
 
 // checkUnmounted reports a listener's TLS file that is on no volume and not in the image.
-func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, current *running) {
-	if current.err == nil && s.Vault().Image != current.vault.Image {
+func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, live *Running) {
+	current, onlyManifests := live.current(), len(live.pods) == 0
+	if !onlyManifests && (current.err != nil || s.Vault().Image != current.vault.Image) {
 		return
 	}
 	all := vaulthcl.TCPListeners(next.Listeners)
@@ -57,7 +58,7 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, cur
 			if mount, _ := MountOf(s.Vault(), name); l.Plaintext || mount != nil || !path.IsAbs(name) || !literal(name) || s.scriptsMention(path.Dir(name)) {
 				continue
 			}
-			if current.err != nil {
+			if onlyManifests {
 				if stockImage.MatchString(s.Vault().Image) && !injectedFile.MatchString(name) {
 					r.failFor(notMounted.Of(path.Dir(name)), TLS, l.File.Name, "%s is %s, which is on no volume, and the image has no such file", setting, name)
 				}
