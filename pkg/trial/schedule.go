@@ -29,6 +29,9 @@ func Follow(ctx context.Context, r *conformance.Case, steps []schedule.Step, pla
 	return t.follow(ctx, steps, plan, evaluate)
 }
 
+// errFollowed ends a schedule after its last required step.
+var errFollowed = errors.New("the schedule is complete")
+
 func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(schedule.Step) Plan, evaluate func(schedule.Step, Result) error) (Followed, error) {
 	t.r.Trials = len(steps) // each step is reported as a trial
 	var f Followed
@@ -52,17 +55,17 @@ func (t runner) follow(ctx context.Context, steps []schedule.Step, plan func(sch
 			}
 			f.Results = append(f.Results, res.withoutEvents())
 		}
-		if s.N == len(steps) {
-			return nil
+		if done := len(f.Results) + len(f.LeftOut); done == len(steps) || steps[done].Spare && 2*len(f.LeftOut) <= done {
+			return errFollowed
 		}
 		return t.r.ObservationError(t.resetBackoff(ctx, res))
 	})
 	for name, ms := range spread(f.Results) {
 		t.r.Measure(name, ms)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errFollowed) {
 		t.keepOverrun(f.Results, budget)
 		return f, orOverrun(t.r, JoinErrors(append(bad, err)), f.Results, budget)
 	}
-	return f, orOverrun(t.r, summarizeTrials(bad, len(steps)), f.Results, budget)
+	return f, orOverrun(t.r, summarizeTrials(bad, len(f.Results)+len(f.LeftOut)), f.Results, budget)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -54,4 +55,26 @@ func statusOf(err error) report.Status {
 		return report.Failed
 	}
 	return report.Inconclusive
+}
+
+func TestSpareStepsReplaceSkippedOnes(t *testing.T) {
+	walk := schedule.Walk{Kinds: []schedule.Kind{{Name: "any"}}, Targets: []string{"vault-0"}, Faults: 2, Spare: 4, Length: time.Minute}
+	steps, err := walk.Plan(rand.New(rand.NewPCG(1, 1)))
+	if err != nil || steps[1].Spare || !steps[2].Spare || steps[5].At != steps[1].At {
+		t.Fatalf("got %+v (%v), want two steps, and spare ones that are due at once", steps, err)
+	}
+	for i := range steps {
+		steps[i].At = 0
+	}
+	for skipped, want := range map[int]int{0: 2, 1: 2, 2: 4, 6: 6} {
+		f, err := simulatedRunner(simulatedCase(1), func(_ context.Context, n int) (Result, error) {
+			if n <= skipped {
+				return Result{}, fault.ErrUnavailable
+			}
+			return outage(0), nil
+		}).follow(t.Context(), steps, func(schedule.Step) Plan { return Plan{} }, func(schedule.Step, Result) error { return nil })
+		if err != nil || len(f.LeftOut) != skipped || len(f.Results) != want-skipped {
+			t.Errorf("with %d unsupported faults, got %d results and %d skipped (%v), want %d steps", skipped, len(f.Results), len(f.LeftOut), err, want)
+		}
+	}
 }

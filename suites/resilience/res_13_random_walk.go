@@ -50,14 +50,16 @@ var res13 = conformance.Check{
 var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("planning the walk")
 	walk := schedule.Walk{Kinds: kindsOf(walkFaults), Faults: int(r.Walk / walkPace), Length: r.Walk}
+	// A short walk may draw only faults that this cluster does not support. It then continues with the other kinds.
+	walk.Spare = max(0, len(walkFaults)-walk.Faults)
 	for _, p := range conformance.Observe(r.Target.Pods(ctx)) {
 		walk.Targets = append(walk.Targets, p.Name)
 	}
 	steps := conformance.Observe(walk.Plan(r.Rand))
-	for _, s := range steps {
+	for _, s := range steps[:walk.Faults] {
 		r.Note("planned: %s", s)
 	}
-	r.By("injecting %d faults under load", len(steps))
+	r.By("injecting %d faults under load", walk.Faults)
 	var released time.Time   // when the undo of the step's fault started, if it is held
 	var freed []trial.Result // outages measured from that time
 	followed, err := trial.Follow(ctx, r, steps, func(s schedule.Step) trial.Plan {
@@ -95,7 +97,7 @@ var _ = conformance.Assert(res13, conformance.Chaos, func(ctx ginkgo.SpecContext
 	if err := trial.JoinErrors([]error{err, overrun}); err != nil {
 		return err
 	}
-	return r.ObservationError(checkEnoughInjected(len(steps), followed.LeftOut))
+	return r.ObservationError(checkEnoughInjected(len(followed.Results)+len(followed.LeftOut), followed.LeftOut))
 })
 
 // checkEnoughInjected returns an error if more than half of the planned faults were skipped. Not every cluster

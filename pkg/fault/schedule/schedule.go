@@ -23,6 +23,8 @@ type Step struct {
 	Kind, Target string
 	// Hold is how long the fault lasts, or 0 for an instantaneous fault.
 	Hold time.Duration
+	// Spare marks the steps at the end that run only while more than half of the earlier ones were skipped.
+	Spare bool
 }
 
 // String describes the step, for messages.

@@ -24,6 +24,8 @@ type Walk struct {
 	Targets []string
 	Faults  int
 	Length  time.Duration
+	// Spare is the number of further steps: see [Step.Spare]. They are due at once.
+	Spare int
 }
 
 // Plan draws the walk. It divides the time into equal slots, and each fault is due in the first quarter of its slot. No
@@ -36,7 +38,7 @@ func (w Walk) Plan(random *rand.Rand) ([]Step, error) {
 	pace := w.Length / time.Duration(w.Faults)
 	var steps []Step
 	var deck []Kind
-	for n := range w.Faults {
+	for n := range w.Faults + w.Spare {
 		if len(deck) == 0 {
 			deck = slices.Clone(w.Kinds)
 			random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
@@ -50,6 +52,9 @@ func (w Walk) Plan(random *rand.Rand) ([]Step, error) {
 			Target: w.Targets[random.IntN(len(w.Targets))],
 			Hold:   between(random, kind.MinHold, kind.MaxHold).Truncate(time.Second),
 		})
+		if n >= w.Faults {
+			steps[n].At, steps[n].Spare = steps[n-1].At, true
+		}
 	}
 	return steps, nil
 }
