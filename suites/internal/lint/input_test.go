@@ -45,8 +45,8 @@ func TestSecondSealFails(t *testing.T) {
 
 func TestHeadlessServiceWithoutSelectorSelectsNoPod(t *testing.T) {
 	result := run(t, edited(t, "  selector: {app: vault}\n", ""), Options{})
-	for _, id := range []string{"OPS-11", "OPS-26"} {
-		if got := result.check(id).Status; got != Failed {
+	for id, want := range map[string]Status{"OPS-11": Failed, "OPS-26": Blocked} {
+		if got := result.check(id).Status; got != want {
 			t.Errorf("%s is %s:%s", id, got, describe(result.Findings))
 		}
 	}
