@@ -180,7 +180,7 @@ func (s *Start) serviceOf(c Cluster, live *Running, host string) (_ corev1.Servi
 	return corev1.Service{}, "", fmt.Errorf("Service %s/%s does not exist", namespace, name)
 }
 
-// withoutClusterDNS returns the setting that gives the pods the resolver of their node; empty if there is none.
+// withoutClusterDNS returns the setting that makes the pods use the resolver of their node, or "" if they use cluster DNS.
 func (s *Start) withoutClusterDNS() string {
 	switch policy := s.Spec.DNSPolicy; {
 	case policy == corev1.DNSDefault:

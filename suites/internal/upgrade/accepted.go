@@ -37,7 +37,7 @@ func (r *Result) undecided(c report.Check, reason string) report.Check {
 	return c
 }
 
-// acceptance describes the acceptance of a finding, or returns "" if there is none.
+// acceptance describes the acceptance of a finding. It returns "" if the accepted findings file has no entry for the ID.
 func (r *Result) acceptance(id string) string {
 	i := slices.IndexFunc(r.accepted, func(a report.Acceptance) bool { return a.Check == id })
 	if i < 0 {
