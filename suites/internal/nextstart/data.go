@@ -56,6 +56,9 @@ func (s *Start) CheckData() Report {
 
 // checkSubPath reports a data volume whose mounted directory is named after something that a new pod does not inherit.
 func (s *Start) checkSubPath(r *Report, mount corev1.VolumeMount) {
+	if mount.SubPathExpr == "" {
+		return
+	}
 	var variables []corev1.EnvVar
 	for _, v := range s.Variables(s.Vault()) {
 		variables = append(variables, v.EnvVar)
