@@ -47,7 +47,10 @@ func awaitWhole(ctx context.Context, unready func(context.Context) bool, look fu
 		asked = time.Now()
 		seen, err := look(ctx)
 		// A canceled query reports every pod as unresponsive, even a sealed one, so keep the previous result.
-		if err == nil || ctx.Err() == nil {
+		// The client's rate limiter and the dialer already fail shortly before the context reports its deadline.
+		deadline, limited := ctx.Deadline()
+		ending := limited && time.Until(deadline) < awaitEvery && states != nil
+		if err == nil || ctx.Err() == nil && !ending {
 			states, missing = seen, err
 		}
 		return err == nil, nil

@@ -42,3 +42,20 @@ func TestVaultIsPolledLessOftenWhileAPodIsNotReady(t *testing.T) {
 		}
 	})
 }
+
+func TestARequestRejectedJustBeforeTheDeadlineKeepsThePreviousState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute+time.Millisecond)
+		defer cancel()
+		began, sealed := time.Now(), errors.New("pod vault-0 is sealed")
+		states, err := awaitWhole(ctx, func(context.Context) bool { return false }, func(context.Context) ([]PodState, error) {
+			if time.Since(began) >= time.Minute {
+				return nil, errors.New("rate: Wait(n=1) would exceed context deadline")
+			}
+			return []PodState{{Initialized: true, Sealed: true}}, sealed
+		})
+		if !errors.Is(err, sealed) || len(states) != 1 {
+			t.Errorf("%+v (%v), want the sealed pod", states, err)
+		}
+	})
+}
