@@ -66,6 +66,8 @@ type collector struct {
 	slog  *slog.Logger
 	// oneKeyIn retains the operations on one in this many keys; 0 retains all.
 	oneKeyIn uint32
+	// lastReturn is when the last stored record ended, in the prober's time.
+	lastReturn atomic.Int64
 
 	draining  chan struct{} // closed once the prober has stopped producing entries
 	drainOnce sync.Once
@@ -76,6 +78,8 @@ type collector struct {
 	late    []lateness // operations that the prober itself started late
 	lists   map[string]*listState
 	dropped int64
+	// defaultClient holds the requests of the default client, which are in neither ops nor the timeline.
+	defaultClient []timeline.Event
 }
 
 // lateness is how long after its due time the prober started an operation.
@@ -143,6 +147,15 @@ func (p *collector) records(ctx context.Context) {
 	defer p.drained.Done()
 	known := names{}
 	follow(ctx, p, wire.PathRecords, func(r wire.Record) int64 {
+		defer p.lastReturn.Store(r.Return)
+		if r.Route == wire.RouteDefaultClient {
+			e := operationOf(r, 0).event()
+			e.At = p.at(r.Due)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.defaultClient = append(p.defaultClient, e)
+			return r.N
+		}
 		if !p.retains(r.Key) {
 			return r.N
 		}

@@ -31,6 +31,9 @@ const (
 // errRejected means that the prober did not accept the content of a request.
 var errRejected = errors.New("the prober returned 400 Bad Request")
 
+// errUnsupported means that the prober is too old to know the path of a request.
+var errUnsupported = errors.New("the prober returned 404 Not Found")
+
 // link is a client of a prober's control API.
 type link struct {
 	http  *http.Client
@@ -96,7 +99,10 @@ func (l *link) do(ctx context.Context, method, path string, body io.Reader) (*ht
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // a partial body is enough for the message
-		if resp.StatusCode == http.StatusBadRequest {
+		switch resp.StatusCode {
+		case http.StatusNotFound:
+			return nil, errUnsupported
+		case http.StatusBadRequest:
 			return nil, fmt.Errorf("%w: %s", errRejected, strings.TrimSpace(string(text)))
 		}
 		return nil, fmt.Errorf("the prober returned %s: %s", resp.Status, strings.TrimSpace(string(text)))

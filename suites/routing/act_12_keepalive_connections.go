@@ -11,12 +11,13 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/trial"
 )
 
-// The load uses keep-alive connections. A node that loses power resets none of them, so clients notice only through
-// their own timeout. By then, the Service must route them to another pod.
+// The load uses HTTP/1.1 keep-alive connections. A node that loses power resets none of them, so clients notice only
+// through their own timeout. By then, the Service must route them to another pod.
 var act12 = conformance.Check{
 	ID: "ACT-12", Area: area, Level: conformance.Should,
 	NotIn:     conformance.ProfileAny | conformance.ProfileCluster,
@@ -31,7 +32,8 @@ var act12 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Clients keep using old connections to a failed node",
 		Impact:  "The outage lasts as long as those connections stay open.",
-		Fix:     "Set a request timeout of a few seconds in clients, and close idle connections sooner.",
+		Fix:     "Set a request timeout of a few seconds in clients. In HTTP/2 clients such as vault/api, also enable pings, because a timeout does not close their connection.",
+		Example: probe.HTTP2PingSetting + "\n",
 	},
 }
 

@@ -59,6 +59,7 @@ func (a *Agent) Handler() http.Handler {
 	mux.HandleFunc("POST "+wire.PathStart, a.handleStart)
 	mux.HandleFunc("PUT "+wire.PathPods, updateHandler(a, setPods))
 	mux.HandleFunc("PUT "+wire.PathThin, updateHandler(a, thin))
+	mux.HandleFunc("PUT "+wire.PathDefaultClient, updateHandler(a, resetDefaultClient))
 	mux.HandleFunc("GET "+wire.PathRecords, func(w http.ResponseWriter, r *http.Request) { serve(w, r, a.records) })
 	mux.HandleFunc("GET "+wire.PathSamples, func(w http.ResponseWriter, r *http.Request) { serve(w, r, a.samples) })
 	mux.HandleFunc("POST "+wire.PathStop, a.handleStop)
@@ -143,6 +144,10 @@ func setPods(ld *load.Load, sampler *sample.Sampler, pods wire.Pods) error {
 }
 
 func thin(ld *load.Load, _ *sample.Sampler, t wire.Thin) error { return ld.Thin(t.OneIn) }
+
+func resetDefaultClient(ld *load.Load, _ *sample.Sampler, _ struct{}) error {
+	return ld.ResetDefaultClient()
+}
 
 func (a *Agent) handleStop(w http.ResponseWriter, r *http.Request) {
 	if !a.finish(r.Context()) {

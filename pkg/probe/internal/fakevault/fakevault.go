@@ -4,6 +4,7 @@
 package fakevault
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
 	"io"
@@ -62,7 +63,7 @@ func New(hostname string) *Server {
 	s := newServer(hostname)
 	s.Server = httptest.NewUnstartedServer(http.HandlerFunc(s.serve))
 	s.Config.ErrorLog = quiet()
-	s.StartTLS()
+	s.start()
 	return s
 }
 
@@ -70,6 +71,12 @@ func newServer(hostname string) *Server {
 	s := &Server{keys: map[string]entry{}, tokens: map[string]bool{}, leases: map[string]bool{}, hostname: hostname, active: true, resume: make(chan struct{})}
 	close(s.resume)
 	return s
+}
+
+// start serves HTTP/2 and HTTP/1.1, as Vault does.
+func (s *Server) start() {
+	s.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	s.StartTLS()
 }
 
 // quiet returns a logger that discards its output, because many tests break connections on purpose.

@@ -21,8 +21,8 @@ import (
 
 // client is a Vault client with its own connection pool.
 //
-// It uses HTTP/1.1 with keep-alive, as Vault's own client does under load. With HTTP/2 all operations would share one
-// connection, and one blackholed connection would look like an outage of the entire service.
+// It uses HTTP/1.1 with keep-alive, and measures how soon a client can be served again. Vault's own client uses HTTP/2
+// under TLS, where all requests share one connection that no timeout closes; [Load.ResetDefaultClient] measures that.
 //
 // When an operation gets no response, its connection is closed, along with those that have been unused since it began.
 // They most likely lead to the same dead pod, and each would make another operation time out. All idle connections are

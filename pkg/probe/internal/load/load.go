@@ -29,6 +29,8 @@ type Load struct {
 	unique  string // in every value, so that no other load writes the same
 	streams []*stream
 
+	defaultClients chan *stream // passes a new default client to Run
+
 	mu       sync.Mutex
 	clients  int // the lowest client number that is free
 	sequence int64
@@ -39,7 +41,7 @@ type Load struct {
 // from many goroutines.
 func New(cfg wire.Config, clock wire.Ticker, emit func(wire.Record)) (*Load, error) {
 	l := &Load{
-		cfg: cfg, clock: clock, emit: emit,
+		cfg: cfg, clock: clock, emit: emit, defaultClients: make(chan *stream),
 		unique: fmt.Sprintf("%x", clock.Now()), clients: cfg.FirstClient, pods: cfg.Pods,
 	}
 	streams := cfg.Streams
@@ -99,8 +101,8 @@ func (l *Load) Run(ctx context.Context) {
 	for _, s := range l.streams {
 		running.Go(func() { s.run(ctx) })
 	}
+	l.runDefaultClients(ctx)
 	running.Wait()
-	<-ctx.Done() // a load without streams also runs until ctx is done
 }
 
 // Final reads every key and journal, retrying until each read succeeds or ctx is done, and uses every token and lease

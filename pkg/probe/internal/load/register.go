@@ -47,11 +47,7 @@ func (r *registers) next() task {
 	// Spread the writes evenly: write whenever count*share crosses an integer.
 	r.count++
 	if int(float64(r.count)*r.share) == int(float64(r.count-1)*r.share) {
-		k := r.keys[r.rng.IntN(len(r.keys))]
-		return task{op: history.Op{Kind: history.Read, Key: k.name}, do: func(ctx context.Context, t turn) history.Outcome {
-			r.read(ctx, t, k, false)
-			return history.OK // a read is never in doubt
-		}}
+		return r.reading(r.keys[r.rng.IntN(len(r.keys))])
 	}
 	op := history.Op{Kind: history.Write, Value: r.load.value()}
 	k := r.claim()
@@ -64,6 +60,14 @@ func (r *registers) next() task {
 	return task{op: op, drop: release, do: func(ctx context.Context, t turn) history.Outcome {
 		defer release()
 		return r.write(ctx, t, k, op)
+	}}
+}
+
+// reading returns a scheduled read of k.
+func (r *registers) reading(k *register) task {
+	return task{op: history.Op{Kind: history.Read, Key: k.name}, do: func(ctx context.Context, t turn) history.Outcome {
+		r.read(ctx, t, k, false)
+		return history.OK // a read is never in doubt
 	}}
 }
 

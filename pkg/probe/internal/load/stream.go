@@ -84,7 +84,7 @@ func (s *stream) key(name string) string { return path.Join(s.load.cfg.Name, s.c
 // run runs the schedule until ctx is done and the last responses have arrived.
 func (s *stream) run(ctx context.Context) {
 	var workers sync.WaitGroup
-	defer s.client.pool.CloseIdleConnections()
+	defer s.client.http.CloseIdleConnections()
 	defer workers.Wait()
 	defer close(s.work)
 	interval := float64(time.Second) / s.cfg.Rate

@@ -27,6 +27,16 @@ const (
 	PathStop    = "/stop"    // POST: stops the load and waits for operations in flight
 	PathFinal   = "/final"   // POST: stops the load and reads the final state: history.Final
 	PathHealth  = "/healthz" // GET
+
+	PathDefaultClient = "/default-client" // PUT {}: starts or replaces the default client; 404 from older probers
+)
+
+// The default client reads a key with the default transport of vault/api.
+const (
+	// RouteDefaultClient is the route of its records. It is not a valid pod name.
+	RouteDefaultClient = "default client"
+	// DefaultClientEvery is the interval between its requests.
+	DefaultClientEvery = 100 * time.Millisecond
 )
 
 // Thin reduces the operations of the main stream to one in OneIn.
