@@ -207,31 +207,33 @@ func (t *Traffic) writeTo(ctx context.Context, pod, key string) error {
 }
 
 // Final stops the load, saves the history of all operations, and reads the final state of every key and journal.
+// If only that state is incomplete, it returns the history and a state in which Unread is set, along with the error.
 func (t *Traffic) Final(ctx context.Context) ([]history.Op, history.Final, error) {
 	t.settled = true
-	final, err := t.prober.Final(ctx)
-	if err != nil {
-		return nil, history.Final{}, err
+	final, readErr := t.prober.Final(ctx)
+	if readErr != nil && final.Unread == "" {
+		return nil, history.Final{}, readErr
 	}
 	if t.fleet != nil {
 		left, err := t.fleet.Final(ctx)
-		if err = errors.Join(err, t.fleet.Err()); err != nil {
-			return nil, history.Final{}, err
+		if lost := t.fleet.Err(); lost != nil || err != nil && left.Unread == "" {
+			return nil, history.Final{}, errors.Join(err, lost)
 		}
 		maps.Copy(final.Registers, left.Registers)
+		final.Unread, readErr = cmp.Or(final.Unread, left.Unread), cmp.Or(readErr, err)
 	}
 	t.finishOutside(ctx, &final)
-	if err := t.Sync(ctx); err != nil {
+	if err := t.Sync(context.WithoutCancel(ctx)); err != nil { // the reads may have used up the time
 		return nil, history.Final{}, err
 	}
 	t.drained = true
 	ops := t.all()
-	final.Operations = len(ops)
+	final.Operations, final.TokenExpires = len(ops), t.access.Expires().UnixNano()
 	// Save the history first, so that it is available even if the evaluation fails.
 	if err := t.save(ops); err != nil {
 		return nil, history.Final{}, err
 	}
-	return ops, final, nil
+	return ops, final, readErr
 }
 
 // all returns the history of every kind of operation and route.

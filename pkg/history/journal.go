@@ -6,10 +6,13 @@ import (
 )
 
 // lostEntries finds acknowledged entries that are not in their journal.
-func lostEntries(ops []Op, journals map[string][]string) []Loss {
+func lostEntries(ops []Op, final Final) []Loss {
 	var losses []Loss
 	for name, positions := range byKey(ops, func(op Op) bool { return op.Kind == Append && op.Outcome == OK }) {
-		entries, found := journals[name]
+		entries, found := final.Journals[name]
+		if !found && final.Unread != "" {
+			continue
+		}
 		there := make(map[string]bool, len(entries))
 		for _, e := range entries {
 			there[e] = true

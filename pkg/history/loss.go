@@ -29,8 +29,8 @@ func (l Loss) String() string {
 }
 
 // Lost finds acknowledged writes and journal entries that no longer exist. final is the content of every key and journal
-// after the cluster recovered; one that is missing from it counts as unreadable. Every acknowledged entry must be in its
-// journal. For each key, Lost checks that:
+// after the cluster recovered; one that is missing from it counts as lost, unless final is incomplete. Every
+// acknowledged entry must be in its journal. For each key, Lost checks that:
 //   - no version was acknowledged to two writes;
 //   - the last version is not below the highest that was acknowledged;
 //   - if it is that version, the value is the one acknowledged with it;
@@ -43,17 +43,18 @@ func Lost(ops []Op, final Final) []Loss {
 	written := byKey(ops, func(op Op) bool { return op.Kind == Write && op.Outcome != Fail })
 	for name, positions := range written {
 		state, found := final.Registers[name]
-		losses = append(losses, lostOf(ops, positions, state, found)...)
+		losses = append(losses, lostOf(ops, positions, state, found, final.Unread == "")...)
 	}
-	losses = append(losses, lostEntries(ops, final.Journals)...)
+	losses = append(losses, lostEntries(ops, final)...)
 	slices.SortStableFunc(losses, func(a, b Loss) int {
 		return cmp.Or(strings.Compare(a.Key, b.Key), a.Version-b.Version, a.At.Compare(b.At))
 	})
 	return losses
 }
 
-// lostOf compares the writes to one key with its final state. found reports whether that state could be read.
-func lostOf(ops []Op, writes []int32, state State, found bool) []Loss {
+// lostOf compares the writes to one key with its final state. found reports whether that state could be read, and
+// complete whether that of every existing key could.
+func lostOf(ops []Op, writes []int32, state State, found, complete bool) []Loss {
 	var losses []Loss
 	acked := map[int]*Op{}        // by version
 	doubtful := map[string]bool{} // values of writes with an unknown outcome
@@ -71,7 +72,8 @@ func lostOf(ops []Op, writes []int32, state State, found bool) []Loss {
 			lose(op, "the write of %q was acknowledged without a version", op.Value)
 			continue
 		case first != nil:
-			lose(first, "acknowledged twice: for %q by %s and for %q by %s", first.Value, podName(first.Pod), op.Value, podName(op.Pod))
+			lose(first, "lost and overwritten, because the version was acknowledged twice: for %q by %s at %s and for %q by %s at %s",
+				first.Value, podName(first.Pod), clock(first.Return), op.Value, podName(op.Pod), clock(op.Return))
 			continue
 		}
 		acked[op.Version] = op
@@ -81,6 +83,7 @@ func lostOf(ops []Op, writes []int32, state State, found bool) []Loss {
 	}
 	switch {
 	case top == nil: // no write was acknowledged
+	case !found && !complete:
 	case !found:
 		lose(top, "%q was acknowledged by %s, but the key could not be read at the end", top.Value, podName(top.Pod))
 	case state.Version < top.Version:

@@ -86,8 +86,15 @@ type Op struct {
 	Denied bool `json:"denied,omitempty"`
 	// Pod is the pod that responded, empty if none did.
 	Pod string `json:"pod,omitempty"`
+	// Via names the route of an operation that bypassed the Service. A route to one pod has the name of that pod.
+	Via string `json:"via,omitempty"`
 	// Error is why an operation is not OK. It never holds a secret.
 	Error string `json:"error,omitempty"`
+}
+
+// observes reports whether the operation returned Vault's state, which a pod can do without the other pods.
+func (o Op) observes() bool {
+	return o.Outcome == OK && (o.Kind == Read || o.Kind == Use) || o.Denied && o.Kind == Use
 }
 
 // State is the final state of a key, read after the cluster has recovered.
@@ -96,8 +103,8 @@ type State struct {
 	Value   string `json:"value"`
 }
 
-// Final is the state that the load read after it had ended and the cluster had recovered. A missing key or journal could
-// not be read.
+// Final is the state that the load read after it had ended and the cluster had recovered. A missing key or journal no
+// longer exists, unless Unread is set.
 type Final struct {
 	// Rate is the configured number of operations per second.
 	Rate float64 `json:"rate,omitempty"`
@@ -111,4 +118,8 @@ type Final struct {
 	OldReads OldReads `json:"oldReads,omitempty"`
 	// Operations is the number of operations in the stored history; 0 in runs that did not record it.
 	Operations int `json:"operations,omitempty"`
+	// Unread is why the state is incomplete; empty if it is complete.
+	Unread string `json:"unread,omitempty"`
+	// TokenExpires is the earliest expiry of the load's token, which ends its tokens and leases too; 0 if unknown.
+	TokenExpires int64 `json:"tokenExpires,omitempty"`
 }

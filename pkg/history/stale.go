@@ -33,9 +33,13 @@ func Stale(ops []Op, events []timeline.Event) []Finding {
 				}
 			}
 			if op.Kind == Read && op.Version < newest.Version {
+				pod := podName(op.Pod)
+				if op.Via != "" && op.Via != op.Pod {
+					pod += " through " + op.Via
+				}
 				found = append(found, Finding{Key: name, At: instant(op.Return), Text: fmt.Sprintf(
 					"a read of %s served by %s at %s returned version %d, although %s had completed a %s with version %d %s before the read started; %s",
-					name, podName(op.Pod), clock(op.Return), op.Version, podName(newest.Pod), newest.Kind, newest.Version,
+					name, pod, clock(op.Return), op.Version, podName(newest.Pod), newest.Kind, newest.Version,
 					gap(op.Call-newest.Return), roles.explain(op))})
 			}
 		}
@@ -74,15 +78,24 @@ func (r roles) last(pod string, ns int64) (timeline.Event, bool) {
 	return log[after-1], true
 }
 
+// podOf returns the pod that responded or else the pod that the request was sent to, or "" if neither is known.
+func (r roles) podOf(op Op) string {
+	if _, isPod := r[op.Via]; isPod && op.Pod == "" {
+		return op.Via
+	}
+	return op.Pod
+}
+
 // explain describes the role of the responding pod at the time, and which other pod was active.
 func (r roles) explain(op *Op) string {
+	responder := r.podOf(*op)
 	text := "the pod's role at that time is unknown"
-	if own, ok := r.last(op.Pod, op.Return); ok {
+	if own, ok := r.last(responder, op.Return); ok {
 		text = fmt.Sprintf("the pod had reported itself as %s since %s", own.Value, clock(own.At.UnixNano()))
 	}
 	active := "no other pod was active"
 	for _, pod := range slices.Sorted(maps.Keys(r)) {
-		if pod == op.Pod {
+		if pod == responder {
 			continue
 		}
 		if e, ok := r.last(pod, op.Return); ok && e.Value == "active" {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -23,6 +24,8 @@ type Judgement struct {
 	Losses []history.Loss
 	// Linear is porcupine's verdict. It can visualize the key with the violation.
 	Linear history.Result
+	// StaleOnResume counts the stale reads that are no violation, because of [history.StepDownGrace].
+	StaleOnResume int
 }
 
 // Promise is a guarantee that Vault gives its clients.
@@ -44,10 +47,16 @@ type Promise struct {
 func Judge(ctx context.Context, run Run) Judgement {
 	var j Judgement
 	j.Gaps = gaps(run)
+	run.Ops = run.withoutExpired()
 	j.writes(run)
 	current := run.current()
+	if ops := history.WithoutResumed(current.Ops, run.Events); len(ops) < len(current.Ops) {
+		j.StaleOnResume = len(history.Stale(current.Ops, nil)) - len(history.Stale(ops, nil))
+		current.Ops = ops
+	}
 	j.order(ctx, current)
-	j.grants(current)
+	j.decryptions(run)
+	j.grants(run, current.Ops)
 	j.cluster(run)
 	switch {
 	case len(j.Broken()) > 0:
@@ -97,17 +106,25 @@ func (j *Judgement) writes(run Run) {
 	kept := Promise{ID: "lost_writes", Text: "acknowledged writes are not lost", Of: "acknowledged writes and entries"}
 	none := Promise{ID: "invented_entries", Text: "journals contain only entries that a client appended", Of: "entries"}
 	acknowledged := count(run.Ops, history.OK, history.Write, history.Append)
-	switch {
-	case acknowledged == 0:
+	if acknowledged == 0 {
 		j.gap("no write was acknowledged, so durability was not tested")
-	case run.Final == nil:
-		j.gap("the final state of the keys was not read, so lost writes cannot be detected")
-	default:
+	}
+	final := history.Final{Unread: run.unread()}
+	if op, lost := run.lostAccess(); lost && history.MountMissing(op.Error) {
+		final.Unread = "" // no key exists
+		kept.Broken = []string{"the load's secrets engine was lost with all its keys: " + rejectedSince(op)}
+	} else if run.Final != nil {
+		final = *run.Final
+	}
+	if final.Unread != "" {
+		j.gap("the final state of the keys was not read completely, so lost writes may be undetected: %s", final.Unread)
+	}
+	j.Losses = history.Lost(run.Ops, final)
+	for _, l := range j.Losses {
+		kept.Broken = append(kept.Broken, l.String())
+	}
+	if final.Unread == "" || len(kept.Broken) > 0 {
 		kept.Judged = acknowledged
-		j.Losses = history.Lost(run.Ops, *run.Final)
-		for _, l := range j.Losses {
-			kept.Broken = append(kept.Broken, l.String())
-		}
 	}
 	j.promise(kept, nil)
 	if run.Final == nil {
@@ -116,11 +133,20 @@ func (j *Judgement) writes(run Run) {
 	for _, entries := range run.Final.Journals {
 		none.Judged += len(entries)
 	}
+	if sent(run.Ops, history.Append) && count(run.Ops, history.OK, history.Append) == 0 {
+		j.gap("no journal entry was acknowledged, so journals were not tested")
+	}
 	found, err := history.Invented(run.Ops, run.Final.Journals)
 	if err != nil {
 		j.gap("%v", err)
 	}
 	j.promise(none, found)
+}
+
+// rejectedSince explains the result of [history.LostAccess].
+func rejectedSince(first history.Op) string {
+	return fmt.Sprintf("Vault has rejected every read since %s (%s), so it has returned with older data, unless an operator removed the load's resources",
+		time.Unix(0, first.Return).UTC().Format("15:04:05.000"), first.Error)
 }
 
 // order evaluates the order of reads and writes.
@@ -139,7 +165,11 @@ func (j *Judgement) order(ctx context.Context, run Run) {
 	linear.Judged = j.Linear.Ops
 	j.promise(linear, nil)
 	reads := count(run.Ops, history.OK, history.Read)
-	if reads == 0 && run.oldReads() == "" { // otherwise fresh reads are not guaranteed
+	switch {
+	case reads > 0, run.oldReads() == history.OfAll: // a secondary does not guarantee fresh reads
+	case run.oldReads() == history.OfStandbys:
+		j.gap("no read is known to have been served by the active pod, so stale reads cannot be detected: set enable_response_header_hostname = true")
+	default:
 		j.gap("no read succeeded, so stale reads cannot be detected")
 	}
 	j.promise(Promise{
@@ -147,18 +177,15 @@ func (j *Judgement) order(ctx context.Context, run Run) {
 	}, history.Stale(run.Ops, run.Events))
 }
 
-// grants evaluates decryptions, tokens and leases.
-func (j *Judgement) grants(run Run) {
+// decryptions evaluates the transit operations.
+func (j *Judgement) decryptions(run Run) {
+	decrypted := count(run.Ops, history.OK, history.Decrypt)
+	if decrypted == 0 && sent(run.Ops, history.Encrypt, history.Decrypt) {
+		j.gap("no decryption succeeded, so a lost transit key cannot be detected")
+	}
 	j.promise(Promise{
-		ID: "wrong_plaintexts", Text: "decryption returns the original plaintext", Of: "decryptions", Judged: count(run.Ops, history.OK, history.Decrypt),
+		ID: "wrong_plaintexts", Text: "decryption returns the original plaintext", Of: "decryptions", Judged: decrypted,
 	}, history.Undecryptable(run.Ops))
-	j.promise(Promise{
-		ID: "lost_grants", Text: "tokens and leases stay valid until they expire or are revoked", Of: "tokens and leases",
-		Judged: count(run.Ops, history.OK, history.Issue),
-	}, history.Gone(run.Ops))
-	j.promise(Promise{
-		ID: "undead_grants", Text: "revoked tokens and leases stay revoked", Of: "revocations", Judged: count(run.Ops, history.OK, history.Revoke),
-	}, history.SurvivedRevocation(run.Ops))
 }
 
 // cluster evaluates the state that the pods reported, if they were sampled. Only some tokens may read the raft term.
@@ -176,6 +203,12 @@ func (j *Judgement) cluster(run Run) {
 	j.promise(Promise{ID: "index_regressions", Text: "a pod's raft index never decreases", Of: "responses", Judged: samples}, back)
 	back, samples = history.Terms(run.Events)
 	j.promise(Promise{ID: "term_regressions", Text: "the raft term never decreases", Of: "responses", Judged: samples}, back)
+}
+
+// sent reports whether the load included one of the kinds. It omits those that the token cannot set up, and the report
+// has a remark about them.
+func sent(ops []history.Op, kinds ...history.Kind) bool {
+	return slices.ContainsFunc(ops, func(op history.Op) bool { return slices.Contains(kinds, op.Kind) })
 }
 
 // count counts the operations of some kinds with an outcome.

@@ -222,6 +222,7 @@ func TestReadsThatMayBeOld(t *testing.T) {
 	} {
 		run := aRun()
 		run.Final.OldReads = c.whose
+		run.addFinalLookups()
 		run.Events = append(run.Events, at(0, timeline.Leader, "vault-1", "standby"))
 		c.breakIt(run)
 		if j := run.judge(t); j.Verdict != c.want {

@@ -41,9 +41,41 @@ func (r Run) oldReads() history.OldReads {
 	return r.Final.OldReads
 }
 
-// current returns the run without the responses that may be stale by design.
+// unread returns why the final state is incomplete, or "" if it is complete.
+func (r Run) unread() string {
+	if r.Final == nil {
+		return "the run ended early"
+	}
+	return r.Final.Unread
+}
+
+// withoutExpired returns the operations without the failures that the expiry of the load's token explains.
+func (r Run) withoutExpired() []history.Op {
+	expired := func(op history.Op) bool {
+		return op.Outcome == history.Fail && op.Kind != history.Append && op.Return >= r.Final.TokenExpires
+	}
+	if r.Final == nil || r.Final.TokenExpires == 0 || !slices.ContainsFunc(r.Ops, expired) {
+		return r.Ops
+	}
+	return slices.DeleteFunc(slices.Clone(r.Ops), expired)
+}
+
+// lostAccess returns the first rejected read if the final state is unreadable because Vault lost the load's token or
+// mount.
+func (r Run) lostAccess() (history.Op, bool) {
+	if r.Final == nil || r.Final.Unread == "" {
+		return history.Op{}, false
+	}
+	return history.LostAccess(r.Ops)
+}
+
+// current returns the run without the responses of standbys that may be stale by design.
 func (r Run) current() Run {
-	r.Ops = history.WithoutOld(r.Ops, r.oldReads(), r.Events)
+	if r.unread() != "" || len(r.Due) == 0 { // the standbys may not have caught up
+		r.Ops = history.WithoutOld(r.Ops, r.oldReads(), r.Events)
+	} else {
+		r.Ops = history.WithoutUnsettled(r.Ops, r.oldReads(), r.Events, r.Due[len(r.Due)-1])
+	}
 	return r
 }
 

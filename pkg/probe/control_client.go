@@ -67,7 +67,7 @@ func (l *link) send(ctx context.Context, method, path string, in, out any) error
 		}
 		body = bytes.NewReader(text)
 	}
-	if path != wire.PathFinal { // the final read is bounded only by the caller's context
+	if !strings.HasPrefix(path, wire.PathFinal) { // the final read is bounded only by the caller's context
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, callTimeout)
 		defer cancel()

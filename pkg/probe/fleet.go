@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"math"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
@@ -117,25 +117,26 @@ func (f *Fleet) Err() error {
 // Final stops the load of every member and reads its final state, as Prober.Final does.
 func (f *Fleet) Final(ctx context.Context) (history.Final, error) {
 	finals := make([]history.Final, len(f.members))
-	reading, ctx := errgroup.WithContext(ctx)
+	errs := make([]error, len(f.members))
+	var reading sync.WaitGroup
 	for i, p := range f.members {
-		reading.Go(func() error {
-			var err error
-			if finals[i], err = p.Final(ctx); err != nil {
-				return fmt.Errorf("prober %s: %w", p.pod, err)
+		reading.Go(func() {
+			if finals[i], errs[i] = p.Final(ctx); errs[i] != nil {
+				errs[i] = fmt.Errorf("prober %s: %w", p.pod, errs[i])
 			}
-			return nil
 		})
 	}
-	if err := reading.Wait(); err != nil {
-		return history.Final{}, err
-	}
+	reading.Wait()
 	all := history.Final{Registers: map[string]history.State{}, Journals: map[string][]string{}}
-	for _, final := range finals {
+	for i, final := range finals {
+		if errs[i] != nil && final.Unread == "" {
+			return history.Final{}, errs[i]
+		}
 		maps.Copy(all.Registers, final.Registers)
 		maps.Copy(all.Journals, final.Journals)
+		all.Unread = cmp.Or(all.Unread, final.Unread)
 	}
-	return all, nil
+	return all, cmp.Or(errs...)
 }
 
 // Stop stops the load, fetches the remaining records and deletes the Job. The Job is deleted even if the other steps

@@ -43,8 +43,8 @@ type Engines struct {
 	SSH string
 }
 
-// DirectRoute is a route to Vault that bypasses the Service: to one pod, or through an ingress. It has its own
-// registers, which do not count toward outages.
+// DirectRoute is a route to Vault that bypasses the Service: to one pod, or through an ingress. It writes its own
+// registers, and does not count toward outages. A route to a pod reads the key last written through the Service.
 type DirectRoute struct {
 	// Route names the route in measurements.
 	Route string

@@ -62,6 +62,7 @@ func Events(ops []Operation, kind history.Kind) []timeline.Event {
 // operationOf converts a record and adds shift to each of its timestamps.
 func operationOf(r wire.Record, shift time.Duration) Operation {
 	o := Operation{Op: r.Op, Due: time.Unix(0, r.Due).Add(shift), Route: r.Route, Aux: r.Aux}
+	o.Via = r.Route
 	if o.Route == "" {
 		o.Route = RouteService
 	}

@@ -385,12 +385,29 @@ func (p *Prober) sendPods(ctx context.Context) {
 
 // Final stops the load and reads every key and journal, retrying until each read succeeds or ctx is done. Call it
 // after the cluster has recovered and before Stop. Keys that do not exist are omitted from the result.
+//
+// If the load has stopped but its state is incomplete, Final returns an error and a result in which Unread is set. The
+// history can then still be evaluated.
 func (p *Prober) Final(ctx context.Context) (history.Final, error) {
-	var final history.Final
-	if err := p.link.send(ctx, "POST", wire.PathFinal, nil, &final); err != nil {
-		return history.Final{}, fmt.Errorf("reading the final state of every key: %w", err)
+	// Another prober may have used up the time.
+	if err := p.link.send(context.WithoutCancel(ctx), "POST", wire.PathStop, nil, nil); err != nil {
+		return history.Final{}, fmt.Errorf("stopping the load to read the final state of every key: %w", err)
 	}
-	return final, nil
+	path := wire.PathFinal
+	if deadline, ok := ctx.Deadline(); ok { // leave time for the response
+		path += "?" + url.Values{wire.QueryTimeout: {(time.Until(deadline) / 10 * 9).String()}}.Encode()
+	}
+	final := history.Final{Registers: map[string]history.State{}}
+	err := p.link.send(ctx, "POST", path, nil, &final)
+	switch {
+	case err != nil:
+		final.Unread = err.Error()
+	case final.Unread != "":
+		err = errors.New(final.Unread)
+	default:
+		return final, nil
+	}
+	return final, fmt.Errorf("reading the final state of every key: %w", err)
 }
 
 // Stop stops the load, fetches the remaining records and deletes the pod. The pod is deleted even if the other steps

@@ -3,6 +3,7 @@ package trial
 import (
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 )
@@ -14,6 +15,8 @@ type Isolation struct {
 	// From is when another pod became active. Until is when the pod could reach the others again. End is when
 	// it may have legitimately become active again, or when the trial ended.
 	From, Until, End time.Time
+	// Resumed is when a frozen pod was running again; zero for other faults.
+	Resumed time.Time
 }
 
 // Isolation returns the period from since to end for the pod that was active before the fault.
@@ -22,41 +25,41 @@ func (r Result) Isolation(since, end time.Time) Isolation {
 	if until.IsZero() {
 		until = r.Undone
 	}
-	return Isolation{Pod: r.Active, From: since, Until: until, End: end}
+	a := Isolation{Pod: r.Active, From: since, Until: until, End: end}
+	if r.Kind == (&fault.ProcessStop{}).Kind() {
+		a.Resumed = r.Undone
+	}
+	return a
 }
 
 // Own returns the successful operations that the pod served itself. judged is the number of operations
 // that could have revealed this; 0 means that nothing is known.
 //
 // Vault names the pod that served a request only if enable_response_header_hostname is set, which is not
-// the default. Without it, Own uses the requests that go directly to each pod: a pod that cannot forward
+// the default. Own therefore also uses the requests that go directly to each pod: a pod that cannot forward
 // requests must have served them itself. That does not hold for a request that was still pending at Until,
 // which the pod may have forwarded afterward.
+//
+// A partitioned leader steps down before its successor is elected. A frozen one cannot, so Own omits its reads until
+// [history.StepDownGrace] after it resumed.
 func (a Isolation) Own(ops []probe.Operation) (own []history.Op, judged int) {
-	var named, direct []history.Op
-	answers, tries := 0, 0
 	for _, o := range ops {
-		called := time.Unix(0, o.Call)
-		if called.Before(a.From) || called.After(a.End) {
+		called, returned := time.Unix(0, o.Call), time.Unix(0, o.Return)
+		if called.Before(a.From) || called.After(a.End) || o.Kind != history.Read && o.Kind != history.Write {
 			continue
 		}
-		good := o.Outcome == history.OK
-		register := o.Kind == history.Read || o.Kind == history.Write
-		if o.Route == probe.RouteService && register && good && o.Pod != "" {
-			answers++
-			if o.Pod == a.Pod {
-				named = append(named, o.Op)
-			}
+		good, isolated := o.Outcome == history.OK, returned.Before(a.Until)
+		// A pod that is elected again serves requests a moment before it is sampled as active.
+		named := good && o.Pod != "" && (isolated || returned.Before(a.End.Add(-probe.DetectionDelay)))
+		direct := o.Route == a.Pod && called.Before(a.Until)
+		if !named && !direct {
+			continue
 		}
-		if o.Route == a.Pod && called.Before(a.Until) {
-			tries++
-			if good && (o.Pod == a.Pod || o.Pod == "" && time.Unix(0, o.Return).Before(a.Until)) {
-				direct = append(direct, o.Op)
-			}
+		judged++
+		resuming := o.Kind == history.Read && !isolated && called.Before(a.Resumed.Add(history.StepDownGrace))
+		if good && !resuming && (o.Pod == a.Pod || o.Pod == "" && isolated) {
+			own = append(own, o.Op)
 		}
 	}
-	if answers > 0 {
-		return named, answers
-	}
-	return direct, tries
+	return own, judged
 }

@@ -4,8 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // vault-0 is isolated until 10 s, and vault-1 is active from 0 s.
@@ -30,7 +32,10 @@ func TestOperationsServedByIsolatedPod(t *testing.T) {
 		"direct request, served":         {[]probe.Operation{op(service, "", time.Second, history.OK), op("vault-0", "", time.Second, history.OK)}, 1, 1},
 		"direct request, forwarded":      {[]probe.Operation{op("vault-0", "", 11*time.Second, history.OK)}, 0, 0},
 		"direct request to another pod":  {[]probe.Operation{op("vault-1", "", time.Second, history.OK)}, 0, 0},
-		"named, no direct response":      {[]probe.Operation{op(service, "vault-0", time.Second, history.OK), op("vault-0", "", time.Second, history.Unknown)}, 1, 1},
+		"named, no direct response":      {[]probe.Operation{op(service, "vault-0", time.Second, history.OK), op("vault-0", "", time.Second, history.Unknown)}, 1, 2},
+		"the successor and the pod":      {[]probe.Operation{op(service, "vault-1", time.Second, history.OK), op("vault-0", "vault-0", time.Second, history.OK)}, 1, 2},
+		"forwarded to the pod":           {[]probe.Operation{op("vault-2", "vault-0", time.Second, history.OK)}, 1, 1},
+		"served after the isolation":     {[]probe.Operation{op("vault-0", "vault-0", 11*time.Second, history.OK)}, 1, 1},
 		"only a direct request succeeds": {[]probe.Operation{op("vault-0", "vault-0", time.Second, history.OK)}, 1, 1},
 	} {
 		if own, judged := alone.Own(c.ops); len(own) != c.own || judged != c.judged {
@@ -49,6 +54,36 @@ func TestResponseAfterTheIsolationNeedsAName(t *testing.T) {
 		}}
 		if own, _ := alone.Own([]probe.Operation{pending}); len(own) != want {
 			t.Errorf("served by %q: %d responses are attributed to the pod, want %d", servedBy, len(own), want)
+		}
+	}
+}
+
+// The trial and the history must tolerate the same responses.
+func TestOnlyAResumedLeaderMayServeReadsBriefly(t *testing.T) {
+	undone := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
+	freeze := (&fault.ProcessStop{}).Kind()
+	for name, c := range map[string]struct {
+		fault string
+		kind  history.Kind
+		after time.Duration
+		want  int
+	}{
+		"a queued read":               {freeze, history.Read, -time.Second, 0},
+		"a read before it steps down": {freeze, history.Read, time.Second, 0},
+		"a later read":                {freeze, history.Read, 4 * time.Second, 1},
+		"a queued write":              {freeze, history.Write, -time.Second, 1},
+		"a read after a partition":    {"partition", history.Read, time.Second, 1},
+	} {
+		res := Result{Kind: c.fault, Active: "vault-0", At: undone.Add(-time.Minute), Undone: undone}
+		call := undone.Add(c.after)
+		op := history.Op{Kind: c.kind, Pod: "vault-0", Outcome: history.OK, Call: call.UnixNano(), Return: call.Add(time.Second).UnixNano()}
+		own, _ := res.Isolation(res.At, undone.Add(time.Minute)).Own([]probe.Operation{{Route: "vault-0", Op: op}})
+		kept := history.WithoutResumed([]history.Op{op}, []timeline.Event{
+			{At: res.At, Kind: timeline.Fault, Value: "injected", Detail: c.fault + " of vault-0"},
+			{At: undone, Kind: timeline.Fault, Value: "recovered", Detail: c.fault + " of vault-0"},
+		})
+		if len(own) != c.want || len(kept) != c.want {
+			t.Errorf("%s: the trial counts %d responses and the history %d, want %d", name, len(own), len(kept), c.want)
 		}
 	}
 }

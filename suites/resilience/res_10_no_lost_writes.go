@@ -1,6 +1,7 @@
 package resilience
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -48,16 +49,27 @@ var res10 = conformance.Check{
 
 var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the final state of every key")
-	if _, err := trial.WaitHealthy(ctx, r.Target); err != nil {
-		return r.Inconclusive("cannot read the final state of the keys, because Vault is not healthy: %w", err)
-	}
+	// The history may prove a loss even if Vault is not healthy or the final state is unreadable.
+	_, healthErr := trial.WaitHealthy(ctx, r.Target)
 	finalCtx, cancel := context.WithTimeout(ctx, finalTimeout)
 	defer cancel()
 	ops, final, err := r.Traffic.Final(finalCtx)
-	conformance.Prepare(err)
+	if final.Unread == "" {
+		conformance.Prepare(err)
+	} else if err := r.Traffic.Expired(time.Now()); err != nil {
+		final.Unread = err.Error()
+	}
 	// The history is already saved. Saving the final state too allows the run to be evaluated again.
 	final.Rate = r.Traffic.Rate()
-	final.OldReads = oldReads(ctx, r)
+	if final.OldReads, err = oldReads(ctx, r); err != nil {
+		final.Unread = cmp.Or(final.Unread, "cannot determine whether Vault is a performance secondary: "+err.Error())
+	}
+	if healthErr != nil {
+		final.Unread = "Vault is not healthy: " + healthErr.Error()
+		if final.OldReads != "" { // a lagging standby may have served the state
+			final.Registers, final.Journals = nil, nil
+		}
+	}
 	if final.Storage, err = trial.StorageOf(ctx, r); err != nil {
 		r.Note("cannot determine Vault's storage backend, assuming raft: %v", err)
 	}
@@ -76,6 +88,10 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.Measure(p.ID+"_total", float64(len(p.Broken)))
 		r.Measure(p.ID+"_judged_total", float64(p.Judged))
 	}
+	if j.StaleOnResume > 0 {
+		r.Remark("Stale reads from a frozen leader within %s after it resumed: %d. This is not a violation, because every Vault serves reads until it notices that it was replaced.",
+			history.StepDownGrace, j.StaleOnResume)
+	}
 	attributeLosses(r, j.Losses)
 	if _, err := j.Draw(r.Dir); err != nil {
 		r.Note("%v", err)
@@ -88,17 +104,17 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 })
 
 // oldReads returns which pods may serve stale reads by design.
-func oldReads(ctx context.Context, r *conformance.Case) history.OldReads {
+func oldReads(ctx context.Context, r *conformance.Case) (history.OldReads, error) {
 	if !trial.TraitsOf(ctx, r).StandbyReads {
-		return ""
+		return "", nil
 	}
 	client, closeClient, err := r.Target.ActiveClient(ctx)
 	if err != nil {
-		return history.OfAll
+		return history.OfAll, err
 	}
 	defer closeClient()
 	health, err := client.Sys().HealthWithContext(ctx)
-	return staleReadScope(health, err)
+	return staleReadScope(health, err), err
 }
 
 // staleReadScope determines from the active pod's sys/health whether the cluster is a performance secondary. If that

@@ -65,7 +65,7 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 	traits := trial.TraitsOf(ctx, r)
 	g.Expect(withoutStandbyReads(seen.Strays, traits)).To(haveNoInactiveResponder())
 	if seen.Answers == 0 && !traits.StandbyReads {
-		g.Expect(history.Stale(r.Traffic.Ops(), events)).To(haveNoStaleRead())
+		g.Expect(history.Stale(history.WithoutResumed(r.Traffic.Ops(), events), events)).To(haveNoStaleRead())
 	}
 
 	r.By("comparing each outage with its budget")

@@ -90,6 +90,9 @@ func Load(ctx context.Context, t *target.Target, run time.Duration) (*Access, er
 	return p, nil
 }
 
+// Expires returns the earliest time at which the load's token expires.
+func (p *Access) Expires() time.Time { return p.ends }
+
 // Expired returns an error, with the fix, if the load's token had expired by the given time. Vault rejects every
 // operation after that.
 func (p *Access) Expired(by time.Time) error {

@@ -181,8 +181,19 @@ func (a *Agent) handleFinal(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	ld := a.load
 	a.mu.Unlock()
-	final, err := ld.Final(r.Context())
-	if err != nil {
+	ctx, partial := r.Context(), r.URL.Query().Has(wire.QueryTimeout)
+	if partial {
+		timeout, err := time.ParseDuration(r.URL.Query().Get(wire.QueryTimeout))
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	final, err := ld.Final(ctx)
+	if err != nil && !partial {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
 	}

@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -11,10 +12,11 @@ import (
 )
 
 const (
-	// grantsAlive is the maximum number of live tokens or leases. Half as many are created before the first is revoked.
+	// grantsAlive is the maximum number of live tokens or leases. Half as many are created at the start.
 	grantsAlive = 20
-	// grantsEnded is how many revoked grants are kept to verify that they stay revoked.
-	grantsEnded = 20
+	// grantsEnded is how many revoked grants are kept to verify that they stay revoked. At the rate of a run, that
+	// covers grantTTL, after which a restored token has expired.
+	grantsEnded = 200
 	// grantTTL is the TTL of each grant, longer than any fault. Renewals keep older grants alive.
 	grantTTL = 30 * time.Minute
 )
@@ -40,12 +42,16 @@ type grants struct {
 	mu    sync.Mutex
 	alive []grant
 	ended []grant // revocation confirmed by Vault
+	// missing were reported missing, possibly by a lagging standby, so the final lookup decides.
+	missing []grant
 }
 
 // grant is one token or lease.
 type grant struct {
 	name string // used in records
 	id   string // assigned by Vault; a secret
+	// verified is the arrival that last used the grant successfully.
+	verified int
 }
 
 func newGrants(s *stream, g grantor) *grants { return &grants{stream: s, grantor: g} }
@@ -55,14 +61,21 @@ func newGrants(s *stream, g grantor) *grants { return &grants{stream: s, grantor
 func (g *grants) next() task {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.issued < grantsAlive/2 && len(g.alive) > 1 && len(g.ended) == 0 { // even a short run needs a revocation
+		return g.revoke(g.take(&g.alive))
+	}
 	if len(g.alive) == 0 || g.issued < grantsAlive/2 {
 		return g.issue()
 	}
 	g.count++
 	switch g.count % 5 {
 	case 1:
-		if len(g.alive) >= grantsAlive/2 {
-			return g.revoke(g.take(&g.alive))
+		// Revoking a lost grant would hide the loss, so revoke the one that was just used.
+		i := slices.IndexFunc(g.alive, func(one grant) bool { return one.verified > 0 && one.verified == g.count-1 })
+		if i >= 0 && len(g.alive) >= grantsAlive/2 {
+			one := g.alive[i]
+			g.alive = slices.Delete(g.alive, i, i+1)
+			return g.revoke(one)
 		}
 	case 2:
 		if len(g.ended) > 0 {
@@ -86,13 +99,13 @@ func (g *grants) take(from *[]grant) grant {
 	return one
 }
 
-// put adds a grant to a list. The oldest revoked grants are discarded.
+// put adds a grant to a list. The oldest revoked and missing grants are discarded.
 func (g *grants) put(one grant, to *[]grant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	*to = append(*to, one)
-	if to == &g.ended && len(g.ended) > grantsEnded {
-		g.ended = g.ended[1:]
+	if to != &g.alive && len(*to) > grantsEnded {
+		*to = (*to)[1:]
 	}
 }
 
@@ -107,7 +120,7 @@ func (g *grants) issue() task {
 		got.into(&op)
 		if got.outcome == history.OK {
 			op.Expires = expires(op, got)
-			g.put(grant{name, got.value}, &g.alive)
+			g.put(grant{name: name, id: got.value}, &g.alive)
 		}
 		t.end(op, false)
 		return op.Outcome
@@ -116,12 +129,17 @@ func (g *grants) issue() task {
 
 // use uses a grant and puts it back, unless Vault has lost it. Every other use of a live grant renews it.
 func (g *grants) use(one grant, from *[]grant) task {
-	living := from == &g.alive
+	living, arrival := from == &g.alive, g.count
 	renew := living && g.count%2 == 0
 	op := history.Op{Kind: history.Use, Key: one.name}
 	return task{op: op, drop: func() { g.put(one, from) }, do: func(ctx context.Context, t turn) history.Outcome {
 		got := g.look(ctx, t, one, look{renew: renew})
-		if !living || !got.denied {
+		if got.outcome == history.OK {
+			one.verified = arrival
+		}
+		if living && got.denied {
+			g.put(one, &g.missing)
+		} else {
 			g.put(one, from)
 		}
 		return got.outcome
@@ -181,7 +199,7 @@ func expires(op history.Op, r reply) int64 { return op.Call + r.ttlSeconds*int64
 // final uses every live and every revoked grant once more.
 func (g *grants) final(ctx context.Context, _ *history.Final) error {
 	g.mu.Lock()
-	all, living := append(append([]grant{}, g.alive...), g.ended...), len(g.alive)
+	all, living := slices.Concat(g.alive, g.missing, g.ended), len(g.alive)+len(g.missing)
 	g.mu.Unlock()
 	caughtUp := time.Now().Add(catchUp)
 	for i, one := range all {
@@ -189,6 +207,10 @@ func (g *grants) final(ctx context.Context, _ *history.Final) error {
 			slot := <-g.slots
 			got := g.look(ctx, turn{g.stream, time.Now(), slot}, one, look{aux: true, settled: i >= living || time.Now().After(caughtUp)})
 			g.slots <- g.successor(slot, got.outcome)
+			unexpected := i < living && got.denied || i >= living && got.outcome == history.OK
+			if unexpected && time.Now().Before(caughtUp) {
+				return reply{outcome: history.Fail, err: "the responding pod may not have caught up"}
+			}
 			if got.denied { // a denial is also a conclusive response
 				got.outcome = history.OK
 			}

@@ -1,7 +1,10 @@
 package load
 
 import (
+	"bytes"
 	"context"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -10,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/history"
+	"github.com/vaultproof/vaultproof/pkg/probe/internal/fakevault"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
@@ -62,7 +66,7 @@ func testEveryKindIsSent(t *testing.T) {
 		if r.Kind == history.Decrypt && (r.Want == "" || r.Value != r.Want) {
 			t.Errorf("a decryption gave %q, want %q", r.Value, r.Want)
 		}
-		if (r.Route != "") != strings.HasPrefix(r.Key, "vault-1/") {
+		if r.Kind != history.Read && (r.Route != "") != strings.HasPrefix(r.Key, "vault-1/") {
 			t.Errorf("key %s on route %q", r.Key, r.Route)
 		}
 		stream := r.Route + "/" + kindsOf(r.Kind, r.Key)
@@ -291,4 +295,44 @@ func testADirectRouteFollowsItsPod(t *testing.T) {
 	if r := read(); r.outcome != history.Fail || !strings.Contains(r.err, "pod vault-1 no longer exists") {
 		t.Errorf("a read of a pod that is gone is %s (%s)", r.outcome, r.err)
 	}
+}
+
+func TestADirectRouteFindsADeposedLeader(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		b := newBench(t, mixed)
+		deposed := fakevault.NewInMemory("vault-1")
+		defer deposed.Close()
+		b.load.streams[5].client.pool.Dial = deposed.Dial
+		stale := history.Stale(ops(b.run(time.Second, nil)), nil)
+		if len(stale) == 0 || !strings.Contains(stale[0].Text, "served by vault-1") {
+			t.Errorf("got the stale reads %v, want some of vault-1", stale)
+		}
+	})
+}
+
+// Revoking a lost lease succeeds, and must not hide the loss.
+func TestEveryLostLeaseIsFound(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		b := newBench(t, func(c *wire.Config) {
+			c.Rate, c.Streams = 0, []wire.Stream{{Kind: wire.Lease, Mount: "ssh", Rate: 0.5}}
+		})
+		// The server numbers leases as the load does. It loses every third one.
+		b.server.Intercept(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			var n int
+			if _, err := fmt.Sscanf(string(body), `{"lease_id":"ssh/creds/load/%d"}`, &n); err == nil && n%3 == 0 {
+				http.Error(w, `{"errors":["invalid lease"]}`, http.StatusBadRequest)
+			}
+		})
+		issued := count(b.run(601*time.Second, nil), func(r wire.Record) bool { return r.Kind == history.Issue })
+		b.final()
+		lost := map[string]bool{}
+		for _, f := range history.Gone(ops(b.records)) {
+			lost[f.Key] = true
+		}
+		if len(lost) != issued/3 {
+			t.Errorf("%d of %d lost leases were found", len(lost), issued/3)
+		}
+	})
 }

@@ -4,12 +4,14 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/history"
@@ -30,6 +32,10 @@ type Load struct {
 	streams []*stream
 
 	defaultClients chan *stream // passes a new default client to Run
+	// newest is the key of the last write that was acknowledged through the Service.
+	newest atomic.Pointer[register]
+	// rejected is set once Final has given up on a lost token or mount, so that it waits only once.
+	rejected atomic.Bool
 
 	mu       sync.Mutex
 	clients  int // the lowest client number that is free
@@ -110,10 +116,14 @@ func (l *Load) Run(ctx context.Context) {
 // holds what could be read.
 func (l *Load) Final(ctx context.Context) (history.Final, error) {
 	final := history.Final{Registers: map[string]history.State{}, Journals: map[string][]string{}}
-	for _, s := range l.streams {
-		if err := s.actor.final(ctx, &final); err != nil {
-			return final, fmt.Errorf("%w (%d keys and %d journals were read)", err, len(final.Registers), len(final.Journals))
-		}
+	l.rejected.Store(false)
+	var err error
+	for _, s := range l.streams { // after an error, the other streams may still prove a loss
+		err = cmp.Or(err, s.actor.final(ctx, &final))
+	}
+	if err != nil {
+		final.Unread = err.Error()
+		return final, fmt.Errorf("%w (%d keys and %d journals were read)", err, len(final.Registers), len(final.Journals))
 	}
 	return final, nil
 }
@@ -138,11 +148,11 @@ func (l *Load) value() string {
 // retryEvery is the retry interval of the final reads.
 const retryEvery = 200 * time.Millisecond
 
-// retryUntilOK retries a request until it succeeds or ctx is done.
+// retryUntilOK retries a request until it succeeds, ctx is done, or Vault has evidently lost the token or the mount.
 func (l *Load) retryUntilOK(ctx context.Context, what string, ask func(context.Context) reply) error {
 	retry := time.NewTicker(retryEvery)
 	defer retry.Stop()
-	why := ""
+	why, accepted := "", time.Now()
 	for {
 		attempt, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
 		r := ask(attempt)
@@ -152,6 +162,12 @@ func (l *Load) retryUntilOK(ctx context.Context, what string, ask func(context.C
 		}
 		if ctx.Err() == nil || why == "" {
 			why = r.err // keep the real error rather than the context's expiry during a retry
+		}
+		if !r.rejected() {
+			accepted = time.Now()
+		} else if l.rejected.Load() || time.Since(accepted) > 2*history.MinRejection {
+			l.rejected.Store(true)
+			return fmt.Errorf("reading %s at the end: %s", what, r.err)
 		}
 		select {
 		case <-retry.C:

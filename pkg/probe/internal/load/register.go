@@ -47,6 +47,10 @@ func (r *registers) next() task {
 	// Spread the writes evenly: write whenever count*share crosses an integer.
 	r.count++
 	if int(float64(r.count)*r.share) == int(float64(r.count-1)*r.share) {
+		// A deposed leader has the current version of this route's own keys, because no other pod writes them.
+		if k := r.load.newest.Load(); k != nil && r.cfg.Pod != "" {
+			return r.reading(k)
+		}
 		return r.reading(r.keys[r.rng.IntN(len(r.keys))])
 	}
 	op := history.Op{Kind: history.Write, Value: r.load.value()}
@@ -108,6 +112,9 @@ func (r *registers) write(ctx context.Context, t turn, k *register, op history.O
 		k.doubt = true
 	}
 	t.end(op, false)
+	if op.Outcome == history.OK && r.cfg.Route == "" {
+		r.load.newest.Store(k)
+	}
 	return op.Outcome
 }
 
@@ -123,15 +130,20 @@ func (r *registers) read(ctx context.Context, t turn, k *register, aux bool) rep
 
 // catchUp is how long standbys that serve reads themselves may lag behind the active pod after the load has ended. It
 // applies to all keys together, since waiting again does not bring back a lost write.
-const catchUp = 2 * time.Second
+const catchUp = history.CatchUp
 
 // final reads the keys through the main stream, if there is one. Writes that bypassed the Service are visible there too.
 func (r *registers) final(ctx context.Context, final *history.Final) error {
-	routeClient := r.load.streams[0].client
 	caughtUp := time.Now().Add(catchUp)
 	for _, k := range r.keys {
 		err := r.load.retryUntilOK(ctx, k.name, func(ctx context.Context) reply {
-			got := routeClient.read(ctx, k.name)
+			t := turn{r.load.streams[0], time.Now(), -1}
+			op := t.begin(history.Op{Kind: history.Read, Key: k.name})
+			got := t.stream.client.read(ctx, k.name)
+			if got.rejected() { // evidence for history.LostAccess
+				got.into(&op)
+				t.end(op, true)
+			}
 			if got.outcome == history.OK && got.version < k.version && time.Now().Before(caughtUp) {
 				return reply{outcome: history.Fail, err: fmt.Sprintf("the key is at version %d, but version %d was acknowledged", got.version, k.version)}
 			}

@@ -34,6 +34,9 @@ func (r reply) into(op *history.Op) {
 	op.Outcome, op.Version, op.Pod, op.Error, op.Denied = r.outcome, r.version, r.pod, r.err, r.denied
 }
 
+// rejected reports whether Vault lacks the token or the mount of the request.
+func (r reply) rejected() bool { return history.TokenRejected(r.err) || history.MountMissing(r.err) }
+
 // evaluate converts a response to a reply. good parses a successful response and returns what is missing from it; if
 // anything is, the outcome is unknown.
 func (a answer) evaluate(good func(body []byte, r *reply) (missing string)) reply {

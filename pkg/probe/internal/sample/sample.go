@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/transport"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
@@ -106,8 +107,8 @@ func (s *Sampler) reconcile() {
 		delete(s.hosts, name) // the host name may differ on another node
 		if !wanted {
 			at := s.clock.Now()
-			s.set(at, name, wire.Leader, state{Unreachable, "the pod is gone"})
-			s.set(at, name, wire.Seal, state{Unreachable, "the pod is gone"})
+			s.set(at, name, wire.Leader, state{Unreachable, history.PodGone})
+			s.set(at, name, wire.Seal, state{Unreachable, history.PodGone})
 			delete(s.known, name)
 		}
 	}

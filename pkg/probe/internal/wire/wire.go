@@ -39,6 +39,10 @@ const (
 	DefaultClientEvery = 100 * time.Millisecond
 )
 
+// QueryTimeout is an optional parameter of PathFinal: the duration after which the prober responds with the part of
+// the state that it could read. Without it, and with older probers, an incomplete state is an error.
+const QueryTimeout = "timeout"
+
 // Thin reduces the operations of the main stream to one in OneIn.
 type Thin struct {
 	OneIn int `json:"oneIn"`
