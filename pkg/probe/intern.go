@@ -18,4 +18,5 @@ func (n names) intern(text string) string {
 func (n names) share(o *Operation) {
 	o.Kind, o.Outcome = history.Kind(n.intern(string(o.Kind))), history.Outcome(n.intern(string(o.Outcome)))
 	o.Key, o.Pod, o.Route, o.Error = n.intern(o.Key), n.intern(o.Pod), n.intern(o.Route), n.intern(o.Error)
+	o.Via = n.intern(o.Via)
 }

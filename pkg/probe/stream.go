@@ -30,7 +30,7 @@ const (
 	// streamUser replaces the user of Vault's image, which is root or a name. The kubelet accepts neither as non-root.
 	streamUser = 65532
 
-	// uploadTimeout limits one upload, of about 8 MB.
+	// uploadTimeout limits one upload, of about 9 MB.
 	uploadTimeout = 5 * time.Minute
 	// uploadRetries is how long failed uploads are retried. The API server may not reach a new node at once.
 	uploadRetries = 20 * time.Second

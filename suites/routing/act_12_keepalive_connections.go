@@ -32,7 +32,7 @@ var act12 = conformance.Check{
 		Risk:    conformance.RiskOutage,
 		Problem: "Clients keep using old connections to a failed node",
 		Impact:  "The outage lasts as long as those connections stay open.",
-		Fix:     "Set a request timeout of a few seconds in clients. In HTTP/2 clients such as vault/api, also enable pings, because a timeout does not close their connection.",
+		Fix:     "Set a request timeout of a few seconds in clients. In HTTP/2 clients such as vault/api, also enable pings, because a timeout does not close a connection that other requests share.",
 		Example: probe.HTTP2PingSetting + "\n",
 	},
 }

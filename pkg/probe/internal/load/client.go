@@ -22,7 +22,8 @@ import (
 // client is a Vault client with its own connection pool.
 //
 // It uses HTTP/1.1 with keep-alive, and measures how soon a client can be served again. Vault's own client uses HTTP/2
-// under TLS, where all requests share one connection that no timeout closes; [Load.ResetDefaultClient] measures that.
+// under TLS, where all requests share one connection that stays open while any is pending;
+// [Load.ResetDefaultClient] measures that.
 //
 // When an operation gets no response, its connection is closed, along with those that have been unused since it began.
 // They most likely lead to the same dead pod, and each would make another operation time out. All idle connections are

@@ -4,13 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"path"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
 )
 
@@ -47,8 +52,8 @@ func (l *Load) runDefaultClients(ctx context.Context) {
 	}
 }
 
-// newDefaultClient returns a stream that reads a key from the address of the main stream, with the transport of config.
-// It omits the retries of vault/api, which use the same connection as the next scheduled request.
+// newDefaultClient returns a stream that reads a key from the address of the main stream, with a vault/api client.
+// The transport alone would not do: that client also retries, and closes its idle connections when it gives up.
 func (l *Load) newDefaultClient(config *api.Config) (*stream, error) {
 	if config.Error != nil {
 		return nil, config.Error
@@ -72,14 +77,51 @@ func (l *Load) newDefaultClient(config *api.Config) (*stream, error) {
 			return dial(ctx, network, ingress.Via)
 		}
 	}
-	// The client discards only the connections of its own pool, which now stays empty.
-	s.client.http.Transport = transport
-	s.actor = firstKeyReader{newRegisters(s)}
+	config.Address, config.AgentAddress, config.SRVLookup = s.client.base.String(), "", false
+	config.DisableRedirects = s.client.proxied // a client outside the cluster cannot reach a pod
+	client, err := api.NewClient(config)
+	if err != nil {
+		return nil, err
+	}
+	client.SetToken(l.cfg.Token)
+	s.client.http = config.HttpClient // so that the stream closes its connections at the end
+	s.actor = apiReader{client, path.Join(cfg.Mount, "data", l.cfg.Prefix, s.key("k0000"))}
 	s.cfg.Route = wire.RouteDefaultClient
 	return s, nil
 }
 
-// firstKeyReader only reads the first key. Unlike sys/health, that requires a Vault that can serve secrets.
-type firstKeyReader struct{ *registers }
+// apiReader reads one key. Unlike sys/health, that requires a Vault that can serve secrets.
+type apiReader struct {
+	client *api.Client
+	path   string
+}
 
-func (r firstKeyReader) next() task { return r.reading(r.keys[0]) }
+func (r apiReader) next() task {
+	op := history.Op{Kind: history.Read, Key: r.path}
+	return task{op: op, do: func(ctx context.Context, t turn) history.Outcome {
+		op := t.begin(op)
+		r.read(ctx).into(&op)
+		t.end(op, false)
+		return op.Outcome
+	}}
+}
+
+func (r apiReader) read(ctx context.Context) reply {
+	// A timeout between two retries would hide that a pod responded, and look like a silent connection.
+	var responded atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotFirstResponseByte: func() { responded.Store(true) }})
+	resp, err := r.client.Logical().ReadRawWithContext(ctx, r.path)
+	if resp != nil {
+		defer resp.Body.Close()
+		var body []byte
+		if body, err = io.ReadAll(resp.Body); err == nil {
+			return answer{status: resp.StatusCode, body: body}.asRead()
+		}
+	}
+	if responded.Load() {
+		return reply{outcome: history.Fail, err: "a pod responded, but no attempt succeeded"}
+	}
+	return reply{outcome: history.Fail, err: plain(err)}
+}
+
+func (apiReader) final(context.Context, *history.Final) error { return nil }

@@ -31,10 +31,6 @@ func (c silentConn) Write(b []byte) (int, error) {
 func (b *bench) configWithPowerOff() (config *api.Config, powerOff func()) {
 	var generation atomic.Int64
 	config = api.DefaultConfig()
-	config.Address = b.server.URL
-	if err := config.ConfigureTLS(&api.TLSConfig{CACertBytes: b.server.CA()}); err != nil {
-		b.t.Fatal(err)
-	}
 	config.HttpClient.Transport.(*http.Transport).DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := b.server.Dial(ctx, network, address)
 		opened := generation.Load()
@@ -44,40 +40,44 @@ func (b *bench) configWithPowerOff() (config *api.Config, powerOff func()) {
 	return config, func() { generation.Add(1) }
 }
 
-// A real vault/api client reads once per second, with a timeout of 2 s.
-func TestOnlyPingsCloseASilentConnection(t *testing.T) {
+// The client's connection fails after a second, and new connections work.
+func TestDefaultClientLeavesAFailedConnection(t *testing.T) {
 	for name, c := range map[string]struct {
-		tune     func(*api.Config)
-		min, max time.Duration
+		silent, pings bool
+		min, max      time.Duration
 	}{
-		"default": {func(*api.Config) {}, time.Minute, time.Hour},
-		"pings": {func(config *api.Config) {
-			config.HttpClient.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second}
-		}, 4 * time.Second, 6 * time.Second},
+		"silent, until 250 requests are unanswered": {true, false, 24 * time.Second, 26 * time.Second},
+		"silent, with pings":                        {true, true, 3 * time.Second, 5 * time.Second},
+		"errors, until the first request gives up":  {false, false, time.Second, 3 * time.Second},
 	} {
 		bubble(t, func(t *testing.T) {
-			b := newBench(t, nil)
-			config, powerOff := b.configWithPowerOff()
-			config.Timeout = 2 * time.Second
-			c.tune(config)
-			client, err := api.NewClient(config)
+			b := newBench(t, func(c *wire.Config) { c.Rate = 1 })
+			config, fail := b.configWithPowerOff()
+			if c.pings {
+				config.HttpClient.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second}
+			}
+			if !c.silent {
+				fail = func() {
+					b.server.Intercept(func(w http.ResponseWriter, _ *http.Request) {
+						if b.server.Dials() == 1 {
+							w.WriteHeader(http.StatusServiceUnavailable)
+						}
+					})
+				}
+				b.load.cfg.Timeout += time.Millisecond // not at the instant of another request
+			}
+			s, err := b.load.newDefaultClient(config)
 			if err != nil {
 				t.Fatal(err)
 			}
-			client.SetToken(b.cfg.Token)
-			read := func() error {
-				_, err := client.Logical().ReadWithContext(t.Context(), "secret/data/key")
-				return err
-			}
-			if err := read(); err != nil {
-				t.Fatal(err)
-			}
-			powerOff()
-			began := time.Now()
-			for time.Since(began) < time.Minute && read() != nil {
-				time.Sleep(time.Second)
-			}
-			if outage := time.Since(began); outage < c.min || outage > c.max {
+			ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+			defer cancel()
+			time.AfterFunc(950*time.Millisecond, fail)
+			s.run(ctx)
+			bad := count(b.records, func(r wire.Record) bool { return r.Outcome != history.OK || r.Return-r.Due >= int64(time.Second) })
+			outage := time.Duration(bad) * wire.DefaultClientEvery
+			t.Logf("%s: %s", name, outage)
+			if outage < c.min || outage > c.max {
 				t.Errorf("%s: the outage lasted %s, want %s to %s", name, outage, c.min, c.max)
 			}
 		})

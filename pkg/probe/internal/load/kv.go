@@ -40,7 +40,11 @@ func entry(value string, cas int) []byte {
 
 // read reads key. A key that does not exist has version 0.
 func (c *client) read(ctx context.Context, key string) reply {
-	a := c.do(ctx, request{method: http.MethodGet, path: c.data + key})
+	return c.do(ctx, request{method: http.MethodGet, path: c.data + key}).asRead()
+}
+
+// asRead parses the response to a read.
+func (a answer) asRead() reply {
 	if absent(a) {
 		r := a.reply
 		r.outcome = history.OK
