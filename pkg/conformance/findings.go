@@ -26,7 +26,7 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 		if i < 0 {
 			i, findings = len(findings), append(findings, f)
 		}
-		if message := r.forProduct(part.message); !slices.Contains(findings[i].Observed, message) {
+		if message := withoutKeys(r.forProduct(part.message)); !slices.Contains(findings[i].Observed, message) {
 			findings[i].Observed = append(findings[i].Observed, message)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -24,14 +25,17 @@ var printed = []*regexp.Regexp{
 	regexp.MustCompile(`(TOKEN[A-Z0-9_]*=)[^\s"'\\]+`),
 }
 
-// withoutPrinted redacts Vault tokens and the secrets that printed matches.
+// withoutPrinted redacts Vault tokens, values that look like keys, and the secrets that printed matches.
 func withoutPrinted(text []byte) []byte {
-	text = report.Redact(text)
+	text = leak.RedactKeys(report.Redact(text))
 	for _, secret := range printed {
 		text = secret.ReplaceAll(text, []byte("$1(redacted)"))
 	}
 	return text
 }
+
+// withoutKeys redacts the message of a check, which may quote a log, an Event or a termination message.
+func withoutKeys(message string) string { return string(leak.RedactKeys([]byte(message))) }
 
 // withoutValues returns a copy of the pod with its environment values redacted, because they may contain credentials.
 func withoutValues(pod *corev1.Pod) *corev1.Pod {

@@ -120,6 +120,7 @@ func (s *session) evaluate(ctx ginkgo.SpecContext, c registered, r *Case) report
 		if err := s.heldBack(c); err != nil {
 			return err
 		}
+		s.startMonitors(ctx, c)
 		if c.check.Last { // it evaluates the entire run, including the bundle
 			s.bundleOnce.Do(func() { s.bundleErr = s.bundle(ctx, nil) })
 			if s.bundleErr != nil {
@@ -181,7 +182,7 @@ func (r *Case) result(err error, took time.Duration) report.Check {
 	defer r.mu.Unlock()
 	result := report.Check{
 		ID: r.Check.ID, Area: r.Check.Area, Level: string(r.Check.Level), Assertion: r.Check.Assertion, Source: r.Check.Source,
-		Status: status, Reason: r.forProduct(reason), Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
+		Status: status, Reason: withoutKeys(r.forProduct(reason)), Seconds: took.Seconds(), Measurements: maps.Clone(r.measurements), Repeated: slices.Clone(r.tries),
 		Warnings: slices.Clone(r.warnings), Coverage: slices.Clone(r.coverage), Expiries: slices.Clone(r.expiries),
 		Inapplicable: status == report.Skipped && errors.As(err, new(notApplicableError)), Denied: status == report.Inconclusive && onlyDenied(err),
 		Excused: slices.Clone(r.excused),

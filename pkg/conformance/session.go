@@ -36,6 +36,7 @@ type session struct {
 	runID, dir         string
 	started            time.Time
 	required, selected []string
+	globs              []string // of the profile
 	accepted           []report.Acceptance
 	signer             dsse.Signer // signs the evidence; nil if it is unsigned
 	budgets, promised  Budgets
@@ -82,7 +83,8 @@ type session struct {
 	// trafficStopped waits until the load has stopped. It is nil unless the shutdown began before the end of the run.
 	trafficStopped func() error
 
-	shared fixtureCache
+	shared   fixtureCache
+	monitors monitorSet
 
 	mu          sync.Mutex
 	results     map[string]report.Check
@@ -138,7 +140,8 @@ func (s *session) readOptions() (err error) {
 	if s.required, err = requiredByProfile(profiles, s.opts.Profile, Checks()); err != nil {
 		return err
 	}
-	s.failover = slices.Contains(profiles[s.opts.Profile], failoverProfile)
+	s.globs = profiles[s.opts.Profile]
+	s.failover = slices.Contains(s.globs, failoverProfile)
 	if s.opts.Trials == 0 && slices.Contains(profiles[s.opts.Profile], quickProfile) {
 		s.singleTrial, s.opts.Trials = true, 1
 	}

@@ -186,6 +186,7 @@ func (u *suite) finish() {
 		} else if u.ready && slices.ContainsFunc(s.selected, skipped) {
 			s.interrupt("Ginkgo skipped specs because of --fail-fast, a filter, an interrupt or a timeout")
 		}
+		s.finishMonitors()
 		s.repeatAfterFaults(catalogue)
 		s.progress.stop()
 		u.verdict, u.err = s.finish(context.Background())

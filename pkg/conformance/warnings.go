@@ -11,7 +11,7 @@ import (
 // change neither that result nor the verdict. A repeated warning is recorded once. For a failed request, use
 // [Case.Unchecked].
 func (r *Case) Warn(format string, args ...any) {
-	warning := fmt.Sprintf(format, args...)
+	warning := withoutKeys(fmt.Sprintf(format, args...))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Contains(r.warnings, warning) {

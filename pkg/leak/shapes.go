@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
+	"io"
 	"regexp"
 	"slices"
 )
@@ -45,6 +46,13 @@ func (s *Scanner) Recognize(owner, name string, value []byte) ([]Finding, []Shap
 	pass := &search{Scanner: s, seen: map[key]bool{}, shapes: &shapes}
 	found, _ := pass.read(bytes.NewReader(value)) // a bytes.Reader does not fail
 	return found, shapes
+}
+
+// RecognizeStream is like [Scanner.Recognize] for a stream without a name. With an error, it returns what it found before.
+func (s *Scanner) RecognizeStream(r io.Reader) ([]Finding, []Shape, error) {
+	var shapes []Shape
+	found, err := (&search{Scanner: s, seen: map[key]bool{}, shapes: &shapes}).read(r)
+	return found, shapes, err
 }
 
 // withShape keeps the strongest shape of each kind.

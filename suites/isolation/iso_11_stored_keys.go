@@ -17,20 +17,18 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 )
 
-const (
-	// shortestToken excludes custom tokens such as "vault-root-token", which also occur as ordinary text.
-	shortestToken = 24
-	// mostFindings limits the failures, and the warnings, that ISO-11 describes.
-	mostFindings = 10
-)
+// mostFindings limits the failures, and the warnings, that ISO-11 describes.
+const mostFindings = 10
 
 var iso11 = conformance.Check{
 	ID: "ISO-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "No Kubernetes object contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer, and no workload prints them to its log",
 	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",
-	Observe: "searches Secrets, Helm releases, ConfigMaps, and the annotations, environment variables and commands of pods and workloads: " +
-		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds",
+	Observe: "searches Secrets, Helm releases, ConfigMaps, the Events in Vault's namespace, and the annotations, labels, environment variables, commands and termination messages of pods and workloads: " +
+		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds. " +
+		"A run with restarts or faults, including the profile failover, also watches Vault's namespace for secrets that appear during them",
+	RepeatAfterFaults: true,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's keys or a root token are stored in the cluster",
@@ -50,7 +48,7 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 	if !errors.Is(err, target.ErrNoCustody) {
 		r.Unchecked("for the values of this Vault's keys and tokens", err)
 	}
-	needles = slices.DeleteFunc(needles, func(n leak.Needle) bool { return n.Kind != leak.UnsealKey && len(n.Value) < shortestToken })
+	needles = storedkeys.Searchable(needles)
 	finder := conformance.Observe(storedkeys.NewFinder(needles...))
 	search := newKeySearch(r.Target.Client, finder, r.Target.Namespace, r.Target.Workload())
 	search.run(ctx)

@@ -3,7 +3,6 @@ package isolation
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +21,7 @@ import (
 
 const (
 	secretKind = "Secret"
+	eventKind  = "Event"
 	// largePage is the page size for Secrets and ConfigMaps, each of which may have 1 MiB.
 	largePage = 32
 )
@@ -99,9 +99,10 @@ func (s *keySearch) run(ctx context.Context) {
 	searchKind(ctx, s, searchedKind{"ReplicaSet", "apps", 0, time.Second}, apps.ReplicaSets(s.namespace).List, apps.ReplicaSets("").List)
 	searchKind(ctx, s, searchedKind{"Job", "batch", 0, time.Second}, batch.Jobs(s.namespace).List, batch.Jobs("").List)
 	searchKind(ctx, s, searchedKind{"Pod", "", 0, 4 * time.Second}, core.Pods(s.namespace).List, core.Pods("").List)
+	searchKind(ctx, s, searchedKind{kind: eventKind}, core.Events(s.namespace).List, nil)
 }
 
-// searchKind reads Vault's namespace completely, and then the other namespaces until the timeout.
+// searchKind reads Vault's namespace completely, and then the other namespaces until the timeout, unless everywhere is nil.
 func searchKind[L runtime.Object](ctx context.Context, s *keySearch, k searchedKind, here, everywhere func(context.Context, metav1.ListOptions) (L, error)) {
 	resource, options := objectID{kind: k.kind}.resource(), metav1.ListOptions{Limit: k.page}
 	visit := func(inside bool) func(runtime.Object) error {
@@ -121,8 +122,8 @@ func searchKind[L runtime.Object](ctx context.Context, s *keySearch, k searchedK
 		}
 	}
 	coverage, err := walk.List(ctx, resource+" in namespace "+s.namespace, here, options, visit(true))
-	s.missedWorkloads = s.missedWorkloads || err != nil && k.kind != secretKind && k.kind != "ConfigMap"
-	if record(coverage, err); walk.Denied(err) {
+	s.missedWorkloads = s.missedWorkloads || err != nil && !slices.Contains([]string{secretKind, "ConfigMap", eventKind}, k.kind)
+	if record(coverage, err); walk.Denied(err) || everywhere == nil {
 		return
 	}
 
@@ -178,13 +179,6 @@ func (s *keySearch) repeats(id objectID, controller *metav1.OwnerReference, hit 
 	return repeated
 }
 
-var (
-	// serverCommand matches a command that starts a server, and serverImage an image that does so by default.
-	serverCommand = regexp.MustCompile(`\b(vault|bao|entrypoint\.sh) server\b|^server\s+-(config|dev)`)
-	serverImage   = regexp.MustCompile(`(^|/)(vault|openbao)(-enterprise)?[:@]`)
-	unsealerWord  = regexp.MustCompile(`(?i)unseal|bank-vaults`)
-)
-
 // inspectWorkload records what a workload shows about the Secrets that were found, and about their owner.
 func (s *keySearch) inspectWorkload(id objectID, spec corev1.PodSpec) {
 	if id.namespace != s.namespace && len(s.secrets[id.namespace]) == 0 {
@@ -193,11 +187,10 @@ func (s *keySearch) inspectWorkload(id objectID, spec corev1.PodSpec) {
 	names, runner := secretsOf(spec), false
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		text := storedkeys.Commands(c)
-		server := serverCommand.MatchString(text) || serverImage.MatchString(c.Image) && slices.Contains([]string{"", "server"}, text)
-		if server && id.namespace == s.namespace && id.kind+" "+id.name != s.workload && slices.Contains([]string{"StatefulSet", "Deployment"}, id.kind) {
+		if storedkeys.RunsServer(c) && id.namespace == s.namespace && id.kind+" "+id.name != s.workload && slices.Contains([]string{"StatefulSet", "Deployment"}, id.kind) {
 			s.otherServer = id.String()
 		}
-		if unsealerWord.MatchString(strings.Join([]string{id.name, c.Name, c.Image, text}, " ")) {
+		if storedkeys.MayUnseal(id.name, c) {
 			s.unsealers[id.namespace] = true
 			// An unsealer that reads its Secret through the API, as bank-vaults does, has the name in its settings.
 			for _, e := range c.Env {

@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
@@ -19,8 +20,9 @@ var ops08 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault and its sidecar do not log at debug or trace level, and no pod in Vault's namespace logs a secret",
 	Source:    "bank-vaults operator_client.go:352,365,369 (keys in logs at debug level)",
-	Observe: "reads the log level from the arguments and environment of both containers, Vault's configuration files and sys/config/state/sanitized; scans the current and previous logs of all containers for every secret in the key store, in all encodings and with a positive control, " +
-		"and for text that looks like a Vault token; scans the logs of the other pods in the namespace for the key store's secrets, because one of them may unseal Vault. A run with faults repeats the check after them. The check does not change the log level of a running stack; the sidecar's own tests cover its debug output",
+	Observe: "reads the log level from the arguments and environment of both containers, Vault's configuration files and sys/config/state/sanitized; scans the current and previous logs of all containers in Vault's namespace: " +
+		"by value for the keys and tokens that the run has, in all encodings and with a positive control, and by format and context for other unseal keys, recovery keys and tokens. " +
+		"A run with restarts or faults, including the profile failover, also follows the logs during them, because a log is deleted with its pod. The check does not change the log level of a running stack; the sidecar's own tests cover its debug output",
 	Duration: 6 * time.Second,
 	// Every restarted pod is unsealed again, which could log the keys.
 	RepeatAfterFaults: true,
@@ -44,13 +46,21 @@ var _ = conformance.Assert(ops08, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Unchecked("the log level", err)
 	tooVerbose := r.Proven(notVerbose(levels)) // the scan still runs: accepting the level must not hide a secret
 	r.By("scanning the logs for secrets")
-	scanner := conformance.Observe(r.Scanner(ctx))
+	needles, err := r.Target.Needles(ctx)
+	r.Unchecked("for the values of this Vault's keys and tokens", err)
+	newScanner := leak.NewTested
+	if len(needles) == 0 { // a shape still proves a leak
+		newScanner = leak.New
+	}
+	scanner := conformance.Observe(newScanner(needles...))
 	pods := conformance.Observe(r.Target.Pods(ctx))
-	logs := conformance.Observe(scanLogs(ctx, r.Target, pods, scanner))
+	logs, err := scanLogs(ctx, r.Target, pods, scanner)
+	r.Unchecked("the logs of Vault's pods", err)
 	others, coverage, err := scanOtherPods(ctx, r.Target, r.Rand, scanner)
 	r.Unchecked("the logs of other pods", err)
 	r.Cover(coverage)
 	logs = append(logs, others...)
+	warnAboutLimits(r, logs, needles)
 	r.Measure("logs_total", float64(len(logs)))
 	r.Measure("logs_bytes", totalBytes(logs))
 	r.Measure("secrets_searched_total", float64(scanner.Needles()))

@@ -190,6 +190,6 @@ func TestOtherPodsAreScannedForKeys(t *testing.T) {
 	}
 	own := scanned{name: "vault-0/main", bytes: 9}
 	if err := match(t, append(otherLogs, own), haveNoSecretsOrDebugLines([]string{own.name})); err == nil || !strings.Contains(err.Error(), "in the log of unsealer/main") || strings.Contains(err.Error(), "web") {
-		t.Errorf("%v, want only the unsealer's log: other pods are scanned only for the key store's secrets", err)
+		t.Errorf("%v, want only the unsealer's log: an application's token is only a warning", err)
 	}
 }

@@ -111,6 +111,9 @@ var defects = []defect{
 	{check: "OPS-03", name: "another principal read a key", introduce: func(d *deployment) { d.accessLog = append(d.accessLog, keyRead("default/default")) }},
 	{check: "OPS-05", name: "the raw endpoint is enabled", introduce: func(d *deployment) { d.replaceData(sanitized, `endpoint":false`, `endpoint":true`) }},
 	{check: "OPS-06", name: "clock skew", polls: true, introduce: func(d *deployment) { d.pods[2].clockOffset = 5 * time.Second }},
+	{check: "OPS-08", name: "another pod logs a key that the run does not have", scans: true, introduce: func(d *deployment) {
+		d.logs["web/web"] = "Unseal Key 1: KvipEEs/ZO1kDYx+KY0tSA8Do2EMvCszR0Mh7FkCSkhZ"
+	}},
 	{check: "OPS-08", name: "debug logging", scans: true, introduce: func(d *deployment) { d.replaceData(sanitized, "info", "debug") }},
 	{check: "OPS-08", name: "another pod logs a token", scans: true, introduce: func(d *deployment) { d.logs["web/web"] = "token " + adminToken }},
 	{check: "OPS-09", name: "two versions", introduce: func(d *deployment) {

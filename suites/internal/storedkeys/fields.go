@@ -20,6 +20,8 @@ type field struct {
 	name  string // the user's name for the value; may be empty
 	path  []string
 	value []byte
+	// message means that a program wrote the value as free text.
+	message bool
 }
 
 // typed converts an unstructured object of a built-in kind. It returns any other object unchanged.
@@ -42,17 +44,35 @@ func fieldsOf(object runtime.Object, metadata metav1.Object) []field {
 		fields = append(entries("key ", o.Data, "data"), entries("key ", o.StringData, "stringData")...)
 	case *corev1.ConfigMap:
 		fields = append(entries("key ", o.Data, "data"), entries("key ", o.BinaryData, "binaryData")...)
+	case *corev1.Event:
+		fields = []field{{label: "its message", path: []string{"message"}, value: []byte(o.Reason + "\n" + o.Message), message: true}}
+	case *corev1.Pod:
+		fields = terminationMessages(o)
 	}
 	if template, path := PodTemplate(object); template != nil {
 		fields = append(fields, podFields(template, path)...)
 	}
+	fields = append(fields, entries("label ", metadata.GetLabels(), "metadata", "labels")...)
 	return append(fields, entries("annotation ", metadata.GetAnnotations(), "metadata", "annotations")...)
+}
+
+func terminationMessages(pod *corev1.Pod) (fields []field) {
+	for _, c := range Statuses(pod) {
+		for _, ended := range []*corev1.ContainerStateTerminated{c.State.Terminated, c.LastTerminationState.Terminated} {
+			if ended != nil {
+				fields = append(fields, field{
+					label: "the termination message of container " + c.Name, path: []string{"status"}, value: []byte(ended.Message), message: true,
+				})
+			}
+		}
+	}
+	return fields
 }
 
 func entries[V string | []byte](prefix string, values map[string]V, path ...string) []field {
 	var fields []field
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		fields = append(fields, field{prefix + name, name, slices.Concat(path, []string{name}), []byte(values[name])})
+		fields = append(fields, field{prefix + name, name, slices.Concat(path, []string{name}), []byte(values[name]), false})
 	}
 	return fields
 }
@@ -86,7 +106,7 @@ func podFields(template *corev1.PodTemplateSpec, path []string) []field {
 		at := slices.Concat(path, []string{"spec", list, c.Name})
 		for _, e := range c.Env {
 			if e.Value != "" {
-				fields = append(fields, field{"env " + e.Name + " of container " + c.Name, e.Name, slices.Concat(at, []string{"env", e.Name}), []byte(e.Value)})
+				fields = append(fields, field{"env " + e.Name + " of container " + c.Name, e.Name, slices.Concat(at, []string{"env", e.Name}), []byte(e.Value), false})
 			}
 		}
 		fields = append(fields, field{label: "the commands of container " + c.Name, path: at, value: []byte(Commands(c))})

@@ -10,6 +10,7 @@
 package storedkeys
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -25,7 +26,14 @@ const (
 	maxExpansion = 32 << 20
 	// minValueLength is shorter than any key or token in any encoding.
 	minValueLength = 16
+	// shortestToken excludes custom tokens such as "vault-root-token", which also occur as ordinary text.
+	shortestToken = 24
 )
+
+// Searchable returns the needles that cannot occur by chance.
+func Searchable(needles []leak.Needle) []leak.Needle {
+	return slices.DeleteFunc(slices.Clone(needles), func(n leak.Needle) bool { return n.Kind != leak.UnsealKey && len(n.Value) < shortestToken })
+}
 
 // Hit is a secret in a field of an object, or a field that could not be searched completely.
 type Hit struct {
@@ -73,6 +81,9 @@ func (h Hit) String() string { return h.What() + " in " + h.Field }
 
 // Finder searches objects. It is safe for concurrent use.
 type Finder struct {
+	// FreeText searches every field like Vault's own log. That needs less context, so it suits only new values.
+	FreeText bool
+
 	scanner *leak.Scanner
 	kinds   map[string]leak.Kind // of each needle
 }
@@ -90,8 +101,9 @@ func NewFinder(needles ...leak.Needle) (*Finder, error) {
 	return f, nil
 }
 
-// Find searches the annotations of any object, the data of a Secret or a ConfigMap, and the annotations, literal
-// environment variables and commands of a pod or a workload. The object may be typed or unstructured.
+// Find searches the annotations and labels of any object, the data of a Secret or a ConfigMap, the message of an Event,
+// and the annotations, literal environment variables, commands and termination messages of a pod or a workload. The
+// object may be typed or unstructured.
 func (f *Finder) Find(object runtime.Object) []Hit {
 	object = typed(object)
 	metadata, err := meta.Accessor(object)
@@ -116,6 +128,13 @@ func (f *Finder) search(owner string, field field) []Hit {
 		return nil
 	}
 	findings, shapes := f.scanner.Recognize(owner, field.name, field.value)
+	if field.message || f.FreeText {
+		lines := leak.Lines{HandlesKeys: f.FreeText, Shapes: shapes}
+		for line := range bytes.Lines(slices.Concat([]byte(field.name+": "), field.value)) {
+			lines.Add(line)
+		}
+		shapes = lines.Shapes
+	}
 	var hits []Hit
 	for _, finding := range findings {
 		hit := Hit{Field: field.label, Path: field.path, Kind: f.kinds[finding.Needle], Needle: finding.Needle, Partial: finding.Truncated}

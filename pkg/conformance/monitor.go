@@ -1,0 +1,127 @@
+package conformance
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// MonitorFunc records the current state of the target, and then observes it in the background until ctx ends. secrets
+// are the keys and tokens that the run knows.
+type MonitorFunc func(ctx context.Context, t *target.Target, secrets []leak.Needle) MonitorResult
+
+// MonitorResult ends a monitor and evaluates what has happened since its start. It returns the same errors as a [Body].
+type MonitorResult func(ctx context.Context, r *Case) error
+
+// monitorFuncs has the registered monitors by check ID.
+var monitorFuncs = map[string]MonitorFunc{}
+
+// Monitor extends a read-only check to evidence that exists only during a disruption, such as the log of a pod that is
+// deleted. The run calls start before its first restart or fault, and adds the result to the check's at its end. A
+// missing permission is reported, but does not change that result.
+//
+// The profile failover runs the monitor without the check, so a problem that Vault already had at rest does not count.
+func Monitor(check Check, start MonitorFunc) bool {
+	monitorFuncs[check.ID] = start
+	return true
+}
+
+// monitorSet holds the monitors of a run.
+type monitorSet struct {
+	once    sync.Once
+	running []registered // guarded by the session's mutex
+}
+
+// monitored reports whether the run starts the monitor of a check.
+func (s *session) monitored(c Check) bool {
+	if slices.Contains(s.selected, c.ID) {
+		return true
+	}
+	if !s.failover || s.partial() {
+		return false
+	}
+	included, _ := match(append([]string{c.ID}, s.globs...), []Check{c}) // a custom profile may exclude it
+	return len(included) > 0
+}
+
+// startMonitors starts the monitors if next is the first check that disrupts Vault.
+func (s *session) startMonitors(ctx context.Context, next registered) {
+	if s.parallel == nil || next.disruption(s.traits) == "" {
+		return
+	}
+	s.monitors.once.Do(func() {
+		background, cancel := context.WithCancel(s.parallel.ctx)
+		defer context.AfterFunc(ctx, cancel)()
+		s.mu.Lock()
+		secrets := slices.Clone(s.secrets)
+		s.mu.Unlock()
+		for _, c := range catalogue {
+			if start := monitorFuncs[c.check.ID]; start != nil && s.monitored(c.check) {
+				result := start(background, s.target, secrets)
+				c.body = withEvidence(func(ctx ginkgo.SpecContext, r *Case) error { return result(ctx, r) })
+				s.mu.Lock()
+				s.monitors.running = append(s.monitors.running, c)
+				s.mu.Unlock()
+			}
+		}
+	})
+}
+
+// finishMonitors adds the results of the monitors to the report. Like a gate, a check that is not selected appears
+// there only if it affects the verdict.
+func (s *session) finishMonitors() {
+	s.mu.Lock()
+	running, interrupted := s.monitors.running, s.interrupted != ""
+	s.mu.Unlock()
+	if interrupted {
+		return
+	}
+	for _, c := range running {
+		seen := s.runUnrecorded(c)
+		if seen.Denied {
+			s.remark(c.check.ID + " was not fully evaluated during the restarts and faults: " + seen.Reason)
+			seen.Status, seen.Reason, seen.Denied = report.Passed, "", false
+		}
+		if seen.Status != report.Passed {
+			seen.Reason = "during the restarts and faults: " + cmp.Or(seen.Reason, "the check did not finish")
+		}
+		if atRest, ran := s.result(c.check.ID); ran {
+			seen = withMonitorResult(atRest, seen)
+		} else if seen.Status == report.Passed {
+			s.remark(strings.Join(append([]string{c.check.ID + " found nothing new during the restarts and faults"}, seen.Warnings...), "; "))
+			continue
+		}
+		s.mu.Lock()
+		s.results[c.check.ID] = seen
+		s.mu.Unlock()
+	}
+}
+
+// withMonitorResult keeps the findings of both results, so that accepting one at rest does not hide a new one.
+func withMonitorResult(result, seen report.Check) report.Check {
+	for _, warning := range seen.Warnings {
+		if !slices.Contains(result.Warnings, warning) {
+			result.Warnings = append(result.Warnings, warning)
+		}
+	}
+	switch {
+	case seen.Status == report.Passed:
+	case seen.Status == report.Failed && result.Status == report.Failed:
+		result.Reason += "; " + seen.Reason
+		result.Findings = slices.Concat(result.Findings, seen.Findings)
+	case seen.Status == report.Failed, result.Status == report.Passed:
+		seen.Warnings, seen.Measurements, seen.Coverage, seen.Seconds = result.Warnings, result.Measurements, result.Coverage, result.Seconds
+		return seen
+	default:
+		result.Warnings = append(result.Warnings, seen.Reason)
+	}
+	return result
+}

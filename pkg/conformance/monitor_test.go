@@ -1,0 +1,67 @@
+package conformance
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+func TestMonitorResults(t *testing.T) {
+	leaks := func(context.Context, *Case) error { return Cause{ID: "leak"}.Errorf("", "a key is in the log") }
+	unchecked := func(err error) MonitorResult {
+		return func(_ context.Context, r *Case) error { r.Unchecked("Secrets", err); return nil }
+	}
+	denied := unchecked(missingPermission{Verb: "list", Resource: "secrets"})
+	failover := []string{failoverProfile}
+	for name, c := range map[string]struct {
+		globs        []string
+		atRest, want report.Status // empty if the check is not in the report
+		body         MonitorResult
+		findings     int
+		remark       string
+	}{
+		"clean":                  {atRest: report.Passed, body: unchecked(nil), want: report.Passed},
+		"leak":                   {atRest: report.Passed, body: leaks, want: report.Failed, findings: 1},
+		"leak after a failure":   {atRest: report.Failed, body: leaks, want: report.Failed, findings: 2},
+		"leak after no result":   {atRest: report.Inconclusive, body: leaks, want: report.Failed, findings: 1},
+		"clean after no result":  {atRest: report.Inconclusive, body: unchecked(nil), want: report.Inconclusive},
+		"failed request":         {atRest: report.Passed, body: unchecked(context.DeadlineExceeded), want: report.Inconclusive},
+		"not selected":           {body: leaks},
+		"failover, clean":        {globs: failover, body: unchecked(nil), remark: "nothing new"},
+		"failover, leak":         {globs: failover, body: leaks, want: report.Failed, findings: 1},
+		"failover, denied":       {globs: failover, body: denied, remark: "lacks permission to list secrets"},
+		"failover, but excluded": {globs: []string{failoverProfile, "!OWN-*"}, body: leaks},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCatalogue(t)
+			s, check, starts := newTestSession(t), checkOf("OWN-08", ReadOnly, passes), 0
+			catalogue = append(catalogue, check)
+			Monitor(check.check, func(context.Context, *target.Target, []leak.Needle) MonitorResult { starts++; return c.body })
+			defer delete(monitorFuncs, "OWN-08")
+			s.parallel, s.globs, s.failover = newParallelRunner(t.Context(), nil, nil), c.globs, c.globs != nil
+			if c.atRest != "" {
+				result := report.Check{ID: "OWN-08", Status: c.atRest}
+				if c.atRest == report.Failed {
+					result.Findings = []report.Finding{{Cause: "verbose"}}
+				}
+				s.selected = append(s.selected, result.ID)
+				s.store(result)
+			}
+			if s.runUnrecorded(check); starts > 0 {
+				t.Fatal("a read-only check started the monitor")
+			}
+			for range 2 {
+				s.startMonitors(t.Context(), registered{check: Check{Restarts: "restarts a standby"}})
+			}
+			s.finishMonitors()
+			got, _ := s.result("OWN-08")
+			if starts > 1 || got.Status != c.want || len(got.Findings) != c.findings || !strings.Contains(strings.Join(s.remarks, " "), c.remark) {
+				t.Errorf("%d starts, result %+v, remarks %q", starts, got, s.remarks)
+			}
+		})
+	}
+}
