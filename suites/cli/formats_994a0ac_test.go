@@ -27,26 +27,26 @@ const files994a0ac = "testdata/994a0ac"
 func file994a0ac(name string) string { return filepath.Join(files994a0ac, name) }
 
 // requireOutput decodes a released JSON output into the type that the command prints now, and compares the fields.
-func requireOutput[T any](t *testing.T, name string) (output T) {
+func requireOutput[T any](t *testing.T, dir, name string) (output T) {
 	t.Helper()
-	if err := json.Unmarshal(readFile(t, files994a0ac, name), &output); err != nil {
+	if err := json.Unmarshal(readFile(t, dir, name), &output); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
-	requireFields(t, files994a0ac, name, output)
+	requireFields(t, dir, name, output)
 	return output
 }
 
 func TestReleasedJSONOutputs(t *testing.T) {
-	requireOutput[describedJSON](t, "describe.json")
+	requireOutput[describedJSON](t, files994a0ac, "describe.json")
 	answers := []upgrade.Answer{
-		requireOutput[rehearse.Result](t, "upgrade-rehearse.json").Answer,
-		requireOutput[checkJSON](t, "upgrade-check.json").Answer,
-		requireOutput[rollout.Result](t, "upgrade-run.json").Answer, // also of watch, and of rehearse --manifests
+		requireOutput[rehearse.Result](t, files994a0ac, "upgrade-rehearse.json").Answer,
+		requireOutput[checkJSON](t, files994a0ac, "upgrade-check.json").Answer,
+		requireOutput[rollout.Result](t, files994a0ac, "upgrade-run.json").Answer, // also of watch, and of rehearse --manifests
 	}
 	if want := []upgrade.Answer{upgrade.Go, upgrade.No, upgrade.Unsure}; !slices.Equal(answers, want) {
 		t.Errorf("the released answers are %q, the current ones %q", answers, want)
 	}
-	then := requireOutput[lint.Result](t, "lint.json")
+	then := requireOutput[lint.Result](t, files994a0ac, "lint.json")
 	now := executeJSON[lint.Result](t, "lint", "-o", "json", "../internal/lint/testdata/vault.yaml")
 	if then.Schema != now.Schema || then.Verdict != lint.Failed || then.Findings[0].Severity != lint.Error {
 		t.Errorf("the released lint output has schema %q (now %q), verdict %q and severity %q", then.Schema, now.Schema, then.Verdict, then.Findings[0].Severity)

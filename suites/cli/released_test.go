@@ -99,6 +99,14 @@ var flags994a0ac = map[string]string{
 	"terraform":         `engine images`,
 }
 
+// flags56bb42a are the flags that release 56bb42a added.
+var flags56bb42a = map[string]string{
+	"certify":          `chart release`,
+	"lint":             `chart fail-on release`,
+	"upgrade check":    `write-accepted`,
+	"upgrade rehearse": `chart prober-image release`,
+}
+
 func TestReleasedCommandsAndFlags(t *testing.T) {
 	commands := map[string]*cobra.Command{}
 	for _, cmd := range allCommands(newCall(io.Discard, io.Discard).commandTree(nil, nil)) {
@@ -110,10 +118,10 @@ func TestReleasedCommandsAndFlags(t *testing.T) {
 			t.Errorf("the command %s of release 994a0ac is missing: restore it", name)
 			continue
 		}
-		for long := range strings.FieldsSeq(flags) {
+		for long := range strings.FieldsSeq(flags + " " + flags56bb42a[name]) {
 			short := map[string]string{"namespace": "n", "output": "o"}[long]
 			if f := cmd.Flag(long); f == nil || short != "" && f.Shorthand != short {
-				t.Errorf("%s lacks the flag --%s of release 994a0ac, or its shorthand: restore it", name, long)
+				t.Errorf("%s lacks the released flag --%s, or its shorthand: restore it", name, long)
 			}
 		}
 	}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"bytes"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/lint"
+)
+
+// files56bb42a contains a quick run of release 56bb42a, with its journal up to the last fault, and the formats that
+// the release extended. Its program read vault.yaml and target.yaml, and wrote the other files.
+const files56bb42a = "testdata/56bb42a"
+
+// An accepted findings file keeps working only if the same defect keeps its check, cause and object.
+func TestReleasedCauses(t *testing.T) {
+	isolate(t)
+	requireOutput[lint.Result](t, files56bb42a, "lint.json")
+	var ids []string
+	for _, check := range conformance.Checks() {
+		ids = append(ids, check.ID)
+	}
+	then, err := report.LoadAccepted(filepath.Join(files56bb42a, "accepted.yaml"), ids, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	requireFields(t, files56bb42a, "accepted.yaml", then)
+
+	written := filepath.Join(t.TempDir(), "accepted.yaml")
+	_, _, lintErr := execute(t, "lint", "--write-accepted", written, filepath.Join(files56bb42a, "vault.yaml"))
+	now, err := report.LoadAccepted(written, ids, "")
+	if err != nil {
+		t.Fatal(err, lintErr)
+	}
+	for _, a := range then {
+		if !slices.ContainsFunc(now, func(b report.Acceptance) bool { return a.Check == b.Check && a.Cause == b.Cause && a.Object == b.Object }) {
+			t.Errorf("%s no longer reports the cause %s for %s", a.Check, a.Cause, a.Object)
+		}
+	}
+}
+
+func TestReleasedHelperPlacement(t *testing.T) {
+	file, err := target.LoadFile(filepath.Join(files56bb42a, "target.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	requireFields(t, files56bb42a, "target.yaml", file)
+}
+
+func TestReleasedJournalOfAPartition(t *testing.T) {
+	open, broken, err := fault.Open(bytes.NewReader(readFile(t, files56bb42a, fault.JournalFile)))
+	if err != nil || len(broken) > 0 || len(open) != 1 || open[0].Ref.Kind != "NetworkChaos" {
+		t.Errorf("open is %+v, broken %q (%v); want one partition", open, broken, err)
+	}
+}

@@ -1,0 +1,1 @@
+helpers: {namespace: tools, nodeSelector: {pool: tools}, tolerations: [{key: pool, operator: Equal, value: tools, effect: NoSchedule}], imagePullSecrets: [mirror]}
