@@ -25,11 +25,22 @@ func (t Traits) DataInPods() bool { return t.DataInFolder() || t.DataInMemory() 
 // DataInMemory reports whether Vault loses all data when it restarts, as in dev mode.
 func (t Traits) DataInMemory() bool { return strings.HasPrefix(t.Storage, "inmem") }
 
-// DataInFolder reports whether each pod stores the data in a directory, as with Raft, or the storage is unknown.
-func (t Traits) DataInFolder() bool { return t.Storage == "" || inFolder(t.Storage) }
+// DataInFolder reports whether each pod stores the data in a directory, as with Raft. An unknown backend counts as
+// one that does, because the opposite mistake would let a fault delete the only copy.
+func (t Traits) DataInFolder() bool {
+	return !t.DataInMemory() && !slices.Contains(externalStorage, t.Storage)
+}
 
-func inFolder(storage string) bool {
-	return storage == raftStorage || storage == "file" || storage == "file_transactional"
+// externalStorage lists the backends that keep the data outside Vault's pods.
+var externalStorage = []string{
+	"aerospike", "alicloudoss", "azure", "cassandra", "cockroachdb", consulStorage, "couchdb", "couchdb_transactional", "dynamodb",
+	"etcd", "foundationdb", "gcs", "manta", "mssql", "mysql", "oci", "postgresql", "s3", "spanner", "swift", "zookeeper",
+}
+
+// HasStorageLock reports whether a lock is known to keep a second Vault process from writing to the same storage: the
+// file lock of Raft's database, or the HA lock.
+func (t Traits) HasStorageLock() bool {
+	return t.Storage == raftStorage || t.Storage != "" && !t.Standalone && t.Unknown[TraitHA] == ""
 }
 
 // DataLossReason explains why deleting these pods would lose Vault's data. It returns an empty string if the data is on
@@ -91,7 +102,7 @@ func DataPath(files map[string]string, spec corev1.PodSpec, container string) st
 			}
 		}
 	}
-	if inFolder(storage.Type) {
+	if (Traits{Storage: storage.Type}).DataInFolder() {
 		return absolute(expandVariables(storage.Attributes["path"], spec, container), spec, container)
 	}
 	return ""

@@ -132,3 +132,21 @@ func TestConfigurationInTheTemplateOfAnInitContainer(t *testing.T) {
 		}
 	}
 }
+
+func TestHasStorageLock(t *testing.T) {
+	for name, c := range map[string]struct {
+		traits Traits
+		want   bool
+	}{
+		"Raft":                {Traits{Storage: "raft"}, true},
+		"external with HA":    {Traits{Storage: "postgresql"}, true},
+		"external without HA": {Traits{Storage: "postgresql", Standalone: true}, false},
+		"file":                {Traits{Storage: "file", Standalone: true}, false},
+		"HA is unknown":       {Traits{Storage: "s3", Unknown: map[string]string{TraitHA: "no pod is unsealed"}}, false},
+		"nothing is known":    {Traits{}, false},
+	} {
+		if got := c.traits.HasStorageLock(); got != c.want {
+			t.Errorf("%s: %t, want %t", name, got, c.want)
+		}
+	}
+}

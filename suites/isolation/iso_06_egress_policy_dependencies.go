@@ -73,7 +73,7 @@ func (rules egressRules) checkDNS(namespace string, spec corev1.PodSpec, traits 
 		effect = "resolve the names of their peers, so none joins the cluster"
 	case traits.Seal == "transit" || slices.Contains(cloudSeals, traits.Seal):
 		effect = "resolve the address of the seal, so Vault does not start"
-	case !slices.Contains([]string{"", "raft", "file", "inmem"}, traits.Storage):
+	case !traits.DataInPods():
 		effect = "resolve the address of the storage, so Vault does not start"
 	default:
 		return nil

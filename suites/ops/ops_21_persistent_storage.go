@@ -20,7 +20,7 @@ var ops21 = conformance.Check{
 	Gate:      conformance.GatePersistence,
 	Assertion: "Vault's data is on a persistent volume that outlives the pod and its StatefulSet",
 	Source:    "vault operator diagnose, Raft folder check; dataStorage.enabled=false in HashiCorp's chart",
-	Observe:   "reads the path of storage \"raft\" or \"file\" from Vault's configuration, and checks which volume each pod mounts there; looks for a PVC retention policy or a command that deletes it, an unpinned hostPath, and a PVC that Raft servers share",
+	Observe:   "reads the storage path from Vault's configuration, unless the backend is known to be external, and checks which volume each pod mounts there; looks for a PVC retention policy or a command that deletes it, an unpinned hostPath, and a PVC that Raft servers share",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's data is not on a persistent volume",

@@ -27,6 +27,7 @@ func TestCheckPersistence(t *testing.T) {
 		"none":                   {claim, `storage "raft" { path = "/vault/file" }`, "of its container"},
 		"standalone, by default": {claim, `storage "file" { path = "/vault/data" }`, ""},
 		"standalone, emptyDir":   {corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, `storage "file" { path = "/vault/data" }`, "an emptyDir"},
+		"unknown backend":        {corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}, `storage "pebbledb" { path = "/vault/data" }`, "an emptyDir"},
 		"unknown path":           {claim, "", "cannot determine where Vault stores its data"},
 	} {
 		spec := corev1.PodSpec{
@@ -52,7 +53,7 @@ func TestCheckPersistence(t *testing.T) {
 
 // PostgreSQL and Consul keep the data elsewhere.
 func TestPersistenceCheckAppliesByStorage(t *testing.T) {
-	for storage, requested := range map[string]bool{"raft": true, "file": true, "inmem": true, "": true, "postgresql": false, "consul": false} {
+	for storage, requested := range map[string]bool{"raft": true, "file": true, "pebbledb": true, "inmem": true, "": true, "postgresql": false, "consul": false} {
 		if why := ops21.Lacks(target.Traits{Storage: storage}); (why == "") != requested {
 			t.Errorf("storage %q: OPS-21 is not applicable because of %q, want applicable: %t", storage, why, requested)
 		}

@@ -20,9 +20,8 @@ type Vault interface {
 	DataLossReason(ctx context.Context, traits target.Traits, pods []corev1.Pod) (why string, err error)
 }
 
-// Check verifies that Vault's data survives a fault. If the fault leaves no majority of pods running and the data
-// does not outlive the pods, it returns fault.ErrUnavailable, because the remaining pods could not restore the data.
-// traits is called only if the fault leaves no majority.
+// Check verifies that Vault's data survives a fault. It returns fault.ErrUnavailable if the data does not outlive the
+// pods, unless a Raft majority keeps running and can restore it.
 func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Traits, error), f fault.Fault) error {
 	ends := terminates(f)
 	if ends == nil {
@@ -33,12 +32,15 @@ func Check(ctx context.Context, v Vault, traits func(context.Context) (target.Tr
 		return err
 	}
 	spared := len(slices.DeleteFunc(slices.Clone(pods), ends))
-	if 2*spared > len(pods) || spared == len(pods) {
+	if spared == len(pods) {
 		return nil
 	}
 	known, err := traits(ctx)
 	if err != nil {
 		return err
+	}
+	if known.Raft() && 2*spared > len(pods) {
+		return nil
 	}
 	why, err := v.DataLossReason(ctx, known, pods)
 	if errors.Is(err, target.ErrDataUnseen) {

@@ -160,6 +160,10 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage vaulthcl.B
 	}
 	found := "no"
 	if visible := current.pathOf(next, at); visible != "" {
+		if storage.Type != raft && !strings.HasPrefix(storage.Type, "file") {
+			r.skip(Storage, storagePath, fmt.Errorf("cannot recognize the data files of storage %q", storage.Type))
+			return
+		}
 		var err error
 		if found, err = current.shell(ctx, hasData, visible); err != nil {
 			r.skip(Storage, storagePath, fmt.Errorf("cannot look for Vault's data: %w", execFailed(&current, err)))

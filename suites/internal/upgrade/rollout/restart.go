@@ -54,7 +54,7 @@ func (u *running) requireUnsealer(ctx context.Context, traits target.Traits) err
 
 // requireDurableData returns an error if a replaced pod loses data that no quorum of other pods can restore.
 func (u *running) requireDurableData(ctx context.Context, traits target.Traits) error {
-	if failsOver(traits) {
+	if failsOver(traits) && (traits.Raft() || !traits.DataInPods()) {
 		return nil
 	}
 	pods, err := u.vault.Pods(ctx)
@@ -72,6 +72,8 @@ func (u *running) requireDurableData(ctx context.Context, traits target.Traits) 
 	case why != "":
 		return errors.New("replacing a pod would destroy Vault's data: " + why)
 	}
-	u.opts.Say("this Vault cannot fail over, so it is unavailable while a pod is replaced; the outage budget is %s", u.opts.Outage)
+	if !failsOver(traits) {
+		u.opts.Say("this Vault cannot fail over, so it is unavailable while a pod is replaced; the outage budget is %s", u.opts.Outage)
+	}
 	return nil
 }
