@@ -130,6 +130,7 @@ func (s *session) learnTraits(ctx context.Context) (err error) {
 		return fmt.Errorf("detecting Vault's configuration: %w", err)
 	}
 	s.faults.DataElsewhere = !s.traits.DataInPods()
+	s.faults.NoStorageLock = !s.traits.HasStorageLock()
 	for _, one := range s.traits.List() {
 		s.about.Traits = append(s.about.Traits, report.Trait(one))
 	}

@@ -2,20 +2,28 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// AllPodsDelete force-deletes several pods at once, so that none can transfer leadership to another.
+// AllPodsDelete crashes Vault in several pods at once and replaces the pods. No Vault can shut down or transfer
+// leadership, and none starts before all have stopped.
+//
+// The crash requires exec in the Chaos Mesh daemons, or in a Vault container whose first process is not Vault. Without
+// either, the pod is only deleted, as fast as is safe for its storage, and the witness reports that.
 type AllPodsDelete struct {
 	Env  *Env
 	Pods []string
+	// OnFallback, if set, is called by Inject if a pod could not be crashed, with what was done instead and why.
+	OnFallback func(description string)
 }
 
 // Kind returns "all-pods-delete".
@@ -24,45 +32,80 @@ func (f *AllPodsDelete) Kind() string { return "all-pods-delete" }
 // Target returns the pod names.
 func (f *AllPodsDelete) Target() string { return strings.Join(f.Pods, ", ") }
 
-// Inject deletes the pods that currently have these names.
+// Inject crashes and deletes the pods that currently have these names.
 func (f *AllPodsDelete) Inject(ctx context.Context) (Injected, error) {
-	pods := f.Env.Client.CoreV1().Pods(f.Env.Namespace)
-	d := &allDeleted{fault: f, uids: map[string]types.UID{}, owners: map[string]types.UID{}}
+	if len(f.Pods) == 0 {
+		return nil, fmt.Errorf("%w: there is no pod to delete", ErrUnavailable)
+	}
+	d := &allDeleted{env: f.Env}
 	for _, name := range f.Pods {
-		pod, err := pods.Get(ctx, name, metav1.GetOptions{})
+		pod, err := f.Env.Client.CoreV1().Pods(f.Env.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, name, err)
 		}
-		d.uids[name] = pod.UID
-		if owner := metav1.GetControllerOf(pod); owner != nil && owner.Kind == "ReplicaSet" {
-			d.owners[name] = owner.UID
-		}
+		d.crashes = append(d.crashes, &podCrash{env: f.Env, pod: pod})
 	}
-	if len(d.uids) == 0 {
-		return nil, fmt.Errorf("%w: there is no pod to delete", ErrUnavailable)
+	start := time.Now()
+	var group sync.WaitGroup
+	for _, c := range d.crashes {
+		group.Go(func() { c.freeze(ctx) })
 	}
-	for name, uid := range d.uids {
-		err := pods.Delete(ctx, name, metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: &metav1.Preconditions{UID: &uid}})
-		if err != nil && !apierrors.IsNotFound(err) {
-			return nil, fmt.Errorf("deleting pod %s/%s: %w", f.Env.Namespace, name, err)
+	group.Wait()
+	d.summary = fmt.Sprintf("crash: Vault was frozen in each pod within %s, and then killed with SIGKILL", time.Since(start).Round(time.Millisecond))
+	if err := d.finish(ctx); err != nil {
+		return nil, err
+	}
+	if fallback := d.fallback(); fallback != "" {
+		d.summary = fallback
+		if f.OnFallback != nil {
+			f.OnFallback(fallback)
 		}
 	}
 	return d, nil
 }
 
 type allDeleted struct {
-	fault *AllPodsDelete
-	uids  map[string]types.UID
-	// owners has the ReplicaSet of each pod that has one. Its replacement gets another name.
-	owners map[string]types.UID
+	env     *Env
+	crashes []*podCrash
+	summary string // whether the fault was a crash
 }
 
-// successor returns the replacement of the named pod, skipping the pods in taken.
-func (d *allDeleted) successor(ctx context.Context, name string, taken map[types.UID]bool) (*corev1.Pod, error) {
-	pods := d.fault.Env.Client.CoreV1().Pods(d.fault.Env.Namespace)
-	owner, renamed := d.owners[name]
-	if !renamed {
-		return pods.Get(ctx, name, metav1.GetOptions{})
+// finish deletes and kills all pods concurrently.
+func (d *allDeleted) finish(ctx context.Context) error {
+	errs := make([]error, len(d.crashes))
+	var group sync.WaitGroup
+	for i, c := range d.crashes {
+		group.Go(func() { errs[i] = c.finish(ctx) })
+	}
+	group.Wait()
+	err := errors.Join(errs...)
+	if errors.Is(err, ErrUnavailable) && slices.ContainsFunc(errs, func(one error) bool { return !errors.Is(one, ErrUnavailable) }) {
+		return errors.New(err.Error()) // ErrUnavailable would wrongly claim that nothing was changed
+	}
+	return err
+}
+
+// fallback describes the pods that did not crash. It returns "" if all did.
+func (d *allDeleted) fallback() string {
+	var instead []string
+	var cause error
+	for _, c := range d.crashes {
+		if c.notFrozen != nil {
+			instead, cause = append(instead, c.fallback()), c.notFrozen
+		}
+	}
+	if cause == nil {
+		return ""
+	}
+	return fmt.Sprintf("not a crash: %s, so Vault got SIGTERM and could shut down cleanly (%v)", strings.Join(instead, ", "), cause)
+}
+
+// successor returns the replacement of a pod, skipping the pods in taken. A ReplicaSet gives it another name.
+func (d *allDeleted) successor(ctx context.Context, old *corev1.Pod, taken map[types.UID]bool) (*corev1.Pod, error) {
+	pods := d.env.Client.CoreV1().Pods(d.env.Namespace)
+	owner := metav1.GetControllerOf(old)
+	if owner == nil || owner.Kind != "ReplicaSet" {
+		return pods.Get(ctx, old.Name, metav1.GetOptions{})
 	}
 	list, err := pods.List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -70,35 +113,40 @@ func (d *allDeleted) successor(ctx context.Context, name string, taken map[types
 	}
 	for i := range list.Items {
 		pod := &list.Items[i]
-		_, old := d.uids[pod.Name]
-		if by := metav1.GetControllerOf(pod); by != nil && by.UID == owner && !old && !taken[pod.UID] && pod.Status.Phase == corev1.PodRunning {
+		if by := metav1.GetControllerOf(pod); by != nil && by.UID == owner.UID && !taken[pod.UID] && pod.Status.Phase == corev1.PodRunning {
 			return pod, nil
 		}
 	}
-	return nil, fmt.Errorf("no replacement of pod %s is running yet", name)
+	return nil, fmt.Errorf("no replacement of pod %s is running yet", old.Name)
 }
 
 // Patience returns the time that the replacements may take to be scheduled and started.
 func (d *allDeleted) Patience() time.Duration { return successorTimeout }
 
-// Witness waits until every pod has a replacement with a running container. A force-deleted pod disappears from the
-// API server before it is stopped, so its absence proves nothing.
+// Witness waits until the old processes have ended, and every pod has a replacement with a running container.
 func (d *allDeleted) Witness(ctx context.Context) (Witness, error) {
 	return witnessPoll{}.await(ctx, func(ctx context.Context) (string, bool, error) {
-		var started []string
+		seen := []string{d.summary}
 		taken := map[types.UID]bool{}
-		for _, name := range d.fault.Pods {
-			pod, err := d.successor(ctx, name, taken)
+		for _, c := range d.crashes {
+			evidence, err := c.observeEnd(ctx)
 			if err != nil {
 				return "", false, err
 			}
-			evidence, ok := replacementRunning(pod, d.uids[name], d.fault.Env.Container)
+			seen, taken[c.pod.UID] = append(seen, evidence), true
+		}
+		for _, c := range d.crashes {
+			pod, err := d.successor(ctx, c.pod, taken)
+			if err != nil {
+				return "", false, err
+			}
+			evidence, ok := replacementRunning(pod, c.pod.UID, d.env.Container)
 			if !ok {
 				return evidence, false, nil
 			}
-			started, taken[pod.UID] = append(started, evidence), true
+			seen, taken[pod.UID] = append(seen, evidence), true
 		}
-		return strings.Join(started, "; "), true, nil
+		return strings.Join(seen, "; "), true, nil
 	})
 }
 

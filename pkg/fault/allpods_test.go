@@ -50,7 +50,7 @@ func TestAllPodsDelete(t *testing.T) {
 		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-1", Namespace: "vault", UID: "b"}},
 		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "other", Namespace: "vault"}},
 	)
-	env := &Env{Client: client, Namespace: "vault", Container: "vault"}
+	env := &Env{Client: client, Namespace: "vault", Container: "vault", commands: execForbidden}
 	injected, err := (&AllPodsDelete{Env: env, Pods: []string{"vault-0", "vault-1"}}).Inject(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func TestAllPodsDeleteFindsTheReplacementOfADeploymentsPod(t *testing.T) {
 		}
 	}
 	client := fake.NewClientset(pod("vault-a"), pod("vault-b"))
-	injected, err := (&AllPodsDelete{Env: &Env{Client: client, Namespace: "vault", Container: "vault"}, Pods: []string{"vault-a", "vault-b"}}).Inject(t.Context())
+	injected, err := (&AllPodsDelete{Env: &Env{Client: client, Namespace: "vault", Container: "vault", commands: execForbidden}, Pods: []string{"vault-a", "vault-b"}}).Inject(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

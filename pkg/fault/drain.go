@@ -1,10 +1,12 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/kubectl/pkg/drain"
 
 	"github.com/vaultproof/vaultproof/pkg/kube"
@@ -76,11 +79,38 @@ func (f *NodeDrain) Inject(ctx context.Context) (Injected, error) {
 	}
 	go func() {
 		defer close(d.over)
-		if err := helper.DeleteOrEvictPods(pods); err != nil {
+		if err := f.evict(lasting, helper, pods); err != nil {
 			_, _ = output.Write([]byte(err.Error()))
 		}
 	}()
 	return d, nil
+}
+
+// evict evicts the pods. One that must stop first is stopped and deleted once its PodDisruptionBudget allows an eviction.
+func (f *NodeDrain) evict(ctx context.Context, helper *drain.Helper, pods []corev1.Pod) error {
+	for _, pod := range pods {
+		if !f.mustStopFirst(pod) {
+			continue
+		}
+		var refusal string
+		err := wait.PollUntilContextTimeout(ctx, evictEvery, evictTimeout, true, func(ctx context.Context) (_ bool, err error) {
+			refusal, err = kube.TryEviction(ctx, f.Env.Client, &pod)
+			return refusal == "", err
+		})
+		if err != nil {
+			return fmt.Errorf("evicting pod %s: %s", pod.Name, cmp.Or(refusal, err.Error()))
+		}
+		if err := f.Env.stopThenDelete(ctx, &pod); err != nil {
+			return err
+		}
+	}
+	return helper.DeleteOrEvictPods(slices.DeleteFunc(slices.Clone(pods), f.mustStopFirst))
+}
+
+// mustStopFirst reports whether a pod runs a Vault that would share its storage with its replacement after an eviction.
+func (f *NodeDrain) mustStopFirst(pod corev1.Pod) bool {
+	_, vault := containerStatus(&pod, f.Env.Container)
+	return vault && f.Env.wouldShareStorage(&pod, gracePeriod(&pod))
 }
 
 // evicts skips pods in other namespaces, and rejects pods that no controller would replace.
@@ -131,6 +161,11 @@ func (f *NodeDrain) evictable(ctx context.Context, helper *drain.Helper) ([]core
 		} else if err != nil {
 			return nil, err
 		}
+		if f.mustStopFirst(pods[i]) {
+			if err := f.Env.expireDeadline(ctx, &pods[i], metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}}); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return pods, nil
 }
@@ -148,9 +183,7 @@ type draining struct {
 func (d *draining) Patience() time.Duration {
 	longest := corev1.DefaultTerminationGracePeriodSeconds * time.Second
 	for _, p := range d.pods {
-		if s := p.Spec.TerminationGracePeriodSeconds; s != nil {
-			longest = max(longest, time.Duration(*s)*time.Second)
-		}
+		longest = max(longest, gracePeriod(&p))
 	}
 	return evictTimeout + longest
 }
@@ -172,6 +205,9 @@ func (d *draining) look(ctx context.Context) (evidence string, drained bool, err
 		return "", false, fmt.Errorf("listing the pods on node %s: %w", d.fault.Node, err)
 	}
 	evidence, drained = emptied(node, d.pods, now.Items)
+	if drained && slices.ContainsFunc(d.pods, d.fault.mustStopFirst) {
+		evidence += stoppedFirst
+	}
 	return evidence, drained, nil
 }
 

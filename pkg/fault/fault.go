@@ -140,6 +140,9 @@ type Env struct {
 	// DataElsewhere is true if Vault stores its data outside its pods. A pod without a PVC may then be
 	// replaced when a fault cannot be undone in any other way.
 	DataElsewhere bool
+	// NoStorageLock is true if two Vault processes could write to the storage at the same time. Faults then stop Vault
+	// before its replacement can start. Packages conformance and faulttest set it from target.Traits.HasStorageLock.
+	NoStorageLock bool
 	// WithoutChaosMesh makes faults behave as if Chaos Mesh were not installed.
 	WithoutChaosMesh bool
 

@@ -29,15 +29,21 @@ func (f *ProcessKill) killInside(ctx context.Context, before corev1.ContainerSta
 	if err != nil {
 		return nil, fmt.Errorf("%w; reading pod %s/%s before killing its process: %w", why, f.Env.Namespace, f.Pod, err)
 	}
-	processes, err := f.Env.vaultInside(ctx, pod)
+	processes, err := f.Env.killableInside(ctx, pod)
 	if err != nil {
 		return nil, fmt.Errorf("%w; %w", why, err)
 	}
-	if slices.Contains(processes, "1") {
-		return nil, fmt.Errorf("%w; Vault is PID 1 in container %s, which cannot be killed from inside the container", why, f.Env.Container)
-	}
 	f.Env.signal(ctx, f.Pod, "KILL", processes)
 	return &killedInside{fault: f, before: before}, nil
+}
+
+// killableInside is vaultInside for SIGKILL and SIGSTOP, which PID 1 does not receive from its own container.
+func (e *Env) killableInside(ctx context.Context, pod *corev1.Pod) ([]string, error) {
+	processes, err := e.vaultInside(ctx, pod)
+	if slices.Contains(processes, "1") {
+		return nil, fmt.Errorf("Vault is PID 1 in container %s, which cannot be killed from inside the container", e.Container)
+	}
+	return processes, err
 }
 
 // vaultInside returns the IDs of Vault's processes as seen inside its container.

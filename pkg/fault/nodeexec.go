@@ -67,10 +67,15 @@ func (e *Env) place(ctx context.Context, name string) (place, error) {
 	if err != nil {
 		return place{}, fmt.Errorf("reading pod %s/%s to find its container: %w", e.Namespace, name, err)
 	}
+	return e.placeOf(ctx, pod)
+}
+
+// placeOf is place for a pod that has already been read.
+func (e *Env) placeOf(ctx context.Context, pod *corev1.Pod) (place, error) {
 	status, ok := containerStatus(pod, e.Container)
 	_, id, _ := strings.Cut(status.ContainerID, "://")
 	if !ok || status.State.Running == nil || id == "" {
-		return place{}, fmt.Errorf("%w: container %s of pod %s %w", ErrUnavailable, e.Container, name, errNotRunning)
+		return place{}, fmt.Errorf("%w: container %s of pod %s %w", ErrUnavailable, e.Container, pod.Name, errNotRunning)
 	}
 	daemon, err := e.daemonPod(ctx, pod.Spec.NodeName)
 	if err != nil {

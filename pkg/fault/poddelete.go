@@ -16,8 +16,8 @@ import (
 type PodDelete struct {
 	Env *Env
 	Pod string
-	// Force deletes the pod without a grace period: its processes are killed, and leadership is not
-	// transferred.
+	// Force deletes the pod without a grace period. The kubelet still sends SIGTERM, and the replacement can start
+	// before Vault has exited. With Env.NoStorageLock, the pod is therefore crashed as by AllPodsDelete.
 	Force bool
 }
 
@@ -34,29 +34,37 @@ func (f *PodDelete) Target() string { return f.Pod }
 
 // Inject deletes the pod that currently has this name, and never its replacement.
 func (f *PodDelete) Inject(ctx context.Context) (Injected, error) {
+	if f.Force && f.Env.NoStorageLock {
+		return (&AllPodsDelete{Env: f.Env, Pods: []string{f.Pod}}).Inject(ctx)
+	}
 	pods := f.Env.Client.CoreV1().Pods(f.Env.Namespace)
 	pod, err := pods.Get(ctx, f.Pod, metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("reading pod %s/%s before deleting it: %w", f.Env.Namespace, f.Pod, err)
 	}
+	d := &podDeleted{fault: f, uid: pod.UID, grace: gracePeriod(pod)}
+	if f.Env.wouldShareStorage(pod, d.grace) {
+		if err := f.Env.stopThenDelete(ctx, pod); err != nil {
+			return nil, err
+		}
+		d.suffix = stoppedFirst
+		return d, nil
+	}
 	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}}
 	if f.Force {
 		options.GracePeriodSeconds = new(int64)
 	}
-	d := &podDeleted{fault: f, uid: pod.UID, grace: corev1.DefaultTerminationGracePeriodSeconds * time.Second}
 	if err := pods.Delete(ctx, f.Pod, options); err != nil {
 		return nil, fmt.Errorf("deleting pod %s/%s: %w", f.Env.Namespace, f.Pod, err)
-	}
-	if s := pod.Spec.TerminationGracePeriodSeconds; s != nil {
-		d.grace = time.Duration(*s) * time.Second
 	}
 	return d, nil
 }
 
 type podDeleted struct {
-	fault *PodDelete
-	uid   types.UID
-	grace time.Duration
+	fault  *PodDelete
+	uid    types.UID
+	grace  time.Duration
+	suffix string // of the witness
 }
 
 // Patience covers the pod's grace period, which a hanging process uses in full, and the kubelet's cleanup. For a forced
@@ -65,7 +73,7 @@ func (d *podDeleted) Patience() time.Duration {
 	if d.fault.Force {
 		return successorTimeout
 	}
-	return d.grace + 30*time.Second
+	return d.grace + kubeletCleanup
 }
 
 // Witness waits until no pod with the deleted UID exists. A force-deleted pod disappears from the API server before it
@@ -82,7 +90,7 @@ func (d *podDeleted) Witness(ctx context.Context) (Witness, error) {
 		if d.fault.Force {
 			evidence, gone = replacementRunning(pod, d.uid, d.fault.Env.Container)
 		}
-		return evidence, gone, nil
+		return evidence + d.suffix, gone, nil
 	})
 }
 

@@ -227,7 +227,9 @@ func removeChaos(ctx context.Context, r *recovery, ref Ref) (removed bool, err e
 	if object.GetLabels()[managedBy] != managedByValue {
 		return false, fmt.Errorf("%s does not have the label %s=%s, so it was not deleted", ref, managedBy, managedByValue)
 	}
-	err = (&Env{Config: r.config, Client: r.client, Chaos: r.chaos, DataElsewhere: r.dataElsewhere}).remove(ctx, object, ref)
+	// The journal does not record whether the storage has a lock.
+	env := &Env{Config: r.config, Client: r.client, Chaos: r.chaos, DataElsewhere: r.dataElsewhere, NoStorageLock: true}
+	err = env.remove(ctx, object, ref)
 	return err == nil || errors.Is(err, ErrStripped), err
 }
 

@@ -139,6 +139,9 @@ func (e *Env) replacePod(ctx context.Context, pod *corev1.Pod) error {
 	if !e.DataElsewhere && !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil }) {
 		return fmt.Errorf("not replacing pod %s: it has no PVC, so its data could be lost", key)
 	}
+	if e.wouldShareStorage(pod, gracePeriod(pod)) {
+		return e.stopThenDelete(ctx, pod)
+	}
 	err := e.Chaos.Delete(ctx, pod, ctrl.Preconditions{UID: &pod.UID})
 	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // a conflict means that it was already replaced
 		return fmt.Errorf("deleting pod %s: %w", key, err)

@@ -67,6 +67,11 @@ func begin(ctx context.Context, v *Vault) (_ *run, err error) {
 	if r.faults, err = fault.NewEnv(v.Config, v.Namespace, v.Container, r.id, r.journal); err != nil {
 		return nil, err
 	}
+	traits, err := v.Traits(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("detecting Vault's storage: %w", err)
+	}
+	r.faults.NoStorageLock = !traits.HasStorageLock()
 	if r.claim, err = r.faults.Claim(ctx); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -26,10 +27,10 @@ var res08 = conformance.Check{
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "after all Vault pods are killed, the same cluster recovers within the budget, using only the key store and without manual intervention",
 	Source:    "hashicorp/vault#17470",
-	Observe:   "forced deletion of all Vault pods at once; load through the active Service; cluster_id and the secret versions in the key store before and after",
+	Observe:   "freezes Vault in all pods at once, deletes the pods, sends SIGKILL and verifies that the processes have ended, or reports that it could only delete the pods; load through the active Service; cluster_id and the secret versions in the key store before and after",
 	Trials:    5,
 	Timeout:   60 * time.Minute,
-	Breaks:    "force-deletes all Vault pods at once",
+	Breaks:    "kills and deletes all Vault pods at once",
 	Duration:  84 * time.Second,
 	// All pods restart at once: startup, at most three elections, and one fetch of the unseal keys per pod.
 	Budget: conformance.Budget{P95: 20 * time.Second, Election: 6 * time.Second, Unseal: true},
@@ -42,7 +43,13 @@ var res08 = conformance.Check{
 }
 
 var _ = conformance.Assert(res08, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	r.By("force-deleting all pods at once under load")
+	r.By("killing all pods at once under load")
+	var once sync.Once
+	remark := func(fallback string) {
+		once.Do(func() {
+			r.Remark("the restart of all pods was %s. To test a crash, install Chaos Mesh and allow exec in its daemons", fallback)
+		})
+	}
 	var before cluster
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, states []target.PodState, _ target.PodState) (fault.Fault, error) {
@@ -53,7 +60,7 @@ var _ = conformance.Assert(res08, conformance.Chaos, func(ctx ginkgo.SpecContext
 			if slices.Contains(slices.Collect(maps.Values(before.ids)), "") {
 				return nil, r.Inconclusive("cannot verify that the same cluster recovers: a pod reports no cluster_id: %v", before.ids)
 			}
-			return &fault.AllPodsDelete{Env: r.Faults, Pods: namesOf(states)}, nil
+			return &fault.AllPodsDelete{Env: r.Faults, Pods: namesOf(states), OnFallback: remark}, nil
 		},
 		Outage: r.Budget,
 	}, afterEachTrial(ctx, r, func(g Gomega, _ trial.Result) {

@@ -37,8 +37,9 @@ var res14 = conformance.Check{
 }
 
 var _ = conformance.Assert(res14, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	if r.Traits.Deployment && r.Traits.DataInFolder() {
-		r.Remark("%s starts a new pod while the old one is still stopping, so two Vault servers can use the same data directory after a delete or an eviction; a StatefulSet prevents that", r.Target.Workload())
+	if r.Traits.Deployment && !r.Traits.HasStorageLock() {
+		r.Remark("%s starts a new pod while the old one is still stopping, and the storage has no lock, so two Vault servers can write the same data after a delete or an eviction; "+
+			"a StatefulSet prevents that. This run stops the pod before deleting it", r.Target.Workload())
 	}
 	r.By("deleting the only pod under load")
 	var before cluster

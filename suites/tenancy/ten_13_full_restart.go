@@ -21,9 +21,9 @@ var ten13 = conformance.Check{
 	ID: "TEN-13", Area: area, Level: conformance.Must,
 	Assertion: "after all Vault pods are killed, a tenant's token, secrets, key, lease and PostgreSQL accounts are unchanged, and the Terraform plan is empty",
 	Source:    "hashicorp/vault#17470; HashiCorp Vault, leases: they are restored when Vault is unsealed",
-	Observe:   "force-deletes all Vault pods at once. Then, for each of two tenants, uses its existing token through the ingress to look up the token, read a secret, decrypt an earlier ciphertext and renew the lease; lists the PostgreSQL accounts; runs terraform plan",
+	Observe:   "kills and deletes all Vault pods at once. Then, for each of two tenants, uses its existing token through the ingress to look up the token, read a secret, decrypt an earlier ciphertext and renew the lease; lists the PostgreSQL accounts; runs terraform plan",
 	Timeout:   20 * time.Minute,
-	Breaks:    "force-deletes all Vault pods at once",
+	Breaks:    "kills and deletes all Vault pods at once",
 	Duration:  34 * time.Second,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
