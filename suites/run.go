@@ -39,7 +39,7 @@ func Main(m *testing.M) int {
 //
 //	func TestVault(t *testing.T) { suites.Run(t) }
 //
-//	go test . -v -timeout 0 -args --kubeconfig FILE --profile certify
+//	go test . -v -timeout 0 -args --kubeconfig FILE --profile smoke
 func Run(t *testing.T) {
 	t.Helper()
 	opts, err := conformance.OptionsFromFlags()
@@ -70,6 +70,7 @@ func Run(t *testing.T) {
 }
 
 // Specs adds all registered checks to your Ginkgo suite. It is [conformance.Specs], and also calls [Connect].
+// Outside the kind cluster, it warns if the options keep the default profile, which injects every fault, unless Yes is set.
 func Specs(options func() conformance.Options) bool {
 	return conformance.Specs(func() conformance.Options {
 		opts := options()
@@ -77,6 +78,9 @@ func Specs(options func() conformance.Options) bool {
 		defer cancel()
 		if err := Connect(ctx, &opts); err != nil {
 			ginkgo.Fail(bounded.Printable(err.Error()))
+		}
+		if warning := defaultOptionsWarning(opts); warning != "" {
+			slog.Warn(warning)
 		}
 		return opts
 	})
@@ -89,12 +93,27 @@ func Connect(ctx context.Context, o *conformance.Options) error { return switche
 
 // defaultProfileWarning warns about the effect of the default profile on a Vault that has clients.
 func defaultProfileWarning(set *flag.FlagSet, opts conformance.Options) string {
-	chosen := opts.Power != nil || opts.DryRun || len(opts.RunChecks) > 0 // the kind cluster has no real clients
+	chosen := needsNoProfile(opts)
 	set.Visit(func(f *flag.Flag) { chosen = chosen || f.Name == "profile" })
 	if chosen {
 		return ""
 	}
 	return "--profile is not set, so this run injects every fault, and all clients of this Vault will see outages: to avoid that, press Ctrl-C now and use --profile smoke"
+}
+
+// defaultOptionsWarning is defaultProfileWarning for options from code, where a choice of the default profile looks
+// the same as no choice.
+func defaultOptionsWarning(opts conformance.Options) string {
+	if needsNoProfile(opts) || opts.Yes || opts.List || opts.Profile != conformance.DefaultOptions().Profile {
+		return ""
+	}
+	return `Options.Profile has its default, so this run injects every fault, and all clients of this Vault will see outages: ` +
+		`to avoid that, press Ctrl-C now and set it to "smoke"; to confirm it, set Options.Yes`
+}
+
+// needsNoProfile reports whether the default profile cannot cause an unexpected outage.
+func needsNoProfile(opts conformance.Options) bool {
+	return opts.Power != nil || opts.DryRun || len(opts.RunChecks) > 0 // the kind cluster has no real clients
 }
 
 // deadlineWarning warns about a deadline, which a run that injects faults is likely to miss.

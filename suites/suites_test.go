@@ -86,6 +86,22 @@ func TestDefaultProfileWarning(t *testing.T) {
 	}
 }
 
+func TestDefaultOptionsWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		opts  conformance.Options
+		warns bool
+	}{
+		"the defaults":     {conformance.DefaultOptions(), true},
+		"a profile":        {conformance.Options{Profile: "smoke"}, false},
+		"confirmed":        {conformance.Options{Profile: "certify", Yes: true}, false},
+		"the kind cluster": {conformance.Options{Profile: "certify", Power: &cluster.Power{}}, false},
+	} {
+		if got := defaultOptionsWarning(c.opts); strings.Contains(got, "injects every fault") != c.warns {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
+
 func TestDeadlineWarning(t *testing.T) {
 	if got := deadlineWarning(time.Time{}, false); got != "" {
 		t.Errorf("with -timeout 0 got %q", got)

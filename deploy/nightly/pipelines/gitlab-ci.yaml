@@ -49,9 +49,9 @@ certify:
     - *clone
     - |
       if [ -f baseline/report.json ]; then
-        make -C vaultproof certify IMAGES=pull TRIALS=8 ARTIFACTS="$PWD/artifacts" ARGS="--baseline $PWD/baseline/report.json"
+        make -C vaultproof certify PROFILE=certify IMAGES=pull TRIALS=8 ARTIFACTS="$PWD/artifacts" ARGS="--baseline $PWD/baseline/report.json"
       else
-        make -C vaultproof certify IMAGES=pull TRIALS=8 ARTIFACTS="$PWD/artifacts"
+        make -C vaultproof certify PROFILE=certify IMAGES=pull TRIALS=8 ARTIFACTS="$PWD/artifacts"
       fi
     # Only a certified run reaches this step.
     - mkdir -p baseline
