@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -234,8 +235,13 @@ func TestGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
 
 func testGrantsAreNotUsedConcurrentlyDuringAStall(t *testing.T) {
 	b := newBench(t, func(c *wire.Config) { mixed(c); c.Timeout = 500 * time.Millisecond })
-	// Every fifth operation may be a revocation, if no grant is in use. Each stall begins one operation later in that
-	// cycle, so one of them begins with a revocation.
+	// A stall need not begin with a revocation, so delay the first one too.
+	var delayed atomic.Bool
+	b.server.Intercept(func(_ http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "revoke") && !delayed.Swap(true) {
+			time.Sleep(600 * time.Millisecond)
+		}
+	})
 	records := b.run(10*time.Second, func(ctx context.Context) {
 		pause(ctx, 2*time.Second)
 		for range 5 {
