@@ -30,6 +30,7 @@ type evidence struct {
 	silent    bool // the local Vault gave no usable response yet
 	text      string
 	trouble   trouble
+	voters    []string // the pods that confirm that the local Vault is active
 }
 
 // evidence queries the local Vault and, if it is active, its peers. A failed query is investigated only if the pod
@@ -161,7 +162,7 @@ func (f *Fence) tally(ctx context.Context, own string) evidence {
 			text: fmt.Sprintf("%s reports that it is active, but only %d of %d pods confirm it: labels are left unchanged", f.o.Pod, len(voters), len(f.o.Pods))}}
 	}
 	slices.Sort(voters)
-	return evidence{active: true, text: fmt.Sprintf("sys/leader of %s reports %s as the leader", strings.Join(voters, " and "), own)}
+	return evidence{active: true, voters: voters, text: fmt.Sprintf("sys/leader of %s reports %s as the leader", strings.Join(voters, " and "), own)}
 }
 
 // repaired counts and logs a label repair.

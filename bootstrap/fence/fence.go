@@ -39,6 +39,8 @@ const (
 	// update, considers its cache stale, and delays the Service by a second (kubernetes,
 	// pkg/controller/endpointslice, defaultSyncBackOff).
 	peerDelay = 100 * time.Millisecond
+	// successorWait is how long a pod keeps its label after a step-down, unless its successor clears it sooner.
+	successorWait = time.Second
 	// roundLimit is the age at which labels are too old to act on. It is only
 	// exceeded if this process was stopped in the middle of a round.
 	roundLimit = 5 * time.Second

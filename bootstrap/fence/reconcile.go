@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/vaultproof/vaultproof/bootstrap/kube"
+	"github.com/vaultproof/vaultproof/bootstrap/registrar"
 )
 
 // result of a round.
@@ -43,6 +45,9 @@ func (f *Fence) round(ctx context.Context) result {
 		// Vault announced a change meanwhile, or the hint was late and the other pods were not read.
 		f.wroteOwn = verify
 		return result{again: 0}
+	}
+	if left := keepLabelFor(now, pods[f.o.Pod].pod); e.notActive && left > 0 {
+		return result{again: left}
 	}
 	f.heard = now.Seq
 	r := result{desired: f.desired(e, pods[f.o.Pod].pod), trouble: f.failed(pods), again: every}
@@ -151,6 +156,19 @@ func (f *Fence) desired(e evidence, own kube.Pod) map[string]string {
 	return nil
 }
 
+// keepLabelFor returns how much longer a Vault that stepped down keeps its label; see doc.go.
+func keepLabelFor(announced registrar.Said, own kube.Pod) time.Duration {
+	if !announced.Off() || announced.Labels[registrar.Sealed] != "false" || own.Labels[Label] != "true" {
+		return 0
+	}
+	return successorWait - time.Since(announced.At)
+}
+
+// handedOver reports whether a pod left its label for this one to clear.
+func (f *Fence) handedOver(p kube.Pod, e evidence) bool {
+	return p.Terminating || f.o.Registration != nil && slices.Contains(e.voters, p.Name) && time.Since(f.activeSince) < successorWait
+}
+
 // read reads the local pod, or all pods concurrently.
 func (f *Fence) read(ctx context.Context, all bool) map[string]seen {
 	var mu sync.Mutex
@@ -220,7 +238,7 @@ func (f *Fence) repair(ctx context.Context, wrong []change, e evidence, r *resul
 			r.trouble = f.note(errs[i])
 		case f.carried(c):
 			f.published(ctx, c, e)
-		case c.pod.Terminating && to == "false":
+		case to == "false" && f.handedOver(c.pod, e):
 			delete(f.wrongSince, c.pod.Name) // the end of a handover, which is no repair
 		default:
 			f.repaired(ctx, c.pod, to, e)

@@ -87,23 +87,26 @@ func TestTrueRequiresMajority(t *testing.T) {
 	})
 }
 
-// An announced step-down is trusted immediately, even if Vault does not respond.
-func TestFalseAtOnce(t *testing.T) {
-	in(t, func(t *testing.T, w *world) {
-		w.register()
-		w.elect("vault-1", "vault-0", "vault-2")
-		w.run(w.fence("vault-1"))
-		time.Sleep(longEnough)
-		if got := w.labels(); got != "vault-1" {
-			t.Fatalf("labeled %q; want vault-1", got)
-		}
-		w.set("vault-1", func(v *fakeVault) { v.hanged = true })
-		w.announce("vault-1", "false")
-		time.Sleep(20 * time.Millisecond)
-		if got := w.labels(); got != "" {
-			t.Errorf("labeled %q 20 ms after Vault announced false", got)
-		}
-	})
+// An announced step-down is trusted even if Vault does not respond. Only an unsealed Vault waits for a successor.
+func TestFalseWithoutSuccessor(t *testing.T) {
+	for sealed, wait := range map[string]time.Duration{"true": 0, "false": successorWait} {
+		in(t, func(t *testing.T, w *world) {
+			w.register()
+			w.elect("vault-1", "vault-0", "vault-2")
+			w.run(w.fence("vault-1"))
+			time.Sleep(longEnough)
+			if got := w.labels(); got != "vault-1" {
+				t.Fatalf("labeled %q; want vault-1", got)
+			}
+			w.set("vault-1", func(v *fakeVault) { v.hanged = true })
+			w.announce("vault-1", "false")
+			w.announced["vault-1"].Announce(map[string]string{registrar.Sealed: sealed})
+			time.Sleep(wait + 20*time.Millisecond)
+			if got := w.labels(); got != "" {
+				t.Errorf("sealed %s: labeled %q more than %s after Vault announced false", sealed, got, wait)
+			}
+		})
+	}
 }
 
 // Announcements made during an API server outage are not lost, and outdated ones are not written.
@@ -168,7 +171,7 @@ func TestOthersAreRefused(t *testing.T) {
 			t.Errorf("labeled %q; want vault-1", got)
 		}
 		w.announce("vault-1", "false")
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(successorWait + 20*time.Millisecond)
 		if got := w.labels(); got != "" {
 			t.Errorf("labeled %q; want none", got)
 		}
@@ -291,7 +294,12 @@ func (w *world) of(pod string) map[string]string {
 }
 
 // The Service must have an endpoint whenever kube-proxy syncs.
-func TestTerminatingPodKeepsItsLabelUntilTheSuccessorHasIt(t *testing.T) {
+func TestPodKeepsItsLabelUntilTheSuccessorHasIt(t *testing.T) {
+	t.Run("termination", func(t *testing.T) { testLabelHandover(t, true, longEnough) })
+	t.Run("step-down", func(t *testing.T) { testLabelHandover(t, false, successorWait/2) })
+}
+
+func testLabelHandover(t *testing.T, terminating bool, election time.Duration) {
 	in(t, func(t *testing.T, w *world) {
 		w.register()
 		w.elect("vault-0", "vault-1", "vault-2")
@@ -300,12 +308,12 @@ func TestTerminatingPodKeepsItsLabelUntilTheSuccessorHasIt(t *testing.T) {
 		time.Sleep(longEnough)
 		w.mu.Lock()
 		leaving := w.pods["vault-0"]
-		leaving.Terminating = true
+		leaving.Terminating = terminating
 		w.pods["vault-0"] = leaving
 		w.mu.Unlock()
 		w.set("vault-0", func(v *fakeVault) { v.active, v.names = false, "" })
 		w.announce("vault-0", "false")
-		time.Sleep(longEnough)
+		time.Sleep(election)
 		if got := w.labels(); got != "vault-0" {
 			t.Errorf("labeled %q after the step-down; want vault-0", got)
 		}

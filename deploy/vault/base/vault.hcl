@@ -48,11 +48,16 @@ listener "tcp" {
     unauthenticated_in_flight_requests_access = false
   }
 
-  # HSTS: browsers do not fall back to plain HTTP for one year.
   custom_response_headers {
+    # HSTS: browsers do not fall back to plain HTTP for one year.
     "default" = {
       "Strict-Transport-Security" = ["max-age=31536000; includeSubDomains"]
     }
+    # A Service routes only new connections, so clients would stay with a former leader that has
+    # lost its peers (500) or is sealed (503). On HTTP/2, Vault sends GOAWAY instead of this header,
+    # and completes the other requests on the connection.
+    "500" = { "Connection" = ["close"] }
+    "503" = { "Connection" = ["close"] }
   }
 }
 

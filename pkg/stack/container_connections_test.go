@@ -1,0 +1,55 @@
+package stack
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptrace"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+)
+
+// A client with the default transport keeps one HTTP/2 connection, and reaches another pod only if Vault closes it.
+func TestVaultClosesConnectionsWhenItCannotServe(t *testing.T) {
+	t.Parallel()
+	p := startPodVault(t)
+	if !p.awaitServedAny(time.Minute) {
+		t.Fatal("Vault does not listen")
+	}
+	config := api.DefaultConfig()
+	config.Address, config.MaxRetries = "https://"+p.address, 0
+	err := config.ConfigureTLS(&api.TLSConfig{CACertBytes: p.ca.PEM()})
+	client, clientErr := api.NewClient(config)
+	if err := errors.Join(err, clientErr); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(path string, status int, wantReconnect bool) {
+		t.Helper()
+		connections := map[string]bool{}
+		ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+			GotConn: func(info httptrace.GotConnInfo) { connections[info.Conn.LocalAddr().String()] = true },
+		})
+		for range 10 {
+			response, err := client.Logical().ReadRawWithDataWithContext(ctx, path, map[string][]string{"activecode": {"500"}})
+			if response == nil {
+				t.Fatal(err)
+			}
+			_ = response.Body.Close()
+			if response.StatusCode != status || response.ProtoMajor != 2 || response.Header.Get("Strict-Transport-Security") == "" {
+				t.Fatalf("%s: %s %s with %v; want HTTP/2 %d with HSTS", path, response.Proto, response.Status, response.Header, status)
+			}
+		}
+		if reconnected := len(connections) > 1; reconnected != wantReconnect {
+			t.Errorf("status %d: the client reconnected: %t, want %t", status, reconnected, wantReconnect)
+		}
+	}
+	client.SetToken(p.open())
+	expect("sys/mounts", http.StatusOK, false)
+	expect("missing/secret", http.StatusNotFound, false)
+	expect("sys/health", http.StatusInternalServerError, true)
+	if err := client.Sys().Seal(); err != nil {
+		t.Fatal(err)
+	}
+	expect("sys/mounts", http.StatusServiceUnavailable, true)
+}
