@@ -46,6 +46,10 @@ func (p *process) live(ctx context.Context) error {
 	}
 	endServing()
 	workers.Wait()
+	// The entries stay during a re-exec, because Vault would cache their absence for five seconds.
+	if p.hosts != nil && !errors.Is(context.Cause(ctx), errShed) {
+		p.hosts.Clear()
+	}
 	return p.ended(context.Cause(ctx))
 }
 

@@ -159,7 +159,7 @@ func vaultCommand(t *testing.T, pod corev1.PodSpec) []string {
 // movedTo replaces the paths of Vault's container with paths in dir, and its program with binary, so that
 // its script touches nothing else on this machine.
 func movedTo(dir, binary string) *strings.Replacer {
-	return strings.NewReplacer("/vault/", dir+"/", "/bin/vault", binary,
+	return strings.NewReplacer("/vault/", dir+"/", "/bin/vault", binary, "/etc/hosts", dir+"/hosts",
 		handoverDir, dir, "/proc/net", dir, "/var/run/secrets/kubernetes.io/serviceaccount", dir)
 }
 

@@ -5,6 +5,9 @@
 // the peers' addresses from the API server, and lists those that changed recently in the pod's /etc/hosts.
 //
 // The kubelet's hosts file belongs to root. An init container copies it to a volume, from which both containers mount it.
+//
+// Entries override DNS, so they must not outlive the sidecar. It removes them when it exits. In case it is killed or
+// frozen, it also touches the file every second, and the script in Vault's container removes them once that stops.
 package hosts
 
 import (
@@ -16,17 +19,20 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
 const (
-	// marker separates the kubelet's entries from the sidecar's.
+	// marker separates the kubelet's entries from the sidecar's. The script in Vault's container searches for it.
 	marker = "# Vault peers, maintained by the bootstrap sidecar\n"
 	// overrideFor is how long an address overrides DNS: 30 s in the node's cache, after 30 s in the cluster's. DNS then
-	// applies again, so that a sidecar that stops or loses the API server leaves no outdated entry.
+	// applies again, so that a sidecar that loses the API server leaves no outdated entry.
 	overrideFor = time.Minute
 	// pollEvery is the interval between two reads of the addresses, and pollStarting the one while a peer awaits its own.
 	pollEvery, pollStarting = 2 * time.Second, 500 * time.Millisecond
+	// heartbeatEvery is the interval at which the file is touched.
+	heartbeatEvery = time.Second
 )
 
 // Copy creates the pod's hosts file at path from the kubelet's.
@@ -63,6 +69,9 @@ type address struct {
 // Run updates the file until ctx is done. Every address counts as new at the start, because the sidecar may have missed a change.
 func (u *Updater) Run(ctx context.Context) {
 	u.known = map[string]address{}
+	var heartbeat sync.WaitGroup
+	defer heartbeat.Wait()
+	heartbeat.Go(func() { u.heartbeat(ctx) })
 	for failing := false; ; {
 		wait := u.read(ctx)
 		err := u.write()
@@ -75,6 +84,26 @@ func (u *Updater) Run(ctx context.Context) {
 			return
 		case <-time.After(wait):
 		}
+	}
+}
+
+// heartbeat touches the file until ctx is done. It runs separately, because a read can wait seconds for the API server.
+func (u *Updater) heartbeat(ctx context.Context) {
+	for {
+		_ = os.Chtimes(u.Path, time.Time{}, time.Now()) // Run reports a file that cannot be written
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(heartbeatEvery):
+		}
+	}
+}
+
+// Clear removes the entries. Call it after Run has returned.
+func (u *Updater) Clear() {
+	clear(u.known)
+	if err := u.write(); err != nil {
+		u.Log.Warn("cannot remove the peers from the hosts file", "pod", u.Pod, "error", err.Error())
 	}
 }
 

@@ -84,3 +84,32 @@ func TestMissingFileIsLoggedOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestEntriesLastAsLongAsTheSidecar(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "hosts")
+		if err := os.WriteFile(path, []byte(kubeletFile), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		u := Updater{Path: path, Pod: "vault-0", Peers: map[string]string{"vault-1": "vault-1.vault-internal"}, Log: slog.Default(),
+			Address: func(ctx context.Context, _ string) (netip.Addr, error) {
+				if time.Since(began) > 0 {
+					<-ctx.Done() // the API server responds only once
+				}
+				return netip.MustParseAddr("10.0.1.2"), ctx.Err()
+			}}
+		ctx, cancel := context.WithTimeout(t.Context(), overrideFor/2)
+		defer cancel()
+		u.Run(ctx)
+		if info, err := os.Stat(path); err != nil || time.Since(info.ModTime()).Abs() > heartbeatEvery {
+			t.Errorf("the file was not touched while the API server hung: %v, %v", info, err)
+		}
+		before, _ := os.ReadFile(path)
+		u.Clear()
+		after, _ := os.ReadFile(path)
+		if !strings.Contains(string(before), "10.0.1.2") || strings.TrimSpace(string(after))+"\n" != kubeletFile+marker {
+			t.Errorf("the file contains\n%s\nand after Clear\n%s", before, after)
+		}
+	})
+}

@@ -155,6 +155,8 @@ spec:
               #   (hashicorp/raft#612). After sys/seal, the sidecar detects that and writes "hung".
               #   After SIGTERM, Vault gets ten seconds once it has closed port 8200 (2008 in
               #   hexadecimal). SIGQUIT logs Vault's goroutines.
+              # - The sidecar touches the hosts file every second. If it is killed or frozen, its
+              #   entries are removed, because they would override DNS with outdated addresses.
               # Kubernetes would replace two consecutive dollar signs with one.
               vault=${$}
               trap '' HUP
@@ -162,6 +164,7 @@ spec:
               audit=/vault/audit/audit.log
               rm -f /run/handover/hung
               closed=
+              touched=
               while sleep 2 && kill -0 $vault; do
                 if [ -e /run/handover/hung ]; then
                   echo "Vault hangs as it seals itself, and is ended"; kill -QUIT $vault; break
@@ -173,6 +176,10 @@ spec:
                 esac
                 if [ "$closed" = 6 ]; then
                   echo "Vault hangs as it stops, and is ended"; kill -QUIT $vault; break
+                fi
+                before=$touched; touched=$(stat -c %Y /etc/hosts)
+                if [ "$touched" = "$before" ] && grep -qs '^# Vault peers' /etc/hosts && hosts=$(cat /etc/hosts); then
+                  printf %s "${hosts%%# Vault peers*}" > /etc/hosts && echo "the sidecar is not running, so Vault resolves its peers through DNS"
                 fi
                 if now=$(cat /vault/tls/tls.crt) && [ "$now" != "$served" ]; then
                   kill -HUP $vault && served=$now && echo "the certificate is a new one, Vault reads it again"
@@ -320,7 +327,6 @@ spec:
             - name: hosts
               mountPath: /etc/hosts
               subPath: hosts
-              readOnly: true
             - name: registrar-access
               mountPath: /var/run/secrets/kubernetes.io/serviceaccount
               readOnly: true

@@ -2,6 +2,7 @@ package stack
 
 import (
 	"bytes"
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,9 +21,15 @@ const (
 	servesAClient    = "   2: 0100007F:2008 0100007F:C001 01 00000000:00000000 00:00000000 00000000   100\n"
 )
 
-// TestContainerKillsHungVault runs the container's script with a fake Vault that never exits. It counts the script's
+// The parts of the pod's hosts file.
+const (
+	kubeletHosts = "# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n"
+	sidecarHosts = "# Vault peers, maintained by the bootstrap sidecar\n10.0.1.2\tvault-1.vault-internal\n"
+)
+
+// TestContainerSupervisesVault runs the container's script with a fake Vault that never exits. It counts the script's
 // loop iterations through a fake sleep instead of timing them.
-func TestContainerKillsHungVault(t *testing.T) {
+func TestContainerSupervisesVault(t *testing.T) {
 	const (
 		rounds = "12"
 		asked  = "touch hung"
@@ -31,8 +38,9 @@ func TestContainerKillsHungVault(t *testing.T) {
 	command := vaultCommand(t, typed(t, rendered(t), "StatefulSet", statefulSetName, &appsv1.StatefulSet{}).Spec.Template.Spec)
 	for name, c := range map[string]struct {
 		before, inRound2 string // shell commands, run in the test's directory
-		wantOutput       string // empty if Vault should keep running
-		inRound          string
+		wantOutput       string
+		inRound          string // the iteration in which Vault exits; the last if it should keep running
+		wantHosts        string // empty if the file should not change
 	}{
 		"the sidecar requests a restart":         {inRound2: asked, wantOutput: "Vault hangs as it seals itself, and is ended", inRound: "2"},
 		"Vault has closed its port":              {inRound2: closes, wantOutput: "Vault hangs as it stops, and is ended", inRound: "7"},
@@ -40,15 +48,18 @@ func TestContainerKillsHungVault(t *testing.T) {
 		"the request was for an earlier process": {before: asked, inRound: rounds},
 		"Vault has not listened yet":             {before: closes, inRound: rounds},
 		"the sockets cannot be read":             {inRound2: "rm tcp", inRound: rounds},
+		"the sidecar is killed or frozen": {inRound2: "rm sidecar", inRound: rounds, wantHosts: kubeletHosts,
+			wantOutput: "the sidecar is not running, so Vault resolves its peers through DNS"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			for file, content := range map[string]string{
-				"data/.keep": "", "tls/tls.crt": "pem", "round": "0",
+				"data/.keep": "", "tls/tls.crt": "pem", "round": "0", "sidecar": "", "hosts": kubeletHosts + sidecarHosts,
 				"tcp":    listensOnAPI + listensOnCluster + servesAClient,
 				"closed": listensOnCluster + servesAClient,
 				// The fake sleep kills everything after the last iteration.
 				"bin/sleep": "#!/bin/sh\ncd " + dir + "\nn=$(($(cat round)+1)); echo $n > round\n" +
+					"[ ! -e sidecar ] || touch -d @$n hosts\n" +
 					"if [ $n = 2 ]; then :; " + c.inRound2 + "\nfi\nif [ $n = " + rounds + " ]; then kill -KILL 0; fi\n",
 				"bin/vault": "#!/bin/sh\nexec /bin/sleep 600\n",
 			} {
@@ -62,8 +73,12 @@ func TestContainerKillsHungVault(t *testing.T) {
 			cmd.Stdout, cmd.WaitDelay = &out, time.Minute
 			_ = cmd.Run() // it always exits on a signal
 			want := syscall.SIGKILL
-			if c.wantOutput != "" {
+			if c.inRound != rounds {
 				want = syscall.SIGQUIT
+			}
+			wantHosts := cmp.Or(c.wantHosts, kubeletHosts+sidecarHosts)
+			if hosts, err := os.ReadFile(filepath.Join(dir, "hosts")); string(hosts) != wantHosts {
+				t.Errorf("the hosts file contains %q (%v), want %q", hosts, err, wantHosts)
 			}
 			round, err := os.ReadFile(filepath.Join(dir, "round"))
 			if err != nil {
