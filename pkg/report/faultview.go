@@ -8,8 +8,8 @@ import (
 // trialsView is a part of the table of faults: the trials of one kind of fault.
 type trialsView struct {
 	Trials
-	Tone   string // there is only one trial, so there is no spread
-	Only   bool   // there is one trial, and so no spread
+	Tone   string
+	Only   bool // there is one trial, and so no spread
 	Outage outageView
 	Phases []phaseView // medians over the trials that reached them
 	Lost   int
@@ -22,6 +22,7 @@ type trialsView struct {
 type outageView struct {
 	Median, P95, Max string
 	Budget           string
+	DefaultClient    string  // empty if it was not measured
 	Measured         bool    // there was an outage, and no budget applies to it
 	Limit            float64 // position of the budget on the scale, in percent
 	Dots             []dot
@@ -40,6 +41,7 @@ type faultView struct {
 	Fault
 	Tone   string
 	Outage string
+	Client string // the default client's outage; empty if it was not measured
 	Phases []phaseView
 	Seen   string // time from the injection to the witness
 	Lasted string // how long the fault was in effect; empty if it never ended
@@ -57,16 +59,16 @@ func trialViews(faults []Fault) []trialsView {
 		scale = max(scale, f.OutageMS, f.BudgetMS)
 	}
 	var views []trialsView
-	for _, t := range TrialsOf(faults) {
+	for _, t := range trialsByRole(faults) {
 		views = append(views, trialsViewOf(t, scale))
 	}
 	return views
 }
 
 func trialsViewOf(t Trials, scale float64) trialsView {
-	v := trialsView{Trials: t, Only: len(t.Faults) == 1}
+	v := trialsView{Trials: t, Tone: t.tone(), Only: len(t.Faults) == 1}
 	times := map[string][]float64{}
-	proved, budget := 0, 0.0
+	proved, budget := 0, t.budget()
 	slowest := t.Faults[0]
 	for _, f := range t.Faults {
 		row := faultViewOf(f)
@@ -81,19 +83,16 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 		if f.Witnessed() {
 			proved++
 		}
-		budget = max(budget, f.BudgetMS)
 		if f.OutageMS > slowest.OutageMS {
 			slowest = f
 		}
 	}
-	outages, evaluated := t.outages()
-	v.Outage.Median, v.Outage.P95, v.Outage.Max = outageText(outages.Median), outageText(outages.P95), outageText(outages.Max)
-	v.Outage.Measured = budget == 0 && outages.Max > 0
+	prober, client := t.outages()
+	v.Outage.Median, v.Outage.P95 = outageText(prober.quantile(.5)), outageText(prober.quantile(.95))
+	v.Outage.Max, v.Outage.DefaultClient = outageText(prober.quantile(1)), client.summary()
+	v.Outage.Measured = budget == 0 && slowest.OutageMS > 0
 	if budget > 0 {
 		v.Outage.Budget, v.Outage.Limit = span(budget), round(budget/scale*100)
-		if kept := outages.P95 <= budget; kept || evaluated > 0 {
-			v.Tone = toneOf(kept)
-		}
 	}
 	for _, m := range t.Faults[0].Milestones()[1:] {
 		phase := phaseView{Name: m.Name}
@@ -103,7 +102,7 @@ func trialsViewOf(t Trials, scale float64) trialsView {
 		v.Phases = append(v.Phases, phase)
 	}
 	v.Proved = fmt.Sprintf("%d of %d confirmed", proved, len(t.Faults))
-	if evaluated < len(t.Faults) {
+	if evaluated := len(t.reliable().Faults); evaluated < len(t.Faults) {
 		v.Proved += fmt.Sprintf(", %d with unreliable timing", len(t.Faults)-evaluated)
 	}
 	if i := slices.IndexFunc(t.Faults, Fault.unwitnessed); i >= 0 {
@@ -119,9 +118,12 @@ func (f Fault) unwitnessed() bool { return !f.Witnessed() }
 func (f Fault) unjudged() bool { return f.Unjudged != "" }
 
 func faultViewOf(f Fault) faultView {
-	v := faultView{Fault: f, Outage: outageText(f.OutageMS)}
+	v := faultView{Fault: f, Outage: outageText(f.outage())}
+	if f.DefaultClient != nil {
+		v.Client = outageText(*f.DefaultClient)
+	}
 	if f.BudgetMS > 0 && !f.unjudged() {
-		v.Tone = toneOf(f.OutageMS <= f.BudgetMS)
+		v.Tone = toneOf(f.OutageMS <= f.BudgetMS && !f.LowerBound)
 	}
 	for _, p := range f.Phases.list() {
 		phase := phaseView{Name: p.name}
@@ -139,9 +141,9 @@ func faultViewOf(f Fault) faultView {
 	return v
 }
 
-func outageText(ms float64) string {
-	if ms == 0 {
+func outageText(o ClientOutage) string {
+	if o.OutageMS == 0 {
 		return "none"
 	}
-	return span(ms)
+	return o.text()
 }

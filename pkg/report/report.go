@@ -239,9 +239,16 @@ type Fault struct {
 	EndingAt time.Time `json:"endingAt,omitzero"`
 	// RecoveredAt is when the fault was reverted. It is zero if that never happened.
 	RecoveredAt time.Time `json:"recoveredAt,omitzero"`
-	// OutageMS is the time from the first failed operation to the next successful one, in milliseconds. It is 0 if
-	// no operation failed.
+	// Standby means that the fault hit only standbys.
+	Standby bool `json:"standby,omitempty"`
+	// OutageMS is how long the prober was not served, in milliseconds, summed over the trial. It is 0 if no operation
+	// failed.
 	OutageMS float64 `json:"outageMs"`
+	// LowerBound means that the outage lasted until the run undid the fault or ended the trial. It never meets a budget.
+	LowerBound bool `json:"lowerBound,omitempty"`
+	// DefaultClient is the outage of a vault/api client with the default transport, which keeps connections that the
+	// prober discards. No budget applies to it. It is nil if it was not measured.
+	DefaultClient *ClientOutage `json:"defaultClient,omitempty"`
 	// BudgetMS is the longest allowed outage in milliseconds, or 0 if there is no budget.
 	BudgetMS float64 `json:"budgetMs,omitempty"`
 	// Unjudged is the reason why this fault's timings are inconclusive: the load was incomplete, or the outage is over
@@ -254,6 +261,12 @@ type Fault struct {
 	// AckedWritesLost counts the writes that Vault acknowledged and that
 	// could not be read afterwards.
 	AckedWritesLost int `json:"ackedWritesLost"`
+}
+
+// ClientOutage is how long one client was not served in a trial. Its fields are like those of [Fault].
+type ClientOutage struct {
+	OutageMS   float64 `json:"outageMs"`
+	LowerBound bool    `json:"lowerBound,omitempty"`
 }
 
 // Phases are the milestones of a recovery, in milliseconds after the fault

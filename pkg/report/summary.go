@@ -123,8 +123,11 @@ func Summary(w io.Writer, r *Report) error {
 	}
 	line("")
 	var faults []string
-	for _, t := range TrialsOf(r.Faults) {
+	for _, t := range trialsByRole(r.Faults) {
 		faults = append(faults, t.line())
+		if _, client := t.outages(); len(client) > 0 && client.quantile(1).OutageMS > 0 {
+			faults = append(faults, fmt.Sprintf("%-10s   default client: %s", "", client.summary()))
+		}
 	}
 	section("faults", faults...)
 	if len(faults) > 0 {
@@ -177,20 +180,21 @@ func budgetNote(ms float64) string {
 // line summarizes the trials for the terminal.
 func (t Trials) line() string {
 	if len(t.Faults) == 1 {
-		return faultLine(t.Faults[0])
+		only := t.Faults[0]
+		only.Kind = t.Kind
+		return faultLine(only)
 	}
-	budget, unwitnessed, lost := 0.0, 0, 0
+	unwitnessed, lost := 0, 0
 	for _, f := range t.Faults {
-		budget = max(budget, f.BudgetMS)
 		lost += f.AckedWritesLost
 		if !f.Witnessed() {
 			unwitnessed++
 		}
 	}
-	spread, evaluated := t.outages()
+	prober, _ := t.outages()
 	s := fmt.Sprintf("%-10s %s, %s: outage median %s, p95 %s%s, longest %s", t.Check, t.Kind, count(len(t.Faults), "trial"),
-		span(spread.Median), span(spread.P95), budgetNote(budget), span(spread.Max))
-	if evaluated < len(t.Faults) {
+		prober.quantile(.5).text(), prober.quantile(.95).text(), budgetNote(t.budget()), prober.quantile(1).text())
+	if evaluated := len(t.reliable().Faults); evaluated < len(t.Faults) {
 		s += fmt.Sprintf(", %d with unreliable timing", len(t.Faults)-evaluated)
 	}
 	if unwitnessed > 0 {
@@ -203,7 +207,7 @@ func (t Trials) line() string {
 }
 
 func faultLine(f Fault) string {
-	s := fmt.Sprintf("%-10s %s of %s: outage %s", f.ID, f.Kind, f.Target, span(f.OutageMS)) + budgetNote(f.BudgetMS)
+	s := fmt.Sprintf("%-10s %s of %s: outage %s", f.ID, f.Kind, f.Target, f.outage().text()) + budgetNote(f.BudgetMS)
 	if f.unjudged() {
 		s += ", unreliable timing"
 	}

@@ -38,25 +38,23 @@ func tilesOf(r *Report, t tally, c *chart) []tile {
 // outageTile shows how many kinds of faults stayed within budget, or the longest outage if none has a budget.
 func outageTile(faults []Fault) tile {
 	worst, kept, budgets := faults[0], 0, 0
-	for _, t := range TrialsOf(faults) {
-		budget := 0.0
+	for _, t := range trialsByRole(faults) {
 		for _, f := range t.Faults {
-			budget = max(budget, f.BudgetMS)
 			if f.OutageMS > worst.OutageMS {
 				worst = f
 			}
 		}
-		if budget > 0 {
+		if t.budget() > 0 {
 			budgets++
 		}
-		if outages, _ := t.outages(); budget > 0 && outages.P95 <= budget {
+		if t.budget() > 0 && !t.overBudget() {
 			kept++
 		}
 	}
 	if budgets == 0 {
-		return tile{"Longest outage", span(worst.OutageMS), worst.ID + ", no budget", ""}
+		return tile{"Longest outage", worst.outage().text(), worst.ID + ", no budget", ""}
 	}
-	note := fmt.Sprintf("p95 per fault type; longest %s, %s", span(worst.OutageMS), worst.ID)
+	note := fmt.Sprintf("p95 per fault type; longest %s, %s", worst.outage().text(), worst.ID)
 	switch {
 	case worst.BudgetMS == 0:
 		note += ", which has no budget"

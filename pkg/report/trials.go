@@ -30,19 +30,32 @@ func TrialsOf(faults []Fault) []Trials {
 	return all
 }
 
-// outages summarizes the trials that were evaluated, and returns their number. The others measured the machine or the
-// load, so they count only if there is nothing else.
-func (t Trials) outages() (_ Spread, evaluated int) {
-	var all, valid []float64
-	for _, f := range t.Faults {
-		if all = append(all, f.OutageMS); !f.unjudged() {
-			valid = append(valid, f.OutageMS)
+// ByRole separates the trials that hit the active pod, which come first, from those that hit only standbys. The latter
+// rarely cause an outage, so a common median would hide the former. No result is empty.
+func (t Trials) ByRole() []Trials {
+	var parts []Trials
+	for _, standby := range []bool{false, true} {
+		part := t
+		part.Faults = slices.DeleteFunc(slices.Clone(t.Faults), func(f Fault) bool { return f.Standby != standby })
+		if len(part.Faults) > 0 {
+			parts = append(parts, part)
 		}
 	}
-	if len(valid) == 0 {
-		return SpreadOf(all), 0
+	return parts
+}
+
+// trialsByRole returns the groups of trials for display. If a kind of fault hit both roles, Kind names the role.
+func trialsByRole(faults []Fault) []Trials {
+	var all []Trials
+	for _, t := range TrialsOf(faults) {
+		parts := t.ByRole()
+		if len(parts) == 2 {
+			parts[0].Kind += " (active pod)"
+			parts[1].Kind += " (standby)"
+		}
+		all = append(all, parts...)
 	}
-	return SpreadOf(valid), len(valid)
+	return all
 }
 
 // Witnessed reports whether a witness confirmed that the fault took effect.

@@ -72,14 +72,15 @@ func TestMetricsFile(t *testing.T) {
 		`kind="token",namespace="vault",profile="cluster"} 1000`,
 		"vaultproof_run_duration_seconds{" + of + "} 3600",
 		"vaultproof_acknowledged_writes_lost{" + of + "} 2",
-		`fault="pod-delete",namespace="vault",profile="cluster",quantile="1"} 1.5`,
+		`fault="pod-delete",namespace="vault",profile="cluster",quantile="0.95"} 1.5`,
+		`fault="pod-delete",namespace="vault",profile="cluster",quantile="1"} 60`,
 	} {
 		if !strings.Contains(string(text), want+"\n") {
 			t.Errorf("there is no %s in\n%s", want, text)
 		}
 	}
-	if strings.Contains(string(text), "node-drain") {
-		t.Error("an outage that was not evaluated is reported")
+	if strings.Count(string(text), "node-drain") != 1 {
+		t.Error("an outage that was not evaluated must appear only as the longest")
 	}
 }
 

@@ -76,18 +76,22 @@ func metrics(r *report.Report, common prometheus.Labels) *prometheus.Registry {
 	outage := gauge("outage_seconds", "Client-visible downtime after a fault in seconds, across its trials.", "check", "fault", "quantile")
 	lost := 0
 	for _, trials := range report.TrialsOf(r.Faults) {
-		var took []float64
+		longest := 0.0
 		for _, f := range trials.Faults {
 			lost += f.AckedWritesLost
+			longest = max(longest, f.OutageMS)
+		}
+		var took []float64
+		for _, f := range trials.ByRole()[0].Faults {
 			if f.Unjudged == "" { // otherwise the trial measured the test machine
 				took = append(took, f.OutageMS)
 			}
 		}
-		if len(took) == 0 {
-			continue
+		quantiles := map[string]float64{"1": longest}
+		if spread := report.SpreadOf(took); spread.N > 0 {
+			quantiles["0.5"], quantiles["0.95"] = spread.Median, spread.P95
 		}
-		spread := report.SpreadOf(took)
-		for quantile, ms := range map[string]float64{"0.5": spread.Median, "0.95": spread.P95, "1": spread.Max} {
+		for quantile, ms := range quantiles {
 			outage.WithLabelValues(trials.Check, trials.Kind, quantile).Set(ms / 1000)
 		}
 	}

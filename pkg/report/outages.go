@@ -1,0 +1,82 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+)
+
+// outages holds one client's outages in a group of trials, shortest first. It includes trials with unreliable timing,
+// because those are the longest ones.
+type outages []ClientOutage
+
+func (f Fault) outage() ClientOutage {
+	return ClientOutage{OutageMS: f.OutageMS, LowerBound: f.LowerBound}
+}
+
+// outages returns the outages of the prober, and those of the default client where it was measured.
+func (t Trials) outages() (prober, defaultClient outages) {
+	for _, f := range t.Faults {
+		prober = append(prober, f.outage())
+		if f.DefaultClient != nil {
+			defaultClient = append(defaultClient, *f.DefaultClient)
+		}
+	}
+	for _, all := range []outages{prober, defaultClient} {
+		slices.SortFunc(all, func(a, b ClientOutage) int { return cmp.Compare(a.OutageMS, b.OutageMS) })
+	}
+	return prober, defaultClient
+}
+
+// quantile is a lower bound if any outage up to it is one, because that outage might have been the longest.
+func (all outages) quantile(q float64) ClientOutage {
+	one := Rank(all, q)
+	one.LowerBound = slices.ContainsFunc(all, func(o ClientOutage) bool { return o.LowerBound && o.OutageMS <= one.OutageMS })
+	return one
+}
+
+// summary returns the median and the longest outage, or "" if there are none.
+func (all outages) summary() string {
+	switch len(all) {
+	case 0:
+		return ""
+	case 1:
+		return all[0].text()
+	default:
+		return "median " + all.quantile(.5).text() + ", longest " + all.quantile(1).text()
+	}
+}
+
+func (o ClientOutage) text() string {
+	if o.LowerBound {
+		return "≥ " + span(o.OutageMS)
+	}
+	return span(o.OutageMS)
+}
+
+// budget returns the budget of the trials in milliseconds, or 0 if they have none.
+func (t Trials) budget() (ms float64) {
+	for _, f := range t.Faults {
+		ms = max(ms, f.BudgetMS)
+	}
+	return ms
+}
+
+// overBudget reports whether the prober's outages miss a budget.
+func (t Trials) overBudget() bool {
+	all, _ := t.outages()
+	return t.budget() > 0 && (all.quantile(.95).OutageMS > t.budget() || all.quantile(1).LowerBound)
+}
+
+// reliable returns the trials whose timing counts.
+func (t Trials) reliable() Trials {
+	t.Faults = slices.DeleteFunc(slices.Clone(t.Faults), Fault.unjudged)
+	return t
+}
+
+// tone is empty without a budget, and if only trials with unreliable timing miss it.
+func (t Trials) tone() string {
+	if t.budget() == 0 || t.overBudget() && !t.reliable().overBudget() {
+		return ""
+	}
+	return toneOf(!t.overBudget())
+}
