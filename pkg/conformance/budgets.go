@@ -12,7 +12,7 @@ import (
 )
 
 // Budget limits the outages that a check measures. An outage lasts from the first failed operation to the first
-// successful one through the active Service.
+// successful one through the active Service. The limits apply to the sum of each trial's outages.
 //
 // The built-in budgets, in [Check].Budget, assume the hardened stack: Raft with performance_multiplier = 1, and the
 // sidecar that corrects labels. A run extends them for a Vault that has neither and for a cluster with slow routing, and

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -134,6 +135,9 @@ func (r *Case) Fault(f report.Fault) { r.session.addFault(f) }
 // AmendFaults calls edit for each fault recorded so far. A check that evaluates the entire run uses it to add
 // results, such as the number of lost writes.
 func (r *Case) AmendFaults(edit func(*report.Fault)) { r.session.amendFaults(edit) }
+
+// Selected reports whether the run includes another check.
+func (r *Case) Selected(id string) bool { return slices.Contains(r.session.selected, id) }
 
 // BudgetOf returns the outage budget of another check, or 0 if that check has none.
 func (r *Case) BudgetOf(id string) time.Duration { return r.session.budgets[id].P95 }

@@ -143,6 +143,17 @@ func (t *Traffic) ReduceRate(ctx context.Context, n int) error {
 	return t.prober.Thin(ctx, n*max(1, t.share))
 }
 
+// ResetDefaultClient gives the client with vault/api's default transport new connections, so that a trial does not
+// inherit a dead one.
+func (t *Traffic) ResetDefaultClient(ctx context.Context) error {
+	return t.prober.ResetDefaultClient(ctx)
+}
+
+// DefaultClient returns the outages of that client between from and to.
+func (t *Traffic) DefaultClient(from, to time.Time) probe.ClientOutages {
+	return t.prober.DefaultClient(from, to)
+}
+
 // Ops returns the key reads and writes through the Service that have completed so far.
 func (t *Traffic) Ops() []history.Op { return t.prober.Ops() }
 

@@ -130,7 +130,7 @@ func (l *Load) recovered(ctx context.Context, span *probe.Span) error {
 func (i *Injection) measure(l *Load, span probe.Span) {
 	events := l.log.Since(span.Start)
 	i.Whole = span.Recovered
-	i.Outage = probe.Outage(events, span.Fault, span.End)
+	i.Outage = probe.Total(probe.Outages(events, span.Fault, span.End))
 	i.Operations = probe.Measure(events, span.Fault, span.End)
 	i.Latency = probe.Latencies(l.clients.Between(span.Start, span.End), span)
 	i.Phases = probe.Phases(events, probe.Hit{At: span.Fault, Until: span.End, Active: i.Active, Service: l.service})

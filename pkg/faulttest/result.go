@@ -40,7 +40,7 @@ type Injection struct {
 	At, Whole time.Time
 	// Witness is the proof that the fault took effect.
 	Witness fault.Witness
-	// Outage is the longest outage. Its Length is 0 if there was none.
+	// Outage is the sum of the outages. Its Length is 0 if there was none.
 	Outage probe.Window
 	// Operations summarizes the reads and writes since the injection.
 	Operations probe.Availability

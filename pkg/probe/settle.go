@@ -1,6 +1,10 @@
 package probe
 
-import "time"
+import (
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
 
 const (
 	// settleTimeout is how long Settle waits at most.
@@ -8,6 +12,17 @@ const (
 	// settleInterval is how long the load runs between two checks.
 	settleInterval = time.Second
 )
+
+// ServedFor is how long every request must succeed during a fault before it is undone. It is the timeout of a request,
+// so the timeline has the results of all earlier ones.
+const ServedFor = 2 * time.Second
+
+// Served reports whether the last ServedFor of a span had no outage. Operations that hang are not in the timeline yet,
+// so it compares their number with the rate per second.
+func Served(events []timeline.Event, from, to time.Time, rate float64) bool {
+	since, due := to.Add(-ServedFor), int(rate*ServedFor.Seconds())-1
+	return !since.Before(from) && Measure(events, since, to).Total >= max(1, due) && len(Outages(events, since, to)) == 0
+}
 
 // Settle checks whether clients are served at the end of a fault. While they are not, it runs more load and checks
 // again, for at most 30 s. Otherwise even a short stall that begins just before the end would count as a Vault that

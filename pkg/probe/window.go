@@ -38,10 +38,17 @@ type Window struct {
 	Failed, Succeeded int
 	// FirstError is the error of the first failed operation.
 	FirstError string
+	// Served is the time between the outages that [Total] combined. It is not part of the length.
+	Served time.Duration
+	// CutShort is set if clients were still not served when the fault was undone.
+	CutShort bool
 }
 
+// LowerBound reports whether the outage would have been longer if the fault or the measurement had continued.
+func (w Window) LowerBound() bool { return w.Open || w.CutShort }
+
 // Length is how long the outage lasted.
-func (w Window) Length() time.Duration { return w.End.Sub(w.Start) }
+func (w Window) Length() time.Duration { return w.End.Sub(w.Start) - w.Served }
 
 // MS is the length in milliseconds, 0 for no outage.
 func (w Window) MS() float64 { return float64(w.Length()) / float64(time.Millisecond) }
@@ -161,6 +168,23 @@ func describe(op operation) string {
 // Outage returns the Longest of the Outages in a span.
 func Outage(events []timeline.Event, from, to time.Time) Window {
 	return Longest(Outages(events, from, to))
+}
+
+// Total combines outages, which must be in time order, into one whose Length is the sum of theirs.
+func Total(windows []Window) Window {
+	var sum Window
+	for _, w := range windows {
+		switch {
+		case w == Window{}:
+		case sum == Window{}:
+			sum = w
+		default:
+			sum.Served += w.Start.Sub(sum.End) + w.Served
+			sum.End, sum.Open, sum.CutShort = w.End, w.Open, sum.CutShort || w.CutShort
+			sum.Failed, sum.Succeeded = sum.Failed+w.Failed, sum.Succeeded+w.Succeeded
+		}
+	}
+	return sum
 }
 
 // Longest returns the longest outage, the earliest one in a tie, or the zero Window if there is none. An open outage

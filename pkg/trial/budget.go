@@ -55,7 +55,7 @@ func checkMedian(results []Result, usual time.Duration) error {
 }
 
 // WithinBudget checks the 95th percentile of the outages against budget. With fewer than twenty trials,
-// that is the longest outage.
+// that is the longest outage. An outage that only the undo ended never meets a budget.
 func WithinBudget(results []Result, budget time.Duration) error {
 	if len(results) == 0 {
 		return errors.New("no trial was run")
@@ -66,6 +66,12 @@ func WithinBudget(results []Result, budget time.Duration) error {
 	for _, res := range results {
 		if err := Ended(res); err != nil {
 			return err
+		}
+		// An overloaded machine explains such an outage only if the rest of it is within the budget.
+		if res.Outage.CutShort && (res.deducted == 0 || res.Outage.Length() > budget) {
+			return fmt.Errorf("during %s (%s of %s), clients were not served until the run undid the fault: "+
+				"the outage lasted at least %s, budget %s; first error: %s%s%s", res.ID, res.Kind, res.Target, res.lasted(),
+				budget, res.Outage.FirstError, describeMilestones(res.Phases), res.slowRecoveryHint())
 		}
 	}
 	worst := report.Rank(byOutage(results), 0.95)
@@ -128,7 +134,7 @@ func (t runner) measured(results []Result) error {
 // time is then a lower bound.
 func RemarkIfNotBypassed(r *conformance.Case, results []Result) {
 	for _, res := range slices.Backward(byOutage(results)) {
-		if res.Outage.Failed > 0 && res.Outage.Start.Before(res.Ending) && !res.Outage.End.Before(res.Ending) {
+		if res.Outage.CutShort {
 			r.Remark("requests were still failing when the run ended the fault after %s, so the outage of %s is a lower bound",
 				res.Ending.Sub(res.At).Round(time.Second), Round(res.Outage.Length()))
 			return

@@ -61,6 +61,6 @@ func mayHaveStarted(why error) bool {
 // partialInjection returns the report entry for a fault that may have partly taken effect.
 func partialInjection(f report.Fault, events []timeline.Event) report.Fault {
 	f.Unjudged = "the injection failed or was incomplete"
-	f.OutageMS = probe.Outage(events, f.InjectedAt, f.RecoveredAt).MS()
+	f.OutageMS = probe.Total(probe.Outages(events, f.InjectedAt, f.RecoveredAt)).MS()
 	return f
 }

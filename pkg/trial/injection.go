@@ -116,9 +116,9 @@ func (in *Injection) Report(ctx context.Context) {
 	}
 	// The verdict on the run needs some load after every fault, also after the last one.
 	if in.r.Traffic != nil && FlowUntil(ctx, in.r, in.record.RecoveredAt.Add(probe.Calm)) == nil && CaughtUp(ctx, in.r) == nil {
-		outage := probe.Outage(in.r.Log.Events(), in.At(), time.Now())
+		outage := probe.Total(probe.Outages(in.r.Log.Events(), in.At(), time.Now()))
 		if outage.Failed > 0 && in.r.Traffic.Sync(ctx) == nil { // the outage may continue
-			outage = probe.Outage(in.r.Log.Events(), in.At(), time.Now())
+			outage = probe.Total(probe.Outages(in.r.Log.Events(), in.At(), time.Now()))
 		}
 		in.record.OutageMS = outage.MS()
 	}

@@ -53,7 +53,7 @@ func (r Result) atBest() probe.Window {
 		return w
 	}
 	crowdedOut := time.Duration(float64(w.Length()) / r.slowdown())
-	w.End = w.Start.Add(max(0, min(crowdedOut, w.Length()-r.pause())))
+	w.End = w.Start.Add(w.Served + max(0, min(crowdedOut, w.Length()-r.pause())))
 	return w
 }
 
@@ -112,7 +112,9 @@ func atBest(results []Result) []Result {
 // evaluated value if that is shorter.
 func (r Result) lasted() string {
 	judged := r.Outage.Length()
-	if r.deducted == 0 {
+	if r.deducted == 0 && r.Outage.Served > 0 {
+		return fmt.Sprintf("%s in total, over %s", Round(judged), Round(judged+r.Outage.Served))
+	} else if r.deducted == 0 {
 		return Round(judged).String()
 	}
 	return fmt.Sprintf("%s (%s after subtracting possible delays from the overloaded machine)", Round(judged+r.deducted), Round(judged))
@@ -168,7 +170,7 @@ func unjudged(load error, res Result, budget, more time.Duration) string {
 	switch {
 	case load != nil:
 		return strings.ReplaceAll(load.Error(), "\n", "; ")
-	case res.Outage.Open || budget == 0 || res.Outage.Length() <= budget:
+	case res.Outage.Open || budget == 0 || res.Outage.Length() <= budget && !res.Outage.CutShort:
 		return ""
 	case res.atBest().Length() <= budget:
 		return res.Overload()

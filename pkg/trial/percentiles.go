@@ -2,6 +2,7 @@ package trial
 
 import (
 	"math"
+	"slices"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -20,11 +21,15 @@ var milestones = []struct {
 }
 
 // spread returns the median and 95th percentile of the outages, and of each milestone over the trials that reached
-// it. Each name ends in its unit. The result is empty for a single trial.
+// it. Each name ends in its unit. The result is empty for a single trial. If some faults hit the active pod, those
+// that hit only standbys are left out, because they cause no outage and would hide the others.
 func spread(results []Result) map[string]float64 {
 	figures := map[string]float64{}
 	if len(results) < 2 {
 		return figures
+	}
+	if active := slices.DeleteFunc(slices.Clone(results), func(res Result) bool { return res.Standby }); len(active) > 0 {
+		results = active
 	}
 	put := func(name string, ms []float64) {
 		if len(ms) == 0 {

@@ -43,7 +43,9 @@ type Plan struct {
 	Check string
 	// Make returns the fault to inject, given the state of Vault just before it.
 	Make func(ctx context.Context, states []target.PodState, active target.PodState) (fault.Fault, error)
-	// Hold, if set, is called after the fault's witness is found. The fault is undone when Hold returns.
+	// Hold, if set, is called after the fault's witness is found. A fault that lasts until it is undone
+	// needs one. It is undone when Hold returns or, if the plan has a budget, as soon after that as clients are served
+	// or the budget has expired; see [Overtime].
 	Hold func(ctx context.Context, hit ActiveFault) error
 	// Return, if set, is called after the fault is undone, to observe the recovery. Its context ends when
 	// Vault is healthy again.
@@ -74,10 +76,12 @@ type Result struct {
 	Ending time.Time // when the undo was requested
 	Undone time.Time // when the fault ended or, with nothing to undo, when Vault was healthy
 	End    time.Time
-	Outage probe.Window
+	Outage probe.Window  // the sum of the trial's outages
 	Late   time.Duration // the prober's longest delay in starting an operation
 	// Contention is the factor by which Vault's work took longer than on an idle machine.
 	Contention float64
+	// Standby is true if the fault hit only standbys.
+	Standby bool
 	// Apart is true if Vault and the load run on different machines.
 	Apart  bool
 	Phases report.Phases

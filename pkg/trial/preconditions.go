@@ -3,6 +3,7 @@ package trial
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
@@ -51,6 +52,10 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 			return nil, span, err
 		}
 		res.Kind, res.Target = chosen.Kind(), chosen.Target()
+		res.Standby = onlyStandbys(res.Target, states)
+		if err := r.Traffic.ResetDefaultClient(ctx); err != nil {
+			r.Note("cannot start the default client for %s: %v", res.ID, err)
+		}
 
 		now := time.Now()
 		// Exclude the previous attempt, which ended at span.Fault.
@@ -75,6 +80,14 @@ func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (faul
 		}
 		r.Repeat(fmt.Errorf("%s was discarded before its injection, because Vault was not stable: %w", res.ID, why))
 	}
+}
+
+// onlyStandbys reports whether a fault's target is a standby, or a node that runs only standbys.
+func onlyStandbys(name string, states []target.PodState) bool {
+	hit := slices.DeleteFunc(slices.Clone(states), func(s target.PodState) bool {
+		return s.Pod.Name != name && s.Pod.Spec.NodeName != name
+	})
+	return len(hit) > 0 && !slices.ContainsFunc(hit, func(s target.PodState) bool { return s.IsSelf })
 }
 
 // checkStable returns an error if the leader changed or too many operations failed in a span before its fault.

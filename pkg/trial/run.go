@@ -20,7 +20,8 @@ import (
 // for an overloaded machine before the injection. It returns an error, which the check should return as its
 // result, if there was no witness, too little traffic or no recovery.
 func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, admissionTimeout+WholeTimeout+p.recoveryTimeout()+faultTime)
+	timeout := admissionTimeout + WholeTimeout + faultTime + overtime(p.Outage+r.Unsure) + p.recoveryTimeout() + routingTimeout
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	t := onCluster(r)
 	p.Hold, p.Return = t.keepingFailure(ctx, p.Hold), t.keepingFailure(ctx, p.Return)
@@ -45,13 +46,20 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	record := &in.record
 	span.Fault, res.At = in.At(), in.At()
 	hit := ActiveFault{Trial: n, At: res.At, Active: res.Active}
+	record.Standby = res.Standby
+	held := holdOnCluster(r, p.Outage)
+	if p.Hold != nil && p.Outage > 0 {
+		p.Hold = held.after(p.Hold)
+	}
 	verdict, err := in.hold(ctx, p.Hold, hit)
 	if err != nil {
 		record.Unjudged = "the fault could not be undone"
 		r.Fault(*record)
 		return res, undoFailed(r, res.ID, verdict, err)
 	}
+	var undo time.Time // zero for a fault that ends by itself
 	if p.Hold != nil {
+		undo = record.EndingAt
 		in.Over()
 	}
 	r.By("%s: waiting for Vault to recover", res.ID)
@@ -64,13 +72,20 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 		in.note("recovered")
 		record.RecoveredAt = span.Recovered
 	}
-	r.By("%s: measuring the outage", res.ID)
 	flow := func(d time.Duration) error { return r.Traffic.Flow(ctx, d) }
-	flowErr := errors.Join(flow(minBaseline), probe.Settle(func() (open bool, err error) {
+	flowErr := flow(minBaseline)
+	if healthErr == nil && flowErr == nil { // the recovery must last
+		left, healthErr = waitHealthy(ctx, r.Target, p.recoveryTimeout())
+		if recovery = t.recoveryResult(ctx, p, left, healthErr); healthErr == nil {
+			p.verifyRouting(ctx, r, res, left)
+		}
+	}
+	r.By("%s: measuring the outage", res.ID)
+	flowErr = errors.Join(flowErr, probe.Settle(func() (open bool, err error) {
 		span.End = time.Now()
 		err = caughtUp(ctx, r, span)
 		res.Events = r.Log.Since(span.Start)
-		res.Outage = probe.Outage(res.Events, span.Fault, span.End)
+		res.Outage = held.total(probe.Outages(res.Events, span.Fault, span.End), undo)
 		return res.Outage.Open, err
 	}, flow))
 
@@ -82,6 +97,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	// Too little traffic could miss an outage.
 	trafficErr := probe.CheckTraffic(res.Events, span, r.Traffic.RateDuring(span))
 	record.OutageMS, record.Phases, record.Overload = res.Outage.MS(), res.Phases, res.Overload()
+	record.LowerBound, record.DefaultClient = res.Outage.LowerBound(), measureDefaultClient(ctx, r, n, res, undo)
 	expired := r.Traffic.Expired(span.End)
 	slowErr := onlySlow(res, func(from time.Time) string { return Overload(r, from, span.End) })
 	record.Unjudged = unjudged(errors.Join(expired, flowErr, trafficErr, slowErr), res, p.Outage, r.Unsure)
@@ -124,7 +140,7 @@ func firstFailure(errs ...error) error {
 	return cmp.Or(errs...)
 }
 
-// provenOutage returns a lower bound for the longest outage of a trial whose load may be incomplete. It counts only the
+// provenOutage returns a lower bound for the outage of a trial whose load may be incomplete. It counts only the
 // time that recorded operations cover, up to the expiry of the load's token.
 func provenOutage(res Result, rate float64, expired func(by time.Time) error) probe.Window {
 	valid := slices.DeleteFunc(slices.Clone(res.Events), func(e timeline.Event) bool {
@@ -135,7 +151,7 @@ func provenOutage(res Result, rate float64, expired func(by time.Time) error) pr
 		covered := time.Duration(float64(w.Failed+w.Succeeded) / rate * float64(time.Second))
 		outages[i].End, outages[i].Open = w.Start.Add(min(w.Length(), covered)), false
 	}
-	return probe.Longest(outages)
+	return probe.Total(outages)
 }
 
 // measure adds a trial's measurements to the report.

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// partitionLife is when the partition expires if the run is killed. It is longer than the partition is ever held.
+	// partitionLife is when the partition expires if the run is killed. It covers the election and the writes.
 	partitionLife = 2 * time.Minute
 	// electionTimeout is how long the majority may take to elect a leader during the partition.
 	electionTimeout = 25 * time.Second
@@ -62,7 +62,7 @@ var _ = conformance.Assert(res05, conformance.Chaos, func(ctx ginkgo.SpecContext
 	var directWrites []attempt
 	results, err := trial.Repeat(ctx, r, trial.Plan{
 		Make: func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-			return trial.CutOff(r, states, active, partitionLife)
+			return trial.CutOff(r, states, active, partitionLife+trial.Overtime(r))
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) (err error) {
 			directWrites = nil

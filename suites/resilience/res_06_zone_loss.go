@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// zoneLife is when the fault expires if the run is killed. It is longer than the fault is ever held.
+	// zoneLife is when the fault expires if the run is killed. It covers the election and the samples.
 	zoneLife = 2 * time.Minute
 	// zoneAfter is how long the zone stays down after the election, to show that the other pods do not depend on it.
 	zoneAfter = 6 * time.Second
@@ -61,7 +61,7 @@ var _ = conformance.Assert(res06, conformance.Chaos, func(ctx ginkgo.SpecContext
 			if lost, err = trial.Partition(r, states, active, zoneLife); err != nil {
 				return nil, err
 			}
-			return &fault.ZoneLoss{Env: r.Faults, Zone: lost.Zone, Pods: lost.Inside, Duration: zoneLife}, nil
+			return &fault.ZoneLoss{Env: r.Faults, Zone: lost.Zone, Pods: lost.Inside, Duration: zoneLife + trial.Overtime(r)}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			var err error

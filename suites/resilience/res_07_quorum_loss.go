@@ -176,14 +176,14 @@ func (l *quorumLoss) readAgain(ops []history.Op, mayBeOld bool) (keys int, err e
 	return len(read), err
 }
 
-// outageAfter sets the result's outage to the longest one after from, which is the time to recover once recovery
+// outageAfter sets the result's outage to the sum of those after from, which is the time to recover once recovery
 // was possible. It drops the events, which are no longer needed.
 func outageAfter(res trial.Result, from time.Time) trial.Result {
 	windows := probe.Outages(res.Events, res.At, res.End)
 	for i, w := range windows {
 		windows[i] = restOf(w, from)
 	}
-	res.Outage, res.Events = probe.Longest(windows), nil
+	res.Outage, res.Events = probe.Total(windows), nil
 	return res
 }
 

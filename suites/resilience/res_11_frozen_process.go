@@ -57,7 +57,8 @@ var _ = conformance.Assert(res11, conformance.Chaos, func(ctx ginkgo.SpecContext
 	r.By("freezing the active Vault under load, and resuming it")
 	return runOnceWithinBudget(ctx, r, trial.Plan{
 		Make: func(ctx context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: freezeDuration(trial.TraitsOf(ctx, r)) + r.RoutingDelay + stopMargin}, nil
+			life := freezeDuration(trial.TraitsOf(ctx, r)) + r.RoutingDelay + trial.Overtime(r) + stopMargin
+			return &fault.ProcessStop{Env: r.Faults, Pod: active.Pod.Name, Duration: life}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			return trial.FlowUntilBypassed(ctx, r, hit, hit.At.Add(freezeDuration(trial.TraitsOf(ctx, r))+r.RoutingDelay))
@@ -91,7 +92,7 @@ func bypassFrozenPod() types.GomegaMatcher {
 			return fmt.Errorf("the Service did not switch away from pod %s between its freeze at %s and its resumption at %s; a pod that hangs must be detected and bypassed",
 				res.Active, trial.Clock(res.At), trial.Clock(res.Undone))
 		}
-		if res.Outage.Failed > 0 && !res.Outage.End.Before(res.Undone) {
+		if res.Outage.LowerBound() {
 			return fmt.Errorf("operations failed until %s, and pod %s was frozen from %s to %s; another pod must serve clients before the frozen one resumes (first error: %s)",
 				trial.Clock(res.Outage.End), res.Active, trial.Clock(res.At), trial.Clock(res.Undone), res.Outage.FirstError)
 		}

@@ -15,7 +15,7 @@ func TestBypassed(t *testing.T) {
 	result := func(routed *float64, outage time.Duration) trial.Result {
 		return trial.Result{
 			Active: "vault-0", At: at, Undone: at.Add(stoppedFor), Phases: report.Phases{Routed: routed},
-			Outage: probe.Window{Start: at, End: at.Add(outage), Failed: 3, FirstError: "timeout"},
+			Outage: probe.Window{Start: at, End: at.Add(outage), Failed: 3, FirstError: "timeout", CutShort: outage > stoppedFor},
 		}
 	}
 	untouched := result(report.MS(2500), 0)

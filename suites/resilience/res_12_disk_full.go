@@ -60,7 +60,7 @@ var _ = conformance.Assert(res12, conformance.Chaos, func(ctx ginkgo.SpecContext
 	var full time.Time // when the disk was confirmed full
 	return runOnceWithinBudget(ctx, r, trial.Plan{
 		Make: func(_ context.Context, _ []target.PodState, active target.PodState) (fault.Fault, error) {
-			return &fault.DiskFull{Env: r.Faults, Pod: active.Pod.Name, Duration: fullFor + fullMargin}, nil
+			return &fault.DiskFull{Env: r.Faults, Pod: active.Pod.Name, Duration: fullFor + trial.Overtime(r) + fullMargin}, nil
 		},
 		Hold: func(ctx context.Context, hit trial.ActiveFault) error {
 			full = time.Now()

@@ -23,6 +23,8 @@ var act01 = conformance.Check{
 	Source:    "hashicorp/vault#18117",
 	Observe:   "the labels of all Vault pods, compared with sys/leader of each; only sys/leader if no Service selects on the label",
 	Needs:     conformance.NeedStandby,
+
+	RepeatAfterFaults: true,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The active label is not on exactly the active pod",

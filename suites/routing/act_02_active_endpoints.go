@@ -25,6 +25,8 @@ var act02 = conformance.Check{
 	Source:    "vault-helm#326",
 	Observe:   "EndpointSlices of the active Service, compared with sys/leader of every pod; if no Service selects on the active label, a request to each pod and the endpoints of any Service named *-active",
 	Needs:     conformance.NeedStandby,
+
+	RepeatAfterFaults: true,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "The active Service also routes to other pods",

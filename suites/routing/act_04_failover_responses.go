@@ -24,9 +24,10 @@ import (
 
 var act04 = conformance.Check{
 	ID: "ACT-04", Area: area, Level: conformance.Must,
-	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
-	Assertion: "during every failover, only the active pod returns successful responses; outages stay within the fault's budget, or within this check's budget when no fault is injected",
-	Source:    "hashicorp/vault#21473, hashicorp/vault#8522",
+	Profiles: conformance.ProfileQuick | conformance.ProfileFailover,
+	Assertion: "during every failover, only the active pod returns successful responses; after every fault, the labels and the Service follow the active pod; " +
+		"outages stay within the fault's budget, or within this check's budget when no fault is injected",
+	Source: "hashicorp/vault#21473, hashicorp/vault#8522",
 	Observe: "sys/leader of every pod every 10 ms (up to 50 ms if responses are slow), labels, EndpointSlices and the X-Vault-Hostname header of every response, on one clock: " +
 		"which pod responded and which was active, and how long no pod or two pods were active; if responses name no pod, responses while no pod was active and stale reads; outages that began while no check was disrupting Vault",
 	Last:  true,
@@ -45,6 +46,9 @@ var act04 = conformance.Check{
 // A standby that forwards a request returns the active pod's headers, including X-Vault-Hostname. A response
 // therefore names the pod that executed the request, and forwarding does not look like a stale response.
 var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	r.By("comparing the labels and the endpoints with the active pod")
+	routing := r.Proven(trial.RoutingConverged(ctx, r))
+
 	r.By("finding the failovers of this run")
 	conformance.Prepare(trial.CaughtUp(ctx, r))
 	var faults []report.Fault
@@ -66,6 +70,13 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 	g.Expect(withoutStandbyReads(seen.Strays, traits)).To(haveNoInactiveResponder())
 	if seen.Answers == 0 && !traits.StandbyReads {
 		g.Expect(history.Stale(history.WithoutResumed(r.Traffic.Ops(), events), events)).To(haveNoStaleRead())
+	}
+
+	if routing == nil && trial.LeadsToActive(traits) {
+		routing = r.Proven(routingDrift(r, events, from, to))
+	}
+	if !conformance.IsFailure(routing) {
+		r.Unchecked("the routing", routing)
 	}
 
 	r.By("comparing each outage with its budget")
@@ -165,7 +176,7 @@ func meetTheirBudgets(r *conformance.Case, traits target.Traits) OmegaMatcher {
 		reliable := slices.Clone(faults)
 		for i, f := range reliable {
 			if f.Unjudged != "" {
-				reliable[i].OutageMS = 0
+				reliable[i].OutageMS, reliable[i].LowerBound = 0, false
 			}
 		}
 		if err := overruns(reliable, traits); err != nil {
@@ -189,7 +200,11 @@ func overruns(faults []report.Fault, traits target.Traits) error {
 	for _, check := range slices.Sorted(maps.Keys(byCheck)) {
 		sorted := slices.SortedFunc(slices.Values(byCheck[check]), func(a, b report.Fault) int { return cmp.Compare(a.OutageMS, b.OutageMS) })
 		worst := sorted[int(math.Ceil(0.95*float64(len(sorted))))-1]
-		if worst.OutageMS > worst.BudgetMS {
+		if i := slices.IndexFunc(sorted, func(f report.Fault) bool { return f.LowerBound }); i >= 0 {
+			f := sorted[i]
+			errs = append(errs, fmt.Errorf("Vault was unavailable for at least %.0f ms after %s (%s of %s), and did not recover "+
+				"by itself, budget %.0f ms", f.OutageMS, f.ID, f.Kind, f.Target, f.BudgetMS))
+		} else if worst.OutageMS > worst.BudgetMS {
 			errs = append(errs, fmt.Errorf("Vault was unavailable for %.0f ms after %s (%s of %s), budget %.0f ms%s", worst.OutageMS, worst.ID, worst.Kind, worst.Target, worst.BudgetMS, trial.Setting(traits)))
 		}
 	}

@@ -86,7 +86,7 @@ func sortLoad(res trial.Result, overloaded overloadFunc) sortedLoad {
 			rest = append(rest, e)
 		}
 	}
-	load.outage = probe.Outage(rest, res.At, res.End)
+	load.outage = probe.Total(probe.Outages(rest, res.At, res.End))
 	// The requests that ended the outage may be among those set aside.
 	load.outage.Open = load.outage.Open && res.Outage.Open
 	return load

@@ -128,7 +128,7 @@ func (f *tenantLoad) plan(s schedule.Step) trial.Plan {
 		}
 	default:
 		p.Make = func(_ context.Context, states []target.PodState, active target.PodState) (fault.Fault, error) {
-			cut, err := trial.Partition(f.r, states, active, cutLife)
+			cut, err := trial.Partition(f.r, states, active, cutLife+trial.Overtime(f.r))
 			if err != nil {
 				return nil, err // not cut: a nil pointer would be a non-nil interface
 			}

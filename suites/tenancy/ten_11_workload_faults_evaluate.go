@@ -73,7 +73,7 @@ func (s series) figures(res trial.Result) map[string]float64 {
 		"operations_total": float64(got.Total), "failed_total": float64(got.Total - got.OK), "slowest_ms": milliseconds(got.Max),
 	}
 	if !s.independent { // failures of independent operations are not a Vault outage
-		all["outage_ms"] = math.Round(probe.Outage(s.prompt(), began(res), res.End).MS())
+		all["outage_ms"] = math.Round(probe.Total(probe.Outages(s.prompt(), began(res), res.End)).MS())
 	}
 	first, last := res.End, began(res)
 	for _, e := range timeline.Between(s.events, began(res), res.End) {
