@@ -14,7 +14,8 @@ import (
 )
 
 // files56bb42a contains a quick run of release 56bb42a, with its journal up to the last fault, and the formats that
-// the release extended. Its program read vault.yaml and target.yaml, and wrote the other files.
+// the release extended. Its program read vault.yaml and target.yaml, and wrote the other files, except for
+// findings.json, which its package report wrote from sample data.
 const files56bb42a = "testdata/56bb42a"
 
 // An accepted findings file keeps working only if the same defect keeps its check, cause and object.
@@ -40,6 +41,16 @@ func TestReleasedCauses(t *testing.T) {
 	for _, a := range then {
 		if !slices.ContainsFunc(now, func(b report.Acceptance) bool { return a.Check == b.Check && a.Cause == b.Cause && a.Object == b.Object }) {
 			t.Errorf("%s no longer reports the cause %s for %s", a.Check, a.Cause, a.Object)
+		}
+	}
+}
+
+func TestReleasedReportWithFindings(t *testing.T) {
+	r := requireOutput[report.Report](t, files56bb42a, "findings.json")
+	for _, c := range r.Checks {
+		// ISO-09 has an acceptance too, but for another cause.
+		if want := c.ID == "OPS-08"; r.Accepts(c) != want {
+			t.Errorf("%s is accepted: %t, want %t", c.ID, !want, want)
 		}
 	}
 }
