@@ -398,8 +398,8 @@ gateway-test: up suites ## Test ingress through a TLSRoute: passthrough must pas
 	go test -count=1 -timeout 20m -tags e2e ./suites/internal/e2e/gateway -v -args --kubeconfig "$$($(VP) kubeconfig)" --suites "$(abspath $(BIN)/suites.test)" $(ARGS)
 
 .PHONY: sabotage
-sabotage: up suites ## Test that a killed run leaves nothing behind, and that a slow Vault or missing prerequisite is not certified
-	go test -count=1 -timeout 90m -tags e2e ./suites/internal/e2e/sabotage -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) --images $(IMAGES) \
+sabotage: up suites ## Test that a killed run leaves nothing behind, and that no broken Vault or missing prerequisite is certified
+	go test -count=1 -timeout 120m -tags e2e ./suites/internal/e2e/sabotage -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) --images $(IMAGES) \
 	  --suites "$(abspath $(BIN)/suites.test)" --vaultproof "$(abspath $(TOOL))" $(ARGS)
 
 .PHONY: upgrade-check-test
