@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -39,10 +42,16 @@ type routingWait struct {
 	traits    target.Traits
 	states    func(context.Context) ([]target.PodState, error)
 	endpoints func(context.Context) ([]target.Endpoint, error)
+	// services is nil if the run's own Service routes only to the active pod.
+	services func(context.Context, metav1.ListOptions) (*corev1.ServiceList, error)
 }
 
 func routingOnCluster(r *conformance.Case, traits target.Traits) routingWait {
-	return routingWait{r: r, traits: traits, states: r.Target.State, endpoints: r.Target.ActiveEndpoints}
+	w := routingWait{r: r, traits: traits, states: r.Target.State, endpoints: r.Target.ActiveEndpoints}
+	if !LeadsToActive(traits) {
+		w.services = r.Target.Client.CoreV1().Services(r.Target.Namespace).List
+	}
+	return w
 }
 
 // wait returns how long routing was seen to be wrong and, if it ever was, how. err is nil if routing converged. known
@@ -94,8 +103,9 @@ func (w routingWait) compare(ctx context.Context, states []target.PodState) (err
 	if !slices.Contains(routed, leader) || LeadsToActive(w.traits) && len(routed) > 1 {
 		wrong = append(wrong, fmt.Sprintf("Service %s routes to %s", w.r.Target.ActiveService, podList(routed)))
 	}
-	if len(wrong) == 0 {
-		return nil
+	pinned, err := w.pinnedServices(ctx, states, leader)
+	if wrong = append(wrong, pinned...); len(wrong) == 0 {
+		return w.r.ObservationError(err)
 	}
 	return fmt.Errorf("pod %s is active, but %s", leader, strings.Join(wrong, ", and "))
 }
