@@ -39,7 +39,9 @@ func TestReleasedCauses(t *testing.T) {
 		t.Fatal(err, lintErr)
 	}
 	for _, a := range then {
-		if !slices.ContainsFunc(now, func(b report.Acceptance) bool { return a.Check == b.Check && a.Cause == b.Cause && a.Object == b.Object }) {
+		if !slices.ContainsFunc(now, func(b report.Acceptance) bool {
+			return a.Check == b.Check && a.Cause == b.Cause && a.Object == b.Object
+		}) {
 			t.Errorf("%s no longer reports the cause %s for %s", a.Check, a.Cause, a.Object)
 		}
 	}
