@@ -185,7 +185,7 @@ func TestFigures(t *testing.T) {
 	got := s.figures(killed)
 	want := map[string]float64{
 		"operations_total": 1750, "failed_total": 30, "slowest_ms": 300, "first_failed_ms": 1000, "last_failed_ms": 2980,
-		"outage_ms": 520, // the longer one, until the first successful response
+		"outage_ms": 640, // both, each until its first successful response
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
