@@ -18,7 +18,7 @@ type mutant struct {
 	prepare func(*deployedMutant, context.Context) error
 	// reconcile runs periodically after that, as a controller would.
 	reconcile func(*deployedMutant, context.Context) error
-	// staysSealed means that the run is idle for minutes, while it waits for a pod to be unsealed.
+	// staysSealed means that the test must unseal Vault after the checks.
 	staysSealed bool
 
 	// checks are the IDs of the checks to run.
@@ -59,7 +59,7 @@ var mutants = []mutant{
 		checks: []string{"REH-01", "RES-08"}, failure: "RES-08", cause: []string{`vault-\d is sealed`, "did not unseal"},
 	},
 	{
-		name: "unseals-new-pods", staysSealed: true,
+		name: "unseals-new-pods",
 		sidecar: `while_unsealed() { finished=true; }
 			may_unseal() { [ -z "$finished" ]; }`,
 		checks: []string{"REH-05"}, failure: "REH-05",

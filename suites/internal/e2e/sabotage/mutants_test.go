@@ -28,7 +28,7 @@ var reports = flag.String("reports", "", "directory for the reports and logs of 
 // checksAtRest inject no fault. Every mutant must pass them.
 var checksAtRest = []string{"ACT-01", "ACT-02", "ACT-03", "ISO-11", "OPS-08", "OPS-19", "OPS-21"}
 
-// mutantBudgets are generous, so that a mutant fails because of its defect, not because it shares the machine.
+// mutantBudgets are generous, so that a mutant fails because of its defect, not because the machine is slow.
 const mutantBudgets = "{RES-01: 30s, RES-02: 20s, RES-05: 20s, RES-08: 90s}"
 
 // mutationTest is the state that the mutants share.
@@ -44,23 +44,10 @@ type mutationTest struct {
 func TestMutants(t *testing.T) {
 	s := &mutationTest{scene: newScene(t)}
 	s.image = s.stackImage(t)
-	run := func(m mutant) { t.Run(m.name, func(t *testing.T) { s.test(t, m) }) }
-
-	// A run injects no fault while the machine is overloaded, so only the runs that mostly wait are concurrent.
-	var waiting sync.WaitGroup
-	for _, m := range mutants {
-		if m.staysSealed {
-			waiting.Go(func() { run(m) })
-		}
+	// The rows run one at a time: concurrent runs overload two cores, and then inject no fault.
+	for _, m := range append(slices.Clone(mutants), unbroken("unbroken-raft", false), unbroken("unbroken-file", true)) {
+		t.Run(m.name, func(t *testing.T) { s.test(t, m) })
 	}
-	waiting.Wait()
-	for _, m := range mutants {
-		if !m.staysSealed {
-			run(m)
-		}
-	}
-	run(unbroken("unbroken-raft", false))
-	run(unbroken("unbroken-file", true))
 	must(t, s.removals.Wait())
 }
 
