@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -39,7 +40,7 @@ func (t runner) recoveryResult(ctx context.Context, p Plan, states []target.PodS
 			return t.r.Inconclusive("the check timed out while waiting for Vault to become healthy after %s of %s: %w", res.Kind, res.Target, err)
 		}
 	}
-	reachable, hint := t.reach(context.WithoutCancel(ctx)) == nil, stillSealed(ctx, t.r, states)
+	reachable, hint := t.reach(context.WithoutCancel(ctx)) == nil, stillSealed(ctx, t.r, states, err)
 	return func(res Result) error {
 		result := unhealthyResult(t.r, res, states, fmt.Errorf("Vault is not healthy %s after %s of %s: %w%s", p.recoveryTimeout(), res.Kind, res.Target, err, hint))
 		if !reachable {
@@ -71,16 +72,21 @@ func unhealthyResult(r *conformance.Case, res Result, left []target.PodState, fa
 }
 
 // stillSealed returns a message suffix that names the unsealer responsible for a sealed pod, or "" if none exists.
-func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodState) string {
+func stillSealed(ctx context.Context, r *conformance.Case, states []target.PodState, unhealthy error) string {
 	for _, s := range states {
 		if s.Err != nil || !s.Initialized || !s.Sealed {
 			continue
 		}
+		// unhealthy names only the first pod with a problem, which may merely lack a quorum.
+		var named string
+		if sealed := "pod " + s.Pod.Name + " is sealed"; !strings.Contains(unhealthy.Error(), sealed) {
+			named = "; " + sealed
+		}
 		who, err := r.Target.Unsealer(ctx)
 		if err != nil {
-			return ""
+			return named
 		}
-		return leftSealed(s.Pod, r.Target.Container, who)
+		return named + leftSealed(s.Pod, r.Target.Container, who)
 	}
 	return ""
 }

@@ -114,3 +114,18 @@ func TestWatchReturn(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestTheSealedPodIsNamedOnce(t *testing.T) {
+	r, states := simulatedCase(1), threePods("")
+	r.Target = &target.Target{}
+	r.Target.RelyOn("the sidecar")
+	states[1].Initialized, states[1].Sealed = true, true
+	for unhealthy, want := range map[string]string{
+		"pod a is not Ready": "; pod b is sealed; the sidecar did not unseal it",
+		"pod b is sealed":    "; the sidecar did not unseal it",
+	} {
+		if got := stillSealed(t.Context(), r, states, errors.New(unhealthy)); got != want {
+			t.Errorf("after %q: got %q, want %q", unhealthy, got, want)
+		}
+	}
+}
