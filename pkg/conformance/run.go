@@ -33,7 +33,8 @@ var lastVerdict report.Verdict
 // verdict is certified, or all checks selected with RunChecks passed. The report is also written after a failed
 // setup, a panic or an interrupt.
 //
-// Run can be called only once per process, because Ginkgo can run only once. In a Ginkgo suite, use [Specs].
+// Run can be called only once per process, because Ginkgo can run only once. In a Ginkgo suite, use [Specs]. Package
+// suites/vaulttest has no such limit, and also deploys the Vault.
 func Run(t *testing.T, opts Options) {
 	t.Helper()
 	verdict, err := run(t.Context(), t, opts)

@@ -23,15 +23,13 @@ import (
 // stopTimeout is how long a check may continue after it was canceled.
 const stopTimeout = 30 * time.Second
 
-// runInSpec runs the check of the current spec, or waits for it if it runs concurrently.
-func (s *session) runInSpec(ctx ginkgo.SpecContext, c registered) {
+// runInSpec runs the check of the current spec, or waits for it if it runs concurrently. The caller runs undo.
+func (s *session) runInSpec(ctx ginkgo.SpecContext, c registered, undo *cleanUps) {
 	if s.parallel.waitForConflicts(ctx, c); ctx.Err() != nil || s.parallel.await(ctx, c) {
 		return
 	}
 	ctx, cancel := withSpecTimeout(ctx, c.most())
 	defer cancel()
-	undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
-	ginkgo.DeferCleanup(func(ginkgo.SpecContext) { undo.run() }, ginkgo.NodeTimeout(finishTimeout), ginkgo.GracePeriod(cleanUpTimeout))
 	if c.afterLoad() {
 		s.beginToStopTraffic(ctx)
 	}

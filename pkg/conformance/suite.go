@@ -41,7 +41,7 @@ type suite struct {
 
 // open creates the session, unless it prints the list or the plan instead, or the user declines.
 func (u *suite) open(ctx context.Context, opts Options) {
-	disableTestCache()
+	DisableTestCache()
 	if opts.List {
 		u.err = opts.list()
 		return
@@ -91,7 +91,7 @@ func (u *suite) start(ctx ginkgo.SpecContext) {
 		if ctx.SpecReport().LeafNodeText == verdictSpec {
 			ginkgo.Skip("the filters exclude every check")
 		}
-		disableTestCache() // options may skip
+		DisableTestCache() // options may skip
 		opts := u.options()
 		opts.Seed = cmp.Or(opts.Seed, ginkgo.GinkgoRandomSeed())
 		if u.open(ctx, opts); u.session != nil {
@@ -111,6 +111,11 @@ func (u *suite) start(ctx ginkgo.SpecContext) {
 			checks, s.selected = append(checks, one.registered), append(s.selected, one.check.ID)
 		}
 	}
+	s.schedule(checks)
+}
+
+// schedule prepares the concurrent checks and the progress output.
+func (s *session) schedule(checks []registered) {
 	s.parallel = newParallelRunner(context.Background(), checks, s.runParallel)
 	s.progress = watch(s.opts.Out, checks, s.forecast(checks))
 }
@@ -135,7 +140,9 @@ func (u *suite) runSpec(node ginkgo.SpecContext, c registered) {
 		}
 	})()
 	if _, repeated := u.reached.LoadOrStore(id, true); !repeated && ctx.Err() == nil {
-		s.runInSpec(ctx, c)
+		undo := &cleanUps{ctx: context.WithoutCancel(ctx)}
+		ginkgo.DeferCleanup(func(ginkgo.SpecContext) { undo.run() }, ginkgo.NodeTimeout(finishTimeout), ginkgo.GracePeriod(cleanUpTimeout))
+		s.runInSpec(ctx, c, undo)
 	}
 	if node.Err() != nil {
 		return // Ginkgo has already failed the spec

@@ -23,4 +23,6 @@
 // The package requires the same RBAC permissions as a run of the suites, an image for the load
 // (Options.Image) and, for most faults other than deleting a pod, Chaos Mesh in the cluster. Only one
 // process can test a Vault at a time, so run such test packages sequentially with go test -p 1.
+//
+// Package suites/vaulttest builds on this one. Start there: it also deploys Vault and measures your application.
 package faulttest

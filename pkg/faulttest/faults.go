@@ -1,6 +1,8 @@
 package faulttest
 
 import (
+	"k8s.io/apimachinery/pkg/labels"
+
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
@@ -12,6 +14,8 @@ type State struct {
 	// Active is the active pod. Pods lists all pods.
 	Active target.PodState
 	Pods   []target.PodState
+	// Selector selects those pods.
+	Selector labels.Selector
 }
 
 // Choose returns the fault to inject, which can be any fault from package fault:

@@ -95,7 +95,7 @@ func (l *Load) healthyState(ctx context.Context) (State, error) {
 		return State{}, fmt.Errorf("before the fault: %w", err)
 	}
 	active, err := target.OnlyActive(pods)
-	return State{Faults: l.faults, Active: active, Pods: pods}, err
+	return State{Faults: l.faults, Active: active, Pods: pods, Selector: l.selector}, err
 }
 
 func (l *Load) awaitHealthy(ctx context.Context) ([]target.PodState, error) {

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"k8s.io/apimachinery/pkg/labels"
+
 	"github.com/vaultproof/vaultproof/pkg/fault"
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/internal/datasafe"
@@ -45,12 +47,13 @@ type T interface {
 
 // Load is a set of clients that continuously write to Vault and read the data back.
 type Load struct {
-	vault   vault
-	service string // of the active pod
-	faults  *fault.Env
-	log     *timeline.Log
-	clients clients
-	started time.Time
+	vault    vault
+	service  string // of the active pod
+	selector labels.Selector
+	faults   *fault.Env
+	log      *timeline.Log
+	clients  clients
+	started  time.Time
 
 	injecting sync.Mutex // held while there is a fault
 	ended     bool       // guarded by injecting
@@ -85,7 +88,7 @@ type clients interface {
 // StartLoad starts clients in their own pod. They read and write through the active Service until Stop is
 // called or the test ends. ctx limits only the startup.
 func StartLoad(ctx context.Context, t T, v *Vault) (*Load, error) {
-	l := &Load{vault: v.Target, service: v.ActiveService, log: timeline.New(nil)}
+	l := &Load{vault: v.Target, service: v.ActiveService, selector: v.Selector, log: timeline.New(nil)}
 	t.Cleanup(func() {
 		if err := l.takeDown(ctx); err != nil {
 			t.Errorf("cleaning up the load on Vault: %v", err)
@@ -176,6 +179,12 @@ func (l *Load) takeDown(ctx context.Context) error {
 		cancel()
 	}
 	return errors.Join(errs...)
+}
+
+// Served reports whether the latest requests since a time have all succeeded. Use it to hold a fault until then.
+func (l *Load) Served(since time.Time) bool {
+	const arrival = 600 * time.Millisecond // until the timeline has a response
+	return probe.Served(l.log.Since(since), since, time.Now().Add(-arrival), l.clients.Rate())
 }
 
 // Settle waits until clients are served, for at most 30 seconds. Call it before Stop if Vault has only just

@@ -28,13 +28,17 @@ const (
 // EnsureNamespace creates a managed namespace with the restricted Pod Security level. It does not modify an existing
 // namespace. If the namespace is terminating, it waits for the deletion and recreates it.
 func EnsureNamespace(ctx context.Context, client kubernetes.Interface, name string) error {
+	return ensureNamespace(ctx, client, name, nil)
+}
+
+func ensureNamespace(ctx context.Context, client kubernetes.Interface, name string, annotations map[string]string) error {
 	limit, cancel := context.WithTimeout(ctx, goneTimeout)
 	defer cancel()
 	terminating := false
 	err := wait.PollUntilContextCancel(limit, goneEvery, true, func(ctx context.Context) (bool, error) {
 		there, err := client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			return makeNamespace(ctx, client, name)
+			return makeNamespace(ctx, client, name, annotations)
 		}
 		if err != nil {
 			return false, fmt.Errorf("reading namespace %s: %w", name, err)
@@ -62,9 +66,9 @@ func HasNamespace(ctx context.Context, client kubernetes.Interface, name string)
 }
 
 // makeNamespace reports whether it created the namespace. Another client may have created it first.
-func makeNamespace(ctx context.Context, client kubernetes.Interface, name string) (bool, error) {
+func makeNamespace(ctx context.Context, client kubernetes.Interface, name string, annotations map[string]string) (bool, error) {
 	_, err := client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-		Name:   name,
+		Name: name, Annotations: annotations,
 		Labels: map[string]string{ManagedByLabel: ManagedBy, "pod-security.kubernetes.io/enforce": "restricted"},
 	}}, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {

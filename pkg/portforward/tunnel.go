@@ -1,5 +1,6 @@
 // Package portforward opens connections to pods through the API server, for callers outside the
-// pod network. Unlike kubectl, it opens no local port, which other users of this machine could connect to.
+// pod network. Unlike kubectl, it opens a local port, which other users of this machine could connect to, only for
+// a [Relay].
 // Not intended for use outside vaultproof.
 package portforward
 

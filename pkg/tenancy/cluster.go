@@ -28,7 +28,7 @@ const ShortestToken = 10 * time.Minute
 // reachTimeout limits the initial requests to the API server.
 const reachTimeout = 10 * time.Second
 
-// Cluster is a cluster that runs tenant workloads, separate from Vault's cluster.
+// Cluster is a cluster that runs tenant workloads.
 type Cluster struct {
 	// Config and Client are for this process.
 	Config *rest.Config
@@ -50,9 +50,14 @@ func Open(ctx context.Context, kubeconfig string) (*Cluster, error) {
 	// The default of 5 requests a second would stretch every observation.
 	config.QPS, config.Burst = 50, 100
 	config.UserAgent = "vaultproof"
+	return Connect(ctx, config)
+}
+
+// Connect is like Open for a loaded kubeconfig.
+func Connect(ctx context.Context, config *rest.Config) (*Cluster, error) {
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return nil, fmt.Errorf("cannot use the tenant cluster's kubeconfig %s (%w): check its server, certificate and credentials", kubeconfig, err)
+		return nil, fmt.Errorf("cannot use the tenant cluster's kubeconfig (%w): check its server, certificate and credentials", err)
 	}
 	c := &Cluster{Config: config, Client: client}
 	if err := c.discover(ctx); err != nil {

@@ -16,6 +16,11 @@ func Login(ctx context.Context, door *Door, mount, role, jwt string) (*api.Secre
 	if err != nil {
 		return nil, err
 	}
+	return LoginWith(ctx, client, mount, role, jwt)
+}
+
+// LoginWith is like Login for any client.
+func LoginWith(ctx context.Context, client *api.Client, mount, role, jwt string) (*api.SecretAuth, error) {
 	secret, err := client.Logical().WriteWithContext(ctx, "auth/"+mount+"/login", map[string]any{"role": role, "jwt": jwt})
 	if err != nil {
 		return nil, fmt.Errorf("logging in at auth/%s with role %s: %w", mount, role, err)

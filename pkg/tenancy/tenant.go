@@ -46,3 +46,11 @@ func (c *Cluster) Tenant(name string) Tenant {
 	tenant.Audience = cmp.Or(c.Audience, tenant.Audience)
 	return tenant
 }
+
+// Variables returns the input variables of the tenant module for a tenant without a database.
+func (c *Cluster) Variables(t Tenant) map[string]any {
+	return map[string]any{
+		"name": t.Name, "kubernetes_host": c.APIServer, "kubernetes_ca": string(c.CA),
+		"audience": t.Audience, "namespace": t.Namespace, "service_account": t.ServiceAccount, "role": t.Role,
+	}
+}

@@ -22,7 +22,7 @@ const (
 
 // Vault specifies the Vault that modules are applied to.
 type Vault struct {
-	// Address is the base URL, https.
+	// Address is the base URL. With Dial, only its scheme is used, and the default is https.
 	Address string
 	// ServerName is the name to verify in Vault's certificate. The default is the host in Address.
 	ServerName string

@@ -2,6 +2,7 @@ package terraform
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/vaultproof/vaultproof/pkg/internal/wholefile"
+	"github.com/vaultproof/vaultproof/pkg/portforward"
 )
 
 // Files and directories in a workspace, in addition to those that the tool creates.
@@ -171,12 +173,13 @@ func (w *Workspace) run(ctx context.Context, what string, f func(command) error)
 	defer clear(token)
 	address := w.config.Vault.Address
 	if w.config.Vault.Dial != nil {
-		proxy, err := listen(ctx, w.config.Vault.Dial)
+		proxy, err := portforward.Listen(ctx, w.config.Vault.Dial)
 		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
-		defer proxy.stop()
-		address = proxy.url()
+		defer proxy.Stop()
+		scheme, _, _ := strings.Cut(cmp.Or(address, "https"), "://")
+		address = scheme + "://" + proxy.Address()
 	}
 	client, closeIdle, err := w.config.Vault.client(address, string(token))
 	if err != nil {

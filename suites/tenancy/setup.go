@@ -168,10 +168,7 @@ func (e *Env) workspace(ctx context.Context, r *conformance.Case, t tenancy.Tena
 // variables returns the tenant module's input variables. A tenant gets a database if the tenant cluster runs
 // PostgreSQL.
 func (e *Env) variables(ctx context.Context, t tenancy.Tenant) (map[string]any, error) {
-	all := map[string]any{
-		"name": t.Name, "kubernetes_host": e.Cluster.APIServer, "kubernetes_ca": string(e.Cluster.CA),
-		"audience": t.Audience, "namespace": t.Namespace, "service_account": t.ServiceAccount, "role": t.Role,
-	}
+	all := e.Cluster.Variables(t)
 	database, err := workload.OpenDatabase(ctx, e.Cluster)
 	if errors.Is(err, workload.ErrNoDatabase) {
 		return all, nil

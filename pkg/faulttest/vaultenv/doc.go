@@ -10,4 +10,6 @@
 //
 // The first argument is Vault's namespace. The functions also use it as the context key for what earlier
 // functions stored.
+//
+// To create the cluster and deploy the full stack, use Setup and Finish of package suites/vaulttest.
 package vaultenv

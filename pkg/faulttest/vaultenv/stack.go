@@ -19,8 +19,7 @@ type StackContextKey string
 
 // DeployStack returns an env.Func that deploys or updates the hardened stack and waits until it is ready.
 //
-// NOTE: the pods need a reachable key store. On a local machine, "vaultproof up" creates a kind cluster
-// with one.
+// NOTE: the pods need a reachable key store. Setup of package suites/vaulttest creates a kind cluster with one.
 func DeployStack(opts stack.Options) env.Func {
 	namespace := cmp.Or(opts.Namespace, stack.DefaultNamespace)
 	return func(ctx context.Context, cfg *envconf.Config) (context.Context, error) {

@@ -1,4 +1,4 @@
-package terraform
+package portforward
 
 import (
 	"context"
@@ -9,31 +9,31 @@ import (
 	"sync"
 )
 
-// relay is a TCP proxy on loopback that forwards each connection through dial. TLS remains end to end.
-type relay struct {
+// Relay is a TCP proxy on loopback that forwards each connection through dial. TLS remains end to end.
+type Relay struct {
 	listener net.Listener
 	dial     func(context.Context) (net.Conn, error)
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
 }
 
-// listen starts a relay, which serves until stop is called.
-func listen(ctx context.Context, dial func(context.Context) (net.Conn, error)) (*relay, error) {
+// Listen starts a relay, which serves until Stop is called.
+func Listen(ctx context.Context, dial func(context.Context) (net.Conn, error)) (*Relay, error) {
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, fmt.Errorf("opening a loopback port to forward to Vault: %w", err)
+		return nil, fmt.Errorf("opening a loopback port: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	r := &relay{listener: listener, dial: dial, cancel: cancel}
+	r := &Relay{listener: listener, dial: dial, cancel: cancel}
 	r.done.Go(func() { r.serve(ctx) })
 	return r, nil
 }
 
-// url returns the base URL at which the relay serves Vault.
-func (r *relay) url() string { return "https://" + r.listener.Addr().String() }
+// Address returns the HOST:PORT of the relay.
+func (r *Relay) Address() string { return r.listener.Addr().String() }
 
-func (r *relay) serve(ctx context.Context) {
+func (r *Relay) serve(ctx context.Context) {
 	for {
 		near, err := r.listener.Accept()
 		if err != nil {
@@ -43,8 +43,8 @@ func (r *relay) serve(ctx context.Context) {
 	}
 }
 
-// forward proxies a connection to Vault. If the dial fails, it closes the client's connection.
-func (r *relay) forward(ctx context.Context, near net.Conn) {
+// forward proxies a connection. If the dial fails, it closes the client's connection.
+func (r *Relay) forward(ctx context.Context, near net.Conn) {
 	defer near.Close()
 	far, err := r.dial(ctx)
 	if err != nil {
@@ -70,8 +70,8 @@ func copyAndClose(to, from net.Conn) {
 	_ = to.Close()
 }
 
-// stop closes the port and all connections.
-func (r *relay) stop() {
+// Stop closes the port and all connections.
+func (r *Relay) Stop() {
 	r.cancel()
 	_ = r.listener.Close()
 	r.done.Wait()

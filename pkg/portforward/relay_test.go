@@ -1,4 +1,4 @@
-package terraform
+package portforward
 
 import (
 	"context"
@@ -15,14 +15,14 @@ func TestTheRelayPassesTLSThrough(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "through") }))
 	defer server.Close()
 	var dialer net.Dialer
-	r, err := listen(t.Context(), func(ctx context.Context) (net.Conn, error) {
+	r, err := Listen(t.Context(), func(ctx context.Context) (net.Conn, error) {
 		return dialer.DialContext(ctx, "tcp", server.Listener.Addr().String())
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	client := server.Client()
-	response, err := client.Get(r.url())
+	response, err := client.Get("https://" + r.Address())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,20 +34,20 @@ func TestTheRelayPassesTLSThrough(t *testing.T) {
 		t.Error(err)
 	}
 	address := r.listener.Addr().String()
-	r.stop() // with the client's connection still open
+	r.Stop() // with the client's connection still open
 	if _, err := dialer.DialContext(t.Context(), "tcp", address); err == nil {
 		t.Error("the port is open after the relay was stopped")
 	}
 }
 
 func TestRelayClosesTheConnectionIfTheDialFails(t *testing.T) {
-	r, err := listen(t.Context(), func(context.Context) (net.Conn, error) { return nil, errors.New("no door") })
+	r, err := Listen(t.Context(), func(context.Context) (net.Conn, error) { return nil, errors.New("no door") })
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.stop()
-	if !strings.HasPrefix(r.url(), "https://127.0.0.1:") {
-		t.Errorf("it listens at %s, want only loopback", r.url())
+	defer r.Stop()
+	if !strings.HasPrefix("https://"+r.Address(), "https://127.0.0.1:") {
+		t.Errorf("it listens at %s, want only loopback", "https://"+r.Address())
 	}
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(t.Context(), "tcp", r.listener.Addr().String())

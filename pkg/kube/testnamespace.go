@@ -1,0 +1,36 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+)
+
+// testOwnerAnnotation names the user and the machine whose Go test created a namespace. The label of managed namespaces
+// is not enough to delete one, because `vaultproof deploy` sets it too.
+const testOwnerAnnotation = "vaultproof.dev/test-owner"
+
+// ClaimNamespace creates a namespace that a Go test will delete with all its contents, or returns the one that an earlier
+// test of this user left. For any other existing namespace, it returns ErrForeign.
+func ClaimNamespace(ctx context.Context, client kubernetes.Interface, name string) (*corev1.Namespace, error) {
+	machine, err := os.Hostname()
+	if err != nil {
+		return nil, fmt.Errorf("reading this machine's name: %w", err)
+	}
+	owner := fmt.Sprintf("%d@%s", os.Getuid(), machine)
+	if err := ensureNamespace(ctx, client, name, map[string]string{testOwnerAnnotation: owner}); err != nil {
+		return nil, err
+	}
+	found, err := client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("checking the owner of namespace %s: %w", name, err)
+	}
+	if found.Annotations[testOwnerAnnotation] != owner {
+		return nil, ErrForeign
+	}
+	return found, nil
+}
