@@ -8,16 +8,15 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/vaultproof/vaultproof/fixtures/images"
-	"github.com/vaultproof/vaultproof/fixtures/tenant"
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/terraform"
+	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
 	"github.com/vaultproof/vaultproof/suites/internal/switches"
 )
 
@@ -100,12 +99,11 @@ func (c *Call) certify(ctx context.Context) error {
 	case opts.DryRun:
 		opts.Kubeconfig, err = c.Env.Kubeconfig()
 	default:
-		opts.Yes = true // the kind cluster has no real clients
 		// The lock is held until the run ends, so that a waiting process sees the run's claim and reports it.
 		var unlock func()
 		if unlock, err = c.Env.Lock(ctx); err == nil {
 			defer unlock()
-			err = c.setUp(ctx, &opts, n)
+			err = c.localKind(nil).Prepare(ctx, &opts, n)
 		}
 	}
 	if err != nil {
@@ -132,15 +130,8 @@ func runSuites(ctx context.Context, opts conformance.Options) error {
 	return nil
 }
 
-// needs lists the requirements of the selected checks in addition to the kind cluster.
-type needs struct {
-	tenants bool // the tenant cluster
-	proofs  bool // crash test results for the sidecar's build
-	unused  images.Parts
-}
-
 // plan validates the options and their files, and returns what the run requires.
-func (c *Call) plan() (opts conformance.Options, n needs, err error) {
+func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
 	opts = c.options
 	opts.Out, opts.Artifacts = c.Out, c.Artifacts
 	if c.output == formatJSON && !opts.List {
@@ -169,73 +160,10 @@ func (c *Call) plan() (opts conformance.Options, n needs, err error) {
 	}
 	opts.ClusterName = cmp.Or(opts.ClusterName, c.Cluster)
 	opts.Registry = "" // the images are in the kind cluster's nodes, under their official names
-	n.tenants = opts.Namespace == stack.DefaultNamespace && opts.TargetFile == "" && opts.Tenants.Kubeconfig == "" &&
-		slices.ContainsFunc(selected, func(id string) bool { return strings.HasPrefix(id, "TEN-") })
-	var uses conformance.Capabilities
-	for _, check := range conformance.Checks() {
-		if slices.Contains(selected, check.ID) {
-			uses |= check.Uses
-		}
-	}
-	n.proofs = opts.Proofs == "" && uses&conformance.CrashProofs != 0
-	if uses&conformance.LabImage == 0 {
-		n.unused |= images.Lab
-	}
-	if len(conformance.Faults(selected)) == 0 {
-		n.unused |= images.ChaosMesh
-	}
-	return opts, n, nil
+	return opts, lifecycle.NeedsOf(opts, selected), nil
 }
 
-// unusedTenants is the tenant cluster during a run that does not need it. Whether it responds
-// afterward does not affect that run.
-type unusedTenants struct{ *tenant.Cluster }
-
-func (u unusedTenants) Wake(ctx context.Context) error { return u.Resume(ctx) }
-
-// pauseTenantsDuringFaults keeps a tenant cluster left by an earlier run from using CPU while faults are measured.
-func (c *Call) pauseTenantsDuringFaults(ctx context.Context, opts *conformance.Options) error {
-	awake, err := c.Env.Tenants().Awake(ctx)
-	if awake {
-		opts.Tenants.Sleeper = unusedTenants{c.Env.Tenants()}
-	}
-	return err
-}
-
-// setUp creates the kind cluster and what the suites need there. The crash tests of the sidecar
-// come first, while nothing is being measured.
-func (c *Call) setUp(ctx context.Context, opts *conformance.Options, n needs) (err error) {
-	c.Env.Omit(n.unused)
-	if n.proofs {
-		if opts.Proofs, err = c.Env.Proofs(ctx); err != nil {
-			return err
-		}
-	}
-	if err := c.Env.Up(ctx); err != nil {
-		return err
-	}
-	if opts.Kubeconfig, err = c.Env.Kubeconfig(); err != nil {
-		return err
-	}
-	if !n.tenants {
-		return c.pauseTenantsDuringFaults(ctx, opts)
-	}
-	kept, err := c.Env.ReopenEgress(ctx)
-	if err != nil {
-		return err
-	}
-	if len(kept) > 0 {
-		return fmt.Errorf("the tenancy checks need the cluster's egress, which is closed for the sandbox of an earlier --manifests run: run `kubectl --kubeconfig %s delete namespace %s`",
-			opts.Kubeconfig, strings.Join(kept, " "))
-	}
-	if err := c.Env.Tenants().Up(ctx); err != nil {
-		return err
-	}
-	opts.Tenants.Sleeper = c.Env.Tenants()
-	if opts.Tenants.Kubeconfig, err = c.Env.Tenants().Kubeconfig(); err != nil || opts.Tenants.Terraform != "" {
-		return err
-	}
-	found, err := c.Env.Terraform(ctx, c.Engine)
-	opts.Tenants.Terraform, opts.Tenants.Mirror = found.Path, cmp.Or(opts.Tenants.Mirror, found.Mirror)
-	return err
+// localKind returns the kind cluster with the hardened stack or, if it is set, with a sandbox.
+func (c *Call) localKind(s *sandbox.Sandbox) *lifecycle.Kind {
+	return &lifecycle.Kind{Env: c.Env, Cluster: c.Cluster, Engine: c.Engine, Sandbox: s}
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
 )
 
 // planOf returns the plan of certify for a command line, on a kind cluster named vp.
-func planOf(t *testing.T, args string) (opts conformance.Options, n needs, err error) {
+func planOf(t *testing.T, args string) (opts conformance.Options, n lifecycle.Needs, err error) {
 	t.Helper()
 	c := callFor(t, "certify "+args)
 	c.Cluster = "vp"
@@ -48,8 +49,8 @@ func TestPlan(t *testing.T) {
 		"-cluster-name production":                                 {"vault", "production", true},
 	} {
 		opts, n, err := planOf(t, args)
-		if err != nil || opts.Namespace != want.namespace || opts.ClusterName != want.cluster || n.tenants != want.tenants {
-			t.Errorf("%q: namespace %q, cluster %q, tenants %v (%v); want %+v", args, opts.Namespace, opts.ClusterName, n.tenants, err, want)
+		if err != nil || opts.Namespace != want.namespace || opts.ClusterName != want.cluster || n.Tenants != want.tenants {
+			t.Errorf("%q: namespace %q, cluster %q, tenants %v (%v); want %+v", args, opts.Namespace, opts.ClusterName, n.Tenants, err, want)
 		}
 	}
 }
@@ -135,8 +136,8 @@ func TestOnlyTheNeededImagesAreBuilt(t *testing.T) {
 		"-run-checks BOOT-03": images.ChaosMesh,
 		"-run-checks TEN-10":  images.ChaosMesh,
 	} {
-		if _, n, err := planOf(t, args); err != nil || n.unused != want {
-			t.Errorf("%q: unused parts %b (%v), want %b", args, n.unused, err, want)
+		if _, n, err := planOf(t, args); err != nil || n.Unused != want {
+			t.Errorf("%q: unused parts %b (%v), want %b", args, n.Unused, err, want)
 		}
 	}
 }

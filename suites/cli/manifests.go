@@ -68,17 +68,17 @@ func (c *Call) newSandbox(ctx context.Context, set *manifest.Set, m manifestFlag
 	return s, withSandboxCode(err)
 }
 
-// inSandbox creates the kind cluster, calls do, which deploys the sandbox, and removes the sandbox unless it is to be kept.
+// inSandbox locks the kind cluster, calls do, which deploys the sandbox, and removes the sandbox unless it is to be kept.
 func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlags, do func() error) error {
 	unlock, err := c.Env.Lock(ctx)
 	if err != nil {
 		return coded{err, exitInfrastructure}
 	}
 	defer unlock()
-	if err := c.Env.UpWithoutStack(ctx); err != nil {
-		return coded{err, exitInfrastructure}
-	}
 	err = do()
+	if _, missing := c.Env.Kubeconfig(); missing != nil {
+		return err // the cluster was not created
+	}
 	remove := fmt.Sprintf("kubectl --kubeconfig %s delete namespace -l %s=%s", s.Kubeconfig(), cluster.SandboxLabel, s.Namespace())
 	if m.keep {
 		slog.Info("the sandbox is kept, and the cluster's egress stays closed", "target", s.TargetFile(), "remove", remove)
@@ -128,17 +128,11 @@ func (c *Call) certifyManifests(ctx context.Context, m manifestFlags) error {
 	if opts.DryRun {
 		return s.PrintPlan(c.Out)
 	}
-	c.Env.Omit(n.unused)
 	return c.inSandbox(ctx, s, m, func() error {
-		if err := s.Deploy(ctx); err != nil {
+		if err := c.localKind(s).Prepare(ctx, &opts, n); err != nil {
 			return withSandboxCode(err)
 		}
-		opts.Kubeconfig, opts.Namespace, opts.TargetFile = s.Kubeconfig(), s.Namespace(), s.TargetFile()
-		opts.KindCluster = c.Cluster
-		opts.Yes, opts.Unseal, opts.Substitutions = true, unseal && s.NeedsUnsealing(), s.Substitutions()
-		if err := c.pauseTenantsDuringFaults(ctx, &opts); err != nil {
-			return coded{err, exitInfrastructure}
-		}
+		opts.Unseal = unseal && s.NeedsUnsealing()
 		return runSuites(ctx, opts)
 	})
 }

@@ -46,6 +46,9 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 	}
 	u.Env.Omit(images.ChaosMesh | images.Lab)
 	return u.inSandbox(ctx, rehearsal.Sandbox, m, func() error {
+		if err := u.Env.UpWithoutStack(ctx); err != nil {
+			return coded{err, exitInfrastructure}
+		}
 		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("--timeout %s has passed", timeout))
 		defer cancel()
 		return u.concludeRehearsal(ctx, result, rehearsal.Run(ctx, result))
