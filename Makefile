@@ -27,6 +27,7 @@ STEP      ?= cluster
 KEEP      ?= no
 FLAVOR    ?= standard
 NAME      ?=
+EXAMPLE   ?= ...
 PREFIX    ?= $(HOME)/.local
 
 # The default location of the official Go archive. It is often missing from PATH, for example under sudo.
@@ -241,6 +242,7 @@ lint: go ## Run gofmt, vet and staticcheck
 	@mkdir -p $(BIN)
 	$(COMPILE) build -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
 	$(COMPILE) vet -vettool=$(BIN)/lint -tags e2e ./...
+	$(COMPILE) vet -C suites/examples -vettool=$(abspath $(BIN))/lint ./...
 	@# The files that other build tags select.
 	$(COMPILE) vet -vettool=$(BIN)/lint -tags failpoints ./bootstrap/failpoint
 	$(COMPILE) vet -vettool=$(BIN)/lint -tags race ./pkg/probe/internal/raced
@@ -348,7 +350,7 @@ machine:
 ##@ End-to-end tests
 
 # Every end-to-end test that `make smoke` does not run. The matrix in .github/workflows/e2e.yml has the same names.
-E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests
+E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests examples
 # The target of a name is NAME-test, with these exceptions.
 E2E_TARGET_sabotage := sabotage
 E2E_TARGET_reports  := foreign-test
@@ -431,10 +433,14 @@ deploy-test: up ## Deploy and remove a second Vault, and test that a redeploymen
 	go test -count=1 -timeout 20m -tags e2e -run '$(DEPLOYMENTS)' ./fixtures/environment/e2e -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER) $(ARGS)
 
 .PHONY: own-cluster-test
-own-cluster-test: images ## Run the documented commands on a new kind cluster with its own registry (FLAVOR=standard|managed|autopilot, STEP=cluster|push|deploy|certify|nightly|remove, KEEP=yes)
+own-cluster-test: images ## Run the documented commands on a new kind cluster with its own registry (FLAVOR=standard|managed|autopilot, STEP=cluster|push|library|deploy|certify|nightly|remove, KEEP=yes)
 	$(VP) pause-during go test -count=1 -timeout 0 -tags e2e ./suites/internal/e2e/owncluster -v -args --vaultproof "$(abspath $(TOOL))" \
 	  --dir "$(abspath $(BIN))/own-cluster" --images $(IMAGES) --flavor $(FLAVOR) --step $(STEP) $(if $(filter yes,$(KEEP)),--keep) --more "$(ARGS)"
 
 .PHONY: install-test
 install-test: go ## Follow the README from a Git URL: install, run certify --manifests, and test a module that imports the library
 	go test -count=1 -timeout 0 -tags e2e ./suites/internal/e2e/install -v -args $(ARGS)
+
+.PHONY: examples-test
+examples-test: go ## Run the Go examples; they create and delete the kind cluster unless it exists (EXAMPLE=certify)
+	$(COMPILE) test -C suites/examples -ldflags='-s -w' -timeout 60m -v ./$(EXAMPLE) $(ARGS)

@@ -10,6 +10,8 @@
 //
 //	go test . -v -timeout 0 -args --kubeconfig FILE --profile smoke
 //
+// It never deploys a Vault. For that, start with package vaulttest.
+//
 // [Specs] adds the checks to your own Ginkgo suite instead.
 //
 // To add your own checks, see package conformance. To include fewer checks, import only the subpackages that

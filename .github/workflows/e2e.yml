@@ -32,6 +32,7 @@ jobs:
           - oracle
           - audit
           - manifests
+          - examples
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:

@@ -54,8 +54,8 @@ func TestREADME(t *testing.T) {
 		must(t, os.Mkdir(module, 0o755))
 		must(t, os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(readmeBlock(t, "go", install.Module)), 0o644))
 		output := run(t, module, settings, "bash", "-euxc", readmeBlock(t, "sh", "go mod edit"))
-		if !strings.Contains(output, "ACT-01") {
-			t.Error("the test that imports the library did not list the checks")
+		if !strings.Contains(output, "CERTIFIED") {
+			t.Error("the test that imports the library did not certify the stack")
 		}
 	})
 

@@ -19,7 +19,7 @@ import (
 // smoke is the command that `make gke` prints.
 const smoke = "vaultproof certify --kubeconfig ~/.kube/config --registry REGISTRY --profile smoke"
 
-// libraryTest is the README's test.
+// libraryTest runs the suites against an existing Vault.
 const libraryTest = `package vault_test
 
 import (
@@ -43,7 +43,7 @@ func (p *place) certify(t *testing.T) {
 	}
 	p.certifies(t, "smoke", smoke)
 	p.interrupt(t)
-	p.certifies(t, p.flavor.profile(), "go test -C "+p.externalModule(t)+" . -v -timeout 0 -ldflags=-s -args --kubeconfig ~/.kube/config --artifacts ~/artifacts --profile "+p.flavor.profile()+" "+*more)
+	p.certifies(t, p.flavor.profile(), "go test -C "+p.externalModule(t, libraryTest)+" . -v -timeout 0 -ldflags=-s -args --kubeconfig ~/.kube/config --artifacts ~/artifacts --profile "+p.flavor.profile()+" "+*more)
 }
 
 // certifies runs a command, which must certify the profile and leave nothing behind.
@@ -67,14 +67,14 @@ func (p *place) certifies(t *testing.T, profile, command string) {
 }
 
 // externalModule creates a module outside the checkout. It has the checkout's dependencies, so nothing is downloaded.
-func (p *place) externalModule(t *testing.T) string {
+func (p *place) externalModule(t *testing.T, test string) string {
 	t.Helper()
 	root, err := filepath.Abs("../../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	module := t.TempDir()
-	if err := os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(libraryTest), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(module, "vault_test.go"), []byte(test), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	create := exec.CommandContext(p.ctx, "sh", "-ec", `cp "$0/go.mod" "$0/go.sum" .; go mod edit -module=example.org/vault-tests -require="$1@v0.0.0" -replace="$1=$0"`, root, install.Module)

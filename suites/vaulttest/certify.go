@@ -1,0 +1,54 @@
+package vaulttest
+
+import (
+	"context"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
+)
+
+// Certify runs the checks of a profile, such as "smoke", "quick" or "failover", and fails the test unless the verdict
+// passes. Most profiles inject faults, which affect every client of the Vault. adjust can change other settings of the
+// run, such as Trials or Accepted.
+func (v *Vault) Certify(t T, profile string, adjust ...func(*conformance.Options)) *report.Report {
+	t.Helper()
+	r := v.Report(t, profile, adjust...)
+	if report.ExitCode(r.Verdict) != 0 {
+		t.Errorf("the verdict of run %s is %s:\n%s", r.RunID, r.Verdict, strings.Join(r.Reasons, "\n"))
+	}
+	return r
+}
+
+// Report is like Certify, but leaves the verdict to the caller.
+func (v *Vault) Report(t T, profile string, adjust ...func(*conformance.Options)) (r *report.Report) {
+	t.Helper()
+	opts := v.run
+	opts.Profile = profile
+	for _, change := range adjust {
+		change(&opts)
+	}
+	v.must(t, "running profile "+profile, func(ctx context.Context) error {
+		selected, err := opts.Selected()
+		if err != nil {
+			return err
+		}
+		traits, _ := v.Target.Traits(ctx) // only for the estimate; the run reports the error
+		plan, err := opts.Plan(traits)
+		if err != nil {
+			return err
+		}
+		if err := requireTime(ctx, conformance.TimeoutFor(plan.Duration), "the profile"); err != nil {
+			return err
+		}
+		if v.kind != nil {
+			if err := v.kind.Prepare(ctx, &opts, lifecycle.NeedsOf(opts, selected)); err != nil {
+				return err
+			}
+		}
+		r, err = conformance.Evaluate(ctx, opts)
+		return err
+	})
+	return r
+}

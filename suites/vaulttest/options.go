@@ -1,0 +1,63 @@
+package vaulttest
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/stack"
+	"github.com/vaultproof/vaultproof/pkg/target"
+)
+
+// Options selects a cluster and a Vault. The zero value deploys the hardened stack on a local kind cluster.
+type Options struct {
+	// Kubeconfig and Context select your cluster instead of kind. $KUBECONFIG and ~/.kube/config are read only if Context
+	// is set. Without Stack, the test uses the Vault that already runs there.
+	Kubeconfig, Context string
+	// Stack is a settings file, as `vaultproof deploy --example` prints it. The test deploys that stack to a new
+	// namespace of your cluster, and removes it with its data and keys.
+	Stack string
+	// Manifests is a file or directory of rendered manifests, which the test runs on kind instead of the hardened stack.
+	Manifests string
+	// Namespace is Vault's namespace. The default is that of Stack or Manifests, or of the only Vault in your cluster.
+	Namespace string
+	// TargetFile has the settings of an existing Vault that cannot be discovered, such as its token; see target.File.
+	TargetFile string
+	// VaultVersion is the version to deploy, such as 1.21.4.
+	VaultVersion string
+	// Registry mirrors the official images.
+	Registry string
+
+	// Keep leaves the kind cluster, or the Stack, for the next test. The first test without Keep deletes it.
+	Keep bool
+	// SetUpMachine lets a test that runs as root install missing packages and start Docker.
+	SetUpMachine bool
+	// Artifacts is the directory for reports. The default is "artifacts" in the test's directory.
+	Artifacts string
+	// RecoveryTimeout is how long [Vault.Inject] holds a fault while Vault or your application is down. The default is
+	// one minute.
+	RecoveryTimeout time.Duration
+}
+
+func (o Options) selection() target.ClusterSelection {
+	return target.ClusterSelection{Kubeconfig: o.Kubeconfig, Context: o.Context}
+}
+
+func (o Options) validate() error {
+	onKind := !o.selection().IsUserCluster()
+	switch existing := !onKind && o.Stack == ""; {
+	case onKind && o.Stack != "":
+		return errors.New("Options.Stack is for your own cluster: set Context or Kubeconfig, or omit it to use kind")
+	case !onKind && o.Manifests != "":
+		return errors.New("Options.Manifests run only on kind: omit Context and Kubeconfig")
+	case !existing && o.TargetFile != "":
+		return errors.New("Options.TargetFile describes an existing Vault: set Context or Kubeconfig, and omit Stack")
+	case existing && o.VaultVersion != "":
+		return errors.New("Options.VaultVersion does not change an existing Vault: omit it, or set Stack")
+	case onKind && o.Manifests == "" && o.Namespace != "" && o.Namespace != stack.DefaultNamespace:
+		return errors.New("the stack on kind is always in namespace " + stack.DefaultNamespace + ": omit Options.Namespace")
+	case o.RecoveryTimeout < 0 || o.RecoveryTimeout > maxRecoveryTimeout:
+		return fmt.Errorf("Options.RecoveryTimeout is %s: set a positive value of at most %s", o.RecoveryTimeout, maxRecoveryTimeout)
+	}
+	return nil
+}

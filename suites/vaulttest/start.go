@@ -1,0 +1,234 @@
+package vaulttest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/go-logr/logr"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
+	"github.com/vaultproof/vaultproof/fixtures/environment"
+	"github.com/vaultproof/vaultproof/fixtures/images"
+	"github.com/vaultproof/vaultproof/fixtures/sandbox"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/faulttest"
+	"github.com/vaultproof/vaultproof/pkg/kube"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/stack"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites"
+	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
+)
+
+// The time that `go test -timeout` must leave. Creating the kind cluster can include building its images.
+const timeToCreate, timeToDeploy, timeToReuse = 15 * time.Minute, 5 * time.Minute, 45 * time.Second
+
+// T is the part of testing.TB that this package uses. The result of GinkgoT implements it too.
+type T interface {
+	Helper()
+	Cleanup(func())
+	Logf(format string, args ...any)
+	Errorf(format string, args ...any)
+	Fatalf(format string, args ...any)
+}
+
+// Vault is a running Vault. Its methods stop the test if they fail, and must not be called in parallel.
+type Vault struct {
+	// ServiceAddress is the URL for pods in Vault's cluster. Its Service follows the active pod.
+	ServiceAddress string
+	// PodLabels are the labels that the hardened stack's NetworkPolicy requires of those pods.
+	PodLabels map[string]string
+	// CA is the PEM bundle that verifies Vault's certificate, and ServerName a name in that certificate.
+	CA         []byte
+	ServerName string
+	// Image is the image of the Vault server, which also runs Vault Agent.
+	Image string
+	// Target has the cluster's client and configuration, and the pod states for package vaultmatch.
+	Target *target.Target
+
+	opts   Options
+	scope  *scope
+	env    *environment.Environment
+	kind   *lifecycle.Kind     // nil on the user's cluster
+	run    conformance.Options // selects this Vault
+	faults *faulttest.Vault
+}
+
+// Start deploys or finds the Vault that opts selects, and deletes what it created when t ends or is interrupted. It
+// waits while another test uses the cluster, so call it once for each test or suite.
+func Start(t T, opts Options) *Vault {
+	t.Helper()
+	v, err := start(context.Background(), opts)
+	if err != nil {
+		t.Fatalf("starting Vault: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := v.scope.close(); err != nil {
+			t.Errorf("cleaning up after Vault: %v", err)
+		}
+	})
+	return v
+}
+
+func start(ctx context.Context, opts Options) (*Vault, error) {
+	if err := opts.validate(); err != nil {
+		return nil, err
+	}
+	conformance.DisableTestCache()
+	// Without a logger, controller-runtime prints a stack trace. It ignores this call if the test has set one.
+	ctrllog.SetLogger(logr.FromSlogHandler(slog.Default().Handler()))
+	v := &Vault{opts: opts, scope: newScope(ctx), run: conformance.DefaultOptions()}
+	if err := v.scope.do(v.setUp); err != nil {
+		return nil, errors.Join(err, v.scope.close())
+	}
+	return v, nil
+}
+
+func (v *Vault) setUp(ctx context.Context) (err error) {
+	o := v.opts
+	if v.run.Artifacts, err = filepath.Abs(cmp.Or(o.Artifacts, v.run.Artifacts)); err != nil {
+		return err
+	}
+	v.env, err = environment.New(environment.Options{
+		Images: images.Auto, VaultVersion: o.VaultVersion, Registry: o.Registry, Artifacts: v.run.Artifacts,
+		Kubeconfig: o.Kubeconfig, Context: o.Context, Progress: os.Stderr, LeaveMachine: !o.SetUpMachine,
+	})
+	if err != nil {
+		return err
+	}
+	if o.selection().IsUserCluster() {
+		err = v.onUserCluster(ctx)
+	} else {
+		err = v.onKind(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return v.discover(ctx)
+}
+
+func (v *Vault) onKind(ctx context.Context) (err error) {
+	v.kind = &lifecycle.Kind{Env: v.env, Cluster: cluster.DefaultName, Engine: images.HashiCorp}
+	if v.kind.Sandbox, err = v.opts.newSandbox(ctx); err != nil {
+		return err
+	}
+	if err := cluster.CheckDocker(ctx); err != nil && !v.opts.SetUpMachine {
+		return err
+	}
+	needed, unused := timeToReuse, images.Lab
+	if _, err := v.env.Kubeconfig(); err != nil {
+		needed, unused = timeToCreate, unused|images.ChaosMesh // until the first fault
+	}
+	disposable, err := v.reserve(ctx, needed)
+	if err != nil {
+		return err
+	}
+	if disposable && !v.opts.Keep {
+		v.scope.later(v.env.Down)
+	}
+	if s := v.kind.Sandbox; s != nil {
+		v.scope.later(s.Remove)
+	}
+	v.run.Namespace, v.run.ClusterName = stack.DefaultNamespace, v.kind.Cluster
+	return v.kind.Prepare(ctx, &v.run, lifecycle.Needs{Unused: unused})
+}
+
+// newSandbox returns nil without manifests.
+func (o Options) newSandbox(ctx context.Context) (*sandbox.Sandbox, error) {
+	if o.Manifests == "" {
+		return nil, nil
+	}
+	set, err := manifest.Read(nil, o.Manifests)
+	if err != nil {
+		return nil, fmt.Errorf("reading Options.Manifests: %w", err)
+	}
+	return sandbox.New(ctx, set, sandbox.Options{
+		Namespace: o.Namespace, VaultVersion: o.VaultVersion, Images: images.Auto, Registry: o.Registry,
+	})
+}
+
+func (v *Vault) onUserCluster(ctx context.Context) error {
+	o := v.opts
+	v.run.Kubeconfig, v.run.Context, v.run.Yes = o.Kubeconfig, o.Context, true // Certify always names its profile
+	if o.Stack == "" {
+		v.run.Namespace, v.run.TargetFile, v.run.Registry = o.Namespace, o.TargetFile, o.Registry
+		_, err := v.reserve(ctx, timeToReuse)
+		return err
+	}
+	if _, err := v.reserve(ctx, timeToDeploy); err != nil {
+		return err
+	}
+	s, err := v.env.ClaimStack(ctx, o.Stack, o.Namespace)
+	if err != nil {
+		return err
+	}
+	if !o.Keep {
+		v.scope.later(func(ctx context.Context) error { return v.env.Remove(ctx, s.Remove) })
+	}
+	v.run.Namespace, v.run.Registry = s.Remove.Namespace, s.Registry
+	if err := v.env.Recover(ctx); err != nil { // a node that a killed test cordoned would block the deployment
+		return err
+	}
+	return v.env.Deploy(ctx, s.Deploy)
+}
+
+// reserve locks the cluster until the cleanup has ended.
+func (v *Vault) reserve(ctx context.Context, needed time.Duration) (disposable bool, err error) {
+	if err := requireTime(ctx, needed, "the setup"); err != nil {
+		return false, err
+	}
+	unlock, disposable, err := v.env.Reserve(ctx)
+	if err == nil {
+		v.scope.later(func(context.Context) error { unlock(); return nil })
+	}
+	return disposable, err
+}
+
+func (v *Vault) discover(ctx context.Context) error {
+	config, err := target.ClusterSelection{Kubeconfig: v.run.Kubeconfig, Context: v.run.Context}.Config()
+	if err != nil {
+		return err
+	}
+	if err := suites.Connect(ctx, &v.run); err != nil {
+		return err
+	}
+	if v.opts.Manifests != "" {
+		v.run.Unseal = v.kind.Sandbox.NeedsUnsealing()
+		v.faults, err = v.kind.Sandbox.Vault(ctx, v.run.Artifacts)
+	} else {
+		v.faults, err = faulttest.Find(ctx, config, faulttest.Options{
+			Namespace: v.run.Namespace, File: v.run.TargetFile, Artifacts: v.run.Artifacts, Power: v.run.Power, Image: v.proberImage(),
+		})
+	}
+	if err != nil {
+		return err
+	}
+	v.Target = v.faults.Target
+	pod, err := v.Target.Template(ctx)
+	v.ServiceAddress, v.PodLabels = v.Target.ServiceAddress(), map[string]string{"vaultproof.dev/client": "vault"}
+	v.CA, v.ServerName, v.Image = v.Target.CA, v.Target.ServerName, v.Target.ImageIn(pod.Spec)
+	return err
+}
+
+// proberImage is empty if the cluster has no such image, so that the prober is streamed into Vault's.
+func (v *Vault) proberImage() string {
+	if v.kind == nil && v.run.Registry == "" {
+		return ""
+	}
+	return kube.InRegistry(v.run.Registry, images.ProberRef)
+}
+
+// must runs one operation of the handle, and stops the test if it fails.
+func (v *Vault) must(t T, what string, operation func(context.Context) error) {
+	t.Helper()
+	if err := v.scope.do(operation); err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+}

@@ -1,0 +1,45 @@
+package vaulttest
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/vaultproof/vaultproof/fixtures/cluster"
+)
+
+var _, _ T = testing.TB(nil), ginkgo.FullGinkgoTInterface(nil)
+
+func TestStartRefusesBeforeItCreatesAnything(t *testing.T) {
+	empty := t.TempDir()
+	t.Setenv("PATH", empty)
+	t.Setenv("XDG_CACHE_HOME", empty)
+	t.Setenv("KUBECONFIG", filepath.Join(empty, "production"))
+	g := NewWithT(t)
+	for want, opts := range map[string]Options{
+		cluster.ErrNoDocker.Error(): {},
+		"set Context or Kubeconfig": {Stack: "stack.yaml"},
+		"run only on kind":          {Manifests: "vault.yaml", Context: "staging"},
+		"reading Options.Manifests": {Manifests: "absent.yaml"},
+		"describes an existing":     {TargetFile: "target.yaml"},
+		"does not change":           {Context: "staging", VaultVersion: "1.21.4"},
+		"omit Options.Namespace":    {Namespace: "secrets"},
+		"at most 4m0s":              {RecoveryTimeout: time.Hour},
+		"production":                {Context: "staging"},
+	} {
+		_, err := start(t.Context(), opts)
+		g.Expect(err).To(MatchError(And(ContainSubstring(want), Not(ContainSubstring("\n")))))
+	}
+	g.Expect(os.ReadDir(empty)).To(BeEmpty())
+}
+
+func TestREADMEShowsTheFirstExample(t *testing.T) {
+	g := NewWithT(t)
+	example, err := os.ReadFile("../examples/certify/vault_test.go")
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(os.ReadFile("../../README.md")).To(ContainSubstring(string(example)))
+}
