@@ -20,6 +20,7 @@ type Injection struct {
 	r      *conformance.Case
 	steps  inject.Sequence
 	undone atomic.Bool // by the check, as opposed to its cleanup
+	ending time.Time   // when the check requested the undo
 	record report.Fault
 }
 
@@ -94,6 +95,9 @@ func (in *Injection) recordWitness(ctx context.Context, err error) error {
 
 // Undo undoes the fault. The check should return the error as its result.
 func (in *Injection) Undo(ctx context.Context) error {
+	if !in.undone.Load() {
+		in.ending = time.Now()
+	}
 	if err := in.steps.Undo(ctx); err != nil {
 		return in.r.Inconclusive("cannot undo %s: %w", in.record.ID, err)
 	}
@@ -116,11 +120,11 @@ func (in *Injection) Report(ctx context.Context) {
 	}
 	// The verdict on the run needs some load after every fault, also after the last one.
 	if in.r.Traffic != nil && FlowUntil(ctx, in.r, in.record.RecoveredAt.Add(probe.Calm)) == nil && CaughtUp(ctx, in.r) == nil {
-		outage := probe.Total(probe.Outages(in.r.Log.Events(), in.At(), time.Now()))
+		outage := totalUntilUndo(probe.Outages(in.r.Log.Events(), in.At(), time.Now()), in.ending)
 		if outage.Failed > 0 && in.r.Traffic.Sync(ctx) == nil { // the outage may continue
-			outage = probe.Total(probe.Outages(in.r.Log.Events(), in.At(), time.Now()))
+			outage = totalUntilUndo(probe.Outages(in.r.Log.Events(), in.At(), time.Now()), in.ending)
 		}
-		in.record.OutageMS = outage.MS()
+		in.record.OutageMS, in.record.LowerBound = outage.MS(), outage.LowerBound()
 	}
 	in.r.Fault(in.record)
 }

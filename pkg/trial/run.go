@@ -59,7 +59,9 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	}
 	var undo time.Time // zero for a fault that ends by itself
 	if p.Hold != nil {
-		undo = record.EndingAt
+		if undo = record.EndingAt; p.UndoBegan != nil {
+			undo = p.UndoBegan()
+		}
 		in.Over()
 	}
 	r.By("%s: waiting for Vault to recover", res.ID)

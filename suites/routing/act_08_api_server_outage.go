@@ -61,7 +61,7 @@ var _ = conformance.Assert(act08, conformance.Chaos, func(ctx ginkgo.SpecContext
 
 	r.By("killing the active Vault while the pods cannot reach the API server")
 	o := &apiOut{r: r}
-	res, err := trial.Run(ctx, r, 1, trial.Plan{Make: o.start, Hold: o.hold})
+	res, err := trial.Run(ctx, r, 1, trial.Plan{Make: o.start, Hold: o.hold, UndoBegan: func() time.Time { return o.ending }})
 	if ctx.Err() != nil && o.witnessed && !r.MeasuresOnly() { // a later cancellation does not explain a rejected write
 		_ = r.Proven(expectAll(ctx, r, res, acceptDirectWrite(o)))
 	}
@@ -107,6 +107,7 @@ type apiOut struct {
 		Report(ctx context.Context)
 	}
 	began     time.Time
+	ending    time.Time // when the undo began
 	back      time.Time // when it was undone
 	successor string    // the new active pod; an interrupted trial has no events that name it
 	refused   error     // result of the write to the new active pod
@@ -152,6 +153,7 @@ func (o *apiOut) hold(ctx context.Context, hit trial.ActiveFault) error {
 		o.witnessed = ctx.Err() == nil
 		err = trial.FlowUntil(ctx, o.r, end)
 	}
+	o.ending = time.Now()
 	err = errors.Join(err, o.cut.Undo(ctx))
 	o.back = time.Now()
 	return err
