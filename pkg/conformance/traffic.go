@@ -149,6 +149,11 @@ func (t *Traffic) ResetDefaultClient(ctx context.Context) error {
 	return t.prober.ResetDefaultClient(ctx)
 }
 
+// StopDefaultClient stops that client, whose requests would only add load between trials.
+func (t *Traffic) StopDefaultClient(ctx context.Context) error {
+	return t.prober.StopDefaultClient(ctx)
+}
+
 // DefaultClient returns the outages of that client between from and to.
 func (t *Traffic) DefaultClient(from, to time.Time) probe.ClientOutages {
 	return t.prober.DefaultClient(from, to)

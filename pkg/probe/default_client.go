@@ -59,6 +59,11 @@ func (p *Prober) ResetDefaultClient(ctx context.Context) error {
 	return fmt.Errorf("the default client was not served within %s", firstResponseTimeout)
 }
 
+// StopDefaultClient stops that client until the next [Prober.ResetDefaultClient].
+func (p *Prober) StopDefaultClient(ctx context.Context) error {
+	return p.link.send(ctx, http.MethodDelete, wire.PathDefaultClient, struct{}{}, nil)
+}
+
 // DefaultClient returns the outages of the default client in [from, to), according to the records fetched so far.
 func (p *Prober) DefaultClient(from, to time.Time) ClientOutages {
 	events, known := p.collector.defaultClientSince(from.Add(-before))

@@ -18,6 +18,7 @@ const clientMargin = 2 * time.Second
 // budget applies to it. undo is when the undo began, or zero if the fault was not held.
 func measureDefaultClient(ctx context.Context, r *conformance.Case, n int, res Result, undo time.Time) *report.ClientOutage {
 	seen := r.Traffic.DefaultClient(res.At, res.End)
+	_ = r.Traffic.StopDefaultClient(ctx) // a client that keeps running affects no result
 	if !seen.Measured {
 		r.Warn("the outage of a default vault/api client was not measured in every trial: " +
 			"the client was not served before the fault, or the prober's image is from an earlier release")

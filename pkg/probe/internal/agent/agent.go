@@ -60,6 +60,7 @@ func (a *Agent) Handler() http.Handler {
 	mux.HandleFunc("PUT "+wire.PathPods, updateHandler(a, setPods))
 	mux.HandleFunc("PUT "+wire.PathThin, updateHandler(a, thin))
 	mux.HandleFunc("PUT "+wire.PathDefaultClient, updateHandler(a, resetDefaultClient))
+	mux.HandleFunc("DELETE "+wire.PathDefaultClient, updateHandler(a, stopDefaultClient))
 	mux.HandleFunc("GET "+wire.PathRecords, func(w http.ResponseWriter, r *http.Request) { serve(w, r, a.records) })
 	mux.HandleFunc("GET "+wire.PathSamples, func(w http.ResponseWriter, r *http.Request) { serve(w, r, a.samples) })
 	mux.HandleFunc("POST "+wire.PathStop, a.handleStop)
@@ -147,6 +148,10 @@ func thin(ld *load.Load, _ *sample.Sampler, t wire.Thin) error { return ld.Thin(
 
 func resetDefaultClient(ld *load.Load, _ *sample.Sampler, _ struct{}) error {
 	return ld.ResetDefaultClient()
+}
+
+func stopDefaultClient(ld *load.Load, _ *sample.Sampler, _ struct{}) error {
+	return ld.StopDefaultClient()
 }
 
 func (a *Agent) handleStop(w http.ResponseWriter, r *http.Request) {

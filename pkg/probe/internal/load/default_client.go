@@ -26,11 +26,18 @@ func (l *Load) ResetDefaultClient() error {
 	if err != nil {
 		return fmt.Errorf("creating the default client: %w", err)
 	}
+	return l.setDefaultClient(s)
+}
+
+// StopDefaultClient stops that client, if it is running.
+func (l *Load) StopDefaultClient() error { return l.setDefaultClient(nil) }
+
+func (l *Load) setDefaultClient(s *stream) error {
 	select {
 	case l.defaultClients <- s:
 		return nil
 	case <-time.After(l.cfg.Timeout):
-		return errors.New("cannot start the default client: the load is not running")
+		return errors.New("the load is not running")
 	}
 }
 
@@ -42,7 +49,9 @@ func (l *Load) runDefaultClients(ctx context.Context) {
 	for {
 		select {
 		case s := <-l.defaultClients:
-			stopPrevious()
+			if stopPrevious(); s == nil {
+				continue
+			}
 			ctx, stop := context.WithCancel(ctx)
 			stopPrevious = stop
 			running.Go(func() { s.run(ctx) })

@@ -96,12 +96,16 @@ func TestDefaultClientKeepsItsConnectionUntilItIsReplaced(t *testing.T) {
 			}
 			return powerOff
 		}
-		records := b.run(11900*time.Millisecond, func(ctx context.Context) {
+		records := b.run(15*time.Second, func(ctx context.Context) {
 			powerOff := start()
 			pause(ctx, 950*time.Millisecond)
 			powerOff()
 			pause(ctx, 10*time.Second)
 			start()
+			pause(ctx, 950*time.Millisecond)
+			if err := b.load.StopDefaultClient(); err != nil {
+				t.Error(err)
+			}
 		})
 		for outcome, want := range map[history.Outcome]int{history.OK: 20, history.Fail: 100} {
 			if n := count(records, func(r wire.Record) bool { return r.Route == wire.RouteDefaultClient && r.Outcome == outcome }); n != want {

@@ -28,7 +28,7 @@ const (
 	PathFinal   = "/final"   // POST: stops the load and reads the final state: history.Final
 	PathHealth  = "/healthz" // GET
 
-	PathDefaultClient = "/default-client" // PUT {}: starts or replaces the default client; 404 from older probers
+	PathDefaultClient = "/default-client" // PUT {} starts or replaces the default client, DELETE {} stops it; 404 from older probers
 )
 
 // The default client reads a key with the default transport of vault/api.
