@@ -23,12 +23,16 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites"
 	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
 )
 
 // The time that `go test -timeout` must leave. Creating the kind cluster can include building its images.
 const timeToCreate, timeToDeploy, timeToReuse = 15 * time.Minute, 5 * time.Minute, 45 * time.Second
+
+// promotionTimeout is three times the stabilization time of autopilot.
+const promotionTimeout = 30 * time.Second
 
 // T is the part of testing.TB that this package uses. The result of GinkgoT implements it too.
 type T interface {
@@ -111,7 +115,23 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return v.discover(ctx)
+	if err := v.discover(ctx); err != nil || o.Stack == "" {
+		return err
+	}
+	return v.awaitVoters(ctx)
+}
+
+// awaitVoters waits until autopilot has promoted the pods of a new stack. A fault before then would lose the quorum.
+func (v *Vault) awaitVoters(ctx context.Context) error {
+	for limit := time.Now().Add(promotionTimeout); time.Now().Before(limit); {
+		if servers, _ := v.Target.RaftServers(ctx); len(target.Voters(servers)) == stack.Pods {
+			break
+		}
+		if err := timeline.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+	return nil // the token may lack the permission, and the checks report a pod that is never promoted
 }
 
 func (v *Vault) onKind(ctx context.Context) (err error) {
