@@ -122,19 +122,20 @@ func detected(events []timeline.Event, hit Hit) time.Time {
 	return firstFailure
 }
 
-// unsealed finds when the pod that was hit is unsealed again.
-func unsealed(events []timeline.Event, hit Hit) time.Time {
-	was := false // it has been in another state since the fault
+// unsealed finds when the pod that was hit was last unsealed. A terminating pod may stall and respond again before it
+// is replaced.
+func unsealed(events []timeline.Event, hit Hit) (at time.Time) {
+	was := false // its previous state was another one
 	for _, e := range events {
 		if e.Kind != timeline.Seal || e.Subject != hit.Pod || e.At.Before(hit.At) {
 			continue
 		}
 		if e.Value == "unsealed" && was {
-			return e.At
+			at = e.At
 		}
-		was = was || e.Value != "unsealed"
+		was = e.Value != "unsealed"
 	}
-	return time.Time{}
+	return at
 }
 
 // settled finds when an elected pod became the only pod with the label, or the only endpoint of the Service.

@@ -2,6 +2,7 @@ package probe
 
 import (
 	"testing"
+	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
@@ -156,5 +157,17 @@ func TestPhasesWithoutHostnames(t *testing.T) {
 	got := Phases(events, Hit{At: at(1000), Active: "vault-0"})
 	if got.FirstWrite == nil || *got.FirstWrite != 1963 {
 		t.Errorf("the first write came at %v, want 1963 ms", got.FirstWrite)
+	}
+}
+
+func TestStallOfTheOldPodIsNotTheUnsealOfItsReplacement(t *testing.T) {
+	hit := Hit{At: time.Unix(100, 0), Active: "vault-0"}
+	var events []timeline.Event
+	for i, state := range []string{"unreachable", "unsealed", "unreachable", "sealed", "unsealed"} {
+		at := hit.At.Add(time.Duration(i) * time.Second)
+		events = append(events, timeline.Event{At: at, Kind: timeline.Seal, Subject: "vault-0", Value: state})
+	}
+	if got := *Phases(events, hit).Unsealed; got != 4000 {
+		t.Errorf("the pod was unsealed after %g ms, want 4000", got)
 	}
 }
