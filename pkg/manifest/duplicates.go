@@ -30,7 +30,7 @@ func (s *Set) Duplicates(namespace string) []Duplicate {
 	}
 	var all []Duplicate
 	seen := map[identity]Object{}
-	for _, o := range s.Objects {
+	for _, o := range slices.Concat(s.Values, s.Objects) {
 		id := identity{o.GroupVersionKind().GroupKind(), cmp.Or(o.GetNamespace(), namespace), o.GetName()}
 		if ClusterScoped(o.GetKind()) {
 			id.namespace = ""

@@ -10,7 +10,8 @@ const (
 	helmError   = "the input contains an error message instead of manifests: check that the command that renders them succeeded"
 )
 
-// otherOutputs are the lines that Helm, kubectl and Kustomize print in addition to manifests, most important first.
+// otherOutputs are the lines that Helm, kubectl and Kustomize print in addition to manifests, most important first,
+// and those of Vault's own configuration.
 var otherOutputs = []struct {
 	line    *regexp.Regexp
 	message string
@@ -26,6 +27,10 @@ var otherOutputs = []struct {
 		"this line is from Helm's dependency update: run helm dependency build first, and then helm template without --dependency-update",
 	},
 	{regexp.MustCompile(`^wrote \S+$`), "this is the list of files that helm template --output-dir wrote: pass that directory"},
+	{
+		regexp.MustCompile(`^(storage|listener|seal|service_registration) +"?\w+"? *\{`),
+		"this is a Vault configuration in HCL, not a manifest: pass the manifests that contain it, or the Helm values with --chart",
+	},
 }
 
 // otherOutput explains input that failed to parse because of such a line. It returns nil if there is none.

@@ -28,9 +28,25 @@ type Set struct {
 	Values []Object
 	// Notes has one sentence for each assumption that was made to render some of the objects.
 	Notes []string
+	// Warnings are about the values from which some of the objects were rendered.
+	Warnings []Warning
 	// Origin returns the line of the input from which a line of a rendered object comes. It returns its arguments for
 	// other objects, and is nil if none was rendered.
 	Origin func(file string, line int) (string, int)
+}
+
+// Warning describes a Helm value that is not used as it is written.
+type Warning struct {
+	File    string
+	Line    int
+	Message string
+	// Placeholder means that another tool replaces the value before it is deployed.
+	Placeholder bool
+}
+
+// String returns "FILE:LINE: MESSAGE". Control characters are escaped.
+func (w Warning) String() string {
+	return bounded.Printable(fmt.Sprintf("%s:%d: %s", w.File, w.Line, w.Message))
 }
 
 // Object is a Kubernetes object with its position in the input. Its namespace is empty if the manifest sets none.
@@ -58,6 +74,9 @@ type source struct {
 func (o Object) String() string {
 	if o.Derived() {
 		return o.source.standsFor
+	}
+	if o.GetKind() == "" {
+		return "the values file"
 	}
 	if o.GetNamespace() == "" {
 		return bounded.Printable(o.GetKind() + " " + o.GetName())

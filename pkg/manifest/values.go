@@ -29,9 +29,10 @@ func ParseValues(name string, data []byte) (Object, error) {
 }
 
 func (p *parser) valuesOf(n *yaml.Node) (Object, error) {
+	p.repeated = nil
 	fields, err := p.mapping(n, 0, false)
 	if err != nil {
 		return Object{}, err
 	}
-	return Object{Unstructured: &unstructured.Unstructured{Object: fields}, File: p.name, Line: n.Line, source: &source{content: contentOf(n)}}, nil
+	return Object{Unstructured: &unstructured.Unstructured{Object: fields}, File: p.name, Line: n.Line, source: &source{content: contentOf(n), repeated: p.repeated}}, nil
 }

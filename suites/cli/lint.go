@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
 )
 
@@ -121,7 +122,11 @@ func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result,
 			return nil, fmt.Errorf("--base: %w", err)
 		}
 	}
-	return lint.Run(cmd.Context(), set, l.opts)
+	result, err := lint.Run(cmd.Context(), set, l.opts)
+	if errors.Is(err, lint.ErrBase) {
+		set = l.opts.Base
+	}
+	return result, helmchart.Explain(set, err)
 }
 
 func (l *lintCall) print(result *lint.Result) error {

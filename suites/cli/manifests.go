@@ -49,6 +49,9 @@ func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set,
 	for _, note := range set.Notes {
 		slog.Info(bounded.Printable(note))
 	}
+	for _, w := range set.Warnings {
+		slog.Warn(w.String())
+	}
 	namespace := c.options.Namespace
 	if vault, err := set.SelectVault(namespace, ""); err == nil { // the sandbox reports the error
 		namespace = cmp.Or(vault.GetNamespace(), namespace)

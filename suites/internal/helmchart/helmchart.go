@@ -54,7 +54,8 @@ func Read(ctx context.Context, stdin io.Reader, opts Options, paths ...string) (
 	case r == nil:
 		r = &release{}
 	}
-	in := &inputs{set: set, chart: c, unused: set.Values}
+	r.skipSchema = r.skipSchema || opts.Optional // the change may be the one that corrects the base
+	in := &inputs{set: set, chart: c, unused: set.Values, variable: map[string]bool{}}
 	if err := in.collect(r); err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func Read(ctx context.Context, stdin io.Reader, opts Options, paths ...string) (
 	if len(validation.IsDNS1123Label(r.namespace)) > 0 {
 		r.namespace = cmp.Or(opts.Namespace, "vault")
 	}
-	return set, in.render(ctx, r)
+	return set, Explain(set, in.render(ctx, r))
 }
 
 // requireNoChart returns the command that gets the chart, if the input only has a release of it.

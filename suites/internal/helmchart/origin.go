@@ -3,7 +3,6 @@ package helmchart
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -44,13 +43,8 @@ type setting struct {
 	changed *manifest.Set
 }
 
-func newOrigins(in *inputs, r *release, values map[string]any, rendered *manifest.Set, render func(map[string]any) (*manifest.Set, error)) *origins {
-	o := &origins{output: in.chart.output(), rendered: rendered.Objects, values: values, render: render}
-	if r.object.value != nil {
-		o.fallback = position{r.object.File, r.object.Line}
-	} else {
-		o.fallback = position{in.layers[0].file, 1}
-	}
+func newOrigins(in *inputs, values map[string]any, rendered *manifest.Set, render func(map[string]any) (*manifest.Set, error)) *origins {
+	o := &origins{output: in.chart.output(), rendered: rendered.Objects, values: values, fallback: in.start, render: render}
 	seen := map[string]bool{}
 	var visit func(l layer, path []string, value any)
 	visit = func(l layer, path []string, value any) {
@@ -60,7 +54,7 @@ func newOrigins(in *inputs, r *release, values map[string]any, rendered *manifes
 		}
 		switch value := value.(type) {
 		case map[string]any:
-			for _, key := range slices.Sorted(maps.Keys(value)) {
+			for _, key := range keysOf(value) {
 				visit(l, append(slices.Clip(path), key), value[key])
 			}
 		case []any:
@@ -204,22 +198,31 @@ func (o *origins) affects(s *setting, f field) bool {
 	return false
 }
 
+// altered returns another value, of the same type if it is a scalar.
+func altered(value any) any {
+	switch value := value.(type) {
+	case bool:
+		return !value
+	case int64:
+		return value + 1
+	case float64:
+		return value + 1
+	case string:
+		if strings.Contains(value, "\n") { // it is YAML, HCL or JSON, and the chart may parse it
+			return "{}"
+		}
+		return value + "x"
+	}
+	return "x"
+}
+
 func (o *origins) renderChanged(s *setting) *manifest.Set {
-	var other any // null removes a list
-	switch value := s.value.(type) {
+	other := altered(s.value)
+	switch s.value.(type) {
 	case map[string]any:
 		other = map[string]any{} // the chart's defaults apply
-	case bool:
-		other = !value
-	case int64:
-		other = value + 1
-	case float64:
-		other = value + 1
-	case string:
-		// A text with several lines is YAML, HCL or JSON, and the chart may parse it.
-		if other = value + "x"; strings.Contains(value, "\n") {
-			other = "{}"
-		}
+	case []any, nil:
+		other = nil // null removes a list
 	}
 	last := s.path[len(s.path)-1]
 	switch parent := valueAt(o.values, s.path[:len(s.path)-1]).(type) {

@@ -25,6 +25,8 @@ type release struct {
 	chart, version, repository string
 	// source is the entry of an Application that has the chart.
 	source field
+	// skipSchema means that values which violate the chart's schema are installed.
+	skipSchema bool
 }
 
 func (r *release) String() string { return r.object.Object.String() + " at " + r.object.Position() }
@@ -69,6 +71,7 @@ func fluxReleaseOf(set *manifest.Set, o field) *release {
 	chart, target := spec.at("chart", "spec"), spec.at("targetNamespace").text()
 	r := &release{
 		object: o, name: cmp.Or(spec.at("releaseName").text(), strings.TrimPrefix(target+"-"+o.GetName(), "-")), namespace: cmp.Or(target, o.GetNamespace()),
+		skipSchema: spec.at("install", "disableSchemaValidation").value == true || spec.at("upgrade", "disableSchemaValidation").value == true,
 	}
 	if kind := chart.at("sourceRef", "kind").text(); kind == "GitRepository" || kind == "Bucket" {
 		return r
@@ -90,6 +93,7 @@ func argoReleasesOf(o field) (all []*release) {
 	}
 	for _, s := range sources {
 		r := &release{object: o, source: s, name: cmp.Or(s.at("helm", "releaseName").text(), o.GetName()), namespace: o.at("spec", "destination", "namespace").text()}
+		r.skipSchema = s.at("helm", "skipSchemaValidation").value == true
 		if r.chart = s.at("chart").text(); r.chart != "" {
 			if r.version, r.repository = s.at("targetRevision").text(), s.at("repoURL").text(); !strings.Contains(r.repository, "://") {
 				r.repository = "oci://" + r.repository

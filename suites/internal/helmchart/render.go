@@ -1,6 +1,7 @@
 package helmchart
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,8 @@ var kubernetes = chartutil.KubeVersion{Version: "v1.34.0", Major: "1", Minor: "3
 type localChart struct {
 	*chart.Chart
 	path string
+	// conditions are the paths of the values that enable its dependencies.
+	conditions []string
 }
 
 func load(name string) (*localChart, error) {
@@ -49,12 +52,17 @@ func load(name string) (*localChart, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--chart: %s is not a Helm chart (%s): pass a directory with a Chart.yaml, or the archive from helm pull", name, bounded.Sentence(err))
 	}
+	local := &localChart{Chart: c, path: name}
 	for _, needed := range c.Metadata.Dependencies {
+		local.conditions = append(local.conditions, strings.Fields(strings.ReplaceAll(needed.Condition, ",", " "))...)
+		for _, tag := range needed.Tags {
+			local.conditions = append(local.conditions, "tags."+tag)
+		}
 		if !slices.ContainsFunc(c.Dependencies(), func(have *chart.Chart) bool { return have.Name() == needed.Name }) {
 			return nil, fmt.Errorf("--chart: %s lacks its dependency %.60s: run helm dependency build %[1]s", name, needed.Name)
 		}
 	}
-	return &localChart{c, name}, nil
+	return local, nil
 }
 
 var logOutput sync.Mutex
@@ -76,14 +84,28 @@ func (in *inputs) render(ctx context.Context, r *release) error {
 	c := in.chart
 	restore := discardLog()
 	err = chartutil.ProcessDependenciesWithMerge(c.Chart, values)
-	if restore(); err != nil {
-		return c.renderError(err)
+	effective, invalid := chartutil.CoalesceValues(c.Chart, values)
+	if restore(); err != nil || invalid != nil {
+		return c.renderError(errors.Join(err, invalid))
 	}
-	rendered, err := c.render(ctx, r, values)
-	if err != nil {
+	if err := in.validate(c.Chart, nil, effective, r.skipSchema); err != nil {
 		return err
 	}
-	o := newOrigins(in, r, values, rendered, func(changed map[string]any) (*manifest.Set, error) { return c.render(ctx, r, changed) })
+	u := usage{inputs: in, values: values, execute: func(values map[string]any) (string, error) { return c.text(ctx, r, values) }}
+	if u.output, err = u.execute(values); err != nil {
+		return err
+	}
+	rendered, err := c.parse(r, u.output)
+	if err := cmp.Or(u.check(), err); err != nil {
+		return err
+	}
+	o := newOrigins(in, values, rendered, func(changed map[string]any) (*manifest.Set, error) {
+		text, err := c.text(ctx, r, changed)
+		if err != nil {
+			return nil, err
+		}
+		return c.parse(r, text)
+	})
 	in.set.Objects, in.set.Origin = append(in.set.Objects, rendered.Objects...), o.of
 	in.notef("Chart %s %s was rendered as release %s in namespace %s. Findings about its defaults, or about a value whose line is unknown, point to %s:%d",
 		c.Name(), c.Metadata.Version, r.name, r.namespace, o.fallback.file, o.fallback.line)
@@ -99,10 +121,11 @@ var separator = regexp.MustCompile(`(?:^|\s*\n)---\s*`)
 // output is the [manifest.Object.File] of rendered objects.
 func (c *localChart) output() string { return "<output of chart " + c.Name() + ">" }
 
-func (c *localChart) render(ctx context.Context, r *release, values map[string]any) (*manifest.Set, error) {
+// text returns what helm template prints.
+func (c *localChart) text(ctx context.Context, r *release, values map[string]any) (string, error) {
 	files, err := c.execute(ctx, r, values)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	var text strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -112,10 +135,14 @@ func (c *localChart) render(ctx context.Context, r *release, values map[string]a
 			}
 		}
 	}
-	if text.Len() == 0 {
+	return text.String(), nil
+}
+
+func (c *localChart) parse(r *release, text string) (*manifest.Set, error) {
+	if text == "" {
 		return nil, fmt.Errorf("chart %s renders no object from these values: check that they enable the server", c.Name())
 	}
-	set, err := manifest.Parse(c.output(), []byte(text.String()))
+	set, err := manifest.Parse(c.output(), []byte(text))
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +160,7 @@ func (c *localChart) execute(ctx context.Context, r *release, values map[string]
 	defer discardLog()()
 	capabilities := chartutil.DefaultCapabilities.Copy()
 	capabilities.KubeVersion = kubernetes
-	// The chart's schema is not used, because the SDK downloads the schemas that it refers to.
+	// The SDK would download the schemas that the chart's schema refers to.
 	const skipSchema = true
 	all, err := chartutil.ToRenderValuesWithSchemaValidation(c.Chart, values, chartutil.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: 1, IsInstall: true}, capabilities, skipSchema)
 	if err != nil {
@@ -170,6 +197,7 @@ func heapSize() uint64 {
 }
 
 var (
+	errRender    = errors.New("fails with these values")
 	templateLine = regexp.MustCompile(`[\w./-]+/templates/[\w./-]+:\d+`)
 	failedValue  = regexp.MustCompile(` at <(\.Values[\w.]*)>`)
 	// chartMessage matches the message of a chart's call of fail or required.
@@ -187,5 +215,5 @@ func (c *localChart) renderError(err error) error {
 	} else if m := failedValue.FindStringSubmatch(err.Error()); m != nil {
 		details += " (" + m[1] + ")"
 	}
-	return fmt.Errorf("chart %s fails with these values%s: run helm template for the full error", c.Name(), details)
+	return fmt.Errorf("chart %s %w%s: run helm template for the full error", c.Name(), errRender, details)
 }

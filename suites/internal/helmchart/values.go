@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"helm.sh/helm/v3/pkg/strvals"
@@ -29,6 +30,8 @@ type layer struct {
 	line func(inText int, path []string) int
 	// set applies an assignment such as that of helm --set. It is nil if values are merged instead.
 	set func(into map[string]any) error
+	// shared means that the values are also for other charts.
+	shared bool
 }
 
 // inputs collects the values of a release.
@@ -39,6 +42,11 @@ type inputs struct {
 	unused []manifest.Object
 	// layers are in the order of increasing precedence.
 	layers []layer
+	// start is the position of the release, or of the first values file.
+	start position
+	// variable has the paths of the values with a placeholder, and defaulted the variables whose default was used.
+	variable  map[string]bool
+	defaulted []string
 }
 
 func (in *inputs) notef(format string, args ...any) {
@@ -53,7 +61,17 @@ func (in *inputs) collect(r *release) (err error) {
 	default:
 		err = in.collectArgo(r.source)
 	}
+	if err != nil {
+		return err
+	}
 	in.addUnused()
+	if in.start = (position{r.object.File, r.object.Line}); r.object.value == nil {
+		in.start = position{in.layers[0].file, 1}
+	}
+	if r.chart == "" { // otherwise Helm passes the values to this chart as they are
+		err = in.unwrap()
+	}
+	in.resolvePlaceholders(r)
 	return err
 }
 
@@ -67,6 +85,10 @@ func (in *inputs) addUnused() {
 const notRendered = "%s changes the manifests in a way that vaultproof does not reproduce: pass the rendered manifests, such as the output of %s"
 
 func (in *inputs) collectFlux(spec field) error {
+	in.warnMisplaced(rootOf(spec.Object))
+	in.warnMisplaced(spec, "values", "valuesFrom")
+	in.warnMisplaced(spec.at("chart"))
+	in.warnMisplaced(spec.at("chart", "spec"), "valuesFiles")
 	if renderers := spec.at("postRenderers"); len(renderers.items()) > 0 {
 		return renderers.errorf(notRendered, "postRenderers", "helm get manifest")
 	}
@@ -132,6 +154,9 @@ func (in *inputs) entryOf(reference field) (field, bool) {
 
 func (in *inputs) collectArgo(source field) error {
 	helm := source.at("helm")
+	in.warnMisplaced(rootOf(source.Object).at("spec"))
+	in.warnMisplaced(source, "helm")
+	in.warnMisplaced(helm, "values", "valuesObject", "valueFiles")
 	for _, f := range []field{source.at("plugin"), source.at("kustomize"), helm.at("fileParameters")} {
 		if f.value != nil {
 			return f.errorf(notRendered, f.path[len(f.path)-1], "argocd app manifests")
@@ -146,7 +171,10 @@ func (in *inputs) collectArgo(source field) error {
 		return parameters.errorf("there are more than %d parameters: move some of them to valuesObject", maxParameters)
 	}
 	var err error
-	if object := helm.at("valuesObject"); object.value != nil { // Argo CD then ignores values
+	if object := helm.at("valuesObject"); object.value != nil {
+		if text := helm.at("values"); text.text() != "" {
+			in.warnAt(text.File, text.line(), "helm.values is unused, because Argo CD reads only valuesObject if both are set: merge them")
+		}
 		err = in.addMapping(object)
 	} else if text := helm.at("values"); text.text() != "" {
 		err = in.addText(text)
@@ -210,6 +238,9 @@ func (in *inputs) addText(f field) error {
 	if err != nil {
 		return err
 	}
+	for _, d := range (&manifest.Set{Values: []manifest.Object{o}}).Duplicates("") {
+		in.warnAt(f.File, f.TextLine(d.Line, f.path...), "this key is repeated, so its earlier value is ignored: merge them")
+	}
 	in.layers = append(in.layers, layer{values: o.Unstructured.Object, file: f.File, line: func(inText int, path []string) int {
 		return f.TextLine(o.TextLine(inText, path...), f.path...)
 	}})
@@ -262,19 +293,33 @@ func merge(into, from map[string]any) {
 
 // asInHelm returns a deep copy in which all numbers are float64, as in the values files that Helm reads.
 func asInHelm(value any) any {
-	switch value := value.(type) {
-	case map[string]any:
-		fields := make(map[string]any, len(value))
-		merge(fields, value)
-		return fields
-	case []any:
-		items := make([]any, len(value))
-		for i, item := range value {
-			items[i] = asInHelm(item)
+	return mapLeaves(nil, value, func(_ []string, leaf any) any {
+		if number, ok := leaf.(int64); ok {
+			return float64(number)
 		}
-		return items
-	case int64:
-		return float64(value)
+		return leaf
+	})
+}
+
+// mapLeaves returns a deep copy in which every scalar, empty mapping and empty list is converted.
+func mapLeaves(path []string, value any, convert func(path []string, leaf any) any) any {
+	switch original := value.(type) {
+	case map[string]any:
+		fields := make(map[string]any, len(original))
+		for _, key := range keysOf(original) {
+			fields[key] = mapLeaves(append(slices.Clip(path), key), original[key], convert)
+		}
+		if value = fields; len(fields) > 0 {
+			return fields
+		}
+	case []any:
+		items := make([]any, len(original))
+		for i, item := range original {
+			items[i] = mapLeaves(append(slices.Clip(path), strconv.Itoa(i)), item, convert)
+		}
+		if len(items) > 0 {
+			return items
+		}
 	}
-	return value
+	return convert(path, value)
 }

@@ -6,6 +6,7 @@ package lint
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -73,6 +74,9 @@ func find(ctx context.Context, set *manifest.Set, file target.File) (s subject, 
 	return s, err
 }
 
+// ErrBase marks an error in [Options.Base].
+var ErrBase = errors.New("--base")
+
 // Run evaluates the manifests. An error means that the input or an option is invalid.
 func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) {
 	changes, err := upgrade.Changes(opts.Changes)
@@ -94,7 +98,7 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 	var base *builder
 	if opts.Base != nil {
 		if base, err = evaluate(ctx, opts.Base, opts.Target); err != nil {
-			return nil, fmt.Errorf("--base: %w", err)
+			return nil, fmt.Errorf("%w: %w", ErrBase, err)
 		}
 	}
 	if base != nil || opts.To != "" {

@@ -45,6 +45,9 @@ type objectKey struct {
 
 func newStore(set *manifest.Set, vault manifest.Vault, namespace string) (*store, error) {
 	s := &store{namespace: namespace, objects: map[schema.GroupResource][]*stored{}, index: map[objectKey]*stored{}}
+	for _, w := range set.Warnings {
+		s.warnAt(Location{File: w.File, Line: w.Line, Object: "Helm values"}, w.Message)
+	}
 	for _, d := range set.Duplicates(namespace) {
 		s.warnAt(locationOf(d.Object, d.Line), d.Message)
 	}

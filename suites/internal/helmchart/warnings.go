@@ -1,0 +1,53 @@
+package helmchart
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+)
+
+// maxWarnings is more than lint prints, so that it reports that there are more.
+const maxWarnings = 25
+
+// dotted returns the path of a value for a message.
+func dotted(path []string) string { return fmt.Sprintf("%.200s", strings.Join(path, ".")) }
+
+// layerAt returns the layer that sets a value, or else its closest parent.
+func (in *inputs) layerAt(path []string) layer {
+	for ; len(path) > 0; path = path[:len(path)-1] {
+		for _, l := range slices.Backward(in.layers) {
+			if valueAt(l.values, path) != nil {
+				return l
+			}
+		}
+	}
+	return layer{file: in.start.file, line: func(int, []string) int { return in.start.line }}
+}
+
+func (in *inputs) warning(path []string, problem string) manifest.Warning {
+	l := in.layerAt(path)
+	return manifest.Warning{File: l.file, Line: l.line(0, path), Message: bounded.Redact(dotted(path)) + " " + problem}
+}
+
+func (in *inputs) warn(path []string, problem string) {
+	if len(in.set.Warnings) < maxWarnings {
+		in.set.Warnings = append(in.set.Warnings, in.warning(path, problem))
+	}
+}
+
+func (in *inputs) warnAt(file string, line int, message string) {
+	in.set.Warnings = append(in.set.Warnings, manifest.Warning{File: file, Line: line, Message: bounded.Redact(message)})
+}
+
+// warnMisplaced warns about the keys of a release that look like a source of values, other than the valid ones.
+func (in *inputs) warnMisplaced(f field, valid ...string) {
+	fields, _ := f.value.(map[string]any)
+	for _, key := range keysOf(fields) {
+		if (strings.HasPrefix(strings.ToLower(key), "value") || key == "helm" || key == "server") && !slices.Contains(valid, key) {
+			in.warnAt(f.File, f.at(key).line(), dotted(f.at(key).path)+" is unused, because no values are read from there: check its spelling and indentation")
+		}
+	}
+}
