@@ -1,11 +1,17 @@
 package cli
 
 import (
+	"time"
+
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
+	"github.com/vaultproof/vaultproof/suites/internal/watchdog"
 )
+
+// The limits for reading manifests, and for all of lint.
+const inputTimeout, inputMemory = 50 * time.Second, 4 << 30
 
 // chartFlags are the flags of the commands that can render their manifests from Helm values.
 type chartFlags struct{ chart, release string }

@@ -16,6 +16,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
 	"github.com/vaultproof/vaultproof/suites/internal/lint"
+	"github.com/vaultproof/vaultproof/suites/internal/watchdog"
 )
 
 // The formats that only lint has.
@@ -79,11 +80,12 @@ func (l *lintCall) run(cmd *cobra.Command, paths []string) error {
 		debug.SetMemoryLimit(lintMemory)
 		defer debug.SetMemoryLimit(previous)
 	}
-	result, err := l.evaluate(cmd, paths)
+	result, err := watchdog.Run(cmd.Context(), inputTimeout, inputMemory, func() (*lint.Result, error) { return l.evaluate(cmd, paths) })
 	if err != nil {
 		return coded{asOneLine(err), exitUsage}
 	}
-	if err := l.print(result); err != nil {
+	// A pager may block the output for any time, but must not block a signal.
+	if _, err := watchdog.Run(cmd.Context(), math.MaxInt64, inputMemory, func() (*lint.Result, error) { return result, l.print(result) }); err != nil {
 		return coded{err, exitInconclusive}
 	}
 	if err := l.writeAccepted(result.Report()); err != nil {

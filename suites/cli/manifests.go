@@ -13,6 +13,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/watchdog"
 )
 
 const manifestsFlag = "manifests"
@@ -39,7 +40,7 @@ func (c *Call) readManifests(m manifestFlags, flag, path string) (*manifest.Set,
 	if path == "" {
 		return nil, usageErrorf("--%s is empty: set a file, a directory, or - for standard input", flag)
 	}
-	set, err := c.read(m.chart, flag != manifestsFlag, path)
+	set, err := watchdog.Run(c.cmd.Context(), inputTimeout, inputMemory, func() (*manifest.Set, error) { return c.read(m.chart, flag != manifestsFlag, path) })
 	if err != nil {
 		return nil, usageErrorf("--%s: %w", flag, asOneLine(err))
 	}

@@ -39,6 +39,10 @@ func Read(ctx context.Context, stdin io.Reader, opts Options, paths ...string) (
 	if err != nil {
 		return nil, err
 	}
+	return limited(ctx, func() (*manifest.Set, error) { return withChart(ctx, set, opts) })
+}
+
+func withChart(ctx context.Context, set *manifest.Set, opts Options) (*manifest.Set, error) {
 	c, err := load(opts.Chart)
 	if err != nil {
 		return nil, err

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"runtime/metrics"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +24,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/suites/internal/watchdog"
 )
 
 // Charts evaluate values as templates, so the input can contain a loop.
@@ -43,12 +43,20 @@ type localChart struct {
 	conditions []string
 }
 
-func load(name string) (*localChart, error) {
-	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
+func load(name string) (_ *localChart, err error) {
+	var c *chart.Chart
+	switch info, unknown := os.Stat(name); {
+	case errors.Is(unknown, fs.ErrNotExist):
 		return nil, fmt.Errorf("--chart: %s does not exist, and vaultproof downloads nothing: run helm pull, and pass the archive or the chart's directory", name)
+	case unknown == nil && info.IsDir():
+		files, refused := readDirectory(name)
+		if refused != nil {
+			return nil, fmt.Errorf("--chart %s: %w", name, refused)
+		}
+		c, err = loader.LoadFiles(files)
+	default:
+		c, err = loader.LoadFile(name)
 	}
-	defer discardLog()()
-	c, err := loader.Load(name)
 	if err != nil {
 		return nil, fmt.Errorf("--chart: %s is not a Helm chart (%s): pass a directory with a Chart.yaml, or the archive from helm pull", name, bounded.Sentence(err))
 	}
@@ -67,12 +75,13 @@ func load(name string) (*localChart, error) {
 
 var logOutput sync.Mutex
 
-// discardLog suppresses the SDK's warnings, which quote values, until the result is called.
-func discardLog() (restore func()) {
+// limited runs the SDK within the limits, and suppresses its warnings, which quote values.
+func limited[T any](ctx context.Context, work func() (T, error)) (T, error) {
 	logOutput.Lock()
-	previous := log.Writer()
+	defer logOutput.Unlock()
+	defer log.SetOutput(log.Writer())
 	log.SetOutput(io.Discard)
-	return func() { log.SetOutput(previous); logOutput.Unlock() }
+	return watchdog.Run(ctx, renderTimeout, renderMemory, work)
 }
 
 // render adds the objects of the release to the set.
@@ -82,16 +91,15 @@ func (in *inputs) render(ctx context.Context, r *release) error {
 		return err
 	}
 	c := in.chart
-	restore := discardLog()
 	err = chartutil.ProcessDependenciesWithMerge(c.Chart, values)
 	effective, invalid := chartutil.CoalesceValues(c.Chart, values)
-	if restore(); err != nil || invalid != nil {
+	if err != nil || invalid != nil {
 		return c.renderError(errors.Join(err, invalid))
 	}
 	if err := in.validate(c.Chart, nil, effective, r.skipSchema); err != nil {
 		return err
 	}
-	u := usage{inputs: in, values: values, execute: func(values map[string]any) (string, error) { return c.text(ctx, r, values) }}
+	u := usage{inputs: in, values: values, execute: func(values map[string]any) (string, error) { return c.text(r, values) }}
 	if u.output, err = u.execute(values); err != nil {
 		return err
 	}
@@ -100,7 +108,7 @@ func (in *inputs) render(ctx context.Context, r *release) error {
 		return err
 	}
 	o := newOrigins(in, values, rendered, func(changed map[string]any) (*manifest.Set, error) {
-		text, err := c.text(ctx, r, changed)
+		text, err := limited(ctx, func() (string, error) { return c.text(r, changed) })
 		if err != nil {
 			return nil, err
 		}
@@ -122,10 +130,17 @@ var separator = regexp.MustCompile(`(?:^|\s*\n)---\s*`)
 func (c *localChart) output() string { return "<output of chart " + c.Name() + ">" }
 
 // text returns what helm template prints.
-func (c *localChart) text(ctx context.Context, r *release, values map[string]any) (string, error) {
-	files, err := c.execute(ctx, r, values)
+func (c *localChart) text(r *release, values map[string]any) (string, error) {
+	capabilities := chartutil.DefaultCapabilities.Copy()
+	capabilities.KubeVersion = kubernetes
+	const skipSchema = true // see validate
+	all, err := chartutil.ToRenderValuesWithSchemaValidation(c.Chart, values, chartutil.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: 1, IsInstall: true}, capabilities, skipSchema)
 	if err != nil {
-		return "", err
+		return "", c.renderError(err)
+	}
+	files, err := engine.Render(c.Chart, all) // without a client and DNS, so lookup and getHostByName return nothing
+	if err != nil {
+		return "", c.renderError(err)
 	}
 	var text strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -152,48 +167,6 @@ func (c *localChart) parse(r *release, text string) (*manifest.Set, error) {
 		}
 	}
 	return set, nil
-}
-
-// execute runs the templates. The SDK cannot interrupt them, so they keep running after a limit is exceeded, until the
-// program exits with the error.
-func (c *localChart) execute(ctx context.Context, r *release, values map[string]any) (map[string]string, error) {
-	defer discardLog()()
-	capabilities := chartutil.DefaultCapabilities.Copy()
-	capabilities.KubeVersion = kubernetes
-	// The SDK would download the schemas that the chart's schema refers to.
-	const skipSchema = true
-	all, err := chartutil.ToRenderValuesWithSchemaValidation(c.Chart, values, chartutil.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: 1, IsInstall: true}, capabilities, skipSchema)
-	if err != nil {
-		return nil, c.renderError(err)
-	}
-	type result struct {
-		files map[string]string
-		err   error
-	}
-	done, limit := make(chan result, 1), heapSize()+renderMemory
-	go func() {
-		files, err := engine.Render(c.Chart, all) // without a client and DNS, so lookup and getHostByName return nothing
-		done <- result{files, err}
-	}()
-	for start := time.Now(); time.Since(start) < renderTimeout && heapSize() < limit; {
-		select {
-		case r := <-done:
-			if r.err != nil {
-				return nil, c.renderError(r.err)
-			}
-			return r.files, nil
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
-	return nil, fmt.Errorf("chart %s takes more than %s or %s to render: check the templates in the values for loops", c.Name(), renderTimeout, bounded.Size(renderMemory))
-}
-
-func heapSize() uint64 {
-	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
 }
 
 var (
