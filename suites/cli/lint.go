@@ -44,7 +44,7 @@ func (c *Call) lintCommand() *cobra.Command {
 		Use:   "lint FILE|DIR|-...",
 		Short: "Check rendered manifests, without a cluster",
 		Long: `Run every check that manifests can decide, on the output of helm template or kubectl kustomize. This needs no
-cluster, Docker, token or network. Findings have a file and a line; checks that require a cluster are listed.
+cluster, Docker, token or network. Findings have a file and a line; -v adds details and the checks that require a cluster.
 
 Exit codes: 0 no error, 1 an error, such as a configuration that was not seen, 2 invalid input or arguments.`,
 		Example: `  helm template vault hashicorp/vault -n vault -f values.yaml | vaultproof lint -
@@ -132,6 +132,7 @@ func (l *lintCall) evaluate(cmd *cobra.Command, paths []string) (_ *lint.Result,
 }
 
 func (l *lintCall) print(result *lint.Result) error {
+	result.Verbose = l.verbose
 	switch l.format {
 	case formatJSON:
 		return printJSON(l.Out, result)

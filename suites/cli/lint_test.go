@@ -25,6 +25,7 @@ func TestLint(t *testing.T) {
 		want string
 	}{
 		{[]string{validYAML}, 0, "PASSED"},
+		{[]string{validYAML, "-v"}, 0, "RES-01"},
 		{[]string{dir}, 1, "error OPS-10"},
 		{[]string{broken, "-o", "github"}, 1, "::error file="},
 		{[]string{broken, "-o", "markdown"}, 1, "| error | OPS-10 |"},

@@ -86,7 +86,7 @@ func (b *builder) finish() {
 // severityOf returns the effect of a failed check's finding on the verdict, and the state of its acceptance.
 func (b *builder) severityOf(f Finding) (severity Severity, acceptance string) {
 	severity = Warning
-	if f.unseen() || b.FailOn == "" && !f.optional || b.FailOn != "" && f.Risk.rank() <= b.FailOn.rank() {
+	if f.unseen() || f.Check == keysCheck || b.FailOn == "" && !f.optional || b.FailOn != "" && f.Risk.rank() <= b.FailOn.rank() {
 		severity = Error
 	}
 	switch a, found := b.judged.AcceptanceOf(f.Check, f.source); {
@@ -137,7 +137,8 @@ func attach(findings []Finding, consequence Finding) {
 // compareFindings puts first what was not seen, because it qualifies all other results.
 func compareFindings(x, y Finding) int {
 	group := func(f Finding) int {
-		return slices.Index([]bool{f.unseen(), f.Severity != Accepted, true}, true)
+		open := f.Severity != Accepted
+		return slices.Index([]bool{f.unseen(), open && f.disclosure(), open && !f.general(), open, true}, true)
 	}
 	severities := []Severity{Error, Warning, Accepted}
 	return cmp.Or(

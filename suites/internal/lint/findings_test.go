@@ -128,6 +128,7 @@ func TestUnseenConfiguration(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			text := edited(t, c.edits...)
 			result := run(t, text, Options{FailOn: "data"})
+			result.Verbose = true
 			if got := written(t, result.WriteText); result.Verdict != Failed || result.Count(Error) != 1 || !result.Findings[0].unseen() || !strings.Contains(got, c.want) {
 				t.Errorf("want only an error with %q:\n%s", c.want, got)
 			}
@@ -149,7 +150,7 @@ func TestNamespaceElsewhere(t *testing.T) {
 		"warning ISO-04": {"enforce: restricted", "enforce: baseline"},
 	} {
 		result := run(t, edited(t, edits...), Options{})
-		if got := outline(result); got != want || strings.Contains(written(t, result.WriteText), hint) != (want == "") {
+		if got := outline(result); got != want || strings.Contains(strings.Join(result.Notes, "\n"), hint) != (want == "") {
 			t.Errorf("got %q, want %q; notes: %q", got, want, result.Notes)
 		}
 	}

@@ -28,7 +28,7 @@ func (r *Result) WriteGitHub(w io.Writer) error {
 		if f.File != manifest.Stdin {
 			position = fmt.Sprintf("file=%s,line=%d,", commandProperty.Replace(bounded.Printable(relative(f.File))), f.Line)
 		}
-		title, lines := f.Check+": "+f.headline(), f.details()
+		title, lines := f.Check+": "+f.headline(), f.details(true)
 		if f.Problem == "" {
 			title, lines = f.Check, append([]string{f.headline()}, lines...)
 		}

@@ -147,6 +147,14 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 	limitToConfig(s.vault, results)
 	b.addUnseen(s.start)
 	for _, result := range results {
+		if traits.Replicas == 1 {
+			dropStandbyFindings(&result.Check)
+		}
+		if result.ID == keysCheck {
+			if err := b.failDisclosedKeys(set, &result); err != nil {
+				return nil, err
+			}
+		}
 		if !slices.ContainsFunc(results, func(cause conformance.StaticResult) bool {
 			return cause.ID == result.BlockedBy && cause.Status == report.Failed
 		}) {

@@ -21,6 +21,7 @@ func written(t *testing.T, write func(io.Writer) error) string {
 func TestFormats(t *testing.T) {
 	text := edited(t, append(withoutTLS(), "DoNotSchedule", "ScheduleAnyway", "AlwaysAllow", "IfHealthyBudget")...)
 	result := run(t, text, Options{Accepted: acceptedFile(t, "ISO-09", "2999-01-01")})
+	result.Verbose = true
 	for name, c := range map[string]struct {
 		write func(io.Writer) error
 		want  []string
@@ -47,10 +48,10 @@ func TestFormats(t *testing.T) {
 		t.Fatal(err)
 	}
 	results, rules := log.Runs[0].Results, log.Runs[0].Tool.Driver.Rules
-	if len(results) != 3 || results[0].Level != "warning" || results[1].Level != "error" || len(results[2].Suppressions) != 1 {
+	if len(results) != 3 || results[0].Level != "error" || results[1].Level != "warning" || len(results[2].Suppressions) != 1 {
 		t.Fatalf("SARIF results: %+v", results)
 	}
-	if at := results[1].Locations[0].Physical; at.Artifact.URI != "vault.yaml" || at.Region.StartLine != 17 || rules[results[2].RuleIndex].ID != "ISO-09" {
+	if at := results[0].Locations[0].Physical; at.Artifact.URI != "vault.yaml" || at.Region.StartLine != 17 || rules[results[2].RuleIndex].ID != "ISO-09" {
 		t.Errorf("SARIF location %+v, rules %+v", at, rules)
 	}
 }

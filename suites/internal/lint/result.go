@@ -155,11 +155,14 @@ type Result struct {
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// FailOn is [Options.FailOn].
 	FailOn Risk `json:"failOn,omitempty"`
-	// Findings are ordered by risk, after a configuration that was not seen. Accepted ones and advice come last.
+	// Findings are ordered by risk, after a configuration that was not seen and disclosed secrets. General advice and
+	// accepted findings come last.
 	Findings []Finding `json:"findings"`
 	Checks   []Check   `json:"checks"`
 	// Notes describe the limits of the input.
 	Notes []string `json:"notes,omitempty"`
+	// Verbose adds the coverage to text and Markdown, and all details to text.
+	Verbose bool `json:"-"`
 
 	judged *report.Report
 }

@@ -1,7 +1,9 @@
 package lint
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/url"
 	"path"
@@ -52,6 +54,7 @@ type (
 		Level        string             `json:"level"`
 		Message      sarifText          `json:"message"`
 		Locations    []sarifLocation    `json:"locations"`
+		Fingerprints map[string]string  `json:"partialFingerprints"`
 		Baseline     string             `json:"baselineState,omitempty"`
 		Suppressions []sarifSuppression `json:"suppressions,omitempty"`
 	}
@@ -79,15 +82,18 @@ func (r *Result) WriteSARIF(w io.Writer, version string) error {
 	run := sarifRun{Results: []sarifResult{}, Invocations: []sarifInvocation{{Successful: true}}}
 	driver := &run.Tool.Driver
 	driver.Name, driver.Version, driver.Rules = "vaultproof", version, []sarifRule{}
+	occurrences := map[string]int{}
 	for _, f := range r.Findings {
+		hash := r.fingerprint(f)
+		occurrences[hash]++
 		rule := slices.IndexFunc(driver.Rules, func(rule sarifRule) bool { return rule.ID == f.Check })
 		if rule < 0 {
 			rule, driver.Rules = len(driver.Rules), append(driver.Rules, r.sarifRule(f))
 		}
-		lines := append([]string{f.Message + " (" + f.place() + ")"}, f.consequences()...)
+		lines := append([]string{f.Message + " (" + f.place() + ")"}, f.consequences(true)...)
 		result := sarifResult{
 			RuleID: f.Check, RuleIndex: rule, Level: string(f.Severity), Message: sarifText{sarifEscapes.Replace(strings.Join(lines, "\n"))},
-			Locations: make([]sarifLocation, 1),
+			Locations: make([]sarifLocation, 1), Fingerprints: map[string]string{"vaultproofFinding/v1": fmt.Sprint(hash, ":", occurrences[hash])},
 		}
 		if f.introduced() {
 			result.Baseline = "new"
@@ -104,7 +110,7 @@ func (r *Result) WriteSARIF(w io.Writer, version string) error {
 		at.Artifact.URI, at.Region.StartLine = fileURI(f.File), f.Line
 		run.Results = append(run.Results, result)
 	}
-	for _, section := range r.coverage() {
+	for _, section := range r.coverage(true) {
 		run.Invocations[0].Notifications = append(run.Invocations[0].Notifications, sarifNotification{
 			Level: "note", Message: sarifText{sarifEscapes.Replace(section.title + ":\n" + strings.Join(section.lines, "\n"))},
 		})
@@ -113,6 +119,15 @@ func (r *Result) WriteSARIF(w io.Writer, version string) error {
 	out.SetIndent("", "  ")
 	out.SetEscapeHTML(false)
 	return out.Encode(sarifLog{Schema: "https://json.schemastore.org/sarif-2.1.0.json", Version: "2.1.0", Runs: []sarifRun{run}})
+}
+
+// fingerprint identifies a finding regardless of its file, line and severity.
+func (r *Result) fingerprint(f Finding) string {
+	identity := f.source.Identity()
+	if !f.named() {
+		identity = strings.ReplaceAll(f.wording(), digits.ReplaceAllString(f.File, ""), "")
+	}
+	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendln(nil, r.Vault.Object, f.Check, identity)))
 }
 
 func (r *Result) sarifRule(f Finding) sarifRule {

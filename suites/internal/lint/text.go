@@ -7,33 +7,55 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mitchellh/go-wordwrap"
+
+	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
+
+// textWidth leaves room for the indentation in 120 columns.
+const textWidth = 114
 
 // WriteText writes the result for a terminal. Each finding starts with FILE:LINE, which editors recognize.
 func (r *Result) WriteText(w io.Writer) error {
 	var out strings.Builder
 	paint := report.PainterFor(w)
-	fmt.Fprintf(&out, "%s\n", r.subject())
+	wrapped := func(indent, text string) {
+		fmt.Fprintf(&out, "%s%s\n", indent, strings.ReplaceAll(wordwrap.WrapString(text, textWidth), "\n", "\n      "))
+	}
+	wrapped("", r.subject())
+	inList := false
 	for _, f := range r.Findings {
 		color := map[Severity]report.Verdict{Error: report.NotCertified, Warning: report.VerdictInconclusive, Accepted: report.VerdictPassed}[f.Severity]
-		fmt.Fprintf(&out, "\n%s: %s %s: %s\n", plain(f.Location.String()), paint.Verdict(color, string(f.Severity)), f.Check, f.headline())
-		for _, line := range append([]string{f.place()}, f.details()...) {
-			fmt.Fprintf(&out, "    %s\n", line)
+		brief := !r.Verbose && (f.Cause == "" || f.Severity == Accepted || f.general() && f.Acceptance == "")
+		if !brief || !inList {
+			out.WriteString("\n")
+		}
+		// The path is not counted, so that a long one does not separate the position from the severity.
+		wrapped(plain(f.Location.String())+": ", fmt.Sprintf("%s %s: %s", paint.Verdict(color, string(f.Severity)), f.Check, f.headline()))
+		if inList = brief; brief {
+			continue
+		}
+		lines := f.details(r.Verbose || f.Acceptance != "")
+		if r.Verbose || f.File == manifest.Stdin {
+			lines = slices.Insert(lines, 0, f.place())
+		}
+		for _, line := range lines {
+			wrapped("    ", line)
 		}
 	}
-	for _, section := range r.coverage() {
+	for _, section := range r.coverage(r.Verbose) {
 		fmt.Fprintf(&out, "\n%s:\n", section.title)
 		for _, line := range section.lines {
-			fmt.Fprintf(&out, "    %s\n", line)
+			wrapped("    ", line)
 		}
 	}
 	color := report.VerdictPassed
 	if r.Verdict == Failed {
 		color = report.NotCertified
 	}
-	fmt.Fprintf(&out, "\n%s: %s\n", paint.Verdict(color, r.word()), r.summary())
+	wrapped("\n", paint.Verdict(color, r.word())+": "+r.summary())
 	_, err := io.WriteString(w, out.String())
 	return err
 }
@@ -47,12 +69,12 @@ func (r *Result) WriteMarkdown(w io.Writer) error {
 	}
 	for _, f := range r.Findings {
 		cell := "**" + escapeMarkdown(f.headline()) + "**"
-		for _, line := range f.details() {
+		for _, line := range f.details(true) {
 			cell += "<br>" + escapeMarkdown(line)
 		}
 		fmt.Fprintf(&out, "| %s | %s | %s<br>%s | %s |\n", f.Severity, escapeMarkdown(f.Check), escapeMarkdown(f.Location.String()), escapeMarkdown(f.place()), cell)
 	}
-	for _, section := range r.coverage() {
+	for _, section := range r.coverage(r.Verbose) {
 		fmt.Fprintf(&out, "\n<details><summary>%s</summary>\n\n", section.title)
 		for _, line := range section.lines {
 			fmt.Fprintf(&out, "- %s\n", escapeMarkdown(line))
@@ -98,7 +120,7 @@ func (r *Result) summary() string {
 	if slices.ContainsFunc(r.Findings, Finding.unseen) {
 		scope += ". Vault's configuration was not seen in full"
 	}
-	return fmt.Sprintf("%s, %s, %d accepted%s. Checks: %d passed, %d partly checked, %d not checked. To test the rest, run vaultproof certify --manifests.",
+	return fmt.Sprintf("%s, %s, %d accepted%s. Checks: %d passed, %d partly checked, %d not checked (-v has the details). To test the rest, run vaultproof certify --manifests.",
 		count(r.Count(Error), "error"), count(r.Count(Warning), "warning"), r.Count(Accepted), scope,
 		len(r.checksWith(Passed)), len(r.checksWith(Partial)), len(r.checksWith(NotChecked)))
 }
@@ -125,13 +147,13 @@ func (l Location) place() string {
 	return plain(l.Object + ", from " + l.Template)
 }
 
-// details returns the lines that follow the headline of a finding.
-func (f Finding) details() (lines []string) {
+// details returns the lines that follow the headline of a finding. identify adds what an acceptance names.
+func (f Finding) details(identify bool) (lines []string) {
 	if f.Problem != "" {
 		lines = append(lines, f.Message)
 	}
-	lines = append(lines, f.consequences()...)
-	if f.Cause != "" {
+	lines = append(lines, f.consequences(identify)...)
+	if f.Cause != "" && identify {
 		lines = append(lines, fmt.Sprintf("Risk: %s; %s", f.Risk, plain(f.source.Identity())))
 	}
 	if f.Acceptance != "" {
@@ -144,15 +166,17 @@ func (f Finding) details() (lines []string) {
 }
 
 // consequences returns a line for each related finding, and one for the blocked checks.
-func (f Finding) consequences() (lines []string) {
+func (f Finding) consequences(identify bool) (lines []string) {
 	for _, related := range f.Related {
 		line := fmt.Sprintf("Also %s at %s: %s", related.Check, plain(related.Location.String()), related.Message)
-		if related.source.BlockedBy == "" && !related.sameCause(f) { // it needs an acceptance of its own
+		if !identify && related.Cause == f.Cause && related.CauseObject != f.CauseObject {
+			line = strings.TrimSuffix(line, related.Message) + related.CauseObject
+		} else if identify && related.source.BlockedBy == "" && !related.sameCause(f) { // it needs an acceptance of its own
 			line += " (" + plain(related.source.Identity()) + ")"
 		}
 		lines = append(lines, line)
 	}
-	if len(f.Blocks) > 0 {
+	if len(f.Blocks) > 0 && identify {
 		lines = append(lines, "Blocks "+strings.Join(f.Blocks, ", ")+".")
 	}
 	return lines
@@ -163,15 +187,15 @@ type section struct {
 	lines []string
 }
 
-// coverage lists the checks without a finding, and the notes.
-func (r *Result) coverage() []section {
+// coverage lists the notes and, if full is set, the checks without a finding.
+func (r *Result) coverage(full bool) []section {
 	return slices.DeleteFunc([]section{
 		{"Passed", byReason(r.checksWith(Passed), "")},
 		{"Partly checked; this requires a cluster", byReason(r.checksWith(Partial), "")},
 		{"Not checked", byReason(r.checksWith(NotChecked), "requires a cluster")},
 		{"Not applicable to this Vault", byReason(withoutReasons(r.checksWith(NotApplicable)), "")},
 		{"Notes", r.Notes},
-	}, func(s section) bool { return len(s.lines) == 0 })
+	}, func(s section) bool { return len(s.lines) == 0 || !full && s.title != "Notes" })
 }
 
 func withoutReasons(checks []Check) []Check {

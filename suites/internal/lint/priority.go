@@ -1,0 +1,66 @@
+package lint
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/manifest"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/readiness"
+	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
+)
+
+// keysCheck reports disclosed root tokens, unseal keys and recovery keys.
+const keysCheck = "ISO-11"
+
+var (
+	// generalCauses apply to nearly every deployment.
+	generalCauses = []string{"no-node-pool", "node-pool-not-tainted", "no-zone-spread", "no-network-policy", "pdb-keeps-unhealthy-pods"}
+	// standbyCauses matter only if another pod could serve the request.
+	standbyCauses = []string{"service-publishes-unready-pods", readiness.SealedIsReady.ID}
+)
+
+func (f Finding) general() bool { return slices.Contains(generalCauses, f.Cause) && !f.introduced() }
+
+func (f Finding) disclosure() bool {
+	return f.Check == keysCheck || strings.HasPrefix(f.Cause, "plaintext-credential")
+}
+
+// dropStandbyFindings removes the findings that have no consequence for a single pod.
+func dropStandbyFindings(c *report.Check) {
+	before := len(c.Findings)
+	c.Findings = slices.DeleteFunc(c.Findings, func(f report.Finding) bool { return slices.Contains(standbyCauses, f.Cause) })
+	if before > 0 && len(c.Findings) == 0 {
+		c.Status, c.Inapplicable, c.Reason = report.Skipped, true, "no other pod can serve a request while the only one is sealed"
+	}
+}
+
+// failDisclosedKeys turns warnings of keysCheck into findings. The check doubts whether a key belongs to the running
+// Vault, but one that is written in manifests is disclosed in any case. A Secret that was read from a cluster is not.
+func (b *builder) failDisclosedKeys(set *manifest.Set, r *conformance.StaticResult) error {
+	finder, err := storedkeys.NewFinder()
+	if err != nil {
+		return err
+	}
+	for _, o := range set.Objects {
+		object := o.GetKind() + " " + cmp.Or(o.GetNamespace(), b.target.Namespace) + "/" + o.GetName()
+		hits := slices.DeleteFunc(finder.Find(o.Unstructured), func(h storedkeys.Hit) bool {
+			return h.Kind == "" || h.Evidence == leak.Format && h.Kind != leak.RootToken
+		})
+		if len(hits) == 0 || o.GetKind() == "Secret" && o.GetUID() != "" || slices.ContainsFunc(r.Findings, func(f report.Finding) bool { return f.Object == object }) {
+			continue
+		}
+		message := fmt.Sprintf("%s contains %s", object, hits[0])
+		r.Warnings = slices.DeleteFunc(r.Warnings, func(warning string) bool { return strings.HasPrefix(warning, object+" ") })
+		r.Status, r.Reason = report.Failed, cmp.Or(r.Reason, message)
+		r.Findings = append(r.Findings, report.Finding{Cause: "keys-stored-in-object", Object: object, Legacy: true, Observed: []string{message}, Advice: &report.Advice{
+			Rank: int(conformance.RiskData), Problem: "The manifests disclose a root token or a key",
+			Mend: "Remove it. Then revoke the token or rekey Vault, because the repository's history keeps the value.",
+		}})
+	}
+	return nil
+}
