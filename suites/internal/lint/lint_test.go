@@ -277,6 +277,7 @@ func TestInvalidManifests(t *testing.T) {
 		"spec.replicas of StatefulSet vault/vault must be an integer": {"replicas: 3", "replicas: hunter2"},
 		"must be a string: put the value in quotes":                   addEnv("{name: PIN, value: 123456}"),
 		"has an invalid value":                                        {"cpu: 250m", "cpu: hunter2"},
+		"is too large":                                                addEnv("{name: A, value: " + strings.Repeat("a", 2<<20) + "}"),
 		"has 0 replicas":                                              {"replicas: 3", "replicas: 0"},
 		"has 2000000000 replicas":                                     {"replicas: 3", "replicas: 2000000000"},
 		"does not match the labels":                                   {"      labels: {app: vault}", ""},

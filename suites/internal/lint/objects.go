@@ -85,6 +85,9 @@ func (s *store) add(o *unstructured.Unstructured, source manifest.Object) error 
 	if err != nil {
 		return fmt.Errorf("encoding %s %s: %w", o.GetKind(), o.GetName(), err)
 	}
+	if len(text) > 1536<<10 && (o.GetKind() == "StatefulSet" || o.GetKind() == "Deployment") {
+		return fmt.Errorf("%s: %s is too large: the limit is 1.5 MiB, as in etcd; move its data to a volume", source.Position(), source)
+	}
 	if typed, err := scheme.Scheme.New(o.GroupVersionKind()); err == nil {
 		if err := json.Unmarshal(text, typed); err != nil {
 			return invalid(source, err)
