@@ -7,7 +7,6 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/manifest"
 	"github.com/vaultproof/vaultproof/suites/internal/helmchart"
-	"github.com/vaultproof/vaultproof/suites/internal/watchdog"
 )
 
 // The limits for reading manifests, and for all of lint.

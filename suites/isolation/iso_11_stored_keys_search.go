@@ -186,7 +186,7 @@ func (s *keySearch) inspectWorkload(id objectID, spec corev1.PodSpec) {
 	}
 	names, runner := secretsOf(spec), false
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
-		text := storedkeys.Commands(c)
+		settings := []string{storedkeys.Commands(c)}
 		if storedkeys.RunsServer(c) && id.namespace == s.namespace && id.kind+" "+id.name != s.workload && slices.Contains([]string{"StatefulSet", "Deployment"}, id.kind) {
 			s.otherServer = id.String()
 		}
@@ -194,9 +194,9 @@ func (s *keySearch) inspectWorkload(id objectID, spec corev1.PodSpec) {
 			s.unsealers[id.namespace] = true
 			// An unsealer that reads its Secret through the API, as bank-vaults does, has the name in its settings.
 			for _, e := range c.Env {
-				text += " " + e.Value
+				settings = append(settings, e.Value)
 			}
-			names = append(names, strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \t\n=/\"';)", r) })...)
+			names = append(names, strings.FieldsFunc(strings.Join(settings, " "), func(r rune) bool { return strings.ContainsRune(" \t\n=/\"';)", r) })...)
 		}
 		runner = runner || strings.Contains(c.Image, "vaultproof/suites")
 	}

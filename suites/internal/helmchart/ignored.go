@@ -31,14 +31,13 @@ type usage struct {
 	values  map[string]any
 	execute func(values map[string]any) (string, error)
 	output  string
-	// lines and again are two outputs for the same values. They differ where the chart generates random text.
-	lines, again []string
-	suspects     int
+	// again is a second output for the same values. It differs where the chart generates random text.
+	again    []string
+	suspects int
 }
 
 // check refuses a source of values that is not for this chart, and warns about single values.
 func (u *usage) check() error {
-	u.lines = strings.Split(u.output, "\n")
 	defaults := defaultsOf(u.chart.Chart)
 	for _, l := range u.layers {
 		var paths [][]string
@@ -135,22 +134,22 @@ func (u *usage) ignores(paths ...[]string) bool {
 				delete(parent, key)
 			}
 		}
-		if output, err := u.execute(values); err != nil || output != u.output && u.differs(strings.Split(output, "\n")) {
+		if output, err := u.execute(values); err != nil || output != u.output && u.differs(strings.Split(u.output, "\n"), strings.Split(output, "\n")) {
 			return false
 		}
 	}
 	return true
 }
 
-func (u *usage) differs(lines []string) bool {
+func (u *usage) differs(first, lines []string) bool {
 	if u.again == nil {
 		again, _ := u.execute(u.values) // after an error, every output differs
 		u.again = strings.Split(again, "\n")
 	}
-	if len(lines) != len(u.lines) || len(lines) != len(u.again) {
+	if len(lines) != len(first) || len(lines) != len(u.again) {
 		return true
 	}
-	for i, line := range u.lines {
+	for i, line := range first {
 		if line != lines[i] && line == u.again[i] {
 			return true
 		}

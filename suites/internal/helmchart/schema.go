@@ -31,11 +31,11 @@ func (in *inputs) validate(c *chart.Chart, prefix []string, values map[string]an
 		}
 		problem += " according to the chart's values.schema.json: correct it"
 		switch {
-		case in.variable[dotted(path)]:
+		case in.variable[dotted(path)], lenient && len(in.set.Warnings) >= maxWarnings:
 		case lenient:
 			in.warn(path, problem)
 		default:
-			return fmt.Errorf("%s, or Helm rejects the values", in.warning(path, problem))
+			return fmt.Errorf("%s, or Helm rejects the values", in.warn(path, problem))
 		}
 	}
 	for _, dependency := range c.Dependencies() {
@@ -75,8 +75,7 @@ func violations(err *jsonschema.ValidationError) (all []*jsonschema.ValidationEr
 	for _, cause := range err.Causes {
 		all = append(all, violations(cause)...)
 	}
-	slices.SortStableFunc(all, func(a, b *jsonschema.ValidationError) int {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b *jsonschema.ValidationError) int {
 		return slices.Compare(a.InstanceLocation, b.InstanceLocation)
 	})
-	return all
 }

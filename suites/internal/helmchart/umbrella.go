@@ -34,6 +34,9 @@ func (in *inputs) unwrap() error {
 			return fmt.Errorf("%s:%d: there are values for chart %s both under %s and outside it: move them to one place, or pass the umbrella chart with --chart",
 				l.file, l.line(0, keys[:1]), in.chart.Name(), dotted(keys[:1]))
 		}
+		if i := slices.IndexFunc(in.layers, func(other layer) bool { return forChart(other.values) }); i >= 0 {
+			in.warnAt(in.layers[i].file, in.layers[i].line(0, nil), "an umbrella chart ignores these values, although they were checked: move them under "+dotted(keys))
+		}
 		in.notef("%s has the values of an umbrella chart: only those under %s and global were used", l.file, dotted(keys))
 		inner := layer{file: l.file, line: func(inText int, path []string) int { return l.line(inText, slices.Concat(keys, path)) }}
 		inner.values, _ = l.values[key].(map[string]any)

@@ -27,15 +27,11 @@ func (in *inputs) layerAt(path []string) layer {
 	return layer{file: in.start.file, line: func(int, []string) int { return in.start.line }}
 }
 
-func (in *inputs) warning(path []string, problem string) manifest.Warning {
+// warn adds a warning about a value, and returns it.
+func (in *inputs) warn(path []string, problem string) manifest.Warning {
 	l := in.layerAt(path)
-	return manifest.Warning{File: l.file, Line: l.line(0, path), Message: bounded.Redact(dotted(path)) + " " + problem}
-}
-
-func (in *inputs) warn(path []string, problem string) {
-	if len(in.set.Warnings) < maxWarnings {
-		in.set.Warnings = append(in.set.Warnings, in.warning(path, problem))
-	}
+	in.warnAt(l.file, l.line(0, path), dotted(path)+" "+problem)
+	return in.set.Warnings[len(in.set.Warnings)-1]
 }
 
 func (in *inputs) warnAt(file string, line int, message string) {

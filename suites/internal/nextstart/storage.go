@@ -87,8 +87,8 @@ func (s *Start) DataPath() string {
 func (s *Start) dataPath(storage vaulthcl.Block) string {
 	vault := s.Vault()
 	vault.Env = nil
-	for _, v := range s.Variables(s.Vault()) {
-		vault.Env = append([]corev1.EnvVar{v.EnvVar}, vault.Env...) // target.DataPath takes the first
+	for _, v := range slices.Backward(s.Variables(s.Vault())) {
+		vault.Env = append(vault.Env, v.EnvVar) // target.DataPath takes the first
 	}
 	return dataPathOf(storage, vault)
 }
