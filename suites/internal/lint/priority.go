@@ -48,19 +48,36 @@ func (b *builder) failDisclosedKeys(set *manifest.Set, r *conformance.StaticResu
 	}
 	for _, o := range set.Objects {
 		object := o.GetKind() + " " + cmp.Or(o.GetNamespace(), b.target.Namespace) + "/" + o.GetName()
+		short := strings.Replace(object, " "+b.target.Namespace+"/", " ", 1) // as in the findings of the check
 		hits := slices.DeleteFunc(finder.Find(o.Unstructured), func(h storedkeys.Hit) bool {
 			return h.Kind == "" || h.Evidence == leak.Format && h.Kind != leak.RootToken
 		})
-		if len(hits) == 0 || o.GetKind() == "Secret" && o.GetUID() != "" || slices.ContainsFunc(r.Findings, func(f report.Finding) bool { return f.Object == object }) {
+		advice := report.Advice{Rank: int(conformance.RiskData), Problem: "The manifests disclose a root token or a key"}
+		var message string
+		switch {
+		case slices.ContainsFunc(r.Findings, func(f report.Finding) bool { return f.Object == short }):
+			continue
+		case len(hits) > 0 && (o.GetKind() != "Secret" || o.GetUID() == ""):
+			message = fmt.Sprintf("%s contains %s", object, hits[0])
+			advice.Mend = "Remove it. Then revoke the token or rekey Vault, because the repository's history keeps the value."
+		case storesRootToken(o):
+			message, advice.Problem = object+" has the operator keep the root token in a Secret", "A root token is stored in the cluster"
+			advice.Mend = "Set spec.unsealConfig.options.storeRootToken to false. Then revoke the token, and delete vault-root from the Secret."
+		default:
 			continue
 		}
-		message := fmt.Sprintf("%s contains %s", object, hits[0])
 		r.Warnings = slices.DeleteFunc(r.Warnings, func(warning string) bool { return strings.HasPrefix(warning, object+" ") })
-		r.Status, r.Reason = report.Failed, cmp.Or(r.Reason, message)
-		r.Findings = append(r.Findings, report.Finding{Cause: "keys-stored-in-object", Object: object, Legacy: true, Observed: []string{message}, Advice: &report.Advice{
-			Rank: int(conformance.RiskData), Problem: "The manifests disclose a root token or a key",
-			Mend: "Remove it. Then revoke the token or rekey Vault, because the repository's history keeps the value.",
-		}})
+		r.Status, r.Reason, r.Settings = report.Failed, cmp.Or(r.Reason, message), append([]string{"unsealConfig"}, r.Settings...)
+		r.Findings = append(r.Findings, report.Finding{Cause: "keys-stored-in-object", Object: short, Legacy: true, Observed: []string{message}, Advice: &advice})
 	}
 	return nil
+}
+
+// storesRootToken reports whether the bank-vaults operator writes the root token to a Secret, which is its default.
+func storesRootToken(o manifest.Object) bool {
+	spec, _ := o.Object["spec"].(map[string]any)
+	unseal, _ := spec["unsealConfig"].(map[string]any)
+	options, _ := unseal["options"].(map[string]any)
+	return o.GroupVersionKind().GroupKind().String() == "Vault.vault.banzaicloud.com" && options["storeRootToken"] != false &&
+		!slices.ContainsFunc([]string{"alibaba", "aws", "azure", "google", "hsm", "oci", "vault"}, func(store string) bool { return unseal[store] != nil })
 }

@@ -13,6 +13,7 @@ kind: Vault
 metadata: {name: vault, namespace: vault}
 spec:
   size: 3
+  unsealConfig: {options: {storeRootToken: false}}
   image: hashicorp/vault:1.21.4
   serviceRegistrationEnabled: true
   volumeClaimTemplates: [{metadata: {name: raft}}]
@@ -39,12 +40,17 @@ func TestOperatorResourceGetsTheChecksOfItsConfiguration(t *testing.T) {
 	if found := run(t, behindBalancer.Replace(operatorResource), Options{}).Findings; len(found) > 0 {
 		t.Errorf("the operator sets the addresses, but got:%s", describe(found))
 	}
+	if found := run(t, strings.Replace(operatorResource, "options: {storeRootToken: false}", "aws: {s3Bucket: keys}", 1), Options{}).Findings; len(found) > 0 {
+		t.Errorf("the root token is outside the cluster, but got:%s", describe(found))
+	}
 	if got := result.check("ISO-09").Status; got != NotChecked {
 		t.Errorf("the PodDisruptionBudget is %s", got)
 	}
 	for _, c := range []struct{ id, old, new, at string }{
 		{"TLS-05", "tls_key_file: /vault/tls/server.key", "tls_disable: true", "tls_disable"},
 		{"TLS-06", "# The operator issues the certificate.", "tls_min_version: tls10", "tls_min_version"},
+		{"ISO-11", "storeRootToken: false", "storeRootToken: true", "unsealConfig"},
+		{"ISO-11", "options: {storeRootToken: false}", "kubernetes: {secretNamespace: default}", "unsealConfig"},
 		{"OPS-10", "size: 3", "size: 4", "size"},
 		{"OPS-11", "${.Env.POD_NAME}", "vault", "cluster_addr"},
 		{"OPS-21", "path: /vault/file", "path: /tmp/raft", "storage"},
