@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
@@ -46,7 +45,7 @@ func advise(results []report.Check, checks []Check) {
 		}
 		cause := cmp.Or(result.BlockedBy, result.ID)
 		if r := remediations[cause]; result.Advice == nil && r != (Remediation{}) {
-			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: strings.TrimSpace(r.Fix + " " + chartHint(cause)), Change: r.Example}
+			results[i].Advice = &report.Advice{Rank: int(r.Risk), Problem: r.Problem, Cost: r.Impact, Mend: r.Fix, Change: r.Example}
 		}
 		for j, f := range result.Findings {
 			result.Findings[j].Advice = completed(f.Advice, results[i].Advice)

@@ -123,7 +123,7 @@ func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 		}
 	}
 	if len(lacks) > 0 {
-		return fmt.Errorf("the Vault pods violate the restricted Pod Security Standard: they need %w (server.statefulSet.securityContext in HashiCorp's chart)", conformance.Join("; ", lacks...))
+		return fmt.Errorf("the Vault pods violate the restricted Pod Security Standard: they need %w (server.statefulSet.securityContext in HashiCorp's chart; for other containers, server.extraContainers or server.extraInitContainers)", conformance.Join("; ", lacks...))
 	}
 	namespace, err := r.Target.Client.CoreV1().Namespaces().Get(ctx, r.Target.Namespace, metav1.GetOptions{})
 	if err != nil {

@@ -47,7 +47,7 @@ spec:
 }
 
 var (
-	noPolicy    = conformance.Cause{ID: "no-network-policy", Legacy: true, Problem: "No NetworkPolicy selects the Vault pods", Fix: "Add NetworkPolicies that allow only the ingress and the egress that Vault needs."}
+	noPolicy    = conformance.Cause{ID: "no-network-policy", Legacy: true, Problem: "No NetworkPolicy selects the Vault pods", Fix: "Add NetworkPolicies that allow only the ingress and the egress that Vault needs: its clients, its peers on ports 8200 and 8201, DNS, the API server, the seal and the storage."}
 	openIngress = conformance.Cause{ID: "open-ingress", Legacy: true}
 )
 

@@ -191,7 +191,7 @@ func evaluateEgress(r *conformance.Case, written egress, all []found, place stri
 		return "", r.Inconclusive("%s, but the connection to %s (%s) is blocked, so something other than NetworkPolicies also restricts egress: "+
 			"to test it, set outside in the --target file to an external host that the policies allow", way, other.to, other.address)
 	}
-	return "", fmt.Errorf("%s, want only the API server, the key store, DNS and NTP; this result is based on reading the NetworkPolicies", way)
+	return "", fmt.Errorf("%s, want only the Raft peers (ports 8200 and 8201), the API server, the key store, DNS and NTP; this result is based on reading the NetworkPolicies", way)
 }
 
 // connectionsTo counts the connection attempts to an address by all probe pods.

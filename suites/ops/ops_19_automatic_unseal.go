@@ -36,7 +36,8 @@ var ops19 = conformance.Check{
 }
 
 var (
-	manualUnseal    = conformance.Cause{ID: "manual-unseal", Legacy: true}
+	manualUnseal = conformance.Cause{ID: "manual-unseal", Legacy: true, Fix: "Use auto-unseal or run an unsealer. A new seal stanza in an initialized Vault requires a seal migration: " +
+		"take a backup, restart each standby and run vault operator unseal -migrate in it, then step down and restart the active pod."}
 	keysUnavailable = conformance.Cause{ID: "unseal-keys-unavailable", Legacy: true}
 )
 

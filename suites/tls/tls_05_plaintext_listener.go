@@ -33,7 +33,7 @@ var tls05 = conformance.Check{
 		Risk:    conformance.RiskData,
 		Problem: "Vault serves plain HTTP",
 		Impact:  "Tokens and secrets cross the network unencrypted.",
-		Fix:     "Configure a TLS certificate for every listener, and remove tls_disable.",
+		Fix:     "Configure a TLS certificate for every listener, and remove tls_disable. Switch probes, retry_join and clients to HTTPS at the same time (global.tlsDisable=false in the Helm chart).",
 		Example: `listener "tcp" {
   address       = "[::]:8200"
   tls_cert_file = "/vault/tls/tls.crt"

@@ -112,6 +112,9 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 	b.judged.Accepted, b.FailOn = accepted, opts.FailOn
 	b.finish()
 	b.pointToValues(set)
+	if b.addChartFix() != nil { // the error may quote the input
+		b.Notes = append(b.Notes, "No values are suggested, because the workload differs too much from that of HashiCorp's chart")
+	}
 	return b.Result, nil
 }
 

@@ -161,6 +161,9 @@ type Result struct {
 	Checks   []Check   `json:"checks"`
 	// Notes describe the limits of the input.
 	Notes []string `json:"notes,omitempty"`
+	// FixValues and FixObjects are YAML that fixes findings in HashiCorp's chart: its values, and additional objects.
+	FixValues  string `json:"fixValues,omitempty"`
+	FixObjects string `json:"fixObjects,omitempty"`
 	// Verbose adds the coverage to text and Markdown, and all details to text.
 	Verbose bool `json:"-"`
 

@@ -14,8 +14,8 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// textWidth leaves room for the indentation in 120 columns.
-const textWidth = 114
+// textWidth leaves room for the indentation in 120 columns. A fix of more than maxFixLines would hide the findings.
+const textWidth, maxFixLines = 114, 45
 
 // WriteText writes the result for a terminal. Each finding starts with FILE:LINE, which editors recognize.
 func (r *Result) WriteText(w io.Writer) error {
@@ -44,6 +44,11 @@ func (r *Result) WriteText(w io.Writer) error {
 		for _, line := range lines {
 			wrapped("    ", line)
 		}
+	}
+	if fix := r.chartFix(); r.Verbose || strings.Count(fix, "\n") <= maxFixLines {
+		out.WriteString(fix)
+	} else {
+		out.WriteString("\nFix: add -v to print the values for HashiCorp's chart that fix these findings, ready to paste.\n")
 	}
 	for _, section := range r.coverage(r.Verbose) {
 		fmt.Fprintf(&out, "\n%s:\n", section.title)
@@ -74,6 +79,7 @@ func (r *Result) WriteMarkdown(w io.Writer) error {
 		}
 		fmt.Fprintf(&out, "| %s | %s | %s<br>%s | %s |\n", f.Severity, escapeMarkdown(f.Check), escapeMarkdown(f.Location.String()), escapeMarkdown(f.place()), cell)
 	}
+	out.WriteString(strings.ReplaceAll(r.chartFix(), "\n", "\n    ")) // the input cannot end an indented code block
 	for _, section := range r.coverage(r.Verbose) {
 		fmt.Fprintf(&out, "\n<details><summary>%s</summary>\n\n", section.title)
 		for _, line := range section.lines {
