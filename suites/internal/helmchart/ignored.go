@@ -146,11 +146,8 @@ func (u *usage) differs(first, lines []string) bool {
 		again, _ := u.execute(u.values) // after an error, every output differs
 		u.again = strings.Split(again, "\n")
 	}
-	if len(lines) != len(first) || len(lines) != len(u.again) {
-		return true
-	}
 	for i, line := range first {
-		if line != lines[i] && line == u.again[i] {
+		if len(lines) != len(first) || len(lines) != len(u.again) || line != lines[i] && line == u.again[i] {
 			return true
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // lenient is set. Helm's own validation downloads the schemas and reads the files that a schema refers to.
 func (in *inputs) validate(c *chart.Chart, prefix []string, values map[string]any, lenient bool) error {
 	var invalid *jsonschema.ValidationError
-	if err := validateOffline(c.Schema, valueAt(values, prefix)); err != nil && !errors.As(err, &invalid) {
+	if err := validateOffline(c.Schema, valueAt(values, prefix)); len(c.Schema) > 0 && err != nil && !errors.As(err, &invalid) {
 		in.notef("The schema of chart %s was not used, because it is invalid or refers to another document", c.Name())
 	}
 	for _, v := range violations(invalid) {
@@ -47,9 +47,6 @@ func (in *inputs) validate(c *chart.Chart, prefix []string, values map[string]an
 }
 
 func validateOffline(schema []byte, values any) error {
-	if len(schema) == 0 {
-		return nil
-	}
 	const url = "file:///values.schema.json"
 	compiler := jsonschema.NewCompiler()
 	compiler.UseLoader(jsonschema.SchemeURLLoader{})

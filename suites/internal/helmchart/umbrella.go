@@ -29,7 +29,6 @@ func (in *inputs) unwrap() error {
 			layers = append(layers, l)
 			continue
 		}
-		key := keys[0]
 		if len(keys) > 1 || forChart(l.values) {
 			return fmt.Errorf("%s:%d: there are values for chart %s both under %s and outside it: move them to one place, or pass the umbrella chart with --chart",
 				l.file, l.line(0, keys[:1]), in.chart.Name(), dotted(keys[:1]))
@@ -39,12 +38,12 @@ func (in *inputs) unwrap() error {
 		}
 		in.notef("%s has the values of an umbrella chart: only those under %s and global were used", l.file, dotted(keys))
 		inner := layer{file: l.file, line: func(inText int, path []string) int { return l.line(inText, slices.Concat(keys, path)) }}
-		inner.values, _ = l.values[key].(map[string]any)
+		inner.values, _ = l.values[keys[0]].(map[string]any)
 		if inner.values["enabled"] == true && defaults["enabled"] == nil { // the condition of the dependency
 			delete(inner.values, "enabled")
 		}
 		if l.set != nil {
-			inner.set = func(into map[string]any) error { return l.set(map[string]any{key: into}) }
+			inner.set = func(into map[string]any) error { return l.set(map[string]any{keys[0]: into}) }
 		}
 		if layers = append(layers, inner); l.values[globalKey] != nil {
 			globals = append(globals, layer{values: map[string]any{globalKey: l.values[globalKey]}, file: l.file, line: l.line, shared: true})

@@ -61,7 +61,7 @@ func tidy(n *yaml.Node, width int) {
 	if !strings.Contains(n.Value, "@sha256:") { // a digest looks like a key
 		n.Value = bounded.Redact(n.Value)
 	}
-	if len(n.Value) > len("off") || n.Value == "ALL" { // Helm reads some short words as booleans
+	if !slices.Contains([]string{"", "y", "n", "yes", "no", "on", "off"}, strings.ToLower(n.Value)) { // Helm reads YAML 1.1
 		n.Style = 0
 	}
 	for i, child := range slices.Backward(n.Content) {
