@@ -40,7 +40,9 @@ var _ = conformance.Assert(boot08, conformance.Conformance, func(ctx ginkgo.Spec
 	if err == nil {
 		search = newRootSearch(sample)
 		if len(search.roots) > 0 || search.sampled() {
-			err = walk.ReadTokens(ctx, r, func(c *api.Client) error { return search.complete(ctx, c, r.Rand, !r.Target.ReadsOnly()) })
+			err = walk.ReadTokens(ctx, r, func(c *api.Client) error {
+				return search.complete(ctx, c, r.Rand, !r.Target.ReadsOnly() || search.nearlyComplete())
+			})
 		}
 	}
 	switch {
@@ -56,7 +58,7 @@ var _ = conformance.Assert(boot08, conformance.Conformance, func(ctx ginkgo.Spec
 		r.Remark("the token supplied for this run is a root token that never expires: revoke it after the run (vault token revoke -self)")
 	}
 	if search.suspected > 0 && len(search.roots) == 0 && search.sampled() {
-		r.Warn("a root token probably exists outside the sample: the number of other tokens with no lease or no expiry is %d. "+
+		r.Warn("a stale accessor or a root token exists outside the sample: the number of other tokens with no lease or no expiry is %d. "+
 			"Run `vault write -f auth/token/tidy` to remove stale accessors, then --profile smoke --run-checks BOOT-08 to find the token", search.suspected)
 	}
 	g.Expect(search).To(findNoRootToken())

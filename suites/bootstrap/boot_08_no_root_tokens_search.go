@@ -34,6 +34,11 @@ func newRootSearch(sample walk.TokenSample) rootSearch {
 
 func (s *rootSearch) sampled() bool { return s.coverage.Checked < s.coverage.Total }
 
+// nearlyComplete reports whether the other tokens cost no more than a second sample, which even an audit can afford.
+func (s *rootSearch) nearlyComplete() bool {
+	return s.coverage.Total-s.coverage.Checked <= walk.MaxTokens
+}
+
 func (s *rootSearch) keepRoots(tokens []walk.Token) {
 	s.roots = slices.DeleteFunc(slices.Clone(tokens), func(t walk.Token) bool { return !t.Root() || t.Accessor == s.sample.Own.Accessor })
 }

@@ -93,3 +93,21 @@ func TestRootTokenOutsideTheSample(t *testing.T) {
 	wants(t, "a root token that was revoked after the sample", matchResult(search, findNoRootToken()), "")
 	expect("no root token", auditor, true, 0, "")
 }
+
+// A stale accessor has no lease, like the initial root token. Only the remaining lookups distinguish them.
+func TestStaleAccessorIsNoRootToken(t *testing.T) {
+	root, random := vaulttest.Start(t).Root(), rand.New(rand.NewPCG(1, 1))
+	if _, err := root.Logical().Write("sys/raw/sys/token/accessor/stale", map[string]any{"value": `{"token_id":"gone","accessor_id":"stale","namespace_id":"root"}`}); err != nil {
+		t.Fatal(err)
+	}
+	sample, err := walk.SampleTokens(t.Context(), root, random, 0)
+	search := newRootSearch(sample)
+	if err := errors.Join(err, search.complete(t.Context(), root, random, search.nearlyComplete())); err != nil || search.suspected != 1 || search.sampled() || len(search.roots) > 0 {
+		t.Errorf("%d suspected and %d found after %s: %v", search.suspected, len(search.roots), search.coverage, err)
+	}
+	for total, want := range map[int]bool{2120: true, 50_000: false} {
+		if search.coverage = (report.Coverage{Checked: walk.MaxTokens, Total: total}); search.nearlyComplete() != want {
+			t.Errorf("an audit searches all of %d tokens: want %t", total, want)
+		}
+	}
+}

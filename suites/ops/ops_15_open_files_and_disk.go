@@ -31,7 +31,8 @@ const (
 
 // usageScript prints the limits and usage of Vault's process, which is not always the first of its container. Its
 // arguments are folders, then "--", then audit files. For each folder it prints the usage of its disk in KiB and inodes.
-// For each audit file it prints the KiB without and with rotated copies, and the time of the first record.
+// For each audit file it prints the KiB without and with rotated copies, the time of the first record, and the KiB of
+// its directory.
 const usageScript = `
 for dir in /proc/[0-9]*; do
   read -r name < "$dir/comm" || continue
@@ -53,12 +54,14 @@ for file; do
   [ -f "$file" ] || continue
   first=$(head -n 1 "$file" | sed -n 's/.*"time":"\([0-9][-0-9T:.+Z]*\)".*/\1/p')
   echo "audit $(du -k "$file" | cut -f 1) $(du -ck "$file"* | tail -n 1 | cut -f 1) ${first:--} $file"
+  echo "directory $(du -skx "${file%/*}" | cut -f 1)"
 done 2>/dev/null
 true`
 
 var (
 	lowFileLimit = conformance.Cause{ID: "low-open-file-limit", Legacy: true}
 	diskFull     = conformance.Cause{ID: "disk-full", Legacy: true}
+	nearEviction = conformance.Cause{ID: "near-eviction-limit", Fix: "Rotate the audit log, or write it to a PVC or to standard output."}
 	noInodes     = conformance.Cause{ID: "no-inodes", Legacy: true}
 )
 
@@ -67,7 +70,7 @@ var ops15 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault's open file limit is above 1024, and its data and audit log volumes have free space",
 	Source:    "vault operator diagnose, open file limit and disk usage checks",
-	Observe:   "in the Vault container, reads Max open files from /proc/PID/limits and runs df on the data directory (raft or file storage) and the audit log directories; fails at the thresholds of vault operator diagnose, and warns earlier about disk space, inodes, open files, memory, and an audit file whose growth will fill its volume within 30 days",
+	Observe:   "in the Vault container, reads Max open files from /proc/PID/limits and runs df on the data directory (raft or file storage) and the audit log directories; fails at the thresholds of vault operator diagnose and at 85% of an emptyDir's sizeLimit or the ephemeral-storage limit, and warns earlier about disk space, inodes, open files, memory, and an audit file whose growth will fill its volume within 30 days",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "Vault is low on file descriptors or disk space",
@@ -190,6 +193,8 @@ type disk struct {
 	size, used, free int64
 	// inodes is 0 if the file system has no fixed number of them.
 	inodes, freeInodes int64
+	// logDirectory is the size of folder if it has an audit file, and podLimit the ephemeral-storage limit.
+	logDirectory, podLimit int64
 }
 
 // auditLog is the file of an audit device.
@@ -222,6 +227,12 @@ func parseUsage(text string) (resourceUsage, error) {
 		case strings.HasPrefix(line, "audit ") && len(fields) >= 5:
 			since, _ := time.Parse(time.RFC3339Nano, fields[3])
 			seen.logs = append(seen.logs, auditLog{strings.Join(fields[4:], " "), number(fields[1]) << 10, number(fields[2]) << 10, since})
+		case strings.HasPrefix(line, "directory ") && len(fields) == 2 && len(seen.logs) > 0:
+			for i, d := range seen.disks {
+				if d.folder == path.Dir(seen.logs[len(seen.logs)-1].path) {
+					seen.disks[i].logDirectory = number(fields[1]) << 10
+				}
+			}
 		case strings.HasPrefix(line, "Max open files") && len(fields) >= 4:
 			if seen.files = -1; fields[3] != "unlimited" {
 				n, err := strconv.ParseInt(fields[3], 10, 64)

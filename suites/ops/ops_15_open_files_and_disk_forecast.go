@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -19,6 +20,8 @@ const (
 	// nearlyFull is the usage at which a warning begins. It is higher for a node's disk, which the kubelet fills with
 	// images up to 85%, and for memory, which Go's garbage collector uses up to its limit.
 	nearlyFull, nearlyFullShared = 0.8, 0.9
+	// nearlyEvicted is the usage of a limit that fails the check, because an eviction also deletes the audit log.
+	nearlyEvicted = 0.85
 	// growthNotice is how long before the projected date a warning begins.
 	growthNotice = 30 * assess.Day
 	// longestProjection keeps dates that mean nothing out of the report.
@@ -51,6 +54,9 @@ func (r resourceUsage) forecast(pod *corev1.Pod, container string, claims map[st
 			continue
 		}
 		logs := slices.DeleteFunc(slices.Clone(r.logs), func(log auditLog) bool { return mounts[path.Dir(log.path)] != d.at })
+		for _, c := range pod.Spec.Containers {
+			d.podLimit += c.Resources.Limits.StorageEphemeral().Value()
+		}
 		volume := target.VolumeAt(pod.Spec, container, d.folder)
 		result.Add(d.forecast(fmt.Sprintf("%s in pod %s", d.at, pod.Name), volume, claims, logs, now))
 	}
@@ -81,15 +87,25 @@ func (d disk) forecast(name string, volume *corev1.Volume, claims map[string]int
 			result.FailIf(noInodes.Of(d.at), d.freeInodes == 0, "%s has used %.0f%% of its inodes (%s), and Vault cannot create a file without one: delete files, or expand the volume", name, 100**row.Used, row.Detail)
 		}
 	}
-	// df does not show the size limit of an emptyDir on disk, at which the kubelet evicts the pod.
-	if volume != nil && volume.EmptyDir != nil && volume.EmptyDir.SizeLimit != nil && volume.EmptyDir.Medium == corev1.StorageMediumDefault {
-		var used int64
-		for _, log := range logs {
-			used += log.withRotated
-		}
-		if limit := volume.EmptyDir.SizeLimit.Value(); limit > 0 && used > 0 && limit-used < d.free {
-			d.used, d.free, threshold, note = used, max(limit-used, 0), nearlyFull, " below the sizeLimit of its emptyDir"
-		}
+	// df does not show the limits at which the kubelet evicts the pod.
+	limit, setting := d.podLimit, "the pod's ephemeral-storage limit"
+	if volume != nil && (volume.EmptyDir == nil || volume.EmptyDir.Medium != corev1.StorageMediumDefault) {
+		limit = 0
+	}
+	if volume != nil && volume.EmptyDir != nil && volume.EmptyDir.SizeLimit != nil && (limit == 0 || volume.EmptyDir.SizeLimit.Value() < limit) {
+		limit, setting = volume.EmptyDir.SizeLimit.Value(), "its emptyDir's sizeLimit"
+	}
+	var used int64
+	for _, log := range logs {
+		used += log.withRotated
+	}
+	if volume != nil { // a directory of the image has files that do not count
+		used = max(used, d.logDirectory)
+	}
+	limited := limit > 0 && used > 0 && limit-used <= d.free
+	if limited {
+		d.used, d.free, threshold = used, max(limit-used, 0), nearlyFull
+		note = fmt.Sprintf(" below %s of %s", setting, resource.NewQuantity(limit, resource.BinarySI))
 	}
 	row := capacityRow("volume", name, d.used, d.used+d.free, fmt.Sprintf("%d MiB free%s", d.free>>20, note))
 	var rate float64
@@ -108,7 +124,7 @@ func (d disk) forecast(name string, volume *corev1.Volume, claims map[string]int
 	switch {
 	case reported: // already reported as a failure
 	case *row.Used >= threshold:
-		result.Warn("%s is %.0f%% full (%s), and Vault stops when it is full: %s", name, 100**row.Used, row.Detail, fix)
+		result.FailIf(nearEviction.Of(d.at), limited && *row.Used >= nearlyEvicted, "%s is %.0f%% full (%s), and Vault stops when it is full: %s", name, 100**row.Used, row.Detail, fix)
 	case !row.At.IsZero() && row.At.Sub(now) < growthNotice:
 		result.Warn("%s will be full around %s (%s): %s", name, assess.When(row.At, now), row.Detail, fix)
 	}

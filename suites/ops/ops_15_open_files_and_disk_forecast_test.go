@@ -20,7 +20,7 @@ func TestCapacityForecast(t *testing.T) {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "vault-0"}, Spec: corev1.PodSpec{
 		Containers: []corev1.Container{{
 			Name: "vault", VolumeMounts: []corev1.VolumeMount{{Name: "audit", MountPath: "/audit"}, {Name: "logs", MountPath: "/logs"}},
-			Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{"memory": resource.MustParse("100Mi")}},
+			Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{"memory": resource.MustParse("100Mi"), "ephemeral-storage": resource.MustParse("2Mi")}},
 		}},
 		Volumes: []corev1.Volume{{Name: "audit"}, {Name: "logs", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse("1Mi"))}}}},
 	}}
@@ -35,7 +35,10 @@ func TestCapacityForecast(t *testing.T) {
 		"growing slowly":      {half + "audit 400000 400000 2025-05-22T12:00:00Z /audit/a.log", "", ""},
 		"rotated":             {half + "audit 400000 450000 2026-05-22T12:00:00Z /audit/a.log", "", ""},
 		"a burst":             {half + "audit 9000 9000 2026-06-01T11:55:00Z /audit/a.log", "", ""},
-		"emptyDir limit":      {"== /logs\n/dev/sda 100000000 1000 99999000 1% /logs\naudit 900 900 - /logs/a.log", "", "sizeLimit"},
+		"emptyDir limit":      {"== /logs\n/dev/sda 100000000 1000 99999000 1% /logs\naudit 840 840 - /logs/a.log", "", "sizeLimit"},
+		"near eviction":       {"== /logs\n/dev/sda 100000000 1000 99999000 1% /logs\naudit 921 921 - /logs/a.log", "sizeLimit of 1Mi", ""},
+		"other files":         {"== /logs\n/dev/sda 100000000 1000 99999000 1% /logs\naudit 9 9 - /logs/a.log\ndirectory 921", "sizeLimit of 1Mi", ""},
+		"container limit":     {"== /tmp\noverlay 100000000 1000 99999000 1% /\naudit 1900 1900 - /tmp/a.log", "ephemeral-storage limit of 2Mi", ""},
 		"few inodes":          {half + "inodes /dev/sdb 1000 900 100 90% /audit", "", "90% of its inodes"},
 		"no inodes":           {half + "inodes /dev/sdb 1000 1000 0 100% /audit", "100% of its inodes", ""},
 		"btrfs":               {half + "inodes /dev/sdb 0 0 0 - /audit", "", ""},

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
@@ -26,7 +28,7 @@ var ops35 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault has no irrevocable leases",
 	Source:    "Vault API documentation, /sys/leases/count",
-	Observe:   "reads sys/leases/count?type=irrevocable, which counts the expired leases that Vault has given up revoking",
+	Observe:   "reads sys/leases/count?type=irrevocable, which counts the expired leases that Vault has given up revoking; looks up a sample of 500 leases of secrets engines for those that it still retries",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault could not revoke expired leases",
@@ -48,9 +50,48 @@ var _ = conformance.Assert(ops35, conformance.Conformance, func(ctx ginkgo.SpecC
 	} else {
 		result.Unchecked("for irrevocable leases", err)
 	}
+	result.Unchecked("for failing revocations", walk.Read(ctx, r, func(c *api.Client) error { return findOverdueLeases(ctx, c, r.Rand, counts, &result) }))
 	g.Expect(result).To(haveNoDefects(r))
 	return nil
 })
+
+var revocationOverdue = conformance.Cause{ID: "overdue-leases"}
+
+// Vault revokes a lease when it expires. A short delay may be a backlog or a single failed attempt.
+const revocationLate, revocationStuck = 10 * time.Second, 2 * time.Minute
+
+// findOverdueLeases reports the expired leases that Vault does not count yet, except at mounts with irrevocable ones.
+func findOverdueLeases(ctx context.Context, c *api.Client, random *rand.Rand, irrevocable map[string]int64, result *assess.Result) error {
+	engines, err := c.Sys().ListMountsWithContext(ctx)
+	if err != nil {
+		return fmt.Errorf("reading sys/mounts: %w", err)
+	}
+	mounts := slices.DeleteFunc(slices.Sorted(maps.Keys(engines)), func(mount string) bool {
+		return irrevocable[mount] > 0 || slices.Contains([]string{"cubbyhole", "identity", "kv", "pki", "system", "transit"}, engines[mount].Type)
+	})
+	paths, listed, err := walk.Leases(ctx, c, random, mounts...)
+	if err != nil || len(mounts) == 0 {
+		return err
+	}
+	var ids []string
+	for _, path := range paths {
+		ids = append(ids, path.IDs...)
+	}
+	leases, coverage, err := walk.LookupLeases(ctx, c, random, "leases", ids, walk.MaxLeases)
+	result.Coverage = append(result.Coverage, listed, coverage)
+	for _, mount := range mounts {
+		count, longest := 0, time.Duration(0)
+		for _, lease := range leases {
+			if strings.HasPrefix(lease.ID, mount) && -lease.TTL >= revocationLate {
+				count, longest = count+1, max(longest, -lease.TTL)
+			}
+		}
+		if count > 0 {
+			result.FailIf(revocationOverdue.Of(mount), longest >= revocationStuck, `Vault has not revoked %d leases at %s that expired up to %s ago, so their credentials may still be valid; search its log for "failed to revoke lease"`, count, mount, longest)
+		}
+	}
+	return err
+}
 
 var errNoLeaseCount = errors.New("this Vault does not have sys/leases/count")
 

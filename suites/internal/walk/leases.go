@@ -2,6 +2,7 @@ package walk
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -26,11 +27,11 @@ type LeasePath struct {
 	IDs  []string
 }
 
-// Leases lists the lease IDs below a prefix, such as "auth/", by the path that issued them.
-func Leases(ctx context.Context, c *api.Client, random *rand.Rand, prefix string) ([]LeasePath, report.Coverage, error) {
+// Leases lists the lease IDs below prefixes, such as "auth/", by the path that issued them.
+func Leases(ctx context.Context, c *api.Client, random *rand.Rand, prefixes ...string) ([]LeasePath, report.Coverage, error) {
 	var paths []LeasePath
 	coverage := report.Coverage{What: "lease paths"}
-	for level := []string{prefix}; len(level) > 0; {
+	for level := prefixes; len(level) > 0; {
 		lists, listed, err := Sample(ctx, random, coverage.What, level, maxLeasePaths-coverage.Checked, func(ctx context.Context, folder string) (LeasePath, error) {
 			keys, err := Keys(ctx, c, leaseLookup+"/"+folder)
 			for i := range keys {
@@ -65,6 +66,9 @@ func Leases(ctx context.Context, c *api.Client, random *rand.Rand, prefix string
 type Lease struct {
 	// Expires is zero for a lease that never expires. Renewed is zero for one that was never renewed.
 	Issued, Renewed, Expires time.Time
+	ID                       string
+	// TTL is by Vault's clock, and negative after the lease has expired.
+	TTL time.Duration
 }
 
 // LookupLeases looks up at most limit of the IDs, and returns the leases that still exist.
@@ -77,7 +81,9 @@ func LookupLeases(ctx context.Context, c *api.Client, random *rand.Rand, what st
 		case err != nil:
 			return Lease{}, fmt.Errorf("looking up one of the %s: %w", what, err)
 		}
-		return Lease{date(secret.Data["issue_time"]), date(secret.Data["last_renewal"]), date(secret.Data["expire_time"])}, nil
+		ttl, _ := secret.Data["ttl"].(json.Number)
+		seconds, _ := ttl.Int64()
+		return Lease{date(secret.Data["issue_time"]), date(secret.Data["last_renewal"]), date(secret.Data["expire_time"]), id, time.Duration(seconds) * time.Second}, nil
 	})
 	return slices.DeleteFunc(leases, func(l Lease) bool { return l.Issued.IsZero() }), coverage, err
 }
