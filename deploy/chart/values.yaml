@@ -40,6 +40,16 @@ server:
     - {name: tls, secret: {secretName: vault-tls, defaultMode: 0440}}
   volumeMounts:
     - &tls {name: tls, mountPath: /vault/tls, readOnly: true}
+  # OPS-24: Vault loads a renewed certificate only on SIGHUP.
+  postStart:
+    - /bin/sh
+    - -c
+    - |
+      loaded=$(cat /vault/tls/tls.crt)
+      while sleep 30; do
+        mounted=$(cat /vault/tls/tls.crt)
+        if [ "$mounted" != "$loaded" ] && kill -HUP $(grep -lx vault /proc/[0-9]*/comm | cut -d/ -f3); then loaded=$mounted; fi
+      done </dev/null >/dev/null 2>&1 &
   # RES-01: stop Vault immediately, so that another pod takes over.
   preStopSleepSeconds: 0
   terminationGracePeriodSeconds: 30

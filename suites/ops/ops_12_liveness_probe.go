@@ -18,8 +18,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/podports"
 	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
 
@@ -57,8 +59,24 @@ var _ = conformance.Assert(ops12, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(ops12, conformance.Static{
-	Body: static.UnlessHidden(checkProbes), Decisive: true, Settings: []string{"livenessProbe", "startupProbe", "readinessProbe"},
+	Body: static.UnlessHidden(checkDeclaredProbes), Decisive: true, Settings: []string{"livenessProbe", "startupProbe", "readinessProbe"},
 })
+
+// checkDeclaredProbes also warns about a short time for the start: Vault opens Raft's database before it listens.
+func checkDeclaredProbes(ctx context.Context, r *conformance.Case) (failure, hidden error) {
+	failure, hidden = checkProbes(ctx, r)
+	vault := kube.Container(conformance.Observe(r.Target.Template(ctx)).Spec, r.Target.Container)
+	kind, p := "startup", vault.StartupProbe
+	if p == nil {
+		kind, p = "liveness", vault.LivenessProbe
+	}
+	if to, connects := destinationOf(p, vault); failure == nil && connects && r.Traits.Raft() && podports.Resolve(to.port, vault) == r.Target.Port() {
+		if seconds := int64(p.InitialDelaySeconds) + int64(cmp.Or(p.PeriodSeconds, 10))*int64(cmp.Or(p.FailureThreshold, 3)); seconds < 60 {
+			r.Warn("the %s probe allows %d s for the start, so Vault is killed at each start once its Raft database has grown and takes longer to open: allow several minutes with a startupProbe or initialDelaySeconds", kind, seconds)
+		}
+	}
+	return failure, hidden
+}
 
 func checkProbes(ctx context.Context, r *conformance.Case) (failure, hidden error) {
 	template := conformance.Observe(r.Target.Template(ctx))

@@ -35,7 +35,13 @@ var _ = conformance.Assert(ops21, conformance.Conformance, func(ctx ginkgo.SpecC
 
 var _ = conformance.Lint(ops21, conformance.Static{
 	Body: func(ctx context.Context, r *conformance.Case) error {
-		return dataSurvives(ctx, r, nextstart.ReadManifests)
+		start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
+		byJob := static.Record(r, start.CheckJobs(conformance.Observe(nextstart.ReadJobs(ctx, r.Target))))
+		err := dataSurvives(ctx, r, nextstart.ReadManifests)
+		if conformance.IsFailure(err) {
+			return errors.Join(err, byJob)
+		}
+		return cmp.Or(byJob, err)
 	},
 
 	Decisive: true, Settings: []string{"storage", "args", "whenDeleted", "whenScaled", "hostPath"},

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"context"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
@@ -33,4 +34,14 @@ var _ = conformance.Assert(ops24, conformance.Conformance, func(ctx ginkgo.SpecC
 	defects := inspectPartOfNextRestart(ctx, r, func(next nextRestart) nextstart.Report { return next.CheckReload(ctx, next.live, time.Now()) })
 	g.Expect(defects).To(haveNoRestartDefects(r))
 	return nil
+})
+
+var _ = conformance.Lint(ops24, conformance.Static{
+	Remaining: "the certificates that the pods serve",
+	Body: func(ctx context.Context, r *conformance.Case) error {
+		jobs := conformance.Observe(nextstart.ReadJobs(ctx, r.Target))
+		return ofNextStart(func(_ context.Context, next nextRestart) nextstart.Report {
+			return next.CheckRenewal(next.cluster, jobs)
+		})(ctx, r)
+	},
 })

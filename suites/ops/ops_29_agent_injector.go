@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
@@ -18,6 +20,7 @@ import (
 var (
 	injectorDown = conformance.Cause{ID: "injector-down", Legacy: true}
 	agentMissing = conformance.Cause{ID: "agent-not-injected", Legacy: true}
+	noLeader     = conformance.Cause{ID: "injector-without-leader", Fix: "Set AGENT_INJECT_USE_LEADER_ELECTOR to true (injector.leaderElector.enabled in HashiCorp's chart), or give all replicas one certificate."}
 )
 
 var ops29 = conformance.Check{
@@ -64,6 +67,19 @@ var _ = conformance.Assert(ops29, conformance.Conformance, func(ctx ginkgo.SpecC
 	return nil
 })
 
+var _ = conformance.Lint(ops29, conformance.Static{
+	Remaining: "the injector's endpoints, and the pods that request an agent", Settings: []string{"replicas"},
+	Body: func(ctx context.Context, r *conformance.Case) error {
+		var result assess.Result
+		for _, d := range conformance.Observe(r.Target.Client.AppsV1().Deployments(r.Target.Namespace).List(ctx, metav1.ListOptions{})).Items {
+			if conflict := clients.CertificateConflict(&d); conflict != "" {
+				result.Fail(noLeader, "%s", conflict)
+			}
+		}
+		return result.Err()
+	},
+})
+
 // evaluateInjection fails only for injectors and pods that are known to use this Vault.
 func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (result assess.Result) {
 	var defects []string
@@ -83,6 +99,8 @@ func evaluateInjection(injectors []clients.Injector, pods []clients.AgentPod) (r
 			add(injector.Ownership, injectorDown.Of(injector.Client), fmt.Sprintf("the %s is down: %s, and with failurePolicy Ignore, new pods start without an agent", injector.Client, injector.Detail))
 		case injector.State == clients.Broken:
 			add(injector.Ownership, injectorDown.Of(injector.Client), fmt.Sprintf("the %s is down: %s, so new pods that it selects are rejected", injector.Client, injector.Detail))
+		case injector.Conflict != "":
+			add(injector.Ownership, noLeader, injector.Conflict)
 		case injector.State != clients.Working && injector.Ownership != clients.Other && injector.Err == nil:
 			result.Warn("cannot verify the %s", injector.String())
 		}

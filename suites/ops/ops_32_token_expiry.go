@@ -14,6 +14,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/sidecar"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -96,3 +97,8 @@ func transitSealToken(ctx context.Context, t *target.Target) (result assess.Resu
 	result.Unchecked(what, err)
 	return result
 }
+
+var _ = conformance.Lint(ops32, conformance.Static{
+	Remaining: "the tokens in Vault", Settings: []string{"disable_renewal", "seal"},
+	Body: ofNextStart(func(_ context.Context, next nextRestart) nextstart.Report { return next.CheckSealLifetime() }),
+})

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -59,6 +60,22 @@ var _ = conformance.Assert(ops34, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.Measure("container_restarts_total", float64(restarts))
 	g.Expect(result).To(haveNoDefects(r))
 	return nil
+})
+
+var tinyMemoryLimit = conformance.Cause{ID: "memory-limit-too-low", Problem: "Vault cannot start within its memory limit", Fix: "Set resources.limits.memory to at least 512Mi."}
+
+// An empty Vault 1.21 has about 70 MiB of anonymous memory. Older versions and OpenBao have fewer plugins.
+const fatalMemoryLimit, lowMemoryLimit = 32 << 20, 128 << 20
+
+var _ = conformance.Lint(ops34, conformance.Static{
+	Remaining: "the restarts of the containers", Settings: []string{"limits"},
+	Body: func(ctx context.Context, r *conformance.Case) error {
+		var result assess.Result
+		if limit := memoryLimit(&corev1.Pod{Spec: conformance.Observe(r.Target.Template(ctx)).Spec}, r.Target.Container); limit != nil && limit.Value() < lowMemoryLimit {
+			result.FailIf(tinyMemoryLimit, limit.Value() <= fatalMemoryLimit, "the memory limit is %s, but an empty Vault uses about 70 MiB and is OOM-killed at the limit: raise resources.limits.memory", limit)
+		}
+		return result.Record(r)
+	},
 })
 
 // containerExits evaluates one container. Kubernetes keeps only the count of its restarts and its last exit.

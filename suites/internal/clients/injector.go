@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -31,6 +32,8 @@ type Injector struct {
 	Ownership Ownership
 	// FailsOpen is true if pods are created without an agent while the injector is down.
 	FailsOpen bool
+	// Conflict is the result of [CertificateConflict].
+	Conflict string
 	// Err holds the failed requests that may have left the state or the ownership unknown.
 	Err error
 
@@ -77,7 +80,7 @@ func (v *Vault) testInjector(ctx context.Context, injector *Injector, config adm
 		injector.Detail = injector.Err.Error()
 		return
 	}
-	address, addressErr := v.injectedAddress(ctx, service)
+	address, addressErr := v.readDeployment(ctx, injector, service)
 	if ownership := v.owns(ctx, address, ref.Namespace); ownership != Unclear {
 		injector.Ownership = ownership
 	}
@@ -108,9 +111,9 @@ func Expiry(bundle []*x509.Certificate) (last time.Time) {
 	return last
 }
 
-// injectedAddress returns the Vault address that the injector behind a Service gives to agents; empty if it is unknown.
-// It reads the Deployment, because an injector that is down may have no pod.
-func (v *Vault) injectedAddress(ctx context.Context, service *corev1.Service) (address string, err error) {
+// readDeployment returns the Vault address that the injector behind a Service gives to agents; empty if it is unknown.
+// It reads the Deployment, because an injector that is down may have no pod. It also sets Conflict.
+func (v *Vault) readDeployment(ctx context.Context, injector *Injector, service *corev1.Service) (address string, err error) {
 	if len(service.Spec.Selector) == 0 {
 		return "", nil
 	}
@@ -119,6 +122,7 @@ func (v *Vault) injectedAddress(ctx context.Context, service *corev1.Service) (a
 		if !selector.Matches(labels.Set(d.Spec.Template.Labels)) {
 			return nil
 		}
+		injector.Conflict = cmp.Or(injector.Conflict, CertificateConflict(d))
 		for _, container := range d.Spec.Template.Spec.Containers {
 			for _, variable := range container.Env {
 				if strings.HasPrefix(variable.Name, "AGENT_INJECT_") && (strings.HasSuffix(variable.Name, "_VAULT_ADDR") || strings.HasSuffix(variable.Name, "_BAO_ADDR")) {
@@ -129,4 +133,22 @@ func (v *Vault) injectedAddress(ctx context.Context, service *corev1.Service) (a
 		return nil
 	})
 	return address, err
+}
+
+// CertificateConflict describes an injector whose replicas each write their own CA to the webhook; empty for any other
+// Deployment.
+func CertificateConflict(d *appsv1.Deployment) string {
+	for _, c := range d.Spec.Template.Spec.Containers {
+		enabled := func(name string) bool {
+			return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool {
+				return e.Name == "AGENT_INJECT_"+name && (e.ValueFrom != nil || !slices.Contains([]string{"", "0", "false"}, strings.ToLower(e.Value)))
+			})
+		}
+		if d.Spec.Replicas != nil && *d.Spec.Replicas > 1 && enabled("TLS_AUTO") && !enabled("TLS_CERT_FILE") && !enabled("USE_LEADER_ELECTOR") &&
+			len(c.EnvFrom) == 0 && !strings.Contains(strings.Join(c.Args, " "), "-use-leader-elector") {
+			return fmt.Sprintf("Deployment %s/%s has %d injector replicas with AGENT_INJECT_TLS_AUTO and no leader election, so each creates its own CA and the API server trusts only one: "+
+				"some pods start without their secrets, or are rejected with failurePolicy Fail", d.Namespace, d.Name, *d.Spec.Replicas)
+		}
+	}
+	return ""
 }

@@ -51,10 +51,20 @@ func (b *builder) markIntroduced(base []Finding) {
 	}
 }
 
+// rootCauses maps a cause to one of another check that explains it, if both are found in the same object.
+var rootCauses = map[string]string{
+	"cluster-port": "no-reachable-listener", "join": "no-reachable-listener", "unready-peers-not-published": "unreachable-cluster-address",
+}
+
 // finish decides the severities and the verdict, and leaves one finding for each cause.
 func (b *builder) finish() {
 	var findings, consequences []Finding
 	for _, f := range b.Findings {
+		if i := slices.IndexFunc(b.Findings, func(root Finding) bool {
+			return root.named() && root.Cause == rootCauses[f.Cause] && root.CauseObject == f.CauseObject && root.source.BlockedBy == ""
+		}); i >= 0 {
+			f.source.BlockedBy = b.Findings[i].Check
+		}
 		if f.source.BlockedBy != "" && slices.ContainsFunc(b.Findings, func(cause Finding) bool { return cause.explains(f) }) {
 			consequences = append(consequences, f)
 			continue

@@ -80,6 +80,8 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 		"error TLS-01+TLS-02":               secondIngress("first"),
 		"error TLS-01+TLS-01+TLS-02+TLS-02": slices.Concat(secondIngress("first"), secondIngress("second")),
 		"error ACT-03+ISO-09":               {"exec: {command: [vault, status]}", "exec: {command: [\"true\"]}", "", "{apiVersion: v1, kind: Service, metadata: {name: all}, spec: {selector: {app: vault}, ports: [{port: 8200}]}}"},
+		"error OPS-18+OPS-11+OPS-26":        {listener, `address = "127.0.0.1:8200"`},
+		"error OPS-11+ACT-03+OPS-26":        {"selector: {app: vault}", "selector: {app: other}"},
 		"error ISO-05+ISO-06":               {"podSelector: {matchLabels: {app: vault}}", "podSelector: {matchLabels: {app: other}}"},
 		"error TLS-05+TLS-02":               slices.Concat(withoutTLS(), secondIngress("first")),
 		"error TLS-05+TLS-05":               slices.Concat(plainListener("127.0.0.1:8100"), plainListener("127.0.0.1:8300")),

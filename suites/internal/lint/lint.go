@@ -122,7 +122,8 @@ func Run(ctx context.Context, set *manifest.Set, opts Options) (*Result, error) 
 type builder struct {
 	*Result
 	*locator
-	target *target.Target
+	subject subject
+	target  *target.Target
 }
 
 // evaluate runs the static parts of the checks.
@@ -135,7 +136,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 	if err != nil {
 		return nil, err
 	}
-	b := &builder{locator: newLocator(s.store, s.vault, s.start), target: s.target, Result: &Result{
+	b := &builder{locator: newLocator(s.store, s.vault, s.start), subject: s, target: s.target, Result: &Result{
 		Schema: "vaultproof-lint/v1", Findings: append([]Finding{}, s.store.warnings...), Notes: append(sourceNotes(set, s.vault), notesOf(set, s)...),
 		Vault: Vault{
 			Location: locationOf(s.vault.Object, s.vault.Line),
@@ -175,6 +176,8 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 var upgradeSettings = []string{
 	"image", "selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates", "storage", "seal",
 	"readinessProbe", "livenessProbe", "startupProbe", "preStop", "postStart", "VAULT_API_ADDR", "VAULT_CLUSTER_ADDR",
+	"replicas", "ordinals", "VAULT_RAFT_NODE_ID", "node_id", "tls_disable", "tls_require_and_verify_client_cert", "dnsNames", "issuerRef",
+	"nodePort", "clusterIP", "serviceAccountName", "runAsUser", "volumeMounts",
 }
 
 func (b *builder) addUpgrade(ctx context.Context, base *builder, to string, changes []upgrade.Change) error {
@@ -186,10 +189,19 @@ func (b *builder) addUpgrade(ctx context.Context, base *builder, to string, chan
 	if err != nil {
 		return err
 	}
+	if base != nil {
+		compareObjects(base.subject, b.subject, result)
+	}
+	for _, warning := range result.Warnings {
+		b.Findings = append(b.Findings, Finding{Check: upgrade.NextStartID, Severity: Warning, Location: b.locate(warning, upgradeSettings), Message: plain(warning)})
+	}
 	b.Upgrade = &Upgrade{From: result.From, To: plain(result.To)}
 	for _, c := range result.Checks {
 		if i := slices.IndexFunc(result.Findings, func(f upgrade.Finding) bool { return f.ID == c.ID }); i >= 0 {
 			c.Findings = upgradeFindings(result.Findings[i], b.target.Workload())
+		}
+		for _, d := range result.Defects[c.ID] {
+			c.Findings = append(c.Findings, transitionFinding(d, b.target.Workload()))
 		}
 		b.addCheck(c, "", upgradeSettings)
 	}

@@ -142,6 +142,8 @@ var defects = []struct {
 	{"OPS-21", `storage "raft"`, []string{`path = "/vault/data"`, `path = "/tmp/data"`}},
 	{"OPS-23", "tls.crt: invalid", []string{"", "apiVersion: v1\nkind: Secret\nmetadata: {name: vault-tls}\nstringData:\n  ca.crt: invalid\n  tls.crt: invalid\n  tls.key: invalid"}},
 	{"OPS-26", "retry_join", []string{"vault-0.vault-internal:8200", "vault-0.vault-internal:8300"}},
+	{"OPS-29", "replicas: 2", injector(2, "")},
+	{"OPS-34", "limits", []string{"limits: {memory: 512Mi}", "limits: {memory: 512m}"}},
 	{"OPS-37", "command", withShell(startVault + "; echo stopped")},
 	{"OPS-38", `seal "transit"`, []string{seal, `seal "transit" { address = "https://vault-active:8200", key_name = "k", mount_path = "transit" }`, ", {port: 443}", "", "{port: 6443}", "{port: 6443}, {port: 8200}"}},
 	{"TLS-01", "ssl-passthrough", []string{passthrough, `ssl-passthrough: "false"`}},
@@ -192,7 +194,7 @@ func TestValidManifests(t *testing.T) {
 		t.Errorf("the absent Secret is not in the notes: %q", result.Notes)
 	}
 	for _, c := range slices.Concat(result.checksWith(Passed), result.checksWith(Partial)) {
-		covered := false
+		covered := c.ID == "OPS-24" || c.ID == "OPS-32" // these only warn
 		for _, d := range defects {
 			covered = covered || d.check == c.ID
 		}

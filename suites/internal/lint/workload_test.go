@@ -118,9 +118,9 @@ func TestScheduling(t *testing.T) {
 }
 
 func TestProbeAddresses(t *testing.T) {
-	const alive = "livenessProbe: {httpGet: {path: /v1/sys/seal-status, "
+	const alive = "livenessProbe: {initialDelaySeconds: 300, httpGet: {path: /v1/sys/seal-status, "
 	runWorkloadCases(t, map[string]workloadCase{
-		"API port":         {edits: withProbe("livenessProbe: {tcpSocket: {port: 8200}}")},
+		"API port":         {edits: withProbe("livenessProbe: {initialDelaySeconds: 300, tcpSocket: {port: 8200}}")},
 		"closed port":      {withProbe("livenessProbe: {tcpSocket: {port: 9000}}"), "OPS-12", "port 9000"},
 		"cluster port":     {withProbe("startupProbe: {tcpSocket: {port: 8201}}"), "OPS-12", "port 8201"},
 		"port of sidecar":  {edits: append(withProbe("livenessProbe: {tcpSocket: {port: 9000}}"), withSidecar("health", "args: ['--listen=:9000'], ")...)},
@@ -221,9 +221,9 @@ func TestGracefulStop(t *testing.T) {
 func TestCycles(t *testing.T) {
 	const own = "https://vault-active.vault.svc:8200"
 	issued := func(server string) []string {
-		return withObjects(
+		return slices.Concat(withPostStart("while sleep 60; do kill -HUP 1; done &"), withObjects(
 			"{apiVersion: cert-manager.io/v1, kind: ClusterIssuer, metadata: {name: pki}, spec: {vault: {server: '"+server+"'}}}",
-			"{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: tls}, spec: {secretName: vault-tls, dnsNames: ['*.vault-internal', vault.example.com, vault-active.vault.svc], issuerRef: {kind: ClusterIssuer, name: pki}}}")
+			"{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: tls}, spec: {secretName: vault-tls, dnsNames: ['*.vault-internal', vault.example.com, vault-active.vault.svc], issuerRef: {kind: ClusterIssuer, name: pki}}}"))
 	}
 	runWorkloadCases(t, map[string]workloadCase{
 		"External Secrets":  {syncedTLS(own), "OPS-38", "ExternalSecret vault/tls, through SecretStore vault/store, gets Secret vault-tls"},

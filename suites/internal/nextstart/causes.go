@@ -63,6 +63,26 @@ var forgedCertificate = conformance.Cause{
 	ID: "forged-client-certificate", Problem: "Any client can claim another's TLS certificate", Fix: "Limit x_forwarded_for_authorized_addrs to the addresses of the proxy.",
 }
 
+var (
+	claimsDeletedByJob = conformance.Cause{ID: "pvc-deleted-by-job", Problem: "A Job deletes Vault's data", Fix: "Remove the Job, or restrict it to other PVCs."}
+	joinDenied         = conformance.Cause{ID: "join-denied-by-proxy-protocol", Fix: `Set proxy_protocol_behavior = "allow_authorized".`}
+	joinsUnknownPod    = conformance.Cause{ID: "join-to-unknown-pod", Fix: "Use the names of the StatefulSet's pods in leader_api_addr."}
+)
+
+// The ways in which a change of manifests breaks an existing Vault.
+var (
+	VolumeLost          = conformance.Cause{ID: "data-volume-lost", Risk: conformance.RiskData, Problem: "The pods lose the volume with Vault's data", Fix: "Revert the change, or move the data as a separate step."}
+	AddressLost         = conformance.Cause{ID: "client-address-removed", Problem: "Existing clients lose their address", Fix: "Keep the old address until no client uses it, and then accept this finding."}
+	otherDatabase       = conformance.Cause{ID: "backend-changed", Risk: conformance.RiskData, Problem: "A restarted pod would not find Vault's data", Fix: "Revert the change, or move the data as a separate step."}
+	quorumLost          = conformance.Cause{ID: "raft-quorum-lost", Problem: "Raft loses its quorum", Fix: "First run vault operator raft remove-peer for each pod that the change removes, and then accept this finding."}
+	otherNodeID         = conformance.Cause{ID: "raft-node-id-changed", Problem: "The pods do not return as the same Raft servers", Fix: rejoinFix}
+	storedAddressLost   = conformance.Cause{ID: "raft-address-removed", Problem: "The Raft servers lose their connections", Fix: rejoinFix}
+	clientsRejected     = conformance.Cause{ID: "client-protocol-changed", Problem: "Vault rejects its existing clients", Fix: "Add a listener on another port and move the clients to it, or change them at the same time and accept this finding."}
+	certificateRejected = conformance.Cause{ID: "certificate-changed", Problem: "Existing clients reject the new certificate", Fix: "Keep the old names, and distribute a new CA before Vault uses it."}
+)
+
+const rejoinFix = "Revert the change. Or replace one pod at a time: run vault operator raft remove-peer, and let the pod join with an empty PVC."
+
 // legacy marks a cause that an acceptance of the entire check covers.
 func legacy(c conformance.Cause) conformance.Cause {
 	c.Legacy = true

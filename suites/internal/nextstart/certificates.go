@@ -251,11 +251,7 @@ var (
 func (s *Start) reloader(pod corev1.Pod) string {
 	shared := pod.Spec.HostPID || pod.Spec.ShareProcessNamespace != nil && *pod.Spec.ShareProcessNamespace
 	for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
-		script := s.script(c)
-		if c.Lifecycle != nil && c.Lifecycle.PostStart != nil && c.Lifecycle.PostStart.Exec != nil {
-			script += strings.Join(c.Lifecycle.PostStart.Exec.Command, " ")
-		}
-		if sendsHangup.MatchString(script) || c.Name != s.Container && (shared || reloadAnnotation.MatchString(c.Name+c.Image)) {
+		if sendsHangup.MatchString(s.script(c)+s.postStart(c)) || c.Name != s.Container && (shared || reloadAnnotation.MatchString(c.Name+c.Image)) {
 			return "container " + c.Name
 		}
 	}

@@ -21,6 +21,7 @@ import (
 type Cluster struct {
 	services       func(namespace string) ([]corev1.Service, error)
 	serviceAccount func(name string) error
+	statefulSet    func(name string) error
 	claim          func(name string) (*corev1.PersistentVolumeClaim, error)
 	storageClasses func() ([]storagev1.StorageClass, error)
 	quotas         func() ([]corev1.ResourceQuota, error)
@@ -48,6 +49,10 @@ func NewCluster(ctx context.Context, client kubernetes.Interface, namespace stri
 		},
 		serviceAccount: func(name string) error {
 			_, err := core.ServiceAccounts(namespace).Get(ctx, name, metav1.GetOptions{})
+			return err
+		},
+		statefulSet: func(name string) error {
+			_, err := client.AppsV1().StatefulSets(namespace).Get(ctx, name, metav1.GetOptions{})
 			return err
 		},
 		claim: func(name string) (*corev1.PersistentVolumeClaim, error) {
@@ -100,6 +105,11 @@ func (s *Start) resolve(c Cluster, live *Running, host string, port int) (destin
 	if err != nil {
 		return destination{}, err
 	}
+	return s.follow(service, podName, port)
+}
+
+// follow returns where a port of a Service leads. podName is empty for the Service's own name.
+func (s *Start) follow(service corev1.Service, podName string, port int) (destination, error) {
 	// Another Service without a selector may have endpoints that are managed by hand.
 	if service.Namespace != "" && service.Namespace != s.Namespace || len(service.Spec.Selector) == 0 && service.Name != s.workload.service {
 		return destination{}, fmt.Errorf("%w: it leads outside Vault's pods", errUnknown)

@@ -37,6 +37,8 @@ type Config struct {
 	Generated bool
 	// Incomplete explains why Files may lack settings; nil if it is complete.
 	Incomplete error
+
+	ownEntrypoint bool
 }
 
 // IsConfig reports whether a file looks like the configuration of a Vault server, whatever its name.
@@ -55,6 +57,15 @@ func (s *Start) script(c corev1.Container) string {
 		}
 	}
 	return script
+}
+
+// postStart is like script for the container's postStart hook.
+func (s *Start) postStart(c corev1.Container) string {
+	if c.Lifecycle == nil || c.Lifecycle.PostStart == nil || c.Lifecycle.PostStart.Exec == nil {
+		return ""
+	}
+	c.Command, c.Args = c.Lifecycle.PostStart.Exec.Command, nil
+	return s.script(c)
 }
 
 // ScriptsStorageOrSeal reports whether the command of a container configures a storage or a seal by itself.
@@ -119,6 +130,14 @@ func (s *Start) Config() Config {
 	named, implied := configPaths(s.script(vault))
 	for i, at := range named {
 		named[i] = s.absolute(at)
+	}
+	// The official entrypoint would load such a file twice, so a custom image that is started like this has another one.
+	if len(vault.Command) == 0 && !officialImage.MatchString(vault.Image+":") &&
+		slices.ContainsFunc(named, func(at string) bool {
+			_, err := s.open(at)
+			return slices.Contains(implied, at) || err == nil && slices.Contains(implied, path.Dir(at))
+		}) {
+		implied, c.ownEntrypoint = nil, true
 	}
 	var generated []string
 	var localOrder, generatedOrder int

@@ -36,6 +36,12 @@ func (s *Start) CheckConfig(ctx context.Context, c Cluster, live *Running, rejec
 	checkRepeated(&r, next)
 	s.checkValues(&r, next)
 	s.checkDataWritable(&r, next)
+	if len(live.pods) == 0 { // a running pod disproves these
+		s.checkClaimWritable(&r, c)
+		if config.ownEntrypoint {
+			r.warn("the entrypoint of Vault's image is unknown: the official one also passes the configuration directory, so Vault would load its listeners twice and exit; set command to rule that out")
+		}
+	}
 	s.checkMlockPermitted(ctx, &r, next, live)
 	s.checkAddressSettings(&r, next, *current)
 	s.checkReplacedStanzas(&r, next, *current)

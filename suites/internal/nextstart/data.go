@@ -167,3 +167,29 @@ func (s *Start) checkDataWritable(r *Report, next stanzas) {
 		r.failFor(readOnlyData, Storage, storage.File.Name, "the storage path %s is on volume %s, which is read-only, so Vault could not store its data", at, mount.Name)
 	}
 }
+
+// DataClaim returns the PVC with Vault's data, unless that comes from volumeClaimTemplates.
+func (s *Start) DataClaim() string {
+	if mount, _ := MountOf(s.Vault(), s.DataPath()); mount != nil && volumeNamed(s.Spec, mount.Name).PersistentVolumeClaim != nil {
+		return volumeNamed(s.Spec, mount.Name).PersistentVolumeClaim.ClaimName
+	}
+	return ""
+}
+
+// checkClaimWritable reports a new PVC that Vault could not write to.
+func (s *Start) checkClaimWritable(r *Report, c Cluster) {
+	mount, _ := MountOf(s.Vault(), s.DataPath())
+	claims := slices.DeleteFunc(slices.Clone(s.workload.claims), func(claim corev1.PersistentVolumeClaim) bool { return mount == nil || claim.Name != mount.Name })
+	if name := s.DataClaim(); name != "" {
+		if claim, err := c.claim(name); err == nil {
+			claims = append(claims, *claim)
+		}
+	}
+	switch pod := s.Spec.SecurityContext; {
+	case len(claims) == 0:
+	case slices.Equal(claims[0].Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}):
+		r.failFor(readOnlyData.Of("access-mode"), Storage, s.workloadName(), "accessModes of claim %s is ReadOnlyMany, so Vault could not store its data", claims[0].Name)
+	case s.user() != 0 && (pod == nil || pod.FSGroup == nil) && !s.scriptsMention("chown") && !s.scriptsMention("chmod"):
+		r.warn("securityContext has runAsUser %d and no fsGroup, but most drivers create volumes that only root can write to; set fsGroup", s.user())
+	}
+}

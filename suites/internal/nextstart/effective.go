@@ -52,6 +52,7 @@ type effective struct {
 func expand(variables []corev1.EnvVar, pod corev1.Pod) map[string]string {
 	fields := map[string]string{
 		"metadata.name": pod.Name, "metadata.namespace": pod.Namespace, "metadata.uid": generatedName, "status.podIP": podIP, "status.hostIP": podIP,
+		"spec.nodeName": nodeName,
 	}
 	if pod.Name == "" && pod.GenerateName != "" {
 		fields["metadata.name"] = generatedName
@@ -77,7 +78,7 @@ func (s *Start) changesWithPod(value string) bool {
 	return strings.Contains(value, generatedName) || strings.Contains(value, podIP) && !s.Spec.HostNetwork
 }
 
-const unresolved = "$(unresolved)"
+const unresolved, nodeName = "$(unresolved)", "$(spec.nodeName)"
 
 func spellings(variable string) []string {
 	return []string{strings.Replace(variable, "VAULT_", "BAO_", 1), variable}
@@ -90,7 +91,7 @@ func (s *Start) nextValue(pod corev1.Pod, current *running, variable, inFile str
 		return effective{}
 	}
 	var all []corev1.EnvVar
-	if v.Name == "" && s.upToDate(current.pod) { // a webhook may add it
+	if v.Name == "" && !current.declared && s.upToDate(current.pod) { // a webhook may add it
 		for _, e := range current.vault.Env {
 			if _, fromObject := envReference(e, ""); !fromObject && slices.Contains(spellings(variable), e.Name) {
 				v, all = Variable{EnvVar: e}, slices.Clone(current.vault.Env)

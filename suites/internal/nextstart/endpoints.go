@@ -45,7 +45,10 @@ func (s *Start) checkEndpoints(r *Report, c Cluster, next stanzas, live *Running
 			continue
 		}
 		_, _, err := s.serviceOf(c, live, to.Hostname())
-		switch changed := known && from != nil; {
+		if current.declared {
+			err = nil // other manifests may have the Service
+		}
+		switch changed := known && from != nil && (!current.declared || literal(from.Host+from.Path)); {
 		case changed && one.Type == "postgresql" && from.Path != to.Path:
 			r.fail("database-changed", Storage, now.where, "the database in %s is %q, but the pods run with %q, so a restarted pod would not find Vault's data", e.name, strings.TrimPrefix(to.Path, "/"), strings.TrimPrefix(from.Path, "/"))
 		case changed && err != nil && !errors.Is(err, errUnknown):

@@ -20,6 +20,8 @@ var identities = map[string][]setting{
 	"dynamodb":      {{name: "table", variable: "AWS_DYNAMODB_TABLE", fallback: "vault-dynamodb-backend"}},
 	"s3":            {{name: "bucket", variable: "AWS_S3_BUCKET"}, {name: "path"}},
 	"gcs":           {{name: "bucket", variable: "GOOGLE_STORAGE_BUCKET"}},
+	"azure":         {{name: "container", variable: "AZURE_BLOB_CONTAINER"}},
+	"etcd":          {{name: "path", fallback: "vault"}},
 	"transit":       {{name: "key_name", variable: "VAULT_TRANSIT_SEAL_KEY_NAME"}, {name: "mount_path", variable: "VAULT_TRANSIT_SEAL_MOUNT_PATH"}},
 	"gcpckms":       {{name: "key_ring", variable: "VAULT_GCPCKMS_SEAL_KEY_RING"}, {name: "crypto_key", variable: "VAULT_GCPCKMS_SEAL_CRYPTO_KEY"}},
 	"azurekeyvault": {{name: "vault_name", variable: "VAULT_AZUREKEYVAULT_VAULT_NAME"}, {name: "key_name", variable: "VAULT_AZUREKEYVAULT_KEY_NAME"}},

@@ -65,6 +65,9 @@ func (s *Start) CheckJoin(c Cluster, live *Running, now time.Time) Report {
 			r.failFor(noVoters, Join, storage.File.Name, "retry_join_as_non_voter applies to every pod that joins, so the first pod remains the only voter, and no other can replace it")
 		}
 	}
+	if len(live.pods) == 0 && len(r.Defects) == 0 && storage.Type == raft && s.workload.replicas > 1 {
+		s.warnAboutFirstJoin(&r, next)
+	}
 	return r
 }
 
@@ -121,6 +124,10 @@ func joinCause(err error, peers func() Report) conformance.Cause {
 	switch {
 	case errors.Is(err, errNoClientCert):
 		return noClientCert
+	case errors.Is(err, errProxyOnly):
+		return joinDenied
+	case errors.Is(err, errNoSuchPod):
+		return joinsUnknownPod
 	case errors.Is(err, errNoClusterDNS):
 		return noClusterDNS
 	case slices.ContainsFunc(peers().Defects, func(d Defect) bool {
@@ -132,6 +139,35 @@ func joinCause(err error, peers func() Report) conformance.Cause {
 }
 
 var errNoClientCert = errors.New("the listener sets tls_require_and_verify_client_cert, but the block has no leader_client_cert_file")
+
+var (
+	errProxyOnly = errors.New("proxy_protocol_behavior is deny_unauthorized, and proxy_protocol_authorized_addrs has no network for the pods")
+	errNoSuchPod = errors.New("no StatefulSet in the manifests has a pod with that name")
+	// singleHosts matches a list of IPv4 addresses, which cannot cover pods whose addresses change.
+	singleHosts = regexp.MustCompile(`^([\d.]+(/32)?[, ]*)+$`)
+	// podHost matches the DNS name of a pod, with its StatefulSet, its Service and its namespace.
+	podHost = regexp.MustCompile(`^([\w-]+)-\d+\.([\w-]+)(?:\.([\w-]+))?`)
+	// selectsOnePod matches what a script uses to run a command in only one pod.
+	selectsOnePod = regexp.MustCompile(`(?i)-0\b|hostname|pod_?(name|index)|ordinal|\block|lease`)
+)
+
+func deniesDirect(l vaulthcl.Listener) bool {
+	return l.Attributes["proxy_protocol_behavior"] == "deny_unauthorized"
+}
+
+// warnAboutFirstJoin reports what may keep new pods from forming one cluster. A running cluster disproves it.
+func (s *Start) warnAboutFirstJoin(r *Report, next stanzas) {
+	if all := vaulthcl.TCPListeners(next.Listeners); len(all) == 1 && deniesDirect(all[0]) && !strings.Contains(all[0].Attributes["proxy_protocol_authorized_addrs"], "/0") {
+		r.warn("%s: proxy_protocol_behavior is deny_unauthorized, so no pod can join unless proxy_protocol_authorized_addrs includes the pod network; use allow_authorized", all[0].File.Name)
+	}
+	for _, c := range s.Spec.Containers {
+		for _, script := range []string{s.script(c), s.postStart(c)} {
+			if strings.Contains(strings.ReplaceAll(script, "init -status", ""), "operator init") && !selectsOnePod.MatchString(script) {
+				r.warn("container %s runs operator init in each of the %d pods, so a pod with an empty volume can start a separate Vault; initialize only from one pod or a Job", c.Name, s.workload.replicas)
+			}
+		}
+	}
+}
 
 // tryJoin returns the pods that a retry_join block can connect to.
 func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.RetryJoin, now time.Time) ([]string, error) {
@@ -152,6 +188,8 @@ func (s *Start) tryJoin(c Cluster, next stanzas, live *Running, join vaulthcl.Re
 		return nil, fmt.Errorf("Vault has no listener on port %d", to.port)
 	case l.Loopback && live.traits.Mesh == "":
 		return nil, fmt.Errorf("the listener on port %d accepts only local connections", to.port)
+	case deniesDirect(l) && singleHosts.MatchString(l.Attributes["proxy_protocol_authorized_addrs"]) && live.traits.Mesh == "" && !s.Spec.HostNetwork:
+		return nil, errProxyOnly
 	case l.Plaintext && u.Scheme == "https":
 		return nil, fmt.Errorf("the scheme is https, but the listener on port %d has TLS disabled", to.port)
 	case !l.Plaintext && u.Scheme == "http":
@@ -196,6 +234,10 @@ func (s *Start) joinDestination(c Cluster, live *Running, join vaulthcl.RetryJoi
 	}
 	if vaulthcl.IsLoopback(u.Hostname()) {
 		return nil, destination{}, errors.New("it is a loopback address")
+	}
+	if m := podHost.FindStringSubmatch(u.Hostname()); m != nil && len(live.pods) == 0 && m[1] != s.workload.Name && m[2] == s.workload.service &&
+		(m[3] == s.Namespace || m[3] == "" && m[2] != s.Namespace) && apierrors.IsNotFound(c.statefulSet(m[1])) {
+		return nil, destination{}, errNoSuchPod
 	}
 	port, _ := strconv.Atoi(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
 	to, err := s.resolve(c, live, u.Hostname(), port)

@@ -9,9 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/vault/api"
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
@@ -140,36 +137,4 @@ func (s *Start) ConfigTexts() map[string]string {
 		}
 	}
 	return texts
-}
-
-// CompareManifests reports a storage or a seal that differs from that of the previous manifests, whose pods are given.
-func (s *Start) CompareManifests(ctx context.Context, previous *Start, pods []corev1.Pod) Report {
-	var r Report
-	old, next := previous.Declared(target.VaultPort), s.Config().stanzas()
-	current := running{
-		pod: pods[0], vault: previous.Vault(), onlyCopy: len(pods) == 1, config: previous.Config().stanzas(),
-		status: api.SealStatusResponse{StorageType: old.Storage, Type: old.Seal, RecoverySeal: target.Traits{Seal: old.Seal}.AutoUnseal()},
-		shell:  func(context.Context, string, ...string) (string, error) { return "", target.ErrNotRunning },
-	}
-	current.vault.Env = nil
-	for _, v := range previous.Variables(previous.Vault()) {
-		if v.Err != nil {
-			v.ValueFrom = &corev1.EnvVarSource{} // marks the value as unknown
-		}
-		current.vault.Env = append(current.vault.Env, v.EnvVar)
-	}
-	switch {
-	case old.Storage == "":
-		r.skip(Storage, "the storage", errors.New("the previous manifests do not show it"))
-	case old.Storage != "inmem" && s.Declared(target.VaultPort).Storage == "inmem":
-		r.fail("storage-changed", Storage, "Vault's command", "starts dev mode, but the pods run on storage %q", old.Storage)
-	default:
-		s.checkStorage(ctx, &r, next, current)
-	}
-	if old.Seal == "" {
-		r.skip(Seal, "the seal", errors.New("the previous manifests do not show it"))
-	} else {
-		s.checkSeal(&r, next, current)
-	}
-	return r
 }

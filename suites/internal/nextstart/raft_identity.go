@@ -33,6 +33,9 @@ func (s *Start) checkRaftIdentity(r *Report, c Cluster, next stanzas, live *Runn
 		}
 		id := s.nextValue(pod, current, nodeIDVariable, storage.Attributes["node_id"], storage.File)
 		id.known = id.known && !s.scriptsMention("node_id") && (id.where != storage.File.Name || !s.substitutes(id.value))
+		if strings.Contains(id.value, nodeName) && !s.pinnedToNode() {
+			r.warn("%s: node_id is the name of the node, so a pod that moves to another node does not return as the same Raft server; use the pod's name, unless its volume is local", id.where)
+		}
 		if id.known && s.changesWithPod(id.value) {
 			r.failFor(changingNodeID, Settings, id.where, "node_id is a name or an address that changes when a pod is recreated, so that pod would not return as the same Raft server, and could neither vote nor lead")
 		} else if other, taken := owners[id.value]; taken && id.known && id.value != "" && !strings.Contains(id.value, podIP) {

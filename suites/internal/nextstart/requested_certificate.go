@@ -17,6 +17,7 @@ type certificateRequest struct {
 	Spec     struct {
 		SecretName, CommonName string
 		DNSNames, IPAddresses  []string
+		IssuerRef              struct{ Name string }
 	}
 }
 

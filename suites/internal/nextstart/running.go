@@ -27,6 +27,8 @@ type running struct {
 	pod    corev1.Pod
 	vault  corev1.Container
 	status api.SealStatusResponse
+	// declared means that the pod exists only in manifests.
+	declared bool
 	// onlyCopy means that no other pod has a copy of the data.
 	onlyCopy bool
 	// config has the files that the pod loaded and that cannot have changed since.

@@ -29,6 +29,7 @@ type workload struct {
 	template corev1.PodTemplateSpec
 
 	// The following are empty for a Deployment.
+	onDelete          bool
 	firstOrdinal      int
 	service, revision string
 	claims            []corev1.PersistentVolumeClaim
@@ -51,6 +52,7 @@ func readWorkload(ctx context.Context, t *target.Target) (workload, error) {
 	}
 	w.ObjectMeta, w.template, w.claims = set.ObjectMeta, set.Spec.Template, set.Spec.VolumeClaimTemplates
 	w.service, w.revision = set.Spec.ServiceName, set.Status.UpdateRevision
+	w.onDelete = set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
 	if policy := set.Spec.PersistentVolumeClaimRetentionPolicy; policy != nil {
 		w.retention = *policy
 	}
@@ -101,4 +103,10 @@ func (s *Start) upToDate(pod corev1.Pod) bool {
 
 func (s *Start) serviceAccount() string {
 	return cmp.Or(s.Spec.ServiceAccountName, s.Spec.DeprecatedServiceAccount, "default")
+}
+
+// user returns the ID that Vault runs as; 0 if the image or the platform chooses it.
+func (s *Start) user() int64 {
+	own, pod := cmp.Or(s.Vault().SecurityContext, &corev1.SecurityContext{}), cmp.Or(s.Spec.SecurityContext, &corev1.PodSecurityContext{})
+	return *cmp.Or(own.RunAsUser, pod.RunAsUser, new(int64))
 }

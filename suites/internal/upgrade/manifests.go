@@ -29,7 +29,7 @@ const (
 var (
 	immutableCheck = Change{ID: immutableID, Effect: EffectStart, Title: "the new manifests can be applied to the existing workload"}
 	downgradeCheck = Change{ID: downgradeID, Effect: EffectStart, Title: "the new version is not older than the current one"}
-	sameDataCheck  = Change{ID: nextStartID, Effect: EffectStart, Title: "the new manifests keep the storage and the seal"}
+	sameDataCheck  = Change{ID: nextStartID, Effect: EffectStart, Title: "the new manifests work with the existing data, Raft servers and clients"}
 )
 
 // ManifestIDs returns the IDs that the findings of [CheckManifests] and [Check] can have.
@@ -48,6 +48,20 @@ type ManifestResult struct {
 	// Checks are failed for each of Findings, and skipped or inconclusive if manifests cannot decide them.
 	Checks   []report.Check
 	Findings []Finding
+	// Defects are the findings with causes of their own, by check.
+	Defects  map[string][]nextstart.Defect
+	Warnings []string
+}
+
+// The checks that compare two sets of manifests.
+const ImmutableID, NextStartID = immutableID, nextStartID
+
+// Fail adds a defect to one of those checks.
+func (m *ManifestResult) Fail(id string, d nextstart.Defect) {
+	c := &m.Checks[slices.IndexFunc(m.Checks, func(c report.Check) bool { return c.ID == id })]
+	if m.Defects[id] = append(m.Defects[id], d); c.Status != report.Failed {
+		c.Status, c.Reason = report.Failed, d.Where+": "+d.What
+	}
 }
 
 // CheckManifests is the part of [Check] that manifests can decide. Both targets come from [target.FindInManifests].
@@ -74,12 +88,12 @@ func CheckManifests(ctx context.Context, base, next *target.Target, to string, c
 		r.ToProduct = productIn(image, found.image, r.ToProduct)
 	}
 	found.version, found.runsWithoutIPCLock = current.version, current.runsWithoutIPCLock
-	result := &ManifestResult{From: r.From, To: r.To}
+	result := &ManifestResult{From: r.From, To: r.To, Defects: map[string][]nextstart.Defect{}}
 	if err := result.compareVersions(r, found, changes, to != ""); err != nil {
 		return nil, err
 	}
 	if base != nil {
-		err = result.compareWorkloads(ctx, base, next, current.nextStart(), found.nextStart())
+		err = result.compareWorkloads(ctx, base, next)
 	}
 	slices.SortFunc(result.Checks, func(a, b report.Check) int { return cmp.Compare(a.ID, b.ID) })
 	return result, err
@@ -160,7 +174,7 @@ func (m *ManifestResult) add(c Change, problem, fix string, hits []Hit) {
 	m.Findings = append(m.Findings, Finding{c, hits})
 }
 
-func (m *ManifestResult) compareWorkloads(ctx context.Context, base, next *target.Target, previous, start *nextstart.Start) error {
+func (m *ManifestResult) compareWorkloads(ctx context.Context, base, next *target.Target) error {
 	before, err := immutableFields(ctx, base)
 	if err != nil {
 		return err
@@ -174,19 +188,21 @@ func (m *ManifestResult) compareWorkloads(ctx context.Context, base, next *targe
 		for _, field := range changedFields(before, after) {
 			rejected = append(rejected, Hit{next.Workload(), "spec." + field + " changes, but it is immutable"})
 		}
-	} else if len(before.VolumeClaimTemplates) > 0 {
+	} else if traits, _ := base.Traits(ctx); len(before.VolumeClaimTemplates) > 0 && (traits.Storage == "" || traits.DataInFolder()) {
 		lost = append(lost, Hit{next.Workload(), fmt.Sprintf("it replaces %s in namespace %s, so its pods get new, empty PVCs", base.Workload(), base.Namespace)})
 	}
 	m.add(immutableCheck, "the API server will reject the update",
 		"revert the change, or delete the workload with --cascade=orphan before you apply it; existing PVCs keep their size and class", rejected)
 
-	pods, err := base.Pods(ctx)
+	compared, err := compareRevisions(ctx, base, next)
 	if err != nil {
 		return err
 	}
-	compared := start.CompareManifests(ctx, previous, pods)
+	m.Warnings = compared.Warnings
 	for _, d := range compared.Defects {
-		lost = append(lost, Hit{d.Where, d.What})
+		if d.Cause.Legacy {
+			lost = append(lost, Hit{d.Where, d.What})
+		}
 	}
 	if len(lost) == 0 && len(compared.Gaps) > 0 {
 		var gaps []string
@@ -194,9 +210,14 @@ func (m *ManifestResult) compareWorkloads(ctx context.Context, base, next *targe
 			gaps = append(gaps, g.What+": "+g.Why)
 		}
 		m.Checks = append(m.Checks, sameDataCheck.check(report.Skipped, strings.Join(gaps, "; ")))
-		return nil
+	} else {
+		m.add(sameDataCheck, "a restarted pod would not find or unseal Vault's data", "revert the change, or migrate the storage or the seal as a separate step", lost)
 	}
-	m.add(sameDataCheck, "a restarted pod would not find or unseal Vault's data", "revert the change, or migrate the storage or the seal as a separate step", lost)
+	for _, d := range compared.Defects {
+		if !d.Cause.Legacy {
+			m.Fail(nextStartID, d)
+		}
+	}
 	return nil
 }
 

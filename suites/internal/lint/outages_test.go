@@ -1,0 +1,67 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func injector(replicas int, variable string) []string {
+	return withObjects(fmt.Sprintf("{apiVersion: apps/v1, kind: Deployment, metadata: {name: injector}, spec: {replicas: %d, template: {spec: {containers: "+
+		"[{name: injector, image: hashicorp/vault-k8s, env: [{name: AGENT_INJECT_TLS_AUTO, value: cfg}, %s]}]}}}}", replicas, variable))
+}
+
+func withPostStart(script string) []string {
+	return withProbe("lifecycle: {postStart: {exec: {command: [sh, -c, '" + script + "']}}}")
+}
+
+func TestReportedOutages(t *testing.T) {
+	and := slices.Concat[[]string]
+	certificate, hangup := withCertificate(`"*.vault-internal"`), withPostStart("while sleep 60; do kill -HUP 1; done &")
+	reloader := []string{"  namespace: vault\n", "  namespace: vault\n  annotations: {reloader.stakater.com/auto: 'true'}\n"}
+	liveness := withProbe("livenessProbe: {tcpSocket: {port: 8200}}")
+	entrypoint := []string{vaultCommand, "args: [server, -config=/vault/config/vault.hcl]"}
+	job := func(script string) []string { return initJob("command: [sh, -c, '" + script + "']") }
+	proxy := func(behavior, addresses string) []string {
+		return addListener(fmt.Sprintf("proxy_protocol_behavior = %q, proxy_protocol_authorized_addrs = %q", behavior, addresses))
+	}
+	runWorkloadCases(t, map[string]workloadCase{
+		"no reload":              {certificate, "OPS-24", "nothing sends SIGHUP"},
+		"SIGHUP":                 {edits: and(certificate, hangup)},
+		"SIGHUP with subPath":    {and(certificate, hangup, []string{"mountPath: /vault/tls}", "mountPath: /vault/tls}\n            - {name: tls, mountPath: /vault/tls/tls.crt, subPath: tls.crt}"}), "OPS-24", "subPath"},
+		"Reloader":               {edits: and(certificate, reloader)},
+		"Reloader with OnDelete": {and(certificate, reloader, []string{"replicas: 3", "replicas: 3\n  updateStrategy: {type: OnDelete}"}), "OPS-24", "OnDelete"},
+		"restart by CronJob":     {edits: and(certificate, withObjects("{apiVersion: batch/v1, kind: CronJob, metadata: {name: restart}, spec: {jobTemplate: {spec: {template: {spec: {containers: [{name: a, image: kubectl, args: [rollout, restart, sts/vault]}]}}}}}}"))},
+		"session token":          {addEnv("{name: AWS_SESSION_TOKEN, valueFrom: {secretKeyRef: {name: aws, key: token}}}"), "OPS-32", "session token"},
+		"token without renewal":  {and(withTransit(`address = "https://keys.example.com:8200", disable_renewal = true`), []string{"{port: 443}, {port: 8200}, {port: 80}", "", "{port: 6443}", "{port: 6443}, {port: 8200}"}), "OPS-32", "disable_renewal"},
+
+		"two injectors":    {injector(2, ""), "OPS-29", "without their secrets"},
+		"one injector":     {edits: injector(1, "")},
+		"elected injector": {edits: injector(2, "{name: AGENT_INJECT_USE_LEADER_ELECTOR, value: 'true'}")},
+		"init in each pod": {withPostStart("vault operator init >/dev/null"), "OPS-26", "separate Vault"},
+		"init in one pod":  {edits: withPostStart("[ $HOSTNAME != vault-0 ] || vault operator init >/dev/null")},
+
+		"default liveness":    {liveness, "OPS-12", "killed at each start"},
+		"short startup probe": {withProbe("startupProbe: {tcpSocket: {port: 8200}}"), "OPS-12", "startup probe allows 30 s"},
+		"long startup probe":  {edits: and(liveness, withProbe("startupProbe: {failureThreshold: 60, tcpSocket: {port: 8200}}"))},
+		"low memory limit":    {[]string{"limits: {memory: 512Mi}", "limits: {memory: 64Mi}"}, "OPS-34", "64Mi"},
+
+		"official entrypoint":  {entrypoint, "OPS-18", "second listener"},
+		"unknown entrypoint":   {and(entrypoint, []string{"hashicorp/vault:", "example.com/distroless-vault:"}), "OPS-18", "entrypoint"},
+		"no fsGroup":           {[]string{"fsGroup: 1000, ", ""}, "OPS-18", "no fsGroup"},
+		"user of the platform": {edits: []string{"runAsUser: 100, fsGroup: 1000, ", ""}},
+		"ReadOnlyMany":         {[]string{"ReadWriteOnce", "ReadOnlyMany"}, "OPS-18", "ReadOnlyMany"},
+		"node name as ID":      {fieldEnv("VAULT_RAFT_NODE_ID", "spec.nodeName"), "OPS-18", "name of the node"},
+
+		"deletes by label":   {job("kubectl delete pvc -l app=vault --wait=false"), "OPS-21", "Job setup"},
+		"deletes by name":    {job("kubectl -n vault delete pvc/data-vault-1 || true"), "OPS-21", "Job setup"},
+		"deletes all":        {job("kubectl delete pod,pvc --all"), "OPS-21", "Job setup"},
+		"deletes other PVCs": {edits: job("kubectl delete pvc -l app=web; kubectl delete pvc --all -n web; kubectl delete pvc audit-vault-0")},
+
+		"only the proxy":        {proxy("deny_unauthorized", "192.0.2.9"), "OPS-26", "could not join"},
+		"only a network":        {proxy("deny_unauthorized", "192.0.2.0/24"), "OPS-26", "unless"},
+		"optional PROXY header": {edits: proxy("use_always", "192.0.2.9")},
+		"unknown pod":           {[]string{"https://vault-0.", "https://bao-0."}, "OPS-26", "no StatefulSet"},
+		"pod of another set":    {edits: and([]string{"https://vault-0.", "https://old-0."}, withObjects("{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: old}}"))},
+	})
+}

@@ -1,0 +1,140 @@
+package lint
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
+)
+
+var updateRejected = conformance.Cause{
+	ID: "update-rejected", Problem: "The API server will reject the update",
+	Fix: "Revert the change, or add an object with another name. Do not recreate a PVC: that deletes its data.",
+}
+
+// immutableFields are by kind. Package upgrade compares those of Vault's workload.
+var immutableFields = map[string][]string{
+	"Service": {"spec.clusterIP"}, "PersistentVolumeClaim": {"spec.storageClassName", "spec.accessModes", "spec.volumeName"},
+	"RoleBinding": {"roleRef.kind", "roleRef.name"}, "ClusterRoleBinding": {"roleRef.name"}, "Secret": {"type"},
+}
+
+// text returns a field for comparison; empty if the object lacks it.
+func (o *stored) text(path string) string {
+	if value, _, _ := unstructured.NestedFieldNoCopy(o.Object, strings.Split(path, ".")...); value != nil {
+		return fmt.Sprint(value)
+	}
+	return ""
+}
+
+// rejectedField returns a field whose change the API server rejects. It may have filled in one that old lacks.
+func rejectedField(old, next *stored) string {
+	for _, path := range immutableFields[old.GetKind()] {
+		if from, to := old.text(path), next.text(path); from != to && to != "" && (from != "" || to == "None") {
+			return path
+		}
+	}
+	const size = "spec.resources.requests.storage"
+	from, _ := resource.ParseQuantity(old.text(size))
+	if to, err := resource.ParseQuantity(next.text(size)); err == nil && to.Cmp(from) < 0 && old.GetKind() == "PersistentVolumeClaim" {
+		return size
+	}
+	if old.Object["immutable"] == true && !reflect.DeepEqual(old.Object["data"], next.Object["data"]) {
+		return "data"
+	}
+	return ""
+}
+
+// compareObjects adds the objects around Vault that cannot be updated, or that Helm and GitOps tools would prune.
+func compareObjects(base, next subject, result *upgrade.ManifestResult) {
+	claim := base.start.DataClaim()
+	var names []string
+	objects, remaining := map[string]objectKey{}, map[string]bool{}
+	for key, o := range base.store.index {
+		if o.source.Unstructured != nil && (key.namespace == "" || key.namespace == base.store.namespace) {
+			name := o.GetKind() + " " + key.name
+			names, objects[name] = append(names, name), key
+		}
+	}
+	// purpose describes what clients lose with an object, whatever its name is.
+	purpose := func(s subject, o *stored) string {
+		account := "name:" + cmp.Or(s.start.Spec.ServiceAccountName, "default") + " "
+		switch {
+		case o.text("roleRef.name") == "system:auth-delegator" && strings.Contains(o.text("subjects"), account):
+			return "Kubernetes logins fail if Vault reviews tokens with its own service account"
+		case strings.Contains(o.text("webhooks"), "name:vault.hashicorp.com"):
+			return "pods that request an agent start without one"
+		}
+		return ""
+	}
+	for _, o := range next.store.index {
+		remaining[purpose(next, o)] = true
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		old, now := base.store.index[objects[name]], next.store.index[objects[name]]
+		kept := old.GetAnnotations()["helm.sh/resource-policy"] == "keep" || base.store.namespace != next.store.namespace
+		switch warn := func(effect string) { result.Warnings = append(result.Warnings, name+" is removed: "+effect) }; {
+		case now != nil && old.GetKind() == "NetworkPolicy":
+			if after := next.allowedClients(next.store.objects[objects[name].resource]...); !after.Has("") && !after.IsSuperset(base.allowedClients(old).Delete("")) {
+				result.Warnings = append(result.Warnings, name+" loses or changes a source in its ingress rules: confirm that it still allows every client")
+			}
+		case now != nil && now.source.Unstructured != nil:
+			if field := rejectedField(old, now); field != "" {
+				result.Fail(upgrade.ImmutableID, nextstart.Defect{Cause: updateRejected.Of(name + "/" + field), Where: name, What: "Kubernetes does not permit this change of " + field})
+			}
+		case kept:
+		case name == "PersistentVolumeClaim "+claim:
+			result.Fail(upgrade.NextStartID, nextstart.Defect{Cause: nextstart.VolumeLost.Of(claim), Where: name, What: "it has Vault's data and is removed, so Helm or a GitOps tool deletes it"})
+		case name == "Namespace "+base.store.namespace:
+			warn("a tool that prunes it deletes Vault and its PVCs")
+		case name == "ServiceAccount "+next.start.Spec.ServiceAccountName,
+			slices.ContainsFunc(next.start.Absent(), func(o nextstart.Object) bool { return name == string(o.Kind)+" "+o.Name }):
+			warn("Vault's pods still require it, and do not start unless it is created elsewhere")
+		case !remaining[purpose(base, old)]:
+			warn(purpose(base, old))
+		}
+	}
+	if claim != "" && base.store.namespace != next.store.namespace {
+		result.Fail(upgrade.NextStartID, nextstart.Defect{Cause: nextstart.VolumeLost.Of(next.store.namespace), Where: next.target.Workload(), What: "it moves to another namespace, but its data stays on PVC " + claim})
+	}
+}
+
+// allowedClients returns the sources that NetworkPolicies allow to reach Vault. "" stands for all.
+func (s subject) allowedClients(policies ...*stored) sets.Set[string] {
+	all := sets.New[string]()
+	pod, _, _ := unstructured.NestedStringMap(s.vault.Object.Object, "spec", "template", "metadata", "labels")
+	for _, o := range policies {
+		var p networkingv1.NetworkPolicy
+		if json.Unmarshal(o.json, &p) != nil || p.Namespace != s.store.namespace || !labels.SelectorFromSet(p.Spec.PodSelector.MatchLabels).Matches(labels.Set(pod)) {
+			continue
+		}
+		for _, rule := range p.Spec.Ingress {
+			if len(rule.From) == 0 {
+				all.Insert("")
+			}
+			for _, peer := range rule.From {
+				all.Insert(peer.String())
+			}
+		}
+	}
+	return all
+}
+
+func transitionFinding(d nextstart.Defect, workload string) report.Finding {
+	return report.Finding{Cause: d.Cause.ID, Object: workload, Observed: []string{d.Where + ": " + d.What}, Advice: &report.Advice{
+		Rank: int(cmp.Or(d.Cause.Risk, conformance.RiskOutage)), Problem: d.Cause.Problem, Mend: d.Cause.Fix,
+	}}
+}
