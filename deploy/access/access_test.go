@@ -159,13 +159,13 @@ func TestTheGateCannotChangeVault(t *testing.T) {
 }
 
 func TestTheManualListsTheParts(t *testing.T) {
-	manual, err := os.ReadFile("../../suites/docs/requirements.md")
+	manual, err := os.ReadFile("../../suites/docs/permissions.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, parts := range commands {
 		if want := "`" + strings.Join(parts, ",") + "`"; !strings.Contains(string(manual), want) {
-			t.Errorf("requirements.md does not list %s for %s", want, name)
+			t.Errorf("permissions.md does not list %s for %s", want, name)
 		}
 		for _, part := range parts {
 			if one := (Parts{part}); len(one.RBAC("vault")) == 0 || one.Policy() == "" {

@@ -1,7 +1,7 @@
 # Copy to .github/workflows/vault.yaml. Tests your own Vault every night, however it was installed.
 # The faults cause downtime for its clients; --profile smoke injects none. To use it as a gate, add
 # a pull_request trigger. It requires a runner that can reach the API server, and:
-#   secret KUBECONFIG_FILE   a kubeconfig with the permissions described in suites/docs/requirements.md
+#   secret KUBECONFIG_FILE   a kubeconfig with the permissions described in suites/docs/permissions.md
 #   secret VAULT_TOKEN       an admin token with the capabilities described there
 #   variable PROBER_IMAGE    a prober image, only if Vault's image has no shell
 #   vault/target.yaml        the output of `vaultproof describe --write`, with the line `tokenFile: token`

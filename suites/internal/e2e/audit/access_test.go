@@ -25,7 +25,7 @@ import (
 // auditor names the service account, its bindings and the Vault policy.
 const auditor = "vaultproof-audit"
 
-// bindings are those in suites/docs/audit.md, for the namespace in the argument.
+// bindings are those in suites/docs/permissions.md, for the namespace in the argument.
 const bindings = `
 ---
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: vaultproof-audit, namespace: %[1]s}}

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/vault/api"
@@ -20,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/vaultproof/vaultproof/deploy/access"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/e2e/thirdparty"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -78,7 +78,7 @@ func TestEverySearchOnAVault(t *testing.T) {
 	}
 	l.provoke(t)
 	after, r := found()
-	l.tryPolicyOfTheManual(t, upgrade.Options{To: future, Changes: file})
+	l.tryShippedPolicy(t, upgrade.Options{To: future, Changes: file})
 	for _, c := range known {
 		switch {
 		case c.Look == "" || c.Look == "every-vault" || impossible[c.ID] != "":
@@ -90,21 +90,12 @@ func TestEverySearchOnAVault(t *testing.T) {
 	}
 }
 
-// tryPolicyOfTheManual verifies that the policy in suites/docs/upgrade-check.md allows everything that the check reads.
-func (l *lab) tryPolicyOfTheManual(t *testing.T, opts upgrade.Options) {
+// tryShippedPolicy verifies that the policy in deploy/access allows everything that the check reads.
+func (l *lab) tryShippedPolicy(t *testing.T, opts upgrade.Options) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/upgrade-check.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, policy, found := strings.Cut(string(page), "```hcl\npath \"sys/policies/acl\"")
-	policy, _, _ = strings.Cut(policy, "```")
-	if !found {
-		t.Fatal("suites/docs/upgrade-check.md has no policy for a token of this check")
-	}
 	token := ""
-	err = l.Target.WithProvisioner(t.Context(), func(client *api.Client) error {
-		if err := client.Sys().PutPolicyWithContext(t.Context(), "upgrade-check", `path "sys/policies/acl"`+policy); err != nil {
+	err := l.Target.WithProvisioner(t.Context(), func(client *api.Client) error {
+		if err := client.Sys().PutPolicyWithContext(t.Context(), "upgrade-check", access.UpgradeCheck.Policy()); err != nil {
 			return err
 		}
 		made, err := client.Auth().Token().CreateWithContext(t.Context(), &api.TokenCreateRequest{Policies: []string{"upgrade-check"}, TTL: "10m"})
@@ -128,7 +119,7 @@ func (l *lab) tryPolicyOfTheManual(t *testing.T, opts upgrade.Options) {
 		t.Fatal(err)
 	}
 	for _, u := range r.Unread {
-		t.Errorf("a token with the policy of suites/docs/upgrade-check.md may not read the %s: %s", u.Part, u.Why)
+		t.Errorf("a token with the policy of deploy/access may not read the %s: %s", u.Part, u.Why)
 	}
 }
 
