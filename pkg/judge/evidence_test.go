@@ -144,3 +144,13 @@ func TestStaleReadAfterAFreeze(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedLookupsAreOneViolation(t *testing.T) {
+	for _, op := range []history.Op{lookup("token-0", true), lookup("token-live", false)} {
+		scenario{func(r *stored) {
+			r.addFinalLookups()
+			r.add(33_000, op)
+			r.add(34_000, op)
+		}, report.NotCertified, "was violated once in"}.check(t, op.Key, aRun())
+	}
+}

@@ -34,8 +34,19 @@ func (j *Judgement) grants(run Run, current []history.Op) {
 			revoked.Judged += n.revocations
 		}
 	}
-	j.promise(valid, history.Gone(current))
-	j.promise(revoked, history.SurvivedRevocation(current))
+	j.promise(valid, firstPerGrant(history.Gone(current)))
+	j.promise(revoked, firstPerGrant(history.SurvivedRevocation(current)))
+}
+
+// firstPerGrant counts a token or lease as one violation, however often the load looked it up.
+func firstPerGrant(found []history.Finding) (first []history.Finding) {
+	seen := map[string]bool{}
+	for _, f := range found {
+		if !seen[f.Key] {
+			seen[f.Key], first = true, append(first, f)
+		}
+	}
+	return first
 }
 
 // grantCounts counts the operations on either tokens or leases.

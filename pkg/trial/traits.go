@@ -62,6 +62,10 @@ func Setting(t target.Traits) string {
 func (r Result) slowRecoveryHint() string {
 	text := Setting(r.Vault)
 	if HasTraits(r.Vault) && r.Vault.ActiveRoute && !r.Vault.Fence && r.routedLate() {
+		if r.Phases.Routed == nil {
+			return text + "; the Service never switched to only the new active pod: check its selector, " +
+				"and that the pods can update their labels (hashicorp/vault#18117)"
+		}
 		text += "; the Service switched late, which is a limitation of Vault itself: the label of a pod that cannot update it stays wrong (hashicorp/vault#18117), unless a sidecar such as vaultproof's corrects it"
 	}
 	return text

@@ -36,6 +36,8 @@ func TestASlowRecoveryIsExplained(t *testing.T) {
 		res.Vault, res.Phases = traits, report.Phases{Elected: report.MS(9000), Routed: report.MS(routed)}
 		return []Result{res}
 	}
+	never := slow(chart, 0)
+	never[0].Phases.Routed = nil
 	const setting, weakness = "performance_multiplier is 5", "a limitation of Vault itself"
 	for name, c := range map[string]struct {
 		results []Result
@@ -45,6 +47,7 @@ func TestASlowRecoveryIsExplained(t *testing.T) {
 		"ours":                       {slow(ours, 9300), nil, []string{setting, weakness}},
 		"the chart's":                {slow(chart, 9300), []string{setting}, []string{weakness}},
 		"the chart's, with no label": {slow(chart, 30000), []string{setting, weakness}, nil},
+		"never routed":               {never, []string{"never switched"}, []string{"switched late"}},
 		"on Consul":                  {slow(consul, 9300), []string{"stored in consul, where a dead pod's lock lasts up to 50s"}, []string{setting, weakness}},
 		"unknown traits":             {slow(target.Traits{}, 30000), nil, []string{"performance_multiplier", weakness}},
 	} {
