@@ -22,3 +22,11 @@ func TestEveryCheckHasARemediation(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryCheckHasATitleThatFitsItsLine(t *testing.T) {
+	for _, c := range conformance.Checks() {
+		if c.Title == "" || len(c.Title) > 56 {
+			t.Errorf("%s: set a Title of at most 56 characters, not %q", c.ID, c.Title)
+		}
+	}
+}

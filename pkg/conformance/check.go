@@ -57,6 +57,9 @@ type Check struct {
 	// Profiles adds the check to built-in profiles, and NotIn removes it from those that would include it by default.
 	// An exclusion takes precedence, including one that is part of the profile's default.
 	Profiles, NotIn Profile
+	// Title states what a pass has verified, in at most 56 characters, for the check's line in the output. The default is
+	// the start of Assertion.
+	Title string
 	// Assertion states the requirement in one sentence.
 	Assertion string
 	// Source is the origin of the requirement, such as a document or an issue.

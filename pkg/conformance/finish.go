@@ -66,6 +66,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 			_ = save() // the saved files must show the revoked verdict; the cause is already in errs
 		}
 	}
+	s.progress.stop()
 	errs = append(errs, report.Summary(s.opts.Out, r), s.writeAccepted(r))
 	s.opts.places().Tell(ctx, r, filepath.Join(s.dir, report.HTMLFile))
 	if err := errors.Join(errs...); err != nil {
@@ -145,7 +146,7 @@ func (s *session) report(ended time.Time) *report.Report {
 			r.Checks = append(r.Checks, result)
 		case selected || slices.Contains(s.required, c.ID):
 			left := report.Check{
-				ID: c.ID, Area: c.Area, Level: string(c.Level), Assertion: c.Assertion, Source: c.Source,
+				ID: c.ID, Area: c.Area, Level: string(c.Level), Title: c.Title, Assertion: c.Assertion, Source: c.Source,
 				Status: report.Skipped, Reason: s.whyNot(selected),
 			}
 			// An incomplete run does not require the checks that would not have applied.

@@ -9,21 +9,21 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/term"
-
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // overrunMargin is by how much a check must exceed one and a half times its estimate before the run reports it.
 const overrunMargin = 30 * time.Second
 
-// progress prints a line for each finished check. On a terminal, it also maintains a status line with the running
+// maxSilence is how long a run prints nothing before it reports what it is doing.
+const maxSilence = 45 * time.Second
+
+// progress prints a line for each finished check and each fault. It also maintains a status line with the running
 // checks and the remaining time.
 type progress struct {
-	out      io.Writer
-	terminal bool
-	takes    map[string]time.Duration // how long checks took in earlier runs
-	done     chan struct{}            // closed by stop
+	out         io.Writer
+	takes       map[string]time.Duration // how long checks took in earlier runs
+	stopRefresh func()
 
 	mu         sync.Mutex
 	left       []registered // unordered
@@ -31,6 +31,7 @@ type progress struct {
 	ended      []report.Check
 	summarized bool // the summary before the first fault was printed
 	stopped    bool
+	printed    time.Time
 
 	planned, spent time.Duration        // of the checks that set the pace
 	areaBegan      map[string]time.Time // when the first check of each area began
@@ -39,42 +40,63 @@ type progress struct {
 
 // watch starts reporting the progress of the checks.
 func watch(out io.Writer, checks []registered, takes map[string]time.Duration) *progress {
-	p := &progress{out: out, takes: takes, left: slices.Clone(checks), running: map[string]time.Time{}, done: make(chan struct{})}
+	p := &progress{out: out, takes: takes, left: slices.Clone(checks), running: map[string]time.Time{}}
 	p.areaBegan, p.performers = map[string]time.Time{}, map[string]string{}
-	if file, ok := out.(interface{ Fd() uintptr }); ok && term.IsTerminal(int(file.Fd())) {
-		p.terminal = true
-		go p.refresh()
-	}
 	p.printLine("%s, about %s", pluralize(len(checks), "check"), minutes(p.remaining(time.Now())))
+	p.stopRefresh = every(time.Second, p.refresh)
 	return p
 }
 
-// refresh redraws the status line every second.
-func (p *progress) refresh() {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-p.done:
-			return
-		case now := <-tick.C:
-			p.mu.Lock()
-			_, _ = fmt.Fprint(p.out, eraseLine+p.state(now))
-			p.mu.Unlock()
+// every calls do at an interval. stop waits for a call in progress.
+func every(interval time.Duration, do func()) (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		for tick := time.Tick(interval); ; {
+			select {
+			case <-done:
+				return
+			case <-tick:
+				do()
+			}
 		}
+	}()
+	return sync.OnceFunc(func() { done <- struct{}{} })
+}
+
+// heartbeat reports an activity that has no output of its own, if it takes long.
+func heartbeat(out io.Writer, activity string) (stop func()) {
+	return every(maxSilence, func() { _, _ = fmt.Fprintln(out, "  …", activity) })
+}
+
+// refresh redraws the status line. Without a terminal, it prints that line after a silence.
+func (p *progress) refresh() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if paint := report.PainterFor(p.out); paint.Redraws() {
+		_, _ = io.WriteString(p.out, paint.Status(p.state(time.Now())))
+	} else if time.Since(p.printed) >= maxSilence {
+		p.print(p.state(time.Now()))
 	}
 }
 
-// eraseLine clears the current line of a terminal.
-const eraseLine = "\r\x1b[K"
-
-// printLine prints a line. It ignores errors, because a closed terminal must not end the run.
 func (p *progress) printLine(format string, args ...any) {
-	text := fmt.Sprintf(format, args...) + "\n"
-	if p.terminal {
-		text = eraseLine + text
+	p.print(report.PainterFor(p.out).Wrap(fmt.Sprintf(format, args...), 2))
+}
+
+// print replaces the status line. It ignores errors, because a closed terminal must not end the run.
+func (p *progress) print(text string) {
+	_, _ = io.WriteString(p.out, report.PainterFor(p.out).Status("")+text+"\n")
+	p.printed = time.Now()
+}
+
+// fault prints what a fault did.
+func (p *progress) fault(f report.Fault) {
+	if p == nil {
+		return
 	}
-	_, _ = io.WriteString(p.out, text)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.print(report.PainterFor(p.out).Fault(f))
 }
 
 // begin records that a check has started. Before the first fault, it prints a summary of the results so far.
@@ -125,7 +147,7 @@ func (p *progress) end(result report.Check) {
 		p.left = slices.Delete(p.left, i, i+1)
 	}
 	p.ended = append(p.ended, result)
-	p.printLine("%s", report.PainterFor(p.out).Line(result))
+	p.print(report.PainterFor(p.out).Line(result))
 }
 
 // stop removes the status line.
@@ -133,23 +155,30 @@ func (p *progress) stop() {
 	if p == nil {
 		return
 	}
-	close(p.done)
+	p.stopRefresh()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stopped = true
-	if p.terminal {
-		_, _ = io.WriteString(p.out, eraseLine)
-	}
+	_, _ = io.WriteString(p.out, report.PainterFor(p.out).Status(""))
 }
 
 // state returns the status line: the running checks, the number of finished checks, and the remaining time.
 func (p *progress) state(now time.Time) string {
+	if len(p.left) == 0 {
+		return "  … cleaning up and writing the report"
+	}
 	ids := slices.SortedFunc(maps.Keys(p.running), func(a, b string) int { return p.running[a].Compare(p.running[b]) })
 	const most = 4
 	if len(ids) > most {
 		ids = append(ids[:most], fmt.Sprintf("%d more", len(ids)-most))
 	}
-	return fmt.Sprintf("  … %s   %d of %d, about %s left", strings.Join(ids, ", "), len(p.ended), len(p.ended)+len(p.left), minutes(p.remaining(now)))
+	text := fmt.Sprintf("  … %s   %d of %d, about %s left", strings.Join(ids, ", "), len(p.ended), len(p.ended)+len(p.left), minutes(p.remaining(now)))
+	for _, c := range p.left {
+		if len(ids) == 1 && c.check.ID == ids[0] && c.check.Title != "" {
+			text += "; checking that " + c.check.Title
+		}
+	}
+	return text
 }
 
 // tally counts the checks that passed, and lists the others by outcome.

@@ -32,11 +32,16 @@ func TestProgressOutput(t *testing.T) {
 		if got, want := p.state(time.Now()), "  … RES-01   2 of 3, about 20 s left"; got != want {
 			t.Errorf("the status line is %q, want %q", got, want)
 		}
+		p.fault(report.Fault{ID: "RES-01#1", Kind: "pod-delete", Target: "vault-0", Witness: "gone", Successor: "vault-1", OutageMS: 900})
 		p.stop()
 		want := `3 checks, about 3 min
   ✓ ACT-01        4 s
   ✕ BOOT-01       4 s  failed: two pods hold keys
   1 of 2 checks passed so far, failed: BOOT-01; starting fault injection, about 3 min
+  … RES-01   2 of 3, about 2 min left
+  … RES-01   2 of 3, about 2 min left
+  … RES-01   2 of 3, about 60 s left
+  → RES-01#1           deleted pod vault-0; vault-1 took over; clients waited 900 ms
 `
 		if out.String() != want {
 			t.Errorf("the output is\n%s, want\n%s", out.String(), want)

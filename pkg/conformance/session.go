@@ -253,6 +253,7 @@ func (s *session) result(id string) (report.Check, bool) {
 }
 
 func (s *session) addFault(f report.Fault) {
+	s.progress.fault(f)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.injected = append(s.injected, f)

@@ -45,6 +45,7 @@ func (s *session) find(ctx context.Context, readOnly bool) error {
 
 // setUp discovers the target and reverts the faults of earlier runs. An error means that nothing can be tested.
 func (s *session) setUp(ctx context.Context) error {
+	defer heartbeat(s.opts.Out, "inspecting Vault and preparing the checks")()
 	if err := s.find(ctx, false); err != nil {
 		return err
 	}

@@ -195,7 +195,6 @@ func (u *suite) finish() {
 		}
 		s.finishMonitors()
 		s.repeatAfterFaults(catalogue)
-		s.progress.stop()
 		u.verdict, u.err = s.finish(context.Background())
 		u.err = errors.Join(u.err, s.copyReport())
 	})

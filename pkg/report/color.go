@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"strings"
@@ -15,13 +16,25 @@ const (
 	yellow = "33"
 )
 
-// Painter colors verdicts and statuses. The zero value leaves text unchanged.
-type Painter struct{ enabled bool }
+var statusColors = map[Status]string{Passed: green, Failed: red, Inconclusive: yellow}
 
-// PainterFor returns a Painter that colors text only if w is a terminal, NO_COLOR is empty and TERM is not dumb.
+// Painter colors verdicts and statuses, and fits lines to a terminal. The zero value leaves text unchanged.
+type Painter struct {
+	enabled bool // colors are allowed
+	width   int  // 0 without a terminal
+}
+
+// PainterFor returns a Painter that changes text only if w is a terminal and TERM is not dumb. NO_COLOR disables colors.
 func PainterFor(w io.Writer) Painter {
 	file, ok := w.(interface{ Fd() uintptr })
-	return Painter{ok && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(file.Fd()))}
+	if !ok || os.Getenv("TERM") == "dumb" {
+		return Painter{}
+	}
+	width, _, err := term.GetSize(int(file.Fd()))
+	if err != nil {
+		return Painter{}
+	}
+	return Painter{enabled: os.Getenv("NO_COLOR") == "", width: cmp.Or(width, 80)}
 }
 
 // Verdict returns text in the color of a verdict: green for success, red for not certified, and otherwise yellow.
@@ -35,14 +48,14 @@ func (p Painter) Verdict(v Verdict, text string) string {
 	return p.paint(yellow, text)
 }
 
-// Line is [Line] with the mark and the ID of the check in the color of its status.
+// Line is [Line], wrapped, with the mark and the ID of the check in the color of its status.
 func (p Painter) Line(c Check) string {
-	color := map[Status]string{Passed: green, Failed: red, Inconclusive: yellow}[c.Status]
+	color := statusColors[c.Status]
 	if c.blocked() {
 		color = ""
 	}
 	head := markOf(c) + " " + c.ID
-	return strings.Replace(Line(c), head, p.paint(color, head), 1)
+	return strings.Replace(p.Wrap(Line(c), textColumn), head, p.paint(color, head), 1)
 }
 
 func (p Painter) paint(color, text string) string {

@@ -7,7 +7,7 @@ import (
 )
 
 func TestPainter(t *testing.T) {
-	on, failed := Painter{true}, Check{ID: "TLS-01", Status: Failed, Reason: "TLS is off"}
+	on, failed := Painter{enabled: true}, Check{ID: "TLS-01", Status: Failed, Reason: "TLS is off"}
 	for verdict, color := range map[Verdict]string{Certified: green, VerdictPassed: green, NotCertified: red, Infrastructure: yellow} {
 		if got := on.Verdict(verdict, "x"); got != "\x1b["+color+"mx\x1b[0m" {
 			t.Errorf("%s: %q", verdict, got)

@@ -19,11 +19,13 @@ type explanation struct {
 	// Conditions and LeftOut limit what the verdict covers.
 	Conditions, LeftOut []string
 	Categories          []categoryView
+	Promises            []promiseView
 }
 
 func explain(r *Report) explanation {
 	r = r.reworded()
 	e := explanation{Findings: findingsOf(r), Conditions: sentences(r.Conditions), Categories: categoryViews(r)}
+	e.Promises = promiseViews(r)
 	for _, group := range r.LeftOut {
 		e.LeftOut = append(e.LeftOut, sentence(list(group.Checks)+": "+group.Reason))
 	}

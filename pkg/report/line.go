@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -11,28 +12,42 @@ import (
 // longestLine is how many characters of a reason [Line] has room for.
 const longestLine = 160
 
-// Line formats the result of a check as one line: its ID, its duration, and the start of the reason or of a
-// warning.
+// textColumn is where the text of a [Line] starts.
+const textColumn = 23
+
+// Line formats the result of a check as one line: its ID, its duration, what it verifies, and the start of the reason
+// or of a warning.
 func Line(c Check) string {
-	line := fmt.Sprintf("  %s %-8s %8s", markOf(c), c.ID, span(1000*c.Seconds))
+	took := span(1000 * c.Seconds)
+	if strings.Contains(took, "min") { // too wide for the column
+		took = fmt.Sprintf("%.0f s", c.Seconds)
+	}
+	line := fmt.Sprintf("  %s %-8s %8s", markOf(c), c.ID, took)
 	if c.Status == Passed {
+		if title := first(cmp.Or(c.Title, c.Assertion)); title != "" {
+			line += "  " + bounded.Printable(title)
+		}
 		return line + bounded.Printable(qualifications(c))
 	}
 	outcome := c.Outcome()
 	if c.blocked() {
 		outcome += " by " + c.BlockedBy
 	}
-	return fmt.Sprintf("%s  %s: %s", line, outcome, bounded.Printable(first(reasonOf(c))))
+	reason := first(reasonOf(c))
+	if c.Title != "" && c.applicable() { // after the outcome, so that it cannot be read as a result
+		reason += " (checks that " + first(c.Title) + ")"
+	}
+	return fmt.Sprintf("%s  %s: %s", line, outcome, bounded.Printable(reason))
 }
 
 // qualifications returns what limits a pass: the check's coverage and its first warning.
 func qualifications(c Check) string {
 	var text string
 	if sampled := c.Sampled(); sampled != "" {
-		text += "  " + sampled
+		text += "; " + sampled
 	}
 	if len(c.Warnings) > 0 {
-		text += "  warning: " + first(c.Warnings[0])
+		text += "; warning: " + first(c.Warnings[0])
 	}
 	return text
 }

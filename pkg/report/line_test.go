@@ -19,3 +19,47 @@ func TestLine(t *testing.T) {
 		}
 	}
 }
+
+func TestLineNamesTheCheck(t *testing.T) {
+	for want, c := range map[string]Check{
+		"ms  TLS is on":                             {Status: Passed, Title: "TLS is on", Assertion: "every listener uses TLS"},
+		"ms  every listener uses TLS":               {Status: Passed, Assertion: "every listener uses TLS"},
+		"failed: it is off (checks that TLS is on)": {Status: Failed, Title: "TLS is on", Reason: "it is off"},
+	} {
+		if got := Line(c); !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want it to end with %q", got, want)
+		}
+	}
+}
+
+func TestFaultDescription(t *testing.T) {
+	for want, f := range map[string]Fault{
+		"killed Vault in a (active); b took over; clients waited 3 s (budget 7 s)": {Active: "a", Successor: "b", OutageMS: 3000, BudgetMS: 7000},
+		"a became active again; clients were still waiting after 9 s":              {Active: "a", Successor: "a", OutageMS: 9000, LowerBound: true},
+		"(standby); clients saw no outage":                                         {Active: "b", Standby: true},
+		"(active); no outage was recorded":                                         {Active: "a", Unjudged: "too little load"},
+		"in a; no outage was recorded":                                             {},
+	} {
+		f.Kind, f.Target = "process-kill", "a"
+		if got := (Painter{}).Fault(f); !strings.Contains(got, "attempted") {
+			t.Errorf("without a witness: %q", got)
+		}
+		f.Witness = "exit code 137"
+		if got := (Painter{}).Fault(f); !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want it to end with %q", got, want)
+		}
+	}
+}
+
+func TestLinesFitTheTerminal(t *testing.T) {
+	p, line := Painter{width: 12}, "  ✓ one  two three /a/very/long/path"
+	if got := p.Wrap(line, 4); got != "  ✓ one  two\n    three\n    /a/very/long/path" {
+		t.Errorf("wrapped: %q", got)
+	}
+	if got := p.Wrap("waited ≥ 1.5 s, twice", 0); got != "waited\n≥ 1.5 s,\ntwice" {
+		t.Errorf("a duration: %q", got)
+	}
+	if got := p.Status(line); got != "\r\x1b[K  ✓ one  t…" {
+		t.Errorf("status: %q", got)
+	}
+}

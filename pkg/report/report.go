@@ -169,6 +169,8 @@ type Check struct {
 	Area string `json:"area"`
 	// Level is MUST or SHOULD.
 	Level string `json:"level"`
+	// Title is a short form of Assertion. It is optional.
+	Title string `json:"title,omitempty"`
 	// Assertion states the requirement in one sentence.
 	Assertion string `json:"assertion"`
 	// Source is the origin of the requirement, such as an issue, a document or a file.
@@ -239,6 +241,10 @@ type Fault struct {
 	EndingAt time.Time `json:"endingAt,omitzero"`
 	// RecoveredAt is when the fault was reverted. It is zero if that never happened.
 	RecoveredAt time.Time `json:"recoveredAt,omitzero"`
+	// Active is the pod that was active before the fault, and Successor the last one that was elected during the trial.
+	// Each is empty if none was observed.
+	Active    string `json:"active,omitempty"`
+	Successor string `json:"successor,omitempty"`
 	// Standby means that the fault hit only standbys.
 	Standby bool `json:"standby,omitempty"`
 	// OutageMS is how long the prober was not served, in milliseconds, summed over the trial. It is 0 if no operation

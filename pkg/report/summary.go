@@ -87,16 +87,17 @@ func (v Verdict) title() string {
 	}
 }
 
-// Summary writes the results for a terminal: the verdict and its reasons, the categories, one line per kind of
-// fault, the notes and counts, and the path of the HTML page if r was written or loaded.
+// Summary writes the results for a terminal: the verdict and its reasons, the promises, the categories, one line per
+// kind of fault, the notes and counts, and the path of the HTML page if r was written or loaded.
 func Summary(w io.Writer, r *Report) error {
 	var failed []error
 	write := func(text string) {
 		_, err := io.WriteString(w, text+"\n")
 		failed = append(failed, err)
 	}
+	paint, indent := PainterFor(w), 6 // of the continuations of a wrapped line
 	line := func(format string, args ...any) {
-		write(bounded.Printable(string(redact(fmt.Appendf(nil, format, args...)))))
+		write(paint.Wrap(bounded.Printable(string(redact(fmt.Appendf(nil, format, args...)))), indent))
 	}
 	// section writes rows under one label.
 	section := func(label string, rows ...string) {
@@ -107,7 +108,7 @@ func Summary(w io.Writer, r *Report) error {
 	}
 	e := explain(r)
 	line("")
-	write("  " + PainterFor(w).Verdict(r.Verdict, strings.ToUpper(r.Verdict.title())))
+	write("  " + paint.Verdict(r.Verdict, strings.ToUpper(r.Verdict.title())))
 	for _, row := range e.reasonLines() {
 		line("    %s", row)
 	}
@@ -118,6 +119,14 @@ func Summary(w io.Writer, r *Report) error {
 		line("    Left out: %s", group)
 	}
 	line("")
+	for _, p := range e.Promises {
+		text := paint.Wrap(fmt.Sprintf("  %s %-9s  %s", p.Mark(), p.Name, p.Text), 15)
+		write(strings.Replace(text, p.Mark(), paint.paint(statusColors[p.Status], p.Mark()), 1))
+	}
+	if len(e.Promises) > 0 {
+		line("")
+	}
+	indent = 24
 	for _, c := range e.Categories {
 		line("%s", strings.TrimRight(fmt.Sprintf("  %-11s %-13s %s", c.Name, c.Result, c.Counts), " "))
 	}
@@ -125,14 +134,22 @@ func Summary(w io.Writer, r *Report) error {
 	var faults []string
 	for _, t := range trialsByRole(r.Faults) {
 		faults = append(faults, t.line())
+		var details []string
+		if f := t.Faults[0]; len(t.Faults) == 1 && f.Successor != "" {
+			details = append(details, f.takeover())
+		}
 		if _, client := t.outages(); len(client) > 0 && client.quantile(1).OutageMS > 0 {
-			faults = append(faults, fmt.Sprintf("%-10s   default client: %s", "", client.summary()))
+			details = append(details, "default client: "+client.summary())
+		}
+		if len(details) > 0 {
+			faults = append(faults, fmt.Sprintf("%-10s   %s", "", strings.Join(details, "; ")))
 		}
 	}
 	section("faults", faults...)
 	if len(faults) > 0 {
 		line("")
 	}
+	indent = 13
 	notes := e.Tolerated
 	for _, note := range e.Notes {
 		notes = append(notes, note.Head)

@@ -125,6 +125,7 @@ func (in *Injection) Report(ctx context.Context) {
 			outage = totalUntilUndo(probe.Outages(in.r.Log.Events(), in.At(), time.Now()), in.ending)
 		}
 		in.record.OutageMS, in.record.LowerBound = outage.MS(), outage.LowerBound()
+		in.record.Active, in.record.Successor = leadersAround(in.r.Log.Events(), in.At(), "")
 	}
 	in.r.Fault(in.record)
 }

@@ -100,6 +100,7 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	trafficErr := probe.CheckTraffic(res.Events, span, r.Traffic.RateDuring(span))
 	record.OutageMS, record.Phases, record.Overload = res.Outage.MS(), res.Phases, res.Overload()
 	record.LowerBound, record.DefaultClient = res.Outage.LowerBound(), measureDefaultClient(ctx, r, n, res, undo)
+	record.Active, record.Successor = leadersAround(res.Events, res.At, res.Active)
 	expired := r.Traffic.Expired(span.End)
 	slowErr := onlySlow(res, func(from time.Time) string { return Overload(r, from, span.End) })
 	record.Unjudged = unjudged(errors.Join(expired, flowErr, trafficErr, slowErr), res, p.Outage, r.Unsure)

@@ -22,6 +22,7 @@ const (
 
 var boot03 = conformance.Check{
 	ID: "BOOT-03", Area: area, Level: conformance.Must, Manner: conformance.OwnVault, Needs: conformance.NeedBootstrap,
+	Title:     "a crash during initialization loses no unseal key",
 	NotIn:     conformance.ProfileAny,
 	Assertion: "if the sidecar is killed at any point of the first start, in any state of the key store, Vault ends up unsealed with all unseal keys stored",
 	Source:    "vault-init main.go:239-313; bank-vaults pkg/kv/gcs/gcs.go:41-56",

@@ -17,6 +17,7 @@ import (
 
 var boot04 = conformance.Check{
 	ID: "BOOT-04", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
+	Title:        "a repeated bootstrap writes nothing to the key store",
 	Profiles:     conformance.ProfileSmoke,
 	NotIn:        conformance.ProfileAny,
 	Assertion:    "bootstrap is idempotent: on an initialized Vault it writes nothing to the key store and adds no secret version",

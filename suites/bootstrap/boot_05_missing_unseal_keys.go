@@ -27,6 +27,7 @@ const (
 
 var boot05 = conformance.Check{
 	ID: "BOOT-05", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
+	Title:     "missing unseal keys cause no second initialization",
 	NotIn:     conformance.ProfileAny,
 	Assertion: "if unseal keys are missing from the key store, Vault is not reinitialized, the pod is not Ready, and a log message names the missing secrets",
 	Source:    "bank-vaults#352; hashicorp/vault#5795",

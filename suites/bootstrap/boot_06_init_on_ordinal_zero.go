@@ -26,6 +26,7 @@ const claimSecret = "init-claim"
 
 var boot06 = conformance.Check{
 	ID: "BOOT-06", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Title:     "only the first pod initializes Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,
 	Assertion: "only the pod with ordinal 0 calls sys/init, even when no unseal keys are stored",

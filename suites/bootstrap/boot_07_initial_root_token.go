@@ -19,6 +19,7 @@ import (
 
 var boot07 = conformance.Check{
 	ID: "BOOT-07", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Title:     "the initial root token is revoked",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,
 	Assertion: "the root token is revoked when bootstrap completes: Vault accepts no readable version of it in the key store",

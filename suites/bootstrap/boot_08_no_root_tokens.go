@@ -17,6 +17,7 @@ var validRootToken = conformance.Cause{ID: "root-token", Legacy: true}
 
 var boot08 = conformance.Check{
 	ID: "BOOT-08", Area: area, Level: conformance.Must,
+	Title:     "no valid token has the root policy",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileAudit,
 	Assertion: "no valid token has the root policy",
 	Source:    `Vault production hardening, "Avoid root tokens"`,

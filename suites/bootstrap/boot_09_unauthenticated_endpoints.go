@@ -23,6 +23,7 @@ import (
 
 var boot09 = conformance.Check{
 	ID: "BOOT-09", Area: area, Level: conformance.Must,
+	Title:     "generate-root and rekey require a token",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "sys/generate-root and sys/rekey reject requests without a token, and enable_unauthenticated_access is empty",
 	Source:    `Vault 2.0, important changes, "sys-endpoint-auth"`,

@@ -19,6 +19,7 @@ import (
 
 var boot10 = conformance.Check{
 	ID: "BOOT-10", Area: area, Level: conformance.Should, Needs: conformance.NeedBootstrap,
+	Title:     "the stored keys can generate an emergency root token",
 	Assertion: "break-glass access works: the stored unseal keys (plus an admin token since Vault 2.0) generate a root token, which is used, revoked and not stored",
 	Source:    `Vault production hardening, "Avoid root tokens"; bank-vaults operator_client.go:475-556 (breaks on 2.0)`,
 	Observe:   "runs sys/generate-root on the active pod, makes a privileged read with the new token, and calls auth/token/lookup-self after revoking it; counts the root token versions in the key store before and after",

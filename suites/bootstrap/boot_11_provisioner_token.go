@@ -24,6 +24,7 @@ const rolePath = "auth/token/roles/" + provisionerName
 
 var boot11 = conformance.Check{
 	ID: "BOOT-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Title:     "the provisioner token is renewable and has one policy",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the provisioner token is a periodic, renewable orphan token with only the provisioner policy, and outlives the initial root token",
 	Source:    "terraform-provider-vault#722, #922; hashicorp/vault#1526",

@@ -29,6 +29,7 @@ const (
 
 var boot14 = conformance.Check{
 	ID: "BOOT-14", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedBootstrap,
+	Title:     "the unsealer sends keys only to its own pod, over TLS",
 	Assertion: "the unsealer sends unseal keys only to its own pod, over verified TLS",
 	Source:    "vault-init, VAULT_SKIP_VERIFY; Vault's helm chart, -tls-skip-verify",
 	Observe: "starts a test copy of a Vault pod in which a rogue listener with a certificate from another CA replaces Vault, and counts the sidecar's TLS handshakes and the bytes it sends; " +

@@ -35,6 +35,7 @@ const (
 
 var boot15 = conformance.Check{
 	ID: "BOOT-15", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
+	Title:     "invalid unseal keys cannot block unsealing",
 	Assertion: "invalid unseal keys that a third party submits to sys/unseal cannot block unsealing",
 	Source:    `Vault API, system/unseal, parameter "reset"`,
 	Observe:   "submits an invalid unseal key every 200 ms to a standby whose Vault process is killed or, if that unseals before a key arrives, to a pod sealed with a hold that is then removed; polls the pod's sys/seal-status and counts the keys that reached a sealed Vault",

@@ -25,6 +25,7 @@ const (
 
 var boot16 = conformance.Check{
 	ID: "BOOT-16", Area: area, Level: conformance.Should, Needs: conformance.NeedBootstrap,
+	Title:     "a deliberately sealed pod stays sealed during a hold",
 	Assertion: "a pod that is deliberately sealed and has a hold stays sealed, and the sidecar logs the reason, until the hold is removed",
 	Source:    "kelseyhightower/vault-init PR#7",
 	Observe:   "calls sys/seal on the active pod (standbys do not accept it) with the annotation " + fault.HoldAnnotation + " set, and reads its sys/seal-status and sidecar log; then removes the annotation",

@@ -22,6 +22,7 @@ import (
 
 var iso01 = conformance.Check{
 	ID: "ISO-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "Vault runs on dedicated nodes",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "all Vault pods run on a dedicated node pool (labeled, with a NoSchedule taint) or on per-pod nodes, shared only with DaemonSets and other Vault servers",
 	Source:    "HashiCorp production hardening, single tenancy; Vault on Kubernetes, production checklist",

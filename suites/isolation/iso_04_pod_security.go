@@ -31,6 +31,7 @@ const (
 
 var iso04 = conformance.Check{
 	ID: "ISO-04", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "the pods run with restricted privileges",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the namespace rejects pods that violate the restricted Pod Security Standard, and the Vault pods comply with it",
 	Source:    "Kubernetes Pod Security Standards; Vault's important changes: images of 1.19.17, 1.20.11, 1.21.6 and 2.0.1 need IPC_LOCK, which restricted forbids",

@@ -28,6 +28,7 @@ const healthyTimeout = 90 * time.Second
 
 var iso09 = conformance.Check{
 	ID: "ISO-09", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
+	Title:     "a PodDisruptionBudget preserves a majority",
 	Profiles:  conformance.ProfileSmoke,
 	Assertion: "one PodDisruptionBudget covers the Vault pods, allows at least one eviction, preserves a majority and has unhealthyPodEvictionPolicy AlwaysAllow; a sealed pod counts as unhealthy and can be evicted",
 	Source:    "vault-helm PR#1210, vault.pdb.maxUnavailable; Kubernetes documentation, unhealthy pod eviction policy",

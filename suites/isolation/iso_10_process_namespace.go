@@ -26,6 +26,7 @@ const nameLength = 15
 
 var iso10 = conformance.Check{
 	ID: "ISO-10", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Title:     "Vault's and the sidecar's processes are isolated",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,
 	Assertion: "the sidecar and Vault cannot see each other's processes, and the sidecar cannot trace processes",

@@ -22,6 +22,7 @@ const mostFindings = 10
 
 var iso11 = conformance.Check{
 	ID: "ISO-11", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "Kubernetes objects leak no unseal key or root token",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "No Kubernetes object contains Vault's unseal keys, recovery keys or a root token, except for the unseal keys in the Secret of an unsealer, and no workload prints them to its log",
 	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",

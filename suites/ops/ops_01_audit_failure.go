@@ -22,6 +22,7 @@ import (
 
 var ops01 = conformance.Check{
 	ID: "OPS-01", Area: area, Level: conformance.Must,
+	Title:     "one failed audit device fails no request",
 	NotIn:     conformance.ProfileAny,
 	Assertion: "two audit devices are enabled; if one fails no request fails, if all fail Vault refuses requests, and both cases raise an alert",
 	Source:    "audit/index.mdx; vault#11949 (sys/health still reports healthy); vault#18943, vault#3725 (full audit device)",

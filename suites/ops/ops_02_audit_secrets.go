@@ -19,6 +19,7 @@ import (
 
 var ops02 = conformance.Check{
 	ID: "OPS-02", Area: area, Level: conformance.Must,
+	Title:     "the audit log contains no plaintext token or key",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "audit devices have log_raw disabled, and the audit log contains no plaintext token, JWT or unseal key",
 	Source:    "audit/index.mdx (log_raw, request headers, audit_non_hmac_request_keys); Vault's own scan of logs for secrets",

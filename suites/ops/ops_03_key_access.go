@@ -18,6 +18,7 @@ import (
 
 var ops03 = conformance.Check{
 	ID: "OPS-03", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Title:     "every read of an unseal key is logged and expected",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,
 	Assertion: "the key store logs every read of an unseal key, and each read matches the unsealing of a Vault pod, a restore drill or the test runner",

@@ -22,6 +22,7 @@ import (
 
 var ops07 = conformance.Check{
 	ID: "OPS-07", Area: area, Level: conformance.Should,
+	Title:     "the diagnostic bundle is complete and has no secrets",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the run's diagnostic bundle is complete (timeline, events, logs, Raft state) and contains no secrets",
 	Source:    "failures.md \"Where secrets leak\", applied to vaultproof's own output",

@@ -17,6 +17,7 @@ import (
 
 var ops08 = conformance.Check{
 	ID: "OPS-08", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "no pod logs a secret, and debug logging is off",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault and its sidecar do not log at debug or trace level, and no pod in Vault's namespace logs a secret",
 	Source:    "bank-vaults operator_client.go:352,365,369 (keys in logs at debug level)",

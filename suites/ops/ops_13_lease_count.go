@@ -36,6 +36,7 @@ var (
 
 var ops13 = conformance.Check{
 	ID: "OPS-13", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "leases and tokens do not accumulate",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "leases and tokens do not accumulate, because a new active pod must load all of them before it serves requests",
 	Source:    "external-secrets#376; hashicorp/vault#14531",

@@ -22,6 +22,7 @@ import (
 
 var ops16 = conformance.Check{
 	ID: "OPS-16", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "Vault can review tokens wherever it needs to",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault has permission to review service account tokens for every Kubernetes auth method that uses this cluster",
 	Source:    "bank-vaults#657: after an upgrade, Vault ran under a different service account and all logins failed",

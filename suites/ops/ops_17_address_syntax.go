@@ -17,6 +17,7 @@ import (
 
 var ops17 = conformance.Check{
 	ID: "OPS-17", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "the addresses for the next start are valid URLs",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the addresses that Vault pods will use at their next start are URLs that every Vault version accepts",
 	Source:    "hashicorp/vault-helm#1193: an IPv6 address without brackets, which 1.21 accepts and 2.0 rejects at startup",

@@ -21,6 +21,7 @@ import (
 
 var ops18 = conformance.Check{
 	ID: "OPS-18", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "the configuration will load at the next start",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateAlways,
 	Assertion: "Vault's current configuration will load at the next start, and keeps the storage, seal, listener and Raft identity that the pods run with",

@@ -22,6 +22,7 @@ import (
 
 var ops19 = conformance.Check{
 	ID: "OPS-19", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "automatic unsealing is configured",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Gate:      conformance.GateUnsealer,
 	Assertion: "a restarted pod can start and is unsealed without an operator: there is an unsealer or auto-unseal, its keys are available, and so is everything that the pods mount",

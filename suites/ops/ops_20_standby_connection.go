@@ -12,6 +12,7 @@ import (
 
 var ops20 = conformance.Check{
 	ID: "OPS-20", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby, Since: "1.19",
+	Title:     "every standby is connected to the active pod",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every standby is connected to the active pod, and none was removed from the cluster",
 	Source:    "Vault API documentation, sys/health: status 474 and 530; hashicorp/vault#31732",

@@ -13,6 +13,7 @@ import (
 
 var ops23 = conformance.Check{
 	ID: "OPS-23", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "a restarted pod gets the files and volumes it needs",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateAlways,
 	Assertion: "a restarted pod gets the files, variables, volumes and ServiceAccount that it needs, and a certificate that clients and peers accept",

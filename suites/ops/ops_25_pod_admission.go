@@ -10,6 +10,7 @@ import (
 
 var ops25 = conformance.Check{
 	ID: "OPS-25", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "the API server would admit a new Vault pod",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateAlways,
 	Assertion: "the API server would admit a new pod from the current pod template",

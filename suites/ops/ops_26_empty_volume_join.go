@@ -13,6 +13,7 @@ import (
 
 var ops26 = conformance.Check{
 	ID: "OPS-26", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedRaft | conformance.NeedStandby,
+	Title:     "a pod that loses its volume is configured to rejoin",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateVolumeReplacement,
 	Assertion: "a pod that loses its volume can get a new one and join the Raft cluster through retry_join",

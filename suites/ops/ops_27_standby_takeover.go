@@ -12,6 +12,7 @@ import (
 
 var ops27 = conformance.Check{
 	ID: "OPS-27", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedStandby,
+	Title:     "every standby has what it needs to become active",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Gate:      conformance.GateFaults,
 	Assertion: "every standby has what it needs to become active: writable audit files, the plugin binaries, a Raft vote, and the seal and version of the active pod",

@@ -20,6 +20,7 @@ var loginsFail = conformance.Cause{ID: "logins-fail", Legacy: true}
 
 var ops28 = conformance.Check{
 	ID: "OPS-28", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "Kubernetes auth can verify its clients' tokens",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every Kubernetes auth mount can verify the tokens of its clients",
 	Source:    "hashicorp/vault#11953: token_reviewer_jwt was bound to a Vault pod, and all logins failed after that pod was replaced",

@@ -18,6 +18,7 @@ var notSynced = conformance.Cause{ID: "not-synced", Legacy: true}
 
 var ops30 = conformance.Check{
 	ID: "OPS-30", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "synced secrets are up to date",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the secrets that External Secrets and the Vault Secrets Operator sync from this Vault are in sync",
 	Source:    "hashicorp/vault-secrets-operator#840 and #123: the operator stayed broken after Vault was back",

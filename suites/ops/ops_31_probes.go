@@ -16,6 +16,7 @@ var probeFails = conformance.Cause{ID: "probe-fails", Legacy: true}
 
 var ops31 = conformance.Check{
 	ID: "OPS-31", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "the probes in the target file succeed",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the probes in the target file succeed",
 	Source:    "LitmusChaos and Chaos Mesh: probes that the user declares run before and after a fault",

@@ -20,6 +20,7 @@ import (
 
 var ops32 = conformance.Check{
 	ID: "OPS-32", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "no token known to be in use is about to expire",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no token that is known to be in use has expired or is about to",
 	Source:    "mojaloop/project#4309: a consumer's manually created token could not be renewed and expired",

@@ -33,6 +33,7 @@ var (
 
 var ops34 = conformance.Check{
 	ID: "OPS-34", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "no container was OOM-killed or is in a crash loop",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no container of a Vault pod was recently OOM-killed or is in a crash loop",
 	Source:    "bank-vaults/bank-vaults#1085: Vault was OOM-killed repeatedly, and automatic unsealing hid it",

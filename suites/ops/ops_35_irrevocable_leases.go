@@ -23,6 +23,7 @@ var revocationFailed = conformance.Cause{ID: "irrevocable-leases", Legacy: true}
 
 var ops35 = conformance.Check{
 	ID: "OPS-35", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "Vault has no irrevocable leases",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "Vault has no irrevocable leases",
 	Source:    "Vault API documentation, /sys/leases/count",

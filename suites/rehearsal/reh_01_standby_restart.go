@@ -14,6 +14,7 @@ import (
 
 var reh01 = conformance.Check{
 	ID: "REH-01", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedStandby,
+	Title:     "each standby restarts, is unsealed and rejoins",
 	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover | conformance.ProfileCluster,
 	Gate:      conformance.GateUnprovenUnsealer,
 	Assertion: "each standby recovers from a graceful restart: it starts, rejoins the cluster, is unsealed and connects to the active pod",

@@ -25,6 +25,7 @@ const copiedWithin = 15 * time.Minute
 
 var reh02 = conformance.Check{
 	ID: "REH-02", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedRaft | conformance.NeedStandby,
+	Title:          "a standby with an empty volume rejoins",
 	NotIn:          conformance.ProfileAny,
 	ReplacesVolume: true,
 	Assertion:      "a standby with an empty volume rejoins automatically, replicates the data from the other servers and keeps its voter status",

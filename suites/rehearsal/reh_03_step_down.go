@@ -32,6 +32,7 @@ const (
 
 var reh03 = conformance.Check{
 	ID: "REH-03", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedStandby,
+	Title:     "leadership transfers on step-down",
 	NotIn:     conformance.ProfileAny, // a step-down requires a token
 	Assertion: "leadership transfers on step-down: each elected pod takes over, and the other pods connect to it",
 	Source:    "Vault documentation, sys/step-down; hashicorp/vault#31125: no pod could take over",

@@ -16,6 +16,7 @@ import (
 // reh04 does not block the faults: an extra election causes an outage of seconds, not a lasting one.
 var reh04 = conformance.Check{
 	ID: "REH-04", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
+	Title:     "restarting a standby causes no election",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "restarting a standby does not trigger a leader election",
 	Source:    "hashicorp/vault#24995, #14153 and #23599: a rolling update caused one election per pod",

@@ -17,6 +17,7 @@ import (
 
 var reh05 = conformance.Check{
 	ID: "REH-05", Area: area, Level: conformance.Must, Rehearsal: true, Needs: conformance.NeedStandby,
+	Title:     "a standby is unsealed after a container restart",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "a standby is unsealed again after its Vault container restarts in the same pod, as it is after the pod is recreated",
 	Source:    "bank-vaults#259: the Vault container crashed, and the unsealer treated the pod as already unsealed",

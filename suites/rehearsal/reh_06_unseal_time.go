@@ -20,6 +20,7 @@ const allPodsCheck = "RES-08"
 // reh06 does not block the faults: a slow unsealer still unseals.
 var reh06 = conformance.Check{
 	ID: "REH-06", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
+	Title:     "a restarted standby is unsealed in time",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "a restarted standby is unsealed within the budget of RES-08",
 	Source:    "NVIDIA/nvcf#1625: a sidecar tried to unseal before Vault was listening, treated the attempt as successful and slept for a minute",

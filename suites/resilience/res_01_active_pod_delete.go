@@ -15,6 +15,7 @@ import (
 
 var res01 = conformance.Check{
 	ID: "RES-01", Area: area, Level: conformance.Must,
+	Title:     "service resumes after the active pod is deleted",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "after a graceful delete of the active pod, service resumes within the budget",
 	Source:    "raft step-down on SIGTERM; vault#21473",

@@ -15,6 +15,7 @@ import (
 
 var res02 = conformance.Check{
 	ID: "RES-02", Area: area, Level: conformance.Must,
+	Title:     "service resumes after the active Vault is killed",
 	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "after SIGKILL of the active Vault process, service resumes within the budget and the pod is unsealed within the budget of RES-08",
 	Source:    "raft election with performance multiplier 1; vault#18117",

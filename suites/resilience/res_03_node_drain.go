@@ -20,6 +20,7 @@ import (
 
 var res03 = conformance.Check{
 	ID: "RES-03", Area: area, Level: conformance.Must,
+	Title:     "node drains preserve the quorum",
 	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
 	Estimate:  conformance.Estimate{EveryPod: true},
 	Assertion: "draining each node in turn never loses quorum: evictions that would lose it are refused until the drained pod is back, each pod returns unsealed and as a voter, every outage is within the budget, and draining a standby does not affect the active pod",

@@ -19,6 +19,7 @@ import (
 // volume and name.
 var res04 = conformance.Check{
 	ID: "RES-04", Area: area, Level: conformance.Must,
+	Title:           "service resumes after the active node loses power",
 	Profiles:        conformance.ProfileFailover,
 	NotIn:           conformance.ProfileAny | conformance.ProfileCluster,
 	Assertion:       "after the active pod's node is powered off, service resumes within the budget, and the pod returns with its node and is not replaced elsewhere",

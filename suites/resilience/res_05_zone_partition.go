@@ -33,6 +33,7 @@ const (
 
 var res05 = conformance.Check{
 	ID: "RES-05", Area: area, Level: conformance.Must,
+	Title:     "service resumes when the active zone is partitioned",
 	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "when the active pod's zone is partitioned, that pod acknowledges no writes, another pod takes over within the budget, and the cluster recovers",
 	Source:    "hashicorp/vault#22063",

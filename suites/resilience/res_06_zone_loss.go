@@ -31,6 +31,7 @@ const (
 // affected, because they may belong to other users.
 var res06 = conformance.Check{
 	ID: "RES-06", Area: area, Level: conformance.Must,
+	Title:           "service resumes after the active zone is lost",
 	Profiles:        conformance.ProfileFailover,
 	Assertion:       "when the active pod's zone is lost, service resumes within the budget, the other zones keep quorum, and the zone rejoins afterward",
 	Source:          "one voter in each zone (ISO-03); hashicorp/vault#22063",

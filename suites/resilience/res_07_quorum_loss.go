@@ -31,6 +31,7 @@ const (
 
 var res07 = conformance.Check{
 	ID: "RES-07", Area: area, Level: conformance.Must,
+	Title:     "writes stop without quorum, and resume with it",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "without quorum, no pod acknowledges a write; when quorum returns, service resumes within the budget, with every acknowledged write and without manual intervention",
 	Source:    "hashicorp/vault#20336; hashicorp/vault#22063",

@@ -24,6 +24,7 @@ import (
 
 var res08 = conformance.Check{
 	ID: "RES-08", Area: area, Level: conformance.Must,
+	Title:     "Vault recovers after all pods are killed",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "after all Vault pods are killed, the same cluster recovers within the budget, using only the key store and without manual intervention",
 	Source:    "hashicorp/vault#17470",

@@ -43,6 +43,7 @@ var outages = []string{"deny", "unavailable", "quota", "deadline"}
 
 var res09 = conformance.Check{
 	ID: "RES-09", Area: area, Level: conformance.Must, Needs: conformance.NeedBootstrap,
+	Title:     "a restarted pod recovers from a key store outage",
 	NotIn:     conformance.ProfileAny | conformance.ProfileCluster,
 	Assertion: "a pod that restarts during a key store outage stays sealed and not Ready, retries at a bounded rate, and recovers within its retry interval plus 5 s after the outage ends",
 	Source:    "Secret Manager quotas",

@@ -31,6 +31,7 @@ const (
 
 var res10 = conformance.Check{
 	ID: "RES-10", Area: area, Level: conformance.Must,
+	Title:     "no acknowledged write, token or lease is lost",
 	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "every acknowledged write is readable after all faults, the client history is linearizable, and what Vault granted to clients stays valid",
 	Source:    "raft: an acknowledged write is stored on a majority of servers",

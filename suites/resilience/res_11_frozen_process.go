@@ -32,6 +32,7 @@ const (
 // is not tested: raft heartbeats bypass the disk, so the other pods do not start an election.
 var res11 = conformance.Check{
 	ID: "RES-11", Area: area, Level: conformance.Should,
+	Title:           "traffic moves away from a Vault that hangs",
 	Profiles:        conformance.ProfileFailover,
 	Assertion:       "when the active Vault hangs, traffic moves to another pod within the budget, and the old pod acknowledges nothing when it resumes",
 	Source:          "post-mortem of a stalled fsync, viktorbarzin.me 2026-04-22; hashicorp/vault#18117",

@@ -35,6 +35,7 @@ var diskAlerts = []string{
 
 var res12 = conformance.Check{
 	ID: "RES-12", Area: area, Level: conformance.Should,
+	Title:     "a standby takes over when the disks are full",
 	NotIn:     conformance.ProfileAny,
 	Assertion: "when the active Vault's data and audit disks are full, it acknowledges no writes, another pod takes over within the budget, an alert fires, and Vault recovers once space is available",
 	Source:    "hashicorp/vault#3725, #18943, #11949",

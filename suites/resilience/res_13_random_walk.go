@@ -28,6 +28,7 @@ const (
 
 var res13 = conformance.Check{
 	ID: "RES-13", Area: area, Level: conformance.Must,
+	Title:     "Vault recovers from a random sequence of faults",
 	NotIn:     conformance.ProfileCertify | conformance.ProfileAny, // for nightly runs, because it lasts as long as --walk specifies
 	Estimate:  conformance.Estimate{Walk: true},
 	Assertion: "after each fault of a random walk, service resumes within the budget and Vault becomes healthy without manual intervention",

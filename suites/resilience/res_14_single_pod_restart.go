@@ -17,6 +17,7 @@ import (
 // Vault.
 var res14 = conformance.Check{
 	ID: "RES-14", Area: area, Level: conformance.Must,
+	Title:     "a single-pod Vault restarts with its data",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "after a graceful restart, a single-pod Vault is unsealed, has its data and serves clients again",
 	Source:    "konstructio/kubefirst#1906",

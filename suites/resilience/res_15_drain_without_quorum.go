@@ -27,6 +27,7 @@ const (
 
 var res15 = conformance.Check{
 	ID: "RES-15", Area: area, Level: conformance.Must,
+	Title:     "service resumes after the active node is drained",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "without a raft quorum to protect, the active pod's node can be drained and service resumes: on a standby within the budget, or on the only pod when it returns",
 	Source:    "Kubernetes documentation, Safely Drain a Node",

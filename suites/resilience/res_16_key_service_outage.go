@@ -28,6 +28,7 @@ const (
 
 var res16 = conformance.Check{
 	ID: "RES-16", Area: area, Level: conformance.Must,
+	Title:     "a restarted pod recovers from a key service outage",
 	Profiles:  conformance.ProfileFailover,
 	Assertion: "a pod that restarts while its seal's key service is down unseals automatically once the service is back, and the other pods keep serving",
 	Source:    "hashicorp/vault#10423, hashicorp/vault#23666",

@@ -22,6 +22,7 @@ import (
 
 var act03 = conformance.Check{
 	ID: "ACT-03", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "no client Service routes to a sealed pod",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "client Services lead to Vault's API port, and none routes to a sealed pod: client Services have publishNotReadyAddresses=false, the headless or per-pod Services have it true, and a sealed pod is not Ready",
 	Source:    "vault-helm#430, vault-helm#817, vault-helm PR#902",

@@ -24,6 +24,7 @@ import (
 
 var act04 = conformance.Check{
 	ID: "ACT-04", Area: area, Level: conformance.Must,
+	Title:    "routing follows the active pod in every failover",
 	Profiles: conformance.ProfileQuick | conformance.ProfileFailover,
 	Assertion: "during every failover, only the active pod returns successful responses; after every fault, the labels and the Service follow the active pod; " +
 		"outages stay within the fault's budget, or within this check's budget when no fault is injected",

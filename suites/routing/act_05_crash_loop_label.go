@@ -22,6 +22,7 @@ const crashLoopDuration = 10 * time.Second
 
 var act05 = conformance.Check{
 	ID: "ACT-05", Area: area, Level: conformance.Must,
+	Title:           "a pod in a crash loop loses the active label",
 	Profiles:        conformance.ProfileFailover,
 	Assertion:       "while the active pod's container is in a crash loop, its stale label is cleared within the budget and the Service recovers",
 	Source:          "hashicorp/vault serviceregistration/kubernetes/retry_handler.go: only a new process resets the label",

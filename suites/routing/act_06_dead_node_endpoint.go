@@ -13,6 +13,7 @@ import (
 
 var act06 = conformance.Check{
 	ID: "ACT-06", Area: area, Level: conformance.Must,
+	Title:           "a pod on a dead node is removed from the Service",
 	Profiles:        conformance.ProfileFailover,
 	NotIn:           conformance.ProfileAny | conformance.ProfileCluster,
 	Estimate:        conformance.Estimate{TrialsOf: "RES-04"},

@@ -34,6 +34,7 @@ const (
 // traffic indefinitely.
 var act07 = conformance.Check{
 	ID: "ACT-07", Area: area, Level: conformance.Must,
+	Title:           "a partitioned pod stops receiving traffic",
 	Profiles:        conformance.ProfileFailover,
 	Assertion:       "an active pod that is partitioned from its peers and the API server receives no Service traffic once its successor is labeled",
 	Source:          "hashicorp/vault#18117",

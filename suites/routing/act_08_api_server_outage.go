@@ -33,6 +33,7 @@ const (
 
 var act08 = conformance.Check{
 	ID: "ACT-08", Area: area, Level: conformance.Must,
+	Title:           "a standby takes over without the API server",
 	Profiles:        conformance.ProfileFailover,
 	Assertion:       "while the Vault pods cannot reach the API server, a standby takes over within the budget, and the labels are correct within 35 s after the API server is reachable again",
 	Source:          "hashicorp/vault serviceregistration/kubernetes/client/client.go: a PATCH is tried 10 times before activation continues",

@@ -19,6 +19,7 @@ const labelErrors = "vaultproof_label_errors_total"
 
 var act09 = conformance.Check{
 	ID: "ACT-09", Area: area, Level: conformance.Must,
+	Title:     "a refused label change is counted in a metric",
 	NotIn:     conformance.ProfileAny,
 	Assertion: "a label change that the API server refuses is counted in a metric that can trigger an alert, not only logged",
 	Source:    "hashicorp/vault#10331, devantler-tech/platform PR#1990",

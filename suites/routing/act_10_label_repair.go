@@ -21,6 +21,7 @@ const settle = 2 * time.Second
 
 var act10 = conformance.Check{
 	ID: "ACT-10", Area: area, Level: conformance.Should,
+	Title:     "a wrong active label is corrected",
 	Assertion: "vault-active=true set manually on a standby is reverted within the budget, and no client request fails",
 	Source:    "hashicorp/vault serviceregistration/kubernetes/retry_handler.go: Vault never reasserts a label",
 	Observe:   "vault-active=true set on a standby through the API; labels in the timeline, and the load through the active Service",

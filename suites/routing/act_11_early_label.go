@@ -16,6 +16,7 @@ import (
 
 var act11 = conformance.Check{
 	ID: "ACT-11", Area: area, Level: conformance.Must,
+	Title:     "a pod serves requests once it is labeled active",
 	Profiles:  conformance.ProfileQuick,
 	Assertion: "a pod can serve requests within the budget after it is labeled vault-active=true, and no operation fails on it in between",
 	Source:    "hashicorp/vault vault/ha.go: advertiseLeader comes before postUnseal",

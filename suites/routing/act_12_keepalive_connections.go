@@ -20,6 +20,7 @@ import (
 // through their own timeout. By then, the Service must route them to another pod.
 var act12 = conformance.Check{
 	ID: "ACT-12", Area: area, Level: conformance.Should,
+	Title:     "keep-alive clients reach the new active pod",
 	NotIn:     conformance.ProfileAny | conformance.ProfileCluster,
 	Assertion: "clients with a keep-alive connection to a failed node reach the new active pod within their timeout after the Service switches to it",
 	Source:    "kubernetes/kubernetes#104098",

@@ -26,6 +26,7 @@ const (
 
 var ten01 = conformance.Check{
 	ID: "TEN-01", Area: area, Level: conformance.Must,
+	Title: "only the bound service account logs in as a tenant",
 	// The setup of the tenants, the shortest token lifetime in Kubernetes (10 min), and Vault's leeway (1 min).
 	Estimate: conformance.Estimate{TokenExpiry: 11*time.Minute + 20*time.Second},
 	// A token's minimum lifetime is ten minutes. By the time the other checks finish, the token issued during setup

@@ -42,6 +42,7 @@ const (
 // because other Vaults may use one: it replaces that token and then revokes the old one.
 var ten02 = conformance.Check{
 	ID: "TEN-02", Area: area, Level: conformance.Must,
+	Title:     "rotating the TokenReview credentials fails no login",
 	Assertion: "rotating the credentials used for TokenReview (the client's own token, the API server's CA, a reviewer token) fails no login at up to 20 logins per second",
 	Source:    "hashicorp/vault#12855, #14072; bank-vaults#1647",
 	Observe:   "sends 20 logins per second through the ingress (fewer while 10 are in flight, but at least 5) for batch tokens of a copy of the tenant's role. Meanwhile it reissues the client's token, adds and removes a second CA in the mount's configuration, and adds, replaces, revokes and removes a reviewer token",

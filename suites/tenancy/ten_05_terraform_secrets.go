@@ -27,6 +27,7 @@ var leaky embed.FS
 
 var ten05 = conformance.Check{
 	ID: "TEN-05", Area: area, Level: conformance.Must, Manner: conformance.OwnPods,
+	Title:     "Terraform's files contain no token or unseal key",
 	Assertion: "Terraform's files (state, state backup, plan, .terraform, lock file, log) contain no Vault token, unseal key or service account token",
 	Source:    "hashicorp/terraform-provider-vault#2742 and #2715 (the reviewer's token in the state); HashiCorp Terraform, sensitive data in state",
 	Observe: "searches every file in both tenants' workspaces after a plan, in all encodings and inside archives, for every secret in the key store and for anything that looks like a token or a private key; " +

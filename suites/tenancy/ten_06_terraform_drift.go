@@ -21,6 +21,7 @@ import (
 
 var ten06 = conformance.Check{
 	ID: "TEN-06", Area: area, Level: conformance.Must,
+	Title:     "Terraform detects and reverts drift",
 	Assertion: "the plan is empty after an apply; a policy, role or reviewer token changed outside Terraform appears in the next plan, and the next apply reverts it",
 	Source:    "hashicorp/vault-plugin-auth-kubernetes#68 and #221 (token_reviewer_jwt_set); HashiCorp Terraform, plan -detailed-exitcode",
 	Observe:   "runs terraform plan for both tenants; then uses the provisioner token to widen a policy, add a policy to a role, set a reviewer token and open a role to other namespaces, in rounds of one change per resource, each followed by a plan, an apply and another plan",

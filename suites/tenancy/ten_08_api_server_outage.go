@@ -40,6 +40,7 @@ const (
 // dropped packets. Vault's connection timeout is 30 s and cannot be lowered, so the client's deadline ends the login.
 var ten08 = conformance.Check{
 	ID: "TEN-08", Area: area, Level: conformance.Must,
+	Title:     "logins fail closed without the tenants' API server",
 	Assertion: "while the tenants' API server is unreachable, its logins fail closed and end after 5 s, existing tenant tokens keep working, and other clients are unaffected",
 	Source:    "HashiCorp Vault, auth/kubernetes: every login is reviewed; design: a separate mount for each tenant",
 	Observe:   "blocks traffic from the Vault pods to the tenants' API server (witness: drop counters in their network namespaces); sends two logins per second before, during and after, reads a tenant's own secrets meanwhile, and measures the load on all other mounts",

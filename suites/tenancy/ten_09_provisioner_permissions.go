@@ -22,6 +22,7 @@ import (
 
 var ten09 = conformance.Check{
 	ID: "TEN-09", Area: area, Level: conformance.Must, Manner: conformance.OwnPods,
+	Title:     "the provisioner token can only configure tenants",
 	Assertion: "the provisioner token cannot access storage, the seal, keys, snapshots or audit devices, manages only tenants' policies, mounts and auth methods, cannot create tokens with other policies, and cannot read or write tenants' secrets, keys or credentials",
 	Source:    "HashiCorp Vault, policies and production hardening (least privilege); sys/raw, sys/seal",
 	Observe:   "calls sys/capabilities-self with the token for each path, then sends requests through the ingress that would be harmless if allowed. A secret that the tenant can read is the control",

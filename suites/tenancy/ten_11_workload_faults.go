@@ -35,6 +35,7 @@ const (
 
 var ten11 = conformance.Check{
 	ID: "TEN-11", Area: area, Level: conformance.Must,
+	Title:     "tenant workloads recover from faults and keep leases",
 	NotIn:     conformance.ProfileCertify, // on two cores, it would measure the machine
 	Assertion: "while the active pod is killed, each node is drained and a zone is partitioned, tenant logins (50 per second), reads and encryptions fail only during the fault's outage and within its budget, PostgreSQL connections never fail, and no lease is lost or orphaned",
 	Source:    "hashicorp/vault#21473; HashiCorp Vault, database secrets engine: leases and revocation",

@@ -28,6 +28,7 @@ const maxKillAttempts = 4
 
 var ten12 = conformance.Check{
 	ID: "TEN-12", Area: area, Level: conformance.Must,
+	Title:     "an interrupted Terraform apply can be completed",
 	Assertion: "if the active pod is killed during a Terraform apply, the next apply completes it and the following plan is empty",
 	Source:    "hashicorp/vault#21473; Terraform: a failed apply records the resources that it created in the state",
 	Observe:   "runs terraform apply for a tenant through the ingress, sends SIGKILL to the active Vault so that the outage overlaps the apply, then runs another apply and a plan",

@@ -19,6 +19,7 @@ const afterRestart = "after all Vault pods were killed"
 // RES-08 checks the length of the outage when all pods are lost. This check verifies the tenants' data afterward.
 var ten13 = conformance.Check{
 	ID: "TEN-13", Area: area, Level: conformance.Must,
+	Title:     "tenant data survives the loss of all pods",
 	Assertion: "after all Vault pods are killed, a tenant's token, secrets, key, lease and PostgreSQL accounts are unchanged, and the Terraform plan is empty",
 	Source:    "hashicorp/vault#17470; HashiCorp Vault, leases: they are restored when Vault is unsealed",
 	Observe:   "kills and deletes all Vault pods at once. Then, for each of two tenants, uses its existing token through the ingress to look up the token, read a secret, decrypt an earlier ciphertext and renew the lease; lists the PostgreSQL accounts; runs terraform plan",

@@ -16,6 +16,7 @@ import (
 
 var tls01 = conformance.Check{
 	ID: "TLS-01", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedEntrance,
+	Title:     "the ingress passes TLS through to Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "TLS is passed through the ingress: clients see the certificate that the active pod serves",
 	Source:    "HashiCorp Vault on Kubernetes reference, \"load balancers should not terminate TLS\"; hashicorp/vault#17002",

@@ -23,6 +23,7 @@ import (
 
 var tls02 = conformance.Check{
 	ID: "TLS-02", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly, Needs: conformance.NeedEntrance,
+	Title:     "the ingress holds no private key for Vault",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the ingress holds no private key for Vault's public host",
 	Source:    "Traefik, kubernetesIngressNGINX provider: loads the Secret in spec.tls even for a passthrough Ingress",

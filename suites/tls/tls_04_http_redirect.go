@@ -23,6 +23,7 @@ import (
 
 var tls04 = conformance.Check{
 	ID: "TLS-04", Area: area, Level: conformance.Must, Manner: conformance.OwnPods, Needs: conformance.NeedEntrance,
+	Title:     "plain HTTP is redirected and never reaches Vault",
 	Profiles:  conformance.ProfileSmoke,
 	Uses:      conformance.PrivilegedPods,
 	Assertion: "plain HTTP is redirected to HTTPS, and a token sent in plaintext never reaches a Vault pod",

@@ -24,6 +24,7 @@ import (
 
 var tls05 = conformance.Check{
 	ID: "TLS-05", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "no listener serves plaintext",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no listener serves plaintext, including on loopback",
 	Source:    "vault-helm values.yaml global.tlsDisable; HashiCorp production hardening, end-to-end TLS",

@@ -27,6 +27,7 @@ const rejectionTimeout = 5 * time.Second
 
 var tls09 = conformance.Check{
 	ID: "TLS-09", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
+	Title:     "the cluster port rejects unknown clients",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "the cluster port rejects plaintext, unknown protocols, and clients with no certificate or one from another CA",
 	Source:    "HashiCorp Vault, high availability internals: mutual TLS between servers; raft stream layer",

@@ -33,6 +33,7 @@ const (
 
 var tls10 = conformance.Check{
 	ID: "TLS-10", Area: area, Level: conformance.Must,
+	Title:     "a certificate is renewed without a failed request",
 	NotIn:     conformance.ProfileAny,
 	Assertion: "every pod serves a renewed certificate without a restart or a failed request",
 	Source:    "hashicorp/vault#10442, hashicorp/vault#5387, hashicorp/vault#12923",

@@ -33,6 +33,7 @@ const (
 
 var tls11 = conformance.Check{
 	ID: "TLS-11", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedBootstrap,
+	Title:     "an alert fires a week before a certificate expires",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	NotIn:     conformance.ProfileAny,
 	Assertion: "an alert fires at least 168 h before a certificate expires",

@@ -25,6 +25,7 @@ const hstsAtLeast = 180 * 24 * time.Hour
 
 var tls12 = conformance.Check{
 	ID: "TLS-12", Area: area, Level: conformance.Should, Manner: conformance.ReadOnly, Needs: conformance.NeedOwnTLS,
+	Title:     "HSTS is on, and the ingress controller is maintained",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "every pod sends the Strict-Transport-Security header, and the ingress controller runs a maintained release",
 	Source:    "HashiCorp production hardening, HTTP Strict Transport Security; ingress-nginx README, retirement in March 2026",

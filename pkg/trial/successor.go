@@ -1,0 +1,38 @@
+package trial
+
+import (
+	"slices"
+	"time"
+
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// leadersAround returns the pod that was active when a fault was injected, and the last one that was elected afterward.
+// active is the former, if the caller knows it. A pod that was only unreachable for a while has not been elected again.
+func leadersAround(events []timeline.Event, at time.Time, active string) (before, successor string) {
+	events = slices.DeleteFunc(slices.Clone(events), func(e timeline.Event) bool { return e.Kind != timeline.Leader })
+	timeline.Sort(events)
+	var leaders []string // the pods that have not reported the end of their leadership
+	if active != "" {
+		leaders = append(leaders, active)
+	}
+	for _, e := range events {
+		injected := !e.At.Before(at)
+		switch {
+		case !injected && active != "":
+		case e.Value == "standby" || e.Value == "sealed":
+			leaders = slices.DeleteFunc(leaders, func(pod string) bool { return pod == e.Subject })
+		case e.Value == "active" && !slices.Contains(leaders, e.Subject):
+			if leaders = append(leaders, e.Subject); injected {
+				successor = e.Subject
+			}
+		}
+		if !injected && len(leaders) > 0 {
+			before = leaders[len(leaders)-1]
+		}
+	}
+	if active != "" {
+		before = active
+	}
+	return before, successor
+}
