@@ -12,6 +12,7 @@ SEED      ?= 0
 TRIALS    ?= 0
 ARGS      ?=
 SETUP     ?= yes
+VERBOSE   ?= no
 QUESTION  ?= matrix
 VAULT     ?= vault
 ENGINE    ?= terraform
@@ -88,7 +89,8 @@ BIN  := bin
 TOOL := $(BIN)/vaultproof
 # An alias, because `make -n` runs any recipe line that refers to MAKE directly.
 AGAIN = $(MAKE) --no-print-directory
-VP   := $(TOOL) --cluster $(CLUSTER) --images $(IMAGES) --artifacts $(ARTIFACTS)
+VP   := $(TOOL) --cluster $(CLUSTER) --images $(IMAGES) --artifacts $(ARTIFACTS)$(if $(filter yes,$(VERBOSE)), -v)
+PROGRESS := fixtures/setup/progress
 # Selects the Vault by target file or by namespace.
 WHICH = $(if $(TARGET),--target $(abspath $(TARGET)),--namespace $(NAMESPACE))
 # CI jobs often export VAULT_VERSION for other tools, which must not stop a run on their own cluster.
@@ -112,7 +114,7 @@ install: tool ## Install the program in PREFIX/bin and its sources in PREFIX/sha
 
 .PHONY: certify
 certify: tool ## Create the kind cluster and the hardened stack, run the checks, and print the verdict
-	$(VP) certify $(WHICH) $(WITH_VERSION) $(WITH_KUBERNETES) --profile $(PROFILE) --engine $(ENGINE) --seed $(SEED) --trials $(TRIALS) $(ARGS)
+	@$(VP) certify $(WHICH) $(WITH_VERSION) $(WITH_KUBERNETES) --profile $(PROFILE) --engine $(ENGINE) --seed $(SEED) --trials $(TRIALS) $(ARGS)
 
 .PHONY: tenants
 tenants: ## Create the tenant cluster and run only the tenancy checks (ENGINE=terraform|tofu)
@@ -143,15 +145,15 @@ asked: tool
 
 .PHONY: up
 up: tool ## Create the cluster, and deploy Secret Manager, Chaos Mesh and the hardened stack
-	$(VP) up $(WITH_VERSION) $(WITH_KUBERNETES)
+	@$(VP) up $(WITH_VERSION) $(WITH_KUBERNETES)
 
 .PHONY: images
 images: tool ## Build or pull every image (IMAGES=auto|pull|build)
-	$(VP) images $(WITH_KUBERNETES)
+	@$(VP) images $(WITH_KUBERNETES)
 
 .PHONY: cluster
 cluster: tool ## Create only the multi-zone kind cluster, unless it exists
-	$(VP) cluster $(WITH_KUBERNETES)
+	@$(VP) cluster $(WITH_KUBERNETES)
 
 .PHONY: cluster-down
 cluster-down: tool ## Delete the kind cluster and the tenant cluster
@@ -200,7 +202,7 @@ gke gke-down: export OUT := $(abspath $(BIN))/gke
 .PHONY: tool
 tool: $(BIN)/modules-tool ## Build the program as bin/vaultproof
 	@mkdir -p $(BIN)
-	$(COMPILE) build -ldflags '-s -w' -o $(TOOL) ./suites/cmd/vaultproof
+	@$(PROGRESS) 'Build vaultproof' 'packages compiled' env $(COMPILE) build -v -ldflags '-s -w' -o $(TOOL) ./suites/cmd/vaultproof
 
 .PHONY: test
 test: go ## Run the linter and all unit tests, without Docker or the race detector
@@ -309,6 +311,7 @@ help: ## Show this help
 	  'IMAGES=$(IMAGES)' 'source of the images: auto, pull or build' \
 	  'VAULT_VERSION=$(VAULT_VERSION)' 'Vault version on kind; empty keeps the running version' \
 	  'KUBERNETES=$(KUBERNETES)' 'Kubernetes minor version on kind; empty keeps the running version' \
+	  'VERBOSE=$(VERBOSE)' 'yes prints the log of the setup' \
 	  'ARGS=' 'more flags, such as ARGS="--run-checks TLS-*"'
 
 .PHONY: suites
@@ -327,13 +330,15 @@ $(BIN)/modules-tool: IMPORTERS := ./suites/cmd/vaultproof
 # a time. The standard library needs no download, so it is compiled meanwhile.
 $(BIN)/modules $(BIN)/modules-tool: go.mod go.sum | machine
 	@mkdir -p $(BIN)
-	@echo "fetching Go modules"
-	@$(COMPILE) build net/http go/types html/template log/slog testing >/dev/null 2>&1 & \
+	@$(PROGRESS) 'Download modules' modules $(SHELL) -c '\
+	$(COMPILE) build net/http go/types html/template log/slog testing >/dev/null 2>&1 & \
 	trap wait EXIT; \
 	for pause in 5 15 45 0; do \
-	  if said=$$(GOMAXPROCS=16 go list -deps $(IMPORTERS) 2>&1 >/dev/null); then touch $@; exit; fi; \
+	  GOMAXPROCS=16 go list -deps $(IMPORTERS) 2>&1 >/dev/null | tee $@.log | grep --line-buffered "^go: downloading"; \
+	  if ((PIPESTATUS[0] == 0)); then exit 0; fi; \
 	  sleep $$pause; \
-	done; grep -v '^go: downloading' <<<"$$said" >&2; exit 1
+	done; cat $@.log; exit 1'
+	@rm -f $@.log && touch $@
 
 # What the goals require on this machine in addition to Go. The check runs once, as the first step,
 # so it covers all goals of the command.
@@ -345,7 +350,7 @@ NEEDS = $(strip \
 
 .PHONY: machine
 machine:
-	@IMAGES=$(IMAGES) SETUP=$(SETUP) CLUSTER=$(CLUSTER) SETUP_COMMAND="make $(MAKECMDGOALS)" fixtures/setup/setup check go $(NEEDS)
+	@IMAGES=$(IMAGES) SETUP=$(SETUP) CLUSTER=$(CLUSTER) SETUP_COMMAND="make $(MAKECMDGOALS)" $(PROGRESS) 'Check machine' '' fixtures/setup/setup check go $(NEEDS)
 
 ##@ End-to-end tests
 

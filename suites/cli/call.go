@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/environment"
 	"github.com/vaultproof/vaultproof/fixtures/images"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/console"
 )
 
 // Call is one invocation of a command.
@@ -39,6 +40,8 @@ type Call struct {
 
 	// stderr is escaped like Out. rawOut is Out without escaping, for output that has its own.
 	stderr, rawOut io.Writer
+	// console writes logs and progress to stderr.
+	console *console.Console
 	// shared holds the flags that several commands use. runFlags holds the flags from which options is read.
 	shared   *pflag.FlagSet
 	runFlags *flag.FlagSet
@@ -112,11 +115,12 @@ func (c *Call) action(do func(context.Context) error) func(*cobra.Command, []str
 		c.Env, err = environment.New(environment.Options{
 			Cluster: c.Cluster, Images: c.imageMode, VaultVersion: c.vaultVersion, KubernetesVersion: c.kubernetesVersion,
 			Registry: c.Registry, Artifacts: c.Artifacts, Kubeconfig: c.options.Kubeconfig, Context: c.options.Context,
-			Log: slog.Default(), Progress: c.stderr,
+			Log: slog.Default(), Progress: c.console.Progress(), Notices: c.console.Notices(), Phases: c.console,
 		})
 		if err != nil {
 			return err
 		}
+		defer c.console.Close()
 		return c.withClusterCode(do(cmd.Context()))
 	}
 }
@@ -124,11 +128,6 @@ func (c *Call) action(do func(context.Context) error) func(*cobra.Command, []str
 // readFlags sets up logging, reads the shared flags and applies the guards.
 func (c *Call) readFlags(cmd *cobra.Command, args []string) (err error) {
 	c.cmd, c.args = cmd, args
-	level := slog.LevelInfo
-	if c.verbose {
-		level = slog.LevelDebug
-	}
-	slog.SetDefault(slog.New(slog.NewTextHandler(c.stderr, &slog.HandlerOptions{Level: level, ReplaceAttr: omitDate})))
 	// client-go logs errors that it also returns, and some that are harmless, such as the end of a canceled stream.
 	klog.SetLogger(logr.Discard())
 	markGiven(c.runFlags, cmd.Flags())
@@ -138,6 +137,8 @@ func (c *Call) readFlags(cmd *cobra.Command, args []string) (err error) {
 	if c.Artifacts, err = filepath.Abs(c.options.Artifacts); err != nil {
 		return usageErrorf("resolving --artifacts %s: %v", c.options.Artifacts, err)
 	}
+	c.console = console.New(c.stderr, filepath.Join(c.Artifacts, environment.LogFile), c.verbose)
+	slog.SetDefault(c.console.Logger())
 	c.Registry = c.options.Registry
 	if err := c.selection().Validate(); err != nil && uses(cmd, "kubeconfig") {
 		return coded{err, exitUsage}
@@ -148,12 +149,12 @@ func (c *Call) readFlags(cmd *cobra.Command, args []string) (err error) {
 	return c.checkIgnoredFlags()
 }
 
-// omitDate shortens the timestamps of a log that a person reads as it is written.
-func omitDate(_ []string, a slog.Attr) slog.Attr {
-	if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
-		a.Value = slog.StringValue(a.Value.Time().Format("15:04:05"))
+// setUp shows the phases of a change to the kind environment instead of its log.
+func (c *Call) setUp(do func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		defer c.console.Close()
+		return c.console.Track(func() error { return do(ctx) })
 	}
-	return a
 }
 
 // withEnvironmentCode gives an error of package environment the exit code of its class.

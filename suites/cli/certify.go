@@ -165,5 +165,5 @@ func (c *Call) plan() (opts conformance.Options, n lifecycle.Needs, err error) {
 
 // localKind returns the kind cluster with the hardened stack or, if it is set, with a sandbox.
 func (c *Call) localKind(s *sandbox.Sandbox) *lifecycle.Kind {
-	return &lifecycle.Kind{Env: c.Env, Cluster: c.Cluster, Engine: c.Engine, Sandbox: s}
+	return &lifecycle.Kind{Env: c.Env, Cluster: c.Cluster, Engine: c.Engine, Console: c.console, Sandbox: s}
 }

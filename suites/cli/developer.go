@@ -12,10 +12,10 @@ func (c *Call) developerCommands() []*cobra.Command {
 		return c.use(&cobra.Command{Use: name, Short: summary, Example: "  vaultproof " + name, Args: noArgs, RunE: run}, flags...)
 	}
 	return []*cobra.Command{
-		c.use(command("cluster", "Create the kind cluster without deploying Vault", c.lockedAction(func(ctx context.Context) error {
+		c.use(command("cluster", "Create the kind cluster without deploying Vault", c.lockedAction(c.setUp(func(ctx context.Context) error {
 			_, _, err := c.Env.Cluster(ctx)
 			return err
-		}), kindFlags...), "kubernetes-version"),
+		})), kindFlags...), "kubernetes-version"),
 		command("tenant-up", "Create the tenant cluster",
 			c.lockedAction(func(ctx context.Context) error { return c.Env.TenantsUp(ctx) }), kindFlags...),
 		command("tenant-down", "Delete the tenant cluster",

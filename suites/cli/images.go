@@ -20,10 +20,10 @@ func (c *Call) imagesCommand() *cobra.Command {
 		Long:  "Without a subcommand, build or pull every image that the kind cluster needs.",
 		Example: `  # Prepare the images of the kind cluster
   vaultproof images`,
-		RunE: c.action(func(ctx context.Context) error {
+		RunE: c.action(c.setUp(func(ctx context.Context) error {
 			_, err := c.Env.Images(ctx)
 			return err
-		}),
+		})),
 	}, "images", "registry", "kubernetes-version")
 	push := c.pushCommand()
 	cmd.AddCommand(push, c.use(&cobra.Command{

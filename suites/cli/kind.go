@@ -16,7 +16,7 @@ func (c *Call) kindCommands() []*cobra.Command {
 Parts that are up to date are left unchanged. Requires Linux and Docker.`,
 			Example: "  vaultproof up",
 			Args:    noArgs,
-			RunE:    c.lockedAction(func(ctx context.Context) error { return c.Env.Up(ctx) }),
+			RunE:    c.lockedAction(c.setUp(func(ctx context.Context) error { return c.Env.Up(ctx) })),
 		}, kindFlags...), "vault-version", "kubernetes-version"),
 		c.use(&cobra.Command{
 			Use:     "kubeconfig",

@@ -76,6 +76,7 @@ func (c *Call) inSandbox(ctx context.Context, s *sandbox.Sandbox, m manifestFlag
 	}
 	defer unlock()
 	err = do()
+	c.console.Close() // the user must see what remains of the sandbox
 	if _, missing := c.Env.Kubeconfig(); missing != nil {
 		return err // the cluster was not created
 	}

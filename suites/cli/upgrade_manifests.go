@@ -46,7 +46,7 @@ func (u *upgradeCall) rehearseManifests(ctx context.Context, m manifestFlags, ba
 	}
 	u.Env.Omit(images.ChaosMesh | images.Lab)
 	return u.inSandbox(ctx, rehearsal.Sandbox, m, func() error {
-		if err := u.Env.UpWithoutStack(ctx); err != nil {
+		if err := u.setUp(u.Env.UpWithoutStack)(ctx); err != nil {
 			return coded{err, exitInfrastructure}
 		}
 		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("--timeout %s has passed", timeout))

@@ -24,6 +24,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/stack"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites"
+	"github.com/vaultproof/vaultproof/suites/internal/console"
 	"github.com/vaultproof/vaultproof/suites/internal/lifecycle"
 )
 
@@ -96,9 +97,13 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 	if v.run.Artifacts, err = filepath.Abs(cmp.Or(o.Artifacts, v.run.Artifacts)); err != nil {
 		return err
 	}
+	// The default logger belongs to the test, so messages that packages send to it are not redirected.
+	out := console.New(os.Stderr, filepath.Join(v.run.Artifacts, environment.LogFile), slog.Default().Enabled(ctx, slog.LevelDebug))
+	v.scope.later(func(context.Context) error { out.Close(); return nil })
 	v.env, err = environment.New(environment.Options{
 		Images: images.Auto, VaultVersion: o.VaultVersion, Registry: o.Registry, Artifacts: v.run.Artifacts,
-		Kubeconfig: o.Kubeconfig, Context: o.Context, Progress: os.Stderr, LeaveMachine: !o.SetUpMachine,
+		Kubeconfig: o.Kubeconfig, Context: o.Context, LeaveMachine: !o.SetUpMachine,
+		Log: out.Logger(), Progress: out.Progress(), Notices: out.Notices(), Phases: out,
 	})
 	if err != nil {
 		return err
@@ -106,7 +111,7 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 	if o.selection().IsUserCluster() {
 		err = v.onUserCluster(ctx)
 	} else {
-		err = v.onKind(ctx)
+		err = v.onKind(ctx, out)
 	}
 	if err != nil {
 		return err
@@ -114,8 +119,8 @@ func (v *Vault) setUp(ctx context.Context) (err error) {
 	return v.discover(ctx)
 }
 
-func (v *Vault) onKind(ctx context.Context) (err error) {
-	v.kind = &lifecycle.Kind{Env: v.env, Cluster: cluster.DefaultName, Engine: images.HashiCorp}
+func (v *Vault) onKind(ctx context.Context, out *console.Console) (err error) {
+	v.kind = &lifecycle.Kind{Env: v.env, Cluster: cluster.DefaultName, Engine: images.HashiCorp, Console: out}
 	if v.kind.Sandbox, err = v.opts.newSandbox(ctx); err != nil {
 		return err
 	}

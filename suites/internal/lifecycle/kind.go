@@ -11,6 +11,7 @@ import (
 	"github.com/vaultproof/vaultproof/fixtures/sandbox"
 	"github.com/vaultproof/vaultproof/fixtures/tenant"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/suites/internal/console"
 )
 
 // Kind is the kind cluster with the Vault under test. The caller holds the lock of Env.
@@ -18,6 +19,8 @@ type Kind struct {
 	Env     *environment.Environment
 	Cluster string
 	Engine  images.Engine
+	// Console shows the phases, including those of Env.
+	Console *console.Console
 	// Sandbox, if set, is deployed instead of the hardened stack.
 	Sandbox *sandbox.Sandbox
 
@@ -27,7 +30,11 @@ type Kind struct {
 
 // Prepare creates what a run needs, and points opts at it. Only the first call deploys Vault, so that a later one does
 // not revert what a test has changed.
-func (k *Kind) Prepare(ctx context.Context, opts *conformance.Options, n Needs) (err error) {
+func (k *Kind) Prepare(ctx context.Context, opts *conformance.Options, n Needs) error {
+	return k.Console.Track(func() error { return k.prepare(ctx, opts, n) })
+}
+
+func (k *Kind) prepare(ctx context.Context, opts *conformance.Options, n Needs) (err error) {
 	if !k.deployed {
 		k.Env.Omit(n.Unused)
 	}
@@ -68,6 +75,7 @@ func (k *Kind) deploy(ctx context.Context, unused images.Parts) (err error) {
 		err = k.Env.Up(ctx)
 	default:
 		if err = k.Env.UpWithoutStack(ctx); err == nil {
+			k.Console.Phase("Deploy manifests")
 			err = k.Sandbox.Deploy(ctx)
 		}
 	}
@@ -78,6 +86,7 @@ func (k *Kind) deploy(ctx context.Context, unused images.Parts) (err error) {
 }
 
 func (k *Kind) startTenants(ctx context.Context, opts *conformance.Options) error {
+	k.Console.Phase("Start tenants")
 	kept, err := k.Env.ReopenEgress(ctx)
 	if err != nil {
 		return err
