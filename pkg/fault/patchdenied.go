@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/retry"
+	"k8s.io/component-helpers/auth/rbac/validation"
 )
 
 // KindRole is the journal kind of a Role whose rules were restricted.
@@ -124,15 +125,13 @@ func binds(b rbacv1.RoleBinding, namespace, account string) bool {
 // wildcard verb is removed entirely.
 func withoutPatch(rules []rbacv1.PolicyRule) (kept []rbacv1.PolicyRule, cut bool) {
 	for _, rule := range rules {
-		pods := slices.Contains(rule.Resources, "pods") || slices.Contains(rule.Resources, rbacv1.ResourceAll)
-		core := slices.Contains(rule.APIGroups, "") || slices.Contains(rule.APIGroups, rbacv1.APIGroupAll)
-		all := slices.Contains(rule.Verbs, rbacv1.VerbAll)
-		if !pods || !core || !all && !slices.Contains(rule.Verbs, "patch") {
+		patch := rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"patch"}, ResourceNames: rule.ResourceNames}
+		if allowed, _ := validation.Covers([]rbacv1.PolicyRule{rule}, []rbacv1.PolicyRule{patch}); !allowed {
 			kept = append(kept, rule)
 			continue
 		}
 		cut = true
-		if all {
+		if slices.Contains(rule.Verbs, rbacv1.VerbAll) {
 			continue
 		}
 		rule = *rule.DeepCopy()

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/component-helpers/auth/rbac/validation"
 
 	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
@@ -95,7 +96,7 @@ func readersOf(id objectID, cluster, local rbacScope) string {
 		if binding.RoleRef.Kind == "Role" {
 			rules = local.rules[binding.RoleRef.Name]
 		}
-		if !slices.ContainsFunc(rules, id.readableBy) {
+		if !id.readableBy(rules) {
 			continue
 		}
 		for _, subject := range binding.Subjects {
@@ -124,11 +125,9 @@ func readersOf(id objectID, cluster, local rbacScope) string {
 	return strings.Join(names, ", ")
 }
 
-// readableBy reports whether a rule allows reading the object. list and watch also return its content.
-func (o objectID) readableBy(rule rbacv1.PolicyRule) bool {
-	has := func(list []string, wanted ...string) bool {
-		return slices.ContainsFunc(list, func(item string) bool { return item == "*" || slices.Contains(wanted, item) })
-	}
-	return has(rule.Verbs, "get", "list", "watch") && has(rule.APIGroups, o.group) && has(rule.Resources, o.resource()) &&
-		(len(rule.ResourceNames) == 0 || slices.Contains(rule.ResourceNames, o.name))
+// readableBy reports whether rules allow reading the object. list and watch also return its content.
+func (o objectID) readableBy(rules []rbacv1.PolicyRule) bool {
+	read := rbacv1.PolicyRule{Verbs: []string{"get", "list", "watch"}, APIGroups: []string{o.group}, Resources: []string{o.resource()}, ResourceNames: []string{o.name}}
+	_, denied := validation.Covers(rules, []rbacv1.PolicyRule{read})
+	return len(denied) < len(read.Verbs)
 }

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/component-helpers/auth/rbac/validation"
 )
 
 // grant is a role together with one of its bindings.
@@ -64,8 +66,7 @@ func (s *store) readGrants() error {
 func (s *store) authorize(review authorizationv1.SubjectAccessReviewSpec) authorizationv1.SubjectAccessReviewStatus {
 	request := review.ResourceAttributes
 	for _, g := range s.grants {
-		if request != nil && (g.namespace == "" || g.namespace == request.Namespace) && g.appliesTo(review) &&
-			slices.ContainsFunc(g.rules, func(rule rbacv1.PolicyRule) bool { return allows(rule, request) }) {
+		if request != nil && (g.namespace == "" || g.namespace == request.Namespace) && g.appliesTo(review) && g.allows(request) {
 			return authorizationv1.SubjectAccessReviewStatus{Allowed: true, Reason: g.reason}
 		}
 	}
@@ -84,14 +85,10 @@ func (g grant) appliesTo(review authorizationv1.SubjectAccessReviewSpec) bool {
 	})
 }
 
-func allows(rule rbacv1.PolicyRule, request *authorizationv1.ResourceAttributes) bool {
-	has := func(list []string, value string) bool {
-		return slices.Contains(list, value) || slices.Contains(list, "*")
-	}
-	resource := has(rule.Resources, request.Resource)
-	if request.Subresource != "" {
-		resource = has(rule.Resources, request.Resource+"/"+request.Subresource) || has(rule.Resources, "*/"+request.Subresource)
-	}
-	return resource && has(rule.Verbs, request.Verb) && has(rule.APIGroups, request.Group) &&
-		(len(rule.ResourceNames) == 0 || slices.Contains(rule.ResourceNames, request.Name))
+func (g grant) allows(request *authorizationv1.ResourceAttributes) bool {
+	allowed, _ := validation.Covers(g.rules, []rbacv1.PolicyRule{{
+		Verbs: []string{request.Verb}, APIGroups: []string{request.Group},
+		Resources: []string{path.Join(request.Resource, request.Subresource)}, ResourceNames: []string{request.Name},
+	}})
+	return allowed
 }
