@@ -18,6 +18,10 @@ type Cause struct {
 	// Legacy means that the check reported this cause before acceptances named causes. An acceptance that names only
 	// the check covers its Legacy causes, and its errors without a Cause.
 	Legacy bool
+	// Detail is set by [Cause.With].
+	Detail string
+	// Formerly is the ID under which a release reported this cause. Its acceptances still apply.
+	Formerly string
 }
 
 // Of returns the cause for one of several instances in an object, such as a listener's address or a variable's name.
@@ -25,6 +29,25 @@ type Cause struct {
 func (c Cause) Of(instance string) Cause {
 	c.ID += "/" + instance
 	return c
+}
+
+// With returns the cause for one form or degree of its problem, such as an open port or a log level. An acceptance that
+// names a detail covers no other. Unlike [Cause.Of], it keeps the ID, so existing acceptances still apply. Take the
+// detail from the configuration, never from a message or a secret.
+func (c Cause) With(detail string) Cause {
+	c.Detail = detail
+	return c
+}
+
+// WithEach is like [Cause.With] for a failure that has any number of details.
+func (c Cause) WithEach(details ...string) (all Causes) {
+	if len(details) == 0 {
+		return Causes{c}
+	}
+	for _, detail := range details {
+		all = append(all, c.With(detail))
+	}
+	return all
 }
 
 // Errorf returns a failure with this cause. object is the kind and the name of the object to fix, such as
@@ -44,6 +67,11 @@ func (c Cause) Wrap(object string, err error) error {
 
 // Causes are the causes of one failure, such as a message that lists several objects.
 type Causes []Cause
+
+// Errorf is like [Cause.Errorf].
+func (all Causes) Errorf(object, format string, args ...any) error {
+	return all.Wrap(object, fmt.Errorf(format, args...))
+}
 
 // Wrap is like [Cause.Wrap]. The failure has one message, and a finding for each cause.
 func (all Causes) Wrap(object string, err error) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
@@ -13,6 +14,7 @@ import (
 func (r *Case) findingsOf(err error) (findings []report.Finding) {
 	for _, part := range split(err, causedError{cause: Cause{ID: report.OtherCause, Legacy: true}}) {
 		f := report.Finding{Cause: part.cause.ID, Object: part.object, Legacy: part.cause.Legacy}
+		f.Detail, f.Formerly = bounded.Redact(part.cause.Detail), part.cause.Formerly
 		if t := r.Target; t != nil { // manifests may have no namespace, or another one than their sandbox
 			f.Object = strings.Replace(cmp.Or(f.Object, t.Workload()), " "+t.Namespace+"/", " ", 1)
 		}
@@ -33,7 +35,9 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 	return findings
 }
 
-func sameCause(a, b report.Finding) bool { return a.Cause == b.Cause && a.Object == b.Object }
+func sameCause(a, b report.Finding) bool {
+	return a.Cause == b.Cause && a.Object == b.Object && a.Detail == b.Detail
+}
 
 // failurePart is an error that is not a list, with its innermost cause.
 type failurePart struct {

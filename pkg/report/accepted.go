@@ -20,6 +20,8 @@ type Acceptance struct {
 	// Without either, it covers the findings of the check that are Legacy.
 	Cause  string `json:"cause,omitempty"`
 	Object string `json:"object,omitempty"`
+	// Detail limits the acceptance to one [Finding.Detail].
+	Detail string `json:"detail,omitempty"`
 }
 
 // String returns the owner, the last day and the reason.
@@ -32,7 +34,7 @@ func (a Acceptance) Subject() string {
 	if a.Cause == "" {
 		return a.Check
 	}
-	return a.Check + " (" + Finding{Cause: a.Cause, Object: a.Object}.Identity() + ")"
+	return a.Check + " (" + Finding{Cause: a.Cause, Object: a.Object, Detail: a.Detail}.Identity() + ")"
 }
 
 // covers reports whether the acceptance is for a finding of a check. It covers any failure of its own check whose cause
@@ -41,12 +43,19 @@ func (a Acceptance) covers(id string, f Finding) bool {
 	switch {
 	case a.Cause == "" || f.Cause == "":
 		return a.Check == id && f.Legacy
-	case a.Cause != f.Cause:
+	case a.Cause != f.Cause && a.Cause != f.Formerly, a.Detail != "" && f.Detail != "" && a.Detail != f.Detail:
 		return false
 	case a.Check == id:
 		return a.Object == "" || a.Object == f.Object
 	}
 	return a.Cause != OtherCause && a.Object == f.Object
+}
+
+// broaderThan reports whether an acceptance with a cause covers a finding of a check, and other forms of its problem too.
+func (a Acceptance) broaderThan(c Check) bool {
+	return a.Cause != "" && slices.ContainsFunc(c.Findings, func(f Finding) bool {
+		return f.BlockedBy == "" && a.covers(c.ID, f) && (a.Cause != f.Cause || a.Detail == "" && f.Detail != "")
+	})
 }
 
 // unknownCause stands for the failure of a check that has no Findings.
@@ -144,9 +153,9 @@ func (r *Report) unaccepted(c Check) string {
 }
 
 // AcceptanceHints returns a sentence for each accepted check that no longer fails, and one for the entries that name no
-// cause although the run has one.
+// cause or no detail although the run has one.
 func (r *Report) AcceptanceHints() (hints []string) {
-	var checkWide []string
+	var checkWide, broad []string
 	for _, c := range inOrder(r.Checks) {
 		if a, found := r.AcceptanceOf(c.ID, unknownCause); found && c.Status == Passed {
 			hints = append(hints, sentence(fmt.Sprintf("%s passed, although %s accepted its failure: remove it from the accepted findings file", c.ID, a.Owner)))
@@ -154,6 +163,12 @@ func (r *Report) AcceptanceHints() (hints []string) {
 		if c.Status == Failed && !c.blocked() && len(c.Findings) > 0 && slices.ContainsFunc(r.Accepted, func(a Acceptance) bool { return a.Check == c.ID && a.Cause == "" }) {
 			checkWide = append(checkWide, c.ID)
 		}
+		if !c.blocked() && slices.ContainsFunc(r.Accepted, func(a Acceptance) bool { return a.broaderThan(c) }) {
+			broad = append(broad, c.ID)
+		}
+	}
+	if len(broad) > 0 {
+		hints = append(hints, fmt.Sprintf("The accepted findings of %s also cover worse forms of their problems: add --write-accepted to narrow them.", list(broad)))
 	}
 	if len(checkWide) > 0 {
 		hints = append(hints, fmt.Sprintf("The accepted findings file names no cause for %s. Such an entry can hide a new problem, and does not cover the causes "+

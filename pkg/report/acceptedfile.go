@@ -43,6 +43,8 @@ func checkAccepted(s *bounded.Source, accepted []Acceptance, ids []string, hint 
 			return s.Errorf(entry+".check", "unknown check %q: %s", a.Check, hint)
 		case a.Cause == "" && a.Object != "":
 			return s.Errorf(entry+".object", "cause is required with object for %s: add the cause that the finding shows, or use --write-accepted", a.Check)
+		case a.Cause == "" && a.Detail != "":
+			return s.Errorf(entry+".detail", "cause is required with detail for %s: add the cause that the finding shows, or use --write-accepted", a.Check)
 		case seen[a.Subject()] != 0:
 			return s.Errorf(entry+".check", "check %s is already accepted on line %d: remove one of the entries", a.Subject(), seen[a.Subject()])
 		case a.Reason == "":

@@ -55,6 +55,9 @@ func WriteAccepted(path string, r *Report, now time.Time) (n int, err error) {
 		if a.Object != "" {
 			fmt.Fprintf(text, "  object: %q\n", redact([]byte(a.Object)))
 		}
+		if a.Detail != "" {
+			fmt.Fprintf(text, "  detail: %q\n", redact([]byte(a.Detail)))
+		}
 		fmt.Fprintf(text, "  reason: %q\n  owner: %q\n  until: %q\n", redact([]byte(a.Reason)), redact([]byte(a.Owner)), a.Until)
 	}
 	f, err := createAccepted(path)
@@ -103,15 +106,16 @@ func acceptancesFor(r *Report, now time.Time) []Acceptance {
 				}
 			}
 			if a.Cause == "" {
-				a.Cause, a.Object = f.Cause, f.Object
+				a.Object = f.Object
 			}
+			a.Cause, a.Detail = cmp.Or(f.Cause, a.Cause), cmp.Or(f.Detail, a.Detail)
 			add(a)
 		}
 	}
 	for _, a := range r.Accepted {
 		// An acceptance may still be needed if its check had no result in this run, or ended before that cause.
 		obsolete := slices.ContainsFunc(r.Checks, func(c Check) bool {
-			return c.ID == a.Check && (c.Status == Passed || c.Status == Failed && (c.blocked() || a.Cause == ""))
+			return a.broaderThan(c) || c.ID == a.Check && (c.Status == Passed || c.Status == Failed && (c.blocked() || a.Cause == ""))
 		})
 		if !obsolete && !today.Expired(a) {
 			add(a)

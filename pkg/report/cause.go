@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 )
 
@@ -15,6 +16,10 @@ type Finding struct {
 	Cause string `json:"cause"`
 	// Object is the kind and the name of the object to fix, such as "PodDisruptionBudget vault".
 	Object string `json:"object,omitempty"`
+	// Detail is the form or the degree of the problem, such as an open port. It is empty if the check did not observe one.
+	Detail string `json:"detail,omitempty"`
+	// Formerly is the Cause under which a release reported the finding. Its acceptances still apply.
+	Formerly string `json:"formerly,omitempty"`
 	// Observed are the parts of the check's Reason that describe this cause.
 	Observed []string `json:"observed"`
 	// Advice is the remediation of this cause. It is nil if there is none.
@@ -25,12 +30,16 @@ type Finding struct {
 	BlockedBy string `json:"blockedBy,omitempty"`
 }
 
-// Identity returns the cause and the object, with their keys in an accepted findings file.
+// Identity returns the cause, the object and the detail, with their keys in an accepted findings file.
 func (f Finding) Identity() string {
-	if f.Object == "" {
-		return "cause: " + f.Cause
+	identity := "cause: " + f.Cause
+	if f.Object != "" {
+		identity += ", object: " + f.Object
 	}
-	return "cause: " + f.Cause + ", object: " + f.Object
+	if f.Detail != "" {
+		identity += fmt.Sprintf(", detail: %q", f.Detail)
+	}
+	return identity
 }
 
 // Rank returns the finding's [Advice.Rank], or a value after all risks if it has none.
