@@ -51,8 +51,10 @@ kubectl label namespace NAMESPACE pod-security.kubernetes.io/enforce=restricted
 
 var (
 	unrestrictedAdmitted = conformance.Cause{ID: "unrestricted-pods-admitted", Legacy: true}
-	podNotRestricted     = conformance.Cause{ID: "pod-not-restricted", Legacy: true, Problem: "The Vault pods violate the restricted Pod Security Standard"}
+	podNotRestricted     = conformance.Cause{ID: "pod-not-restricted", Problem: "The Vault pods violate the restricted Pod Security Standard"}
 	hostAccessed         = conformance.Cause{ID: "host-access", Legacy: true, Problem: "The Vault pods have access to their node"}
+	forbiddenVolume      = conformance.Cause{ID: "forbidden-volume-type", Problem: podNotRestricted.Problem, Fix: "Mount the volume through a PersistentVolumeClaim."}
+	forbiddenSysctl      = conformance.Cause{ID: "forbidden-sysctl", Problem: podNotRestricted.Problem, Fix: "Remove the sysctl from the pod's securityContext."}
 )
 
 var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
@@ -80,7 +82,7 @@ var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	r.Measure("pods_refused_total", float64(countRefused(rulings)))
 	if err := r.Intercept(ctx, func(g Gomega) { g.Expect(rulings).To(admitOnlyRestrictedPods(r.Target.Namespace)) }); err != nil {
-		return r.Proven(unrestrictedAdmitted.Wrap("", errors.Join(err, unenforced, refusedNext(template.Spec, unenforced))))
+		return r.Proven(unrestrictedAdmitted.With(enforceLabel+"="+ns.Labels[enforceLabel]).Wrap("", errors.Join(err, unenforced, refusedNext(template, unenforced))))
 	}
 	if unenforced != nil {
 		r.Note("%v; however, no such pod is admitted: %s", unenforced, refusals(rulings))
@@ -90,11 +92,8 @@ var _ = conformance.Assert(iso04, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(iso04, conformance.Static{
-	Body: staticPodSecurity, Remaining: "what the namespace admits", Settings: []string{"hostNetwork", "hostPID", "hostIPC", "hostPath", "securityContext"},
+	Body: staticPodSecurity, Remaining: "what the namespace admits", Settings: []string{"hostNetwork", "hostPID", "hostIPC", "hostPath", "securityContext", "hostPort", "sysctls"},
 })
-
-// hostAccessWords shortens an item of hostAccess to an instance of its cause, such as hostPID or hostPath/data.
-var hostAccessWords = strings.NewReplacer(": false", "", "no hostPath", "hostPath", " in volume ", "/", " in container ", "/")
 
 func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 	template, err := r.Target.Template(ctx)
@@ -106,22 +105,11 @@ func staticPodSecurity(ctx context.Context, r *conformance.Case) error {
 		return strings.Contains(c.Image, "redhat") || strings.Contains(c.Image, "-ubi")
 	})
 	var lacks []error
-	for _, lack := range hostAccess(template.Spec) {
-		lacks = append(lacks, hostAccessed.Of(hostAccessWords.Replace(lack)).Wrap("", errors.New(lack)))
+	for _, v := range violations(template) {
+		lacks, openShift = append(lacks, v.causes.Errorf("", "%s", v)), openShift && !v.hostAccess
 	}
-	if pod := template.Spec.SecurityContext; len(lacks) == 0 && openShift && (pod == nil || pod.RunAsUser == nil) {
+	if pod := template.Spec.SecurityContext; openShift && (pod == nil || pod.RunAsUser == nil) {
 		return r.Skip("the manifests are for OpenShift, which sets the security context when it admits a pod")
-	}
-	for _, c := range slices.Concat(template.Spec.InitContainers, template.Spec.Containers) {
-		instance := c.Name
-		if s := c.SecurityContext; s != nil && s.Capabilities != nil {
-			for _, added := range s.Capabilities.Add { // an acceptance must not cover one that is added later
-				instance += "+" + string(added)
-			}
-		}
-		for _, lack := range unrestricted(corev1.PodSpec{SecurityContext: template.Spec.SecurityContext, Containers: []corev1.Container{c}}) {
-			lacks = append(lacks, podNotRestricted.Of(instance).Wrap("", errors.New(lack)))
-		}
 	}
 	if len(lacks) > 0 {
 		return fmt.Errorf("the Vault pods violate the restricted Pod Security Standard: they need %w (server.statefulSet.securityContext in HashiCorp's chart; for other containers, server.extraContainers or server.extraInitContainers)", conformance.Join("; ", lacks...))

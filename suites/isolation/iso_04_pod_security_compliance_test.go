@@ -15,12 +15,12 @@ func TestWarnsIfTheLabelWouldRejectVault(t *testing.T) {
 		Containers:      []corev1.Container{{Name: "vault", SecurityContext: &corev1.SecurityContext{AllowPrivilegeEscalation: &no}}},
 	}
 	unset := errors.New("the label is not set")
-	expectError(t, "the chart's", refusedNext(chart, unset), "do not set the label yet", "capabilities: {drop: [ALL]}, seccompProfile: {type: RuntimeDefault} in container vault")
-	expectError(t, "enforced already", refusedNext(chart, nil))
+	expectError(t, "the chart's", refusedNext(corev1.PodTemplateSpec{Spec: chart}, unset), "do not set the label yet", "capabilities: {drop: [ALL]}, seccompProfile: {type: RuntimeDefault} in container vault")
+	expectError(t, "enforced already", refusedNext(corev1.PodTemplateSpec{Spec: chart}, nil))
 	fits := *chart.DeepCopy()
 	fits.SecurityContext.SeccompProfile = &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}
 	fits.Containers[0].SecurityContext.Capabilities = &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}
-	expectError(t, "restricted", refusedNext(fits, unset))
+	expectError(t, "restricted", refusedNext(corev1.PodTemplateSpec{Spec: fits}, unset))
 	fits.InitContainers = []corev1.Container{{Name: "copy"}}
-	expectError(t, "an init container", refusedNext(fits, unset), "allowPrivilegeEscalation: false, capabilities: {drop: [ALL]} in container copy")
+	expectError(t, "an init container", refusedNext(corev1.PodTemplateSpec{Spec: fits}, unset), "allowPrivilegeEscalation: false, capabilities: {drop: [ALL]} in container copy")
 }
