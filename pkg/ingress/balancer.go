@@ -39,7 +39,13 @@ func (f *finder) balancers(ctx context.Context) ([]string, error) {
 		if s.Spec.Type != corev1.ServiceTypeLoadBalancer || !f.ownService(s.Namespace, s.Name) {
 			continue
 		}
-		if does := describeTermination(s); does != "" {
+		does := describeTermination(s)
+		proxy := Proxy{Object: "Service " + s.Namespace + "/" + s.Name, LoadBalancer: true, Terminates: does != ""}
+		if does == "" && slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == 80 }) {
+			does = "listens on port 80, which clients use for plain HTTP"
+		}
+		if does != "" {
+			f.unnamed = append(f.unnamed, proxy)
 			found = append(found, fmt.Sprintf("Service %s/%s of type LoadBalancer %s", s.Namespace, s.Name, does))
 		}
 	}
@@ -57,9 +63,6 @@ func describeTermination(s *corev1.Service) string {
 		case strings.HasSuffix(name, "protocol") && spokenHTTP.MatchString(value) && !passesOn(s, name, value):
 			return fmt.Sprintf("proxies HTTP instead of passing TLS through (annotation %s: %s)", name, value)
 		}
-	}
-	if slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == 80 }) {
-		return "listens on port 80, which clients use for plain HTTP"
 	}
 	return ""
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +14,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -33,6 +36,8 @@ type Door struct {
 	AnyDepth bool
 	// Passthrough is true if the object requests TLS passthrough. Only a handshake shows the actual behavior.
 	Passthrough bool
+	// AllowsHTTP is true if an Ingress or an OpenShift Route does not request a redirect to HTTPS.
+	AllowsHTTP bool
 	// Secrets are the TLS Secrets that the object refers to, as "namespace/name".
 	Secrets []string
 	// Pods are the controller's pods, and Entries provide a connection to each.
@@ -87,6 +92,8 @@ type Vault struct {
 
 	// sidecarPorts are the ports of those Services that lead to another container, as SERVICE:NUMBER and SERVICE:NAME.
 	sidecarPorts []string
+	// moreKinds are searched in addition to proxyKinds.
+	moreKinds []proxyKind
 }
 
 // Ways is the result of the ingress discovery.
@@ -101,6 +108,10 @@ type Ways struct {
 	// that route to Vault with their own resources. They are not in Doors, because their host names are unknown unless
 	// a target file specifies them.
 	Unnamed []string
+	// Proxies are the objects that Unnamed describes, and Services all that select a Vault pod. Only [ToAnyPod] sets
+	// Services.
+	Proxies  []Proxy
+	Services []corev1.Service
 }
 
 // To finds the routes to a target.
@@ -111,6 +122,39 @@ func To(ctx context.Context, t *target.Target) (Ways, error) {
 	}
 	return Find(ctx, t.Config, t.Client, vault)
 }
+
+// ToAnyPod is like [To], but includes the routes that cannot be tested by connecting to the active pod: those to a
+// standby or a single pod, and TCPRoutes.
+func ToAnyPod(ctx context.Context, t *target.Target) (Ways, error) {
+	pods, err := t.Pods(ctx)
+	if err != nil {
+		return Ways{}, err
+	}
+	list, err := t.Client.CoreV1().Services(t.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return Ways{}, fmt.Errorf("listing Services in namespace %s: %w", t.Namespace, err)
+	}
+	var services []corev1.Service
+	var names []string
+	for _, s := range list.Items {
+		fixed := maps.Clone(s.Spec.Selector)
+		maps.DeleteFunc(fixed, func(key, _ string) bool { return key == t.ActiveLabel || stateLabel.MatchString(key) })
+		if len(s.Spec.Selector) > 0 && slices.ContainsFunc(pods, func(p corev1.Pod) bool { return labels.SelectorFromSet(fixed).Matches(labels.Set(p.Labels)) }) {
+			services, names = append(services, s), append(names, s.Name)
+		}
+	}
+	vault, err := backendOf(ctx, t, names...)
+	if err != nil {
+		return Ways{}, err
+	}
+	vault.moreKinds = []proxyKind{{gatewayGroup, "tcproutes", "backendRefs", "name"}}
+	ways, err := Find(ctx, t.Config, t.Client, vault)
+	ways.Services = services
+	return ways, err
+}
+
+// stateLabel matches the labels that service registration sets.
+var stateLabel = regexp.MustCompile(`^(vault|openbao)-(active|initialized|sealed|perf-standby|version)$`)
 
 // EndTLS reports whether clients that use a host name see the certificate of an ingress instead of Vault's.
 func EndTLS(doors []Door, name string) bool {
@@ -131,6 +175,7 @@ type finder struct {
 	aliases  map[string]bool  // Services that are aliases of Vault's, as namespace/name
 	absent   []string
 	hidden   []string
+	unnamed  []Proxy
 }
 
 // Find finds every Ingress, TLSRoute, HTTPRoute and OpenShift Route that exposes Vault over TLS, with or without
@@ -182,7 +227,7 @@ func (f *finder) find(ctx context.Context) (Ways, error) {
 	}
 	unnamed = append(unnamed, proxies...)
 	slices.SortStableFunc(doors, func(a, b Door) int { return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Host, b.Host)) })
-	return Ways{Doors: doors, Plain: plain, Absent: f.absent, Hidden: f.hidden, Unnamed: unnamed}, nil
+	return Ways{Doors: doors, Plain: plain, Absent: f.absent, Hidden: f.hidden, Unnamed: unnamed, Proxies: f.unnamed}, nil
 }
 
 // lacks records a Forbidden or NotFound error as the reason why a kind of route cannot be searched. It returns other

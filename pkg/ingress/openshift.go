@@ -56,6 +56,7 @@ func (f *finder) doorOf(route *unstructured.Unstructured) Door {
 	d := Door{
 		Object: "Route " + route.GetNamespace() + "/" + route.GetName(), Namespace: route.GetNamespace(),
 		Host: host, Passthrough: tls["termination"] == "passthrough", Foreign: true,
+		AllowsHTTP: tls["insecureEdgeTerminationPolicy"] == "Allow",
 	}
 	d.Addresses = []string{host}
 	if !secure {

@@ -14,6 +14,15 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/internal/paged"
 )
 
+// Proxy is a load balancer or a custom resource that routes to Vault, and whose host names are unknown.
+type Proxy struct {
+	// Object is as in [Door]. LoadBalancer is true if it is a Service.
+	Object       string
+	LoadBalancer bool
+	// Terminates is true if the object shows that the proxy can read the requests.
+	Terminates bool
+}
+
 // proxyKind is a proxy-specific custom resource that routes clients to Services.
 type proxyKind struct {
 	group, resource string
@@ -47,7 +56,7 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 	}
 	var found []string
 	for _, group := range served.Groups {
-		for _, kind := range proxyKinds {
+		for _, kind := range slices.Concat(proxyKinds, f.vault.moreKinds) {
 			if kind.group != group.Name {
 				continue
 			}
@@ -65,12 +74,29 @@ func (f *finder) proxies(ctx context.Context) ([]string, error) {
 			for i := range list.Items {
 				if o := &list.Items[i]; fromOutside(kind, o) && f.proxied(kind, o.GetNamespace(), o.Object["spec"]) {
 					found = append(found, fmt.Sprintf("%s %s/%s (%s) routes to Vault", o.GetKind(), o.GetNamespace(), o.GetName(), kind.group))
+					f.unnamed = append(f.unnamed, Proxy{Object: o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName(), Terminates: f.terminates(kind, o)})
 				}
 			}
 		}
 	}
 	slices.Sort(found)
 	return found, nil
+}
+
+// terminates reports whether an object routes HTTP requests to Vault, or decrypts its connections.
+func (f *finder) terminates(kind proxyKind, object *unstructured.Unstructured) bool {
+	spec, _ := object.Object["spec"].(map[string]any)
+	switch kind.resource {
+	case "ingressroutes", "virtualservers", "virtualserverroutes":
+		return true
+	case "virtualservices":
+		return f.proxied(kind, object.GetNamespace(), spec["http"])
+	case "httpproxies":
+		passthrough, _, _ := unstructured.NestedBool(spec, "virtualhost", "tls", "passthrough")
+		return !passthrough && (spec["virtualhost"] != nil || spec["tcpproxy"] == nil)
+	}
+	tls, set := spec["tls"].(map[string]any)
+	return set && tls["passthrough"] != true
 }
 
 // fromOutside reports whether an object serves clients outside a service mesh. For a VirtualService that depends on
@@ -119,6 +145,10 @@ func (f *finder) backed(kind proxyKind, namespace string, backends any) bool {
 		if labels := strings.Split(name, "."); len(labels) > 1 {
 			name, in = labels[0], labels[1]
 		}
-		return f.leadsToVault(in, name)
+		port := backend["port"]
+		if selector, ok := port.(map[string]any); ok { // Istio
+			port = selector["number"]
+		}
+		return f.portLeadsToVault(in, name, fmt.Sprint(port))
 	})
 }

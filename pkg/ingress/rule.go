@@ -50,6 +50,7 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 			d := Door{
 				Object: "Ingress " + ing.Namespace + "/" + ing.Name, Namespace: ing.Namespace, Host: host,
 				Passthrough: asksPassthrough(ing.Annotations),
+				AllowsHTTP:  len(ing.Spec.TLS) == 0 || ing.Annotations["nginx.ingress.kubernetes.io/ssl-redirect"] == "false",
 			}
 			for _, t := range ing.Spec.TLS {
 				if t.SecretName != "" && (len(t.Hosts) == 0 || slices.Contains(t.Hosts, host)) {
@@ -72,13 +73,13 @@ func (f *finder) hosts(ing *networkingv1.Ingress) []string {
 	}
 	var hosts []string
 	for _, rule := range ing.Spec.Rules {
-		leads := rule.HTTP == nil && backs(ing.Spec.DefaultBackend)
+		leads, fallback := false, backs(ing.Spec.DefaultBackend) // it gets the requests that no path matches
 		if rule.HTTP != nil {
 			for _, p := range rule.HTTP.Paths {
-				leads = leads || backs(&p.Backend)
+				leads, fallback = leads || backs(&p.Backend), fallback && len(p.Path) > len("/")
 			}
 		}
-		if leads && !slices.Contains(hosts, rule.Host) {
+		if (leads || fallback) && !slices.Contains(hosts, rule.Host) {
 			hosts = append(hosts, rule.Host)
 		}
 	}

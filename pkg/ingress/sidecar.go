@@ -17,8 +17,8 @@ import (
 var proxyName = regexp.MustCompile(`proxy|envoy|nginx|caddy|traefik|tunnel|socat`)
 
 // backendOf returns the Services and ports that lead to a target's Vault, as opposed to a sidecar such as an exporter.
-func backendOf(ctx context.Context, t *target.Target) (Vault, error) {
-	v := Vault{Namespace: t.Namespace, Services: append([]string{t.ActiveService, t.HeadlessService}, t.ClientServices...)}
+func backendOf(ctx context.Context, t *target.Target, more ...string) (Vault, error) {
+	v := Vault{Namespace: t.Namespace, Services: slices.Concat([]string{t.ActiveService, t.HeadlessService}, t.ClientServices, more)}
 	template, err := t.Template(ctx)
 	if err != nil {
 		return v, err

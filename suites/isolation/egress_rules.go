@@ -187,22 +187,42 @@ func (e egress) toInternet() string {
 		return "no NetworkPolicy restricts egress from the Vault pods"
 	}
 	for _, by := range e.ports() {
-		for _, addresses := range public {
-			var open int
-			var policies []string
-			for _, a := range addresses {
-				if names := e.allows(a, by); len(names) > 0 {
-					open++
-					policies = append(policies, names...)
-				}
-			}
-			if open*publicShare >= len(addresses) {
-				slices.Sort(policies)
-				return fmt.Sprintf("NetworkPolicy %s allows the Vault pods to connect to any internet address (%s)", strings.Join(slices.Compact(policies), " and "), by)
-			}
+		if policies := e.openedBy(by); len(policies) > 0 {
+			return fmt.Sprintf("NetworkPolicy %s allows the Vault pods to connect to any internet address (%s)", strings.Join(policies, " and "), by)
 		}
 	}
 	return ""
+}
+
+// internetPorts returns the evaluated ports on which a pod can connect to any internet address, or "*" for all.
+func (e egress) internetPorts() (ports []string) {
+	if !e.limited || len(e.openedBy(protocolPort{corev1.ProtocolTCP, 1})) > 0 { // no rule names port 1 for its own sake
+		return []string{"*"}
+	}
+	for _, by := range e.ports() {
+		if len(e.openedBy(by)) > 0 {
+			ports = append(ports, fmt.Sprintf("%d/%s", by.port, by.protocol))
+		}
+	}
+	return ports
+}
+
+// openedBy returns the policies that together open a port to the internet.
+func (e egress) openedBy(by protocolPort) []string {
+	for _, addresses := range public {
+		var open int
+		var policies []string
+		for _, a := range addresses {
+			if names := e.allows(a, by); len(names) > 0 {
+				open++
+				policies = append(policies, names...)
+			}
+		}
+		if open*publicShare >= len(addresses) {
+			return slices.Compact(slices.Sorted(slices.Values(policies)))
+		}
+	}
+	return nil
 }
 
 // contradicted returns an endpoint that was blocked although the policies allow it and the control pod reached it.

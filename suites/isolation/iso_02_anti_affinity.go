@@ -82,7 +82,7 @@ func requiresAntiAffinity(p placement) error {
 		return err
 	}
 	if ineffective != "" {
-		return antiAffinityWithoutEffect.Errorf("", "the required podAntiAffinity %s, so the anti-affinity does not keep the Vault pods on different nodes", ineffective)
+		return antiAffinityWithoutEffect.With("podAntiAffinity").Errorf("", "the required podAntiAffinity %s, so the anti-affinity does not keep the Vault pods on different nodes", ineffective)
 	}
 	return noAntiAffinity.Errorf("", "the pod template has no required podAntiAffinity that selects the Vault pods, want one on kubernetes.io/hostname (server.affinity in HashiCorp's chart)")
 }

@@ -100,14 +100,21 @@ func staticIngress(_ context.Context, r *conformance.Case, s surroundings, templ
 	var errs []error
 	for _, p := range policies {
 		for _, rule := range peerRules(p, networkingv1.PolicyTypeIngress) {
-			// The check on a cluster connects from a pod without labels.
-			unlabeled, err := s.anyPeerMatches(rule.peers, labels.Set{}, netip.Addr{})
-			if err != nil {
-				return fmt.Errorf("NetworkPolicy %s has an invalid ingress rule: %w", p.Name, err)
+			var open []string
+			if len(rule.peers) == 0 {
+				open = []string{"*"}
+			}
+			for peer := range slices.Chunk(rule.peers, 1) {
+				// The check on a cluster connects from a pod without labels.
+				if unlabeled, err := s.anyPeerMatches(peer, labels.Set{}, netip.Addr{}); err != nil {
+					return fmt.Errorf("NetworkPolicy %s has an invalid ingress rule: %w", p.Name, err)
+				} else if unlabeled {
+					open = append(open, peerDetail(peer[0]))
+				}
 			}
 			for _, port := range []int32{apiPort, clusterPort} {
-				if unlabeled && opens(rule.ports, port, declared(template.Spec)) {
-					errs = append(errs, openIngress.Of(fmt.Sprint(port)).Errorf("NetworkPolicy "+p.Name,
+				if len(open) > 0 && opens(rule.ports, port, declared(template.Spec)) {
+					errs = append(errs, openIngress.Of(fmt.Sprint(port)).WithEach(open...).Errorf("NetworkPolicy "+p.Name,
 						"NetworkPolicy %s allows a pod without labels to connect to port %d of the Vault pods, want only the Vault pods and selected clients (server.networkPolicy.ingress in HashiCorp's chart)", p.Name, port))
 				}
 			}

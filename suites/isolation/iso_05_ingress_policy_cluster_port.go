@@ -1,7 +1,9 @@
 package isolation
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	. "github.com/onsi/gomega"
@@ -27,6 +29,7 @@ func (s surroundings) onlyPeersAllowed(vault labels.Set, clusterPort int32, decl
 	if err != nil {
 		return err
 	}
+	var errs []error
 	for _, p := range policies {
 		for _, rule := range p.Spec.Ingress {
 			if !opens(rule.Ports, clusterPort, declared) {
@@ -41,13 +44,22 @@ func (s surroundings) onlyPeersAllowed(vault labels.Set, clusterPort int32, decl
 					return fmt.Errorf("reading the ingress rules of NetworkPolicy %s: %w", p.Name, err)
 				}
 				if !like {
-					return openIngress.Of(fmt.Sprint(clusterPort)).Errorf("NetworkPolicy "+p.Name, "NetworkPolicy %s (created %s) allows %s to connect to port %d of the Vault pods, want only the Vault pods: the port is for Raft and request forwarding",
-						p.Name, p.CreationTimestamp.UTC().Format(time.RFC3339), describePeer(from), clusterPort)
+					errs = append(errs, openIngress.Of(fmt.Sprint(clusterPort)).With(peerDetail(from)).Errorf("NetworkPolicy "+p.Name, "NetworkPolicy %s (created %s) allows %s to connect to port %d of the Vault pods, want only the Vault pods: the port is for Raft and request forwarding",
+						p.Name, p.CreationTimestamp.UTC().Format(time.RFC3339), describePeer(from), clusterPort))
 				}
 			}
 		}
 	}
-	return nil
+	return errors.Join(errs...)
+}
+
+// peerDetail identifies a peer by its selectors.
+func peerDetail(peer networkingv1.NetworkPolicyPeer) string {
+	detail := "podSelector " + metav1.FormatLabelSelector(peer.PodSelector)
+	if peer.NamespaceSelector != nil {
+		detail += " namespaceSelector " + metav1.FormatLabelSelector(peer.NamespaceSelector)
+	}
+	return strings.ReplaceAll(detail, "<none>", "{}")
 }
 
 // opens reports whether a rule's ports include a TCP port. An empty list includes all ports.

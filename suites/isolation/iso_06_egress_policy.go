@@ -123,7 +123,11 @@ func staticEgress(ctx context.Context, r *conformance.Case, s surroundings, temp
 		written.spared = []protocolPort{{corev1.ProtocolTCP, httpsPort}}
 	}
 	_, open := evaluateEgress(r, written, nil, "")
-	open = s.unlessNoPolicy(template.Labels, openEgress).Wrap("", open)
+	if cause := s.unlessNoPolicy(template.Labels, openEgress); cause == noPolicy {
+		open = cause.Wrap("", open)
+	} else {
+		open = cause.WithEach(written.internetPorts()...).Wrap("", open)
+	}
 	rules := conformance.Observe(s.egressRulesOf(template.Labels))
 	start := conformance.Observe(nextstart.ReadManifests(ctx, r.Target))
 	return errors.Join(rules.checkDNS(r.Target.Namespace, template.Spec, r.Traits), rules.checkDestinations(r, start, template.Labels), staticPeers(r, s, template), open)

@@ -248,7 +248,7 @@ func checkPermissions(account string, reviews []accessReview) error {
 		}
 	}
 	for _, reason := range slices.Sorted(maps.Keys(excess)) {
-		wrong = append(wrong, excessivePermissions.Of(digestOf(excess[reason])).Errorf("", "can %s (%s)", grouped(excess[reason]), cmp.Or(reason, "no reason given")))
+		wrong = append(wrong, excessivePermissions.Of(digestOf(excess[reason])).With(scopeOf(excess[reason])).Errorf("", "can %s (%s)", grouped(excess[reason]), cmp.Or(reason, "no reason given")))
 	}
 	if len(wrong) == 0 {
 		return nil
@@ -269,6 +269,19 @@ func digestOf(all []accessReview) string {
 	slices.Sort(permissions)
 	digest := sha256.Sum256([]byte(strings.Join(slices.Compact(permissions), "")))
 	return hex.EncodeToString(digest[:4])
+}
+
+// scopeOf returns the widest reach of a set of permissions, which digestOf ignores.
+func scopeOf(all []accessReview) string {
+	switch {
+	case slices.ContainsFunc(all, func(a accessReview) bool { return a.Namespace == "" }):
+		return "cluster"
+	case slices.ContainsFunc(all, func(a accessReview) bool { return a.Namespace == metav1.NamespaceSystem }):
+		return metav1.NamespaceSystem
+	case slices.ContainsFunc(all, func(a accessReview) bool { return a.Name == "" || a.Name == unrelatedPod }):
+		return "namespace"
+	}
+	return "resourceNames"
 }
 
 // grouped lists each object once, with all verbs that are allowed on it.

@@ -148,7 +148,7 @@ func haveOneBudgetEach(budgets []policyv1.PodDisruptionBudget) OmegaMatcher {
 			case 0:
 				return noBudget.Errorf("", "no PodDisruptionBudget selects Vault pod %s (the namespace has %d), want one with maxUnavailable 1: a drain can evict all pods at once", p.Name, len(budgets))
 			default:
-				return severalBudgets.Errorf("", "Vault pod %s is selected by %d PodDisruptionBudgets (%s), want one: with more, the API server denies every eviction", p.Name, len(over), strings.Join(over, ", "))
+				return severalBudgets.WithEach(over...).Errorf("", "Vault pod %s is selected by %d PodDisruptionBudgets (%s), want one: with more, the API server denies every eviction", p.Name, len(over), strings.Join(over, ", "))
 			}
 		}
 		return nil
@@ -200,7 +200,7 @@ func limitDisruptions(replicas, spare int) OmegaMatcher {
 		case most < 1:
 			return noEviction.Errorf(object, "%s, so no pod can be evicted and no node can be drained, want maxUnavailable 1", observed)
 		case most > spare:
-			return tooManyEvictions.Errorf(object, "%s, so a drain can evict %d of %d pods at once, want maxUnavailable %d at most: Vault is unavailable if more pods are down", observed, most, replicas, spare)
+			return tooManyEvictions.With(fmt.Sprintf("%d/%d", most, replicas)).Errorf(object, "%s, so a drain can evict %d of %d pods at once, want maxUnavailable %d at most: Vault is unavailable if more pods are down", observed, most, replicas, spare)
 		}
 		return nil
 	})

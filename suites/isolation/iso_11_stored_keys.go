@@ -80,11 +80,14 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 	describe := func(f keyFinding) string { return f.String() + "; " + readers.describe(ctx, f.holder.objectID) }
 	exposed := search.printed
 	for i, failure := range describeFirst(failures, "objects", describe) {
-		object := failures[i].holder.objectID.String()
+		object, details := failures[i].holder.objectID.String(), []string{storedkeys.Places(failures[i].hits)}
 		if i == mostFindings {
-			object = fmt.Sprintf("%d more objects", len(failures)-i)
+			object, details = fmt.Sprintf("%d more objects", len(failures)-i), nil
+			for _, f := range failures[i:] {
+				details = append(details, f.holder.objectID.String()+" "+storedkeys.Places(f.hits))
+			}
 		}
-		exposed = append(exposed, keysInObject.Wrap(object, errors.New(failure)))
+		exposed = append(exposed, keysInObject.WithEach(details...).Wrap(object, errors.New(failure)))
 	}
 	for _, warning := range describeFirst(warnings, "objects", describe) {
 		r.Warn("%s", warning)

@@ -50,7 +50,7 @@ func (s *keySearch) findPrintedKeys(id objectID, controller *metav1.OwnerReferen
 		}
 		ours := id.namespace == s.namespace || strings.Contains(text, "."+s.namespace+".svc") || strings.Contains(text, "."+s.namespace+":")
 		if ours && storedkeys.PrintsKeys(command, scripts) {
-			s.printed = append(s.printed, keysInLog.Errorf(id.kind+" "+id.name,
+			s.printed = append(s.printed, keysInLog.With(c.Name).Errorf(id.kind+" "+id.name,
 				"%s: the command of container %s prints the result of vault operator init, so anyone who can read pod logs or the log store gets Vault's keys and root token", id, c.Name))
 		}
 	}

@@ -140,15 +140,15 @@ func (p placement) otherSeparation() string {
 // schedulable reports replicas that must be separated by a node label of which the pods allow too few values.
 func (p placement) schedulable() error {
 	if p.Spec.NodeName != "" {
-		return antiAffinityWithoutEffect.Errorf("", "the pod template has nodeName %s, which bypasses the scheduler and its anti-affinity, so all Vault pods run on that node", p.Spec.NodeName)
+		return antiAffinityWithoutEffect.With("nodeName").Errorf("", "the pod template has nodeName %s, which bypasses the scheduler and its anti-affinity, so all Vault pods run on that node", p.Spec.NodeName)
 	}
 	keys, _ := p.antiAffinityKeys()
 	var failures []error
 	for _, key := range keys {
 		if values := requiredLabels(p.Spec)[key]; len(values) > 0 && len(values) < p.replicas {
-			failures = append(failures, unschedulable.Errorf("", "podAntiAffinity requires another %s for each of the %d Vault pods, but their nodeSelector or nodeAffinity allows only %s, so the others stay Pending", key, p.replicas, strings.Join(values, ", ")))
+			failures = append(failures, unschedulable.With(key).Errorf("", "podAntiAffinity requires another %s for each of the %d Vault pods, but their nodeSelector or nodeAffinity allows only %s, so the others stay Pending", key, p.replicas, strings.Join(values, ", ")))
 		} else if genericKey.MatchString(key) {
-			failures = append(failures, unschedulable.Errorf("", "podAntiAffinity requires another %s for each of the %d Vault pods, so some stay Pending", key, p.replicas))
+			failures = append(failures, unschedulable.With(key).Errorf("", "podAntiAffinity requires another %s for each of the %d Vault pods, so some stay Pending", key, p.replicas))
 		}
 	}
 	return errors.Join(failures...)

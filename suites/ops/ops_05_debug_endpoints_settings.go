@@ -1,12 +1,12 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
@@ -15,8 +15,11 @@ import (
 // offEndpoints are settings that must be off.
 var offEndpoints = []string{"raw_storage_endpoint", "introspection_endpoint"}
 
-// endpointSettings reads the settings by place, "where: setting". With an error, it returns those that it could read.
-func endpointSettings(ctx context.Context, t *target.Target) (map[string]bool, error) {
+// endpointSetting is one of offEndpoints in a file or in the running server.
+type endpointSetting struct{ source, name string }
+
+// endpointSettings reads the settings. With an error, it returns those that it could read.
+func endpointSettings(ctx context.Context, t *target.Target) (map[endpointSetting]bool, error) {
 	files, err := t.ConfigFiles(ctx)
 	if err != nil {
 		return nil, err
@@ -28,17 +31,17 @@ func endpointSettings(ctx context.Context, t *target.Target) (map[string]bool, e
 	}
 	for _, setting := range offEndpoints {
 		if on, reported := secret.Data[setting].(bool); reported {
-			settings["sys/config/state/sanitized: "+setting] = on
+			settings[endpointSetting{"sys/config/state/sanitized", setting}] = on
 		}
 	}
 	return settings, nil
 }
 
-func configuredEndpoints(files map[string]string) map[string]bool {
-	settings := map[string]bool{}
+func configuredEndpoints(files map[string]string) map[endpointSetting]bool {
+	settings := map[endpointSetting]bool{}
 	for name, text := range files {
 		for setting, on := range settingsIn(text) {
-			settings[target.SourceOf(name)+": "+setting] = on
+			settings[endpointSetting{target.SourceOf(name), setting}] = on
 		}
 	}
 	return settings
@@ -57,11 +60,11 @@ func settingsIn(text string) map[string]bool {
 }
 
 // endpointsDisabled returns an error if any of the settings is enabled.
-func endpointsDisabled(settings map[string]bool) error {
+func endpointsDisabled(settings map[endpointSetting]bool) error {
 	var errs []error
-	for _, place := range slices.Sorted(maps.Keys(settings)) {
-		if setting := place[strings.LastIndexByte(place, ' ')+1:]; settings[place] {
-			errs = append(errs, rawEndpoint.Of(setting).Errorf("", "%s is enabled, which lets a privileged token read raw storage or Vault's internal state; disable it (audit/index.mdx)", place))
+	for _, s := range slices.SortedFunc(maps.Keys(settings), func(a, b endpointSetting) int { return cmp.Compare(a.source+a.name, b.source+b.name) }) {
+		if settings[s] {
+			errs = append(errs, rawEndpoint.Of(s.name).Errorf("", "%s: %s is enabled, which lets a privileged token read raw storage or Vault's internal state; disable it (audit/index.mdx)", s.source, s.name))
 		}
 	}
 	return errors.Join(errs...)

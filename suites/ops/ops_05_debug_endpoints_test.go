@@ -198,16 +198,16 @@ func TestDebugSettingsMustBeDisabled(t *testing.T) {
 		"twice":       {"raw_storage_endpoint = true\nraw_storage_endpoint = false\n", "raw_storage_endpoint is enabled"},
 		"nonsense":    {"raw_storage_endpoint = yes\n", "raw_storage_endpoint is enabled"},
 	} {
-		settings := map[string]bool{}
+		settings := map[endpointSetting]bool{}
 		for setting, on := range settingsIn(c.text) {
-			settings["ConfigMap vault-config/vault.hcl: "+setting] = on
+			settings[endpointSetting{"ConfigMap vault-config/vault.hcl", setting}] = on
 		}
 		err := endpointsDisabled(settings)
 		if (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", name, err, c.want)
 		}
 	}
-	if err := endpointsDisabled(map[string]bool{"sys/config/state/sanitized: raw_storage_endpoint": true}); err == nil {
+	if err := endpointsDisabled(map[endpointSetting]bool{{"sys/config/state/sanitized", "raw_storage_endpoint"}: true}); err == nil {
 		t.Error("the setting that Vault reports went unnoticed")
 	}
 }

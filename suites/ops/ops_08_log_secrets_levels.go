@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"regexp"
@@ -77,12 +78,13 @@ func configuredLevels(spec corev1.PodSpec, variables map[string]string, files ma
 
 // notVerbose returns an error if any level is below info, which is the default of Vault and the sidecar.
 func notVerbose(levels map[string]string) error {
+	var errs []error
 	for _, place := range slices.Sorted(maps.Keys(levels)) {
 		if verbose(levels[place]) {
-			return verboseLog.Errorf("", "%s sets the log level to %s, at which requests and keys may be logged; set it to info or higher", place, levels[place])
+			errs = append(errs, verboseLog.With(strings.ToLower(levels[place])).Errorf("", "%s sets the log level to %s, at which requests and keys may be logged; set it to info or higher", place, levels[place]))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // verbose reports whether a Vault or slog level, such as INFO-1, is below info.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hashicorp/vault/api"
@@ -153,13 +154,13 @@ func checkQuorum(servers []target.RaftServer, pods []string, healthy map[string]
 	case len(unhealthy) > 0:
 		return unhealthyServer.Errorf("", "autopilot reports Raft server %s as unhealthy: check its log and the active pod's log to find out why it is lagging", strings.Join(unhealthy, ", "))
 	case voters > 1 && voters%2 == 0:
-		cause := evenVoters
+		cause := evenVoters.With(strconv.Itoa(voters))
 		if voters == 2 {
 			cause = twoVoters
 		}
 		return cause.Errorf("", "the Raft cluster has %d voters, expected an odd number: a cluster of %d tolerates no more failures than a cluster of %d; run %d or %d pods", voters, voters, voters-1, voters-1, voters+1)
 	case voters > maxVoters:
-		return tooManyVoters.Errorf("", "the Raft cluster has %d voters, expected at most %d: every write waits for %d of them", voters, maxVoters, voters/2+1)
+		return tooManyVoters.With(strconv.Itoa(voters)).Errorf("", "the Raft cluster has %d voters, expected at most %d: every write waits for %d of them", voters, maxVoters, voters/2+1)
 	}
 	return nil
 }

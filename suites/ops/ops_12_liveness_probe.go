@@ -84,7 +84,7 @@ func checkProbes(ctx context.Context, r *conformance.Case) (failure, hidden erro
 	for _, c := range template.Spec.Containers {
 		if c.Name == r.Target.Container {
 			tolerates := func(kind string, probe *corev1.Probe) error {
-				return r.Proven(probeKillsVault.Of(kind).Wrap("", r.Intercept(ctx, func(g Gomega) { g.Expect(probe).To(tolerateEveryState(kind, r.Traits)) })))
+				return r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(probe).To(tolerateEveryState(kind, r.Traits)) }))
 			}
 			states := errors.Join(tolerates("liveness", c.LivenessProbe), tolerates("startup", c.StartupProbe))
 			failure, hidden = probeAddresses(ctx, r, c)
@@ -103,22 +103,23 @@ func tolerateEveryState(kind string, traits target.Traits) OmegaMatcher {
 		if probe == nil {
 			return nil
 		}
-		var ends []string
+		var ends, details []string
+		var failures []error
 		switch {
 		case probe.HTTPGet != nil:
-			ends = failsFor(probe.HTTPGet.Path, traits)
+			ends, details = failsFor(probe.HTTPGet.Path, traits)
 		case probe.Exec != nil && plainStatus(probe.Exec.Command):
-			ends = []string{"sealed or uninitialized (exit code 2)"}
+			ends, details = []string{"sealed or uninitialized (exit code 2)"}, []string{"sealedcode", "uninitcode"}
 		}
 		if len(ends) > 0 {
-			return fmt.Errorf("the %s probe fails when Vault is %s, so the kubelet kills the container before it can be unsealed or diagnosed; probe %s instead",
-				kind, strings.Join(ends, ", "), safeProbePath)
+			failures = append(failures, probeKillsVault.Of(kind).WithEach(details...).Errorf("", "the %s probe fails when Vault is %s, so the kubelet kills the container before it can be unsealed or diagnosed; probe %s instead",
+				kind, strings.Join(ends, ", "), safeProbePath))
 		}
 		tolerance := time.Duration(cmp.Or(probe.PeriodSeconds, 10)*cmp.Or(probe.FailureThreshold, 3)) * time.Second
 		if tolerance < minProbeTolerance {
-			return fmt.Errorf("the %s probe kills a Vault that is unresponsive for %s (periodSeconds × failureThreshold); allow at least %s, because a slow disk or a leadership change can take that long", kind, tolerance, minProbeTolerance)
+			failures = append(failures, probeKillsVault.Of(kind).With(tolerance.String()).Errorf("", "the %s probe kills a Vault that is unresponsive for %s (periodSeconds × failureThreshold); allow at least %s, because a slow disk or a leadership change can take that long", kind, tolerance, minProbeTolerance))
 		}
-		return nil
+		return errors.Join(failures...)
 	})
 }
 
@@ -156,11 +157,12 @@ func reportsConnection(t target.Traits) bool {
 // servedWhileSealed matches the API paths that a sealed Vault may serve.
 var servedWhileSealed = regexp.MustCompile(`^v1/sys/(seal-status|seal-backend-status|init|metrics|in-flight-req|pprof|replication)`)
 
-// failsFor returns the states in which path returns an error status on a Vault with these traits.
-func failsFor(path string, traits target.Traits) (states []string) {
+// failsFor returns the states in which path returns an error status on a Vault with these traits, and the query
+// parameters that identify them.
+func failsFor(path string, traits target.Traits) (states, parameters []string) {
 	u, err := url.Parse(path)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	switch at := strings.Trim(u.Path, "/"); at {
 	case "v1/sys/health":
@@ -170,15 +172,15 @@ func failsFor(path string, traits target.Traits) (states []string) {
 			code, err := strconv.Atoi(cmp.Or(query.Get(s.parameter), strconv.Itoa(s.code)))
 			passes := err != nil || code >= 200 && code < 400 // the kubelet's definition of success
 			if s.known(traits) && !taken && !passes {
-				states = append(states, fmt.Sprintf("%s (%d)", s.is, s.code))
+				states, parameters = append(states, fmt.Sprintf("%s (%d)", s.is, s.code)), append(parameters, s.parameter)
 			}
 		}
 	default:
 		if strings.HasPrefix(at, "v1/") && !servedWhileSealed.MatchString(at) {
-			states = append(states, "sealed (503)")
+			return []string{"sealed (503)"}, []string{"sealedcode"}
 		}
 	}
-	return states
+	return states, parameters
 }
 
 // plainStatus reports whether a command only runs `vault status`, which exits with 2 if Vault is sealed. Scripts that

@@ -43,7 +43,7 @@ func probeAddresses(ctx context.Context, r *conformance.Case, vault corev1.Conta
 			if p.effect = "no pod becomes Ready"; p.field == "livenessProbe" { // the kubelet discards the result of a probe that it cannot run
 				p.effect, cause.Risk = "the kubelet never runs it", conformance.RiskSafeguard
 			}
-			failures = append(failures, cause.Errorf("", "the %s uses the port %q, which container %s does not declare, so %s", p.field, to.port.StrVal, vault.Name, p.effect))
+			failures = append(failures, cause.With(p.field+".port").Errorf("", "the %s uses the port %q, which container %s does not declare, so %s", p.field, to.port.StrVal, vault.Name, p.effect))
 			continue
 		}
 		if start == nil {
@@ -65,7 +65,7 @@ func probeAddresses(ctx context.Context, r *conformance.Case, vault corev1.Conta
 			}
 		}
 		if problem != "" {
-			failures = append(failures, cause.Errorf("", "the %s %s, so %s", p.field, problem, p.effect))
+			failures = append(failures, cause.With(p.field).Errorf("", "the %s %s, so %s", p.field, problem, p.effect))
 		}
 	}
 	return errors.Join(failures...), hidden

@@ -20,8 +20,10 @@ var standbysNeverReady = conformance.Cause{
 // standbysBlockStart reports a readiness probe that only the active pod passes, if each pod waits for the previous one.
 func standbysBlockStart(ctx context.Context, r *conformance.Case, probe *corev1.Probe) error {
 	t := r.Target
-	if t.StatefulSet == "" || t.Replicas < 2 || !r.Traits.Raft() || probe == nil || probe.HTTPGet == nil ||
-		!slices.Contains(failsFor(probe.HTTPGet.Path, r.Traits), "a standby (429)") {
+	if t.StatefulSet == "" || t.Replicas < 2 || !r.Traits.Raft() || probe == nil || probe.HTTPGet == nil {
+		return nil
+	}
+	if _, failing := failsFor(probe.HTTPGet.Path, r.Traits); !slices.Contains(failing, "standbycode") {
 		return nil
 	}
 	set := conformance.Observe(t.Client.AppsV1().StatefulSets(t.Namespace).Get(ctx, t.StatefulSet, metav1.GetOptions{}))

@@ -65,7 +65,8 @@ func TestStatesThatAProbeMustTolerate(t *testing.T) {
 		"Enterprise, with all":           {safeProbePath, target.Traits{Version: "1.21.1+ent.hsm", Storage: "raft"}, ""},
 	} {
 		var codes []string
-		for _, state := range failsFor(c.path, c.traits) {
+		failing, _ := failsFor(c.path, c.traits)
+		for _, state := range failing {
 			codes = append(codes, state[strings.LastIndex(state, "(")+1:len(state)-1])
 		}
 		if got := strings.Join(codes, " "); got != c.want {

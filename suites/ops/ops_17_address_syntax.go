@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -52,7 +53,7 @@ func restartWithValidAddresses(spec corev1.PodSpec, container string) OmegaMatch
 			for _, name := range addressVariables {
 				if value, set := known[name]; set {
 					if err := isAddress(value); err != nil {
-						defects = append(defects, invalidAddress.Of(name).Errorf("", "pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
+						defects = append(defects, invalidAddress.Of(name).With(declaredValue(spec, container, name)).Errorf("", "pod %s will next start with %s=%s, %w", pods[i].Name, name, value, err))
 					}
 				}
 			}
@@ -153,4 +154,16 @@ func hostOf(value string) string {
 	}
 	host, _, _ := strings.Cut(rest, "/")
 	return host
+}
+
+// declaredValue returns a variable as it is in the template, which is the same for every pod.
+func declaredValue(spec corev1.PodSpec, container, name string) (value string) {
+	for _, c := range spec.Containers {
+		for _, e := range c.Env {
+			if c.Name == container && e.Name == name {
+				value = cmp.Or(e.Value, "valueFrom")
+			}
+		}
+	}
+	return value
 }

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -142,7 +143,9 @@ func readable(files map[string]string, strict bool) error {
 			continue
 		}
 		if err != nil {
-			return unparsable.Of(path.Base(name)).Errorf("", "%s will fail to load at the next pod start: %w; running pods are not affected, but every pod that restarts will stay down, so fix it before any restart", target.SourceOf(name), err)
+			// Nothing else is evaluated, so an acceptance must end with any change of the files.
+			digest := sha256.Sum256([]byte(strings.Join(slices.Sorted(maps.Values(files)), "\n")))
+			return unparsable.Of(path.Base(name)).With(fmt.Sprintf("sha256:%x", digest[:4])).Errorf("", "%s will fail to load at the next pod start: %w; running pods are not affected, but every pod that restarts will stay down, so fix it before any restart", target.SourceOf(name), err)
 		}
 	}
 	return repeated

@@ -59,16 +59,16 @@ func checkStop(ctx context.Context, r *conformance.Case) (failure, hidden error)
 	vault, hook := start.Vault(), shutdown.PreStopOf(start)
 	var failures []error
 	if hook.Kills {
-		failures = append(failures, wrongStopSignal.Errorf("", "the preStop hook sends SIGKILL, so Vault cannot shut down"))
+		failures = append(failures, wrongStopSignal.With("preStop").Errorf("", "the preStop hook sends SIGKILL, so Vault cannot shut down"))
 	}
 	if l := vault.Lifecycle; l != nil && l.StopSignal != nil && *l.StopSignal != corev1.SIGTERM && *l.StopSignal != corev1.SIGINT && !hook.Signals {
-		failures = append(failures, wrongStopSignal.Errorf("", "the stopSignal is %s, but Vault shuts down only on SIGTERM and SIGINT", *l.StopSignal))
+		failures = append(failures, wrongStopSignal.With(string(*l.StopSignal)).Errorf("", "the stopSignal is %s, but Vault shuts down only on SIGTERM and SIGINT", *l.StopSignal))
 	}
 	switch grace := time.Duration(*cmp.Or(start.Spec.TerminationGracePeriodSeconds, new(int64(corev1.DefaultTerminationGracePeriodSeconds)))) * time.Second; {
 	case grace <= time.Second:
-		failures = append(failures, noTimeToStop.Errorf("", "terminationGracePeriodSeconds is %.0f, so the kubelet sends SIGKILL at most 2 seconds after SIGTERM, whether or not Vault has shut down", grace.Seconds()))
+		failures = append(failures, noTimeToStop.With("terminationGracePeriodSeconds").Errorf("", "terminationGracePeriodSeconds is %.0f, so the kubelet sends SIGKILL at most 2 seconds after SIGTERM, whether or not Vault has shut down", grace.Seconds()))
 	case hook.Delay >= grace:
-		failures = append(failures, noTimeToStop.Errorf("", "the preStop hook sleeps for %s, but terminationGracePeriodSeconds is %.0f, so the kubelet aborts the hook and sends SIGKILL 2 seconds after SIGTERM", hook.Delay, grace.Seconds()))
+		failures = append(failures, noTimeToStop.With("preStop").Errorf("", "the preStop hook sleeps for %s, but terminationGracePeriodSeconds is %.0f, so the kubelet aborts the hook and sends SIGKILL 2 seconds after SIGTERM", hook.Delay, grace.Seconds()))
 	}
 	if !hook.Signals && len(vault.Command) > 0 { // the entrypoint of the official images forwards signals
 		var why string

@@ -98,7 +98,7 @@ func leadToAPIPort(ctx context.Context, r *conformance.Case, services []corev1.S
 	var failures []error
 	for _, problem := range slices.Sorted(maps.Keys(broken)) {
 		names := slices.Sorted(slices.Values(broken[problem]))
-		failures = append(failures, wrongTargetPort.Errorf(names[0], "%s: %s, so clients cannot connect", strings.Join(names, ", "), problem))
+		failures = append(failures, wrongTargetPort.WithEach(names...).Errorf(names[0], "%s: %s, so clients cannot connect", strings.Join(names, ", "), problem))
 	}
 	return errors.Join(failures...), hidden
 }
@@ -147,7 +147,7 @@ func declaredRouting(ctx context.Context, t *target.Target) error {
 		}
 		for _, in := range ingresses.Items {
 			if port := missingBackendPort(in, s); port != "" {
-				failures = append(failures, wrongBackendPort.Errorf("Ingress "+in.Name, "Ingress %s has a backend with the port %s, which Service %s does not have, so its clients cannot reach Vault", in.Name, port, s.Name))
+				failures = append(failures, wrongBackendPort.With(s.Name+":"+port).Errorf("Ingress "+in.Name, "Ingress %s has a backend with the port %s, which Service %s does not have, so its clients cannot reach Vault", in.Name, port, s.Name))
 			}
 		}
 	}

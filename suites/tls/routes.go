@@ -1,6 +1,7 @@
 package tls
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,11 +132,21 @@ func through(d ingress.Door, e ingress.Entry) string {
 	return fmt.Sprintf("%s (host %q, through %s)", d.Object, d.Host, e.Name)
 }
 
+// onRoute limits a cause to one host of a route, and to whether that host also serves plain HTTP.
+func onRoute(cause conformance.Cause, d ingress.Door) conformance.Cause {
+	if d.AllowsHTTP && !d.Passthrough {
+		return cause.With("http://" + cmp.Or(d.Host, "*"))
+	}
+	return cause.With(cmp.Or(d.Host, "*"))
+}
+
+const noRoutes = "no Ingress, Gateway route or OpenShift Route in the manifests points to Vault"
+
 // declaredRoutes returns the routes to Vault in the manifests. Its error is the check's result.
 func declaredRoutes(ctx context.Context, r *conformance.Case) (ingress.Ways, error) {
-	ways, err := ingress.To(ctx, r.Target)
+	ways, err := ingress.ToAnyPod(ctx, r.Target)
 	if err == nil && len(ways.Doors)+len(ways.Plain) == 0 {
-		return ways, r.Skip("no Ingress, Gateway route or OpenShift Route in the manifests points to Vault")
+		return ways, r.Skip(noRoutes)
 	}
 	return ways, r.ObservationError(err)
 }

@@ -39,7 +39,7 @@ var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecC
 		if r.Traits.Mesh != "" { // TLS-05 then evaluates the mesh, so this is a separate finding
 			var errs []error
 			for _, d := range doors.open {
-				errs = append(errs, tlsTerminated.Errorf(d.Object, "%s: %v", d.Object, err))
+				errs = append(errs, onRoute(tlsTerminated, d).Errorf(d.Object, "%s: %v", d.Object, err))
 			}
 			return cmp.Or(errors.Join(errs...), errors.New(err.Error()))
 		}
@@ -69,15 +69,35 @@ var _ = conformance.Assert(tls01, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(tls01, conformance.Static{
-	Body: ofIngresses(staticPassthrough), Remaining: "the certificate that the ingress presents", Settings: []string{"termination", "annotations"},
+	Body: staticTermination, Remaining: "the certificate that the ingress presents", Settings: []string{"termination", "annotations"},
 })
+
+// staticTermination also evaluates the load balancers and the proxies that a run could not connect to.
+func staticTermination(ctx context.Context, r *conformance.Case) error {
+	ways := conformance.Observe(ingress.ToAnyPod(ctx, r.Target))
+	var errs []error
+	for _, p := range ways.Proxies {
+		if p.Terminates && (!r.Target.Plaintext || r.Traits.Mesh != "") { // otherwise TLS-05 reports it
+			cause := tlsTerminated
+			cause.Legacy = false
+			errs = append(errs, cause.Errorf(p.Object, "%s does not pass TLS through to Vault, so the proxy can read every token and secret", p.Object))
+		}
+	}
+	for _, d := range ways.Doors {
+		errs = append(errs, staticPassthrough(r, d))
+	}
+	if len(errs)+len(ways.Plain) == 0 {
+		return r.Skip(noRoutes)
+	}
+	return errors.Join(errs...)
+}
 
 func staticPassthrough(r *conformance.Case, d ingress.Door) error {
 	if err := blockedByPlaintext(r.Target, "TLS through the ingress is terminated before it reaches Vault"); err != nil && r.Traits.Mesh == "" {
 		return err
 	}
 	if r.Target.Plaintext || !d.Passthrough {
-		return tlsTerminated.Errorf(d.Object, "%s (host %q) does not pass TLS through to Vault, so the proxy can read every token and secret", d.Object, d.Host)
+		return onRoute(tlsTerminated, d).Errorf(d.Object, "%s (host %q) does not pass TLS through to Vault, so the proxy can read every token and secret", d.Object, d.Host)
 	}
 	return nil
 }
@@ -107,7 +127,7 @@ func bePassedThrough(d ingress.Door, e ingress.Entry) OmegaMatcher {
 		if c.route.Equal(c.pod) {
 			return nil
 		}
-		return tlsTerminated.Errorf(d.Object, "%s presents certificate %s for %q, but the active pod serves %s for %q: TLS is terminated before it reaches Vault, so the proxy can read every token and secret",
+		return onRoute(tlsTerminated, d).Errorf(d.Object, "%s presents certificate %s for %q, but the active pod serves %s for %q: TLS is terminated before it reaches Vault, so the proxy can read every token and secret",
 			through(d, e), fingerprint(c.route), c.route.Subject.CommonName, fingerprint(c.pod), c.pod.Subject.CommonName)
 	})
 }

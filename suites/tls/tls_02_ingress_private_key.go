@@ -89,7 +89,7 @@ func namesNoSecret(d ingress.Door) error {
 	if !d.Passthrough {
 		cause = tlsTerminated // it needs the key for that
 	}
-	return cause.Errorf(d.Object, "%s references Secret %s for host %q, so its controller loads a private key for Vault's public hostname; remove the TLS section, because TLS must terminate in the Vault pod", d.Object, d.Secrets[0], d.Host)
+	return onRoute(cause, d).Errorf(d.Object, "%s references Secret %s for host %q, so its controller loads a private key for Vault's public hostname; remove the TLS section, because TLS must terminate in the Vault pod", d.Object, d.Secrets[0], d.Host)
 }
 
 // unlessPlaintext makes a route's key a consequence of TLS-05 if Vault has no TLS, because the route then needs that key.
@@ -97,7 +97,7 @@ func unlessPlaintext(r *conformance.Case, err error, d ingress.Door) error {
 	if err == nil || !r.Target.Plaintext || r.Traits.Mesh != "" {
 		return err
 	}
-	return tlsTerminated.Wrap(d.Object, report.BlockedError{By: tls05.ID, Reason: err.Error()})
+	return onRoute(tlsTerminated, d).Wrap(d.Object, report.BlockedError{By: tls05.ID, Reason: err.Error()})
 }
 
 // held is a Secret and a description of its holder.

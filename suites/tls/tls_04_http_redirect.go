@@ -113,7 +113,7 @@ func capturable(r *conformance.Case, doors []ingress.Door) (visible []ingress.Do
 func noPlainRoute(plain []ingress.Door) error {
 	var errs []error
 	for _, d := range plain {
-		errs = append(errs, plainRoute.Errorf(d.Object, "%s (host %q) routes plain HTTP to Vault, so tokens cross the network unencrypted; replace the route with a redirect to HTTPS", d.Object, d.Host))
+		errs = append(errs, onRoute(plainRoute, d).Errorf(d.Object, "%s (host %q) routes plain HTTP to Vault, so tokens cross the network unencrypted; replace the route with a redirect to HTTPS", d.Object, d.Host))
 	}
 	return errors.Join(errs...)
 }

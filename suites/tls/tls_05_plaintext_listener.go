@@ -63,12 +63,18 @@ var _ = conformance.Assert(tls05, conformance.Conformance, func(ctx ginkgo.SpecC
 
 	r.By("sending plain HTTP to every pod")
 	for _, pod := range pods {
-		g.Expect(plainHealthRequest(ctx, r.Target, pod.Name)).To(rejectPlaintext(pod.Name, port))
+		if err := r.Intercept(ctx, func(g Gomega) {
+			g.Expect(plainHealthRequest(ctx, r.Target, pod.Name)).To(rejectPlaintext(pod.Name, port))
+		}); err != nil {
+			return withExposure(ctx, r, err)
+		}
 	}
 
 	r.By("reading the listeners in the configuration files")
 	files := conformance.Observe(r.Target.ConfigFiles(ctx))
-	g.Expect(files).To(conformance.Matcher(noPlainListenerIn))
+	if err := noPlainListenerIn(files); err != nil {
+		return withExposure(ctx, r, err)
+	}
 
 	// Standbys forward this request, so the response describes only the active pod. The files above cover all pods.
 	r.By("reading the listeners of the running server")
@@ -87,8 +93,12 @@ var _ = conformance.Assert(tls05, conformance.Conformance, func(ctx ginkgo.SpecC
 })
 
 var _ = conformance.Lint(tls05, conformance.Static{
-	Body: static.OfConfig(staticListeners), Remaining: "the responses of the pods to plain HTTP", Settings: []string{"tls_disable", "args"},
+	Body: staticPlaintext, Remaining: "the responses of the pods to plain HTTP", Settings: []string{"tls_disable", "args"},
 })
+
+func staticPlaintext(ctx context.Context, r *conformance.Case) error {
+	return withExposure(ctx, r, static.OfConfig(staticListeners)(ctx, r))
+}
 
 func staticListeners(r *conformance.Case, start *nextstart.Start) error {
 	if r.Target.Plaintext && r.Traits.Mesh != "" {
@@ -183,7 +193,7 @@ func noPlainListenerIn(files map[string]string) error {
 		for i, value := range slices.DeleteFunc(vaulthcl.Settings(files[name], "tls_disable"), func(value string) bool { return !isTrue(value) }) {
 			cause, where := plainListener, ""
 			if i < len(listeners) {
-				cause, where = plainListenerOn(listeners[i].Port), " for the listener on "+listeners[i].Address
+				cause, where = plainListenerOn(listeners[i].Port).With(map[bool]string{true: "loopback", false: "network"}[listeners[i].Loopback]), " for the listener on "+listeners[i].Address
 			}
 			errs = append(errs, cause.Errorf("", "%s sets tls_disable = %s%s; enable TLS on every listener, including loopback", target.SourceOf(name), value, where))
 		}

@@ -78,7 +78,7 @@ func staticVersions(r *conformance.Case, start *nextstart.Start) error {
 	suites := strings.FieldsFunc(listener["tls_cipher_suites"], func(r rune) bool { return r == ',' || r == ' ' })
 	for _, suite := range tls.InsecureCipherSuites() {
 		if m.versions[tls.VersionTLS12] && slices.Contains(suites, suite.Name) {
-			m.weak = suite.ID
+			m.weak, m.configured = suite.ID, append(m.configured, suite.Name)
 		}
 	}
 	return modern(static.FirstPod(r.Target), r.Target.Port(), m)
@@ -89,6 +89,8 @@ type matrix struct {
 	versions map[uint16]bool
 	// weak is an insecure cipher suite that the server accepted, or 0.
 	weak uint16
+	// configured names all insecure suites, if the configuration was read.
+	configured []string
 }
 
 var allVersions = []uint16{tls.VersionTLS10, tls.VersionTLS11, tls.VersionTLS12, tls.VersionTLS13}
@@ -130,13 +132,13 @@ func modern(pod string, port int, m matrix) error {
 	for _, version := range allVersions {
 		switch {
 		case version < tls.VersionTLS12 && m.versions[version]:
-			errs = append(errs, oldVersion.Errorf("", "pod %s accepts %s on port %d; require TLS 1.2 or later (tls_min_version)", pod, tls.VersionName(version), port))
+			errs = append(errs, oldVersion.With(tls.VersionName(version)).Errorf("", "pod %s accepts %s on port %d; require TLS 1.2 or later (tls_min_version)", pod, tls.VersionName(version), port))
 		case version == tls.VersionTLS13 && !m.versions[version]:
 			errs = append(errs, noTLS13.Errorf("", "pod %s rejects TLS 1.3 on port %d; enable it (tls_max_version)", pod, port))
 		}
 	}
 	if m.weak != 0 {
-		errs = append(errs, weakCipher.Errorf("", "pod %s accepts the cipher %s on port %d; disable ciphers that lack forward secrecy or have known weaknesses (tls_cipher_suites)", pod, tls.CipherSuiteName(m.weak), port))
+		errs = append(errs, weakCipher.WithEach(m.configured...).Errorf("", "pod %s accepts the cipher %s on port %d; disable ciphers that lack forward secrecy or have known weaknesses (tls_cipher_suites)", pod, cmp.Or(strings.Join(m.configured, ", "), tls.CipherSuiteName(m.weak)), port))
 	}
 	return errors.Join(errs...)
 }

@@ -2,6 +2,7 @@ package tls
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -140,10 +141,12 @@ var ofPod = regexp.MustCompile(`^([a-z0-9-]+-[0-9]+)\.`)
 // pod have the key "". An address without TLS is an error.
 func peerNames(joins []vaulthcl.RetryJoin) (map[string][]string, error) {
 	names := map[string][]string{}
+	var errs []error
 	for _, j := range joins {
 		u, err := url.Parse(j.LeaderAddress)
 		if err != nil || u.Scheme != "https" {
-			return nil, plainJoin.Errorf("", "%s has retry_join with leader_api_addr %q; use https, or a pod sends its join request to an unverified server", j.File.Name, j.LeaderAddress)
+			errs = append(errs, plainJoin.With(j.LeaderAddress).Errorf("", "%s has retry_join with leader_api_addr %q; use https, or a pod sends its join request to an unverified server", j.File.Name, j.LeaderAddress))
+			continue
 		}
 		name, pod := u.Hostname(), ""
 		if match := ofPod.FindStringSubmatch(name); match != nil {
@@ -154,5 +157,5 @@ func peerNames(joins []vaulthcl.RetryJoin) (map[string][]string, error) {
 		}
 		names[pod] = append(names[pod], name)
 	}
-	return names, nil
+	return names, errors.Join(errs...)
 }

@@ -41,17 +41,21 @@ func skipsNoVerification(spec corev1.PodSpec, environments map[string]environmen
 			doubts = append(doubts, fmt.Sprintf("cannot determine whether container %s sets %s: %s", c.Name, skipVariables[0], why))
 		}
 		commands := commandsOf(c)
-		for _, where := range slices.Sorted(maps.Keys(commands)) {
-			s := readScript(commands[where], env)
+		for _, field := range slices.Sorted(maps.Keys(commands)) {
+			where := field
+			if field != "command" {
+				where += " hook"
+			}
+			s := readScript(commands[field], env)
 			if s == nil {
 				continue
 			}
 			for _, run := range s.calls() {
 				result := strings.Join(run.words, " ")
 				if run.trust() == skips {
-					errs = append(errs, skippedVerification.Of(c.Name+"/"+strings.Fields(where)[0]).Errorf("",
+					errs = append(errs, skippedVerification.Of(c.Name+"/"+field).With(run.words[0]).Errorf("",
 						"the %s of container %s runs %.200q, which accepts any certificate; make it verify Vault's certificate", where, c.Name, result))
-					break
+					continue
 				}
 				if slices.ContainsFunc(run.words, maybeFlag.MatchString) {
 					doubts = append(doubts, fmt.Sprintf("the %s of container %s runs %.200q, which may skip verification of Vault's certificate", where, c.Name, result))
@@ -107,7 +111,7 @@ func othersProbed(spec corev1.PodSpec, container string) bool {
 	})
 }
 
-// commandsOf returns a container's command and lifecycle hooks, keyed by their purpose. It excludes probes.
+// commandsOf returns a container's command and lifecycle hooks, keyed by their field. It excludes probes.
 func commandsOf(c corev1.Container) map[string][]string {
 	program := c.Command
 	if len(program) == 0 {
@@ -115,7 +119,7 @@ func commandsOf(c corev1.Container) map[string][]string {
 	}
 	commands := map[string][]string{"command": slices.Concat(program, c.Args)}
 	if c.Lifecycle != nil {
-		for where, hook := range map[string]*corev1.LifecycleHandler{"preStop hook": c.Lifecycle.PreStop, "postStart hook": c.Lifecycle.PostStart} {
+		for where, hook := range map[string]*corev1.LifecycleHandler{"preStop": c.Lifecycle.PreStop, "postStart": c.Lifecycle.PostStart} {
 			if hook != nil && hook.Exec != nil {
 				commands[where] = hook.Exec.Command
 			}

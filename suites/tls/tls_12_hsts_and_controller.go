@@ -131,11 +131,11 @@ func strict(pod string, header http.Header) error {
 	value := header.Get(hstsHeader)
 	match := maxAge.FindStringSubmatch(value)
 	if match == nil {
-		return shortHSTS.Errorf("", "pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d; set it in the listener's custom_response_headers", pod, value, int(hstsAtLeast.Seconds()))
+		return shortHSTS.With("0").Errorf("", "pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d; set it in the listener's custom_response_headers", pod, value, int(hstsAtLeast.Seconds()))
 	}
 	seconds, err := strconv.ParseInt(match[1], 10, 64)
 	if err != nil || seconds < int64(hstsAtLeast.Seconds()) {
-		return shortHSTS.Errorf("", "pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d: the policy expires too soon in browsers", pod, value, int(hstsAtLeast.Seconds()))
+		return shortHSTS.With(match[1]).Errorf("", "pod %s responds with Strict-Transport-Security %q, expected a max-age of at least %d: the policy expires too soon in browsers", pod, value, int(hstsAtLeast.Seconds()))
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func (b *builder) addFindings(c report.Check, settings []string) {
 			f := Finding{
 				Check: c.ID, Severity: Error, Location: b.locate(message, settings),
 				Problem: plain(advice.Problem), Message: plain(message), Fix: advice.Mend, Example: advice.Change,
-				Risk: riskOf(c, source), Cause: plain(source.Cause), CauseObject: plain(source.Object),
+				Risk: riskOf(c, source), Cause: plain(source.Cause), CauseObject: plain(source.Object), Detail: plain(source.Detail),
 				source: source, optional: c.Level == report.Should,
 			}
 			f.source.BlockedBy = cmp.Or(source.BlockedBy, c.BlockedBy)
@@ -40,7 +40,7 @@ func (f Finding) sameCause(other Finding) bool {
 	if !f.named() {
 		return f.Check == other.Check && f.wording() == other.wording()
 	}
-	return f.Cause == other.Cause && f.CauseObject == other.CauseObject
+	return f.Cause == other.Cause && f.CauseObject == other.CauseObject && f.Detail == other.Detail
 }
 
 func (f Finding) introduced() bool { return f.Introduced != nil && *f.Introduced }

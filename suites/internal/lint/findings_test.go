@@ -83,7 +83,7 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 		"error OPS-18+OPS-11+OPS-26":        {listener, `address = "127.0.0.1:8200"`},
 		"error OPS-11+ACT-03+OPS-26":        {"selector: {app: vault}", "selector: {app: other}"},
 		"error ISO-05+ISO-06":               {"podSelector: {matchLabels: {app: vault}}", "podSelector: {matchLabels: {app: other}}"},
-		"error TLS-05+TLS-02":               slices.Concat(withoutTLS(), secondIngress("first")),
+		"error TLS-05+TLS-05+TLS-05+TLS-02": slices.Concat(withoutTLS(), secondIngress("first")),
 		"error TLS-05+TLS-05":               slices.Concat(plainListener("127.0.0.1:8100"), plainListener("127.0.0.1:8300")),
 	} {
 		if got := outline(run(t, edited(t, edits...), Options{})); got != want {
@@ -110,7 +110,7 @@ func TestFailOn(t *testing.T) {
 
 func TestOrderOfRisks(t *testing.T) {
 	edits := slices.Concat(withoutTLS(), []string{"nodeSelector: {dedicated: vault}", "", "maxUnavailable: 1", "maxUnavailable: 2", `path = "/vault/data"`, `path = "/tmp/data"`})
-	if got, want := outline(run(t, edited(t, edits...), Options{})), "error OPS-21, error ISO-09, error TLS-05, error ISO-01"; got != want {
+	if got, want := outline(run(t, edited(t, edits...), Options{})), "error OPS-21, error ISO-09, error TLS-05+TLS-05, error ISO-01"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

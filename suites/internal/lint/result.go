@@ -108,6 +108,8 @@ type Finding struct {
 	Risk        Risk   `json:"risk,omitempty"`
 	Cause       string `json:"cause,omitempty"`
 	CauseObject string `json:"causeObject,omitempty"`
+	// Detail is the form or the degree of the problem, as an acceptance names it.
+	Detail string `json:"detail,omitempty"`
 	// Introduced is set if there are base manifests. It is true if they do not have the finding.
 	Introduced *bool `json:"introduced,omitempty"`
 	// Related are other instances and consequences of the same cause.

@@ -121,8 +121,9 @@ func (r *Result) WriteSARIF(w io.Writer, version string) error {
 	return out.Encode(sarifLog{Schema: "https://json.schemastore.org/sarif-2.1.0.json", Version: "2.1.0", Runs: []sarifRun{run}})
 }
 
-// fingerprint identifies a finding regardless of its file, line and severity.
+// fingerprint identifies a finding regardless of its file, line, severity and detail.
 func (r *Result) fingerprint(f Finding) string {
+	f.source.Detail = ""
 	identity := f.source.Identity()
 	if !f.named() {
 		identity = strings.ReplaceAll(f.wording(), digits.ReplaceAllString(f.File, ""), "")

@@ -30,9 +30,9 @@ func (b *builder) addUnseen(start *nextstart.Start) {
 			Rank: int(conformance.RiskData), Problem: "Vault's configuration is written at run time, so it was not seen",
 			Mend: "Mount the configuration from a ConfigMap or a Secret. Or check the running Vault with vaultproof certify --profile audit, and accept this finding.",
 		}}
-		absent := start.Absent()
-		if i := slices.IndexFunc(absent, func(o nextstart.Object) bool { return strings.Contains(reason.Error(), o.String()+":") }); i >= 0 {
-			f.Object = string(absent[i].Kind) + " " + absent[i].Name
+		f.Detail = strings.Join(start.Config().Paths, ",") // the reason names only one unseen source
+		if unread, ok := errors.AsType[nextstart.AbsentError](reason); ok && slices.Contains(start.Absent(), unread.Object) {
+			f.Object = string(unread.Object.Kind) + " " + unread.Object.Name
 		}
 		if errors.Is(reason, nextstart.ErrNotInManifests) {
 			f.Cause, f.Advice.Problem = configAbsent, "Vault's configuration is in an object that the input lacks, so it was not seen"

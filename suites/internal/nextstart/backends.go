@@ -139,7 +139,7 @@ func (s *Start) checkRequiredSettings(r *Report, next stanzas, current running) 
 			}
 		}
 		if len(missing) > 0 {
-			r.failFor(missingSetting.Of(b.Type), Settings, b.File.Name, "%s has no %s, and no variable replaces that, so Vault would not start", b, strings.Join(missing, ", "))
+			r.failFor(missingSetting.Of(b.Type).With(strings.Join(missing, ",")), Settings, b.File.Name, "%s has no %s, and no variable replaces that, so Vault would not start", b, strings.Join(missing, ", "))
 		}
 	}
 }

@@ -29,6 +29,8 @@ var (
 
 // Config is the configuration that the next start would load.
 type Config struct {
+	// Paths are the files and the directories that Vault loads.
+	Paths []string
 	// Files are the configuration files, or the templates that they are generated from, in the order of their flags.
 	Files []File
 	// Scripted are the files whose text is in a script. That script may change them further, so Incomplete is set.
@@ -141,7 +143,8 @@ func (s *Start) Config() Config {
 	}
 	var generated []string
 	var localOrder, generatedOrder int
-	for order, at := range slices.Concat(implied, named) {
+	c.Paths = slices.Concat(implied, named)
+	for order, at := range c.Paths {
 		if order < len(implied) {
 			order = 0 // an image has only one of these directories
 		}
@@ -180,7 +183,7 @@ func (s *Start) Config() Config {
 			c.Files[i].order = generatedOrder
 		}
 	}
-	if c.Scripted = s.scriptedFiles(slices.Concat(implied, named)); len(c.Scripted) > 0 {
+	if c.Scripted = s.scriptedFiles(c.Paths); len(c.Scripted) > 0 {
 		c.Generated, c.Incomplete = true, fmt.Errorf("the command of container %s writes %s at startup", c.Scripted[0].writer, c.Scripted[0].Path)
 	}
 	slices.SortStableFunc(c.Files, func(a, b File) int { return cmp.Compare(a.order, b.order) })

@@ -3,7 +3,9 @@ package nextstart
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -98,7 +100,8 @@ func checkFileSyntax(r *Report, config Config, rejectsRepeated bool) {
 		if at := errorPosition.FindStringSubmatch(err.Error()); at != nil {
 			problem += " at line " + at[1]
 		}
-		r.fail("invalid-configuration/"+f.Key, ConfigFiles, f.Name(), "%s, so Vault would not start", problem)
+		// The file is not evaluated, so an acceptance must end with any change of it.
+		r.failFor(invalidFile.Of(f.Key).With(fmt.Sprintf("sha256:%.4x", sha256.Sum256(f.Data))), ConfigFiles, f.Name(), "%s, so Vault would not start", problem)
 	}
 }
 

@@ -56,7 +56,7 @@ func (s *Start) CheckCredentials(live *Running) Report {
 	files, _ := s.mountedFiles(s.Vault())
 	for _, f := range files {
 		if !f.inSecret() && credentialFile.Match(f.Data) && !f.IsConfig() {
-			r.failFor(plainCredential.Of(f.Key), Credentials, f.Name(), "has a private key or a credential, which anyone who can read the ConfigMap can use")
+			r.failFor(plainCredential.Of(f.Key).With(f.Path), Credentials, f.Name(), "has a private key or a credential, which anyone who can read the ConfigMap can use")
 		}
 	}
 	for _, b := range slices.Concat(next.EffectiveStorage(), next.HAStorage, next.DeclaredSeals, next.ServiceRegistration) {
@@ -100,7 +100,7 @@ func (s *Start) checkStanzaCredentials(r *Report, blocks vaulthcl.Blocks) {
 		for _, name := range sortedNames(b.Attributes) {
 			value, named := b.Attributes[name], slices.Contains(CredentialSettings, name) || b.Type == "aead" && name == "key"
 			if named && s.isCredential(value) || s.embedsCredential(value) || credentialFile.MatchString(value) {
-				r.failFor(plainCredential.Of(cmp.Or(b.Type, b.Name)+"/"+name), Credentials, b.File.Name, "%s of %s has a credential in plain text, which anyone who can read the manifests can use", name, b)
+				r.failFor(plainCredential.Of(cmp.Or(b.Type, b.Name)+"/"+name).With(b.Name), Credentials, b.File.Name, "%s of %s has a credential in plain text, which anyone who can read the manifests can use", name, b)
 			}
 		}
 		s.checkStanzaCredentials(r, b.Blocks)
@@ -111,12 +111,12 @@ func (s *Start) checkContainerCredentials(r *Report, c corev1.Container) {
 	for _, v := range s.Variables(c) {
 		named := slices.Contains(CredentialVariables, v.Name) && s.isCredential(v.Value)
 		if v.Source.Kind != Secret && (named || strings.HasSuffix(v.Name, "_PG_CONNECTION_URL") && s.embedsCredential(v.Value)) {
-			r.failFor(plainCredential.Of(v.Name), Credentials, v.origin(), "container %s gets this credential in plain text, which anyone who can read the manifests can use", c.Name)
+			r.failFor(plainCredential.Of(v.Name).With(c.Name), Credentials, v.origin(), "container %s gets this credential in plain text, which anyone who can read the manifests can use", c.Name)
 		}
 	}
 	for _, m := range assignedCredential.FindAllStringSubmatch(strings.Join(slices.Concat(c.Command, c.Args), " "), -1) {
 		if s.isCredential(m[2]) {
-			r.failFor(plainCredential.Of(m[1]), Credentials, "the command of container "+c.Name, "sets %s to a credential in plain text, which anyone who can read the manifests can use", m[1])
+			r.failFor(plainCredential.Of(m[1]).With(c.Name), Credentials, "the command of container "+c.Name, "sets %s to a credential in plain text, which anyone who can read the manifests can use", m[1])
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (s *Start) checkConnection(r *Report, b vaulthcl.Block, next stanzas, live 
 	}
 	address, how := s.plaintextConnection(b)
 	if skips && how == "" {
-		r.failFor(unverified.Of(b.Type), Credentials, where, "tls_skip_verify of %s is true, so any server that intercepts the connection obtains %s", b, exposed)
+		r.failFor(unverified.Of(b.Type).With(b.Name), Credentials, where, "tls_skip_verify of %s is true, so any server that intercepts the connection obtains %s", b, exposed)
 	}
 	host := ""
 	if u := parseEndpoint(address); u != nil {
@@ -148,10 +148,11 @@ func (s *Start) checkConnection(r *Report, b vaulthcl.Block, next stanzas, live 
 		return
 	}
 	const message = "%s %s, which sends %s over the network unencrypted"
-	if listeners := vaulthcl.TCPListeners(next.Listeners); len(listeners) > 0 && !slices.ContainsFunc(listeners, func(l vaulthcl.Listener) bool { return !l.Plaintext }) {
+	// For manifests it is always a finding, so that an accepted TLS-05 does not let a change add such a connection.
+	if listeners := vaulthcl.TCPListeners(next.Listeners); len(live.pods) > 0 && len(listeners) > 0 && !slices.ContainsFunc(listeners, func(l vaulthcl.Listener) bool { return !l.Plaintext }) {
 		r.warn("%s: "+message, b.File.Name, b, how, exposed) // TLS-05 reports that this Vault does not use TLS at all
 	} else {
-		r.failFor(unencrypted.Of(b.Type), Credentials, b.File.Name, message, b, how, exposed)
+		r.failFor(unencrypted.Of(b.Type).With(b.Name), Credentials, b.File.Name, message, b, how, exposed)
 	}
 }
 

@@ -132,7 +132,7 @@ func (s *Start) checkDeletions(r *Report, storage, at string) {
 			recursive := slices.ContainsFunc(one.words, recursiveFlag.MatchString)
 			for _, word := range one.words[1:] {
 				if path.IsAbs(word) && removesData(s.pathInVault(c, word), data, recursive) {
-					r.failFor(dataWiped.Of(c.Name), Storage, s.workloadName(), "a command of container %s deletes %.80s unconditionally, so every restart of a pod deletes its data", c.Name, word)
+					r.failFor(dataWiped.Of(c.Name).With(word), Storage, s.workloadName(), "a command of container %s deletes %.80s unconditionally, so every restart of a pod deletes its data", c.Name, word)
 				}
 			}
 		}

@@ -60,7 +60,7 @@ func (s *Start) checkUnmounted(ctx context.Context, r *Report, next stanzas, liv
 			}
 			if onlyManifests {
 				if stockImage.MatchString(s.Vault().Image) && !injectedFile.MatchString(name) {
-					r.failFor(notMounted.Of(path.Dir(name)), TLS, l.File.Name, "%s is %s, which is on no volume, and the image has no such file", setting, name)
+					r.failFor(notMounted.Of(path.Dir(name)).With(path.Base(name)), TLS, l.File.Name, "%s is %s, which is on no volume, and the image has no such file", setting, name)
 				}
 			} else if mount, _ := MountOf(current.vault, name); mount != nil {
 				if !s.upToDate(current.pod) && slices.ContainsFunc(volumeReferences(volumeNamed(current.pod.Spec, mount.Name), s.Namespace), func(ref reference) bool { return ref.Name != "" }) {

@@ -17,6 +17,12 @@ import (
 // ErrNotInManifests is the [Content.Err] of an object that the manifests do not contain.
 var ErrNotInManifests = errors.New("it is not in the manifests")
 
+// AbsentError is [ErrNotInManifests] with its object.
+type AbsentError struct{ Object Object }
+
+func (AbsentError) Error() string { return ErrNotInManifests.Error() }
+func (AbsentError) Unwrap() error { return ErrNotInManifests }
+
 // ReadManifests is like [Read] for a target that was found in manifests. An absent object counts as unreadable instead
 // of missing, because cert-manager, External Secrets or an operator may create it.
 func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
@@ -26,7 +32,7 @@ func ReadManifests(ctx context.Context, t *target.Target) (*Start, error) {
 	}
 	for o, content := range s.Contents {
 		if content.missing() {
-			s.Contents[o] = Content{Err: ErrNotInManifests}
+			s.Contents[o] = Content{Err: AbsentError{o}}
 		}
 	}
 	return s, nil

@@ -90,10 +90,10 @@ func (s *Start) checkTypes(r *Report, next stanzas, current running) {
 		switch {
 		case b.Type == "" || !literal(b.Label) || s.isOpenBao() || b.Type == current.status.Type || b.Type == current.status.StorageType:
 		case b.Type == "pkcs11" && community:
-			r.failFor(unknownType.Of(b.Name), Settings, b.File.Name, "has %s, which requires the HSM build of Vault Enterprise, so Vault would not start", b)
+			r.failFor(unknownType.Of(b.Name).With(b.Type), Settings, b.File.Name, "has %s, which requires the HSM build of Vault Enterprise, so Vault would not start", b)
 		case known:
 		case community:
-			r.failFor(unknownType.Of(b.Name), Settings, b.File.Name, "has a %s of the unknown type %q, so Vault would not start: check its spelling", b.Name, b.Type)
+			r.failFor(unknownType.Of(b.Name).With(b.Type), Settings, b.File.Name, "has a %s of the unknown type %q, so Vault would not start: check its spelling", b.Name, b.Type)
 		default:
 			r.warn("%s has a %s of the unknown type %q, with which Vault would not start: check its spelling", b.File.Name, b.Name, b.Type)
 		}
@@ -193,7 +193,7 @@ func (s *Start) isEnterprise(next stanzas, current running) (bool, error) {
 func (s *Start) checkServiceRegistration(r *Report, next stanzas, current running) {
 	one, _ := next.ServiceRegistration.Last()
 	if one.Type != "" && one.Type != "consul" && one.Type != "kubernetes" && literal(one.Type) {
-		r.failFor(unknownType.Of("service_registration"), Settings, one.File.Name, "has the unknown service_registration %q, so Vault would not start: use kubernetes or consul", one.Type)
+		r.failFor(unknownType.Of("service_registration").With(one.Type), Settings, one.File.Name, "has the unknown service_registration %q, so Vault would not start: use kubernetes or consul", one.Type)
 	}
 	for _, setting := range []string{"namespace", "pod_name"} {
 		suffix := "_K8S_" + strings.ToUpper(setting)

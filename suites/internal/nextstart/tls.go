@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
 
@@ -73,16 +74,16 @@ func (s *Start) checkPair(r *Report, b vaulthcl.Attributes, names tlsSettings) (
 	leaf := firstCertificate(cert.Data)
 	switch {
 	case leaf == nil:
-		r.fail("invalid-certificate", TLS, cert.Name(), "is not a valid PEM certificate")
+		r.failTLSFile("invalid-certificate", cert, "is not a valid PEM certificate")
 	case !hasKey:
 	case bytes.Contains(key.Data, []byte("Proc-Type: 4,ENCRYPTED")): // Vault prompts for the passphrase
 		r.skip(TLS, tlsFiles, fmt.Errorf("%s is encrypted", key.Name()))
 	default:
 		// The library's error is not shown, because it may quote parts of the file.
 		if _, err := tls.X509KeyPair(cert.Data, key.Data); err != nil && strings.Contains(err.Error(), "does not match") {
-			r.fail("key-mismatch", TLS, key.Name(), "the private key does not match the certificate in %s", cert.Name())
+			r.failTLSFile("key-mismatch", key, "the private key does not match the certificate in %s", cert.Name())
 		} else if err != nil {
-			r.fail("invalid-private-key", TLS, key.Name(), "is not a valid PEM private key")
+			r.failTLSFile("invalid-private-key", key, "is not a valid PEM private key")
 		}
 	}
 	return leaf, cert
@@ -98,7 +99,7 @@ func firstCertificate(chain []byte) *x509.Certificate {
 
 func (s *Start) checkCA(r *Report, b vaulthcl.Attributes, names tlsSettings) {
 	if ca, has := s.load(r, b, names.ca); has && !x509.NewCertPool().AppendCertsFromPEM(ca.Data) {
-		r.fail("invalid-ca/"+names.ca, TLS, ca.Name(), "contains no valid PEM certificate, which %s requires", names.ca)
+		r.failTLSFile("invalid-ca/"+names.ca, ca, "contains no valid PEM certificate, which %s requires", names.ca)
 	}
 }
 
@@ -109,8 +110,13 @@ const clockSkew = 5 * time.Minute
 func checkValidity(r *Report, f File, leaf *x509.Certificate, now time.Time) {
 	switch {
 	case now.After(leaf.NotAfter):
-		r.fail("certificate-expired", TLS, f.Name(), "the certificate expired on %s, so clients would reject a restarted pod", leaf.NotAfter.UTC().Format(time.RFC3339))
+		r.failTLSFile("certificate-expired", f, "the certificate expired on %s, so clients would reject a restarted pod", leaf.NotAfter.UTC().Format(time.RFC3339))
 	case now.Add(clockSkew).Before(leaf.NotBefore):
-		r.fail("certificate-not-yet-valid", TLS, f.Name(), "the certificate is not valid until %s, so clients would reject a restarted pod", leaf.NotBefore.UTC().Format(time.RFC3339))
+		r.failTLSFile("certificate-not-yet-valid", f, "the certificate is not valid until %s, so clients would reject a restarted pod", leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
+}
+
+// failTLSFile is like fail. Each file is accepted separately.
+func (r *Report) failTLSFile(cause string, f File, format string, args ...any) {
+	r.failFor(conformance.Cause{ID: cause, Legacy: true, Detail: f.Path}, TLS, f.Name(), format, args...)
 }

@@ -3,6 +3,7 @@ package nextstart
 import (
 	"cmp"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"regexp"
 	"slices"
@@ -75,7 +76,7 @@ func (s *Start) checkValues(r *Report, next stanzas) {
 		for _, rule := range rules {
 			for name := range strings.FieldsSeq(rule.names) {
 				if value := one.Attributes[name]; value != "" && !rule.valid(value) && literal(value) && !s.ignores(one, name) && !s.substitutes(value) {
-					cause := invalidValue.Of(name)
+					cause := invalidValue.Of(name).With(fmt.Sprintf("%s=%.40s", name, value))
 					cause.Legacy = slices.Contains(legacyValues, name)
 					fails := "Vault"
 					if one.Type == raft { // some settings are parsed only when the pod is unsealed
@@ -126,25 +127,25 @@ func checkLeaseTTLs(r *Report, next stanzas) {
 func (s *Start) checkListenerSettings(r *Report, next stanzas) {
 	for _, b := range next.Listeners {
 		if b.Type != "tcp" && b.Type != "unix" && b.Attributes["type"] == "" && literal(b.Label) {
-			r.failFor(unknownType.Of("listener"), Settings, b.File.Name, "has a listener of the unknown type %q, so Vault would not start: use tcp or unix", b.Type)
+			r.failFor(unknownType.Of("listener").With(b.Type), Settings, b.File.Name, "has a listener of the unknown type %q, so Vault would not start: use tcp or unix", b.Type)
 		}
 	}
 	all, known := tcpListeners(next.Listeners)
 	for i, l := range all {
 		fail := func(name, problem string, args ...any) {
-			r.failFor(conflict.Of(name), Settings, l.File.Name, "the listener on %s "+problem+", so Vault would not start", append([]any{l.Address}, args...)...)
+			r.failFor(conflict.Of(name).With(l.Address), Settings, l.File.Name, "the listener on %s "+problem+", so Vault would not start", append([]any{l.Address}, args...)...)
 		}
 		if _, _, err := net.SplitHostPort(l.Address); err != nil && literal(l.Address) && !s.substitutes(l.Address) {
-			r.failFor(invalidValue.Of("address"), Settings, l.File.Name, "the listener's address %.80q is not in HOST:PORT format, so Vault would not start", l.Address)
+			r.failFor(invalidValue.Of("address").With(l.Address), Settings, l.File.Name, "the listener's address %.80q is not in HOST:PORT format, so Vault would not start", l.Address)
 		}
 		if suite := unknownCipherSuite(l.Attributes["tls_cipher_suites"]); suite != "" {
-			r.failFor(invalidValue.Of("tls_cipher_suites"), Settings, l.File.Name, "tls_cipher_suites has the unknown suite %.60q, so Vault would not start", suite)
+			r.failFor(invalidValue.Of("tls_cipher_suites").With(suite), Settings, l.File.Name, "tls_cipher_suites has the unknown suite %.60q, so Vault would not start", suite)
 		}
 		if !known {
 			continue
 		}
 		if slices.ContainsFunc(all[:i], func(other vaulthcl.Listener) bool { return other.Address == l.Address }) {
-			r.failFor(legacy(conflict.Of("listeners")), Settings, l.File.Name, "has a second listener on %s, so Vault would not start", l.Address)
+			r.failFor(legacy(conflict.Of("listeners").With(l.Address)), Settings, l.File.Name, "has a second listener on %s, so Vault would not start", l.Address)
 		} else if j := slices.IndexFunc(all[:i], func(other vaulthcl.Listener) bool { return overlap(l, other) }); j >= 0 {
 			fail("listeners", "uses the same port as the listener on %s", all[j].Address)
 		}
@@ -152,7 +153,7 @@ func (s *Start) checkListenerSettings(r *Report, next stanzas) {
 			continue
 		}
 		if (l.Attributes["tls_cert_file"] == "" || l.Attributes["tls_key_file"] == "") && l.Attributes["tls_acme_ca_directory"] == "" && !l.Has("tls_acme_domains") {
-			r.failFor(legacy(missingSetting.Of("listener")), Settings, l.File.Name, "the listener on %s has neither tls_disable nor tls_cert_file and tls_key_file, so Vault would not start", l.Address)
+			r.failFor(legacy(missingSetting.Of("listener").With(l.Address)), Settings, l.File.Name, "the listener on %s has neither tls_disable nor tls_cert_file and tls_key_file, so Vault would not start", l.Address)
 		}
 		if oldest, newest := cmp.Or(l.Attributes["tls_min_version"], "tls12"), l.Attributes["tls_max_version"]; isVersion(oldest) && isVersion(newest) && newest < oldest {
 			fail("tls-versions", "has tls_max_version %s, which is below its minimum %s", newest, oldest)

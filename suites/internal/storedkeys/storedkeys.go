@@ -13,6 +13,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -152,4 +153,14 @@ func (f *Finder) search(owner string, field field) []Hit {
 		hits = append(hits, Hit{Field: field.label, Path: field.path, Kind: shape.Kind, Evidence: shape.Evidence})
 	}
 	return hits
+}
+
+// Places identifies hits by their kind and their path, for acceptances.
+func Places(hits []Hit) string {
+	var places []string
+	for _, h := range hits {
+		places = append(places, strings.TrimSpace(string(h.Kind)+" "+strings.Join(h.Path, ".")))
+	}
+	slices.Sort(places)
+	return strings.Join(slices.Compact(places), ", ")
 }
