@@ -35,6 +35,7 @@ func TestPrintedFixesPassInOneRound(t *testing.T) {
 		{"server: {volumes: [{name: plugins, emptyDir: {}}], volumeMounts: [{name: plugins, mountPath: /plugins}]}", "{emptyDir: {}, name: plugins}"},
 		{"server: {tolerations: [{key: spot, value: 'yes'}], networkPolicy: {enabled: true}}", `value: "yes"`},
 		{raftConfig(`retry_join { leader_api_addr = "http://store-0.store-internal.prod.svc:8200" }`, `default_lease_ttl = "24h"`), `"24h"`},
+		{raftConfig(`retry_join { auto_join = "provider=k8s namespace=prod" auto_join_scheme = "http" }`, ""), "verbs: [list]"},
 	} {
 		got := lintValues(t, c.values, "-v")
 		var files []string

@@ -62,7 +62,7 @@ var _ = conformance.Assert(iso07, conformance.Conformance, func(ctx ginkgo.SpecC
 	reviews := conformance.Observe(reviewAll(ctx, r.Target, account, accessRequests(r.Target.Namespace, activeLabel, pods)))
 	byName, err := reviewSecrets(ctx, r, account, template.Spec, reviews)
 	r.Unchecked("whether "+account+" can read individual Secrets by name", err)
-	reviews = append(reviews, byName...)
+	reviews = withoutAutoJoin(ctx, r, append(reviews, byName...))
 	r.Measure("access_questions_total", float64(len(reviews)))
 	failure := r.Proven(r.Intercept(ctx, func(g Gomega) { g.Expect(reviews).To(allowOnlyOwnLabels(r.Target.Namespace + "/" + account)) }))
 	// The reviews above cover the pods that have the label.
@@ -92,7 +92,7 @@ func staticPermissions(ctx context.Context, r *conformance.Case) error {
 	}
 	return errors.Join(
 		checkRegistration(ctx, r, pods, func(account string) (string, bool) { return declaredPodRole(ctx, r.Target, account) }),
-		checkPermissions(r.Target.Namespace+"/"+account, append(reviews, single...)),
+		checkPermissions(r.Target.Namespace+"/"+account, withoutAutoJoin(ctx, r, append(reviews, single...))),
 	)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
@@ -70,6 +71,24 @@ func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.P
 	slices.Sort(verbs)
 	return errors.Join(failure, cannotLabel.Errorf("", "no RBAC rules allow Vault's service account %s/%s to %s pod %s, so service_registration cannot set the active label, and the active Service has no endpoint while such a pod is active%s",
 		r.Target.Namespace, account, strings.Join(slices.Compact(verbs), " or "), strings.Join(slices.Compact(names), ", "), role))
+}
+
+// withoutAutoJoin omits the permission to list pods if auto_join requires it. Among other excessive permissions it
+// remains, because accepted files identify those as a set.
+func withoutAutoJoin(ctx context.Context, r *conformance.Case, reviews []accessReview) []accessReview {
+	rest := slices.DeleteFunc(slices.Clone(reviews), func(a accessReview) bool {
+		return a.allowed && a.Verb == "list" && a.Resource == "pods"
+	})
+	if len(rest) == len(reviews) || slices.ContainsFunc(rest, func(a accessReview) bool { return a.allowed && !a.may }) {
+		return reviews
+	}
+	config, _ := conformance.Observe(nextstart.ReadManifests(ctx, r.Target)).ParsedConfig()
+	for _, join := range vaulthcl.RetryJoins(config.Storage...) {
+		if strings.Contains(join.AutoJoin, "provider=k8s") {
+			return rest
+		}
+	}
+	return reviews
 }
 
 func checkAccountToken(ctx context.Context, r *conformance.Case, start *nextstart.Start, account string) error {
