@@ -6,7 +6,7 @@ import "embed"
 
 // FS holds the kustomize trees. vault/base is the hardened stack, and vault/overlays/<name> adapts it to a platform.
 // ingress exposes Vault outside the cluster, and certificates has the resources for clusters with cert-manager.
-// chart has the hardened values for HashiCorp's chart, which remediation texts point to.
+// chart has the hardened values for HashiCorp's chart.
 //
 //go:embed all:vault all:ingress all:certificates chart/values.yaml chart/objects.yaml
 var FS embed.FS
