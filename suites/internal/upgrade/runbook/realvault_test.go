@@ -206,9 +206,10 @@ func (c *cluster) run(steps ...Step) (string, error) {
 	defer cancel()
 	shell := exec.CommandContext(ctx, "bash", "-c", strings.Join(Lines(steps), "\n"))
 	shell.Dir, shell.Stdin = c.dir, strings.NewReader(c.client.Token()+"\n")
-	shell.Env = []string{"PATH=" + c.dir + ":" + os.Getenv("PATH"), "HOME=" + c.dir, "TMPDIR=" + c.dir, "PODS=" + c.dir, "VAULT_BINARY=" + c.program}
+	shell.Env = []string{"PATH=" + c.dir + ":" + os.Getenv("PATH"), "HOME=" + c.dir, "TMPDIR=" + c.dir, "GOGC=400", "PODS=" + c.dir, "VAULT_BINARY=" + c.program}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	shell.Cancel = func() error { return syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) }
+	shell.WaitDelay = time.Minute // a process that escaped the group could hold the output open
 	out, err := shell.CombinedOutput()
 	if err == nil && strings.Contains(string(out), "ERROR:") {
 		err = errors.New("a command failed")
