@@ -383,7 +383,7 @@ shapes-test: cluster ## Run the failover profile on common deployments of Vault 
 
 .PHONY: audit-test
 audit-test: up ## Test that the audit profile creates nothing and needs only its documented permissions, and measure it (ARGS=--tokens=50000)
-	go test -count=1 -timeout 60m -tags e2e ./suites/internal/e2e/audit -v -args --kubeconfig "$$($(VP) kubeconfig)" --vaultproof "$(abspath $(TOOL))" $(ARGS)
+	go test -count=1 -timeout 60m -tags e2e ./suites/internal/e2e/audit -v -args --cluster $(CLUSTER) --images $(IMAGES) --kubeconfig "$$($(VP) kubeconfig)" --vaultproof "$(abspath $(TOOL))" $(ARGS)
 
 .PHONY: manifests-test
 manifests-test: cluster ## Test that rendered manifests run on kind without egress, and that a breaking change gets NO

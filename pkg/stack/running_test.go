@@ -23,7 +23,7 @@ func TestARunningVaultKeepsItsVersion(t *testing.T) {
 		"by another name":      {"own/vault:stable", "99.0.1-ent", "own/vault:stable"},
 		"older":                {"hashicorp/vault:1.21.1", "1.21.1", "hashicorp/vault:1.21.1"},
 		"in another registry":  {"old.example/" + defaultImage, strings.TrimPrefix(defaultImage, "hashicorp/vault:"), defaultImage},
-		"another edition":      {"hashicorp/vault-enterprise:1.21.4-ent", "1.21.4-ent", "hashicorp/vault-enterprise:1.21.4-ent"},
+		"another edition":      {"hashicorp/vault-enterprise:2.0.4-ent", "2.0.4-ent", "hashicorp/vault-enterprise:2.0.4-ent"},
 		"a version not known":  {"own/vault:stable", "", defaultImage},
 		"the manifests' image": {defaultImage, "99.0.1", defaultImage},
 	} {

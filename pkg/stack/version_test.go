@@ -48,15 +48,17 @@ func TestWhichVersionIsDeployed(t *testing.T) {
 		cluster   []runtime.Object
 		want      string
 	}{
-		"new":                      {want: "hashicorp/vault:1.21.4"},
-		"new, requested":           {requested: "1.19.0", want: "hashicorp/vault:1.19.0"},
-		"only the fallback pushed": {digests: pushed("1.21.1"), want: "r.example/hashicorp/vault:1.21.1@" + digest},
-		"both pushed":              {digests: pushed("1.21.1", "1.21.4"), want: "r.example/hashicorp/vault:1.21.4@" + digest},
-		"kind with the default":    {cluster: loaded("1.21.1", "1.21.4", "2.0.1"), want: "hashicorp/vault:1.21.4"},
-		"kind without it":          {cluster: loaded("1.19.0", "1.21.1", "2.0.1"), want: "hashicorp/vault:1.21.1"},
-		"kept":                     {cluster: existing("hashicorp/vault:1.21.1", "1.21.1"), want: "hashicorp/vault:1.21.1"},
-		"kept after drift":         {cluster: existing("typo", "1.21.1"), want: "hashicorp/vault:1.21.1"},
-		"upgraded":                 {requested: "2.0.2", cluster: existing("hashicorp/vault:1.21.1", "1.21.1"), want: "hashicorp/vault:2.0.2"},
+		"new":                        {want: "hashicorp/vault:2.0.4"},
+		"new, requested":             {requested: "1.19.0", want: "hashicorp/vault:1.19.0"},
+		"only the fallback pushed":   {digests: pushed("1.21.1"), want: "r.example/hashicorp/vault:1.21.1@" + digest},
+		"both pushed":                {digests: pushed("1.21.1", "2.0.4"), want: "r.example/hashicorp/vault:2.0.4@" + digest},
+		"kind with the default":      {cluster: loaded("1.21.1", "2.0.4", "2.1.0"), want: "hashicorp/vault:2.0.4"},
+		"kind without it":            {cluster: loaded("1.19.0", "1.21.1", "2.1.0"), want: "hashicorp/vault:1.21.1"},
+		"kind with an earlier patch": {cluster: loaded("1.21.4", "2.0.1"), want: "hashicorp/vault:2.0.1"},
+		"the previous default":       {cluster: existing("hashicorp/vault:1.21.4", "1.21.4"), want: "hashicorp/vault:1.21.4"},
+		"kept":                       {cluster: existing("hashicorp/vault:1.21.1", "1.21.1"), want: "hashicorp/vault:1.21.1"},
+		"kept after drift":           {cluster: existing("typo", "1.21.1"), want: "hashicorp/vault:1.21.1"},
+		"upgraded":                   {requested: "2.0.2", cluster: existing("hashicorp/vault:1.21.1", "1.21.1"), want: "hashicorp/vault:2.0.2"},
 	} {
 		opts := testOptions()
 		if opts.VaultVersion, opts.Digests = c.requested, c.digests; c.digests != nil {

@@ -13,7 +13,7 @@ kind: Vault
 metadata: {name: vault, namespace: vault}
 spec:
   size: 3
-  image: hashicorp/vault:1.21.4
+  image: hashicorp/vault:2.0.4
   serviceRegistrationEnabled: true
   volumeClaimTemplates: [{metadata: {name: raft}}]
   volumeMounts: [{name: raft, mountPath: /vault/file}]

@@ -35,7 +35,9 @@ var (
 	program = flag.String("vaultproof", "", "path of the vaultproof program")
 	reports = flag.String("reports", "", "directory for the reports; default: a temporary directory")
 
-	kubeconfig = suite.KubeconfigFlag()
+	kubeconfig  = suite.KubeconfigFlag()
+	clusterName = flag.String("cluster", cluster.DefaultName, "name of the kind cluster")
+	imageMode   = flag.String("images", "auto", "source of images: auto, pull or build")
 )
 
 // namespace is the namespace of the tests' own Vault.
@@ -53,6 +55,7 @@ func connect(t *testing.T) *rest.Config {
 
 // install starts a Vault with file storage, which creates tokens much faster than Raft.
 func install(t *testing.T) *thirdparty.Vault {
+	thirdparty.LoadVault(t, *clusterName, *imageMode)
 	vault, err := thirdparty.Setup{Name: "standalone", Replicas: 1, Storage: "file"}.InstallIn(t.Context(), connect(t), namespace, nil)
 	must(t, err)
 	cleanUp(t, func(ctx context.Context) error {

@@ -108,7 +108,7 @@ func prepare(t *testing.T) (*rest.Config, *environment.Environment) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := env.Vault(t.Context(), images.DefaultVault); err != nil {
+	if _, err := env.Vault(t.Context(), images.PortableVault); err != nil {
 		t.Fatal(err)
 	}
 	return config, env

@@ -98,7 +98,7 @@ func writeManifests(t *testing.T, path string) {
 	manifests, err := template.ParseFiles("../manifests/testdata/vault.yaml")
 	must(t, err)
 	var text bytes.Buffer
-	must(t, manifests.Execute(&text, map[string]string{"Namespace": "installed", "Image": images.DefaultVaultRef}))
+	must(t, manifests.Execute(&text, map[string]string{"Namespace": "installed", "Image": images.PortableVaultRef}))
 	must(t, os.WriteFile(path, text.Bytes(), 0o644))
 }
 

@@ -39,7 +39,7 @@ type values struct {
 	Listener             *netip.AddrPort
 }
 
-func (values) Image() string { return images.DefaultVaultRef }
+func (values) Image() string { return images.PortableVaultRef }
 
 // file renders the manifests and returns their path.
 func (v values) file(t *testing.T) string {

@@ -142,6 +142,7 @@ func TestHealthyVaultUpgradesAndRollsBack(t *testing.T) {
 // TestVaultWithManualUnsealKeys uses the common chart, with a token and an unseal key in files.
 func TestVaultWithManualUnsealKeys(t *testing.T) {
 	config := clusterConfig(t)
+	thirdparty.LoadVault(t, *clusterName, *imageMode)
 	installed, path := thirdparty.Setups[0].ForTest(t, config)
 	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "shares"), []byte(installed.Key+"\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -74,7 +74,7 @@ func installSetup(t *testing.T, setup thirdparty.Setup) installed {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, version := range []string{*earlier, images.DefaultVault} {
+	for _, version := range []string{*earlier, images.PortableVault} {
 		if _, err := env.Vault(t.Context(), version); err != nil {
 			t.Fatal(err)
 		}
@@ -204,11 +204,11 @@ func TestUpgradeAndRollback(t *testing.T) {
 	v := install(t)
 	v.write(t, "before")
 	file := filepath.Join(t.TempDir(), "before.snap")
-	r := v.goTo(t, rollout.Options{Check: upgrade.Options{To: images.DefaultVault}, Patience: 3 * time.Minute, Fault: true, Seed: *seed, Snapshot: file})
+	r := v.goTo(t, rollout.Options{Check: upgrade.Options{To: images.PortableVault}, Patience: 3 * time.Minute, Fault: true, Seed: *seed, Snapshot: file})
 	if r.Answer != upgrade.Go {
 		t.Errorf("the answer is %s: %v", r.Answer, r.Reasons)
 	}
-	if versions, _ := v.waitHealthy(t); !slices.Equal(versions, all(images.DefaultVault)) {
+	if versions, _ := v.waitHealthy(t); !slices.Equal(versions, all(images.PortableVault)) {
 		t.Fatalf("after the upgrade the versions are %v", versions)
 	}
 	v.write(t, "after")
@@ -233,12 +233,12 @@ func TestWatch(t *testing.T) {
 		return cmp.Compare(strconv.FormatBool(b.IsSelf), strconv.FormatBool(a.IsSelf))
 	})
 	kubectl := "kubectl --kubeconfig /etc/kubernetes/admin.conf -n " + thirdparty.Namespace + " "
-	commands := []string{kubectl + "set image statefulset/vault vault=hashicorp/vault:" + images.DefaultVault}
+	commands := []string{kubectl + "set image statefulset/vault vault=hashicorp/vault:" + images.PortableVault}
 	for _, s := range states {
 		commands = append(commands, kubectl+"delete pod "+s.Pod.Name, "until "+kubectl+"wait pod "+s.Pod.Name+" --for=condition=Ready --timeout=60s; do sleep 1; done")
 	}
 	owner := make(chan struct{})
-	options := rollout.WatchOptions{To: images.DefaultVault, Outage: outage, Timeout: 4 * time.Minute, Say: func(format string, args ...any) {
+	options := rollout.WatchOptions{To: images.PortableVault, Outage: outage, Timeout: 4 * time.Minute, Say: func(format string, args ...any) {
 		t.Logf(format, args...)
 		if strings.HasPrefix(format, "start the upgrade") {
 			go func() { defer close(owner); shell(t, commands...) }()

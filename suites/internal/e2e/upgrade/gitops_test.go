@@ -31,14 +31,14 @@ func TestGitOpsWithOnePod(t *testing.T) {
 		}
 		return set
 	}
-	options := rollout.Options{Check: upgrade.Options{To: images.DefaultVault}, Patience: 3 * time.Minute, Say: t.Logf}
+	options := rollout.Options{Check: upgrade.Options{To: images.PortableVault}, Patience: 3 * time.Minute, Say: t.Logf}
 
 	sync(fmt.Sprintf(`{"metadata":{"annotations":{"argocd.argoproj.io/tracking-id":"vault:apps/StatefulSet:%s/vault"}}}`, thirdparty.Namespace))
 	if _, err := rollout.Run(t.Context(), v.found, options); err == nil || !strings.Contains(err.Error(), "Argo CD application vault") {
 		t.Fatalf("before the merge: got %v, want a refusal that names Argo CD", err)
 	}
 
-	merged := sync(fmt.Sprintf(`{"spec":{"template":{"spec":{"containers":[{"name":"vault","image":"hashicorp/vault:%s"}]}}}}`, images.DefaultVault))
+	merged := sync(fmt.Sprintf(`{"spec":{"template":{"spec":{"containers":[{"name":"vault","image":"hashicorp/vault:%s"}]}}}}`, images.PortableVault))
 	_, pod := v.waitHealthy(t)
 	dryRun := options
 	dryRun.DryRun = true
@@ -56,7 +56,7 @@ func TestGitOpsWithOnePod(t *testing.T) {
 		t.Fatal(err)
 	}
 	show(t, r)
-	if versions, _ := v.waitHealthy(t); r.Answer != upgrade.Go || !slices.Equal(versions, []string{images.DefaultVault}) {
+	if versions, _ := v.waitHealthy(t); r.Answer != upgrade.Go || !slices.Equal(versions, []string{images.PortableVault}) {
 		t.Errorf("got %s (%v) with versions %v, want GO", r.Answer, r.Reasons, versions)
 	}
 	after, err := sets.Get(t.Context(), "vault", metav1.GetOptions{})

@@ -38,7 +38,7 @@ func TestChartDefaults(t *testing.T) {
 	must(t, err)
 	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
 	must(t, err)
-	current, err := env.Vault(t.Context(), images.DefaultVault)
+	current, err := env.Vault(t.Context(), images.PortableVault)
 	must(t, err)
 	next, err := env.Vault(t.Context(), "2.0.1")
 	must(t, err)

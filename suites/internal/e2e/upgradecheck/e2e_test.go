@@ -50,6 +50,7 @@ func install(t *testing.T) *lab {
 	}
 	config = kube.Fast(config) // the tests repeatedly list all objects in the cluster
 	standalone := slices.IndexFunc(thirdparty.Setups, func(s thirdparty.Setup) bool { return s.Name == "standalone" })
+	thirdparty.LoadVault(t, *clusterName, *imageMode)
 	l := &lab{}
 	l.Vault, l.file = thirdparty.Setups[standalone].ForTest(t, config)
 	// Discover it again, this time with the token.
@@ -80,7 +81,7 @@ func (l *lab) configure(t *testing.T, change func(string) string) {
 func TestBrokenConfigurationBlocksTheUpgrade(t *testing.T) {
 	l := install(t)
 	limited := granted.For(t, l.Target, access.UpgradeCheck).Find(t, target.Options{File: l.file})
-	opts := upgrade.Options{To: images.DefaultVault, Twin: true}
+	opts := upgrade.Options{To: images.PortableVault, Twin: true}
 	if r, err := upgrade.Check(t.Context(), limited, opts); err != nil || r.Answer() != upgrade.Go || r.Twin.Reached != "" {
 		t.Fatalf("before anything is broken: %+v, with the twin %+v (%v)", r, r.Twin, err)
 	}

@@ -24,7 +24,7 @@ func TestUnisolatedTestPodIsReported(t *testing.T) {
 	if _, err := policies.Create(t.Context(), open, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	r, err := upgrade.Check(t.Context(), l.Target, upgrade.Options{To: images.DefaultVault, Twin: true})
+	r, err := upgrade.Check(t.Context(), l.Target, upgrade.Options{To: images.PortableVault, Twin: true})
 	if err != nil {
 		t.Fatal(err)
 	}

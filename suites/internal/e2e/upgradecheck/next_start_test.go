@@ -39,7 +39,7 @@ func TestNextStart(t *testing.T) {
 	must(err)
 	env, err := environment.New(environment.Options{Cluster: *clusterName, Images: mode})
 	must(err)
-	image, err := env.Vault(ctx, images.DefaultVault)
+	image, err := env.Vault(ctx, images.PortableVault)
 	must(err)
 	deployed, err := shape.New(config, shape.Shape{
 		Name: "next-start", Image: image, Replicas: 1, Storage: shape.Raft, Unsealer: shape.Transit, TLS: true, InitConfig: true,

@@ -85,7 +85,7 @@ func (l *lab) same(ctx context.Context, before state) error {
 // start starts `vaultproof upgrade check`.
 func (l *lab) start(t *testing.T, out *bytes.Buffer) *exec.Cmd {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), *tool, "upgrade", "check", "-kubeconfig", kubeconfig(), "-target", l.file, "-to", images.DefaultVault)
+	command := exec.CommandContext(t.Context(), *tool, "upgrade", "check", "-kubeconfig", kubeconfig(), "-target", l.file, "-to", images.PortableVault)
 	command.Stdout, command.Stderr = out, out
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
