@@ -21,6 +21,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/assess"
 	"github.com/vaultproof/vaultproof/suites/internal/expiry"
+	"github.com/vaultproof/vaultproof/suites/internal/maintenance"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -42,7 +43,7 @@ var ops22 = conformance.Check{
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
 	Assertion: "no certificate that a pod presents is overdue for renewal, and no license expires within a month",
 	Source:    "vault operator diagnose, certificate and license checks",
-	Observe:   "reads notBefore and notAfter of the certificates that each pod presents to its clients, its seal and its storage, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does",
+	Observe:   "reads notBefore and notAfter of the certificates that each pod presents to its clients, its seal and its storage, and sys/license/status on Vault Enterprise; warns 30 days before a certificate expires, and 90 days before its CA or the license does; also warns about a release line that no longer gets security fixes",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
 		Problem: "A certificate or license is about to expire",
@@ -52,6 +53,12 @@ var ops22 = conformance.Check{
 }
 
 var _ = conformance.Assert(ops22, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
+	if advice := maintenance.Of(r.Traits, time.Now()); advice.Warning != "" {
+		r.Warn("%s", advice.Warning)
+	} else if advice.Note != "" {
+		r.Remark("%s", advice.Note)
+	}
+
 	r.By("reading the certificates that the pods present")
 	pods := requirePods(ctx, g, r)
 	var chains []servedChain

@@ -66,7 +66,8 @@ func TestDuplicateSettingByVersionAndVariable(t *testing.T) {
 	} {
 		variable := addEnv("{name: " + nextstart.AllowDuplicatesVariable + ", value: '" + c.allowed + "'}")
 		result := run(t, edited(t, slices.Concat(addSetting(mlock), variable, []string{"vault:2.0.4", "vault:" + c.version})...), Options{})
-		if f := result.Findings; len(f) != 1 || f[0].Check != "OPS-18" || f[0].Severity != c.want || !strings.Contains(f[0].Message, c.message) {
+		f := slices.DeleteFunc(result.Findings, func(f Finding) bool { return f.Check == "OPS-22" }) // 1.x is unmaintained
+		if len(f) != 1 || f[0].Check != "OPS-18" || f[0].Severity != c.want || !strings.Contains(f[0].Message, c.message) {
 			t.Errorf("%+v:%s", c, describe(f))
 		}
 	}

@@ -153,6 +153,7 @@ func evaluate(ctx context.Context, set *manifest.Set, file target.File) (*builde
 			b.Findings = append(b.Findings, Finding{Check: result.ID, Severity: Warning, Location: b.locate(warning, result.Settings), Message: plain(warning)})
 		}
 	}
+	b.addMaintenance(traits)
 	return b, nil
 }
 
