@@ -49,14 +49,16 @@ RACE := -race -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false -gcflags=
 RESULTS = $(BIN)/test-results.json
 GO_TEST = go run ./fixtures/internal/gotest run $(RESULTS)
 SUMMARY = go run ./fixtures/internal/gotest summary $(RESULTS)
-# Compilers run at low priority, because a real Vault in a test has timeouts of its own.
-TEST_FLAGS = -toolexec='nice -n 19' -timeout 20m
-# These packages wait for real Vaults for minutes. They start first, and more packages run at a time
-# than there are CPUs, so that compiling the others fills the waits. Memory limits that number: a
-# linker uses more than 1 GB.
-WAITING := ./bootstrap ./bootstrap/restore ./suites/internal/upgrade/... ./fixtures/lab
+TOOLEXEC = -toolexec='bash "$(CURDIR)/fixtures/internal/gotest/toolexec" "$(abspath $(BIN))/locks"'
+TEST_FLAGS = $(TOOLEXEC) -timeout 20m
+# These packages mostly wait for real Vaults. They start first, and more packages run at a time than
+# there are CPUs, so that compiling the others fills the waits. The EARLY ones need no library that
+# the linter compiles, so they run concurrently with it.
+EARLY := ./bootstrap ./bootstrap/restore ./fixtures/lab ./pkg/terraform ./bootstrap/... ./deploy/terraform
+WAITING := ./suites/internal/upgrade/rehearse ./suites/internal/expiry ./suites/internal/upgrade/runbook ./pkg/probe \
+  ./suites/internal/failedrequests ./suites/...
 # Compiles with the flags of `make tool`, and so reuses its libraries.
-PLAIN_TEST = GOGC=400 $(GO_TEST) $(TEST_FLAGS) -p 5 -ldflags='-s -w'
+PLAIN_TEST = GOGC=400 $(GO_TEST) $(TEST_FLAGS) -ldflags='-s -w'
 # The race detector requires cgo. Go's own linker takes half the time of the C compiler's, and by
 # default each test binary would wait a second before it exits.
 RACE_TEST = CGO_ENABLED=1 GOGC=400 GORACE=atexit_sleep_ms=50 $(GO_TEST) $(TEST_FLAGS) -p 4 $(RACE) -ldflags='-s -w -linkmode=internal'
@@ -67,7 +69,7 @@ UNRACED := ./deploy/nightly ./deploy/terraform ./fixtures/cmd/lint/... ./fixture
   ./pkg/report ./suites/cmd/vaultproof ./suites/internal/failedrequests
 # Some tests of these packages do not run with the race detector.
 PARTLY_RACED := ./pkg/probe/... ./pkg/terraform
-RACED = $$(go list $(WAITING) ./... | grep -vxFf <(go list $(UNRACED)))
+RACED = $$(go list $(EARLY) $(WAITING) ./... | grep -vxFf <(go list $(UNRACED)))
 # Prefix of a command that pauses the kind cluster, if one is running: even when idle, it uses as much
 # CPU time as a compiler. Empty without Docker. The program is not rebuilt for this.
 PAUSED = $$([[ -x $(TOOL) && -n $$(docker ps --quiet --filter label=io.x-k8s.kind.cluster=$(CLUSTER) --filter status=running 2>/dev/null) ]] && echo $(VP) pause-during)
@@ -204,23 +206,29 @@ tool: $(BIN)/modules-tool ## Build the program as bin/vaultproof
 
 .PHONY: test
 test: go ## Run the linter and all unit tests, without Docker or the race detector
-	@# The test programs are downloaded while the linter runs.
-	@$(PAUSED) $(AGAIN) -o go -j 2 run-tests
+	@trap '$(SUMMARY)' EXIT; $(PAUSED) $(AGAIN) -o go -j 2 --keep-going run-tests
 
 .PHONY: unit
 unit: go ## Run the unit tests, with the race detector where possible
 	@$(PAUSED) $(AGAIN) -o go run-race-tests
 
 .PHONY: run-tests
-run-tests: lint test-programs
-	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; $(PLAIN_TEST) $(WAITING) ./...
+run-tests: run-early-tests run-other-tests
+
+.PHONY: run-early-tests
+run-early-tests: test-programs
+	source $(BIN)/programs.env; $(PLAIN_TEST) -p 4 $(EARLY)
+
+.PHONY: run-other-tests
+run-other-tests: lint test-programs
+	source $(BIN)/programs.env; $(PLAIN_TEST) -p 9 $$(go list $(WAITING) ./... | grep -vxFf <(go list $(EARLY)))
 
 # After `make test`, the second run is cached.
 .PHONY: run-race-tests
 run-race-tests: test-programs
 	source $(BIN)/programs.env; trap '$(SUMMARY)' EXIT; status=0; \
 	$(RACE_TEST) $(RACED) || status=$$?; \
-	$(PLAIN_TEST) $(PARTLY_RACED) $(UNRACED) || status=$$?; \
+	$(PLAIN_TEST) -p 5 $(PARTLY_RACED) $(UNRACED) || status=$$?; \
 	exit $$status
 
 .PHONY: test-programs
@@ -234,18 +242,22 @@ smoke: up ## Test the fixtures end to end on the kind cluster
 	@# With the race detector, for which `make unit` has compiled the libraries.
 	$(RACE_TEST) -count=1 -tags e2e -skip '$(DEPLOYMENTS)' ./fixtures/environment/e2e -v -args --kubeconfig "$$($(VP) kubeconfig)" --cluster $(CLUSTER)
 
+VET = GOGC=800 nice -n 19 go vet -vettool=$(BIN)/lint
+
 .PHONY: lint
 lint: go ## Run gofmt, vet and staticcheck
 	@# Do not list the files with Git, which fails in a source archive and for root in a user's checkout.
 	@unformatted=$$(gofmt -l $(filter-out bin/ dist/ artifacts/,$(wildcard */))); \
 	if [[ -n "$$unformatted" ]]; then echo "gofmt: run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	@mkdir -p $(BIN)
-	$(COMPILE) build -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
-	$(COMPILE) vet -vettool=$(BIN)/lint -tags e2e ./...
-	$(COMPILE) vet -C suites/examples -vettool=$(abspath $(BIN))/lint ./...
+	$(COMPILE) build $(TOOLEXEC) -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
+	$(COMPILE) build $(TOOLEXEC) k8s.io/client-go/kubernetes/fake
+	$(VET) -tags e2e ./...
+	@# In a workspace, this module has no version, so it is not compiled again for the examples.
+	export GOWORK="$(abspath $(BIN))/examples.work"; rm -f "$$GOWORK"; go work init . suites/examples; $(VET) ./suites/examples/...
 	@# The files that other build tags select.
-	$(COMPILE) vet -vettool=$(BIN)/lint -tags failpoints ./bootstrap/failpoint
-	$(COMPILE) vet -vettool=$(BIN)/lint -tags race ./pkg/probe/internal/raced
+	$(VET) -tags failpoints ./bootstrap/failpoint
+	$(VET) -tags race ./pkg/probe/internal/raced
 
 .PHONY: vulnerabilities
 vulnerabilities: go ## Check the code for calls of functions with known vulnerabilities

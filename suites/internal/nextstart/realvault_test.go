@@ -56,7 +56,7 @@ func TestCheckAgreesWithARestart(t *testing.T) {
 		}
 		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 		cmd := exec.CommandContext(ctx, binary, s.Vault().Command[1:]...)
-		cmd.Env = []string{"HOME=" + root, "VAULT_API_ADDR=https://" + address, "VAULT_CLUSTER_ADDR=https://127.0.0.1:1"}
+		cmd.Env = []string{"HOME=" + root, "GOGC=400", "VAULT_API_ADDR=https://" + address, "VAULT_CLUSTER_ADDR=https://127.0.0.1:1"}
 		output, err := os.Create(filepath.Join(t.TempDir(), "output"))
 		must(t, err)
 		defer output.Close()

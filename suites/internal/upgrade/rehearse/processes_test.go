@@ -79,7 +79,7 @@ listener "tcp" {
   tls_disable = true
 }
 `, address, peer, dir, advertised)
-		env := append([]string{"HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true"}, l.env...)
+		env := append([]string{"HOME=" + dir, "GOGC=400", "AWS_EC2_METADATA_DISABLED=true"}, l.env...)
 		if l.seal != nil {
 			mount := t.TempDir() // replaces sealDir
 			config = strings.ReplaceAll(adding(t, l.seal.stanza())(config), sealDir, mount)
