@@ -20,7 +20,7 @@ func (p *pod) root() *api.Client {
 	for i := range r.Ring.Shares {
 		source.Secrets = append(source.Secrets, r.Ring.Share(i))
 	}
-	token, err := ceremony.Root(r.T.Context(), p.Client(""), source.Shares, nil)
+	token, err := ceremony.Root(r.T.Context(), p.Client(""), source.Shares, []byte(r.secret(r.Ring.Handover())))
 	must(r.T, err)
 	root := p.Client(string(token))
 	// In the end another pod may be the active one, or none.

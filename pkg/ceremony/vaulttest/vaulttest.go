@@ -56,6 +56,8 @@ func Start(t testing.TB) *Vault {
 	v.Address = "https://" + address
 	config := v.file(dir, "vault.hcl", fmt.Appendf(nil, `disable_mlock = true
 raw_storage_endpoint = true
+# As before Vault 2.0, so that every version behaves the same. The lab tests root generation with a token.
+enable_unauthenticated_access = ["generate-root"]
 api_addr = %q
 cluster_addr = "https://%s"
 storage "inmem_ha" {}
