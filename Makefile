@@ -251,10 +251,11 @@ lint: go ## Run gofmt, vet and staticcheck
 	if [[ -n "$$unformatted" ]]; then echo "gofmt: run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	@mkdir -p $(BIN)
 	$(COMPILE) build $(TOOLEXEC) -ldflags '-s -w' -o $(BIN)/ ./fixtures/cmd/lint ./fixtures/cmd/lint/analyze
+	@# vet would compile the fake clients without TOOLEXEC, which takes longer.
 	$(COMPILE) build $(TOOLEXEC) k8s.io/client-go/kubernetes/fake
 	$(VET) -tags e2e ./...
 	@# In a workspace, this module has no version, so it is not compiled again for the examples.
-	export GOWORK="$(abspath $(BIN))/examples.work"; rm -f "$$GOWORK"; go work init . suites/examples; $(VET) ./suites/examples/...
+	export GOWORK="$(abspath $(BIN))/examples.work"; : >"$$GOWORK"; go work use . suites/examples; $(VET) ./suites/examples/...
 	@# The files that other build tags select.
 	$(VET) -tags failpoints ./bootstrap/failpoint
 	$(VET) -tags race ./pkg/probe/internal/raced
