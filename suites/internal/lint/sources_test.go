@@ -14,7 +14,7 @@ metadata: {name: vault, namespace: vault}
 spec:
   size: 3
   unsealConfig: {options: {storeRootToken: false}}
-  image: hashicorp/vault:1.21.4
+  image: hashicorp/vault:2.0.4
   serviceRegistrationEnabled: true
   volumeClaimTemplates: [{metadata: {name: raft}}]
   volumeMounts: [{name: raft, mountPath: /vault/file}]
