@@ -100,7 +100,7 @@ func (e *Env) victims(ctx context.Context, names []string) ([]*corev1.Pod, error
 		if err := onlyIPv4(pod); err != nil {
 			return nil, err
 		}
-		if err := e.daemonOn(ctx, pod.Spec.NodeName); err != nil {
+		if err := e.canPartition(ctx, pod.Spec.NodeName); err != nil {
 			return nil, err
 		}
 		victims = append(victims, pod)

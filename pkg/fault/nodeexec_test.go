@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -131,6 +132,8 @@ func TestProcessesByTheirCgroup(t *testing.T) {
 	}
 	all, _, _ := strings.Cut(string(raw), "\n")
 	all = all[strings.LastIndex(all, ":")+1:]
+	// The scripts take basic and extended regular expressions, and systemd's scopes have names such as a\x2db.
+	all = regexp.MustCompile(`[^\w/-]`).ReplaceAllString(all, ".")
 	has := func(output string) bool { return slices.Contains(strings.Fields(output), pid) }
 	if !has(shell(t, processesOf+`processes "$1"`, "some-pod", all)) {
 		t.Errorf("process %s is not found by its cgroup %s", pid, all)
