@@ -57,7 +57,7 @@ func kindNodes(t *testing.T) nodes {
 
 func (n nodes) vaultImage(t *testing.T, version string) string {
 	t.Helper()
-	image, err := n.env.Vault(t.Context(), version)
+	image, err := shape.LoadVault(t.Context(), n.env, n.Kind, version)
 	must(t, err)
 	return image
 }

@@ -137,7 +137,7 @@ func (r row) loadImages(t *testing.T) string {
 	if r.shape.Storage == shape.PostgreSQL {
 		must(t, env.LoadPostgreSQL(t.Context()))
 	}
-	image, err := env.Vault(t.Context(), r.version)
+	image, err := shape.LoadVault(t.Context(), env, kind, r.version)
 	must(t, err)
 	return image
 }
