@@ -97,11 +97,18 @@ func (t *Target) KeyStoreConfig() custody.Config { return t.keyStore }
 // newGuard is a variable so that tests can replace the guard's resolver and dialer.
 var newGuard = dialguard.New
 
+// PublishedKeyStore returns the loopback address at which Docker publishes the key store with this address, or "".
+// The package that runs the test key store sets it. Not intended for use outside vaultproof.
+var PublishedKeyStore = func(ctx context.Context, address string) string { return "" }
+
 // KeyStoreDialer returns a [custody.Config.Dial] for an endpoint that was read from a namespace. It refuses loopback,
 // link-local, pod and Service addresses. Not intended for use outside vaultproof.
 func KeyStoreDialer(config *rest.Config, client kubernetes.Interface, namespace string) func(context.Context, string) (net.Conn, error) {
 	guard := newGuard(config, client, namespace)
 	return func(ctx context.Context, address string) (net.Conn, error) {
+		if published := PublishedKeyStore(ctx, address); published != "" {
+			return new(net.Dialer).DialContext(ctx, "tcp", published)
+		}
 		conn, err := guard.Dial(ctx, address)
 		if errors.Is(err, dialguard.ErrRefused) {
 			err = fmt.Errorf("%w: set --custody-endpoint to the address at which this machine reaches the key store", err)

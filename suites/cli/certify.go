@@ -30,7 +30,7 @@ func (c *Call) certifyCommand() *cobra.Command {
 		Long: `Run the checks of a profile against a Vault, print the verdict, and write a report to --artifacts.
 
 Without --context or --kubeconfig, certify creates a local kind cluster, deploys the hardened Vault and
-tests that. This requires Linux and Docker.
+tests that. This requires Docker.
 
 With --manifests, certify runs your rendered manifests on the kind cluster instead of the hardened Vault,
 without access to anything outside it. The default profile is then 'any'. The report lists what was substituted.

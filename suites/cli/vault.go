@@ -5,7 +5,6 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/vaultproof/vaultproof/fixtures/secretmanager/container"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/runbook"
 )
@@ -31,11 +30,6 @@ func (c *Call) findVault(ctx context.Context, readOnly bool) (*target.Target, er
 		return nil, err
 	}
 	opts.ReadOnly = readOnly
-	if !c.onUserCluster() && opts.CustodyEndpoint == "" {
-		if store, err := container.Find(ctx, container.Options{}); err == nil { // otherwise it is reported as not found
-			opts.CustodyEndpoint = store.HostAddress
-		}
-	}
 	return target.Find(ctx, config, opts)
 }
 

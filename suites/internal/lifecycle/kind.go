@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -93,8 +92,8 @@ func (k *Kind) startTenants(ctx context.Context, opts *conformance.Options) erro
 	if opts.Tenants.Kubeconfig, err = k.Env.Tenants().Kubeconfig(); err != nil || opts.Tenants.Terraform != "" {
 		return err
 	}
-	found, err := k.Env.Terraform(ctx, k.Engine)
-	opts.Tenants.Terraform, opts.Tenants.Mirror = found.Path, cmp.Or(opts.Tenants.Mirror, found.Mirror)
+	found, err := k.Env.TerraformWith(ctx, k.Engine, opts.Tenants.Mirror)
+	opts.Tenants.Terraform, opts.Tenants.Mirror = found.Path, found.Mirror
 	return err
 }
 

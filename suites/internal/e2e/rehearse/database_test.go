@@ -37,7 +37,7 @@ type database struct {
 func startDatabase(t *testing.T, n nodes, vault *target.Target, namespace string) *database {
 	t.Helper()
 	builder := n.env.Builder()
-	builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.VaultRef} // leaves PostgreSQL
+	builder.Omit = []string{images.ProberRef, images.TenantAppRef, images.DefaultVaultRef} // leaves PostgreSQL
 	set, err := builder.Tenants(t.Context(), n.mode)
 	must(t, err)
 	must(t, n.LoadOnceBeside(t.Context(), "postgres", set.LoadArchive, set.LoadKey))
