@@ -350,7 +350,7 @@ machine:
 ##@ End-to-end tests
 
 # Every end-to-end test that `make smoke` does not run. The matrix in .github/workflows/e2e.yml has the same names.
-E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests examples
+E2E_NAMES := plain foreign reports upgrade-check rehearse gateway sabotage takeover upgrade install deploy own-cluster shapes oracle audit manifests examples pull
 # The target of a name is NAME-test, with these exceptions.
 E2E_TARGET_sabotage := sabotage
 E2E_TARGET_reports  := foreign-test
@@ -436,6 +436,10 @@ deploy-test: up ## Deploy and remove a second Vault, and test that a redeploymen
 own-cluster-test: images ## Run the documented commands on a new kind cluster with its own registry (FLAVOR=standard|managed|autopilot, STEP=cluster|push|library|deploy|certify|nightly|remove, KEEP=yes)
 	$(VP) pause-during go test -count=1 -timeout 0 -tags e2e ./suites/internal/e2e/owncluster -v -args --vaultproof "$(abspath $(TOOL))" \
 	  --dir "$(abspath $(BIN))/own-cluster" --images $(IMAGES) --flavor $(FLAVOR) --step $(STEP) $(if $(filter yes,$(KEEP)),--keep) --more "$(ARGS)"
+
+.PHONY: pull-test
+pull-test: go ## Run the README's first command as an ordinary user who pulls images; requires root and dockerd 26 or later
+	$(PAUSED) go test -count=1 -timeout 0 -tags e2e -run 'TestFirstRun' ./fixtures/images -v -args $(ARGS)
 
 .PHONY: install-test
 install-test: go ## Follow the README from a Git URL: install, run certify --manifests, and test a module that imports the library

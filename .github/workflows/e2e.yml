@@ -33,6 +33,7 @@ jobs:
           - audit
           - manifests
           - examples
+          - pull
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
@@ -51,7 +52,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        images: [pull, build]
+        include:
+          - {images: pull, targets: certify e2e NAME=rehearse}
+          - {images: build, targets: certify} # rehearse requires versions of Vault that cannot be compiled
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
@@ -59,5 +62,5 @@ jobs:
         with: {persist-credentials: false}
       - uses: ./.github/actions/make
         with:
-          arguments: certify e2e NAME=rehearse IMAGES=${{ matrix.images }}
+          arguments: ${{ matrix.targets }} IMAGES=${{ matrix.images }}
           artifact: images-${{ matrix.images }}

@@ -25,3 +25,22 @@ jobs:
         with:
           arguments: ${{ matrix.target }}
           artifact: ${{ matrix.target }}
+
+  # The README's two commands as a user runs them: without root or a conda client, and with pulled images.
+  readme:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: actions/setup-go@v5
+        with: {go-version: "1.26.x", cache: false}
+      - name: Meet the prerequisites, and remove the runner's conda
+        run: |
+          sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup /usr/share/miniconda /usr/bin/conda
+          sudo sysctl fs.inotify.max_user_instances=512 fs.inotify.max_user_watches=524288
+      - run: env -u CI make certify PROFILE=quick
+      - run: env -u CI make test
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: {name: readme, path: artifacts, retention-days: 14}

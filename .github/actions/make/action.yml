@@ -23,6 +23,10 @@ runs:
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none
+    # Some tests build a variant of Vault's image even if the other images are pulled.
+    - name: Install debootstrap
+      shell: bash
+      run: sudo apt-get update -qq && sudo apt-get install -y -qq debootstrap debian-archive-keyring
     # As root, make installs missing packages, raises the inotify limit and can build images.
     - name: Run make
       shell: bash
