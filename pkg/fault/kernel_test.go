@@ -24,7 +24,9 @@ func TestAKernelThatCannotPartitionIsDetected(t *testing.T) {
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	pod := &corev1.Pod{ObjectMeta: labelled("vault-0", nil), Spec: corev1.PodSpec{NodeName: "n"}}
-	env := &Env{Client: fake.NewClientset(pod, daemonAt("n")), Namespace: "vault"}
+	daemon := daemonAt("n")
+	daemon.Spec.Containers = []corev1.Container{{Name: "chaos-daemon"}}
+	env := &Env{Client: fake.NewClientset(pod, daemon), Namespace: "vault"}
 	env.commands = func(_ context.Context, c kube.Command) (string, error) { return shell(t, c.Args[2]), nil }
 	// The last row shows that an updated kernel is accepted.
 	for _, c := range []struct{ unsupported, want string }{
