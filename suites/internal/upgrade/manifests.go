@@ -22,19 +22,19 @@ import (
 
 // The checks that only manifests have.
 const (
-	immutableID = "immutable-fields"
+	ImmutableID = "immutable-fields"
 	downgradeID = "downgrade"
 )
 
 var (
-	immutableCheck = Change{ID: immutableID, Effect: EffectStart, Title: "the new manifests can be applied to the existing workload"}
+	immutableCheck = Change{ID: ImmutableID, Effect: EffectStart, Title: "the new manifests can be applied to the existing workload"}
 	downgradeCheck = Change{ID: downgradeID, Effect: EffectStart, Title: "the new version is not older than the current one"}
-	sameDataCheck  = Change{ID: nextStartID, Effect: EffectStart, Title: "the new manifests work with the existing data, Raft servers and clients"}
+	sameDataCheck  = Change{ID: NextStartID, Effect: EffectStart, Title: "the new manifests work with the existing data, Raft servers and clients"}
 )
 
 // ManifestIDs returns the IDs that the findings of [CheckManifests] and [Check] can have.
 func ManifestIDs(changes []Change) []string {
-	ids := append([]string{immutableID, downgradeID}, reservedIDs...)
+	ids := append([]string{ImmutableID, downgradeID}, reservedIDs...)
 	for _, c := range changes {
 		ids = append(ids, c.ID)
 	}
@@ -53,10 +53,7 @@ type ManifestResult struct {
 	Warnings []string
 }
 
-// The checks that compare two sets of manifests.
-const ImmutableID, NextStartID = immutableID, nextStartID
-
-// Fail adds a defect to one of those checks.
+// Fail adds a defect to the check [ImmutableID] or [NextStartID].
 func (m *ManifestResult) Fail(id string, d nextstart.Defect) {
 	c := &m.Checks[slices.IndexFunc(m.Checks, func(c report.Check) bool { return c.ID == id })]
 	if m.Defects[id] = append(m.Defects[id], d); c.Status != report.Failed {
@@ -215,7 +212,7 @@ func (m *ManifestResult) compareWorkloads(ctx context.Context, base, next *targe
 	}
 	for _, d := range compared.Defects {
 		if !d.Cause.Legacy {
-			m.Fail(nextStartID, d)
+			m.Fail(NextStartID, d)
 		}
 	}
 	return nil

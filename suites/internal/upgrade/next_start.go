@@ -10,10 +10,11 @@ import (
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 )
 
-const nextStartID = "next-start"
+// NextStartID identifies the check of what a restarted pod would load.
+const NextStartID = "next-start"
 
 var nextStartCheck = Change{
-	ID: nextStartID, Effect: EffectStart,
+	ID: NextStartID, Effect: EffectStart,
 	Title: "a restarted pod gets its Secrets and ConfigMaps, valid TLS files, and the storage and seal that Vault runs with",
 }
 
@@ -69,7 +70,7 @@ func (r *Result) addNextStart(next nextstart.Report) {
 		if parts[g.Why] == nil {
 			continue // it is listed with another gap of the same cause
 		}
-		u := Unread{Part: strings.Join(parts[g.Why], ", "), Why: g.Why, Changes: []string{nextStartID}, Blocks: g.Transient || g.Ambiguous}
+		u := Unread{Part: strings.Join(parts[g.Why], ", "), Why: g.Why, Changes: []string{NextStartID}, Blocks: g.Transient || g.Ambiguous}
 		if u.Blocks {
 			u.hidden = []Change{nextStartCheck}
 		}
@@ -82,7 +83,7 @@ func (r *Result) addNextStart(next nextstart.Report) {
 		return
 	}
 	finding := Finding{Change: Change{
-		ID: nextStartID, Effect: EffectStart,
+		ID: NextStartID, Effect: EffectStart,
 		Title: "a restarted pod would not come back, on any version; Vault is still using what it loaded at its last start",
 		Mend:  "correct these before any pod restarts, and migrate the storage or the seal separately from an upgrade",
 	}}

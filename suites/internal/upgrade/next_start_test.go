@@ -37,8 +37,8 @@ func TestNextStartDecidesTheAnswer(t *testing.T) {
 	} {
 		r := &Result{}
 		r.addNextStart(c.next)
-		if out := printed(t, r); r.Answer() != c.want || statusOf(r, nextStartID) != c.status || !strings.Contains(out, c.printed) {
-			t.Errorf("%s: %s with status %s, want %s with %s and %q in:\n%s", name, r.Answer(), statusOf(r, nextStartID), c.want, c.status, c.printed, out)
+		if out := printed(t, r); r.Answer() != c.want || statusOf(r, NextStartID) != c.status || !strings.Contains(out, c.printed) {
+			t.Errorf("%s: %s with status %s, want %s with %s and %q in:\n%s", name, r.Answer(), statusOf(r, NextStartID), c.want, c.status, c.printed, out)
 		}
 	}
 }
