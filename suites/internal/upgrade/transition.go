@@ -34,9 +34,9 @@ func readRevision(ctx context.Context, t *target.Target) (v nextstart.Revision, 
 			v.Hosts = append(v.Hosts, route.Host)
 		}
 	}
-	for _, proxy := range ways.Unnamed {
-		if !strings.HasPrefix(proxy, "Service ") { // its hosts are unknown, so it may serve any
-			ways.Doors = append(ways.Doors, ingress.Door{Object: proxy})
+	for _, proxy := range ways.Proxies {
+		if !proxy.LoadBalancer { // its hosts are unknown, so it may serve any
+			ways.Doors = append(ways.Doors, ingress.Door{Object: proxy.Object})
 		}
 	}
 	return v, slices.Concat(ways.Doors, ways.Plain), err
