@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/kube"
 )
 
 var ops17 = conformance.Check{
@@ -158,11 +159,9 @@ func hostOf(value string) string {
 
 // declaredValue returns a variable as it is in the template, which is the same for every pod.
 func declaredValue(spec corev1.PodSpec, container, name string) (value string) {
-	for _, c := range spec.Containers {
-		for _, e := range c.Env {
-			if c.Name == container && e.Name == name {
-				value = cmp.Or(e.Value, "valueFrom")
-			}
+	for _, e := range kube.Container(spec, container).Env {
+		if e.Name == name {
+			value = cmp.Or(e.Value, "valueFrom")
 		}
 	}
 	return value

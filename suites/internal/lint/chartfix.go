@@ -18,7 +18,7 @@ import (
 //go:embed chartfix.tmpl
 var chartFixTemplate string
 
-// addChartFix fixes the open findings in one document, because Helm replaces a list or a text as a whole. It starts from
+// addChartFix fixes the open findings in one document, because Helm replaces an entire list or string. It starts from
 // the rendered objects, so it also works for the output of helm template.
 func (b *builder) addChartFix() error {
 	if b.vault.Container != "vault" || len(b.config) != 1 || b.config[0].name != "extraconfig-from-values.hcl" ||
@@ -34,11 +34,11 @@ func (b *builder) addChartFix() error {
 			}
 		}
 	}
-	open["ISO-04"] = open["ISO-04"] && target.Startable(b.target.ImageIn(b.start.Spec)) == nil
+	open["ISO-04"] = open["ISO-04"] && target.Startable(b.target.ImageIn(b.subject.start.Spec)) == nil
 	config := fixConfig(b.config[0].data, b.vault.GetName(), b.Vault.Replicas, open)
 	var text strings.Builder
 	if err := template.Must(template.New("").Funcs(sprig.HermeticTxtFuncMap()).Parse(chartFixTemplate)).Execute(&text, map[string]any{
-		"Open": open, "Config": config, "Vault": b.Vault, "Name": b.vault.GetName(), "Namespace": b.target.Namespace, "Pod": b.start.Spec,
+		"Open": open, "Config": config, "Vault": b.Vault, "Name": b.vault.GetName(), "Namespace": b.target.Namespace, "Pod": b.subject.start.Spec,
 		"Workload": b.vault.Unstructured.Object, "Objects": slices.Collect(maps.Keys(b.objects)), "AutoJoin": strings.Contains(b.config[0].data, "provider=k8s"),
 	}); err != nil {
 		return err

@@ -20,7 +20,6 @@ type locator struct {
 	// objects are those in Vault's namespace and the cluster by "KIND NAME", and all by "KIND NAMESPACE/NAME".
 	objects map[string]manifest.Object
 	config  []text
-	start   *nextstart.Start
 }
 
 // text is a string in a manifest that holds a file.
@@ -32,7 +31,7 @@ type text struct {
 }
 
 func newLocator(s *store, vault manifest.Vault, start *nextstart.Start) *locator {
-	l := &locator{vault: vault, start: start, objects: map[string]manifest.Object{}}
+	l := &locator{vault: vault, objects: map[string]manifest.Object{}}
 	for key, o := range s.index {
 		if o.source.Unstructured == nil || o.source.Unstructured == vault.Unstructured {
 			continue

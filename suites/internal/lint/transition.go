@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -60,12 +61,10 @@ func rejectedField(old, next *stored) string {
 // compareObjects adds the objects around Vault that cannot be updated, or that Helm and GitOps tools would prune.
 func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 	claim := base.start.DataClaim()
-	var names []string
 	objects, remaining := map[string]objectKey{}, map[string]bool{}
 	for key, o := range base.store.index {
 		if o.source.Unstructured != nil && (key.namespace == "" || key.namespace == base.store.namespace) {
-			name := o.GetKind() + " " + key.name
-			names, objects[name] = append(names, name), key
+			objects[o.GetKind()+" "+key.name] = key
 		}
 	}
 	// purpose describes what clients lose with an object, whatever its name is.
@@ -82,8 +81,7 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 	for _, o := range next.store.index {
 		remaining[purpose(next, o)] = true
 	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(objects)) {
 		old, now := base.store.index[objects[name]], next.store.index[objects[name]]
 		kept := old.GetAnnotations()["helm.sh/resource-policy"] == "keep" || base.store.namespace != next.store.namespace
 		switch warn := func(effect string) { result.Warnings = append(result.Warnings, name+" is removed: "+effect) }; {
