@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	podresource "k8s.io/component-helpers/resource"
 
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
@@ -54,9 +55,8 @@ func (r resourceUsage) forecast(pod *corev1.Pod, container string, claims map[st
 			continue
 		}
 		logs := slices.DeleteFunc(slices.Clone(r.logs), func(log auditLog) bool { return mounts[path.Dir(log.path)] != d.at })
-		for _, c := range pod.Spec.Containers {
-			d.podLimit += c.Resources.Limits.StorageEphemeral().Value()
-		}
+		limits := podresource.PodLimits(pod, podresource.PodResourcesOptions{})
+		d.podLimit = limits.StorageEphemeral().Value()
 		volume := target.VolumeAt(pod.Spec, container, d.folder)
 		result.Add(d.forecast(fmt.Sprintf("%s in pod %s", d.at, pod.Name), volume, claims, logs, now))
 	}
