@@ -11,6 +11,7 @@ import (
 
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -116,7 +117,10 @@ func (s subject) allowedClients(policies ...*stored) sets.Set[string] {
 	pod, _, _ := unstructured.NestedStringMap(s.vault.Object.Object, "spec", "template", "metadata", "labels")
 	for _, o := range policies {
 		var p networkingv1.NetworkPolicy
-		if json.Unmarshal(o.json, &p) != nil || p.Namespace != s.store.namespace || !labels.SelectorFromSet(p.Spec.PodSelector.MatchLabels).Matches(labels.Set(pod)) {
+		if json.Unmarshal(o.json, &p) != nil || p.Namespace != s.store.namespace {
+			continue
+		}
+		if selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector); err != nil || !selector.Matches(labels.Set(pod)) {
 			continue
 		}
 		for _, rule := range p.Spec.Ingress {
