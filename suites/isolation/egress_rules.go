@@ -196,7 +196,7 @@ func (e egress) toInternet() string {
 
 // internetPorts returns the evaluated ports on which a pod can connect to any internet address, or "*" for all.
 func (e egress) internetPorts() (ports []string) {
-	if !e.limited || len(e.openedBy(protocolPort{corev1.ProtocolTCP, 1})) > 0 { // no rule names port 1 for its own sake
+	if !e.limited || len(e.openedBy(protocolPort{corev1.ProtocolTCP, 1})) > 0 { // port 1 stands for all ports
 		return []string{"*"}
 	}
 	for _, by := range e.ports() {

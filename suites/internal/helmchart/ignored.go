@@ -36,7 +36,7 @@ type usage struct {
 	suspects int
 }
 
-// check refuses a source of values that is not for this chart, and warns about single values.
+// check rejects a source of values that is not for this chart, and warns about single values.
 func (u *usage) check() error {
 	defaults := defaultsOf(u.chart.Chart)
 	for _, l := range u.layers {
@@ -106,7 +106,7 @@ func (u *usage) visit(path []string, value, byDefault any, undeclared bool, off 
 	}
 }
 
-// wrongType allows a text for a mapping or a list, and a name or percentage for a number, because charts accept those.
+// wrongType allows a string for a mapping or a list, and a name or percentage for a number, because charts accept those.
 func wrongType(value, byDefault any) bool {
 	_, isText := value.(string)
 	differs := value != nil && reflect.TypeOf(value) != reflect.TypeOf(byDefault)

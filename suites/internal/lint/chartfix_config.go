@@ -14,7 +14,7 @@ var (
 	publicSetting = regexp.MustCompile(`^ *(\S+ = ("(true|false|\d|\d+(ms|[smh])|provider=k8s .*)"|\["max-age.*)|(\w*(_file|addr|address|path|_id|_name|servername|` +
 		`scheme|_version|namespace|region)|(log|max|min)_\w+|x_forwarded\w+|project|key_ring|crypto_key|bucket|plugin_directory) = [^@?]*)$`)
 	configSetting = regexp.MustCompile(`(?m)^.* = .*$`)
-	// forChart adapts a text to the chart, which evaluates it as a template and recognizes only an unquoted disable_mlock.
+	// forChart adapts HCL to the chart, which evaluates it as a template and recognizes only an unquoted disable_mlock.
 	forChart = strings.NewReplacer("{{", `{{ "{{" }}`, `= "true"`, "= true", `= "false"`, "= false", "{\n}", "{}")
 )
 

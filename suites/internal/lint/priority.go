@@ -39,8 +39,8 @@ func dropStandbyFindings(c *report.Check) {
 	}
 }
 
-// failDisclosedKeys turns warnings of keysCheck into findings. The check doubts whether a key belongs to the running
-// Vault, but one that is written in manifests is disclosed in any case. A Secret that was read from a cluster is not.
+// failDisclosedKeys turns warnings of keysCheck into findings. The check cannot verify that a key belongs to the
+// running Vault, but any key in manifests is disclosed. A Secret that was read from a cluster is not.
 func (b *builder) failDisclosedKeys(set *manifest.Set, r *conformance.StaticResult) error {
 	finder, err := storedkeys.NewFinder()
 	if err != nil {
