@@ -19,6 +19,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
+	"github.com/vaultproof/vaultproof/suites/internal/podports"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
 )
 
@@ -86,10 +87,6 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 		old, now := base.store.index[objects[name]], next.store.index[objects[name]]
 		kept := old.GetAnnotations()["helm.sh/resource-policy"] == "keep" || base.store.namespace != next.store.namespace
 		switch warn := func(effect string) { result.Warnings = append(result.Warnings, name+" is removed: "+effect) }; {
-		case now != nil && old.GetKind() == "NetworkPolicy":
-			if after := next.allowedClients(next.store.objects[objects[name].resource]...); !after.Has("") && !after.IsSuperset(base.allowedClients(old).Delete("")) {
-				result.Warnings = append(result.Warnings, name+" loses or changes a source in its ingress rules: confirm that it still allows every client")
-			}
 		case now != nil && now.source.Unstructured != nil:
 			if field := rejectedField(old, now); field != "" {
 				result.Fail(upgrade.ImmutableID, nextstart.Defect{Cause: updateRejected.Of(name + "/" + field), Where: name, What: "Kubernetes does not permit this change of " + field})
@@ -106,24 +103,41 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 			warn(purpose(base, old))
 		}
 	}
+	before, _ := base.allowedClients()
+	if after, policy := next.allowedClients(); !after.Has("") && !after.IsSuperset(before) {
+		result.Warnings = append(result.Warnings, "NetworkPolicy "+policy+": the ingress rules for Vault's API lose or change a source: confirm that they still allow every client")
+	}
 	if claim != "" && base.store.namespace != next.store.namespace {
 		result.Fail(upgrade.NextStartID, nextstart.Defect{Cause: nextstart.VolumeLost.Of(next.store.namespace), Where: next.target.Workload(), What: "it moves to another namespace, but its data stays on PVC " + claim})
 	}
 }
 
-// allowedClients returns the sources that NetworkPolicies allow to reach Vault. "" stands for all.
-func (s subject) allowedClients(policies ...*stored) sets.Set[string] {
-	all := sets.New[string]()
+// allowedClients returns the sources that can reach Vault's API, with "" for all, and a NetworkPolicy that limits them.
+func (s subject) allowedClients() (all sets.Set[string], policy string) {
+	all = sets.New[string]()
 	pod, _, _ := unstructured.NestedStringMap(s.vault.Object.Object, "spec", "template", "metadata", "labels")
-	for _, o := range policies {
+	isAPI := func(p networkingv1.NetworkPolicyPort) bool {
+		if tcp := p.Protocol == nil || *p.Protocol == "TCP"; !tcp || p.Port == nil {
+			return tcp
+		}
+		first, api := podports.Resolve(*p.Port, s.start.Spec.Containers...), s.target.Port()
+		return first == api || p.EndPort != nil && first < api && api <= int(*p.EndPort)
+	}
+	for _, o := range s.store.index {
 		var p networkingv1.NetworkPolicy
-		if json.Unmarshal(o.json, &p) != nil || p.Namespace != s.store.namespace {
+		if o.GroupVersionKind() != networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy") || json.Unmarshal(o.json, &p) != nil {
 			continue
 		}
-		if selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector); err != nil || !selector.Matches(labels.Set(pod)) {
+		selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector)
+		if err != nil || p.Namespace != s.store.namespace || !selector.Matches(labels.Set(pod)) ||
+			len(p.Spec.PolicyTypes) > 0 && !slices.Contains(p.Spec.PolicyTypes, networkingv1.PolicyTypeIngress) {
 			continue
 		}
+		policy = max(policy, p.Name)
 		for _, rule := range p.Spec.Ingress {
+			if len(rule.Ports) > 0 && !slices.ContainsFunc(rule.Ports, isAPI) {
+				continue
+			}
 			if len(rule.From) == 0 {
 				all.Insert("")
 			}
@@ -132,7 +146,10 @@ func (s subject) allowedClients(policies ...*stored) sets.Set[string] {
 			}
 		}
 	}
-	return all
+	if policy == "" {
+		all.Insert("")
+	}
+	return all, policy
 }
 
 func transitionFinding(d nextstart.Defect, workload string) report.Finding {

@@ -38,6 +38,7 @@ func TestTransitions(t *testing.T) {
 		return withObjects(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: vault-tls}, stringData: {tls.crt: %[1]q, ca.crt: %[1]q, tls.key: %[2]q}}", chain, key))
 	}
 	const port, peers = "ports: [{port: 8200}]", `"*.vault-internal"`
+	const clientRule = "\"true\"}}}]\n      ports: [{port: "
 	podID, onClaim, certificate := fieldEnv("VAULT_RAFT_NODE_ID", "metadata.name"), dataOn("persistentVolumeClaim: {claimName: store}"), secret()
 	credentials := []string{firstEnv, "          envFrom: [{secretRef: {name: aws}}]\n" + firstEnv}
 	// want is a part of the only finding: "error CAUSE" or "warning MESSAGE".
@@ -101,6 +102,11 @@ func TestTransitions(t *testing.T) {
 		"Ingress to route":      {base: []string{"vault.example.com", "v.example.com"}, next: withObjects(httpRoute)},
 		"Ingress to Traefik":    {next: []string{"name: vault-active, port", "name: web, port", "", "{apiVersion: traefik.io/v1alpha1, kind: IngressRouteTCP, metadata: {name: vault}, spec: {routes: [{services: [{name: vault-active, port: 8200}]}]}}"}},
 		"other clients allowed": {next: []string{"vault-client", "other"}, want: "warning every client"},
+		"other port allowed":    {next: []string{clientRule + "8200", clientRule + "8300"}, want: "warning every client"},
+		"port range allowed":    {next: []string{clientRule + "8200", clientRule + "8100, endPort: 8200"}},
+		"first ingress policy":  {base: []string{"[Ingress, Egress]", "[Egress]"}, want: "warning every client"},
+		"no ingress policy":     {next: []string{"[Ingress, Egress]", "[Egress]"}},
+		"client policy removed": {base: withObjects("{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: apps}, spec: {podSelector: {}, ingress: [{from: [{podSelector: {}}]}]}}"), want: "warning every client"},
 		"TLS enabled":           {base: withoutTLS(), want: "error client-protocol-changed/https"},
 		"TLS disabled":          {next: withoutTLS(), want: "error client-protocol-changed/http:"},
 		"client certificates":   {next: addListener("tls_require_and_verify_client_cert = true"), want: "error client-protocol-changed"},
