@@ -79,3 +79,11 @@ func TestFingerprintsAreStable(t *testing.T) {
 		t.Errorf("got %q, and after the change %q", before, after)
 	}
 }
+
+func TestMessageWithSeveralCausesIsPrintedOnce(t *testing.T) {
+	result := run(t, edited(t, "drop: [ALL]", "drop: []", "Escalation: false", "Escalation: true"), Options{})
+	got := written(t, result.WriteMarkdown)
+	if strings.Count(got, "they need") != 1 || strings.Count(got, "cause: pod-not-restricted/") != 2 {
+		t.Errorf("want one message and two causes, got:\n%s", got)
+	}
+}

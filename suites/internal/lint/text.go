@@ -174,7 +174,10 @@ func (f Finding) details(identify bool) (lines []string) {
 // consequences returns a line for each related finding, and one for the blocked checks.
 func (f Finding) consequences(identify bool) (lines []string) {
 	for i, related := range f.Related {
-		if repeats := func(other Finding) bool { return other.Message == related.Message }; !identify && (repeats(f) || slices.ContainsFunc(f.Related[:i], repeats)) {
+		if repeats := func(other Finding) bool { return other.Message == related.Message }; repeats(f) || slices.ContainsFunc(f.Related[:i], repeats) {
+			if identify {
+				lines = append(lines, fmt.Sprintf("Also %s at %s (%s)", related.Check, plain(related.Location.String()), plain(related.source.Identity())))
+			}
 			continue // one message can have several causes
 		}
 		line := fmt.Sprintf("Also %s at %s: %s", related.Check, plain(related.Location.String()), related.Message)
