@@ -23,7 +23,7 @@ var identities = map[string][]setting{
 	"azure":         {{name: "container", variable: "AZURE_BLOB_CONTAINER"}},
 	"etcd":          {{name: "path", fallback: "vault"}},
 	"transit":       {{name: "key_name", variable: "VAULT_TRANSIT_SEAL_KEY_NAME"}, {name: "mount_path", variable: "VAULT_TRANSIT_SEAL_MOUNT_PATH"}},
-	"gcpckms":       {{name: "key_ring", variable: "VAULT_GCPCKMS_SEAL_KEY_RING"}, {name: "crypto_key", variable: "VAULT_GCPCKMS_SEAL_CRYPTO_KEY"}},
+	"gcpckms":       {{name: "key_ring", variable: "VAULT_GCPCKMS_SEAL_KEY_RING"}, {name: "crypto_key", variable: "VAULT_GCPCKMS_SEAL_CRYPTO_KEY"}, {name: "project", variable: "GOOGLE_PROJECT"}, {name: "region", variable: "GOOGLE_REGION"}},
 	"azurekeyvault": {{name: "vault_name", variable: "VAULT_AZUREKEYVAULT_VAULT_NAME"}, {name: "key_name", variable: "VAULT_AZUREKEYVAULT_KEY_NAME"}},
 }
 
@@ -40,7 +40,7 @@ func (s *Start) checkIdentity(r *Report, topic Topic, next vaulthcl.Block, curre
 			} else if v.Value != "" {
 				// An object may have changed since the pod started, and the pod's spec does not show the old value.
 				_, observed := current.environment[v.Name]
-				value, where, known = v.Value, v.origin(), known && (v.Source.Name == "" || observed)
+				value, where, known = v.Value, v.origin(), known && (v.Source.Name == "" || observed || current.declared && before != "")
 			}
 		}
 		value, before = strings.Trim(cmp.Or(value, one.fallback), "/"), strings.Trim(cmp.Or(before, one.fallback), "/")

@@ -203,6 +203,15 @@ func (t *transition) checkDependencies() {
 	if from, to := t.old.serviceAccount(), t.next.serviceAccount(); from != to && t.next.Traits.AutoUnseal() && t.next.Traits.Seal != "transit" {
 		t.warn("%s: serviceAccountName changes from %s to %s: if the seal uses workload identity, first give the new account access to the key", where, from, to)
 	}
+	for _, s := range []setting{{name: "kms_key_id", variable: "VAULT_AWSKMS_SEAL_KEY_ID"}, {name: "region", variable: "AWS_REGION"}} {
+		value := func(v Revision) string {
+			seal, _ := v.config.Seals.OfType("awskms").Last()
+			return cmp.Or(v.variable(s.variable).Value, seal.Attributes[s.name])
+		}
+		if from, to := value(t.old), value(t.next); from != "" && to != "" && from != to && t.next.Traits.Seal == "awskms" {
+			t.warn("%s: %s of the seal changes, but a restarted pod unseals only if it can still decrypt with the old key: keep that key enabled, permitted and available in the seal's region", where, s.name)
+		}
+	}
 	if from, to := t.old.user(), t.next.user(); from != 0 && to != 0 && from != to && t.old.Traits.DataInFolder() {
 		t.warn("%s: runAsUser changes from %d to %d, but only their owner can read Vault's files: change their owner, unless the volume's driver applies fsGroup", where, from, to)
 	}
