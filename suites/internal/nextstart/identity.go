@@ -51,7 +51,7 @@ func (s *Start) checkIdentity(r *Report, topic Topic, next vaulthcl.Block, curre
 		case !literal(value):
 			r.skip(topic, what, fmt.Errorf("%s may be filled in at startup", one.name))
 		default:
-			r.fail("setting-changed/"+one.name, topic, where, "%s of %s %q is %q, but the pods run with %q", one.name, topic, next.Type, value, before)
+			r.failWith("setting-changed/"+one.name, next.Type+":"+before+"-to-"+value, topic, where, "%s of %s %q is %q, but the pods run with %q", one.name, topic, next.Type, value, before)
 		}
 	}
 }

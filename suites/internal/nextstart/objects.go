@@ -177,13 +177,13 @@ func (s *Start) checkObjects(r *Report) {
 		case ref.hasVariable():
 			r.skip(RequiredObjects, "the Secret with the unseal keys", errors.New("its name or namespace is filled in at startup"))
 		case content.missing():
-			r.fail("object-missing/"+ref.Name, RequiredObjects, ref.String(), "does not exist, but the pod template requires it")
+			r.failWith("object-missing/"+ref.Name, string(ref.Kind), RequiredObjects, ref.String(), "does not exist, but the pod template requires it")
 		case content.Err != nil:
 			r.skip(RequiredObjects, "required Secrets and ConfigMaps", unreadable(ref.Object, content.Err))
 		default:
 			for _, item := range ref.items {
 				if _, has := content.Data[item.Key]; !has {
-					r.fail("key-missing/"+ref.Name+"/"+item.Key, RequiredObjects, ref.String(), "has no key %q, but the pod template requires it", item.Key)
+					r.failWith("key-missing/"+ref.Name+"/"+item.Key, string(ref.Kind), RequiredObjects, ref.String(), "has no key %q, but the pod template requires it", item.Key)
 				}
 			}
 		}

@@ -75,6 +75,11 @@ func (r *Report) fail(cause string, topic Topic, where, format string, args ...a
 	r.failFor(conformance.Cause{ID: cause, Legacy: true}, topic, where, format, args...)
 }
 
+// failWith is like fail, for one form of the defect.
+func (r *Report) failWith(cause, detail string, topic Topic, where, format string, args ...any) {
+	r.failFor(conformance.Cause{ID: cause, Legacy: true, Detail: detail}, topic, where, format, args...)
+}
+
 func (r *Report) failFor(cause conformance.Cause, topic Topic, where, format string, args ...any) {
 	if d := (Defect{topic, where, fmt.Sprintf(format, args...), cause}); !slices.Contains(r.Defects, d) {
 		r.Defects = append(r.Defects, d)
@@ -117,7 +122,7 @@ func (s *Start) check(ctx context.Context, current running, now time.Time) Repor
 
 func checkRepeated(r *Report, next stanzas) {
 	for _, one := range next.Repeated {
-		r.fail("repeated-stanza/"+one.Name, ConfigFiles, one.File.Name, "has more than one %s stanza, but Vault permits only one per file and would not start", one.Name)
+		r.failWith("repeated-stanza/"+one.Name, one.File.Path, ConfigFiles, one.File.Name, "has more than one %s stanza, but Vault permits only one per file and would not start", one.Name)
 	}
 }
 

@@ -43,8 +43,8 @@ func (s *Start) checkSeal(r *Report, next stanzas, current running) {
 	case s.ScriptsStorageOrSeal(s.Vault()) || !literal(seals[0].Type) || !literal(seals[0].Attributes["disabled"]):
 		r.skip(Seal, "the seal", errors.New("it is configured at startup"))
 	case seals[0].Type == shamir:
-		r.fail("seal-changed", Seal, where, "has no auto-unseal, but the pods run with it (seal type %q), so a restarted pod would not unseal", current.status.Type)
+		r.failWith("seal-changed", kind+"-to-"+seals[0].Type, Seal, where, "has no auto-unseal, but the pods run with it (seal type %q), so a restarted pod would not unseal", current.status.Type)
 	default:
-		r.fail("seal-changed", Seal, where, "configures seal %q, but the pods run with seal %q, so a restarted pod would not unseal without a seal migration", seals[0].Type, kind)
+		r.failWith("seal-changed", kind+"-to-"+seals[0].Type, Seal, where, "configures seal %q, but the pods run with seal %q, so a restarted pod would not unseal without a seal migration", seals[0].Type, kind)
 	}
 }

@@ -2,6 +2,8 @@ package nextstart
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
@@ -71,7 +73,7 @@ func (s *Start) checkStanza(ctx context.Context, r *Report, storage vaulthcl.Blo
 	case incomplete != nil:
 		r.skip(Storage, "the storage", incomplete)
 	default:
-		r.fail("storage-changed", Storage, storage.File.Name, "configures storage %q, but the pods run on storage %q, so a restarted pod would not find Vault's data", storage.Type, kind)
+		r.failWith("storage-changed", kind+"-to-"+storage.Type, Storage, storage.File.Name, "configures storage %q, but the pods run on storage %q, so a restarted pod would not find Vault's data", storage.Type, kind)
 	}
 }
 
@@ -148,13 +150,18 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage vaulthcl.B
 		where = "variable " + override.Name
 	}
 	next := locate(s.Spec, s.Vault(), pod.Name, at)
+	detail := at
+	if mount, dir := MountOf(s.Vault(), at); mount != nil {
+		volume, _ := json.Marshal(volumeNamed(s.Spec, mount.Name)) // a Kubernetes type always encodes
+		detail = fmt.Sprintf("%s sha256:%.4x", at, sha256.Sum256(append(volume, dir...)))
+	}
 	if current.onlyCopy && (next.volume == emptyDir || next.volume == containerFiles) {
-		r.fail("storage-path-changed", Storage, where, "the storage path is %s on %s, and %s is the only pod, so a recreated pod would start without Vault's data", at, next.volume, pod.Name)
+		r.failWith("storage-path-changed", detail, Storage, where, "the storage path is %s on %s, and %s is the only pod, so a recreated pod would start without Vault's data", at, next.volume, pod.Name)
 		return
 	}
 	if before := current.dataPath(storage.Type); before != "" && override.Source.Name == "" {
 		if old := locate(pod.Spec, current.vault, pod.Name, before); old != next {
-			r.fail("storage-path-changed", Storage, where, "the storage path is %s on %s, but pod %s runs with %s on %s, so a restarted pod would not find Vault's data", at, next.volume, pod.Name, before, old.volume)
+			r.failWith("storage-path-changed", detail, Storage, where, "the storage path is %s on %s, but pod %s runs with %s on %s, so a restarted pod would not find Vault's data", at, next.volume, pod.Name, before, old.volume)
 		}
 		return
 	}
@@ -171,7 +178,7 @@ func (s *Start) checkDataPath(ctx context.Context, r *Report, storage vaulthcl.B
 		}
 	}
 	if strings.TrimSpace(found) == "no" {
-		r.fail("storage-path-changed", Storage, where, "the storage path is %s on %s, but pod %s has no Vault data there, so a restarted pod would not find it", at, next.volume, pod.Name)
+		r.failWith("storage-path-changed", detail, Storage, where, "the storage path is %s on %s, but pod %s has no Vault data there, so a restarted pod would not find it", at, next.volume, pod.Name)
 	}
 }
 

@@ -46,7 +46,7 @@ func CompareManifests(ctx context.Context, old, next Revision, pods []corev1.Pod
 	case storage == "":
 		t.skip(Storage, "the storage", errors.New("the previous manifests do not show it"))
 	case storage != "inmem" && next.Traits.Storage == "inmem":
-		t.fail("storage-changed", Storage, "Vault's command", "starts dev mode, but the pods run on storage %q", storage)
+		t.failWith("storage-changed", storage+"-to-dev", Storage, "Vault's command", "starts dev mode, but the pods run on storage %q", storage)
 	default:
 		t.next.checkStorage(ctx, &t.Report, t.next.config, current)
 	}

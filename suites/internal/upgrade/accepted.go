@@ -2,27 +2,63 @@ package upgrade
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/report"
 )
 
 // LineInText matches a line number in a message, as "line 3" or as HCL's "At 3:14".
 var LineInText = regexp.MustCompile(`\bline (\d+)|\b[Aa]t (\d+):\d+`)
 
-// Causes returns what the user can accept of a failed check: each of its hits. A hit has no name, so a digest of its
-// text, without line numbers, identifies it.
+// Causes returns what the user can accept of a failed check: each of its hits.
 func Causes(id string, hits []Hit, workload string) (findings []report.Finding) {
 	for _, hit := range hits {
 		message := hit.Where + ": " + hit.What
-		digest := sha256.Sum256([]byte(LineInText.ReplaceAllString(message, "")))
-		findings = append(findings, report.Finding{Cause: fmt.Sprintf("%s/%x", id, digest[:4]), Object: workload, Observed: []string{message}, Legacy: true})
+		findings = append(findings, report.Finding{
+			Cause: id + "/" + storable(hit.cause.ID), Detail: storable(hit.cause.Detail),
+			Object: workload, Observed: []string{message}, Legacy: true,
+			// Release 56bb42a stored only this digest. If you reword one of its messages, digest the old text here.
+			Formerly: fmt.Sprintf("%s/%.4x", id, sha256.Sum256([]byte(LineInText.ReplaceAllString(message, "")))),
+		})
 	}
 	return findings
 }
+
+// causeOf returns the cause of a hit. Accepted files store it, so use only permanent words and names from the input.
+func causeOf(names ...string) conformance.Cause {
+	return conformance.Cause{ID: strings.Join(names, "/")}
+}
+
+// scoped distinguishes objects with the same name in different Vault namespaces.
+func (f *facts) scoped(c conformance.Cause) conformance.Cause {
+	if f.namespace != "" {
+		c.ID = f.namespace + ":" + c.ID
+	}
+	return c
+}
+
+// digest is the detail for input that is too long or too sensitive to store.
+func digest(input ...any) string {
+	data, _ := json.Marshal(input) // strings and Kubernetes types always encode
+	return fmt.Sprintf("sha256:%.4x", sha256.Sum256(data))
+}
+
+// storable digests a name that looks like a secret. Redacting it would make different names equal.
+func storable(name string) string {
+	if bounded.Redact(name) != name {
+		return digest(name)
+	}
+	return name
+}
+
+// set is the detail for names in any order.
+func set(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), ",") }
 
 // undecided marks a check as not fully decided. It counts as failed if that is accepted, so that the acceptance applies,
 // or if it has hits, whose acceptances do not cover what was not seen.

@@ -11,7 +11,11 @@ import (
 
 func TestAnAcceptanceCoversOnlyItsHit(t *testing.T) {
 	change := Change{ID: "list-parameters", Title: "lists in denied_parameters", Effect: EffectStart}
-	known, moved, added := Hit{"policy app", "line 3, list values"}, Hit{"policy app", "line 9, list values"}, Hit{"policy ci", "line 3, list values"}
+	known := Hit{"policy app", "line 3, list values", causeOf("policy", "app").With("a")}
+	reworded := Hit{"ACL policy app", "has a list in line 9", known.cause}
+	added := Hit{known.Where, known.What, causeOf("policy", "ci").With("a")}
+	worse := Hit{known.Where, known.What, known.cause.With("b")}
+	nested := Hit{known.Where, known.What, (&facts{namespace: "team"}).scoped(known.cause)}
 	result := func(hits ...Hit) *Result {
 		return &Result{Findings: []Finding{{change, hits}}, Ended: time.Now(), workload: "StatefulSet vault"}
 	}
@@ -33,7 +37,9 @@ func TestAnAcceptanceCoversOnlyItsHit(t *testing.T) {
 		text   string
 	}{
 		"the same hit":            {result(known), Go, covered},
-		"in another line":         {result(moved), Go, covered},
+		"another message":         {result(reworded), Go, covered},
+		"another detail":          {result(worse), No, uncovered},
+		"another namespace":       {result(nested), No, uncovered},
 		"another policy":          {result(known, added), No, uncovered},
 		"some policies unread":    {partlyUnread, No, uncovered},
 		"all the policies unread": {&Result{Unread: unread, workload: "StatefulSet vault"}, Unsure, uncovered},
@@ -45,6 +51,20 @@ func TestAnAcceptanceCoversOnlyItsHit(t *testing.T) {
 		c.result.accepted = []report.Acceptance{{Check: change.ID, Until: "2999-01-01"}}
 		if got := c.result.Answer(); got != Go {
 			t.Errorf("%s: got %s with an entry without a cause, want %s", name, got, Go)
+		}
+	}
+}
+
+// Release 56bb42a wrote this cause.
+func TestAReleasedAcceptanceCoversOnlyItsHit(t *testing.T) {
+	for key, want := range map[string]Answer{"vault.hcl": Go, "other.hcl": No} {
+		hits := raftMlock(with(&facts{container: "vault", config: map[string]string{"ConfigMap vault/vault-config, key " + key: `storage "raft" {}`}}))
+		r := &Result{
+			Findings: []Finding{{Change{ID: "raft-mlock", Effect: EffectStart}, hits}}, Ended: time.Now(),
+			accepted: []report.Acceptance{{Check: "raft-mlock", Cause: "raft-mlock/4db22f7f", Until: "2999-01-01"}},
+		}
+		if got := r.Answer(); len(hits) != 1 || got != want {
+			t.Errorf("%s: got %s for %v, want %s", key, got, hits, want)
 		}
 	}
 }

@@ -134,8 +134,8 @@ func TestImageChangesWithoutATestPod(t *testing.T) {
 }
 
 func TestTestPodOverrulesTheList(t *testing.T) {
-	started, exited := TwinResult{Version: "2.0.1", Taken: 1}, TwinResult{Refused: []Hit{{"the test pod", "Vault exited during startup"}}}
-	rejected := TwinResult{Version: "2.0.1", Refused: []Hit{{"audit device file", "invalid mode"}}}
+	started, exited := TwinResult{Version: "2.0.1", Taken: 1}, TwinResult{Refused: []Hit{{Where: "the test pod", What: "Vault exited during startup"}}}
+	rejected := TwinResult{Version: "2.0.1", Refused: []Hit{{Where: "audit device file", What: "invalid mode"}}}
 	executable := func(f *facts) {
 		f.audit = map[string]*api.Audit{"file/": {Type: "file", Options: map[string]string{"mode": "0755"}}}
 	}
@@ -254,7 +254,7 @@ func TestBlindSpots(t *testing.T) {
 		if r.accepted = []report.Acceptance{{Check: unlistedID, Owner: "ops", Reason: "rehearsed", Until: "2026-12-31"}}; r.Answer() != Go {
 			t.Errorf("%s to %s: %s after the blind spot was accepted", c.from, c.to, r.Answer())
 		}
-		if r.Twin.Refused = []Hit{{"the test pod", "Vault exited during startup"}}; r.Answer() != No {
+		if r.Twin.Refused = []Hit{{Where: "the test pod", What: "Vault exited during startup"}}; r.Answer() != No {
 			t.Errorf("%s to %s: %s after the test pod failed", c.from, c.to, r.Answer())
 		}
 	}

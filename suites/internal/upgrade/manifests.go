@@ -150,7 +150,7 @@ func (m *ManifestResult) compareVersions(r *Result, found *facts, changes []Chan
 		return older(to, &release{from, r.From})
 	case r.Product == r.ToProduct && to.LessThan(from):
 		m.add(downgradeCheck, "the new version is older, and Vault does not support a downgrade", "restore a snapshot that was taken before the upgrade",
-			[]Hit{{"container " + found.container, fmt.Sprintf("its image changes from %s to %s", r.From, r.To)}})
+			[]Hit{{"container " + found.container, fmt.Sprintf("its image changes from %s to %s", r.From, r.To), causeOf(r.From, r.To)}})
 		return nil
 	}
 	r.judge(changes, found, from, to)
@@ -183,10 +183,10 @@ func (m *ManifestResult) compareWorkloads(ctx context.Context, base, next *targe
 	var rejected, lost []Hit
 	if base.Namespace == next.Namespace && base.Workload() == next.Workload() {
 		for _, field := range changedFields(before, after) {
-			rejected = append(rejected, Hit{next.Workload(), "spec." + field + " changes, but it is immutable"})
+			rejected = append(rejected, Hit{next.Workload(), "spec." + field + " changes, but it is immutable", causeOf("spec." + field)})
 		}
 	} else if traits, _ := base.Traits(ctx); len(before.VolumeClaimTemplates) > 0 && (traits.Storage == "" || traits.DataInFolder()) {
-		lost = append(lost, Hit{next.Workload(), fmt.Sprintf("it replaces %s in namespace %s, so its pods get new, empty PVCs", base.Workload(), base.Namespace)})
+		lost = append(lost, Hit{next.Workload(), fmt.Sprintf("it replaces %s in namespace %s, so its pods get new, empty PVCs", base.Workload(), base.Namespace), causeOf("replaces", base.Namespace, base.Workload())})
 	}
 	m.add(immutableCheck, "the API server will reject the update",
 		"revert the change, or delete the workload with --cascade=orphan before you apply it; existing PVCs keep their size and class", rejected)
@@ -198,7 +198,7 @@ func (m *ManifestResult) compareWorkloads(ctx context.Context, base, next *targe
 	m.Warnings = compared.Warnings
 	for _, d := range compared.Defects {
 		if d.Cause.Legacy {
-			lost = append(lost, Hit{d.Where, d.What})
+			lost = append(lost, Hit{d.Where, d.What, d.Cause})
 		}
 	}
 	if len(lost) == 0 && len(compared.Gaps) > 0 {

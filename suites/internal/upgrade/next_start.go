@@ -88,7 +88,7 @@ func (r *Result) addNextStart(next nextstart.Report) {
 		Mend:  "correct these before any pod restarts, and migrate the storage or the seal separately from an upgrade",
 	}}
 	for _, d := range next.Defects {
-		finding.Hits = append(finding.Hits, Hit{Where: d.Where, What: d.What})
+		finding.Hits = append(finding.Hits, Hit{Where: d.Where, What: d.What, cause: d.Cause})
 	}
 	r.Findings = append(r.Findings, finding)
 }

@@ -16,9 +16,9 @@ func restricted(f *facts) []Hit {
 	case hasIPCLock(c):
 		return nil
 	case f.restricted:
-		return []Hit{{"namespace", "enforces the restricted Pod Security Standard"}}
+		return []Hit{{"namespace", "enforces the restricted Pod Security Standard", causeOf("restricted-namespace")}}
 	case slices.Contains(capabilities(c).Drop, "ALL"):
-		return []Hit{{"container " + c.Name, "drops all capabilities"}}
+		return []Hit{{"container " + c.Name, "drops all capabilities", causeOf("drops-all", c.Name)}}
 	}
 	return nil
 }
@@ -32,13 +32,13 @@ func missingIPCLock(f *facts) []Hit {
 	if hits := restricted(f); len(hits) > 0 {
 		return hits
 	}
-	return []Hit{{"container " + c.Name, "does not add the IPC_LOCK capability"}}
+	return []Hit{{"container " + c.Name, "does not add the IPC_LOCK capability", causeOf("no-ipc-lock", c.Name)}}
 }
 
 // entrypointSetcap finds a container whose entrypoint exits because setcap fails.
 func entrypointSetcap(f *facts) []Hit {
 	if c := f.vault(); f.runsSetcap() && !f.maySetcap() {
-		return []Hit{{"container " + c.Name, "runs the entrypoint of the image without SKIP_SETCAP, and not as root with the SETFCAP capability"}}
+		return []Hit{{"container " + c.Name, "runs the entrypoint of the image without SKIP_SETCAP, and not as root with the SETFCAP capability", causeOf("setcap", c.Name)}}
 	}
 	return nil
 }

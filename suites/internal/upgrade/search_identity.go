@@ -110,7 +110,8 @@ func templatedWildcards(f *facts) (hits []Hit) {
 	}
 	for _, t := range templates(f) {
 		if affected := owners[t.parameter]; len(affected) > 0 {
-			hits = append(hits, Hit{"policy " + t.policy, "path " + t.path + " expands to + or * for " + firstFew(affected)})
+			cause := causeOf("policy", t.policy+":"+t.path).With(digest(affected))
+			hits = append(hits, Hit{"policy " + t.policy, "path " + t.path + " expands to + or * for " + firstFew(affected), cause})
 		}
 	}
 	return hits

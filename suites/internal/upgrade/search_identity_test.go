@@ -3,7 +3,6 @@ package upgrade
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/vaultproof/vaultproof/pkg/ceremony/vaulttest"
@@ -51,9 +50,9 @@ func TestTemplatedWildcardsOnARealVault(t *testing.T) {
 		f.policies = map[string]string{"ci": fmt.Sprintf(`path %q { capabilities = ["read"] }`, path)}
 		var want []Hit
 		if owner != "" {
-			want = []Hit{{"policy ci", "path " + path + " expands to + or * for " + owner}}
+			want = []Hit{{Where: "policy ci", What: "path " + path + " expands to + or * for " + owner}}
 		}
-		if got := templatedWildcards(f); !slices.Equal(got, want) {
+		if got := templatedWildcards(f); hitsText(got) != hitsText(want) {
 			t.Errorf("%s: got %v, want %v", parameter, got, want)
 		}
 	}

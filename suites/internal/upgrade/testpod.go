@@ -74,9 +74,9 @@ func tryTwin(ctx context.Context, t *target.Target, found *facts, image string) 
 	const current = "a test pod on the current version"
 	switch {
 	case control.rejectedConfig():
-		result.Refused = append(result.Refused, Hit{current, "it also rejects the configuration, so any restart would fail"})
+		result.Refused = append(result.Refused, Hit{current, "it also rejects the configuration, so any restart would fail", causeOf("current", "configuration")})
 	case control.failedSetcap(found):
-		result.Refused = append(result.Refused, Hit{current, "its entrypoint cannot run setcap either, so any restart would fail: set SKIP_SETCAP in the pod template"})
+		result.Refused = append(result.Refused, Hit{current, "its entrypoint cannot run setcap either, so any restart would fail: set SKIP_SETCAP in the pod template", causeOf("current", "setcap")})
 	case control.Version == "":
 		result.Untried = "the current version does not start in a test pod either: " + result.Refused[0].What
 		if control.Untried != "" {

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade/isolation"
 )
@@ -33,7 +34,9 @@ func (tw *twin) offer(ctx context.Context, found *facts, result *TwinResult) err
 	defer done()
 	status, err := tw.awaitAnswer(ctx, client)
 	if errors.Is(err, errExited) {
-		result.Refused = append(result.Refused, Hit{Where: "the test pod", What: "Vault exited during startup; " +
+		c := found.vault()
+		cause := causeOf("startup").With(digest(found.config, c.Command, c.Args, c.Env, c.EnvFrom, c.SecurityContext, found.pod.SecurityContext))
+		result.Refused = append(result.Refused, Hit{cause: cause, Where: "the test pod", What: "Vault exited during startup; " +
 			LastWords(ctx, tw.target.Client, tw.target.Namespace, tw.pod, tw.target.Container)})
 		return nil
 	}
@@ -110,14 +113,14 @@ func open(ctx context.Context, client *api.Client) error {
 }
 
 // take records whether the new version accepted an item.
-func (r *TwinResult) take(where string, err error) {
+func (r *TwinResult) take(where string, cause conformance.Cause, err error) {
 	if err == nil {
 		r.Taken++
 		return
 	}
 	var answer *api.ResponseError
 	if errors.As(err, &answer) {
-		r.Refused = append(r.Refused, Hit{Where: where, What: Why(err)})
+		r.Refused = append(r.Refused, Hit{Where: where, What: Why(err), cause: cause})
 		return
 	}
 	r.Untried = fmt.Sprintf("testing %s: %v", where, err)
@@ -127,7 +130,8 @@ func (r *TwinResult) take(where string, err error) {
 func (r *TwinResult) offerPolicies(ctx context.Context, client *api.Client, found *facts) {
 	for _, in := range found.all() {
 		for _, name := range slices.Sorted(maps.Keys(in.policies)) {
-			r.take(in.at("policy "+name), client.Sys().PutPolicyWithContext(ctx, name, in.policies[name]))
+			r.take(in.at("policy "+name), in.scoped(causeOf("policy", name).With(digest(in.policies[name]))),
+				client.Sys().PutPolicyWithContext(ctx, name, in.policies[name]))
 		}
 	}
 }
@@ -139,7 +143,8 @@ func (r *TwinResult) offerAudit(ctx context.Context, client *api.Client, devices
 			// Vault refuses a prefix only on a new device, and loads an existing one that has it.
 			options := maps.Clone(d.Options)
 			delete(options, "prefix")
-			r.take("audit device "+strings.TrimSuffix(path, "/"), client.Sys().EnableAuditWithOptionsWithContext(ctx, strings.TrimSuffix(path, "/"),
+			name := strings.TrimSuffix(path, "/")
+			r.take("audit device "+name, causeOf("audit", name).With(digest(options)), client.Sys().EnableAuditWithOptionsWithContext(ctx, name,
 				&api.EnableAuditOptions{Type: d.Type, Description: d.Description, Options: options, Local: d.Local}))
 		}
 	}
@@ -162,7 +167,7 @@ func (r *TwinResult) offerMounts(ctx context.Context, client *api.Client, found 
 			case slices.Contains(plugins.PluginsByType[kind], m.Type):
 				r.Taken++
 			default:
-				r.Refused = append(r.Refused, Hit{Where: in.at("mount " + path), What: "its type " + m.Type + " is not built into the new version"})
+				r.Refused = append(r.Refused, Hit{Where: in.at("mount " + path), What: "its type " + m.Type + " is not built into the new version", cause: in.scoped(causeOf("mount", path).With(m.Type))})
 			}
 		}
 	}
