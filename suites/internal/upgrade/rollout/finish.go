@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/vaultproof/vaultproof/pkg/faulttest"
 	"github.com/vaultproof/vaultproof/suites/internal/upgrade"
@@ -123,19 +124,24 @@ func (u *running) haltAfterTakeover(pod string, reverted bool) {
 // image only if this upgrade set it.
 func (u *running) haltBeforeTakeover(ctx context.Context, moved []string, reverted bool) {
 	r := u.result
+	var commands []string
 	if u.set.readOnly || reverted {
 		image := u.kubectl("get statefulset %s -o jsonpath=%s", u.vault.StatefulSet, runbook.Quote(fmt.Sprintf("{.spec.template.spec.containers[?(@.name==%q)].image}", u.vault.Container)))
-		r.Next = append(r.Next, fmt.Sprintf("# Make sure that the image in %s is %s, and wait until the StatefulSet has it:", u.set.owner.name, u.old),
-			fmt.Sprintf(`until [ "$(%s)" = %s ]; do sleep 2; done`, image, runbook.Quote(u.old)))
+		r.Next = append(r.Next, fmt.Sprintf("# Make sure that the image in %s is %s. The commands wait until the StatefulSet has it.", u.set.owner.name, u.old))
+		commands = append(commands, runbook.Await(fmt.Sprintf(`[ "$(%s)" = %s ]`, image, runbook.Quote(u.old)), "600",
+			"The StatefulSet did not get the old image within 10 minutes: sync it, and repeat these commands."))
 	} else if err := u.set.back(ctx, u.old); err != nil {
 		r.Notes = append(r.Notes, "the StatefulSet still has the new image: "+upgrade.Why(err))
-		r.Next = append(r.Next, u.kubectl("set image statefulset/%s %s=%s", u.vault.StatefulSet, u.vault.Container, u.old))
+		commands = append(commands, u.kubectl("set image statefulset/%s %s=%s", u.vault.StatefulSet, u.vault.Container, u.old))
 	}
-	r.Next = append(r.Next, "# The new version was never active. To return the upgraded pods to the old version, run:")
-	r.Next = append(r.Next, u.recreateCommands(moved)...)
+	commands = append(commands, u.recreateCommands(moved)...)
+	purpose := "return the upgraded pods to the old version"
 	if !u.set.readOnly {
-		r.Next = append(r.Next, "# When all pods are ready, restore the StatefulSet's update strategy:", u.strategyCommand())
+		purpose += " and restore the update strategy"
+		commands = append(commands, u.strategyCommand())
 	}
+	// An interactive shell continues after a failed line, and would delete the next pod after a timeout.
+	r.Next = append(r.Next, "# The new version was never active. To "+purpose+", run:", strings.Join(commands, " &&\n"))
 }
 
 // recreateCommands delete the pods one at a time. Each must be Ready before the next is deleted, to keep the quorum.
@@ -143,7 +149,8 @@ func (u *running) recreateCommands(pods []string) []string {
 	var commands []string
 	for _, name := range pods {
 		commands = append(commands, u.kubectl("delete pod %s", name),
-			"until "+u.kubectl("wait pod/%s --for=condition=Ready --timeout=60s", name)+"; do sleep 2; done")
+			runbook.Await(u.kubectl("wait pod/%s --for=condition=Ready --timeout=60s", name), "600",
+				"Pod "+name+" was not Ready within 10 minutes: unseal it or see its log. When it is Ready, run the remaining commands."))
 	}
 	return commands
 }
