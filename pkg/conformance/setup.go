@@ -135,6 +135,9 @@ func (s *session) learnTraits(ctx context.Context) (err error) {
 	for _, one := range s.traits.List() {
 		s.about.Traits = append(s.about.Traits, report.Trait(one))
 	}
+	if s.traits.Entrance { // the search for the traits is wider than the target's
+		delete(s.about.Unseen, "ingress")
+	}
 	if err := s.narrow(Checks()); err != nil {
 		return err
 	}

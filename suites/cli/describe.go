@@ -115,6 +115,15 @@ func writeTarget(path string, file target.File) error {
 	return err
 }
 
+// notFound omits an ingress that only the wider search for the traits has found.
+func (d described) notFound() map[string]string {
+	reasons := maps.Clone(d.unseen)
+	if d.traits.Entrance {
+		delete(reasons, "ingress")
+	}
+	return reasons
+}
+
 func (d described) print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	bounded.Fprintf(out, "Kubernetes\t%s\nVault\t%s\n", d.kubernetes, d.traits.Version)
@@ -132,11 +141,12 @@ func (d described) print(w io.Writer) error {
 		bounded.Fprintf(out, "%s\t%s\t%s\t%s\t", p.Pod.Name, p.Pod.Spec.NodeName, p.Zone, p.Version)
 		fmt.Fprintln(out, stateText(report.PainterFor(w), p))
 	}
-	if len(d.unseen) > 0 {
+	notFound := d.notFound()
+	if len(notFound) > 0 {
 		fmt.Fprintln(out, "\nNOT FOUND\tREASON")
 	}
-	for _, what := range slices.Sorted(maps.Keys(d.unseen)) {
-		fmt.Fprintf(out, "%s\t%s\n", report.Label(what), oneLine(d.unseen[what]))
+	for _, what := range slices.Sorted(maps.Keys(notFound)) {
+		fmt.Fprintf(out, "%s\t%s\n", report.Label(what), oneLine(notFound[what]))
 	}
 	if len(d.inapplicable) > 0 {
 		fmt.Fprintln(out, "\nNOT APPLICABLE")
@@ -204,7 +214,7 @@ type podJSON struct {
 }
 
 func (d described) asJSON() describedJSON {
-	out := describedJSON{Kubernetes: d.kubernetes, Vault: d.traits.Version, Found: d.found, NotFound: d.unseen, Pods: []podJSON{}, NotApplicable: map[string]string{}}
+	out := describedJSON{Kubernetes: d.kubernetes, Vault: d.traits.Version, Found: d.found, NotFound: d.notFound(), Pods: []podJSON{}, NotApplicable: map[string]string{}}
 	for _, trait := range d.traits.List() {
 		out.Traits = append(out.Traits, report.Trait(trait))
 	}

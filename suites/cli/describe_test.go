@@ -99,3 +99,16 @@ func TestWriteTarget(t *testing.T) {
 		t.Errorf("a folder that does not exist: %v", err)
 	}
 }
+
+func TestIngressIsEitherFoundOrNotFound(t *testing.T) {
+	for _, found := range []bool{true, false} {
+		d := described{unseen: map[string]string{"ingress": "none in this namespace"}, traits: target.Traits{Entrance: found}}
+		var out bytes.Buffer
+		if err := d.print(&out); err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(out.String(), "NOT FOUND") == found || (len(d.asJSON().NotFound) == 0) != found {
+			t.Errorf("with an ingress: %t, the JSON has %v, and the text is:\n%s", found, d.asJSON().NotFound, &out)
+		}
+	}
+}
