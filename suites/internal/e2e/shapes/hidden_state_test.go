@@ -21,6 +21,9 @@ func (r row) warnings() map[string]string {
 	if slices.Contains([]shape.Unsealer{shape.Sidecar, shape.CronJob, shape.PostStart}, r.shape.Unsealer) {
 		warnings["ISO-11"] = "vault-keys contains a value with the format of an unseal key"
 	}
+	if strings.HasPrefix(r.version, "1.") {
+		warnings["OPS-22"] = "no longer gets security fixes"
+	}
 	if r.shape.InitConfig {
 		warnings["OPS-18"] = "only its template"
 	}
