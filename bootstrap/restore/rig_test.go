@@ -75,7 +75,12 @@ func (p *pod) startVault() {
 		p.empty()
 		must(p.rig.T, os.Remove(ask))
 	}
-	must(p.rig.T, p.Run(exec.Command(p.Binary(), "server", "-config="+p.Config())))
+	command := exec.Command(p.Binary(), "server", "-config="+p.Config())
+	if len(p.rig.pods) == 1 {
+		// Autopilot can deadlock a Vault that loads a snapshot, and a single server does not need it.
+		command.Env = append(os.Environ(), "VAULT_RAFT_AUTOPILOT_DISABLE=true")
+	}
+	must(p.rig.T, p.Run(command))
 }
 
 func exists(path string) bool {

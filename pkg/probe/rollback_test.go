@@ -62,6 +62,8 @@ func TestRealVaultReturnsWithOlderData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			v := newRealVault(t, binary)
+			// Autopilot can deadlock a Vault that loads a snapshot, and a single server does not need it.
+			v.env = []string{"VAULT_RAFT_AUTOPILOT_DISABLE=true"}
 			v.start()
 			v.initialize()
 			v.unseal()

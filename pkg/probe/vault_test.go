@@ -141,6 +141,7 @@ type realVault struct {
 	http        *http.Client
 	process     *exec.Cmd
 	token, key  string
+	env         []string // additional variables
 }
 
 func newRealVault(t *testing.T, binary string) *realVault {
@@ -189,6 +190,7 @@ func (v *realVault) start() {
 		v.t.Fatal(err)
 	}
 	defer out.Close()
+	v.process.Env = append(os.Environ(), v.env...)
 	v.process.Stdout, v.process.Stderr = out, out
 	if err := v.process.Start(); err != nil {
 		v.t.Fatal(err)

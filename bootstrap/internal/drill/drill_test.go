@@ -78,9 +78,18 @@ func newScene(t *testing.T, fill func(*api.Client)) *scene {
 	return s
 }
 
+// withoutAutopilot returns a wrapper of Vault, because a drill does not pass on its environment.
+func (s *scene) withoutAutopilot() string {
+	script, err := filepath.Abs("testdata/without-autopilot")
+	must(s.T, err)
+	link := filepath.Join(s.T.TempDir(), "vault")
+	must(s.T, errors.Join(os.Symlink(script, link), os.Symlink(testprogram.Vault(s.T), link+".real")))
+	return link
+}
+
 // drill returns a drill for the newest snapshot.
 func (s *scene) drill() *drill {
-	return &drill{store: s.store, ring: s.Ring, threshold: 3, between: 24 * time.Hour, program: testprogram.Vault(s.T), dir: s.Path("drill"),
+	return &drill{store: s.store, ring: s.Ring, threshold: 3, between: 24 * time.Hour, program: s.withoutAutopilot(), dir: s.Path("drill"),
 		timeout: 3 * time.Minute, log: slog.New(slog.NewJSONHandler(&s.log, nil))}
 }
 

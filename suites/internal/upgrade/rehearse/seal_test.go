@@ -86,7 +86,9 @@ func TestACopyIsAutoUnsealed(t *testing.T) {
 	o, root := startOriginal(t, launch{binary: *oldVault, seal: s})
 	path, _ := saveBackup(t, root)
 	emptyCopy := func(t *testing.T, s *seal) *raftCopy {
-		return launch{binary: *newVault, count: 1, seal: s, edit: adding(t, allowRootGeneration)}.start(t)
+		// Autopilot can deadlock a Vault that loads a snapshot, and these restores end before they wait for voters.
+		env := []string{"VAULT_RAFT_AUTOPILOT_DISABLE=true"}
+		return launch{binary: *newVault, count: 1, seal: s, env: env, edit: adding(t, allowRootGeneration)}.start(t)
 	}
 	p, err := openBackup(path)
 	must(t, err)
