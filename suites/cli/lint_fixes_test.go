@@ -82,6 +82,7 @@ func TestLintOfChartValues(t *testing.T) {
 	const umbrella = "vault: {server: {dataStorage: {enabled: false}}}"
 	for _, c := range [][]string{
 		{chartDefaults, "global.tlsDisable", "ISO-06: peers", "unseal -migrate"},
+		{`server: {ha: {replicas: "${N}"}}`, "has the placeholder ${N}", "3 replicas"},
 		{umbrella, "error OPS-21"},
 		{`server: {config: "ui = true"}`, "server.config is unused"},
 		{`server: {ha: {replicas: "4"}}`, "server.ha.replicas has another type"},

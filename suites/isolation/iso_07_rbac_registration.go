@@ -77,7 +77,7 @@ func checkRegistration(ctx context.Context, r *conformance.Case, pods []corev1.P
 // remains, because accepted files identify those as a set.
 func withoutAutoJoin(ctx context.Context, r *conformance.Case, reviews []accessReview) []accessReview {
 	rest := slices.DeleteFunc(slices.Clone(reviews), func(a accessReview) bool {
-		return a.allowed && a.Verb == "list" && a.Resource == "pods"
+		return a.allowed && a.Verb == "list" && a.Resource == "pods" && !strings.Contains(a.reason, "ClusterRoleBinding")
 	})
 	if len(rest) == len(reviews) || slices.ContainsFunc(rest, func(a accessReview) bool { return a.allowed && !a.may }) {
 		return reviews

@@ -49,7 +49,11 @@ func (in *inputs) resolvePlaceholders(r *release) {
 	for i, l := range in.layers {
 		in.layers[i].values, _ = mapLeaves(nil, l.values, func(path []string, value any) any {
 			if text, ok := value.(string); ok {
-				return in.resolve(l, path, text, flux && l.set == nil)
+				value = in.resolve(l, path, text, flux && l.set == nil)
+			}
+			// A template would take the placeholder of a number for 0, which causes false findings.
+			if number, ok := valueAt(in.chart.Values, path).(float64); ok && placeholder.MatchString(fmt.Sprint(value)) {
+				return number
 			}
 			return value
 		}).(map[string]any)

@@ -70,7 +70,7 @@ func (b *builder) failDisclosedKeys(set *manifest.Set, r *conformance.StaticResu
 		r.Status, r.Reason, r.Settings = report.Failed, cmp.Or(r.Reason, message), append([]string{"unsealConfig"}, r.Settings...)
 		r.Findings = append(r.Findings, report.Finding{
 			Cause: "keys-stored-in-object", Object: short, Detail: plain(storedkeys.Places(hits)),
-			Legacy: true, Observed: []string{message}, Advice: &advice,
+			Observed: []string{message}, Advice: &advice,
 		})
 	}
 	return nil

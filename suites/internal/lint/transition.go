@@ -85,7 +85,7 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(objects)) {
 		old, now := base.store.index[objects[name]], next.store.index[objects[name]]
-		kept := old.GetAnnotations()["helm.sh/resource-policy"] == "keep" || base.store.namespace != next.store.namespace
+		kept := neverPruned(old) || base.store.namespace != next.store.namespace
 		switch warn := func(effect string) { result.Warnings = append(result.Warnings, name+" is removed: "+effect) }; {
 		case now != nil && now.source.Unstructured != nil:
 			if field := rejectedField(old, now); field != "" {
@@ -110,6 +110,14 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 	if claim != "" && base.store.namespace != next.store.namespace {
 		result.Fail(upgrade.NextStartID, nextstart.Defect{Cause: nextstart.VolumeLost.Of(next.store.namespace), Where: next.target.Workload(), What: "it moves to another namespace, but its data stays on PVC " + claim})
 	}
+}
+
+// neverPruned reports whether Helm, Argo CD or Flux keeps an object that is removed from the manifests.
+func neverPruned(o *stored) bool {
+	const flux = "kustomize.toolkit.fluxcd.io/prune"
+	a := o.GetAnnotations()
+	return a["helm.sh/resource-policy"] == "keep" || strings.Contains(a["argocd.argoproj.io/sync-options"], "Prune=false") ||
+		cmp.Or(a[flux], o.GetLabels()[flux]) == "disabled"
 }
 
 // allowedClients returns the sources that can reach Vault's API, with "" for all, and a NetworkPolicy that limits them.

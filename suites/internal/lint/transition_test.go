@@ -84,6 +84,7 @@ func TestTransitions(t *testing.T) {
 		"other database host":   {base: postgres("db/vault"), next: postgres("pool/vault"), want: "warning same data"},
 		"renamed on Consul":     {both: withStorage("consul", ""), base: []string{"  name: vault\n  namespace", "  name: old\n  namespace"}},
 		"PVC removed":           {both: onClaim, base: claim("2Gi"), want: "error data-volume-lost/store"},
+		"PVC not pruned":        {both: onClaim, base: and(claim("2Gi"), []string{"{name: store}", "{name: store, annotations: {argocd.argoproj.io/sync-options: Prune=false}}"})},
 		"smaller PVC":           {both: onClaim, base: claim("2Gi"), next: claim("1Gi"), want: "error update-rejected"},
 		"larger PVC":            {both: onClaim, base: claim("2Gi"), next: claim("3Gi")},
 		"other role":            {next: []string{"kind: Role, name: vault-labels", "kind: Role, name: other"}, want: "error update-rejected"},

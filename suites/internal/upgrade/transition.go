@@ -28,7 +28,7 @@ func readRevision(ctx context.Context, t *target.Target) (v nextstart.Revision, 
 	if v.Traits, err = t.Traits(ctx); err != nil {
 		return v, nil, err
 	}
-	ways, err := ingress.To(ctx, t)
+	ways, err := ingress.ToAnyPod(ctx, t)
 	for _, route := range ways.Doors {
 		if route.Passthrough {
 			v.Hosts = append(v.Hosts, route.Host)
