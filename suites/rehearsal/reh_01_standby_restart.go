@@ -9,6 +9,7 @@ import (
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/trial"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
 
@@ -55,6 +56,9 @@ var _ = conformance.Assert(reh01, conformance.Conformance, func(ctx ginkgo.SpecC
 			return false, nil
 		}
 		slowest = max(slowest, restarted.Took)
+		if err == nil && restarted.Leads != restarted.Led { // no later check could start its load without a route
+			err = trial.RoutingConverged(ctx, r)
+		}
 		return true, err
 	})
 	r.Measure("standbys_back_total", float64(recovered))
