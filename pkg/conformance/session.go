@@ -205,6 +205,9 @@ func (s *session) learnSecrets(ctx context.Context) {
 
 // recordMetrics records the metrics that the alert rules use, for the entire run.
 func (s *session) recordMetrics(ctx context.Context) {
+	if s.target.SidecarContainer == "" {
+		return // only the hardened stack exports them
+	}
 	rules, err := alert.Stock()
 	if err == nil {
 		s.metrics, err = alert.Start(ctx, s.target, rules, filepath.Join(s.dir, alert.File))
