@@ -84,7 +84,7 @@ func TestRolesCoverTheCode(t *testing.T) {
 				"pkg/alert", "pkg/conformance", "pkg/fault", "pkg/kube", "pkg/probe", "pkg/target", "pkg/trial",
 				"suites/routing", "suites/resilience", "suites/rehearsal", "suites/internal/standby", "suites/internal/nextstart",
 			},
-			without: []string{"/patchdenied.go", "/loginrole.go", "/rehearsalcopies.go", "/reh_02_"},
+			without: []string{"/patchdenied.go", "/loginrole.go", "/rehearsalcopies.go", "/reh_02_", "/nextstart/jobs.go"},
 			unused: []apicalls.Call{
 				"create namespaces", "delete namespaces",
 				"create chaos-mesh.org timechaos", "get chaos-mesh.org timechaos", "patch chaos-mesh.org timechaos", "delete chaos-mesh.org timechaos",

@@ -38,7 +38,7 @@ func TestLintReportsValuesThatWereNotUsed(t *testing.T) {
 	for text, want := range map[string]string{
 		"server:\n  replica: 3":                       "values.yaml:2: warning manifests",
 		"server: {replicas: 3}\nserver: {tag: 2.0.4}": "values.yaml:2: warning manifests",
-		"server:\n  replicas: ${COUNT}":               "values.yaml:2: server.replicas has the placeholder ${COUNT}",
+		"server:\n  replicas: ${COUNT}":               "values.yaml:2: warning manifests: server.replicas has the placeholder ${COUNT}",
 		"server:\n  replicas: many":                   "values.yaml:2: spec.replicas of StatefulSet",
 		"vault: {server: {replicas: 2}}":              "2 replicas",
 		"storage \"file\" {\n  path = \"/data\"\n}":   "values.yaml:1: this is a Vault configuration in HCL",

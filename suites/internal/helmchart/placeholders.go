@@ -52,7 +52,8 @@ func (in *inputs) resolvePlaceholders(r *release) {
 				value = in.resolve(l, path, text, flux && l.set == nil)
 			}
 			// A template would take the placeholder of a number for 0, which causes false findings.
-			if number, ok := valueAt(in.chart.Values, path).(float64); ok && placeholder.MatchString(fmt.Sprint(value)) {
+			text, _ := value.(string)
+			if number, ok := valueAt(in.chart.Values, path).(float64); ok && placeholder.MatchString(text) {
 				return number
 			}
 			return value

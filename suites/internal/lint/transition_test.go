@@ -41,7 +41,7 @@ func TestTransitions(t *testing.T) {
 	const clientRule = "\"true\"}}}]\n      ports: [{port: "
 	podID, onClaim, certificate := fieldEnv("VAULT_RAFT_NODE_ID", "metadata.name"), dataOn("persistentVolumeClaim: {claimName: store}"), secret()
 	credentials := []string{firstEnv, "          envFrom: [{secretRef: {name: aws}}]\n" + firstEnv}
-	keyInSecret := and(credentials, withSeal(`seal "gcpckms" {}`),
+	keyInSecret := and(credentials, withSeal(`seal "gcpckms" {}`), []string{"name: VAULT_GCPCKMS_SEAL_CRYPTO_KEY", "name: UNUSED"},
 		withObjects("{apiVersion: v1, kind: Secret, metadata: {name: aws}, stringData: {VAULT_GCPCKMS_SEAL_CRYPTO_KEY: first}}"))
 	// want is a part of the only finding: "error CAUSE" or "warning MESSAGE".
 	for name, c := range map[string]struct {
@@ -71,11 +71,11 @@ func TestTransitions(t *testing.T) {
 
 		"path with envFrom":     {both: credentials, next: []string{`"/vault/data"`, `"/vault/data/raft"`}, want: "error next-start"},
 		"seal with envFrom":     {both: credentials, next: withSeal(`seal "gcpckms" {}`), want: "error next-start"},
-		"other AWS key":         {both: withSeal(`seal "awskms" { kms_key_id = "alias/a" }`), next: []string{"alias/a", "alias/b"}, want: "warning old key"},
-		"other Google project":  {both: withSeal(`seal "gcpckms" { project = "first" }`), next: []string{`"first"`, `"second"`}, want: "error next-start"},
+		"other AWS key":         {next: []string{"alias/vault", "alias/b"}, want: "warning old key"},
+		"other Google project":  {both: withSeal(`seal "gcpckms" {}`), next: []string{"value: example", "value: second"}, want: "error next-start"},
 		"key in envFrom":        {both: keyInSecret, next: []string{"KEY: first", "KEY: second"}, want: "error next-start"},
 		"same key in envFrom":   {both: keyInSecret},
-		"envFrom now included":  {base: and(credentials, withSeal(`seal "gcpckms" {}`)), next: keyInSecret},
+		"envFrom now included":  {base: keyInSecret[:len(keyInSecret)-2], next: keyInSecret},
 		"first auto-unseal":     {base: withSeal(""), next: credentials, want: "error next-start"},
 		"no restart":            {both: and(scaledTo(1), dataOn("emptyDir: {}")), next: service(port)},
 		"restart without a PVC": {both: and(scaledTo(1), dataOn("emptyDir: {}")), next: addSetting("ui = true"), want: "error next-start"},

@@ -22,6 +22,12 @@ var lintFailures = map[string]string{
 	"operator":             "ISO-03 ISO-04 ISO-05 ISO-07 ISO-09 TLS-08",
 }
 
+// warnsOnACluster reports whether a check fails only for an unencrypted connection of a Vault without TLS. A run leaves
+// that to TLS-05, but in lint the acceptance of TLS-05 must not admit a new connection.
+func warnsOnACluster(c lint.Check) bool {
+	return c.ID == "ISO-13" && strings.Contains(c.Reason, "over the network unencrypted")
+}
+
 // lint evaluates the manifests of the row's shape.
 func (r row) lint(t *testing.T) *lint.Result {
 	t.Helper()
@@ -47,7 +53,7 @@ func TestLintAgreesWithTheRows(t *testing.T) {
 	for _, r := range rows {
 		var failed []string
 		for _, c := range r.lint(t).Checks {
-			if c.Status == lint.Failed {
+			if c.Status == lint.Failed && !warnsOnACluster(c) {
 				failed = append(failed, c.ID)
 			}
 			reason, fails := r.findings[c.ID]

@@ -67,6 +67,7 @@ func (r row) compareWithLint(t *testing.T, run command) {
 			continue
 		}
 		switch got := live.Checks[i]; {
+		case warnsOnACluster(c) && len(got.Warnings) > 0:
 		case c.Status == lint.Partial && got.Status == report.Failed:
 			t.Logf("%s fails in the part that requires a cluster (%s): %s", c.ID, c.Reason, got.Reason)
 		case c.Status != lint.Partial && string(c.Status) != got.Outcome():

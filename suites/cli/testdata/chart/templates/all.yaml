@@ -74,6 +74,9 @@ spec:
           image: hashicorp/vault:2.0.4
           command: [vault, server, -config=/vault/config]
           securityContext: {{ .statefulSet.securityContext.container | default (dict "allowPrivilegeEscalation" false) | toJson }}
+          {{- with .postStart }}
+          lifecycle: {postStart: {exec: {command: {{ toJson . }}}}}
+          {{- end }}
           env:
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: VAULT_K8S_POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
