@@ -149,7 +149,7 @@ const raftDialTimeout = 10 * time.Second
 // a healthy connection but does not count for the quorum, so the next restart would depose the leader. No status of an
 // idle Vault shows this. The sidecar of the hardened stack delays its pod's readiness instead.
 func awaitRedial(ctx context.Context, r *conformance.Case) error {
-	if r.Traits.Storage != "raft" || r.Target.SidecarContainer != "" {
+	if !r.Traits.Raft() || r.Target.SidecarContainer != "" {
 		return nil
 	}
 	return r.ObservationError(timeline.Sleep(ctx, raftDialTimeout))
