@@ -30,7 +30,7 @@ var act02 = conformance.Check{
 	RepeatAfterFaults: true,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskOutage,
-		Problem: "The active Service also routes to other pods",
+		Problem: "The Service does not route to the active pod alone",
 		Impact:  "Some requests go to pods that are sealed, no longer exist or only forward them.",
 		Fix:     "Add the active label to the Service's selector.",
 		Example: `selector:

@@ -87,7 +87,11 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 	if spontaneous == nil && longest.Outage.Length() >= probe.Patience {
 		r.Remark("%s", attributed(longest, r.Budget))
 	}
-	return r.Proven(trial.JoinErrors([]error{expectAll(ctx, r, faults, meetTheirBudgets(r, traits)), spontaneous}))
+	tooLong := trial.JoinErrors([]error{expectAll(ctx, r, faults, meetTheirBudgets(r, traits)), spontaneous})
+	if conformance.IsFailure(routing) { // it comes first, because it explains the outages
+		return trial.JoinErrors([]error{routing, tooLong})
+	}
+	return r.Proven(tooLong)
 })
 
 // withoutStandbyReads drops the reads served by standbys if this Vault supports that. It keeps responses from a pod
