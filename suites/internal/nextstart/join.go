@@ -257,7 +257,7 @@ func (s *Start) autoJoinDestination(join vaulthcl.RetryJoin) (*url.URL, destinat
 	var to destination
 	to.port, _ = strconv.Atoi(cmp.Or(join.Attributes["auto_join_port"], "8200"))
 	for _, pod := range s.pods() {
-		if selects(selector, pod) {
+		if len(selector) == 0 || selects(selector, pod) { // unlike that of a Service, an empty selector matches all
 			to.pods = append(to.pods, pod.Name)
 		}
 	}
