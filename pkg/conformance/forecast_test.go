@@ -27,6 +27,7 @@ func TestForecastFollowsThePace(t *testing.T) {
 		if got, want := p.remaining(time.Now()), 20*time.Minute+closing; got != want {
 			t.Errorf("after a slow check %s are left, want %s", got, want)
 		}
+		p.stopRefresh() // it writes to out
 		if want := "RES-01 is still running after 3m30s, estimated 2m0s; the run needs at least 11 min more"; !strings.Contains(out.String(), want) {
 			t.Errorf("the output is\n%s\nwant %q in it", &out, want)
 		}
@@ -50,6 +51,7 @@ func TestForecastIncludesTheTokenExpiry(t *testing.T) {
 		if got, want := p.remaining(time.Now()), 6*time.Minute+closing; got != want {
 			t.Errorf("%s are left, want %s", got, want)
 		}
+		p.stopRefresh() // it writes to out
 		for _, want := range []string{"2 checks, about 12 min", "TEN-01 is waiting for a token to expire, about 11 min"} {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("the output is\n%s\nwant %q in it", &out, want)
