@@ -57,6 +57,23 @@ func TestOnlyTheUsersBudgetAppliesWithoutAFence(t *testing.T) {
 	}
 }
 
+func TestAPassWithoutABudgetDoesNotClaimItsTitle(t *testing.T) {
+	for _, c := range []struct {
+		without Need
+		budget  time.Duration
+		want    string
+	}{
+		{NeedFence, 0, "  only measured whether a standby takes over"},
+		{NeedFence, time.Second, "  a standby takes over"},
+		{0, 0, "  a standby takes over"},
+	} {
+		r := &Case{Check: Check{Title: "a standby takes over", MeasuredWithout: c.without}, Budget: c.budget}
+		if line := report.Line(r.result(nil, time.Second)); !strings.HasSuffix(line, c.want) {
+			t.Errorf("%+v: got %q", c, line)
+		}
+	}
+}
+
 func TestTheTokenOfALoadWithoutTLSIsShortLived(t *testing.T) {
 	withCatalogue(t, aFault().check)
 	s := &session{failover: true, selected: []string{"RES-01"}, traits: target.Traits{Plaintext: true}}

@@ -25,6 +25,9 @@ func Line(c Check) string {
 	line := fmt.Sprintf("  %s %-8s %8s", markOf(c), c.ID, took)
 	if c.Status == Passed {
 		if title := first(cmp.Or(c.Title, c.Assertion)); title != "" {
+			if c.MeasuredOnly {
+				title = "only measured whether " + title
+			}
 			line += "  " + bounded.Printable(title)
 		}
 		return line + bounded.Printable(qualifications(c))

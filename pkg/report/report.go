@@ -202,6 +202,8 @@ type Check struct {
 	Measurements map[string]float64 `json:"measurements,omitempty"`
 	// Warnings are advice, and parts of the check that were not evaluated. They change neither Status nor the verdict.
 	Warnings []string `json:"warnings,omitempty"`
+	// MeasuredOnly means that the check has no budget for this Vault, so a pass does not prove its Assertion.
+	MeasuredOnly bool `json:"measuredOnly,omitempty"`
 	// Coverage lists the collections of which the check examined only a sample.
 	Coverage []Coverage `json:"coverage,omitempty"`
 	// Expiries are the end dates and capacities that the check found.
