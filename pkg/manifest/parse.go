@@ -73,6 +73,9 @@ func (p *parser) parse(name string, data []byte) ([]Object, error) {
 			return nil, cmp.Or(p.otherOutput(), p.syntaxError(err))
 		}
 		if isEmpty(document) || isPullNotice(document) {
+			if unrelated == nil && document.Kind == yaml.MappingNode && isEmpty(document) {
+				values = document // {} selects a chart's defaults, whereas a failed command prints nothing
+			}
 			continue
 		}
 		values = nil
@@ -94,7 +97,7 @@ func (p *parser) parse(name string, data []byte) ([]Object, error) {
 	case invalid != nil:
 		return nil, cmp.Or(p.otherOutput(), invalid)
 	case len(objects) == 0:
-		return nil, noObjects{error: fmt.Errorf("%s is empty: check that the command that renders the manifests succeeded", name), empty: true}
+		return nil, noObjects{error: fmt.Errorf("%s is empty: check that the command that renders the manifests succeeded", name), empty: true, values: values}
 	}
 	return objects, nil
 }

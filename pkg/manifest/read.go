@@ -42,6 +42,8 @@ func read(stdin io.Reader, paths []string, values bool) (*Set, error) {
 			var o Object
 			o, err = r.valuesOf(other.values)
 			r.set.Values = append(r.set.Values, o)
+		} else if values && other.empty {
+			err = fmt.Errorf("%w, or write {} in a values file that overrides nothing", err)
 		}
 		if err != nil {
 			return nil, err

@@ -81,6 +81,18 @@ data:
 	})
 }
 
+func TestOnlyAnExplicitlyEmptyFileSelectsTheDefaults(t *testing.T) {
+	if set, err := read(t, Options{Chart: testChart}, "in.yaml", "# staging\n{}"); err != nil || len(set.Vaults()) != 1 {
+		t.Errorf("the chart was not rendered for {}: %v", err)
+	}
+	for _, text := range []string{"", "# server: {}", "[]"} {
+		_, err := read(t, Options{Chart: testChart}, "in.yaml", text)
+		if err == nil || !strings.Contains(err.Error(), "write {}") {
+			t.Errorf("%q: got %v, want a refusal that suggests {}", text, err)
+		}
+	}
+}
+
 func TestValuesReachTheChart(t *testing.T) {
 	inGit := strings.Replace(argo, "chart: vault", "path: umbrella", 1)
 	for text, want := range map[string]int{
