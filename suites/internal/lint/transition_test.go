@@ -118,6 +118,8 @@ func TestTransitions(t *testing.T) {
 		"TLS enabled":           {base: withoutTLS(), want: "error client-protocol-changed/https"},
 		"TLS disabled":          {next: withoutTLS(), want: "error client-protocol-changed/http:"},
 		"client certificates":   {next: addListener("tls_require_and_verify_client_cert = true"), want: "error client-protocol-changed"},
+		"no cert auth":          {next: addListener("tls_disable_client_certs = true"), want: "warning cert auth"},
+		"only TLS 1.3":          {next: addListener(`tls_min_version = "tls13"`), want: "warning TLS 1.3"},
 		"other CA":              {base: certificate, next: secret(), want: "error certificate-changed"},
 		"name removed":          {base: withCertificate(peers + ", vault.example.com, vault-active"), next: withCertificate(peers), want: "error certificate-changed"},
 		"name added":            {base: withCertificate(peers), next: withCertificate(peers + ", vault-active")},

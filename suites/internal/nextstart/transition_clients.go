@@ -54,7 +54,7 @@ func (t *transition) compareService(old corev1.ServiceSpec, next corev1.Service,
 	}
 	before, had := t.old.listener(from.port)
 	l, has := t.next.listener(to.port)
-	const mutual = "tls_require_and_verify_client_cert"
+	const mutual, noCerts, minimum = "tls_require_and_verify_client_cert", "tls_disable_client_certs", "tls_min_version"
 	switch scheme := map[bool]string{true: "http", false: "https"}; {
 	case !had || !has:
 	case before.Plaintext != l.Plaintext:
@@ -63,6 +63,10 @@ func (t *transition) compareService(old corev1.ServiceSpec, next corev1.Service,
 	case !l.Plaintext && l.Enabled(mutual) && !before.Enabled(mutual):
 		t.failFor(clientsRejected.Of(fmt.Sprintf("client-certificate:%d", l.Port)), Settings, l.File.Name,
 			"%s is new on port %d, so a restarted pod rejects the clients that have no certificate", mutual, l.Port)
+	case !l.Plaintext && l.Enabled(noCerts) && !before.Enabled(noCerts):
+		t.warn("%s: %s is new on port %d: confirm that no client uses the cert auth method", l.File.Name, noCerts, l.Port)
+	case !l.Plaintext && l.Attributes[minimum] == "tls13" && before.Attributes[minimum] != "tls13":
+		t.warn("%s: %s becomes tls13 on port %d: confirm that all clients support TLS 1.3", l.File.Name, minimum, l.Port)
 	}
 	exposure := []corev1.ServiceType{corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer}
 	switch _, known := tcpListeners(t.next.config.Listeners); {
