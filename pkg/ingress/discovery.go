@@ -34,6 +34,10 @@ type Door struct {
 	// stands for one label, or for any number of them if AnyDepth is set.
 	Host     string
 	AnyDepth bool
+	// Paths are the HTTP paths that lead to Vault, as written in the object. An empty path matches every request.
+	Paths []string
+	// Parent is the class of an Ingress, or the name of a route's Gateway.
+	Parent string
 	// Passthrough is true if the object requests TLS passthrough. Only a handshake shows the actual behavior.
 	Passthrough bool
 	// AllowsHTTP is true if an Ingress or an OpenShift Route does not request a redirect to HTTPS.

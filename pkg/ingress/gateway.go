@@ -74,7 +74,8 @@ type listener struct {
 
 // route returns a Door for each listener and host name of a route to Vault.
 func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.Unstructured) ([]Door, error) {
-	if !f.routesToVault(route) {
+	paths := f.pathsToVault(route)
+	if len(paths) == 0 {
 		return nil, nil
 	}
 	names, _, _ := unstructured.NestedStringSlice(route.Object, "spec", "hostnames")
@@ -93,6 +94,7 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 				d := Door{
 					Object: kind.name + " " + route.GetNamespace() + "/" + route.GetName(), Namespace: route.GetNamespace(),
 					Host: host, AnyDepth: true, Passthrough: l.passthrough, Secrets: l.secrets,
+					Paths: paths, Parent: orDefault(parent, "name", ""),
 				}
 				if err := f.addEntries(ctx, &d, l.way); err != nil {
 					return nil, err
@@ -104,15 +106,23 @@ func (f *finder) route(ctx context.Context, kind routeKind, route *unstructured.
 	return doors, nil
 }
 
-func (f *finder) routesToVault(route *unstructured.Unstructured) bool {
+func (f *finder) pathsToVault(route *unstructured.Unstructured) (paths []string) {
 	for _, rule := range items(route.Object, "spec", "rules") {
 		for _, ref := range items(rule, "backendRefs") {
 			if f.portLeadsToVault(orDefault(ref, "namespace", route.GetNamespace()), orDefault(ref, "name", ""), fmt.Sprint(ref["port"])) {
-				return true
+				matches := items(rule, "matches")
+				for _, match := range matches {
+					path, _, _ := unstructured.NestedString(match, "path", "value")
+					paths = append(paths, path)
+				}
+				if len(matches) == 0 {
+					paths = append(paths, "")
+				}
+				break
 			}
 		}
 	}
-	return false
+	return paths
 }
 
 // listeners returns the listeners of a route's parent that use the route's protocol. It returns none if the parent is

@@ -58,7 +58,8 @@ func (f *finder) doorOf(route *unstructured.Unstructured) Door {
 		Host: host, Passthrough: tls["termination"] == "passthrough", Foreign: true,
 		AllowsHTTP: tls["insecureEdgeTerminationPolicy"] == "Allow",
 	}
-	d.Addresses = []string{host}
+	path, _, _ := unstructured.NestedString(route.Object, "spec", "path")
+	d.Addresses, d.Paths = []string{host}, []string{path}
 	if !secure {
 		return d
 	}

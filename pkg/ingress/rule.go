@@ -46,11 +46,12 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 		for _, lb := range ing.Status.LoadBalancer.Ingress {
 			addresses = append(addresses, cmp.Or(lb.IP, lb.Hostname))
 		}
-		for _, host := range f.hosts(ing) {
+		hosts, paths := f.hosts(ing)
+		for _, host := range hosts {
 			d := Door{
 				Object: "Ingress " + ing.Namespace + "/" + ing.Name, Namespace: ing.Namespace, Host: host,
-				Passthrough: asksPassthrough(ing.Annotations),
-				AllowsHTTP:  len(ing.Spec.TLS) == 0 || ing.Annotations["nginx.ingress.kubernetes.io/ssl-redirect"] == "false",
+				Paths: paths[host], Parent: classOf(ing), Passthrough: asksPassthrough(ing.Annotations),
+				AllowsHTTP: len(ing.Spec.TLS) == 0 || ing.Annotations["nginx.ingress.kubernetes.io/ssl-redirect"] == "false",
 			}
 			for _, t := range ing.Spec.TLS {
 				if t.SecretName != "" && (len(t.Hosts) == 0 || slices.Contains(t.Hosts, host)) {
@@ -66,27 +67,34 @@ func (f *finder) ingresses(ctx context.Context) ([]Door, error) {
 	return doors, nil
 }
 
-// hosts returns the hosts of the Ingress rules that route to Vault.
-func (f *finder) hosts(ing *networkingv1.Ingress) []string {
+// hosts returns the hosts of the Ingress rules that route to Vault, and their paths.
+func (f *finder) hosts(ing *networkingv1.Ingress) (hosts []string, paths map[string][]string) {
 	backs := func(b *networkingv1.IngressBackend) bool {
 		return b != nil && b.Service != nil && f.portLeadsToVault(ing.Namespace, b.Service.Name, cmp.Or(b.Service.Port.Name, fmt.Sprint(b.Service.Port.Number)))
 	}
-	var hosts []string
+	paths = map[string][]string{}
+	add := func(host, path string) {
+		if paths[host] = append(paths[host], path); len(paths[host]) == 1 {
+			hosts = append(hosts, host)
+		}
+	}
 	for _, rule := range ing.Spec.Rules {
-		leads, fallback := false, backs(ing.Spec.DefaultBackend) // it gets the requests that no path matches
+		fallback := backs(ing.Spec.DefaultBackend) // it gets the requests that no path matches
 		if rule.HTTP != nil {
 			for _, p := range rule.HTTP.Paths {
-				leads, fallback = leads || backs(&p.Backend), fallback && len(p.Path) > len("/")
+				if fallback = fallback && len(p.Path) > len("/"); backs(&p.Backend) {
+					add(rule.Host, p.Path)
+				}
 			}
 		}
-		if (leads || fallback) && !slices.Contains(hosts, rule.Host) {
-			hosts = append(hosts, rule.Host)
+		if fallback {
+			add(rule.Host, "")
 		}
 	}
 	if len(ing.Spec.Rules) == 0 && backs(ing.Spec.DefaultBackend) {
-		hosts = append(hosts, "")
+		add("", "")
 	}
-	return hosts
+	return hosts, paths
 }
 
 // classes maps the names of ingress classes to their controllers. The default class is also stored under the empty

@@ -19,6 +19,7 @@ type grant struct {
 	subjects  []rbacv1.Subject
 	rules     []rbacv1.PolicyRule
 	reason    string
+	shared    bool // the ClusterRole is defined elsewhere
 }
 
 var (
@@ -56,7 +57,8 @@ func (s *store) readGrants() error {
 				}
 			}
 			reason := fmt.Sprintf("allowed by %s %s through %s %s", binding.RoleRef.Kind, binding.RoleRef.Name, binding.Kind, binding.Name)
-			s.grants = append(s.grants, grant{binding.Namespace, binding.Subjects, role.Rules, reason})
+			shared := role.Rules == nil && binding.RoleRef.Kind == "ClusterRole" && binding.RoleRef.Name != "system:auth-delegator"
+			s.grants = append(s.grants, grant{binding.Namespace, binding.Subjects, role.Rules, reason, shared})
 		}
 	}
 	return nil
@@ -91,4 +93,23 @@ func (g grant) allows(request *authorizationv1.ResourceAttributes) bool {
 		Resources: []string{path.Join(request.Resource, request.Subresource)}, ResourceNames: []string{request.Name},
 	}})
 	return allowed
+}
+
+// labelGrant describes a role and a binding that let Vault patch pods, or may do so because the role is not in the
+// manifests. It is empty if there are none.
+func (s subject) labelGrant() string {
+	namespace := s.store.namespace
+	review := authorizationv1.SubjectAccessReviewSpec{
+		User:   "system:serviceaccount:" + namespace + ":" + cmp.Or(s.start.Spec.ServiceAccountName, "default"),
+		Groups: []string{"system:serviceaccounts", "system:serviceaccounts:" + namespace},
+	}
+	for _, g := range s.store.grants {
+		if (g.namespace == "" || g.namespace == namespace) && g.appliesTo(review) && (g.shared ||
+			slices.ContainsFunc(s.store.objects[schema.GroupResource{Resource: "pods"}], func(pod *stored) bool {
+				return g.allows(&authorizationv1.ResourceAttributes{Verb: "patch", Resource: "pods", Name: pod.GetName()})
+			})) {
+			return g.reason
+		}
+	}
+	return ""
 }

@@ -28,6 +28,11 @@ var updateRejected = conformance.Cause{
 	Fix: "Revert the change, or add an object with another name. Do not recreate a PVC: that deletes its data.",
 }
 
+var labelPermissionLost = conformance.Cause{
+	ID: "label-permission-removed", Problem: "Vault can no longer label its active pod",
+	Fix: "Bind a Role that allows get and patch on every Vault pod to Vault's service account, and pass it to lint.",
+}
+
 // immutableFields are by kind. Package upgrade compares those of Vault's workload.
 var immutableFields = map[string][]string{
 	"Service": {"spec.clusterIP"}, "PersistentVolumeClaim": {"spec.storageClassName", "spec.accessModes", "spec.volumeName"},
@@ -83,6 +88,9 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 	for _, o := range next.store.index {
 		remaining[purpose(next, o)] = true
 	}
+	config, _ := next.start.ParsedConfig()
+	grant := base.labelGrant()
+	labelsLost := len(config.ServiceRegistration.OfType("kubernetes")) > 0 && next.labelGrant() == ""
 	for _, name := range slices.Sorted(maps.Keys(objects)) {
 		old, now := base.store.index[objects[name]], next.store.index[objects[name]]
 		kept := neverPruned(old) || base.store.namespace != next.store.namespace
@@ -94,6 +102,12 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 		case kept:
 		case name == "PersistentVolumeClaim "+claim:
 			result.Fail(upgrade.NextStartID, nextstart.Defect{Cause: nextstart.VolumeLost.Of(claim), Where: name, What: "it has Vault's data and is removed, so Helm or a GitOps tool deletes it"})
+		case labelsLost && strings.Contains(grant+" ", " "+name+" "):
+			labelsLost = false // one finding for the role and its binding
+			result.Fail(upgrade.NextStartID, nextstart.Defect{
+				Cause: labelPermissionLost, Where: name,
+				What: "it is removed, so service_registration cannot set the active label, and the active Service does not follow a failover",
+			})
 		case name == "Namespace "+base.store.namespace:
 			warn("a tool that prunes it deletes Vault and its PVCs")
 		case name == "ServiceAccount "+next.start.Spec.ServiceAccountName,

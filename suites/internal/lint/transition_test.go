@@ -37,6 +37,12 @@ func TestTransitions(t *testing.T) {
 		}
 		return withObjects(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: vault-tls}, stringData: {tls.crt: %[1]q, ca.crt: %[1]q, tls.key: %[2]q}}", chain, key))
 	}
+	removed := func(kind string) []string {
+		return []string{"kind: " + kind + "\nmetadata: {name: vault-labels}", "kind: " + kind + "\nmetadata: {name: other, namespace: other}"}
+	}
+	const sharedRole = "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: new}, roleRef: {kind: ClusterRole, name: shared}, subjects: [{kind: ServiceAccount, name: vault}]}"
+	terminated, onlyUI := []string{"ssl-passthrough", "ssl-redirect"}, []string{"{path: /, ", "{path: /ui, "}
+	balancer := func(fields string) []string { return service("type: LoadBalancer, ports: [{port: 8200}], " + fields) }
 	const port, peers = "ports: [{port: 8200}]", `"*.vault-internal"`
 	const clientRule = "\"true\"}}}]\n      ports: [{port: "
 	podID, onClaim, certificate := fieldEnv("VAULT_RAFT_NODE_ID", "metadata.name"), dataOn("persistentVolumeClaim: {claimName: store}"), secret()
@@ -97,6 +103,21 @@ func TestTransitions(t *testing.T) {
 		"Namespace removed":     {next: []string{"  name: vault\n  labels", "  name: other\n  labels"}, want: "warning prunes"},
 		"delegator removed":     {base: delegator("a"), want: "warning logins"},
 		"delegator renamed":     {base: delegator("a"), next: delegator("b")},
+
+		"label role removed":      {next: removed("Role"), want: "error label-permission-removed"},
+		"label binding removed":   {next: and(removed("Role"), removed("RoleBinding")), want: "error label-permission-removed"},
+		"label role replaced":     {next: and(removed("Role"), removed("RoleBinding"), withObjects(sharedRole))},
+		"image without a version": {next: image("hashicorp/vault:latest"), want: "warning not a version"},
+
+		"only the UI":            {both: terminated, next: onlyUI, want: "error client-address-removed/vault.example.com"},
+		"only the API":           {both: terminated, next: []string{"{path: /, ", "{path: /v1, "}},
+		"path with passthrough":  {next: onlyUI},
+		"route only for the UI":  {both: withObjects(httpRoute), next: []string{"[{backendRefs", "[{matches: [{path: {value: /ui}}], backendRefs"}, want: "error client-address-removed/v.example.com"},
+		"other Gateway":          {both: withObjects(httpRoute), next: []string{"{name: shared}", "{name: new}"}, want: "warning DNS record"},
+		"other ingress class":    {next: []string{"  rules:\n    - host", "  ingressClassName: new\n  rules:\n    - host"}, want: "warning DNS record"},
+		"other load balancer IP": {base: balancer("loadBalancerIP: 10.0.0.1"), next: balancer("loadBalancerIP: 10.0.0.2"), want: "warning old address"},
+		"first source range":     {base: balancer(""), next: balancer("loadBalancerSourceRanges: [10.0.0.0/16]"), want: "warning every client"},
+		"source range added":     {both: balancer("loadBalancerSourceRanges: [10.7.0.0/16]"), next: []string{"10.7.0.0/16", "10.7.0.0/16, 10.8.0.0/16"}},
 
 		"Service added":         {next: service(port)},
 		"Service removed":       {base: service(port), want: "error client-address-removed/api:8200"},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/vaultproof/vaultproof/pkg/vaulthcl"
 )
@@ -68,6 +69,7 @@ func (t *transition) compareService(old corev1.ServiceSpec, next corev1.Service,
 	case !l.Plaintext && l.Attributes[minimum] == "tls13" && before.Attributes[minimum] != "tls13":
 		t.warn("%s: %s becomes tls13 on port %d: confirm that all clients support TLS 1.3", l.File.Name, minimum, l.Port)
 	}
+	sources := sets.New(next.Spec.LoadBalancerSourceRanges...)
 	exposure := []corev1.ServiceType{corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer}
 	switch _, known := tcpListeners(t.next.config.Listeners); {
 	case had && !has && known && t.next.config.incomplete == nil && !t.next.devMode() && !t.next.proxied(NotRunning(t.next.Traits)):
@@ -78,6 +80,12 @@ func (t *transition) compareService(old corev1.ServiceSpec, next corev1.Service,
 		return p.NodePort == port.NodePort || p.Port == port.Port && p.NodePort == 0 // Kubernetes keeps an allocated port
 	}):
 		return fmt.Errorf("its nodePort is no longer %d", port.NodePort)
+	case old.Type == corev1.ServiceTypeLoadBalancer && old.LoadBalancerIP != next.Spec.LoadBalancerIP,
+		!sets.New(next.Spec.ExternalIPs...).HasAll(old.ExternalIPs...):
+		t.warn("Service %s: loadBalancerIP or externalIPs changes: confirm that no client uses the old address", next.Name)
+	case old.Type == corev1.ServiceTypeLoadBalancer && sources.Len() > 0 &&
+		(len(old.LoadBalancerSourceRanges) == 0 || !sources.HasAll(old.LoadBalancerSourceRanges...)):
+		t.warn("Service %s: loadBalancerSourceRanges is new or loses a range: confirm that it allows every client", next.Name)
 	}
 	return nil
 }

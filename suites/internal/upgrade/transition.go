@@ -52,10 +52,12 @@ func compareRevisions(ctx context.Context, base, changed *target.Target) (nextst
 	}
 	r := nextstart.CompareManifests(ctx, old, next, pods)
 	for _, route := range oldRoutes {
-		if !slices.ContainsFunc(routes, func(now ingress.Door) bool { return now.Host == "" || route.Host == "" || now.Serves(route.Name()) }) {
-			host := cmp.Or(route.Host, "*")
-			r.Defects = append(r.Defects, nextstart.Defect{Cause: nextstart.AddressLost.Of(host), Where: route.Object, What: "no route leads from host " + host + " to Vault any longer"})
-		}
+		compareRoute(&r, route, routes)
+	}
+	if image := next.Vault().Image; image != old.Vault().Image && (old.Traits.Version == "" || next.Traits.Version == "") &&
+		old.Traits.Product == next.Traits.Product {
+		r.Warnings = append(r.Warnings, changed.Workload()+": its image changes, but the old or the new tag is not a version, "+
+			"so a downgrade and Vault's breaking changes are not checked: use versions as tags")
 	}
 	from, to := productName(old.Traits.Product), productName(productIn(next.Vault().Image, old.Vault().Image, old.Traits.Product))
 	if target.IsEnterprise(old.Traits.Version) && next.Traits.Version != "" && !target.IsEnterprise(next.Traits.Version) {
@@ -69,4 +71,28 @@ func compareRevisions(ctx context.Context, base, changed *target.Target) (nextst
 		r.Defects = append(r.Defects, nextstart.Defect{Cause: OtherProduct.Of(strings.ToLower(to)), Where: changed.Workload(), What: what + ", which is not a supported upgrade of the existing data"})
 	}
 	return r, nil
+}
+
+// compareRoute verifies that one of the new routes serves the clients of an old one.
+func compareRoute(r *nextstart.Report, old ingress.Door, routes []ingress.Door) {
+	host := cmp.Or(old.Host, "*")
+	routes = slices.DeleteFunc(slices.Clone(routes), func(now ingress.Door) bool {
+		return now.Host != "" && old.Host != "" && !now.Serves(old.Name()) || servesAPI(old) && !servesAPI(now)
+	})
+	moved := fmt.Sprintf("%s: host %s moves to another ingress class or Gateway: confirm that its DNS record follows", old.Object, host)
+	if len(routes) == 0 {
+		r.Defects = append(r.Defects, nextstart.Defect{
+			Cause: nextstart.AddressLost.Of(host), Where: old.Object, What: "no route leads from host " + host + " to Vault's API any longer",
+		})
+	} else if !slices.Contains(r.Warnings, moved) &&
+		!slices.ContainsFunc(routes, func(now ingress.Door) bool { return now.Parent == old.Parent || now.Object != old.Object }) {
+		r.Warnings = append(r.Warnings, moved)
+	}
+}
+
+// servesAPI is false if no path of the route can match /v1/. Patterns are assumed to match.
+func servesAPI(route ingress.Door) bool {
+	return route.Passthrough || len(route.Paths) == 0 || slices.ContainsFunc(route.Paths, func(path string) bool {
+		return strings.HasPrefix("/v1", path) || strings.HasPrefix(path, "/v1") || strings.ContainsAny(path, "*+([^")
+	})
 }
