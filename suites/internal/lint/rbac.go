@@ -15,11 +15,11 @@ import (
 
 // grant is a role together with one of its bindings.
 type grant struct {
-	namespace string // empty for a ClusterRoleBinding
-	subjects  []rbacv1.Subject
-	rules     []rbacv1.PolicyRule
-	reason    string
-	shared    bool // the ClusterRole is defined elsewhere
+	namespace     string // empty for a ClusterRoleBinding
+	subjects      []rbacv1.Subject
+	rules         []rbacv1.PolicyRule
+	role, binding string // each as its kind and name
+	shared        bool   // the ClusterRole is defined elsewhere
 }
 
 var (
@@ -56,9 +56,11 @@ func (s *store) readGrants() error {
 					return invalid(declared.source, err)
 				}
 			}
-			reason := fmt.Sprintf("allowed by %s %s through %s %s", binding.RoleRef.Kind, binding.RoleRef.Name, binding.Kind, binding.Name)
 			shared := role.Rules == nil && binding.RoleRef.Kind == "ClusterRole" && binding.RoleRef.Name != "system:auth-delegator"
-			s.grants = append(s.grants, grant{binding.Namespace, binding.Subjects, role.Rules, reason, shared})
+			s.grants = append(s.grants, grant{
+				namespace: binding.Namespace, subjects: binding.Subjects, rules: role.Rules, shared: shared,
+				role: binding.RoleRef.Kind + " " + binding.RoleRef.Name, binding: binding.Kind + " " + binding.Name,
+			})
 		}
 	}
 	return nil
@@ -69,7 +71,8 @@ func (s *store) authorize(review authorizationv1.SubjectAccessReviewSpec) author
 	request := review.ResourceAttributes
 	for _, g := range s.grants {
 		if request != nil && (g.namespace == "" || g.namespace == request.Namespace) && g.appliesTo(review) && g.allows(request) {
-			return authorizationv1.SubjectAccessReviewStatus{Allowed: true, Reason: g.reason}
+			reason := fmt.Sprintf("allowed by %s through %s", g.role, g.binding)
+			return authorizationv1.SubjectAccessReviewStatus{Allowed: true, Reason: reason}
 		}
 	}
 	return authorizationv1.SubjectAccessReviewStatus{}
@@ -95,9 +98,9 @@ func (g grant) allows(request *authorizationv1.ResourceAttributes) bool {
 	return allowed
 }
 
-// labelGrant describes a role and a binding that let Vault patch pods, or may do so because the role is not in the
-// manifests. It is empty if there are none.
-func (s subject) labelGrant() string {
+// labelGrant returns a role and a binding that let Vault patch pods, or may do so because the role is not in the
+// manifests. It returns nil if there are none.
+func (s subject) labelGrant() *grant {
 	namespace := s.store.namespace
 	review := authorizationv1.SubjectAccessReviewSpec{
 		User:   "system:serviceaccount:" + namespace + ":" + cmp.Or(s.start.Spec.ServiceAccountName, "default"),
@@ -108,8 +111,8 @@ func (s subject) labelGrant() string {
 			slices.ContainsFunc(s.store.objects[schema.GroupResource{Resource: "pods"}], func(pod *stored) bool {
 				return g.allows(&authorizationv1.ResourceAttributes{Verb: "patch", Resource: "pods", Name: pod.GetName()})
 			})) {
-			return g.reason
+			return &g
 		}
 	}
-	return ""
+	return nil
 }

@@ -89,8 +89,8 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 		remaining[purpose(next, o)] = true
 	}
 	config, _ := next.start.ParsedConfig()
-	grant := base.labelGrant()
-	labelsLost := len(config.ServiceRegistration.OfType("kubernetes")) > 0 && next.labelGrant() == ""
+	labeling := base.labelGrant()
+	labelsLost := labeling != nil && len(config.ServiceRegistration.OfType("kubernetes")) > 0 && next.labelGrant() == nil
 	for _, name := range slices.Sorted(maps.Keys(objects)) {
 		old, now := base.store.index[objects[name]], next.store.index[objects[name]]
 		kept := neverPruned(old) || base.store.namespace != next.store.namespace
@@ -102,7 +102,7 @@ func compareObjects(base, next subject, result *upgrade.ManifestResult) {
 		case kept:
 		case name == "PersistentVolumeClaim "+claim:
 			result.Fail(upgrade.NextStartID, nextstart.Defect{Cause: nextstart.VolumeLost.Of(claim), Where: name, What: "it has Vault's data and is removed, so Helm or a GitOps tool deletes it"})
-		case labelsLost && strings.Contains(grant+" ", " "+name+" "):
+		case labelsLost && (name == labeling.role || name == labeling.binding):
 			labelsLost = false // one finding for the role and its binding
 			result.Fail(upgrade.NextStartID, nextstart.Defect{
 				Cause: labelPermissionLost, Where: name,
