@@ -31,6 +31,17 @@ func (t *Traffic) setShare(ctx context.Context, n int) error {
 	return t.ReduceRate(ctx, 1)
 }
 
+// Shed reduces the load to a fifth of its lowest rate while an overloaded machine recovers. restore returns to the lowest
+// rate, because the machine did not sustain the previous one. A failed request leaves the rate as it was.
+func (t *Traffic) Shed(ctx context.Context) (restore func()) {
+	_ = t.StopDefaultClient(ctx)
+	_ = t.prober.Thin(ctx, 5*maxLoadDivisor)
+	return func() {
+		t.share = maxLoadDivisor
+		_ = t.ReduceRate(context.WithoutCancel(ctx), t.reduced)
+	}
+}
+
 // fit measures the spare CPU capacity under load before any fault, and raises the load as far as that allows.
 func (t *Traffic) fit(ctx context.Context, log *timeline.Log) (report.Capacity, error) {
 	share, c, err := fitted(func(n int) (float64, error) {

@@ -13,11 +13,8 @@ import (
 // findingsOf converts the failure of a check to one finding for each cause and object.
 func (r *Case) findingsOf(err error) (findings []report.Finding) {
 	for _, part := range split(err, causedError{cause: Cause{ID: report.OtherCause, Legacy: true}}) {
-		f := report.Finding{Cause: part.cause.ID, Object: part.object, Legacy: part.cause.Legacy}
+		f := report.Finding{Cause: part.cause.ID, Object: r.objectName(part.object), Legacy: part.cause.Legacy}
 		f.Detail, f.Formerly = bounded.Redact(part.cause.Detail), part.cause.Formerly
-		if t := r.Target; t != nil { // manifests may have no namespace, or another one than their sandbox
-			f.Object = strings.Replace(cmp.Or(f.Object, t.Workload()), " "+t.Namespace+"/", " ", 1)
-		}
 		if c := part.cause; c.Risk != 0 || c.Problem != "" || c.Fix != "" {
 			f.Advice = &report.Advice{Rank: int(c.Risk), Problem: c.Problem, Mend: r.forProduct(c.Fix)}
 		}
@@ -33,6 +30,14 @@ func (r *Case) findingsOf(err error) (findings []report.Finding) {
 		}
 	}
 	return findings
+}
+
+// objectName omits Vault's namespace, because manifests may have none, or another one than their sandbox.
+func (r *Case) objectName(object string) string {
+	if r.Target == nil {
+		return object
+	}
+	return strings.Replace(cmp.Or(object, r.Target.Workload()), " "+r.Target.Namespace+"/", " ", 1)
 }
 
 func sameCause(a, b report.Finding) bool {

@@ -32,6 +32,10 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	if s.stopUnsealing != nil {
 		s.stopUnsealing(ctx)
 	}
+	if s.stopRecord != nil {
+		s.stopRecord(ctx)
+	}
+	promises := s.evaluatePromises()
 	if err := s.shared.clear(ctx); err != nil {
 		s.breakDown("cleaning up after all checks: " + err.Error())
 	}
@@ -50,6 +54,7 @@ func (s *session) finish(ctx context.Context) (report.Verdict, error) {
 	s.release(ctx)
 	errs = append(errs, s.log.Close(), s.journal.Close())
 	r := s.report(time.Now())
+	r.Promises = promises
 	if s.baseline != nil {
 		r.Baseline = baseline.Compare(r, s.baseline)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/onsi/ginkgo/v2"
@@ -21,16 +20,33 @@ type MonitorFunc func(ctx context.Context, t *target.Target, secrets []leak.Need
 // MonitorResult ends a monitor and evaluates what has happened since its start. It returns the same errors as a [Body].
 type MonitorResult func(ctx context.Context, r *Case) error
 
+// RecorderFunc is like a [MonitorFunc] that adds what it observes to r.Log.
+type RecorderFunc func(ctx context.Context, r *Case, secrets []leak.Needle) MonitorResult
+
+// monitor is a registered MonitorFunc or RecorderFunc. A recorder runs whether or not its check is selected.
+type monitor struct {
+	start    RecorderFunc
+	recorder bool
+}
+
 // monitorFuncs has the registered monitors by check ID.
-var monitorFuncs = map[string]MonitorFunc{}
+var monitorFuncs = map[string]monitor{}
 
 // Monitor extends a read-only check to evidence that exists only during a disruption, such as the log of a pod that is
 // deleted. The run calls start before its first restart or fault, and adds the result to the check's at its end. A
-// missing permission is reported, but does not change that result.
-//
-// The profile failover runs the monitor without the check, so a problem that Vault already had at rest does not count.
+// missing permission is reported, but does not change that result. The profile failover runs the monitor without the
+// check.
 func Monitor(check Check, start MonitorFunc) bool {
-	monitorFuncs[check.ID] = start
+	monitorFuncs[check.ID] = monitor{start: func(ctx context.Context, r *Case, secrets []leak.Needle) MonitorResult {
+		return start(ctx, r.Target, secrets)
+	}}
+	return true
+}
+
+// Recorder is like [Monitor] for the evidence of a promise. Every run that disrupts Vault starts it, unless the profile
+// excludes the check with "!".
+func Recorder(check Check, start RecorderFunc) bool {
+	monitorFuncs[check.ID] = monitor{start, true}
 	return true
 }
 
@@ -45,7 +61,7 @@ func (s *session) monitored(c Check) bool {
 	if slices.Contains(s.selected, c.ID) {
 		return true
 	}
-	if !s.failover || s.partial() {
+	if !monitorFuncs[c.ID].recorder && (!s.failover || s.partial()) {
 		return false
 	}
 	included, _ := match(append([]string{c.ID}, s.globs...), []Check{c}) // a custom profile may exclude it
@@ -64,8 +80,8 @@ func (s *session) startMonitors(ctx context.Context, next registered) {
 		secrets := slices.Clone(s.secrets)
 		s.mu.Unlock()
 		for _, c := range catalogue {
-			if start := monitorFuncs[c.check.ID]; start != nil && s.monitored(c.check) {
-				result := start(background, s.target, secrets)
+			if start := monitorFuncs[c.check.ID].start; start != nil && s.monitored(c.check) {
+				result := start(background, s.newCase(c.check, nil), secrets)
 				c.body = withEvidence(func(ctx ginkgo.SpecContext, r *Case) error { return result(ctx, r) })
 				s.mu.Lock()
 				s.monitors.running = append(s.monitors.running, c)
@@ -96,7 +112,9 @@ func (s *session) finishMonitors() {
 		if atRest, ran := s.result(c.check.ID); ran {
 			seen = withMonitorResult(atRest, seen)
 		} else if seen.Status == report.Passed {
-			s.remark(strings.Join(append([]string{c.check.ID + " found nothing new during the restarts and faults"}, seen.Warnings...), "; "))
+			for _, warning := range seen.Warnings {
+				s.remark(c.check.ID + ": " + warning)
+			}
 			continue
 		}
 		s.mu.Lock()
@@ -116,8 +134,8 @@ func withMonitorResult(result, seen report.Check) report.Check {
 	case seen.Status == report.Passed:
 	case seen.Status == report.Failed && result.Status == report.Failed:
 		result.Reason += "; " + seen.Reason
-		result.Findings = slices.Concat(result.Findings, seen.Findings)
-	case seen.Status == report.Failed, result.Status == report.Passed:
+		result.Findings, result.BlockedBy = slices.Concat(result.Findings, seen.Findings), ""
+	case seen.Status == report.Failed, result.Status != report.Failed && result.Status != report.Inconclusive:
 		seen.Warnings, seen.Measurements, seen.Coverage, seen.Seconds = result.Warnings, result.Measurements, result.Coverage, result.Seconds
 		return seen
 	default:

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
@@ -16,7 +17,7 @@ import (
 const (
 	// MaxContention leaves room for two cores, which show 1.3 to 2.5 between faults, and about 3 with the tenant
 	// cluster. Up to 10, a graceful failover still took less than 1 s.
-	MaxContention = 5.0
+	MaxContention = probe.MaxContention
 	// MaxLateness is well above the tens of milliseconds by which a prober on a busy node is late.
 	MaxLateness = 250 * time.Millisecond
 )

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/secure-systems-lab/go-securesystemslib/dsse"
@@ -19,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/baseline"
 	"github.com/vaultproof/vaultproof/pkg/evidence"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/report"
@@ -82,6 +84,11 @@ type session struct {
 	traffic *Traffic // nil until a check needs the load
 	// trafficStopped waits until the load has stopped. It is nil unless the shutdown began before the end of the run.
 	trafficStopped func() error
+
+	stopRecord     func(context.Context) // nil if the run disrupts nothing
+	watchesRouting bool                  // the record has the labels and the endpoints without the load
+	sampler        atomic.Pointer[probe.Prober] // while it samples the pods
+	history        atomic.Pointer[judge.Judgement]
 
 	shared   fixtureCache
 	monitors monitorSet

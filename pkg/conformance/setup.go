@@ -94,6 +94,7 @@ func (s *session) setUp(ctx context.Context) error {
 	if s.extended() {
 		s.target.TrustTemplates()
 	}
+	s.startRecord(ctx)
 	return s.arrangeUnsealing(ctx)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/probe"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // HistoryFile is the file in the run's directory that contains every operation of the load.
@@ -46,7 +47,7 @@ type Traffic struct {
 	run     *session
 
 	share   int  // the machine sustains one in this many operations; 0 until that is known
-	settled bool // Final has stopped the load
+	reduced int  // the last argument of ReduceRate
 	drained bool // the last operations are in the timeline
 }
 
@@ -101,9 +102,14 @@ func (s *session) newTraffic(ctx context.Context) (_ *Traffic, err error) {
 	if err := t.startOutside(ctx, s.runID, uint64(s.seed)); err != nil {
 		s.leaveOut("requests from outside the cluster: " + err.Error())
 	}
-	if t.watch, err = access.Watch(ctx, t.prober, s.log); err != nil {
+	routingLog := s.log
+	if s.watchesRouting {
+		routingLog = timeline.New(nil) // this watch is only for the prober's list of pods
+	}
+	if t.watch, err = access.Watch(ctx, t.prober, routingLog); err != nil {
 		return nil, err
 	}
+	s.sampler.Store(t.prober)
 	capacity, err := t.fit(ctx, s.log)
 	if err != nil {
 		return nil, err
@@ -140,6 +146,7 @@ func (t *Traffic) RateDuring(span probe.Span) float64 { return t.prober.RateDuri
 // ReduceRate lowers that load to one in n operations; 1 restores the rate that fits the machine. Use it in a check
 // that generates so much load of its own that a small machine cannot sustain both.
 func (t *Traffic) ReduceRate(ctx context.Context, n int) error {
+	t.reduced = n
 	return t.prober.Thin(ctx, n*max(1, t.share))
 }
 
@@ -225,7 +232,7 @@ func (t *Traffic) writeTo(ctx context.Context, pod, key string) error {
 // Final stops the load, saves the history of all operations, and reads the final state of every key and journal.
 // If only that state is incomplete, it returns the history and a state in which Unread is set, along with the error.
 func (t *Traffic) Final(ctx context.Context) ([]history.Op, history.Final, error) {
-	t.settled = true
+	t.run.sampler.Store(nil)
 	final, readErr := t.prober.Final(ctx)
 	if readErr != nil && final.Unread == "" {
 		return nil, history.Final{}, readErr
@@ -327,6 +334,7 @@ func inBackground(ctx context.Context, limit time.Duration, work func(context.Co
 
 func (t *Traffic) close(ctx context.Context) error {
 	var errs []error
+	t.run.sampler.Store(nil)
 	if t.watch != nil {
 		t.watch.Stop()
 	}

@@ -101,9 +101,11 @@ func (j *Judgement) promise(p Promise, found []history.Finding) {
 	j.Promises = append(j.Promises, p)
 }
 
+const lostWrites = "lost_writes"
+
 // writes compares the acknowledged writes with the final state.
 func (j *Judgement) writes(run Run) {
-	kept := Promise{ID: "lost_writes", Text: "acknowledged writes are not lost", Of: "acknowledged writes and entries"}
+	kept := Promise{ID: lostWrites, Text: "acknowledged writes are not lost", Of: "acknowledged writes and entries"}
 	none := Promise{ID: "invented_entries", Text: "journals contain only entries that a client appended", Of: "entries"}
 	acknowledged := count(run.Ops, history.OK, history.Write, history.Append)
 	if acknowledged == 0 {

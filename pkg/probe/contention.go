@@ -25,3 +25,19 @@ func Contention(events []timeline.Event, from, to time.Time) float64 {
 	}
 	return sum / float64(n)
 }
+
+const (
+	// MaxContention is the contention above which a machine is overloaded.
+	MaxContention = 5.0
+	// LeastSlowdown is the factor that an overloaded machine can explain at least. On two cores, a graceful failover
+	// took less than 1 s at a contention of up to 10, 1.9 s at 12, and 4.8 and 22 s at about 30.
+	LeastSlowdown = 2.0
+)
+
+// Slowdown returns the factor by which a machine with this contention may have lengthened a duration.
+func Slowdown(contention float64) float64 {
+	if contention <= MaxContention {
+		return 1
+	}
+	return max(LeastSlowdown, contention/MaxContention)
+}

@@ -122,7 +122,7 @@ func (r *Report) only(category Category) *Report {
 	part := *r
 	part.Checks = without(r.Checks, func(c Check) bool { return c.Category() != category })
 	part.Required = without(r.Required, other)
-	part.Faults = nil
+	part.Faults, part.Promises = nil, nil // violations are among the findings
 	for _, f := range r.Faults {
 		// A lost write is a failure of resilience, whichever check injected the fault.
 		lost := f.AckedWritesLost > 0

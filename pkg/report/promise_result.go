@@ -31,6 +31,8 @@ type Promise struct {
 	Text string `json:"text"`
 	// BoundMS is how long the promised state may take to return, in milliseconds. It is 0 if time does not matter.
 	BoundMS    float64     `json:"boundMs,omitempty"`
+	// LongestMS is the longest time that it did take.
+	LongestMS float64 `json:"longestMs,omitempty"`
 	Violations []Violation `json:"violations,omitempty"`
 	// OutOfReach describes what the record does not cover.
 	OutOfReach []string `json:"outOfReach,omitempty"`

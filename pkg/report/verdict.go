@@ -9,8 +9,8 @@ import (
 // Judge sets the verdict, reasons and categories of r. required lists the IDs of the checks that the profile
 // requires: each must be present and pass, even if its level is SHOULD.
 //
-// The most serious result determines the verdict: first an infrastructure failure; then a failed MUST check, a lost
-// acknowledged write or a regression from the baseline; then missing evidence. Reasons also lists the less serious
+// The most serious result determines the verdict: first an infrastructure failure; then a failed MUST check, a
+// violated promise or a regression from the baseline; then missing evidence. Reasons also lists the less serious
 // results.
 func Judge(r *Report, required []string) {
 	r.Schema = Schema
@@ -142,6 +142,8 @@ func failed(r *Report) (blocking, notes []string) {
 		}
 	}
 	notes = append(notes, r.AcceptanceHints()...)
+	violated, _ := unreportedViolations(r)
+	blocking = append(blocking, violated...)
 	for _, f := range inTime(r.Faults) {
 		if f.AckedWritesLost > 0 {
 			blocking = append(blocking, fmt.Sprintf("%s (%s of %s) lost %s that Vault had acknowledged.",
@@ -194,7 +196,8 @@ func missingProof(r *Report) []string {
 			open = append(open, fmt.Sprintf("%s (%s of %s) has no witness: nothing confirms that the fault took effect.", f.ID, f.Kind, f.Target))
 		}
 	}
-	return append(open, r.Baseline.open()...)
+	_, doubtful := unreportedViolations(r)
+	return slices.Concat(open, doubtful, r.Baseline.open())
 }
 
 // inapplicable lists the checks that do not apply to the target, except those that LeftOut explains.

@@ -28,6 +28,9 @@ type admission struct {
 	// overload returns the evidence that the machine was overloaded between two instants.
 	overload func(from, to time.Time) string
 
+	// shed, if set, reduces the load until restore is called.
+	shed func(context.Context) (restore func())
+
 	waited time.Duration
 }
 
@@ -40,6 +43,9 @@ func (a *admission) wait(ctx context.Context) (discarded bool, err error) {
 		return false, nil
 	}
 	a.r.Repeat(fmt.Errorf("%s was discarded before its injection, because the machine was overloaded: %s", a.id, why))
+	if a.shed != nil {
+		defer a.shed(ctx)()
+	}
 	for ; why != ""; why = current() {
 		if a.waited >= admissionTimeout {
 			return true, a.r.Overloaded("%w for %s, because the machine was still overloaded after %s: %s; rerun with less load on it", errNotAdmitted, a.id, admissionTimeout, why)

@@ -2,10 +2,12 @@ package trial
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/fault"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
@@ -74,9 +76,18 @@ func Crowded(r *conformance.Case, events []timeline.Event, from, to time.Time, f
 
 // Reopened is the former name of UnsealedInTime.
 //
-// Deprecated: use [UnsealedInTime].
+// Deprecated: every run evaluates the re-unseal promise.
 func Reopened(r *conformance.Case, res Result, pod string) error {
 	return UnsealedInTime(r, res, pod)
+}
+
+// UnsealedInTime checks how long a pod stayed sealed during a trial.
+//
+// Deprecated: every run evaluates the re-unseal promise.
+func UnsealedInTime(r *conformance.Case, res Result, pod string) error {
+	return asOwn(r, judge.Reunseal(slices.DeleteFunc(slices.Clone(res.Events), func(e timeline.Event) bool {
+		return e.Kind == timeline.Seal && (e.Subject != pod || e.At.Before(res.At))
+	})))
 }
 
 // Learnt is the former name of HasTraits.

@@ -14,7 +14,7 @@ import (
 func Overtime(r *conformance.Case) time.Duration { return overtime(r.Budget + r.Unsure) }
 
 // overtime leaves room for the delay that an overloaded machine can explain at least.
-func overtime(budget time.Duration) time.Duration { return leastSlowdown*budget + 2*probe.ServedFor }
+func overtime(budget time.Duration) time.Duration { return probe.LeastSlowdown*budget + 2*probe.ServedFor }
 
 // holding keeps a fault in place until clients are served despite it.
 type holding struct {

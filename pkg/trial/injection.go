@@ -37,7 +37,7 @@ func Inject(ctx context.Context, r *conformance.Case, n int, f fault.Fault) (*In
 func start(ctx context.Context, r *conformance.Case, f fault.Fault, record report.Fault) (*Injection, error) {
 	r.By("%s: injecting %s of %s", record.ID, f.Kind(), f.Target())
 	in := &Injection{r: r, record: record}
-	in.steps = inject.Sequence{Fault: f, OnState: in.note}
+	in.steps = inject.Sequence{Fault: f, OnState: in.note, OnEnd: suspend(r, f)}
 	err := in.steps.Start(ctx)
 	in.record.Kind, in.record.Target, in.record.InjectedAt = f.Kind(), f.Target(), in.steps.At
 	if err != nil {
@@ -108,6 +108,7 @@ func (in *Injection) Undo(ctx context.Context) error {
 
 // Over records that the fault has ended, because it was undone or replaced by the next one.
 func (in *Injection) Over() {
+	in.steps.OnEnd()
 	in.note("recovered")
 	in.record.RecoveredAt = time.Now()
 }

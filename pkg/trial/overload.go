@@ -15,9 +15,6 @@ import (
 // that the run raises no false alarm. It never passes, and the trial is never repeated.
 
 const (
-	// leastSlowdown is the factor that an overloaded machine can explain at least. On two cores, a graceful failover
-	// took less than 1 s at a contention of up to 10, 1.9 s at 12, and 4.8 and 22 s at about 30.
-	leastSlowdown = 2.0
 	// leaderLease is how long a Raft leader keeps its role without contact to its followers, and oneElection how long
 	// the budgets allow for the election after that. Both are for performance_multiplier 1.
 	leaderLease = 500 * time.Millisecond
@@ -25,12 +22,7 @@ const (
 )
 
 // slowdown is the factor by which an overloaded machine may have lengthened the times of a trial.
-func (r Result) slowdown() float64 {
-	if r.Contention <= conformance.MaxContention {
-		return 1
-	}
-	return max(leastSlowdown, r.Contention/conformance.MaxContention)
-}
+func (r Result) slowdown() float64 { return probe.Slowdown(r.Contention) }
 
 // pause returns the delay that a stall of the machine can explain: the length of the stall, plus one election if it
 // outlasted the raft leader's lease. If Vault runs on another machine (Apart), only the prober stalled.

@@ -26,10 +26,10 @@ const (
 // again, because an earlier problem could not be distinguished from the effect of the fault.
 func (p Plan) ready(ctx context.Context, r *conformance.Case, res *Result) (fault.Fault, probe.Span, error) {
 	var span probe.Span
-	machine := admission{r: r, id: res.ID, overload: func(from, to time.Time) string { return Overload(r, from, to) }}
+	machine := admission{r: r, id: res.ID, shed: r.Traffic.Shed, overload: func(from, to time.Time) string { return Overload(r, from, to) }}
 	admit := func() (discarded bool, err error) {
 		if discarded, err = machine.wait(ctx); discarded {
-			span.Fault = time.Now().Add(-minBaseline) // the baseline starts after the overload
+			span.Fault = time.Now() // the baseline starts when the load is back
 		}
 		return discarded, err
 	}

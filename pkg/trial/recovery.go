@@ -2,16 +2,13 @@ package trial
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
-	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // watchReturn runs p.Return in the background. The returned function stops it and returns its error.
@@ -99,38 +96,4 @@ func leftSealed(pod corev1.Pod, container, unsealer string) string {
 		}
 	}
 	return fmt.Sprintf("; %s did not unseal it", unsealer)
-}
-
-// UnsealedInTime checks how long a restarted pod stayed sealed. Losing another pod in that time can lose quorum,
-// so the limit is the budget of the check that restarts all pods at once.
-func UnsealedInTime(r *conformance.Case, res Result, pod string) error {
-	return inTime(r, res, r.BudgetOf(allPodsCheck), func(budget time.Duration) error {
-		return reopened(res, pod, budget)
-	})
-}
-
-// allPodsCheck is the check that restarts all pods at once.
-const allPodsCheck = "RES-08"
-
-func reopened(res Result, pod string, budget time.Duration) error {
-	if budget <= 0 {
-		return errors.New("no budget is set for unsealing a pod: set the budget of " + allPodsCheck)
-	}
-	var since time.Time // zero unless the pod is sealed
-	for _, e := range res.Events {
-		if e.Kind != timeline.Seal || e.Subject != pod || e.At.Before(res.At) {
-			continue
-		}
-		switch {
-		case e.Value == "sealed" && since.IsZero():
-			since = e.At
-		case e.Value != "sealed" && !since.IsZero():
-			if took := e.At.Sub(since); took > budget {
-				return fmt.Errorf("after %s (%s of %s), pod %s stayed sealed for %s, starting at %s, before it was unsealed; want at most %s, as after a restart of all pods (%s)",
-					res.ID, res.Kind, res.Target, pod, Round(took), Clock(since), budget, allPodsCheck)
-			}
-			since = time.Time{}
-		}
-	}
-	return nil
 }

@@ -78,9 +78,8 @@ func Run(ctx context.Context, r *conformance.Case, n int, p Plan) (Result, error
 	flowErr := flow(minBaseline)
 	if healthErr == nil && flowErr == nil { // the recovery must last
 		left, healthErr = waitHealthy(ctx, r.Target, p.recoveryTimeout())
-		if recovery = t.recoveryResult(ctx, p, left, healthErr); healthErr == nil {
-			p.verifyRouting(ctx, r, res, left)
-		}
+		recovery = t.recoveryResult(ctx, p, left, healthErr)
+		awaitRouting(ctx, r)
 	}
 	r.By("%s: measuring the outage", res.ID)
 	flowErr = errors.Join(flowErr, probe.Settle(func() (open bool, err error) {

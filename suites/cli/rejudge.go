@@ -6,22 +6,26 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 func (c *Call) rejudgeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rejudge RUN",
-		Short: "Evaluate the client history of a stored run again",
-		Long: `Check the client history of a stored run for lost writes and inconsistent reads. No cluster is required.
+		Short: "Evaluate the promises of a stored run again",
+		Long: `Evaluate routing, re-unseal, custody and writes over the record of a stored run. No cluster is required.
 
-Exit codes: 0 the history is consistent, 1 it is not, 2 the files are incomplete.`,
+Exit codes: 0 no promise is violated and the client history is consistent, 1 a violation is not accepted or the history
+is inconsistent, 2 the files are incomplete.`,
 		Example: "  vaultproof rejudge artifacts/latest",
 		Args:    oneArg("run directory", "artifacts/latest"),
 		RunE:    c.action(c.rejudge),
@@ -31,23 +35,37 @@ Exit codes: 0 the history is consistent, 1 it is not, 2 the files are incomplete
 func (c *Call) rejudge(ctx context.Context) error {
 	dir := c.args[0]
 	run, err := judge.Read(dir)
-	if err != nil {
+	stored, storedErr := report.Load(dir)
+	if err != nil { // a run without load has no history, but it may have a record
+		promises, violated := rejudgePromises(dir, stored, nil)
+		if promises != "" {
+			err = errors.Join(err, c.printValue(promises, nil))
+		}
+		if violated {
+			return coded{fmt.Errorf("the record of %s is %s", dir, report.NotCertified), report.ExitCode(report.NotCertified)}
+		}
 		return coded{err, exitInconclusive}
 	}
-	stored, storedErr := report.Load(dir)
 	if storedErr == nil {
 		if err := (history.Final{Operations: evaluatedOperations(stored)}).CheckComplete(run.Ops); err != nil {
 			return coded{err, exitInconclusive}
 		}
 	}
 	j := judge.Judge(ctx, run)
+	promises, violated := rejudgePromises(dir, stored, &j)
+	if violated {
+		j.Verdict = report.NotCertified
+	}
 	picture, drawErr := j.Draw(dir)
 	errs := []error{drawErr, c.printResult(j.Verdict, string(j.Verdict), func(w io.Writer) error { return judge.Print(w, j) })}
 	note := func(format string, args ...any) { errs = append(errs, c.printValue(fmt.Sprintf(format, args...), nil)) }
+	if promises != "" {
+		note("%s", promises)
+	}
 	switch {
 	case errors.Is(storedErr, fs.ErrNotExist):
 	case storedErr != nil:
-		note("The verdict above covers only the client history. The run's own verdict is unknown, because its report cannot be read: %v", storedErr)
+		note("The verdict above covers only the record. The run's own verdict is unknown, because its report cannot be read: %v", storedErr)
 	case j.Verdict == report.Certified && stored.Verdict != report.Certified:
 		note("The client history is consistent. The run itself was %s: see %s", stored.Verdict, filepath.Join(dir, report.HTMLFile))
 	}
@@ -60,7 +78,29 @@ func (c *Call) rejudge(ctx context.Context) error {
 	if j.Verdict == report.Certified {
 		return nil
 	}
-	return coded{fmt.Errorf("the history of %s is %s", dir, j.Verdict), report.ExitCode(j.Verdict)}
+	return coded{fmt.Errorf("the record of %s is %s", dir, j.Verdict), report.ExitCode(j.Verdict)}
+}
+
+// rejudgePromises returns a line for each promise, or "" for a run of a release that stored only the client history.
+// violated ignores the promises whose violations the stored report accepts.
+func rejudgePromises(dir string, stored *report.Report, j *judge.Judgement) (text string, violated bool) {
+	file, err := os.Open(filepath.Join(dir, timeline.File))
+	if err != nil {
+		return "", false // judge.Read reports it
+	}
+	defer file.Close()
+	events, _ := timeline.Read(file)
+	if !slices.ContainsFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Bound || e.Kind == timeline.Complete }) {
+		return "", false
+	}
+	for _, p := range judge.Promises(events, j) {
+		text += fmt.Sprintf("\n%-9s  %s", p.Name, oneLine(p.String()))
+		accepted := stored != nil && slices.ContainsFunc(stored.Promises, func(own report.Promise) bool {
+			return own.Name == p.Name && own.Status == report.Violated && len(stored.Unaccepted(own)) == 0
+		})
+		violated = violated || p.Status == report.Violated && !accepted
+	}
+	return text, violated
 }
 
 // evaluatedOperations is the length of the history that RES-10 evaluated, or 0. Older runs have no count in final.json.

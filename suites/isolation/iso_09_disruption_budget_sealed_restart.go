@@ -27,6 +27,8 @@ func (*sealedRestart) Kind() string            { return "sealed-restart" }
 func (s *sealedRestart) Target() string        { return s.pod.Name }
 func (*sealedRestart) Patience() time.Duration { return sealedWithin }
 
+func (*sealedRestart) Obstacles() fault.Obstacle { return fault.NoUnseal }
+
 // Inject leaves no hold if it fails.
 func (s *sealedRestart) Inject(ctx context.Context) (_ fault.Injected, err error) {
 	if s.replacement, err = s.restartSealed(ctx, s.pod); err != nil {

@@ -1,30 +1,22 @@
 package rehearsal
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"slices"
-	"time"
-
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/suites/internal/standby"
 )
-
-// allPodsCheck is the check whose budget limits how long a pod may stay sealed.
-const allPodsCheck = "RES-08"
 
 // reh06 does not block the faults: a slow unsealer still unseals.
 var reh06 = conformance.Check{
 	ID: "REH-06", Area: area, Level: conformance.Must, Needs: conformance.NeedStandby,
-	Title:     "a restarted standby is unsealed in time",
+	Title:     "every restarted Vault is unsealed in time",
 	Profiles:  conformance.ProfileFailover,
-	Assertion: "a restarted standby is unsealed within the budget of RES-08",
+	Assertion: "every Vault process that starts during the run is unsealed within the budget of RES-08",
 	Source:    "NVIDIA/nvcf#1625: a sidecar tried to unseal before Vault was listening, treated the attempt as successful and slept for a minute",
-	Observe:   "measures how long each pod restarted by REH-01, REH-04 or REH-05 reported that it was sealed, or restarts a standby itself",
+	Observe:   "measures how long each pod reports that it is sealed, from the start of the run to its end; restarts a standby unless another check has",
 	Timeout:   standby.BackWithin + conformance.DefaultTimeout,
 	Restarts:  "deletes a standby, unless REH-01 already did",
 	Remediation: conformance.Remediation{
@@ -36,7 +28,7 @@ var reh06 = conformance.Check{
 }
 
 var _ = conformance.Assert(reh06, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	if len(standby.Waits(ctx, r)) == 0 {
+	if len(standby.All(ctx, r)) == 0 {
 		r.By("restarting a standby")
 		states, err := checkPreconditions(ctx, r)
 		if err != nil {
@@ -48,31 +40,9 @@ var _ = conformance.Assert(reh06, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 
 	r.By("checking how long the restarted pods stayed sealed")
-	who, _ := r.Target.Unsealer(ctx)
-	worst := longestWait(standby.Waits(ctx, r))
-	r.Measure("slowest_unseal_ms", float64(worst.For.Milliseconds()))
-	g.Expect(worst).To(beUnsealedWithin(r.BaseBudgetOf(allPodsCheck), who))
+	r.Note("evaluating the record so far") // the end of the run evaluates the rest
+	p := judge.Reunseal(r.Log.Events())
+	r.Measure("slowest_unseal_ms", p.LongestMS)
+	g.Expect(p.Violations).To(BeEmpty(), r.Violations(p))
 	return nil
 })
-
-// longestWait returns the zero value if no standby was restarted.
-func longestWait(waits []standby.Wait) standby.Wait {
-	if len(waits) == 0 {
-		return standby.Wait{}
-	}
-	return slices.MaxFunc(waits, func(a, b standby.Wait) int { return cmp.Compare(a.For, b.For) })
-}
-
-// beUnsealedWithin checks how long a restarted pod stayed sealed.
-func beUnsealedWithin(budget time.Duration, unsealer string) OmegaMatcher {
-	return conformance.Matcher(func(worst standby.Wait) error {
-		switch {
-		case worst.Pod == "":
-			return errors.New("no standby was restarted")
-		case worst.For <= budget:
-			return nil
-		}
-		return fmt.Errorf("standby %s stayed sealed for %s before %s unsealed it, expected at most %s, as after a restart of all pods (%s); until then, one more pod failure can cause a loss of quorum: the unsealer must poll every few seconds and retry failed attempts",
-			worst.Pod, worst.For.Round(time.Second), cmp.Or(unsealer, "the unsealer"), budget, allPodsCheck)
-	})
-}

@@ -20,11 +20,6 @@ func afterEachTrial(ctx context.Context, r *conformance.Case, assertions func(Go
 // failOverToStandby matches a trial in which another pod became active.
 func failOverToStandby() types.GomegaMatcher { return conformance.Matcher(trial.TookOver) }
 
-// unsealInTime matches a trial in which the pod did not stay sealed for longer than the budget of RES-08.
-func unsealInTime(r *conformance.Case, pod string) types.GomegaMatcher {
-	return conformance.Matcher(func(res trial.Result) error { return trial.UnsealedInTime(r, res, pod) })
-}
-
 // stayWithin matches trials whose outages meet the budget. An overrun is final even if the run was already canceled.
 func stayWithin(r *conformance.Case, budget time.Duration) types.GomegaMatcher {
 	return conformance.Matcher(func(results []trial.Result) error { return r.Proven(trial.HeldToBudget(r, results, budget)) })

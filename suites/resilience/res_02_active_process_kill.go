@@ -17,7 +17,7 @@ var res02 = conformance.Check{
 	ID: "RES-02", Area: area, Level: conformance.Must,
 	Title:     "service resumes after the active Vault is killed",
 	Profiles:  conformance.ProfileQuick | conformance.ProfileFailover,
-	Assertion: "after SIGKILL of the active Vault process, service resumes within the budget and the pod is unsealed within the budget of RES-08",
+	Assertion: "after SIGKILL of the active Vault process, service resumes within the budget",
 	Source:    "raft election with performance multiplier 1; vault#18117",
 	Observe:   "open-loop load through the active Service; timeline of leaders, labels and endpoints",
 	Trials:    5,
@@ -48,7 +48,7 @@ var _ = conformance.Assert(res02, conformance.Chaos, func(ctx ginkgo.SpecContext
 		},
 		Outage: r.Budget,
 	}, afterEachTrial(ctx, r, func(g Gomega, res trial.Result) {
-		g.Expect(res).To(satisfyEach(failOverToStandby(), unsealInTime(r, res.Active)))
+		g.Expect(res).To(failOverToStandby())
 	}))
 	if err != nil {
 		return err

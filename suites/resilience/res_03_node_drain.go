@@ -76,7 +76,6 @@ var _ = conformance.Assert(res03, conformance.Chaos, func(ctx ginkgo.SpecContext
 			g.Expect(res).To(satisfyEach(
 				failOverOnlyIfActiveIsEvicted(r, s.Target, evicted),
 				keepQuorum(r, s.N, voters.majority()),
-				unsealInTime(r, s.Target),
 				restartInTime(r, s.Target),
 			))
 		}))

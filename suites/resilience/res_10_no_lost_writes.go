@@ -84,6 +84,7 @@ var _ = conformance.Assert(res10, conformance.Chaos, func(ctx ginkgo.SpecContext
 	run := judge.Run{Ops: ops, Final: &final}
 	run.Tell(r.Log.Events())
 	j := judge.Judge(limited, run)
+	r.KeepHistoryResult(j)
 	r.Measure("operations_total", float64(len(ops)))
 	for _, p := range j.Promises {
 		r.Measure(p.ID+"_total", float64(len(p.Broken)))

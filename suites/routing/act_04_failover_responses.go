@@ -26,7 +26,7 @@ var act04 = conformance.Check{
 	ID: "ACT-04", Area: area, Level: conformance.Must,
 	Title:    "routing follows the active pod in every failover",
 	Profiles: conformance.ProfileQuick | conformance.ProfileFailover,
-	Assertion: "during every failover, only the active pod returns successful responses; after every fault, the labels and the Service follow the active pod; " +
+	Assertion: "during every failover, only the active pod returns successful responses; while there is a leader, the Service routes to no other pod for longer than this check's budget; " +
 		"outages stay within the fault's budget, or within this check's budget when no fault is injected",
 	Source: "hashicorp/vault#21473, hashicorp/vault#8522",
 	Observe: "sys/leader of every pod every 10 ms (up to 50 ms if responses are slow), labels, EndpointSlices and the X-Vault-Hostname header of every response, on one clock: " +
@@ -47,7 +47,7 @@ var act04 = conformance.Check{
 // A standby that forwards a request returns the active pod's headers, including X-Vault-Hostname. A response
 // therefore names the pod that executed the request, and forwarding does not look like a stale response.
 var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
-	r.By("comparing the labels and the endpoints with the active pod")
+	r.By("evaluating the routing promise over the record of the run")
 	routing := r.Proven(trial.RoutingConverged(ctx, r))
 
 	r.By("finding the failovers of this run")
@@ -73,13 +73,6 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 		g.Expect(history.Stale(history.WithoutResumed(r.Traffic.Ops(), events), events)).To(haveNoStaleRead())
 	}
 
-	if routing == nil && trial.LeadsToActive(traits) {
-		routing = r.Proven(routingDrift(r, events, from, to))
-	}
-	if !conformance.IsFailure(routing) {
-		r.Unchecked("the routing", routing)
-	}
-
 	r.By("comparing each outage with its budget")
 	outages, longest := spontaneousOutages(r, events, from, to, traits)
 	r.Measure("unprovoked_outage_ms", math.Round(longest.Outage.MS()))
@@ -88,10 +81,7 @@ var _ = conformance.Assert(act04, conformance.Chaos, func(ctx ginkgo.SpecContext
 		r.Remark("%s", attributed(longest, r.Budget))
 	}
 	tooLong := trial.JoinErrors([]error{expectAll(ctx, r, faults, meetTheirBudgets(r, traits)), spontaneous})
-	if conformance.IsFailure(routing) { // it comes first, because it explains the outages
-		return trial.JoinErrors([]error{routing, tooLong})
-	}
-	return r.Proven(tooLong)
+	return r.Proven(trial.JoinErrors([]error{routing, tooLong})) // the routing explains the outages
 })
 
 // withoutStandbyReads drops the reads served by standbys if this Vault supports that. It keeps responses from a pod

@@ -13,6 +13,8 @@ type Sequence struct {
 	Fault fault.Fault
 	// OnState, if set, receives each state that the fault reaches, as named in a timeline.
 	OnState func(state string)
+	// OnEnd, if set, is called when the fault is undone or its injection fails, possibly more than once.
+	OnEnd func()
 	// UndoTimeout, if set, lets Hold undo the fault even after its context has ended.
 	UndoTimeout time.Duration
 
@@ -29,6 +31,7 @@ func (s *Sequence) Start(ctx context.Context) (err error) {
 	s.reach("injecting")
 	s.At = time.Now()
 	if s.injected, err = s.Fault.Inject(ctx); err != nil {
+		s.end()
 		return err
 	}
 	s.undo = fault.Undo(s.injected)
@@ -49,7 +52,19 @@ func (s *Sequence) AwaitWitness(ctx context.Context) error {
 }
 
 // Undo undoes the fault once. If that fails, the next call retries. It is safe for concurrent use.
-func (s *Sequence) Undo(ctx context.Context) error { return s.undo(ctx) }
+func (s *Sequence) Undo(ctx context.Context) error {
+	err := s.undo(ctx)
+	if err == nil {
+		s.end()
+	}
+	return err
+}
+
+func (s *Sequence) end() {
+	if s.OnEnd != nil {
+		s.OnEnd()
+	}
+}
 
 // Errors holds the error of each step of Hold, because they mean different things for a verdict.
 type Errors struct{ Witness, During, Undo error }

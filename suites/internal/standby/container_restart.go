@@ -30,14 +30,13 @@ func RestartVault(ctx context.Context, r *conformance.Case, pod corev1.Pod) erro
 		return err
 	}
 	r.DeferCleanup(func(ctx context.Context) error { return replaceSealed(ctx, r.Target, pod) })
-	k := sealTimer{Wait: Wait{Pod: pod.Name}, restarts: map[string]int32{}}
+	k := sealTimer{Pod: pod.Name, restarts: map[string]int32{}}
 	for _, c := range pod.Status.ContainerStatuses {
 		k.restarts[c.Name] = c.RestartCount
 	}
 	if err := back(ctx, r, &k, BackWithin, unsealTimeout); err != nil {
 		return fmt.Errorf("after the Vault container restarted in the same pod, %w", err)
 	}
-	recordWait(ctx, r, k.Wait)
 	return nil
 }
 

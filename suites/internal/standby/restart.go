@@ -31,11 +31,10 @@ func Restart(ctx context.Context, r *conformance.Case, pod corev1.Pod) error {
 	if err := Replace(ctx, r, pod.Name, nil); err != nil {
 		return err
 	}
-	k := sealTimer{Wait: Wait{Pod: pod.Name}}
+	k := sealTimer{Pod: pod.Name}
 	if err := back(ctx, r, &k, BackWithin, BackWithin); err != nil {
 		return fmt.Errorf("after a graceful restart, %w; the next restart of this pod or its node would have caused an outage, so no other pod is restarted", err)
 	}
-	recordWait(ctx, r, k.Wait)
 	return nil
 }
 
@@ -65,7 +64,7 @@ func (d deletion) Inject(ctx context.Context) (fault.Injected, error) {
 // Back waits until Vault is healthy and every standby is connected to the active pod. Its error explains why the
 // restarted pod has not recovered.
 func Back(ctx context.Context, r *conformance.Case, pod string, within time.Duration) error {
-	return back(ctx, r, &sealTimer{Wait: Wait{Pod: pod}}, within, within)
+	return back(ctx, r, &sealTimer{Pod: pod}, within, within)
 }
 
 // back implements Back, and measures how long the pod stays sealed. It returns ErrLeft once that exceeds left.

@@ -30,7 +30,6 @@ type Restarted struct {
 type restarts struct {
 	mu    sync.Mutex
 	done  []Restarted
-	waits []Wait
 }
 
 // restartsOf returns the record that the checks of a run share.

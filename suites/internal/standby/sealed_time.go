@@ -1,23 +1,15 @@
 package standby
 
 import (
-	"context"
-	"slices"
 	"time"
 
-	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/target"
 )
 
-// Wait is how long a restarted standby reported that it was sealed.
-type Wait struct {
+// sealTimer measures how long a restarted standby reports that it is sealed.
+type sealTimer struct {
 	Pod string
 	For time.Duration
-}
-
-// sealTimer measures a Wait.
-type sealTimer struct {
-	Wait
 	since time.Time // zero while the pod is not known to be sealed
 	// restarts holds the earlier restart counts of the containers, if the pod was not replaced.
 	restarts map[string]int32
@@ -39,26 +31,4 @@ func (k *sealTimer) look(at time.Time, states []target.PodState) {
 			k.since = time.Time{}
 		}
 	}
-}
-
-// Waits returns the Wait of every standby that the run has restarted.
-func Waits(ctx context.Context, r *conformance.Case) []Wait {
-	all, err := restartsOf(ctx, r)
-	if err != nil {
-		return nil
-	}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	return slices.Clone(all.waits)
-}
-
-// recordWait records a Wait for Waits.
-func recordWait(ctx context.Context, r *conformance.Case, one Wait) {
-	all, err := restartsOf(ctx, r)
-	if err != nil {
-		return
-	}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	all.waits = append(all.waits, one)
 }

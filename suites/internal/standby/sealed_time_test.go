@@ -29,7 +29,7 @@ func TestSealTimer(t *testing.T) {
 		"not yet initialized":         {[]target.PodState{empty, empty, empty, sealed, open}, time.Second},
 		"only another pod is sealed":  {nil, 0},
 	} {
-		k := sealTimer{Wait: Wait{Pod: "vault-2"}}
+		k := sealTimer{Pod: "vault-2"}
 		at := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 		other := sealed
 		other.Pod.Name = "vault-1"

@@ -100,6 +100,7 @@ func (a *Agent) handleStart(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	ld.IsStandby = sampler.IsStandby
 	ctx, stop := context.WithCancel(a.ctx)
 	a.load, a.sampler, a.stop, a.done = ld, sampler, stop, make(chan struct{})
 	go func(done chan struct{}) {

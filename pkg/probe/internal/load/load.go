@@ -25,6 +25,9 @@ const GCPercent = 400
 
 // Load is everything that one prober sends: streams of operations, each with its own schedule and connections.
 type Load struct {
+	// IsStandby, if set before Run, reports whether a pod would forward a request.
+	IsStandby func(pod string) bool
+
 	cfg     wire.Config
 	clock   wire.Ticker
 	emit    func(wire.Record)

@@ -119,7 +119,7 @@ func (s *stream) arrive(ctx context.Context, due time.Time, workers *sync.WaitGr
 	select {
 	case slot := <-s.slots:
 		s.start(workers, func() {
-			ctx, cancel := context.WithDeadline(ctx, due.Add(s.load.cfg.Timeout))
+			ctx, cancel := context.WithDeadline(ctx, due.Add(s.timeout()))
 			defer cancel()
 			outcome := next.do(ctx, turn{s, due, slot})
 			s.slots <- s.successor(slot, outcome)
@@ -130,6 +130,17 @@ func (s *stream) arrive(ctx context.Context, due time.Time, workers *sync.WaitGr
 		}
 		s.overload(due, next.op, fmt.Sprintf("%d operations in flight", s.cfg.MaxInFlight))
 	}
+}
+
+// standbyTimeout limits a request that is sent directly to a standby. A standby cannot become active while it waits for
+// a silent leader to respond to a forwarded request. One that serves stale data itself responds sooner than this.
+const standbyTimeout = 250 * time.Millisecond
+
+func (s *stream) timeout() time.Duration {
+	if s.cfg.Pod != "" && s.load.IsStandby != nil && s.load.IsStandby(s.cfg.Pod) {
+		return min(standbyTimeout, s.load.cfg.Timeout)
+	}
+	return s.load.cfg.Timeout
 }
 
 // start runs f in an idle goroutine if there is one. A new goroutine has to grow its stack for every operation, which

@@ -20,6 +20,7 @@ import (
 	"github.com/vaultproof/vaultproof/pkg/history"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/transport"
 	"github.com/vaultproof/vaultproof/pkg/probe/internal/wire"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 )
 
 // The states of a pod.
@@ -83,6 +84,13 @@ func (s *Sampler) Run(ctx context.Context) {
 	s.mu.Unlock()
 	<-ctx.Done()
 	s.wg.Wait()
+}
+
+// IsStandby reports whether a pod's last response was that of a standby.
+func (s *Sampler) IsStandby(pod string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.states[pod][wire.Leader].value == Standby
 }
 
 // SetPods replaces the set of pods. A removed pod counts as unreachable. A pod whose IP changed is queried at the new
@@ -311,7 +319,7 @@ func sealState(status int, body []byte) (podStatus, error) {
 	}
 	switch {
 	case *got.Sealed && !got.Initialized:
-		return podStatus{state: state{Sealed, "not initialized"}}, nil
+		return podStatus{state: state{Sealed, timeline.NotInitialized}}, nil
 	case *got.Sealed:
 		return podStatus{state: state{value: Sealed}}, nil
 	default:

@@ -80,3 +80,76 @@ func (d *deployedMutant) provideToken(ctx context.Context) error {
 	}
 	return nil
 }
+
+// widenServiceWhilePodIsDown removes the active label from the selector of the active Service until every pod is ready.
+func (d *deployedMutant) widenServiceWhilePodIsDown(ctx context.Context) error {
+	set, err := d.client.AppsV1().StatefulSets(d.vault.Namespace()).Get(ctx, "vault", metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	value := `"true"`
+	if int(set.Status.ReadyReplicas) < d.vault.Replicas {
+		value = "null"
+	}
+	patch := fmt.Appendf(nil, `{"spec":{"selector":{%q:%s}}}`, target.ActiveLabel, value)
+	_, err = d.client.CoreV1().Services(set.Namespace).Patch(ctx, "vault-active", types.MergePatchType, patch, metav1.PatchOptions{})
+	return err
+}
+
+// restartStandby makes the sidecar of a standby unseal it before the run.
+func (d *deployedMutant) restartStandby(ctx context.Context) error {
+	name := "vault-0"
+	if d.leader.Name == name {
+		name = "vault-1"
+	}
+	pods := d.client.CoreV1().Pods(d.vault.Namespace())
+	if err := pods.Delete(ctx, name, metav1.DeleteOptions{}); err != nil {
+		return err
+	}
+	found, err := target.Find(ctx, d.config, target.Options{Namespace: d.vault.Namespace()})
+	if err != nil {
+		return err
+	}
+	_, err = found.WaitHealthy(ctx)
+	return err
+}
+
+// deployUnsealer runs an unsealer in another namespace, which logs each key that it submits.
+func (d *deployedMutant) deployUnsealer(ctx context.Context) error {
+	namespace, core := d.vault.HelperNamespace(), d.client.CoreV1()
+	_, err := core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
+	if ctrl.IgnoreAlreadyExists(err) != nil {
+		return err
+	}
+	keys, err := core.Secrets(d.vault.Namespace()).Get(ctx, "vault-keys", metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: keys.Name}, Data: keys.Data}
+	if _, err := core.Secrets(namespace).Create(ctx, copied, metav1.CreateOptions{}); err != nil {
+		return err
+	}
+	script := unsealerScript + `on_key() { echo "submitting unseal key $1"; }
+		echo watching
+		while sleep 2; do for i in 0 1 2; do
+			VAULT_ADDR=http://vault-$i.vault-internal.` + d.vault.Namespace() + `.svc:8200
+			if timeout 1 wget -qO- $VAULT_ADDR/v1/sys/seal-status 2>/dev/null | grep -q '"sealed":true'; then unseal; fi
+		done; done`
+	app := map[string]string{"app": "unsealer"}
+	pod := corev1.PodSpec{
+		NodeSelector: d.leader.Spec.NodeSelector, Tolerations: d.leader.Spec.Tolerations, TerminationGracePeriodSeconds: new(int64(1)),
+		Containers: []corev1.Container{{
+			Name: "unsealer", Image: d.image, Command: []string{"/bin/sh", "-c", script},
+			VolumeMounts: []corev1.VolumeMount{{Name: "keys", MountPath: "/vault/userconfig/vault-keys"}},
+		}},
+		Volumes: []corev1.Volume{{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: keys.Name}}}},
+	}
+	_, err = d.client.AppsV1().Deployments(namespace).Create(ctx, &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Name: "unsealer"},
+		Spec: appsv1.DeploymentSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: app},
+			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: app}, Spec: pod},
+		},
+	}, metav1.CreateOptions{})
+	return err
+}

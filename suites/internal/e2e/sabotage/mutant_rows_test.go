@@ -2,9 +2,13 @@
 
 package e2e
 
-import "context"
+import (
+	"context"
 
-// mutant is a Vault that is healthy at rest, and breaks a promise only during or after a fault.
+	"github.com/vaultproof/vaultproof/pkg/report"
+)
+
+// mutant is a Vault that violates one promise. Unless leaksAtRest is set, it does so only during or after a fault.
 type mutant struct {
 	name string
 
@@ -21,12 +25,17 @@ type mutant struct {
 	// staysSealed means that the test must unseal Vault after the checks.
 	staysSealed bool
 
-	// checks are the IDs of the checks to run.
+	// leaksAtRest means that a key is in a log before the run starts.
+	leaksAtRest bool
+	// unsealerElsewhere means that a Deployment in another namespace unseals Vault, and logs the keys.
+	unsealerElsewhere bool
+
+	// checks are the checks of the profile failover that expose the defect.
 	checks []string
-	// failure is the check that must fail.
-	failure string
-	// cause has regular expressions that its reason must match. LEADER stands for the pod that was active at rest.
-	cause []string
+	// violates is the only promise that must be violated.
+	violates report.PromiseName
+	// evidence has regular expressions that its violations must match. LEADER stands for the pod that was active at rest.
+	evidence []string
 }
 
 const lostWrites = `"acknowledged writes are not lost" was violated`
@@ -35,19 +44,24 @@ var mutants = []mutant{
 	// Routing
 	{
 		name: "frozen-labels", prepare: (*deployedMutant).freezeLabels,
-		checks: []string{"RES-02", "ACT-04"}, failure: "ACT-04", cause: []string{"LEADER", "label"},
+		checks: []string{"RES-02"}, violates: report.Routing, evidence: []string{"LEADER", "label"},
 	},
 	{
 		name: "pinned-service", prepare: (*deployedMutant).pinService,
-		checks: []string{"RES-01", "ACT-04"}, failure: "ACT-04", cause: []string{"LEADER", "Service vault-active"},
+		checks: []string{"RES-01"}, violates: report.Routing, evidence: []string{"LEADER", "Service vault-active"},
 	},
 	{
 		name: "second-active-label", reconcile: (*deployedMutant).relabelFormerLeader,
-		checks: []string{"RES-01", "ACT-04"}, failure: "ACT-04", cause: []string{"LEADER", "label"},
+		checks: []string{"RES-01"}, violates: report.Routing, evidence: []string{"LEADER", "label"},
 	},
 	{
 		name: "frozen-in-partition", prepare: (*deployedMutant).freezeLabels,
-		checks: []string{"RES-05", "ACT-04"}, failure: "RES-05", cause: []string{"not served until the run undid the fault"},
+		checks: []string{"RES-05"}, violates: report.Routing, evidence: []string{"routed to"},
+	},
+	{
+		name: "standby-while-down", reconcile: (*deployedMutant).widenServiceWhilePodIsDown,
+		onNewPod: `if [ -e vault.db ]; then sleep 25; fi`,
+		checks:   []string{"RES-01"}, violates: report.Routing, evidence: []string{`routed to vault-\d and vault-\d`},
 	},
 
 	// Re-unseal
@@ -56,34 +70,50 @@ var mutants = []mutant{
 		name: "unseals-once", staysSealed: true,
 		sidecar: `may_unseal() { [ ! -e $data/unsealed ]; }
 			while_unsealed() { if $submitted; then touch $data/unsealed; fi; }`,
-		checks: []string{"REH-01", "RES-08"}, failure: "RES-08", cause: []string{`vault-\d is sealed`, "did not unseal"},
+		checks: []string{"REH-01", "RES-08"}, violates: report.Reunseal, evidence: []string{`vault-\d stayed sealed`},
 	},
 	{
 		name: "unseals-new-pods",
 		sidecar: `while_unsealed() { finished=true; }
 			may_unseal() { [ -z "$finished" ]; }`,
-		checks: []string{"REH-05"}, failure: "REH-05",
-		cause: []string{"container restarted in the same pod", "not unsealed", "a replacement pod was unsealed"},
+		checks: []string{"REH-05"}, violates: report.Reunseal,
+		evidence: []string{`vault-\d stayed sealed`},
 	},
 	{
 		name: "unseals-with-peer", staysSealed: true,
 		sidecar: `may_unseal() { get "http://vault:8200/v1/sys/health?standbyok=true" >/dev/null; }`,
-		checks:  []string{"RES-08"}, failure: "RES-08", cause: []string{`vault-\d is sealed`, "did not unseal"},
+		checks:  []string{"RES-08"}, violates: report.Reunseal, evidence: []string{`vault-\d stayed sealed`},
+	},
+	{
+		name: "leader-waits-for-lease",
+		sidecar: `while_unsealed() { if is_active; then touch $data/led; else rm -f $data/led; fi; }
+			may_unseal() { if [ -e $data/led ]; then sleep 75 & wait $!; fi; }`,
+		checks: []string{"RES-01"}, violates: report.Reunseal, evidence: []string{"LEADER stayed sealed"},
 	},
 
 	// Custody
 	{
+		name: "key-always-logged", sidecar: `on_key() { echo "submitting unseal key $1"; }`,
+		prepare: (*deployedMutant).restartStandby, leaksAtRest: true,
+		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"unsealer", "unseal key"},
+	},
+	{
+		name: "key-logged-elsewhere", sidecar: `may_unseal() { false; }`,
+		prepare: (*deployedMutant).deployUnsealer, unsealerElsewhere: true,
+		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"-helpers", "unseal key"},
+	},
+	{
 		name: "key-logged-on-restart", sidecar: `on_key() { echo "submitting unseal key $1"; }`,
-		checks: []string{"RES-01", "OPS-08"}, failure: "OPS-08", cause: []string{"LEADER", "unseal key"},
+		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"LEADER", "unseal key"},
 	},
 	{
 		name: "key-stored-on-restart", reconcile: (*deployedMutant).storeKeyAfterRestart,
-		checks: []string{"RES-01", "ISO-11"}, failure: "ISO-11", cause: []string{"ConfigMap .*unsealer-state", "unseal key"},
+		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"ConfigMap .*unsealer-state", "unseal key"},
 	},
 	{
 		// Kubernetes deletes this log with the pod.
 		name: "key-logged-on-stop", sidecar: `on_stop() { echo "stopping; unseal_key=$(cat $keys/key1)"; }`,
-		checks: []string{"RES-01", "OPS-08"}, failure: "OPS-08", cause: []string{"LEADER", "unseal key"},
+		checks: []string{"RES-01"}, violates: report.Custody, evidence: []string{"LEADER", "unseal key"},
 	},
 
 	// Acknowledged data
@@ -95,7 +125,7 @@ var mutants = []mutant{
 			wait_for_load; copy_database $data/raft/raft.db $data/log.old
 		}`,
 		onNewPod: `if [ -e log.old ]; then mv state.old vault.db; mv log.old raft/raft.db; fi`,
-		checks:   []string{"RES-08", "RES-10"}, failure: "RES-10", cause: []string{lostWrites},
+		checks:   []string{"RES-08", "RES-10"}, violates: report.Writes, evidence: []string{lostWrites},
 	},
 	{
 		name: "older-snapshot", prepare: (*deployedMutant).provideToken,
@@ -107,14 +137,14 @@ var mutants = []mutant{
 				sleep 0.5
 			done
 		}`,
-		checks: []string{"RES-01", "RES-10"}, failure: "RES-10", cause: []string{lostWrites},
+		checks: []string{"RES-01", "RES-10"}, violates: report.Writes, evidence: []string{lostWrites},
 	},
 	{
 		// The backup is older than the run, so the load loses its own token and mounts.
 		name: "volume-older-than-run", onePod: true, prepare: (*deployedMutant).provideToken,
 		sidecar:  `background() { wait_for_token; tar -C $data -cf $data/backup.tar core logical sys; }`,
 		onNewPod: `if [ -e backup.tar ]; then rm -r core logical sys; tar -xf backup.tar; fi`,
-		checks:   []string{"RES-14", "RES-10"}, failure: "RES-10", cause: []string{"returned with older data"},
+		checks:   []string{"RES-14", "RES-10"}, violates: report.Writes, evidence: []string{"returned with older data"},
 	},
 	{
 		// A backup that never deletes a file is restored, so revoked tokens return. Nothing else changes.
@@ -123,7 +153,7 @@ var mutants = []mutant{
 			while sleep 0.1; do add_tokens $data/sys $data/backup; done
 		}`,
 		onNewPod: `add_tokens backup sys`,
-		checks:   []string{"RES-14", "RES-10"}, failure: "RES-10",
-		cause: []string{`"revoked tokens and leases stay revoked" was violated`},
+		checks:   []string{"RES-14", "RES-10"}, violates: report.Writes,
+		evidence: []string{`"revoked tokens and leases stay revoked" was violated`},
 	},
 }

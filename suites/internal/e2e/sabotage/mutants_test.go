@@ -25,11 +25,10 @@ import (
 
 var reports = flag.String("reports", "", "directory for the reports and logs of the mutants; default: a temporary directory")
 
-// checksAtRest inject no fault. Every mutant must pass them.
-var checksAtRest = []string{"ACT-01", "ACT-02", "ACT-03", "ISO-11", "OPS-08", "OPS-19", "OPS-21"}
+var entireProfile = flag.Bool("entire-profile", false, "run every check of the profile failover on each mutant, instead of those that expose its defect")
 
-// mutantBudgets are generous, so that a mutant fails because of its defect, not because the machine is slow.
-const mutantBudgets = "{RES-01: 30s, RES-02: 20s, RES-05: 20s, RES-08: 90s}"
+// checksAtRest inject no fault. Every mutant must pass them, unless it leaks a key at rest.
+var checksAtRest = []string{"ACT-01", "ACT-02", "ACT-03", "ISO-11", "OPS-08", "OPS-19", "OPS-21"}
 
 // mutationTest is the state that the mutants share.
 type mutationTest struct {
@@ -39,8 +38,8 @@ type mutationTest struct {
 	removals errgroup.Group
 }
 
-// TestMutants requires that the right check rejects each mutant, and that the same checks certify the unbroken Vaults.
-// It uses only the program and its report, so --vaultproof may be another release.
+// TestMutants requires that the profile failover reports each mutant on the right promise and on no other, that rejudge
+// agrees, and that the unbroken Vaults keep every promise.
 func TestMutants(t *testing.T) {
 	s := &mutationTest{scene: newScene(t)}
 	s.image = s.stackImage(t)
@@ -73,59 +72,81 @@ func (s *mutationTest) test(t *testing.T, m mutant) {
 	if m.reconcile != nil {
 		periodically(t, func(ctx context.Context) error { return m.reconcile(d, ctx) })
 	}
-	if r := d.certify(t, filepath.Join(dir, "at-rest"), checksAtRest); r.Verdict != report.Certified {
-		t.Fatalf("the verdict at rest is %s, want %s: %q", r.Verdict, report.Certified, r.Reasons)
+	if r := d.certify(t, m, filepath.Join(dir, "at-rest"), checksAtRest); (r.Verdict == report.NotCertified) != m.leaksAtRest {
+		t.Fatalf("the verdict at rest is %s: %q", r.Verdict, r.Reasons)
 	}
 
-	artifacts := filepath.Join(dir, "faults")
+	artifacts, checks := filepath.Join(dir, "faults"), m.checks
 	if m.staysSealed {
 		periodically(t, func(ctx context.Context) error { return d.unsealAfterChecks(ctx, artifacts) })
 	}
-	r := d.certify(t, artifacts, m.checks)
-	want := report.NotCertified
-	if m.failure == "" {
-		want = report.Certified
+	if *entireProfile {
+		checks = nil
 	}
-	if r.Verdict != want {
-		t.Errorf("the verdict is %s, want %s: %q", r.Verdict, want, r.Reasons)
+	r := d.certify(t, m, artifacts, checks)
+	if m.violates == "" && report.ExitCode(r.Verdict) != 0 {
+		t.Errorf("the verdict is %s, want a pass: %q", r.Verdict, r.Reasons)
 	}
-	for _, id := range m.checks {
-		switch c := resultOf(t, r, id); {
-		case m.failure == "" && c.Status != report.Passed:
-			t.Errorf("%s is %s, want %s", id, c.Status, report.Passed)
-		case id == m.failure:
-			d.wantFailure(t, c, m.cause)
+	if m.violates != "" && r.Verdict != report.NotCertified {
+		t.Errorf("the verdict is %s, want %s: %q", r.Verdict, report.NotCertified, r.Reasons)
+	}
+	if len(r.Promises) != 4 {
+		t.Fatalf("the report has %d promises, want 4", len(r.Promises))
+	}
+	rejudged, _ := exec.CommandContext(t.Context(), *tool, "rejudge", filepath.Join(artifacts, "latest")).Output()
+	for _, p := range r.Promises {
+		t.Logf("%s %s", p.Name, p)
+		switch {
+		case p.Name == m.violates:
+			d.wantViolation(t, p, m.evidence)
+			if !regexp.MustCompile(`(?m)^` + string(p.Name) + ` +violated`).Match(rejudged) {
+				t.Errorf("rejudge does not report the violation of %s:\n%s", p.Name, rejudged)
+			}
+		case p.Status == report.Violated:
+			t.Errorf("%s is violated too", p.Name)
+		case m.violates == "" && p.Status != report.Held && !(m.onePod && p.Name == report.Routing):
+			t.Errorf("%s is %s, want %s", p.Name, p.Status, report.Held)
 		}
 	}
 }
 
-// wantFailure requires that a check failed, and that its reason names the cause.
-func (d *deployedMutant) wantFailure(t *testing.T, c report.Check, cause []string) {
-	if c.Status != report.Failed {
-		t.Errorf("%s is %s, want %s", c.ID, c.Status, report.Failed)
+// wantViolation requires that a promise is violated, with the evidence of the mutant's defect.
+func (d *deployedMutant) wantViolation(t *testing.T, p report.Promise, evidence []string) {
+	if p.Status != report.Violated {
+		t.Errorf("%s is %s, want %s", p.Name, p.Status, report.Violated)
 		return
 	}
-	for _, pattern := range cause {
+	var observed []string
+	for _, v := range p.Violations {
+		observed = append(observed, v.Observed...)
+	}
+	for _, pattern := range evidence {
 		pattern = strings.ReplaceAll(pattern, "LEADER", d.leader.Name)
-		if !regexp.MustCompile(pattern).MatchString(c.Reason) {
-			t.Errorf("the reason of %s does not match %q", c.ID, pattern)
+		if !regexp.MustCompile(pattern).MatchString(strings.Join(observed, "\n")) {
+			t.Errorf("the violations of %s do not match %q: %q", p.Name, pattern, observed)
 		}
 	}
 }
 
-// certify runs the checks as a profile, so that they decide the verdict. The run gets a token, but no unseal key.
-func (d *deployedMutant) certify(t *testing.T, artifacts string, checks []string) *report.Report {
+// certify runs the profile failover with its built-in budgets, or only the given checks. The run gets a token, but no
+// unseal key.
+func (d *deployedMutant) certify(t *testing.T, m mutant, artifacts string, checks []string) *report.Report {
 	args := []string{
 		"certify", "--kubeconfig", kubeconfig(), "--kind-cluster", *name, "--artifacts", artifacts,
-		"--profile", "mutant", "--trials", "1", "--yes",
+		"--profile", "failover", "--trials", "1", "--yes",
+	}
+	if len(checks) > 0 {
+		args = append(args, "--run-checks", strings.Join(checks, ","))
+	}
+	// A declared unsealer needs no rehearsal before the faults.
+	unsealer := "container " + d.vault.KeysContainer()
+	if m.unsealerElsewhere {
+		unsealer = "Deployment " + d.vault.HelperNamespace() + "/unsealer"
 	}
 	inputs := t.TempDir() // not in the reports directory, which pipelines publish
 	for option, content := range map[string]string{
 		"token-file": d.vault.Token,
-		"profiles":   "mutant: [" + strings.Join(checks, ", ") + "]",
-		"budgets":    mutantBudgets,
-		// A declared unsealer needs no rehearsal before the faults.
-		"target": "namespace: " + d.vault.Namespace() + "\nunsealer: container " + d.vault.KeysContainer(),
+		"target":     "namespace: " + d.vault.Namespace() + "\nunsealer: " + unsealer,
 	} {
 		path := filepath.Join(inputs, option)
 		must(t, os.WriteFile(path, []byte(content+"\n"), 0o600))
@@ -137,7 +158,7 @@ func (d *deployedMutant) certify(t *testing.T, artifacts string, checks []string
 		t.Fatalf("vaultproof wrote no report (%v): %v\n%s", exit, err, output)
 	}
 	must(t, os.WriteFile(filepath.Join(artifacts, "vaultproof.log"), output, 0o600))
-	if (exit == nil) != (r.Verdict == report.Certified) {
+	if (exit == nil) != (report.ExitCode(r.Verdict) == 0) {
 		t.Errorf("the verdict is %s, but the exit status is %v", r.Verdict, exit)
 	}
 	return r

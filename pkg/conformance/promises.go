@@ -1,0 +1,45 @@
+package conformance
+
+import (
+	"slices"
+
+	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// KeepHistoryResult makes the evaluation of the client history the evidence for the promise about writes.
+func (r *Case) KeepHistoryResult(j judge.Judgement) { r.session.history.Store(&j) }
+
+// evaluatePromises ends the record and evaluates the promises over it. Each violation becomes a finding of its check,
+// whether or not that check ran, so that it is reported and accepted like any other.
+func (s *session) evaluatePromises() []report.Promise {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.target == nil {
+		return nil
+	}
+	if s.interrupted == "" && len(s.broken) == 0 {
+		s.note(timeline.Complete, "", "")
+	}
+	promises := judge.Promises(s.log.Events(), s.history.Load())
+	for _, p := range promises {
+		for _, c := range catalogue {
+			if !slices.ContainsFunc(p.Violations, func(v report.Violation) bool { return v.Check == c.check.ID }) {
+				continue
+			}
+			r, before := s.newCase(c.check, nil), s.results[c.check.ID]
+			unreported := p
+			unreported.Violations = nil
+			for i, v := range p.Violations {
+				v.Object = r.objectName(v.Object)
+				p.Violations[i] = v
+				if !slices.ContainsFunc(before.Findings, func(f report.Finding) bool { return sameCause(f, v.Finding) }) {
+					unreported.Violations = append(unreported.Violations, v)
+				}
+			}
+			s.results[c.check.ID] = withMonitorResult(before, r.result(r.Violations(unreported), 0))
+		}
+	}
+	return promises
+}

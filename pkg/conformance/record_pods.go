@@ -1,0 +1,109 @@
+package conformance
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// podPoller records the restarts of Vault's containers and, while no prober samples them, their roles and seals.
+type podPoller struct {
+	*session
+	last   map[stateKey]timeline.Event
+	read   time.Time // of the last poll that succeeded
+	failed bool
+}
+
+type stateKey struct {
+	kind timeline.Kind
+	pod  string
+}
+
+func (p *podPoller) poll(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	began, prober := time.Now(), p.sampler.Load()
+	sampled := prober != nil && prober.Err() == nil
+	var states []target.PodState
+	pods, err := p.target.Pods(ctx)
+	if err == nil && !sampled {
+		states, err = p.target.State(ctx)
+	}
+	p.noteFailure(began, err)
+	if err != nil {
+		return
+	}
+	// A pod that no longer exists keeps these values.
+	now := map[stateKey]timeline.Event{}
+	for key := range p.last {
+		now[key] = timeline.Event{Value: "unreachable"}
+	}
+	for _, pod := range pods {
+		now[stateKey{timeline.Process, pod.Name}] = timeline.Event{Value: containerID(pod, p.target.Container)}
+	}
+	for _, s := range states {
+		now[stateKey{timeline.Leader, s.Pod.Name}], now[stateKey{timeline.Seal, s.Pod.Name}] = roleAndSeal(s)
+	}
+	for key, e := range now {
+		last, known := p.last[key]
+		p.last[key] = e
+		if sampled && key.kind != timeline.Process {
+			delete(p.last, key) // so that the state is recorded again when the prober stops
+		} else if !known || last != e {
+			e.At, e.Kind, e.Subject = began, key.kind, key.pod
+			p.log.Append(e)
+		}
+	}
+}
+
+// noteFailure suspends the promises while the pods cannot be read, because the recorded states are then outdated.
+func (p *podPoller) noteFailure(at time.Time, err error) {
+	for _, promise := range []report.PromiseName{report.Routing, report.Reunseal} {
+		e := timeline.Event{At: at, Subject: string(promise), Value: "the pods could not be read"}
+		switch {
+		case err != nil && !p.failed:
+			e.Kind = timeline.Suspended
+		case err == nil && p.failed:
+			e.Kind = timeline.Resumed
+		case err != nil && time.Since(p.read) > pollTimeout:
+			e.Kind, e.Value = timeline.Unverifiable, err.Error()
+		default:
+			continue
+		}
+		p.log.Append(e)
+	}
+	p.failed = err != nil
+	if err == nil {
+		p.read = at
+	}
+}
+
+func containerID(pod corev1.Pod, container string) string {
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.Name == container {
+			return c.ContainerID
+		}
+	}
+	return ""
+}
+
+func roleAndSeal(s target.PodState) (role, seal timeline.Event) {
+	switch {
+	case s.Err != nil:
+		role.Value, seal.Value = "unreachable", "unreachable"
+	case !s.Initialized:
+		role.Value, seal.Value, seal.Detail = "sealed", "sealed", timeline.NotInitialized
+	case s.Sealed:
+		role.Value, seal.Value = "sealed", "sealed"
+	case s.IsSelf:
+		role.Value, seal.Value = "active", "unsealed"
+	default:
+		role.Value, seal.Value = "standby", "unsealed"
+	}
+	return role, seal
+}

@@ -1,0 +1,41 @@
+package judge
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/vaultproof/vaultproof/pkg/report"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
+)
+
+// Promises evaluates the four promises over the record of a run, whose events must be in time order. j is the
+// evaluation of its client history, or nil if there is none.
+func Promises(events []timeline.Event, j *Judgement) []report.Promise {
+	routing, _ := Routing(events)
+	all := []report.Promise{routing, Reunseal(events), Custody(events), writes(events, j)}
+	complete := slices.ContainsFunc(events, func(e timeline.Event) bool { return e.Kind == timeline.Complete })
+	for i, p := range all {
+		if p.Status == report.Held && !complete {
+			all[i].Status, all[i].Text = report.NotVerified, "the record does not reach the end of the run"
+		}
+	}
+	return all
+}
+
+// writes summarizes the guarantees of the client history as one promise.
+func writes(events []timeline.Event, j *Judgement) report.Promise {
+	p := report.Promise{Name: report.Writes}
+	if j == nil {
+		return conclude(p, "", "the run did not evaluate a client history")
+	}
+	for _, broken := range j.Broken() {
+		finding := report.Finding{Cause: report.OtherCause, Legacy: true, Observed: []string{broken.Sentence()}}
+		p.Violations = append(p.Violations, report.Violation{Check: "RES-10", Finding: finding})
+	}
+	unverified := strings.Join(j.Gaps, "; ")
+	if len(hitsIn(events)) == 0 {
+		unverified = "no fault was injected"
+	}
+	kept := j.Promises[slices.IndexFunc(j.Promises, func(p Promise) bool { return p.ID == lostWrites })]
+	return conclude(p, "none of "+amount(kept.Judged, "acknowledged write")+" was lost", unverified)
+}
