@@ -34,6 +34,14 @@ func Monitor(check Check, start MonitorFunc) bool {
 	return true
 }
 
+var recorders = map[string]func(context.Context, *Case, []leak.Needle) MonitorResult{}
+
+// Recorder is like [Monitor] for an observer that writes to the timeline.
+func Recorder(check Check, start func(ctx context.Context, r *Case, secrets []leak.Needle) MonitorResult) bool {
+	recorders[check.ID] = start
+	return true
+}
+
 // monitorSet holds the monitors of a run.
 type monitorSet struct {
 	once    sync.Once
@@ -64,7 +72,13 @@ func (s *session) startMonitors(ctx context.Context, next registered) {
 		secrets := slices.Clone(s.secrets)
 		s.mu.Unlock()
 		for _, c := range catalogue {
-			if start := monitorFuncs[c.check.ID]; start != nil && s.monitored(c.check) {
+			start := monitorFuncs[c.check.ID]
+			if record := recorders[c.check.ID]; record != nil {
+				start = func(ctx context.Context, _ *target.Target, secrets []leak.Needle) MonitorResult {
+					return record(ctx, s.newCase(c.check, nil), secrets)
+				}
+			}
+			if start != nil && s.monitored(c.check) {
 				result := start(background, s.target, secrets)
 				c.body = withEvidence(func(ctx ginkgo.SpecContext, r *Case) error { return result(ctx, r) })
 				s.mu.Lock()
