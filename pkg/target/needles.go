@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/hex"
@@ -17,7 +18,7 @@ const AdminTokenNeedle = "admin token"
 
 // Needles returns the secrets to scan for and redact: the admin token, the keys in sharesFile, and every unseal key
 // and token in the key store. It skips a secret without an enabled version, such as a destroyed root token. A secret
-// that cannot be read is an error, because a scan would miss it.
+// that cannot be read is an error, because a scan would miss it. With an error, Needles returns the other secrets.
 func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 	var needles []leak.Needle
 	if len(t.admin) > 0 {
@@ -31,8 +32,9 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 		return needles, nil
 	}
 	if err != nil {
-		return nil, t.withTokenHint(err)
+		return needles, t.withTokenHint(err)
 	}
+	var failed error
 	for _, name := range names {
 		suffix := strings.TrimPrefix(name, t.CustodyPrefix+"-")
 		if !strings.HasPrefix(suffix, ShareSecret) && !strings.HasSuffix(suffix, tokenSuffix) {
@@ -43,14 +45,15 @@ func (t *Target) Needles(ctx context.Context) ([]leak.Needle, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("reading %s from the key store: %w", name, err)
+			failed = cmp.Or(failed, fmt.Errorf("reading %s from the key store: %w", name, err))
+			continue
 		}
 		needles = append(needles, needlesOf(suffix, secret.Payload)...)
 	}
-	if len(needles) == 0 {
+	if len(needles) == 0 && failed == nil {
 		return nil, fmt.Errorf("the key store contains no token or unseal key with the prefix %s- to search for", t.CustodyPrefix)
 	}
-	return needles, nil
+	return needles, failed
 }
 
 // needlesOf returns the needles for a payload. An unseal key is decoded first, because its bytes are the secret in
