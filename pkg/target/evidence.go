@@ -47,7 +47,9 @@ func (t *Target) learn(ctx context.Context) (_ Traits, answered bool, err error)
 	e.answers, e.silent = t.askAll(ctx, e.pods)
 	all.Go(func() { e.servers, e.noServers = t.serversBy(ctx, e.answers) })
 	all.Go(func() { e.running = t.runningBy(ctx, e.answers) })
-	if len(e.answers) > 0 && !e.answers[0].seal.RecoverySeal && t.unsealerIn(e.template.Spec) == "" && !t.explicit.manualUnseal() {
+	// The target file may describe an unsealer without saying where it runs.
+	unlocated := t.unsealerIn(e.template.Spec) == t.unsealer && t.namedUnsealer().Name == ""
+	if len(e.answers) > 0 && !e.answers[0].seal.RecoverySeal && unlocated && !t.explicit.manualUnseal() {
 		e.unsealers = t.searchUnsealers(ctx, e.template.Spec)
 	}
 	all.Wait()

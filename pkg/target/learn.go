@@ -144,6 +144,7 @@ func (t *Target) learnSeal(to *Traits, e evidence) {
 		to.Seal = e.answers[0].seal.Type
 		to.from(TraitSeal, "sys/seal-status of %s", e.answers[0].pod)
 	}
+	t.locateUnsealer(to, e)
 	if to.Unsealer = t.unsealerIn(e.template.Spec); to.Unsealer != "" {
 		to.Unsealing = UnsealDeclared
 		return

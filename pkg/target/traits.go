@@ -32,6 +32,9 @@ type Traits struct {
 	// Unsealing is how certain that is, and UnsealEvery the longest interval of an unsealer that runs on a schedule.
 	Unsealing   Unsealing
 	UnsealEvery time.Duration
+	// UnsealerWorkload is set if the unsealer has its own pods. UnsealerHidden means that it may, but was not found.
+	UnsealerWorkload WorkloadName
+	UnsealerHidden   bool
 	// Deployment reports whether a Deployment runs Vault, and not a StatefulSet.
 	Deployment bool
 	// Bootstrap is true if vaultproof's bootstrap manages this Vault: the pods have its sidecar, or there is a key

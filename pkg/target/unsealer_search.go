@@ -2,7 +2,6 @@ package target
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"path"
 	"regexp"
@@ -23,6 +22,8 @@ import (
 // unsealerSearch is the result of searching the cluster's objects for an unsealer.
 type unsealerSearch struct {
 	name, evidence string        // empty if none was found
+	workload       WorkloadName  // unless it runs in Vault's pods
+	done           bool          // false if no search was needed
 	every          time.Duration // of a CronJob
 	inactive       []string      // unsealers that do not run
 	unread         []string      // what could not be searched
@@ -49,6 +50,7 @@ var (
 
 // searchUnsealers looks in Vault's own pods, then in its namespace, then in other namespaces. It reads no Secret.
 func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s unsealerSearch) {
+	s.done = true
 	if container, evidence := t.unsealsIn(ctx, &s, workload{namespace: t.Namespace, spec: vault}); evidence != "" {
 		s.name, s.evidence = "container "+container, evidence
 		if strings.HasPrefix(evidence, postStart) {
@@ -57,16 +59,16 @@ func (t *Target) searchUnsealers(ctx context.Context, vault corev1.PodSpec) (s u
 		return s
 	}
 	for _, w := range t.workloads(ctx, &s) {
-		if w.namespace == t.Namespace && w.kind+" "+w.name == t.Workload() || w.namespace != t.Namespace && !t.mayServe(w) {
+		if w.namespace == t.Namespace && w.kind+" "+w.name == t.Workload() || w.namespace != t.Namespace && !t.mayServe(w) && !t.mentions(w.name) {
 			continue
 		}
-		name := fmt.Sprintf("%s %s/%s", w.kind, w.namespace, w.name)
+		name := WorkloadName{w.kind, w.namespace, w.name}
 		switch _, evidence := t.unsealsIn(ctx, &s, w); {
 		case evidence == "":
 		case w.inactive != "":
-			s.inactive = append(s.inactive, name+" would unseal them, but "+w.inactive)
+			s.inactive = append(s.inactive, name.String()+" would unseal them, but "+w.inactive)
 		default:
-			s.name, s.evidence, s.every = name, evidence, longestInterval(w.schedule)
+			s.workload, s.name, s.evidence, s.every = name, name.String(), evidence, longestInterval(w.schedule)
 			return s
 		}
 	}

@@ -1,0 +1,47 @@
+package target
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// WorkloadName identifies a workload in any namespace.
+type WorkloadName struct{ Kind, Namespace, Name string }
+
+// String returns a name such as "Deployment ops/unsealer".
+func (w WorkloadName) String() string {
+	return cmp.Or(w.Kind, "workload") + " " + w.Namespace + "/" + w.Name
+}
+
+var (
+	workloadKinds     = []string{"deployment", "statefulset", "daemonset", "cronjob", "job", "pod"}
+	workloadReference = regexp.MustCompile(`(?:\b((?i)` + strings.Join(workloadKinds, "|") + `) +|^)([a-z0-9-]+)/([a-z0-9.-]*[a-z0-9])`)
+)
+
+// namedUnsealer returns the workload that the target file names as [KIND] NAMESPACE/NAME, or the zero value.
+func (t *Target) namedUnsealer() WorkloadName {
+	match := workloadReference.FindStringSubmatch(t.unsealer)
+	if match == nil || slices.Contains(workloadKinds, match[2]) { // kubectl's KIND/NAME has no namespace
+		return WorkloadName{}
+	}
+	return WorkloadName{match[1], match[2], match[3]}
+}
+
+// mentions reports whether the target file's description of the unsealer has a name as one of its words.
+func (t *Target) mentions(name string) bool {
+	return slices.Contains(strings.FieldsFunc(t.unsealer, func(r rune) bool { return strings.ContainsRune(" /,()", r) }), name)
+}
+
+// KeyNamespaces returns the namespaces whose pods handle the keys: Vault's, and that of its unsealer.
+func (t Traits) KeyNamespaces(vault string) []string {
+	return slices.Compact([]string{vault, cmp.Or(t.UnsealerWorkload.Namespace, vault)})
+}
+
+// locateUnsealer determines where the unsealer runs.
+func (t *Target) locateUnsealer(to *Traits, e evidence) {
+	to.UnsealerWorkload = cmp.Or(t.namedUnsealer(), e.unsealers.workload)
+	found := e.unsealers.name != "" || to.UnsealerWorkload.Name != "" || slices.ContainsFunc(t.othersIn(e.template.Spec), t.mentions)
+	to.UnsealerHidden = e.unsealers.done && !found && (t.unsealer != "" || len(e.unsealers.unread) > 0)
+}
