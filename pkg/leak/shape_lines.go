@@ -43,6 +43,8 @@ type Lines struct {
 	HandlesKeys bool
 	// Shapes has the strongest shape of each kind so far.
 	Shapes []Shape
+	// Share means that a value had the size of a key share, which no common digest has.
+	Share bool
 
 	previous []byte // the end of the previous line, which may introduce a list
 	last     Shape  // of the latest value in this line or the previous one
@@ -149,6 +151,7 @@ func (l *Lines) classify(c keyCandidate) Shape {
 	}
 	named, topical := keyFollows.MatchString(c.label), aboutKeys.MatchString(c.label+" "+c.context)
 	share := c.size == shareSize
+	l.Share = l.Share || share && !c.audited
 	switch {
 	case !share && derivedValue.MatchString(c.label):
 	case !share && kind == RecoveryKey && !l.HandlesKeys: // other products have recovery keys too

@@ -157,12 +157,20 @@ func (p *pattern) occurs(text []byte, from, limit int) bool {
 			if at > 0 {
 				previous = text[at-1]
 			}
-			if match := p.expression.FindSubmatch(text[at:min(at+longestShape, len(text))]); match != nil && p.accept(match[1], previous) {
+			match := p.expression.FindSubmatch(text[at:min(at+longestShape, len(text))])
+			if match != nil && p.accept(match[1], previous) && !isDigest(text[max(0, at-contextSize):at], match[1]) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// digestPrefix matches the text before the label of a key in "checksum/unseal-keys" or "sha256 of the unseal key".
+var digestPrefix = regexp.MustCompile(`(?i)(?:checksum|hash|digest|sha256)(?:[/_.-](?:vault-)?| of (?:the )?)$`)
+
+func isDigest(before, value []byte) bool {
+	return keyLength(value) == keySize && digestPrefix.Match(before)
 }
 
 func anyKey(secret []byte, _ byte) bool { return keyLength(secret) > 0 }
