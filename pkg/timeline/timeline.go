@@ -75,6 +75,9 @@ type Event struct {
 	LatencyMS float64 `json:"latencyMs,omitempty"`
 	// Detail is the error text of an operation, or kind and target of a fault.
 	Detail string `json:"detail,omitempty"`
+	// Sighting and Search are set for the kinds Sighted and Searched.
+	Sighting *Sighting `json:"sighting,omitempty"`
+	Search   *Search   `json:"search,omitempty"`
 }
 
 // End returns when an operation got its response, or when a gap ended.

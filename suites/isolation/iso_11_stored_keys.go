@@ -6,14 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/hashicorp/vault/api"
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
+	"github.com/vaultproof/vaultproof/pkg/judge"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 )
 
@@ -28,8 +32,7 @@ var iso11 = conformance.Check{
 	Source:    "HashiCorp's production hardening guide; the output of vault operator init is often saved in a Secret in Vault's namespace",
 	Observe: "searches Secrets, Helm releases, ConfigMaps, the Events in Vault's namespace, and the annotations, labels, environment variables, commands and termination messages of pods and workloads: " +
 		"by value for the keys and tokens that the run has, and by shape for others. It never prints, stores or uses what it finds. " +
-		"A run with restarts or faults, including the profile failover, also watches Vault's namespace for secrets that appear during them",
-	RepeatAfterFaults: true,
+		"Every run with restarts or faults also searches before and after them, and watches the namespaces of Vault and its unsealer for secrets that appear in between",
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Vault's keys or a root token are stored in the cluster",
@@ -41,8 +44,6 @@ vault token revoke -self                                    # with the root toke
 	},
 }
 
-var keysInObject = conformance.Cause{ID: "keys-stored-in-object", Legacy: true}
-
 var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("searching the Kubernetes objects for keys and tokens")
 	needles, err := r.Target.Needles(ctx)
@@ -51,50 +52,53 @@ var _ = conformance.Assert(iso11, conformance.Conformance, func(ctx ginkgo.SpecC
 	}
 	needles = storedkeys.Searchable(needles)
 	finder := conformance.Observe(storedkeys.NewFinder(needles...))
-	search := newKeySearch(r.Target.Client, finder, r.Target.Namespace, r.Target.Workload())
-	search.run(ctx)
+	search := recordStoredKeys(ctx, r, finder, false)
 	for _, coverage := range search.coverage {
 		r.Cover(coverage)
 	}
 	r.Unchecked("all objects for keys and root tokens", errors.Join(search.failed...))
+	r.Unchecked("whether the admin token, which is stored in the cluster, is a root token", search.lookupErr)
 	r.Measure("objects_searched_total", float64(search.searched))
 	r.Measure("secrets_searched_total", float64(len(needles)))
-	if len(search.holders) == 0 {
-		return errors.Join(search.printed...)
-	}
+	r.Log.Append(search.covered().Event(timeline.Objects))
+	exposed := errors.Join(append(search.printed, r.Violations(judge.Custody(r.Log.Since(time.Now()))))...)
+	g.Expect(exposed).To(Succeed(), exposed)
+	return nil
+})
 
-	r.By("determining whether they belong to this Vault")
+// recordStoredKeys searches the cluster once, records the secrets that it finds, and warns about the doubtful ones.
+// afterFaults means that an earlier search has recorded those at rest.
+func recordStoredKeys(ctx context.Context, r *conformance.Case, finder *storedkeys.Finder, afterFaults bool) *keySearch {
+	search := newKeySearch(r.Target.Client, finder, r.Target.Namespace, r.Target.Workload())
+	search.run(ctx)
 	owner := keyOwner{
-		namespace: r.Target.Namespace, seal: r.Traits.Seal, otherServer: search.otherServer,
-		knowsKeys: slices.ContainsFunc(needles, func(n leak.Needle) bool { return n.Kind == leak.UnsealKey }),
-		unsealers: search.unsealers,
+		namespace: r.Target.Namespace, seal: r.Traits.Seal, otherServer: search.otherServer, knowsKeys: finder.KnowsKeys(),
+		unsealers: search.unsealers, unsealerNamespace: r.Traits.UnsealerWorkload.Namespace,
 		// The search of the traits also reads scripts in ConfigMaps.
 		hiddenUnsealer: r.Traits.Unsealing == target.UnsealInferred || r.Traits.Unsealing != target.UnsealManual && search.missedWorkloads,
 	}
 	if slices.ContainsFunc(search.holders, (*keyHolder).hasAdminToken) {
-		owner.rootAdmin, err = adminIsRoot(ctx, r.Target)
-		r.Unchecked("whether the admin token, which is stored in the cluster, is a root token", err)
+		owner.rootAdmin, search.lookupErr = adminIsRoot(ctx, r.Target)
 	}
 	failures, warnings := owner.evaluate(search.holders)
 	readers := newObjectReaders(r.Target.Client)
 	describe := func(f keyFinding) string { return f.String() + "; " + readers.describe(ctx, f.holder.objectID) }
-	exposed := search.printed
-	for i, failure := range describeFirst(failures, "objects", describe) {
-		object, details := failures[i].holder.objectID.String(), []string{storedkeys.Places(failures[i].hits)}
-		if i == mostFindings {
-			object, details = fmt.Sprintf("%d more objects", len(failures)-i), nil
-			for _, f := range failures[i:] {
-				details = append(details, f.holder.objectID.String()+" "+storedkeys.Places(f.hits))
-			}
+	texts := describeFirst(failures, "objects", describe)
+	for i, f := range slices.Concat(failures, warnings) {
+		s := f.sighting(r.Target.Namespace, afterFaults)
+		if i < len(failures) {
+			s.Text = texts[min(i, mostFindings)]
 		}
-		exposed = append(exposed, keysInObject.WithEach(details...).Wrap(object, errors.New(failure)))
+		if i < len(failures) && i >= mostFindings {
+			s.Object, s.Detail = fmt.Sprintf("%d more objects", len(failures)-mostFindings), f.holder.String()+" "+s.Detail
+		}
+		r.Log.Append(s.Event(timeline.Objects))
 	}
 	for _, warning := range describeFirst(warnings, "objects", describe) {
 		r.Warn("%s", warning)
 	}
-	g.Expect(exposed).To(BeEmpty(), errors.Join(exposed...))
-	return nil
-})
+	return search
+}
 
 var _ = conformance.Lint(iso11, conformance.Static{
 	Remaining: "objects that are not in the manifests", Settings: []string{"stringData", "data", "env", "annotations", "command"},
@@ -128,7 +132,8 @@ func describeFirst[F any](findings []F, what string, describe func(F) string) []
 
 // keyOwner holds the facts that determine whether a discovered secret belongs to the Vault under test.
 type keyOwner struct {
-	namespace string
+	// unsealerNamespace is empty unless the unsealer has its own pods.
+	namespace, unsealerNamespace string
 	// seal is the type of the seal; empty if it is unknown.
 	seal string
 	// otherServer is another workload in the namespace that runs a Vault server; empty otherwise.
@@ -143,9 +148,18 @@ type keyOwner struct {
 
 // keyFinding is an object with secrets. doubt is the reason why it is only a warning.
 type keyFinding struct {
-	holder *keyHolder
-	hits   []storedkeys.Hit
-	doubt  string
+	holder    *keyHolder
+	hits      []storedkeys.Hit
+	doubt     string
+	certainty timeline.Certainty
+}
+
+// sighting names an object in Vault's namespace without that namespace, as acceptances do.
+func (f keyFinding) sighting(namespace string, during bool) timeline.Sighting {
+	return timeline.Sighting{
+		Certainty: f.certainty, Object: strings.Replace(f.holder.String(), " "+namespace+"/", " ", 1),
+		Detail: storedkeys.Places(f.hits), Text: f.String(), Written: f.holder.written, During: during,
+	}
 }
 
 // String names the object and, for each type of secret, the fields that hold it.
@@ -177,7 +191,7 @@ func (o keyOwner) evaluate(holders []*keyHolder) (failures, warnings []keyFindin
 		return h.usedBy != "" && h.namespace == o.namespace && slices.ContainsFunc(h.hits, isUnsealKey)
 	})
 	for _, holder := range holders {
-		finding := keyFinding{holder: holder, hits: o.relevant(holder)}
+		finding := keyFinding{holder: holder, hits: o.relevant(holder), certainty: timeline.Leaked}
 		if len(finding.hits) == 0 {
 			continue
 		}
@@ -189,7 +203,11 @@ func (o keyOwner) evaluate(holders []*keyHolder) (failures, warnings []keyFindin
 			failures = append(failures, finding)
 			continue
 		}
-		finding.doubt = doubts[max(slices.IndexFunc(finding.hits, isUnsealKey), 0)]
+		finding.doubt, finding.certainty = doubts[max(slices.IndexFunc(finding.hits, isUnsealKey), 0)], timeline.Tolerated
+		unexplained := func(hit storedkeys.Hit) bool { return hit.Kind != "" && o.neededToUnseal(holder, hit, used) == "" }
+		if (holder.namespace == o.namespace || holder.namespace == o.unsealerNamespace) && !holder.forRuns && slices.ContainsFunc(finding.hits, unexplained) {
+			finding.certainty = timeline.Suspected
+		}
 		warnings = append(warnings, finding)
 	}
 	return failures, warnings
@@ -236,7 +254,7 @@ func (o keyOwner) doubt(holder *keyHolder, hit storedkeys.Hit, used bool) string
 		return "vaultproof's own runs use it; give them a token that is not a root token, and no keys"
 	case !byValue && hit.Kind == leak.RootToken:
 		return "the token was not looked up, so it may be revoked or belong to another Vault; revoke it, and remove it from the object"
-	case !byValue && holder.namespace != o.namespace:
+	case !byValue && holder.namespace != o.namespace && (holder.namespace != o.unsealerNamespace || holder.kind == secretKind):
 		return "it may belong to another Vault, because it is outside namespace " + o.namespace
 	case !byValue && o.otherServer != "":
 		return "it may belong to the Vault of " + o.otherServer
@@ -265,7 +283,7 @@ func (o keyOwner) neededToUnseal(holder *keyHolder, hit storedkeys.Hit, used boo
 		return ""
 	case holder.usedBy != "":
 		return holder.usedBy + " uses it, presumably to unseal Vault"
-	case !used && cmp.Or(o.unsealers[holder.namespace], o.unsealers[o.namespace], o.hiddenUnsealer):
+	case !used && cmp.Or(o.unsealers[holder.namespace], o.unsealers[o.namespace], o.hiddenUnsealer, holder.namespace == o.unsealerNamespace):
 		return "an unsealer may read it through the Kubernetes API"
 	}
 	return ""

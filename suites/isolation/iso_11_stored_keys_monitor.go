@@ -1,8 +1,8 @@
 package isolation
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -11,9 +11,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -21,43 +23,55 @@ import (
 // baselineTimeout limits the search of one kind before the first disruption.
 const baselineTimeout = 20 * time.Second
 
-var keysStoredDuringFaults = conformance.Cause{
-	ID:      "keys-stored-during-faults",
-	Problem: "A restart or a fault writes Vault's keys or a root token to a Kubernetes object",
-	Fix:     "Change the script or the unsealer that writes them. Then rekey Vault and revoke the root token.",
-}
+var _ = conformance.Recorder(iso11, recordObjects)
 
-var _ = conformance.Monitor(iso11, monitorObjects)
-
-// objectMonitor finds the secrets that appear in the objects of Vault's namespace during a run.
+// objectMonitor finds the secrets that appear during a run in the namespaces of Vault and its unsealer.
 type objectMonitor struct {
-	finder    *storedkeys.Finder
-	namespace string
+	finder *storedkeys.Finder
 	// finish has a function for each kind, which ends its watch and searches it once more.
 	finish []func(context.Context) error
 
-	mu    sync.Mutex
-	seen  map[string]bool
-	added []*keyHolder
+	mu      sync.Mutex
+	seen    map[string]bool
+	holders []*keyHolder // written is zero for those at rest
 }
 
-func monitorObjects(ctx context.Context, t *target.Target, secrets []leak.Needle) conformance.MonitorResult {
+// recordObjects searches the cluster before and after the disruptions, and watches it in between.
+func recordObjects(ctx context.Context, r *conformance.Case, secrets []leak.Needle) conformance.MonitorResult {
 	finder, err := storedkeys.NewFinder(storedkeys.Searchable(secrets)...)
 	if err != nil {
-		return func(_ context.Context, r *conformance.Case) error { return r.ObservationError(err) }
+		r.Log.Append(timeline.Search{Missing: []string{"the objects: " + bounded.Sentence(err)}}.Event(timeline.Objects))
+		return func(context.Context, *conformance.Case) error { return nil }
 	}
-	finder.FreeText = true
-	m := &objectMonitor{finder: finder, namespace: t.Namespace, seen: map[string]bool{}}
-	core, apps := t.Client.CoreV1(), t.Client.AppsV1()
-	monitorKind(ctx, m, "StatefulSet", apps.StatefulSets(t.Namespace).List, nil)
-	monitorKind(ctx, m, "Deployment", apps.Deployments(t.Namespace).List, nil)
-	monitorKind(ctx, m, "CronJob", t.Client.BatchV1().CronJobs(t.Namespace).List, nil)
-	monitorKind(ctx, m, "Service", core.Services(t.Namespace).List, nil)
-	monitorKind(ctx, m, eventKind, core.Events(t.Namespace).List, nil)
-	monitorKind(ctx, m, secretKind, core.Secrets(t.Namespace).List, core.Secrets(t.Namespace).Watch)
-	monitorKind(ctx, m, "ConfigMap", core.ConfigMaps(t.Namespace).List, core.ConfigMaps(t.Namespace).Watch)
-	monitorKind(ctx, m, "Pod", core.Pods(t.Namespace).List, core.Pods(t.Namespace).Watch)
-	return m.evaluate
+	r.Log.Append(timeline.Search{Missing: []string{"the objects at its end"}}.Event(timeline.Objects)) // if the run is interrupted
+	recordStoredKeys(ctx, r, finder, false)
+	freeText := *finder
+	freeText.FreeText = true
+	m := &objectMonitor{finder: &freeText, seen: map[string]bool{}}
+	core, apps := r.Target.Client.CoreV1(), r.Target.Client.AppsV1()
+	for _, namespace := range r.Traits.KeyNamespaces(r.Target.Namespace) {
+		monitorKind(ctx, m, "StatefulSet", apps.StatefulSets(namespace).List, nil)
+		monitorKind(ctx, m, "Deployment", apps.Deployments(namespace).List, nil)
+		monitorKind(ctx, m, "CronJob", r.Target.Client.BatchV1().CronJobs(namespace).List, nil)
+		monitorKind(ctx, m, "Service", core.Services(namespace).List, nil)
+		monitorKind(ctx, m, eventKind, core.Events(namespace).List, nil)
+		monitorKind(ctx, m, secretKind, core.Secrets(namespace).List, core.Secrets(namespace).Watch)
+		monitorKind(ctx, m, "ConfigMap", core.ConfigMaps(namespace).List, core.ConfigMaps(namespace).Watch)
+		monitorKind(ctx, m, "Pod", core.Pods(namespace).List, core.Pods(namespace).Watch)
+	}
+	return func(ctx context.Context, r *conformance.Case) error {
+		search := recordStoredKeys(ctx, r, finder, true)
+		for _, finish := range m.finish {
+			if err := finish(ctx); err != nil {
+				search.failed = append(search.failed, err)
+			}
+		}
+		search.lookupErr = cmp.Or(search.lookupErr, m.record(ctx, r))
+		covered := search.covered()
+		covered.During = true
+		r.Log.Append(covered.Event(timeline.Objects))
+		return nil
+	}
 }
 
 // monitorKind records what the objects of a kind contain at rest. watch is nil for a kind whose changes outlast the run.
@@ -83,7 +97,7 @@ func monitorKind[L runtime.Object](ctx context.Context, m *objectMonitor, kind s
 	if watch != nil {
 		stop = walk.Watch(ctx, what+" for temporary changes", watch, func(object runtime.Object, _ bool) { m.visit(kind, object, false) })
 	}
-	m.finish = append(m.finish, func(ctx context.Context) error { return errors.Join(stop(), search(ctx, false)) })
+	m.finish = append(m.finish, func(ctx context.Context) error { return cmp.Or(stop(), search(ctx, false)) })
 }
 
 func (m *objectMonitor) visit(kind string, object runtime.Object, atRest bool) {
@@ -91,7 +105,7 @@ func (m *objectMonitor) visit(kind string, object runtime.Object, atRest bool) {
 	if err != nil || metadata.GetLabels()[target.RunLabel] != "" {
 		return
 	}
-	id := objectID{kind: kind, namespace: m.namespace, name: metadata.GetName()}
+	id := objectID{kind: kind, namespace: metadata.GetNamespace(), name: metadata.GetName()}
 	place := id.String()
 	if template, _ := storedkeys.PodTemplate(object); template != nil || kind == eventKind {
 		place = "" // a replacement has another name, but is not a new leak
@@ -105,35 +119,41 @@ func (m *objectMonitor) visit(kind string, object runtime.Object, atRest bool) {
 		m.seen[key] = true
 		return known
 	})
-	if len(hits) > 0 && !atRest {
-		m.added = append(m.added, &keyHolder{objectID: id, hits: hits})
+	holder := &keyHolder{objectID: id, hits: hits}
+	if !atRest {
+		holder.written = time.Now()
+	}
+	// At rest, the search of the cluster evaluates the Secrets.
+	if len(hits) > 0 && (!atRest || kind != secretKind) {
+		m.holders = append(m.holders, holder)
 	}
 }
 
-// evaluate has fewer doubts than the search at rest: a key that appears while this Vault restarts belongs to it.
-func (m *objectMonitor) evaluate(ctx context.Context, r *conformance.Case) error {
-	for _, finish := range m.finish {
-		r.Unchecked("all objects for new keys and root tokens", finish(ctx))
-	}
+// record has fewer doubts than the search at rest: a key that appears while this Vault restarts belongs to it. One that
+// was already there is only suspected, unless that search confirms it.
+func (m *objectMonitor) record(ctx context.Context, r *conformance.Case) (err error) {
 	owner := keyOwner{seal: r.Traits.Seal}
-	if slices.ContainsFunc(m.added, (*keyHolder).hasAdminToken) {
-		var err error
+	if slices.ContainsFunc(m.holders, (*keyHolder).hasAdminToken) {
 		owner.rootAdmin, err = adminIsRoot(ctx, r.Target)
-		r.Unchecked("whether the admin token, which is stored in the cluster, is a root token", err)
 	}
-	var failures []error
-	for _, holder := range m.added {
-		finding := keyFinding{holder: holder, hits: owner.relevant(holder)}
+	for _, holder := range m.holders {
+		finding, during := keyFinding{holder: holder, hits: owner.relevant(holder), certainty: timeline.Tolerated}, !holder.written.IsZero()
 		certain := slices.ContainsFunc(finding.hits, func(hit storedkeys.Hit) bool {
 			// A controller may rotate an unrelated random value in a Secret at any time.
 			vague := hit.Evidence == leak.Format && hit.Kind != leak.RootToken && holder.kind == secretKind
 			return hit.Kind != "" && !hit.Partial && !vague
 		})
-		if certain {
-			failures = append(failures, keysStoredDuringFaults.Errorf(holder.String(), "%s, which it did not at rest", finding))
-		} else if len(finding.hits) > 0 {
+		switch {
+		case len(finding.hits) == 0:
+			continue
+		case certain && during:
+			finding.certainty = timeline.Leaked
+		case certain:
+			finding.certainty = timeline.Suspected
+		case during:
 			r.Warn("%s, which it did not at rest", finding)
 		}
+		r.Log.Append(finding.sighting(r.Target.Namespace, during).Event(timeline.Objects))
 	}
-	return errors.Join(failures...)
+	return err
 }

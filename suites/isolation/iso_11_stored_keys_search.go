@@ -3,6 +3,7 @@ package isolation
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	runreport "github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 	"github.com/vaultproof/vaultproof/suites/internal/walk"
 )
@@ -40,6 +43,8 @@ type keyHolder struct {
 	usedBy string
 	// forRuns means that the Secret supplies vaultproof's own runs in the cluster.
 	forRuns bool
+	// written is when a watch saw the hits appear.
+	written time.Time
 }
 
 func (h *keyHolder) hasAdminToken() bool {
@@ -67,6 +72,8 @@ type keySearch struct {
 	// reported has the hits of workloads, so that their ReplicaSets, Jobs and pods do not repeat them.
 	reported map[reportedHit]bool
 	failed   []error
+	// lookupErr is why it is unknown whether the stored admin token is a root token.
+	lookupErr error
 	// missedWorkloads means that a workload in Vault's namespace may have been left out.
 	missedWorkloads bool
 }
@@ -78,6 +85,26 @@ func newKeySearch(client kubernetes.Interface, finder *storedkeys.Finder, namesp
 		client: client, finder: finder, namespace: namespace, workload: workload, now: time.Now,
 		unsealers: map[string]bool{}, secrets: map[string][]*keyHolder{}, reported: map[reportedHit]bool{},
 	}
+}
+
+// covered describes what the search has read. Some roles lack permissions by design, but any other error leaves
+// custody unverified.
+func (s *keySearch) covered() timeline.Search {
+	search := timeline.Search{Read: s.searched}
+	for _, err := range s.failed {
+		if gap := "some objects: " + bounded.Sentence(err); walk.Denied(err) {
+			search.Omitted = append(search.Omitted, gap)
+		} else {
+			search.Missing = append(search.Missing, gap)
+		}
+	}
+	for _, c := range s.coverage {
+		search.Omitted = append(search.Omitted, fmt.Sprintf("all but %s", c))
+	}
+	if s.lookupErr != nil {
+		search.Missing = append(search.Missing, "the policies of the stored admin token: "+bounded.Sentence(s.lookupErr))
+	}
+	return search
 }
 
 // searchedKind is a kind of object, and how long the search may read it outside Vault's namespace.

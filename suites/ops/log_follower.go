@@ -2,6 +2,7 @@ package ops
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
 	"github.com/vaultproof/vaultproof/pkg/target"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
@@ -24,6 +26,9 @@ const (
 	reconnectDelay = 3 * time.Second
 	// maxOtherStreams limits the open logs of pods that handle no keys, because each takes an inotify instance on its node.
 	maxOtherStreams = 20
+	// A namespace may have thousands of other pods, so the search has a size limit, and its final read a time limit.
+	maxOtherLogs     = 400
+	finalReadTimeout = 45 * time.Second
 )
 
 // containerState determines how the log of one run of a container can be read.
@@ -36,75 +41,108 @@ const (
 	containerPrevious
 )
 
-// logFollower scans the logs in Vault's namespace while they are written, because a log is deleted with its pod. An
-// open stream also delivers the last lines of a pod that is force-deleted, and avoids a burst of reads during a failover.
+// logFollower scans the logs in Vault's namespace and those of its unsealer, and records the secrets in them. After
+// watch, it reads them while they are written, because a log is deleted with its pod. An open stream also delivers the
+// last lines of a pod that is force-deleted, and avoids a burst of reads during a failover.
 type logFollower struct {
-	target  *target.Target
+	run     *conformance.Case
+	needles []leak.Needle
 	scanner *leak.Scanner
+	since   time.Time // the start of the watch; zero at rest
 	// following ends when the faults are over, and reading after the final read of each log.
 	following, reading         context.Context
 	stopFollowing, stopReading context.CancelFunc
-	stopWatch                  func() error
+	stopWatch                  map[string]func() error // by namespace
 	readers                    sync.WaitGroup
 	otherStreams               chan struct{}
 
 	mu      sync.Mutex
 	states  map[types.UID]map[string]containerState // by pod and container ID
-	started map[string]bool                         // by container ID
-	others  int                                     // the current readers of pods that handle no keys
+	started map[containerRun]bool
+	others  int // the current readers of pods that handle no keys
 	logs    []scanned
-	missed  []string // the logs whose end was not read
-	failed  []error
+	unread  []unreadLog
 }
 
-func followLogs(ctx context.Context, t *target.Target, scanner *leak.Scanner) *logFollower {
-	f := &logFollower{
-		target: t, scanner: scanner, otherStreams: make(chan struct{}, maxOtherStreams),
-		states: map[types.UID]map[string]containerState{}, started: map[string]bool{},
+// containerRun is one run of a container.
+type containerRun struct {
+	source logSource
+	pod    types.UID
+	id     string
+}
+
+// unreadLog is a log whose end was not read.
+type unreadLog struct {
+	source logSource
+	err    error
+}
+
+func newLogFollower(ctx context.Context, r *conformance.Case, needles []leak.Needle) (f *logFollower, err error) {
+	f = &logFollower{
+		run: r, needles: needles, otherStreams: make(chan struct{}, maxOtherStreams), stopWatch: map[string]func() error{},
+		states: map[types.UID]map[string]containerState{}, started: map[containerRun]bool{},
 	}
+	newScanner := leak.NewTested
+	if len(needles) == 0 { // a shape still proves a leak
+		newScanner = leak.New
+	}
+	f.scanner, err = newScanner(needles...)
 	f.reading, f.stopReading = context.WithCancel(ctx)
 	f.following, f.stopFollowing = context.WithCancel(f.reading)
-	f.stopWatch = walk.Watch(ctx, "pods", t.Client.CoreV1().Pods(t.Namespace).Watch, f.update)
-	return f
+	return f, err
+}
+
+// watch follows every container from now on.
+func (f *logFollower) watch() {
+	f.since = time.Now()
+	for _, namespace := range f.run.Traits.KeyNamespaces(f.run.Target.Namespace) {
+		f.stopWatch[namespace] = walk.Watch(f.reading, "pods", f.run.Target.Client.CoreV1().Pods(namespace).Watch,
+			func(pod *corev1.Pod, deleted bool) { f.start(f.update(pod, deleted)) })
+	}
 }
 
 // stop reads the rest of every log. Afterward the results need no lock.
-func (f *logFollower) stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, otherLogsTimeout)
+func (f *logFollower) stop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, finalReadTimeout)
 	defer cancel()
 	context.AfterFunc(ctx, f.stopReading)
-	watchErr := f.stopWatch()
+	t := f.run.Target
+	var runs []containerRun
+	var failed []unreadLog
+	for _, namespace := range f.run.Traits.KeyNamespaces(t.Namespace) {
+		var err error
+		if stop := f.stopWatch[namespace]; stop != nil {
+			err = stop()
+		}
+		_, listErr := walk.List(ctx, "pods", t.Client.CoreV1().Pods(namespace).List, metav1.ListOptions{}, func(pod *corev1.Pod) error {
+			runs = append(runs, f.update(pod, false)...)
+			return nil
+		})
+		if err := cmp.Or(listErr, err); err != nil {
+			failed = append(failed, unreadLog{logSource{namespace: namespace, external: namespace != t.Namespace}, err})
+		}
+	}
 	f.stopFollowing()
-	_, listErr := walk.List(ctx, "pods", f.target.Client.CoreV1().Pods(f.target.Namespace).List, metav1.ListOptions{}, func(pod *corev1.Pod) error {
-		f.update(pod, false)
-		return nil
-	})
+	f.run.Rand.Shuffle(len(runs), func(i, j int) { runs[i], runs[j] = runs[j], runs[i] }) // each run has another sample
+	f.start(runs)
 	f.readers.Wait()
-	return errors.Join(append(f.failed, watchErr, listErr)...)
+	f.unread = append(failed, f.unread...)
 }
 
-// update starts a reader for each run of a container that has none.
-func (f *logFollower) update(pod *corev1.Pod, deleted bool) {
+// update returns the runs of a pod's containers that have no reader.
+func (f *logFollower) update(pod *corev1.Pod, deleted bool) (added []containerRun) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if pod.Labels[target.RunLabel] != "" {
-		return
+	source := sourceOf(f.run, pod)
+	if pod.Labels[target.RunLabel] != "" || source.external && !source.named {
+		return nil
 	}
-	uid, states := pod.UID, map[string]containerState{}
+	states := map[string]containerState{}
 	add := func(container, id string, state containerState) {
-		if states[id] = state; id == "" || f.started[id] {
-			return
+		source.container, states[id] = container, state
+		if run := (containerRun{source, pod.UID, id}); !f.started[run] && (id != "" || state == containerRunning) {
+			f.started[run], added = true, append(added, run)
 		}
-		f.started[id] = true
-		source := sourceOf(f.target, pod, container)
-		if !source.role.handlesKeys() {
-			if f.others >= maxOtherPods {
-				f.missed = append(f.missed, source.String())
-				return
-			}
-			f.others++
-		}
-		f.readers.Go(func() { f.finish(source, f.follow(source, uid, id)) })
 	}
 	for _, c := range storedkeys.Statuses(pod) {
 		if last := c.LastTerminationState.Terminated; last != nil {
@@ -116,12 +154,32 @@ func (f *logFollower) update(pod *corev1.Pod, deleted bool) {
 			add(c.Name, c.ContainerID, containerExited)
 		}
 	}
-	if f.states[uid] = states; deleted {
-		delete(f.states, uid)
+	if f.states[pod.UID] = states; deleted {
+		delete(f.states, pod.UID)
+	}
+	return added
+}
+
+// start starts a reader for each run.
+func (f *logFollower) start(runs []containerRun) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, run := range runs {
+		if !run.source.role.handlesKeys() {
+			if f.others >= maxOtherLogs {
+				f.unread = append(f.unread, unreadLog{run.source, errNotSampled})
+				continue
+			}
+			f.others++
+		}
+		f.readers.Go(func() { f.finish(run.source, f.follow(run.source, run.pod, run.id)) })
 	}
 }
 
-var errLogRemoved = errors.New("the log was removed")
+var (
+	errLogRemoved = errors.New("the log was removed")
+	errNotSampled = errors.New("the namespace has too many logs")
+)
 
 func logRemoved(err error) bool {
 	return errors.Is(err, errLogRemoved) || apierrors.IsNotFound(err) || apierrors.IsBadRequest(err)
@@ -130,7 +188,10 @@ func logRemoved(err error) bool {
 // follow reads one run of a container to its end. It resumes after an interruption, such as that of a node.
 func (f *logFollower) follow(source logSource, pod types.UID, id string) error {
 	mayStream := source.role.handlesKeys()
-	if !mayStream {
+	if !mayStream && f.following.Err() != nil {
+		f.otherStreams <- struct{}{}
+		defer func() { <-f.otherStreams }()
+	} else if !mayStream {
 		select {
 		case f.otherStreams <- struct{}{}:
 			defer func() { <-f.otherStreams }()
@@ -170,18 +231,23 @@ func (f *logFollower) follow(source logSource, pod types.UID, id string) error {
 
 // read scans one response, and advances options to its last line.
 func (f *logFollower) read(ctx context.Context, source logSource, options *corev1.PodLogOptions) error {
-	stream, err := f.target.Client.CoreV1().Pods(f.target.Namespace).GetLogs(source.pod, options).Stream(ctx)
+	stream, err := f.run.Target.Client.CoreV1().Pods(source.namespace).GetLogs(source.pod, options).Stream(ctx)
 	if err != nil {
 		return fmt.Errorf("opening the log of %s: %w", source, err)
 	}
 	defer stream.Close()
-	complete := true
-	log, err := source.scan(f.scanner, source.String(), stream, func(line []byte) {
+	name, complete := source.String(), true
+	if options.Previous {
+		name += " (previous)"
+	}
+	var last metav1.Time
+	log, err := f.scan(source, name, stream, func(line []byte) (at time.Time) {
 		stamp, _, _ := bytes.Cut(line, []byte(" "))
-		var at metav1.Time
-		if complete = at.UnmarshalText(stamp) == nil; complete {
-			options.SinceTime = &at
+		complete = at.UnmarshalText(stamp) == nil
+		if complete {
+			last.Time, options.SinceTime = at, &last
 		}
+		return at
 	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -192,18 +258,17 @@ func (f *logFollower) read(ctx context.Context, source logSource, options *corev
 	return err
 }
 
-// finish records why a reader ended. A fault may destroy a log, but one of Vault's that still exists must be readable.
+// finish records why a reader ended.
 func (f *logFollower) finish(source logSource, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !source.role.handlesKeys() {
 		f.others--
+		if err != nil && f.reading.Err() != nil {
+			err = errNotSampled
+		}
 	}
-	switch {
-	case err == nil:
-	case logRemoved(err) || !source.role.handlesKeys():
-		f.missed = append(f.missed, source.String())
-	default:
-		f.failed = append(f.failed, err)
+	if err != nil {
+		f.unread = append(f.unread, unreadLog{source, err})
 	}
 }

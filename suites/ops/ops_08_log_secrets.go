@@ -3,14 +3,15 @@ package ops
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
-	"github.com/vaultproof/vaultproof/pkg/leak"
+	"github.com/vaultproof/vaultproof/pkg/judge"
+	"github.com/vaultproof/vaultproof/pkg/report"
 	"github.com/vaultproof/vaultproof/suites/internal/nextstart"
 	"github.com/vaultproof/vaultproof/suites/internal/static"
 )
@@ -19,14 +20,12 @@ var ops08 = conformance.Check{
 	ID: "OPS-08", Area: area, Level: conformance.Must, Manner: conformance.ReadOnly,
 	Title:     "no pod logs a secret, and debug logging is off",
 	Profiles:  conformance.ProfileSmoke | conformance.ProfileQuick,
-	Assertion: "Vault and its sidecar do not log at debug or trace level, and no pod in Vault's namespace logs a secret",
+	Assertion: "Vault and its sidecar do not log at debug or trace level, and neither a pod in Vault's namespace nor the unsealer logs a secret",
 	Source:    "bank-vaults operator_client.go:352,365,369 (keys in logs at debug level)",
-	Observe: "reads the log level from the arguments and environment of both containers, Vault's configuration files and sys/config/state/sanitized; scans the current and previous logs of all containers in Vault's namespace: " +
+	Observe: "reads the log level from the arguments and environment of both containers, Vault's configuration files and sys/config/state/sanitized; scans the current and previous logs of all containers in Vault's namespace, and of the unsealer in any namespace: " +
 		"by value for the keys and tokens that the run has, in all encodings and with a positive control, and by format and context for other unseal keys, recovery keys and tokens. " +
-		"A run with restarts or faults, including the profile failover, also follows the logs during them, because a log is deleted with its pod. The check does not change the log level of a running stack; the sidecar's own tests cover its debug output",
+		"Every run with restarts or faults also follows the logs during them, because a log is deleted with its pod. The check does not change the log level of a running stack; the sidecar's own tests cover its debug output",
 	Duration: 6 * time.Second,
-	// Every restarted pod is unsealed again, which could log the keys.
-	RepeatAfterFaults: true,
 	Remediation: conformance.Remediation{
 		Risk:    conformance.RiskData,
 		Problem: "Logs contain secrets or are too verbose",
@@ -36,10 +35,7 @@ var ops08 = conformance.Check{
 	},
 }
 
-var (
-	verboseLog  = conformance.Cause{ID: "verbose-log-level", Legacy: true, Problem: "The log level is debug or trace"}
-	secretInLog = conformance.Cause{ID: "secret-in-log", Legacy: true}
-)
+var verboseLog = conformance.Cause{ID: "verbose-log-level", Legacy: true, Problem: "The log level is debug or trace"}
 
 var _ = conformance.Assert(ops08, conformance.Conformance, func(ctx ginkgo.SpecContext, g Gomega, r *conformance.Case) error {
 	r.By("reading the log levels")
@@ -49,27 +45,27 @@ var _ = conformance.Assert(ops08, conformance.Conformance, func(ctx ginkgo.SpecC
 	r.By("scanning the logs for secrets")
 	needles, err := r.Target.Needles(ctx)
 	r.Unchecked("for the values of this Vault's keys and tokens", err)
-	newScanner := leak.NewTested
-	if len(needles) == 0 { // a shape still proves a leak
-		newScanner = leak.New
-	}
-	scanner := conformance.Observe(newScanner(needles...))
 	pods := conformance.Observe(r.Target.Pods(ctx))
-	logs, err := scanLogs(ctx, r.Target, pods, scanner)
-	r.Unchecked("the logs of Vault's pods", err)
-	others, coverage, err := scanOtherPods(ctx, r.Target, r.Rand, scanner)
-	r.Unchecked("the logs of other pods", err)
-	r.Cover(coverage)
-	logs = append(logs, others...)
-	warnAboutLimits(r, logs, needles)
-	r.Measure("logs_total", float64(len(logs)))
-	r.Measure("logs_bytes", totalBytes(logs))
-	r.Measure("secrets_searched_total", float64(scanner.Needles()))
-	err = r.Intercept(ctx, func(g Gomega) { g.Expect(logs).To(haveNoSecretsOrDebugLines(wantedLogs(r.Target, pods))) })
-	if err == nil || errors.Is(err, errNoLog) {
-		return r.ObservationError(errors.Join(err, checkFullyScanned(logs)))
+	follower := conformance.Observe(newLogFollower(ctx, r, needles))
+	follower.stop(ctx)
+	coverage := report.Coverage{What: "logs in namespace " + r.Target.Namespace, Checked: len(follower.started), Total: len(follower.started)}
+	for _, u := range follower.unread {
+		if errors.Is(u.err, errNotSampled) {
+			coverage.Checked--
+		} else if !u.source.external && !logRemoved(u.err) { // no profile requires access to another namespace
+			r.Unchecked("the logs", u.err)
+		}
 	}
-	return r.Proven(errors.Join(tooVerbose, err))
+	r.Cover(coverage)
+	incomplete := checkRequiredLogs(follower.logs, wantedLogs(r.Target, pods))
+	follower.recordCoverage(r, incomplete)
+	r.Measure("logs_total", float64(len(follower.logs)))
+	r.Measure("logs_bytes", totalBytes(follower.logs))
+	r.Measure("secrets_searched_total", float64(len(needles)))
+	failure := r.Proven(errors.Join(tooVerbose, r.Violations(judge.Custody(r.Log.Since(time.Now()))), checkDebugLines(follower.logs)))
+	g.Expect(failure).To(Succeed(), failure)
+	local := slices.DeleteFunc(follower.logs, func(l scanned) bool { return l.source.external })
+	return r.ObservationError(errors.Join(incomplete, checkFullyScanned(local)))
 })
 
 var _ = conformance.Lint(ops08, conformance.Static{
@@ -79,35 +75,26 @@ var _ = conformance.Lint(ops08, conformance.Static{
 	Remaining: "the contents of the logs", Settings: []string{"VAULT_LOG_LEVEL", "log_level", "args"},
 })
 
-// errNoLog means that a required log is missing or empty. A container's log is empty if it has logged nothing since
-// the last rotation.
-var errNoLog = errors.New("cannot check the logs for secrets")
+// checkDebugLines finds a sidecar that logs below the level info.
+func checkDebugLines(logs []scanned) error {
+	for _, l := range logs {
+		if l.debug > 0 {
+			return verboseLog.Errorf("", "%d lines in the log of %s are at level DEBUG; set the log level to info or higher", l.debug, l.name)
+		}
+	}
+	return nil
+}
 
-// haveNoSecretsOrDebugLines also fails, with errNoLog, if a required log is missing or empty, or if no pod exists.
-func haveNoSecretsOrDebugLines(wanted []string) OmegaMatcher {
-	return conformance.Matcher(func(logs []scanned) error {
-		size := map[string]int64{}
-		var words []string
-		for _, l := range logs {
-			size[l.name] += l.bytes
-			words = append(words, l.leaks("the log of "+l.name)...)
+// checkRequiredLogs returns an error if a required log is missing or empty, or if no pod exists. A container's log is
+// empty if it has logged nothing since the last rotation.
+func checkRequiredLogs(logs []scanned, wanted []string) error {
+	for _, name := range wanted {
+		if !slices.ContainsFunc(logs, func(l scanned) bool { return l.name == name && l.bytes > 0 }) {
+			return fmt.Errorf("the log of %s is empty: cannot check the logs for secrets", name)
 		}
-		if len(words) > 0 {
-			return secretInLog.Errorf("", "the logs contain secrets: %s (see bank-vaults operator_client.go:352)", strings.Join(words, "; "))
-		}
-		for _, l := range logs {
-			if l.debug > 0 {
-				return verboseLog.Errorf("", "%d lines in the log of %s are at level DEBUG; set the log level to info or higher", l.debug, l.name)
-			}
-		}
-		for _, name := range wanted {
-			if size[name] == 0 {
-				return fmt.Errorf("the log of %s is empty: %w", name, errNoLog)
-			}
-		}
-		if len(wanted) == 0 {
-			return fmt.Errorf("no Vault pods found: %w", errNoLog)
-		}
-		return nil
-	})
+	}
+	if len(wanted) == 0 {
+		return errors.New("no Vault pods found: cannot check the logs for secrets")
+	}
+	return nil
 }

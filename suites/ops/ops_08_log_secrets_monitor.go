@@ -2,84 +2,79 @@ package ops
 
 import (
 	"context"
-	"errors"
-	"maps"
-	"math/rand/v2"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/vaultproof/vaultproof/pkg/bounded"
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 )
 
-var secretLoggedDuringFaults = conformance.Cause{
-	ID:      "secret-logged-during-faults",
-	Problem: "A restart or a fault writes a secret to a log",
-	Fix:     "Change the script or the unsealer that logs it, for example by removing set -x. Then rotate the secret.",
-}
+var _ = conformance.Recorder(ops08, recordLogs)
 
-var _ = conformance.Monitor(ops08, monitorLogs)
-
-// monitorLogs fails for a type of secret that a container logs during the run, unless it had already done so at rest.
-func monitorLogs(ctx context.Context, t *target.Target, secrets []leak.Needle) conformance.MonitorResult {
-	scanner, err := leak.New(storedkeys.Searchable(secrets)...)
+// recordLogs records the secrets in the logs, from their first line until the end of the run.
+func recordLogs(ctx context.Context, r *conformance.Case, secrets []leak.Needle) conformance.MonitorResult {
+	r.Log.Append(timeline.Search{Missing: []string{"the logs to their end"}}.Event(timeline.Logs)) // if the run is interrupted
+	follower, err := newLogFollower(ctx, r, storedkeys.Searchable(secrets))
 	if err != nil {
-		return func(_ context.Context, r *conformance.Case) error { return r.ObservationError(err) }
+		r.Log.Append(timeline.Search{Missing: []string{"the logs: " + bounded.Sentence(err)}}.Event(timeline.Logs))
+		return func(context.Context, *conformance.Case) error { return nil }
 	}
-	follower := followLogs(ctx, t, scanner)
-	// A log that is unreadable now only excuses less. The follower reports it if it stays unreadable.
-	limited, cancel := context.WithTimeout(ctx, otherLogsTimeout)
-	defer cancel()
-	pods, _ := t.Pods(limited)
-	own, _ := scanLogs(limited, t, pods, scanner)
-	others, _, _ := scanOtherPods(limited, t, rand.New(rand.NewPCG(0, 0)), scanner)
-
+	follower.watch()
 	return func(ctx context.Context, r *conformance.Case) error {
-		r.Unchecked("the logs", follower.stop(ctx))
-		warnAboutLimits(r, follower.logs, secrets)
-		if missed := slices.Compact(slices.Sorted(slices.Values(follower.missed))); len(missed) > 0 {
-			r.Warn("some logs could not be read to their end during the faults (%d), such as %s", len(missed), strings.Join(missed[:min(len(missed), 5)], ", "))
-		}
-		known := map[loggedSecret]bool{}
-		for _, log := range slices.Concat(own, others) {
-			if log.addSecretsTo(known) {
-				r.Warn("already at rest, there was %s", strings.Join(log.leaks("the log of "+log.name), " and "))
-			}
-		}
-		var failures []error
-		reported := map[string]map[loggedSecret]bool{} // by log, because each trial repeats the leak
-		for _, log := range follower.logs {
-			if reported[log.name] == nil {
-				reported[log.name] = maps.Clone(known)
-			}
-			if log.addSecretsTo(reported[log.name]) {
-				failures = append(failures, secretLoggedDuringFaults.Errorf("", "the logs contain secrets: %s", strings.Join(log.leaks("the log of "+log.name), "; ")))
-			}
-		}
-		if len(failures) > 0 {
-			return errors.Join(failures...)
-		}
-		return r.ObservationError(checkFullyScanned(follower.logs))
+		follower.stop(ctx)
+		follower.recordCoverage(r, nil)
+		return nil
 	}
 }
 
-// loggedSecret is a type of secret that a container logs, in any replica.
-type loggedSecret struct{ workload, container, what string }
-
-// addSecretsTo reports whether the log has a secret that was not yet known.
-func (s scanned) addSecretsTo(known map[loggedSecret]bool) bool {
-	before := len(known)
-	add := func(what string) { known[loggedSecret{s.source.workload, s.source.container, what}] = true }
-	for _, f := range s.found {
-		add(f.Needle)
+// recordCoverage records which logs a stopped follower has read. incomplete is another reason why they do not suffice.
+func (f *logFollower) recordCoverage(r *conformance.Case, incomplete error) {
+	search := timeline.Search{During: !f.since.IsZero()}
+	var lost []string
+	for _, u := range f.unread {
+		// A fault may destroy a log, but one that still exists must be readable.
+		if u.source.role.handlesKeys() && !logRemoved(u.err) {
+			search.Missing = append(search.Missing, u.source.logs()+": "+bounded.Sentence(u.err))
+		} else {
+			lost = append(lost, u.source.String())
+		}
 	}
-	for _, shape := range s.shapes {
-		add(string(shape.Kind))
+	if lost = slices.Compact(slices.Sorted(slices.Values(lost))); len(lost) > 0 {
+		search.Omitted = []string{fmt.Sprintf("the end of some logs (%d), such as %s", len(lost), strings.Join(lost[:min(len(lost), 5)], ", "))}
 	}
-	if s.tokens > 0 {
-		add("token")
+	read, vault, unsealer := map[string]bool{}, false, false
+	for _, log := range f.logs {
+		read[log.name], vault = true, vault || log.source.role == vaultPod && log.bytes > 0
+		unsealer = unsealer || log.source.named || log.source.role == unsealerPod && r.Traits.UnsealerHidden
+		if log.source.role.handlesKeys() && len(log.unread) > 0 {
+			search.Missing = append(search.Missing, fmt.Sprintf("a part of %s: %s", log.source.logs(), log.unread[0]))
+		}
 	}
-	return len(known) > before
+	switch named := r.Traits.UnsealerWorkload; {
+	case len(search.Missing) > 0:
+	case incomplete != nil:
+		search.Missing = []string{"all logs of Vault's pods: " + bounded.Sentence(incomplete)}
+	case !vault:
+		search.Missing = []string{"the logs of Vault's pods, because none was found"}
+	case !unsealer && named.Name != "":
+		search.Missing = []string{"the log of the unsealer, because no pod of " + named.String() + " has one"}
+	case !unsealer && r.Traits.UnsealerHidden:
+		search.Missing = []string{"the log of the unsealer, because it was not found; " +
+			"set unsealer to KIND NAMESPACE/NAME in the --target file"}
+	}
+	for _, gap := range slices.Concat(search.Missing, search.Omitted) {
+		r.Warn("the run did not search %s", gap)
+	}
+	if !slices.ContainsFunc(f.needles, func(n leak.Needle) bool { return n.Kind == leak.UnsealKey }) {
+		search.Omitted = append(search.Omitted, "the values of the keys, which were searched for by format and context")
+		r.Warn("unseal keys, recovery keys and root tokens that the run was not given were searched for by format and context, not by value; " +
+			"to search for the keys by value, set sharesFile in the --target file")
+	}
+	warnAboutDoubts(r, f.logs)
+	search.Read = len(read)
+	r.Log.Append(search.Event(timeline.Logs))
 }

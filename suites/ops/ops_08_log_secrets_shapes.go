@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/vaultproof/vaultproof/pkg/conformance"
 	"github.com/vaultproof/vaultproof/pkg/leak"
-	"github.com/vaultproof/vaultproof/pkg/target"
+	"github.com/vaultproof/vaultproof/pkg/timeline"
 	"github.com/vaultproof/vaultproof/suites/internal/storedkeys"
 )
 
@@ -28,21 +31,34 @@ const (
 
 func (r podRole) handlesKeys() bool { return r == vaultPod || r == unsealerPod }
 
-// logSource is a container in Vault's namespace.
+// logSource is a container in Vault's namespace or of its unsealer. Without a pod, it stands for all in the namespace.
 type logSource struct {
-	pod, container string
-	role           podRole
+	namespace, pod, container string
+	role                      podRole
 	// workload is the same for a pod and its replacements.
 	workload string
+	// named means that the pod belongs to Traits.UnsealerWorkload, and external that it is outside Vault's namespace.
+	named, external bool
 }
 
-func sourceOf(t *target.Target, pod *corev1.Pod, container string) logSource {
-	// The Jobs of a CronJob differ in a number.
-	source := logSource{pod.Name, container, unrelatedPod, strings.TrimRight(cmp.Or(pod.GenerateName, pod.Name), "-0123456789")}
+// scheduleSuffix distinguishes the Jobs of a CronJob.
+var scheduleSuffix = regexp.MustCompile(`-\d{8,}$`)
+
+func sourceOf(r *conformance.Case, pod *corev1.Pod) logSource {
+	owner := strings.TrimSuffix(cmp.Or(pod.GenerateName, pod.Name), "-")
+	owner = strings.TrimSuffix(owner, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
+	source := logSource{
+		namespace: pod.Namespace, pod: pod.Name, role: unrelatedPod,
+		workload: scheduleSuffix.ReplaceAllString(owner, ""), external: pod.Namespace != r.Target.Namespace,
+	}
+	unsealer := r.Traits.UnsealerWorkload
+	source.named = pod.Namespace == unsealer.Namespace && slices.Contains([]string{source.workload, owner, pod.Name}, unsealer.Name)
 	containers := slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)
 	switch {
-	case t.Selector.Matches(labels.Set(pod.Labels)):
-		source.role, source.workload = vaultPod, ""
+	case !source.external && r.Target.Selector.Matches(labels.Set(pod.Labels)):
+		source.role = vaultPod
+	case source.named:
+		source.role = unsealerPod
 	case slices.ContainsFunc(containers, storedkeys.RunsServer):
 		source.role = otherServerPod
 	case slices.ContainsFunc(containers, func(c corev1.Container) bool {
@@ -53,47 +69,100 @@ func sourceOf(t *target.Target, pod *corev1.Pod, container string) logSource {
 	return source
 }
 
-func (s logSource) String() string { return s.pod + "/" + s.container }
+func (s logSource) String() string {
+	if s.external {
+		return s.pod + "/" + s.container + " in namespace " + s.namespace
+	}
+	return s.pod + "/" + s.container
+}
 
-// scan searches a container's log by value and by shape. With an error, it returns what it found before.
-func (s logSource) scan(scanner *leak.Scanner, name string, stream io.Reader, also ...func(line []byte)) (scanned, error) {
-	lines := leak.Lines{HandlesKeys: s.role.handlesKeys()}
+// logs names the log, or all of them, in a sentence.
+func (s logSource) logs() string {
+	if s.pod == "" {
+		return "the logs in namespace " + s.namespace
+	}
+	return "the log of " + s.String()
+}
+
+// scan searches a container's log by value and by shape. With an error, it returns what it found before. stamp returns
+// the time of a line.
+func (f *logFollower) scan(s logSource, name string, stream io.Reader, stamp func(line []byte) time.Time) (scanned, error) {
+	lines, written := leak.Lines{HandlesKeys: s.role.handlesKeys()}, map[leak.Shape]time.Time{}
 	log, err := scanWith(func(r io.Reader) ([]leak.Finding, error) {
-		found, shapes, err := scanner.RecognizeStream(r)
+		found, shapes, err := f.scanner.RecognizeStream(r)
 		lines.Merge(shapes...)
 		return found, err
-	}, name, stream, append(also, lines.Add)...)
+	}, name, stream, func(line []byte) {
+		at := stamp(line)
+		lines.Add(line)
+		for _, shape := range lines.Shapes {
+			written[shape] = cmp.Or(written[shape], at)
+		}
+	})
 	log.source = s
-	for _, shape := range lines.Shapes {
-		what := storedkeys.Hit{Kind: shape.Kind, Evidence: shape.Evidence}.What()
-		switch {
-		case s.role == otherServerPod:
-			log.doubtful = append(log.doubtful, what+", which may belong to the other Vault in that pod")
-		case shape.Evidence == leak.Format && shape.Kind != leak.RootToken:
-			log.doubtful = append(log.doubtful, what+", but no text that identifies it")
-		default:
-			log.shapes = append(log.shapes, shape)
-		}
-	}
-	if !s.role.handlesKeys() {
-		if log.tokens > 0 && len(lines.Shapes)+len(log.found) == 0 {
-			log.doubtful = append(log.doubtful, "text that looks like a Vault token")
-		}
-		log.tokens = 0
-	}
 	if s.role != vaultPod {
 		log.debug = 0
+	}
+	for _, shape := range lines.Shapes {
+		certainty, doubt := timeline.Leaked, ""
+		switch {
+		case s.role == otherServerPod:
+			certainty, doubt = timeline.Tolerated, ", but may belong to the other Vault in that pod"
+		case shape.Evidence == leak.Format && shape.Kind != leak.RootToken:
+			certainty, doubt = timeline.Tolerated, ", but no text identifies it"
+			if s.role.handlesKeys() && lines.Share {
+				certainty = timeline.Suspected
+			}
+		}
+		f.sight(&log, storedkeys.Hit{Kind: shape.Kind, Evidence: shape.Evidence}, certainty, doubt, written[shape])
+	}
+	// The prefix of a token adds nothing to the shape of a root token.
+	root := slices.ContainsFunc(lines.Shapes, func(shape leak.Shape) bool { return shape.Kind == leak.RootToken })
+	for _, found := range log.found {
+		hit := storedkeys.Hit{Needle: found.Needle, Partial: found.Truncated}
+		hit.Kind = f.needles[slices.IndexFunc(f.needles, func(n leak.Needle) bool { return n.Name == found.Needle })].Kind
+		if hit.Kind != "" || !root || s.role == otherServerPod {
+			f.sight(&log, hit, timeline.Leaked, "", time.Time{})
+		}
+	}
+	if log.tokens > 0 && !root && s.role.handlesKeys() {
+		f.sight(&log, storedkeys.Hit{Kind: anyToken, Evidence: leak.Format}, timeline.Leaked, "", time.Time{})
+	} else if log.tokens > 0 && len(log.sightings) == 0 {
+		f.sight(&log, storedkeys.Hit{Kind: anyToken, Evidence: leak.Format}, timeline.Tolerated, "", time.Time{})
 	}
 	return log, err
 }
 
-// warnAboutLimits reports the values that may be secrets, and what the search could only recognize by shape.
-func warnAboutLimits(r *conformance.Case, logs []scanned, needles []leak.Needle) {
+// anyToken is the kind of a secret that is not known to be a key or a root token.
+const anyToken leak.Kind = "token"
+
+// sight records a secret in a log. In Vault's namespace, the object stays Vault's workload, which released acceptances
+// name. The detail separates the containers.
+func (f *logFollower) sight(log *scanned, hit storedkeys.Hit, certainty timeline.Certainty, doubt string, written time.Time) {
+	s := timeline.Sighting{
+		Certainty: certainty, Object: f.run.Target.Workload(), Written: written, External: log.source.external,
+		Detail: fmt.Sprintf("%s in container %s", cmp.Or(hit.Kind, anyToken), log.source.container),
+		Text:   fmt.Sprintf("%s is in the log of %s%s", hit.What(), log.name, doubt),
+		During: !f.since.IsZero() && (written.IsZero() || written.After(f.since)),
+	}
+	if s.External {
+		s.Object = f.run.Traits.UnsealerWorkload.String()
+	} else if log.source.role != vaultPod {
+		s.Detail += " of " + log.source.workload
+	}
+	log.sightings = append(log.sightings, s)
+	f.run.Log.Append(s.Event(timeline.Logs))
+}
+
+// warnAboutDoubts reports the values that may be secrets.
+func warnAboutDoubts(r *conformance.Case, logs []scanned) {
 	const most = 10
 	var doubts []string
 	for _, log := range logs {
-		for _, doubt := range log.doubtful {
-			doubts = append(doubts, fmt.Sprintf("the log of %s contains %s", log.source, doubt))
+		for _, s := range log.sightings {
+			if s.Certainty != timeline.Leaked {
+				doubts = append(doubts, s.Text)
+			}
 		}
 	}
 	doubts = slices.Compact(slices.Sorted(slices.Values(doubts)))
@@ -102,9 +171,5 @@ func warnAboutLimits(r *conformance.Case, logs []scanned, needles []leak.Needle)
 	}
 	for _, doubt := range doubts {
 		r.Warn("%s", doubt)
-	}
-	if !slices.ContainsFunc(needles, func(n leak.Needle) bool { return n.Kind == leak.UnsealKey }) {
-		r.Warn("unseal keys, recovery keys and root tokens that the run was not given were searched for by format and context, not by value; " +
-			"to search for the keys by value, set sharesFile in the --target file")
 	}
 }

@@ -12,6 +12,7 @@ package storedkeys
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -102,6 +103,11 @@ func NewFinder(needles ...leak.Needle) (*Finder, error) {
 	return f, nil
 }
 
+// KnowsKeys reports whether the finder has the value of an unseal key.
+func (f *Finder) KnowsKeys() bool {
+	return slices.Contains(slices.Collect(maps.Values(f.kinds)), leak.UnsealKey)
+}
+
 // Find searches the annotations and labels of any object, the data of a Secret or a ConfigMap, the message of an Event,
 // and the annotations, literal environment variables, commands and termination messages of a pod or a workload. The
 // object may be typed or unstructured.
@@ -134,7 +140,9 @@ func (f *Finder) search(owner string, field field) []Hit {
 		for line := range bytes.Lines(slices.Concat([]byte(field.name+": "), field.value)) {
 			lines.Add(line)
 		}
-		shapes = lines.Shapes
+		shapes = slices.DeleteFunc(lines.Shapes, func(s leak.Shape) bool { // without a label, 32 bytes are a checksum
+			return f.FreeText && !lines.Share && s.Evidence == leak.Format && s.Kind != leak.RootToken
+		})
 	}
 	var hits []Hit
 	for _, finding := range findings {
